@@ -41,7 +41,7 @@ const (
 type BuildFile struct {
 	Release attest.Digest `json:"release"`
 	Kind    string        `json:"kind"`
-	// Name is that of the artifact; of a log or a .buildinfo it is the rebuilder, of a comparison its number.
+	// Name is the artifact's name, the rebuilder's name for a log or .buildinfo, or a comparison's number.
 	Name string `json:"name"`
 	// File has size 0 if a log is asked for: only its digest is in the signed statement. Of a
 	// .buildinfo not even that is known.

@@ -57,8 +57,8 @@ type Changes struct {
 	LogSize int64           `json:"logSize"`      // where the next question begins
 }
 
-// Notice is an approval, or a withdrawal. That of a release has its opening and the decisions about
-// its request.
+// Notice is an approval or a withdrawal. The withdrawal of a release comes with the release's
+// opening and with the decisions about its request.
 type Notice struct {
 	Position   int64              `json:"position"`
 	Approval   *attest.Envelope   `json:"approval,omitzero"`

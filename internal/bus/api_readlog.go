@@ -19,8 +19,8 @@ const (
 	// coordinator, in seconds.
 	MaxLogWait = 20
 
-	// maxLogReads bounds the questions of signers that a coordinator handles at one
-	// time, maxLogGuests those of rebuilders' agents; nearly all of them wait.
+	// maxLogReads limits how many questions from signers a coordinator handles at one time. maxLogGuests is the
+	// same limit for rebuilders' agents. Nearly all of these questions are waiting.
 	maxLogReads  = 64
 	maxLogGuests = 512
 	// maxLogRequest bounds a question, in bytes.

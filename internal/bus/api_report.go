@@ -101,8 +101,8 @@ func (q PolicyRequest) dispatch(ctx context.Context, api API) (r PolicyReply) {
 	return r
 }
 
-// Report sends the report of a signer or a monitor once. Older coordinators refuse that of a signer
-// with [KindInvalid].
+// Report sends the report of a signer or a monitor once. Older coordinators refuse a signer's
+// report with [KindInvalid].
 func (c *Conn) Report(ctx context.Context, r Report) error {
 	if c.id.Role == RoleSigner {
 		reply, err := askOnce[PolicyReply](ctx, c, subjectPolicy, reportTimeout, PolicyRequest{Report: &r})

@@ -75,8 +75,8 @@ func (c *Conn) Complain(ctx context.Context, rebuilder string, q ComplainRequest
 	return r, replyError(err, r.Error)
 }
 
-// replyError returns the error of a call: that of the transport, else the one
-// in the reply.
+// replyError returns the error of a call. It returns the transport's error if there is one, and
+// otherwise the error in the reply.
 func replyError(err error, problem *Error) error {
 	if err == nil && problem != nil {
 		return problem

@@ -95,7 +95,7 @@ func (c *Conn) classify(ctx context.Context, err error, format string, args ...a
 		return fmt.Errorf("%s: %w", what, context.Cause(ctx))
 	}
 	var api *jetstream.APIError
-	// Codes of JetStream; the second is that of every limit of a stream.
+	// These are error codes of JetStream. It uses the second code for every limit of a stream.
 	const tooLargeForStream, notStored = 10054, 10077
 	switch {
 	case errors.As(err, &known):

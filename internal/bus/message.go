@@ -237,7 +237,7 @@ type ListRequest struct {
 	Suite  string `json:"suite,omitzero"`
 	Source string `json:"source,omitzero"`
 	State  string `json:"state,omitzero"`
-	// Opened and Release are those of the last release so far: the list goes on behind it.
+	// Opened and Release identify the last release that was listed so far. The list continues after it.
 	Opened  attest.Time   `json:"opened,omitzero"`
 	Release attest.Digest `json:"release,omitzero"`
 }
@@ -255,7 +255,7 @@ type StatusReply struct {
 	Evidence    []byte           `json:"evidence,omitzero"`    // the bundle's bytes
 	Task        *Task            `json:"task,omitzero"`        // if it was asked for
 	Differences *Differences     `json:"differences,omitzero"` // if it was asked for
-	CauseCode   Code             `json:"causeCode,omitempty"`  // that of Differences
+	CauseCode   Code             `json:"causeCode,omitempty"`  // carries Differences.CauseCode
 	Dashboard   string           `json:"dashboard,omitzero"`   // if it was asked for, and the coordinator knows it
 	Index       *IndexStatus     `json:"index,omitzero"`       // if it was asked for
 	Approved    *ApprovedStatus  `json:"approved,omitzero"`    // if it was asked for

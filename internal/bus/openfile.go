@@ -45,7 +45,7 @@ type fileReader struct {
 	hash   hash.Hash // of the pieces that came
 
 	asked int                // pieces that were asked for
-	ahead []chan pieceAnswer // those of them that were not read, in their order
+	ahead []chan pieceAnswer // the requested pieces that were not read yet, in order
 	left  []byte             // of the piece that is being read
 	err   error              // what ended the reading
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
-// Reach returns the addresses at which this machine reaches a bus: the given ones, or else those
-// of [OverHTTPS]. It needs no key. ca has PEM certificates; empty means the system's.
+// Reach returns the addresses at which this machine reaches a bus: the given addresses, or else the result of
+// [OverHTTPS]. It needs no key. ca contains PEM certificates; empty means the system's certificates.
 //
 // The error is about the given addresses. It may wrap [ErrUntrusted], and errors of package proxy.
 func Reach(ctx context.Context, addresses string, ca []byte) (string, error) {

@@ -14,7 +14,7 @@ import (
 
 // NATS gives each request to a random replica, sick or not, and replicas may not talk to one
 // another. So the asker finds one that works, with these headers, which released programs ignore.
-// This file is the side of the replica; [exchange] is that of the asker.
+// This file implements the replica's side, and [exchange] implements the asker's side.
 const (
 	requestHeader = "Reprosign-Request" // names a request
 	forHeader     = "Reprosign-For"     // who is to handle it: a replica, or anyAble; absent means whoever gets it

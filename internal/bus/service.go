@@ -36,9 +36,9 @@ type endpoint struct {
 	// Further ones wait, up to maxBacklog, so their senders may give up.
 	limit  int
 	atOnce int
-	// guests, if not zero, bounds the requests of other accounts that are handled
-	// at one time, beside those of the house. Further ones are refused: else one party
-	// that lets many questions wait would keep the house waiting behind them.
+	// guests, if not zero, limits how many requests from other accounts the endpoint handles at one
+	// time, in addition to the requests from the house. The endpoint refuses further ones. Otherwise
+	// one party with many waiting questions would keep the house waiting behind them.
 	guests int
 	time   time.Duration // bounds the handling of one request
 	// asker, if set, is the one role within the house that may ask here.
@@ -152,10 +152,10 @@ func (s *service) refuse(r request, why string) {
 	s.send(r, data, problem)
 }
 
-// answerable admits the replies of other accounts and inboxes, where the house
-// has one role that asks, only those of that role. The reply subject is the
-// sender's word: an answer must not become a message on any subject that this
-// party happens to be allowed.
+// answerable reports whether the endpoint may answer to a reply subject. It allows replies to other
+// accounts and to inboxes. If only one role of the house may ask, it allows only that role's
+// inboxes. The sender chooses the reply subject, so without this check an answer could become a
+// message on any subject on which this party may publish.
 func (e *endpoint) answerable(reply string) bool {
 	inbox := "_INBOX_"
 	if e.asker != "" {

@@ -61,8 +61,8 @@ func (k *streamKeeper) look(ctx context.Context) error {
 	return nil
 }
 
-// survey returns when each stream was created, and the age of that of the tasks. Both are by the
-// clock of the bus, which need not agree with ours.
+// survey returns when each stream was created, and the age of the stream of tasks. Both come from
+// the clock of the bus, which need not agree with our clock.
 func (k *streamKeeper) survey(ctx context.Context) (created map[string]time.Time, age time.Duration, err error) {
 	created = map[string]time.Time{}
 	for _, name := range []string{StreamVotes, StreamReceipts, StreamTasks} {

@@ -20,8 +20,8 @@ const (
 
 	// votesConsumer is the durable consumer that all coordinators share.
 	votesConsumer = "coordinators"
-	// signerQueue is the queue group of the signers, logQueue that of the
-	// coordinators that answer for the log.
+	// signerQueue is the queue group of the signers. logQueue is the queue group of the coordinators
+	// that answer for the log.
 	signerQueue = "signers"
 	logQueue    = "coordinators"
 

@@ -132,8 +132,8 @@ func (c *Client) allowed(format policy.IndexFormat, n IndexName) (indexTargets, 
 }
 
 // ChooseIndex returns the index of the policy that a file is. Of those that the name allows, it is
-// the one that the file itself names, or else the one that the evidence beside it is about.
-// Errors do not name the path, because hooks give that of a temporary copy.
+// the one that the file itself names, or else the one that the evidence beside it is about. Errors
+// do not name the path, because hooks pass the path of a temporary copy.
 func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 	all, err := c.allowed(x.format.Name, n)
 	if err != nil {

@@ -63,8 +63,8 @@ func (x *Index) readAhead() (wait func()) {
 	return reading.Wait
 }
 
-// usualRoot returns the directory at the base URL of the index's repository: the one that has dists,
-// or for a flat repository or a database that of the file.
+// usualRoot returns the directory at the base URL of the index's repository. This is the directory that
+// contains dists or, for a flat repository or a database, the directory that contains the index file.
 func (x *Index) usualRoot() (string, error) {
 	own, err := filepath.Abs(filepath.Dir(x.path))
 	if err != nil {

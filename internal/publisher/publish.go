@@ -273,7 +273,7 @@ func (c *Client) needsSignature(path string, t IndexTarget, format *indexformat.
 	})
 }
 
-// nextDate returns a date after that of the published index, as soon as clients accept it.
+// nextDate returns a date after the date of the published index. It waits until clients accept that date.
 func (c *Client) nextDate(ctx context.Context, r *repository.Repository, format *indexformat.Format) (time.Time, error) {
 	date := r.NextDate(time.Now())
 	switch early := time.Until(date) - maxAhead; {

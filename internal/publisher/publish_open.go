@@ -27,7 +27,8 @@ func (t IndexTarget) publishedAs(format *indexformat.Format) string {
 }
 
 // open opens an index of the repository in dir, with nothing pending. If the policy has given the
-// index another name, it keeps its packages. The result is that of an interrupted call, if any.
+// index another name, the index keeps its packages. If an earlier call was interrupted, open also
+// returns its result.
 func (c *Client) open(ctx context.Context, dir string, t IndexTarget, format *indexformat.Format) (*repository.Repository, *IndexResult, error) {
 	name := t.publishedAs(format)
 	var earlier []string

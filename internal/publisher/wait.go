@@ -31,8 +31,8 @@ type WaitOptions struct {
 	Until string // the state: agreed, logged or signed
 	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json. It is created if needed.
 	EvidenceDir string
-	// Directories are those of [Targets]. If EvidenceDir or OutDir is one of them, each verified file
-	// below it also gets its signature NAME.asc, as [verify.Directory] requires.
+	// Directories are the directories of [Targets]. If EvidenceDir or OutDir is one of them, each
+	// verified file below it also gets its signature NAME.asc, as [verify.Directory] requires.
 	Directories []string
 	// OutDir, if set, gets the artifacts of each verified release, their signatures, and its
 	// evidence. It is created if needed. The client must be connected as a publisher.

@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// maxAuthority is the largest size of a file with certificate authorities, in bytes. That of a
-// distribution fits.
+// maxAuthority is the largest size of a file with certificate authorities, in bytes. The limit is
+// large enough for the CA bundle of a distribution.
 const maxAuthority = 256 << 10
 
 // ReadAuthority returns the certificates in a PEM file. It leaves out all else, such as a private

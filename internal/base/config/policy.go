@@ -9,9 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// LoadPolicy reads the policy that a process trusts from the start, the pinned policy. It is
-// the newest of the chain. The file is a signed policy, or a trust file, which may have the
-// policies before it. A process uses the witnesses of its policies, not those of a trust file.
+// LoadPolicy reads the policy that a process trusts from the start, the pinned policy. It is the newest of
+// the chain. The file is a signed policy, or a trust file, which may have the policies before it. A process
+// uses the witnesses of its policies, and ignores the witnesses in a trust file.
 func LoadPolicy(path string) (*policy.Chain, error) {
 	data, err := userfile.ReadText(path, evidence.MaxTrust+userfile.MaxSpaces)
 	if err != nil {

@@ -55,7 +55,7 @@ func walk(v reflect.Value, path string, secret bool) []setting {
 		if !field.IsExported() || name == "-" {
 			continue
 		}
-		if field.Anonymous && name == "" { // its settings are those of the struct around it, as in TOML
+		if field.Anonymous && name == "" { // as in TOML, its settings belong to the outer struct
 			all = append(all, walk(v.Field(i), path, secret)...)
 			continue
 		}

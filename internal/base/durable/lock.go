@@ -38,8 +38,8 @@ func TryLock(path string, mode fs.FileMode) (*Locked, error) {
 	return openLocked(host{}, path, os.O_RDWR|os.O_CREATE|os.O_APPEND|syscall.O_NOFOLLOW, mode)
 }
 
-// Lock is [TryLock], but waits for the holder. Before it does, it calls waiting, unless that is nil.
-// If ctx ends first, the error wraps both [ErrInUse] and that of ctx.
+// Lock is [TryLock], but waits for the holder. Before it does, it calls waiting, unless that is
+// nil. If ctx ends first, the error wraps both [ErrInUse] and the error of ctx.
 func Lock(ctx context.Context, path string, mode fs.FileMode, waiting func()) (*Locked, error) {
 	pauses := retry.Pauses{First: 5 * time.Millisecond, Longest: 100 * time.Millisecond}
 	for first := true; ; first = false {

@@ -17,8 +17,8 @@ const (
 	partialSuffix = ".partial"
 )
 
-// IsPartial reports whether a name in a directory is that of a file that is being written, or that a
-// crash has left unfinished.
+// IsPartial reports whether a name in a directory belongs to a file that is still being written, or
+// that a crash has left unfinished.
 func IsPartial(name string) bool {
 	return strings.HasPrefix(name, partialPrefix) && strings.HasSuffix(name, partialSuffix)
 }

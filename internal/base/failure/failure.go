@@ -66,7 +66,7 @@ func StatusOf(err error) int {
 	return Failed
 }
 
-// exitStatuser is an error that knows its status, as those of the bus do.
+// exitStatuser is an error that knows its exit status. The errors of the bus are an example.
 type exitStatuser interface {
 	error
 	ExitStatus() int

@@ -23,8 +23,8 @@ type Prober struct {
 	silent sync.Map
 }
 
-// Probe returns nil as soon as one http or https URL answers with a file that has this size, or
-// whose size is not known in advance. It retries nothing. Errors are like those of [Client.Get].
+// Probe returns nil as soon as one http or https URL answers with a file that has this size, or whose size is
+// not known in advance. It retries nothing. It returns the same kinds of error as [Client.Get].
 func (p *Prober) Probe(ctx context.Context, urls []string, size int64) error {
 	if len(urls) == 0 {
 		return errNoURL

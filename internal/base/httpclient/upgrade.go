@@ -14,7 +14,7 @@ type upgrader struct {
 	upgraded sync.Map // the hosts for which that has worked; a firewall may let each attempt wait
 }
 
-// RoundTrip implements [http.RoundTripper]. If both ways fail, the error is that of the first.
+// RoundTrip implements [http.RoundTripper]. If both HTTP and HTTPS fail, it returns the HTTP error.
 func (u *upgrader) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Scheme != "http" || r.URL.Port() != "" || r.Body != nil && r.Body != http.NoBody {
 		return u.next.RoundTrip(r)

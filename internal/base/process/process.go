@@ -19,7 +19,7 @@ type Command struct {
 	// Program is its path; [Beside] finds a program of reprosign.
 	Program string
 	Args    []string
-	// Env has variables, as NAME=value, that the program gets beside those of the caller.
+	// Env lists variables, as NAME=value, that the program gets in addition to the caller's environment.
 	Env []string
 	// Stdin, Stdout and Stderr may be nil.
 	Stdin          io.Reader

@@ -23,8 +23,8 @@ var (
 // Variables are the part of an environment that is about proxies, as NAME=VALUE. They may hold a password.
 type Variables []string
 
-// Current returns those of this process, or nil if it says nothing about a proxy. A variable
-// that is set but empty says that there is none.
+// Current returns the proxy variables of this process, or nil if its environment says nothing about
+// a proxy. A variable that is set but empty means that there is no proxy.
 func Current() Variables {
 	if only(serverNames, os.Environ()) == nil {
 		return nil

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// Pauses are the pauses between attempts. The bound of each is twice that of the one
-// before, from First up to Longest. Between half and all of it is waited, at random,
-// so that the clients of a server that was away do not all come back at once.
+// Pauses are the pauses between attempts. The upper bound of a pause starts at First and doubles
+// each time, up to Longest. Each pause lasts a random time between half the bound and the whole
+// bound, so that the clients of a server that was away do not all come back at once.
 type Pauses struct {
 	First, Longest time.Duration
 

@@ -62,7 +62,7 @@ func Try(saved []byte, wrong error, use func(passphrase []byte) error) (err erro
 	return err
 }
 
-// ForNetHSM returns those of [Passphrases] that a NetHSM can have, or else the first.
+// ForNetHSM returns the results of [Passphrases] that a NetHSM allows. If none fits, it returns the first.
 func ForNetHSM(saved []byte) (possible []string) {
 	const shortest, longest = 10, 200 // bytes
 	for _, p := range Passphrases(saved) {

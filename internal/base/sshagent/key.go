@@ -110,7 +110,7 @@ func (k *Key) ask(ctx context.Context, requests func(agent.Agent) error) error {
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", k.socket)
 	if err != nil {
-		// Not wrapped: callers take errors of the network for those of their server.
+		// The error is not wrapped, because callers would blame a network error on their own server.
 		return fmt.Errorf("%w: %s; start ssh-agent, or correct %s", ErrUnavailable, err.Error(), SocketVariable)
 	}
 	defer conn.Close()

@@ -27,8 +27,8 @@ import (
 type AttachOptions struct {
 	File     string // it may have any name
 	Evidence string
-	// Trust verifies the evidence. Without a policy, that of the evidence does, which detects damage
-	// but no forgery.
+	// Trust verifies the evidence. If Trust has no policy, the policy in the evidence is used. That
+	// detects damage, but not forgery.
 	Trust evidence.Trust
 	// Certificate is the fingerprint of the one whose signature is wanted. Empty means as many as
 	// the format takes, in the policy's order.

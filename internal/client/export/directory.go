@@ -57,8 +57,8 @@ func (m manifest) write(root *os.Root) error {
 	return File{manifestFile, append(data, '\n')}.write(root, true)
 }
 
-// update makes a directory hold these files in place of those of the export before. Other files
-// stay; if one is in the way and force is not set, nothing changes.
+// update replaces the files of the previous export in a directory with these files. It leaves other
+// files alone. If such a file is in the way and force is not set, update changes nothing.
 func update(dir string, files []File, packages edition, before manifest, force bool) error {
 	root, err := openDirectory(dir)
 	if err != nil {

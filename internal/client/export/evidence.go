@@ -136,7 +136,7 @@ func Approved(b *evidence.ApprovedBundle) ([]File, error) {
 }
 
 func (c *collection) addApprovedBundle(b *evidence.ApprovedBundle) error {
-	// It checks the name, which becomes that of a file.
+	// The parser checks the name, which later becomes a file name.
 	d, err := attest.ParseApprovedDecision(b.Decision.Envelope.Payload)
 	if err != nil {
 		return err
@@ -177,9 +177,9 @@ func Preferred(suite string, policies ...*policy.Version) []string {
 	return fingerprints
 }
 
-// Signatures returns one binary signature for each signed artifact, by its name: that of the first
-// preferred certificate that has made one. gpg, gpgv and pacman refuse a file with several signatures
-// unless they have all the keys.
+// Signatures returns one binary signature for each signed artifact, by the artifact's name. It
+// chooses the signature of the first preferred certificate that has signed the artifact. gpg, gpgv
+// and pacman refuse a file with several signatures unless they have all the keys.
 func Signatures(b *evidence.Bundle, preferred []string) map[string][]byte {
 	chosen := map[string][]byte{}
 	for _, fingerprint := range slices.Backward(preferred) {

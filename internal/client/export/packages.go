@@ -43,7 +43,7 @@ type edition struct {
 	Content attest.Digest `json:"content"` // of the sources without their version
 }
 
-// add adds the sources. Their version is higher than that of the edition before if anything in
+// add adds the sources. It gives them a higher version than the previous edition had if anything in
 // them differs, for example because a later reprosign writes them differently.
 func (p *packages) add(to *collection, before edition) edition {
 	now := edition{p.name, p.leastVersion(), p.content()}

@@ -51,7 +51,7 @@ func (p *policies) all() ([]*policy.Version, error) {
 	return chain.Since(0), nil
 }
 
-// askServer follows the policies of the dashboard, or else those of the coordinator.
+// askServer follows the dashboard's policies. Without a dashboard, it follows the coordinator's policies.
 func (p *policies) askServer(ctx context.Context, o Options) error {
 	ask := o.Coordinator
 	whom := "the coordinator"

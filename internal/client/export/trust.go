@@ -41,8 +41,8 @@ type Options struct {
 	// RequireServer makes a failure of either an error. Otherwise it is a warning.
 	RequireServer bool
 
-	// Keyring begins the names of the keyring packages and their files. The default is that of the
-	// export before, or else the origin of the first policy's log.
+	// Keyring is the prefix of the names of the keyring packages and their files. The default is the
+	// prefix of the previous export, or else the origin of the first policy's log.
 	Keyring string
 	// LogURL goes into the tlog-policy.
 	LogURL string
@@ -110,8 +110,8 @@ type keys struct {
 	certificates certificates
 	found        [][]byte // all certificates that were read, not verified
 	boot         bootCertificates
-	// fromFile and fromEvidence say, by fingerprint, where certificates were found. A dashboard has
-	// those of its evidence. The previous export counts as neither.
+	// fromFile and fromEvidence say, by fingerprint, where certificates were found. A certificate from
+	// a dashboard counts as found in evidence. The previous export counts as neither.
 	fromFile, fromEvidence map[string]bool
 	foreign                bool // the directory holds the export of another installation
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// learnApproved records the approvals of files whose names are those of installed packages. files
-// are newest first.
+// learnApproved records the approvals of files whose names match installed packages. The caller
+// passes the newest file first.
 func learnApproved(byName map[string][]*Package, files []query.ApprovedFile) {
 	for _, f := range slices.Backward(files) {
 		status, counts := map[string]Status{"signed": Approved, "withdrawn": Withdrawn}[f.State]

@@ -79,7 +79,7 @@ type Package struct {
 
 	kind        string // of its file, as attest/packaging names it
 	fileVersion string // as in the name of its file
-	source      string // its name; may be empty if it is that of the package
+	source      string // the source's name; may be empty if the package has the same name
 	record      string // for pacman, the name of its directory in the database
 }
 

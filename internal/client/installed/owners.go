@@ -63,7 +63,7 @@ func (s System) within(file string) (string, error) {
 	return file, nil
 }
 
-// chain returns the location of a file and, while that is a symbolic link, that of its target.
+// chain returns the location of a file and, if the file is a symbolic link, the location of each target.
 func (s System) chain(file string) []string {
 	chain := []string{s.locate(file)}
 	for range maxLinks {
@@ -106,7 +106,7 @@ func (s System) resolve(file string) string {
 	return done
 }
 
-// diversion says where dpkg puts a file, unless it is that of one package.
+// diversion says where dpkg puts a file, unless the file belongs to the package that except names.
 type diversion struct{ to, except string }
 
 // diversions reads dpkg's diversions, by the path that packages list.

@@ -67,7 +67,7 @@ func (s selector) fits(p Package) bool {
 		slices.Contains([]string{"", p.Version, p.fileVersion}, s.version) && slices.Contains([]string{"", p.kind}, s.kind)
 }
 
-// named returns the packages that fit. If none has the name, it is taken for that of a source.
+// named returns the packages that fit. If no package has the name, named treats it as a source's name.
 func (s System) named(arg string, w selector) ([]Package, error) {
 	if w.name == "" && w.source == "" {
 		return nil, failure.Usagef("%q contains no package name", arg)

@@ -101,8 +101,8 @@ func (d Dashboard) Search(ctx context.Context, text string) (bus.Found, error) {
 	return found, err
 }
 
-// ReleasesWith returns the decided releases that have a file, newest first: those of a suite, or
-// of all suites for "". It sets only id, suite, source, version, architecture, state and reason.
+// ReleasesWith returns the decided releases that contain a file, newest first. It searches one suite, or all
+// suites if suite is "". It sets only id, suite, source, version, architecture, state and reason.
 func (d Dashboard) ReleasesWith(ctx context.Context, file attest.Digest512, suite string) ([]Listed, error) {
 	var found struct {
 		Releases []Listed `json:"releases"`
@@ -168,8 +168,8 @@ func (d Dashboard) X509Certificate(ctx context.Context, fingerprint string) ([]b
 	return d.source.Get(ctx, "certificates/"+fingerprint+".der", authenticode.MaxCertificate)
 }
 
-// LeafHash asks for the hash of an entry of the log. The error wraps [monitor.ErrMissing] if the log
-// is shorter. It reads no tile, because a cache may still have those of a log that has ended.
+// LeafHash asks for the hash of an entry of the log. The error wraps [monitor.ErrMissing] if the log is
+// shorter. It reads no tile, because a cache may still have the tiles of a log that has ended.
 func (d Dashboard) LeafHash(ctx context.Context, index int64) (tlog.Hash, error) {
 	var entry struct {
 		Hash tlog.Hash `json:"hash"`

@@ -15,8 +15,8 @@ import (
 // pollComparison is the pause between two questions about a comparison that is expected.
 const pollComparison = time.Second
 
-// ComparisonWait is how long a command that has waited for a release also waits for the
-// comparison. That of a small package takes seconds.
+// ComparisonWait is how long a command that has waited for a release also waits for the comparison.
+// Comparing a small package takes seconds.
 const ComparisonWait = time.Minute
 
 // Inquiry asks a coordinator for what explains the outcome of releases.

@@ -38,8 +38,8 @@ func NewUpdater(ctx context.Context, dashboard query.Dashboard, trust evidence.T
 	return &Updater{dashboard, trusts}, nil
 }
 
-// Trusts returns the trust in the newest policy of a dashboard that follows from a trust file, and
-// then that of the file. Evidence must verify with both.
+// Trusts returns two trusts, and evidence must verify with both. The first has the dashboard's
+// newest policy that follows from the trust file. The second is the trust file itself.
 func Trusts(ctx context.Context, dashboard query.Dashboard, trust evidence.Trust) ([]evidence.Trust, error) {
 	policies, err := dashboard.Policies(ctx)
 	if err != nil {

@@ -132,8 +132,8 @@ func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
 	return published, nil
 }
 
-// answer tries the suite's releases of the file, newest first. If none gives a signature, the error
-// is that of the newest.
+// answer tries the suite's releases of the file, newest first. If no release gives a signature,
+// answer returns the error for the newest release.
 func (e *exchange) answer(ctx context.Context) (signature []byte, caveats []string, err error) {
 	releases, err := e.dashboard.ReleasesWith(ctx, e.SHA512, e.suite)
 	if err != nil {

@@ -85,8 +85,8 @@ func prefer[T any](all []T, better func(T) bool) []T {
 	return slices.DeleteFunc(all, func(v T) bool { return !better(v) })
 }
 
-// DetachedBeside returns those of PATH.asc and PATH.sig that hold only signatures which a bundle has
-// over an artifact.
+// DetachedBeside looks at PATH.asc and PATH.sig. It returns each of these paths whose file contains
+// only signatures that the bundle has for the artifact.
 func DetachedBeside(path, artifact string, b *evidence.Bundle) (paths []string) {
 	for _, ending := range []string{ArmoredEnding, BinaryEnding} {
 		if info, err := os.Stat(path + ending); err != nil || !info.Mode().IsRegular() {

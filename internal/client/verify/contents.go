@@ -43,7 +43,7 @@ type Rebuild struct {
 	Outcome   string      `json:"outcome"`
 	Isolation string      `json:"isolation"`
 	Finished  attest.Time `json:"finished"`
-	Differs   bool        `json:"differs,omitzero"` // it built other files than those of the decision
+	Differs   bool        `json:"differs,omitzero"` // its files differ from the files in the decision
 }
 
 // SignedArtifact names an artifact and the certificate of a signature over it.

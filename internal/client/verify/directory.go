@@ -50,8 +50,8 @@ func Directory(dir string, trust evidence.Trust, want Expected, approvals Approv
 
 // check gives the verdict on the files that were added.
 func (d *directory) check(trust evidence.Trust, want Expected, approvals Approvals) *Gate {
-	// An artifact may have any name, also that of a signature or of evidence. So the evidence
-	// is read first, and then decides what each file is.
+	// An artifact may have any name, even the name of a signature or of an evidence file. So check
+	// reads the evidence first, and the evidence then decides what each file is.
 	d.batch = evidence.NewBatch(trust)
 	for _, f := range d.gate.Files {
 		if f.Kind == "" && strings.HasSuffix(f.Path, indexformat.EvidenceEnding) {

@@ -74,7 +74,7 @@ type GateFile struct {
 	Comparison Comparison        `json:"comparison,omitzero"` // of Artifact
 	Attached   attest.Derivation `json:"attached,omitzero"`   // as in [Result]
 	Signatures []Signature       `json:"signatures,omitzero"`
-	Caveats    []string          `json:"caveats,omitzero"` // beyond those of its release
+	Caveats    []string          `json:"caveats,omitzero"` // in addition to the caveats of its release
 
 	name string // Path as it is, with any control characters
 	err  error

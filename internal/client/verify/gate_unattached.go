@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
-// Unattached yields the path of each verified file that does not contain its signature yet, and
-// that of its evidence. dir is the directory that was verified.
+// Unattached yields the path of each verified file that does not contain its signature yet,
+// together with the path of the file's evidence. dir is the directory that was verified.
 func (g *Gate) Unattached(dir string) iter.Seq2[string, string] {
 	return func(yield func(file, evidence string) bool) {
 		for _, f := range g.Files {

@@ -19,8 +19,8 @@ func DecidedName(report *evidence.Report, published string) string {
 	return findName(report.Decision.Artifacts, func(a attest.Agreed) string { return a.Name }, published)
 }
 
-// findName returns the decided name of the member of a set that is published under a name: its short
-// name, or else what GitHub makes of that of only one file.
+// findName returns the decided name of the member of a set that is published under a name. It compares the
+// short names first. Then it compares the names that GitHub gives to assets, where only one file may match.
 func findName[T any](set []T, nameOf func(T) string, published string) string {
 	for _, a := range set {
 		if name := nameOf(a); !attest.IsDerived(name) && outputname.Short(name) == published {

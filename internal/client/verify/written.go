@@ -31,7 +31,7 @@ func Written(dir string, release attest.Digest, files []string, trust evidence.T
 	if d.check(trust, Expected{}, Approvals{}).Verified {
 		return nil
 	}
-	// A signature may be that of another release with the same file, so now all evidence is read.
+	// A signature may belong to another release with the same file, so now read all the evidence.
 	whole, err := Directory(dir, trust, Expected{}, Approvals{})
 	if err != nil {
 		return err

@@ -49,7 +49,7 @@ var (
 )
 
 // Entries yields the entries of the file with this name, in constant memory. Like sha256sum -c, it
-// skips all other lines. A file that is no list has none. Errors are those of r.
+// skips all other lines. A file that is not a list has no entries. All errors come from reading r.
 func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		p := parser{named: listName.MatchString(name), bare: digestName.MatchString(name)}

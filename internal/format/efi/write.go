@@ -26,7 +26,7 @@ func (p *Program) Signed(signatures ...[]byte) (io.Reader, error) {
 	return p.with(le.AppendUint32(nil, sum.value()), entry, table), nil
 }
 
-// checksum is that of PE: the ones' complement sum of all 16-bit words, plus the length of the file.
+// checksum is the PE checksum: the ones' complement sum of all 16-bit words, plus the length of the file.
 type checksum struct{ sum, length uint64 }
 
 // Write implements [io.Writer].

@@ -56,7 +56,7 @@ type field struct {
 	inWord bool
 }
 
-// beginField reads the name of a field, if it is that of a strong hash.
+// beginField reads the name of a field if the field is named after a strong hash.
 func beginField(r *bufio.Reader) field {
 	next, _ := r.Peek(len("SHA256"))
 	for _, hash := range []string{"SHA256", "SHA512"} {

@@ -1,8 +1,8 @@
 // Package lookalike finds built files that a client would take for something else.
 //
-// An OpenPGP signature does not say what kind of file it is for. So the signature of a built
-// file also serves as that of a pacman database, of apt's Release file, of an rpm package or of a
-// Git tag, if the client can read the file as one. docs/spec/what-is-built.md lists the rules.
+// An OpenPGP signature does not say what kind of file it is for. So the signature of a built file
+// also serves as the signature of a pacman database, apt's Release file, an rpm package or a Git
+// tag, if the client can read the file in that format. docs/spec/what-is-built.md lists the rules.
 //
 // The rules follow the clients' parsers, which are far more lenient than their formats. Files
 // are read as streams. The result depends on their bytes alone, so all agents come to the same.

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// FileName is that of the file in a signer's state directory.
+	// FileName is the name of the file in a signer's state directory.
 	FileName = "lost-names.json"
 	// fileMode lets the signer's user read what root has written. The names are public.
 	fileMode = 0o644
@@ -48,7 +48,7 @@ func ofTag(a attest.SigningApproval) Name {
 	return Name{Suite: a.Suite, Source: a.Source, Name: a.Name, Tag: true, SHA256: a.SHA256}
 }
 
-// OfApproval returns the names that an approval takes: that of a tag, and none of a file.
+// OfApproval returns the names that an approval takes. A tag takes its name, and a file takes no name.
 func OfApproval(a attest.SigningApproval) []Name {
 	if a.Kind != attest.ApprovedTag {
 		return nil

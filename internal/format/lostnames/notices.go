@@ -18,10 +18,10 @@ import (
 // servedEvidence matches the end of a [repoevidence.EvidencePath].
 var servedEvidence = regexp.MustCompile(`(^|/)[0-9a-f]{2}/[0-9a-f]{64}\.json$`)
 
-// IsServedEvidence reports whether a path is that of evidence which a repository serves to its clients.
+// IsServedEvidence reports whether a path names evidence that a repository serves to its clients.
 func IsServedEvidence(file string) bool { return servedEvidence.MatchString(filepath.ToSlash(file)) }
 
-// IsNotices reports whether a path is that of a repository's withdrawals and exemptions.
+// IsNotices reports whether a path names the file with a repository's withdrawals and exemptions.
 func IsNotices(file string) bool {
 	return filepath.Base(file) == filepath.Base(repoevidence.NoticesPath(""))
 }

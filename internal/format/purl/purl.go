@@ -113,7 +113,7 @@ func (u *URL) qualify(key, value string) error {
 		u.Distro = value
 	case "repository_url":
 		u.Repository = value
-	case "upstream": // its version follows from that of the package
+	case "upstream": // the source's version follows from the package's version
 		u.Source, _, _ = strings.Cut(value, "@")
 	case "epoch":
 		return u.setEpoch(value)

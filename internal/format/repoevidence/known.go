@@ -18,7 +18,7 @@ var ErrNotExempt = errors.New("the file has no exemption")
 type Known struct {
 	Withdrawals map[attest.Digest][]Withdrawn `json:"withdrawals"` // by the SHA-256 of each covered file
 	Lifted      map[attest.Digest]bool        `json:"lifted"`      // by the digest of the withdrawal
-	// Exemptions, of files and by name, keep their signatures, which must be those of the admins at the time of use.
+	// Exemptions, of files and by name, keep their signatures. The signers must be admins at the time of use.
 	Exemptions []*attest.Envelope `json:"exemptions"`
 }
 

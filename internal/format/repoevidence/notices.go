@@ -19,8 +19,8 @@ type Notices struct {
 	Withdrawals []Withdrawal
 }
 
-// Withdrawal is a withdrawal that covers files. That of a release does not name them, so it comes
-// with the opening of the release, and with the decisions about the request of that opening.
+// Withdrawal is a withdrawal that covers files. The withdrawal of a release does not name the files, so it
+// comes with the opening of the release, and with the decisions about the request of that opening.
 type Withdrawal struct {
 	Decisions []*attest.Envelope `json:"decisions,omitempty"`
 	Opening   *attest.Envelope   `json:"opening,omitzero"`

@@ -149,7 +149,7 @@ func (r *Repository) Publish() error {
 	return nil
 }
 
-// steps are those of publishing. Each can be repeated.
+// steps returns the steps of publishing. Each step can be repeated.
 func (r *Repository) steps() []func() error {
 	return []func() error{r.moveAdded, r.replaceIndex, r.link, r.removeOld}
 }
@@ -216,9 +216,9 @@ func (r *Repository) replaceIndex() error {
 	return durable.ReplaceLink(r.in(current), strconv.Itoa(next))
 }
 
-// touch gives all that was written a time at least a second after that of the current
-// index. HTTP compares times in whole seconds: a client that has the current index
-// would be told that nothing has changed.
+// touch gives every written file a time that is at least a second later than the time of the
+// current index. HTTP compares times in whole seconds, so the server would otherwise tell a client
+// that has the current index that nothing has changed.
 func (r *Repository) touch(next string) error {
 	at := time.Now()
 	if last, err := os.Stat(r.in(current)); err == nil && at.Before(last.ModTime().Add(time.Second)) {

@@ -223,8 +223,8 @@ func (r *Repository) Continue(other *Repository) {
 	}
 }
 
-// NextDate returns the date for the next index: now, or one second after that of the last
-// index if this is later.
+// NextDate returns the date for the next index. The date is now, or one second after the date of
+// the last index, whichever is later.
 func (r *Repository) NextDate(now time.Time) time.Time {
 	now = now.UTC().Truncate(time.Second)
 	if next := r.date.Add(time.Second); now.Before(next) {

@@ -10,7 +10,7 @@ import (
 // HeaderMagic begins a header, and so all data over which rpm verifies a signature.
 const HeaderMagic = "\x8e\xad\xe8\x01\x00\x00\x00\x00"
 
-// The limits are those of rpm. Only the data of the signature header is held in memory.
+// These limits are the same as in rpm. Only the data of the signature header is held in memory.
 const (
 	maxHeaderEntries    = 1<<16 - 1
 	maxHeaderData       = 256<<20 - 1
@@ -54,7 +54,7 @@ func region(tag, entries, dataSize uint32) (first, trailer entry) {
 // header is the structure that both headers of a package have.
 type header struct {
 	start, end int64   // in the file
-	entries    []entry // without that of the region
+	entries    []entry // without the entry for the region
 	data       *io.SectionReader
 }
 

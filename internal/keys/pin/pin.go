@@ -71,8 +71,8 @@ type Try struct {
 }
 
 // Begin waits until no other try is running, and stores the mark. After an error the PIN must not
-// be sent. The errors that wrap [ErrWithheld] are those of [Guard.Check], and one more: the last
-// try got no answer, and the device has counted a wrong PIN since.
+// be sent. The error wraps [ErrWithheld] in the same cases as in [Guard.Check], and in one more
+// case: the last try got no answer, and the device has counted a wrong PIN since.
 //
 // left is a number that falls when the device counts a wrong PIN, such as its remaining tries. For a
 // device that does not tell, it is always the same.
@@ -161,7 +161,7 @@ func (g *Guard) withheld() error {
 		if errors.Is(err, os.ErrNotExist) {
 			return nil
 		}
-		// A mark that cannot be read, such as that of another user, still counts.
+		// A mark still counts if this process cannot read it, for example because another user owns it.
 		mark = strings.TrimSpace(string(data))
 		step = "remove " + g.path()
 	} else if mark == "" {

@@ -56,7 +56,7 @@ func checkNotEmpty(file string, data []byte) error {
 	return nil
 }
 
-// Fingerprint returns that of the signing key, which the policy names.
+// Fingerprint returns the fingerprint of the signing key, which the policy names.
 func (c Certificate) Fingerprint() string { return c.Certificate().Fingerprint() }
 
 // CheckNotRevoked returns an error that says what to do if the certificate is revoked.

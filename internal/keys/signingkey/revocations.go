@@ -62,7 +62,7 @@ func Certificates(keys []Key, state State) []Certificate {
 	return all
 }
 
-// KeepRevocations stores those of some revocations that are about a signer's certificates, so that
+// KeepRevocations stores the revocations in found that are about a signer's certificates, so that
 // [Revocations] returns them from now on. It replaces no file that [State.Use] writes.
 func KeepRevocations(keys []Key, state State, found openpgp.Revocations) error {
 	if len(found) == 0 {
@@ -91,7 +91,7 @@ func filesIn(dir, ending string) []string {
 	return files
 }
 
-// With returns the certificate with those of the revocations that are about it.
+// With returns the certificate together with the revocations in all that are about it.
 func (c Certificate) With(all openpgp.Revocations) Certificate {
 	return Certificate{c.WithRevocations(all), c.File}
 }

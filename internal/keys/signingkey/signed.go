@@ -30,7 +30,7 @@ func (y Ceremony) listSigned(fingerprint string) error {
 	if y.State == "" {
 		return errors.New("listing what the key signed: the signer's state was not found; run this on the signer's machine, or name its settings with --config")
 	}
-	// A decision precedes its signatures. Two passes keep only those of this key in memory.
+	// A decision precedes its signatures. With two passes, only this key's decisions stay in memory.
 	l := listing{Ceremony: y, certificate: fingerprint, suites: map[attest.Digest]string{}}
 	err := y.Facts(l.collect)
 	if err == nil {

@@ -60,8 +60,8 @@ func scopeOf(reason string) (s scope, err error) {
 	return s, err
 }
 
-// namedFiles returns the files that a digest stands for: those of a release, or a file with the
-// values that were derived from it.
+// namedFiles returns the files that a digest stands for. These are either the files of a release,
+// or one file with the values that were derived from it.
 func namedFiles(ctx context.Context, conn *bus.Conn, named attest.Digest) (files reach, err error) {
 	attempts, err := attemptsAt(ctx, conn, named)
 	if errors.Is(err, query.ErrUnknown) {
@@ -77,7 +77,7 @@ func namedFiles(ctx context.Context, conn *bus.Conn, named attest.Digest) (files
 	return files, err
 }
 
-// fileWithDerived returns a file and its derived values. The digest can be that of any of them.
+// fileWithDerived returns a file and its derived values. The digest can identify any of them.
 func fileWithDerived(ctx context.Context, conn *bus.Conn, sha256 attest.Digest) (files reach, err error) {
 	found, err := withdrawable(ctx, conn, query.Target{Digest: sha256})
 	if err != nil {

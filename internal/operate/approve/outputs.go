@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// outputs are the files that [Sign] writes. Those of an earlier approval are replaced, since an image
-// may have the same name every month.
+// outputs are the files that [Sign] writes. Sign replaces the files of an earlier approval, since
+// an image may have the same name every month.
 type outputs struct {
 	signature string // empty for a tag
 	evidence  string

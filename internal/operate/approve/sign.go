@@ -222,8 +222,8 @@ func (q *request) refused(cause error) error {
 	return q.approval.refusal(errors.New(reason.WithoutAskers(cause.Error())))
 }
 
-// checkAbout refuses valid evidence that does not answer this approval. That of an earlier approval
-// does if it is about the same bytes, and its certificate signs for this suite.
+// checkAbout refuses valid evidence that does not answer this approval. It accepts the evidence of an earlier
+// approval if that evidence is about the same bytes, and its certificate signs for this suite.
 func (q *request) checkAbout(r *evidence.ApprovedReport) error {
 	a := q.approval
 	signed := r.Approval

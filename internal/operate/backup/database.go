@@ -31,8 +31,8 @@ const afterLoad = `
 UPDATE reprosign.releases SET announced_at = NULL WHERE state IN ('building', 'held');
 ANALYZE`
 
-// database is the coordinator's. Its zero value is that of a machine without a coordinator, or
-// with a private database that has never run.
+// database is the coordinator's database. The zero value stands for a machine without a
+// coordinator, or with a private database that has never run.
 type database struct {
 	// run runs a client program of PostgreSQL with it.
 	run     func(ctx context.Context, in io.Reader, out io.Writer, program string, args ...string) error

@@ -32,8 +32,8 @@ const witnessTimeout = 10 * time.Second
 
 // Lost is what a restored installation is known to lack. More may be lost that nobody has shown.
 type Lost struct {
-	// Size is that of the largest checkpoint of the ended log that SeenBy has, a witness or an
-	// evidence file. It is zero if nobody has shown one.
+	// Size is the size of the largest checkpoint of the ended log that SeenBy has. SeenBy is a witness
+	// or an evidence file. Size is zero if nobody has shown a checkpoint.
 	Size   int64  `json:"size,omitzero"`
 	SeenBy string `json:"seen_by,omitzero"`
 	// Evidence are files whose decisions are not in the restored log.

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// knownPolicies returns those of the database, and newer ones that the coordinator has pinned.
-// It also returns the serial of the database's newest policy, or of the pinned one if the database has none.
+// knownPolicies returns the policies in the database, and newer policies that the coordinator has pinned. It
+// also returns the serial of the database's newest policy, or of the pinned one if the database has none.
 func knownPolicies(ctx context.Context, in setup.Existing, db database) (_ *policy.Chain, serial uint64, _ error) {
 	stored, err := db.policies(ctx)
 	if err != nil && !in.PrivateDatabase() {

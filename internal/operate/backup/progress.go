@@ -61,7 +61,7 @@ type progress struct {
 	// restored, because the machine has survived.
 	Loads      bool `json:"loads,omitzero"`
 	KeepsFiles bool `json:"keepsFiles,omitzero"`
-	// Units are those of the backup, for a restore that is finished without its file.
+	// Units lists the backup's units, so that a restore can be finished without the backup file.
 	Units []string `json:"units,omitempty"`
 }
 

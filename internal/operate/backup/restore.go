@@ -29,7 +29,7 @@ const maxSettings = 16 << 20
 type RestoreOptions struct {
 	Dir        string   // as in [setup.InitOptions]
 	Identities []string // files with age identities
-	Keys       []string // files with admins' keys, besides those of the installation
+	Keys       []string // files with admins' keys, in addition to the installation's keys
 	Trust      []string // files with policies that may be newer than the backup
 	Evidence   []string // evidence files, and directories with some; their names, withdrawals and revocations stay in force
 	// Database is a file with the connection string of a PostgreSQL server's admin. [Restore] loads

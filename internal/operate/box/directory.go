@@ -107,9 +107,9 @@ func temporaryRoot() string {
 	return memoryRoot
 }
 
-// sweepStale removes the throw-away clusters of dead processes: those of this
-// account whose lock is free. Directories of others are left alone, and so is
-// whatever vanishes meanwhile, since another process may sweep too.
+// sweepStale removes the throw-away clusters of dead processes, which are this account's clusters
+// whose lock is free. It skips the directories of other accounts. It also skips whatever vanishes
+// meanwhile, since another process may sweep too.
 func sweepStale(as account) error {
 	var dirs []string
 	for _, root := range []string{memoryRoot, diskRoot} {

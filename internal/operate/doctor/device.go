@@ -56,7 +56,7 @@ func uncounted(kind setup.Kind) health.Finding {
 	return f
 }
 
-// isSoftware reports whether the address is that of the software HSM which init installs.
+// isSoftware reports whether the address belongs to the software HSM that init installs.
 func isSoftware(url string) bool { return strings.HasPrefix(url, "http://") }
 
 // ExamineHSMBackup reports the age of the last backup of a signer's NetHSM. It warns also if there

@@ -55,7 +55,7 @@ func askAll(ctx context.Context, services []service) []answer {
 	return answers
 }
 
-// findings returns those of the service, and one about the process itself.
+// findings returns the findings of the service, and one finding about the process itself.
 func (a answer) findings() []health.Finding {
 	f := health.Finding{Level: health.Problem, Topic: health.Process, Name: a.name, Role: a.role(), Party: a.party}
 	if a.vital() {

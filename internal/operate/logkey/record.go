@@ -27,7 +27,7 @@ type record struct {
 	Last, First translog.Checkpoint
 	// LastBy and FirstBy name the witnesses that cosigned them.
 	LastBy, FirstBy string
-	// Continues says that the tree of First begins with that of Last.
+	// Continues says that the tree of First begins with the tree of Last.
 	Continues bool
 	// Unconfirmed are later ones than Last that it does not continue, and that lack a quorum.
 	Unconfirmed []translog.Checkpoint

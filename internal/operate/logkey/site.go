@@ -106,9 +106,8 @@ func (r release) String() string {
 	return fmt.Sprintf("%s %s %s (%s), release %v, is %s", r.Source, r.Version, r.Architecture, r.Suite, r.ID, r.State)
 }
 
-// unsigned lists the releases that are decided, or about to be, and not signed yet.
-// Those under a log key before that of the chain's newest policy are left out: they
-// can never be signed.
+// unsigned lists the releases that are decided, or about to be, and not signed yet. It leaves out releases
+// whose policy has an earlier log key than the chain's newest policy, because they can never be signed.
 func (s site) unsigned(ctx context.Context, chain *policy.Chain) ([]release, error) {
 	tooLate := map[uint64]bool{}
 	for _, v := range chain.Since(0) {

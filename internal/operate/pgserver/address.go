@@ -24,8 +24,8 @@ const (
 // noTLS is the sslmode for a server on this machine.
 const noTLS = "disable"
 
-// Address says where a server and its standbys are. It has no secret. Its fields are those of a
-// connection string.
+// Address says where a server and its standbys are. It contains no secret. Its fields have the same
+// meaning as in a connection string.
 type Address struct {
 	Host    string `json:"host" toml:"host"` // separated by commas
 	Port    string `json:"port" toml:"port"` // one, or one for each host

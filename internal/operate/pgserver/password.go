@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 )
 
-// Passwords are those of the processes' logins.
+// Passwords are the passwords with which the processes log in.
 type Passwords struct {
 	Coordinator string `json:"coordinator"`
 	Dashboard   string `json:"dashboard"`

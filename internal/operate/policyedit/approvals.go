@@ -70,8 +70,8 @@ type Approvals struct {
 // IsZero reports whether nothing is to be changed.
 func (a Approvals) IsZero() bool { return len(a.Set)+len(a.Remove) == 0 }
 
-// Apply is a [Change] that comes after those of admins and approvers. It fails if these have left
-// a rule of any suite with too few.
+// Apply is a [Change] that runs after the changes to admins and approvers. It fails if these
+// changes have left a rule of any suite with too few approvers.
 func (a Approvals) Apply(p *policy.Policy) error {
 	if !a.IsZero() {
 		if err := a.change(p); err != nil {

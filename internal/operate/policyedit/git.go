@@ -66,7 +66,7 @@ type Git struct {
 	Images         []string
 	RemoveImages   []string
 	SignedTagsOnly *bool // nil leaves it as it is
-	// Archives are those of a Debian release. They replace the suite's apt archives.
+	// Archives are the archives of a Debian release. They replace the suite's apt archives.
 	Archives []policy.Archive
 }
 

@@ -31,7 +31,7 @@ type Operators struct {
 	LogOperator string
 	// Witnesses are added without a request, for [ParseWitnesses].
 	Witnesses []string
-	// CheckpointInterval replaces that of the policy, and Settle that of every suite, unless they are nil.
+	// CheckpointInterval replaces the policy's value, and Settle every suite's value, unless they are nil.
 	CheckpointInterval, Settle *policy.Seconds
 	// SettleFromQuorum replaces the member of every suite, unless it is nil.
 	SettleFromQuorum *bool

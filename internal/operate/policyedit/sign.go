@@ -53,8 +53,8 @@ func HasSigned(e *attest.Envelope, key attest.VerifierKey) bool {
 // ErrUnknownKey is the error of [LoadKeyOf] for a key that belongs to none of the owners.
 var ErrUnknownKey = errors.New("unknown key")
 
-// LoadKeyOf reads a private key. Its file contains no name, so it gets that of the first owner
-// with the same public key.
+// LoadKeyOf reads a private key. The file contains no name, so the key gets the name of the first
+// owner with the same public key.
 func LoadKeyOf(file string, owners []attest.VerifierKey) (attest.SigningKey, error) {
 	private, err := config.LoadPrivateKey(file)
 	if err != nil {
@@ -77,8 +77,8 @@ func KeyOf(file string, private crypto.Signer, owners []attest.VerifierKey) (att
 	return attest.SigningKey{}, ErrUnknownKey
 }
 
-// LoadKeys reads files with admins' keys: of the draft's own admins, or of those of the policy
-// before, which may be nil. It tells hint whose key each is.
+// LoadKeys reads files with admins' keys. Each key must belong to an admin of the draft or of the
+// policy before, which may be nil. LoadKeys tells hint who owns each key.
 func (d Draft) LoadKeys(files []string, before *Draft, hint func(format string, args ...any)) ([]attest.SigningKey, error) {
 	admins := d.Admins.Keys
 	advice := "an admin of the previous policy signs with --previous"
@@ -120,8 +120,8 @@ func (d *Draft) Sign(keys []attest.SigningKey, again func(admin string)) (err er
 	return nil
 }
 
-// verify verifies that enough of a signed draft's own admins have signed it, and enough of those
-// of the policy before, unless that is nil.
+// verify checks that enough of a signed draft's own admins have signed it. Unless before is nil,
+// enough admins of the previous policy must have signed it too.
 func (d Draft) verify(before *Draft) error {
 	if _, err := policy.Pin(d.Envelope); err != nil || before == nil {
 		return err

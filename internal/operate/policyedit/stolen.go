@@ -16,8 +16,8 @@ import (
 
 // Theft declares keys stolen.
 type Theft struct {
-	// Keys are those of the policy in force or of an earlier one: each as NAME, as ROLE:NAME, or as
-	// the verifier key itself.
+	// Keys names keys of the policy in force or of an earlier policy. Each is written as NAME, as
+	// ROLE:NAME, or as the verifier key itself.
 	Keys  []string
 	Since int64 // the first entry of the log at which they no longer count
 }

@@ -33,7 +33,7 @@ type Template struct {
 	Insecure            bool
 }
 
-// templateData is what the template's text refers to. Its fields hide those of Template with the same names.
+// templateData is what the template's text refers to. Its fields hide Template's fields of the same name.
 type templateData struct {
 	Template
 

@@ -391,7 +391,7 @@ func (p Place) busClients() []string {
 	return append([]string{SignerFile, commandSettings, publisherSettings, monitorSettings}, agents...)
 }
 
-// readExisting reads those of the settings files that exist.
+// readExisting reads the named settings files, and skips the files that do not exist.
 func (p Place) readExisting(names []string) (files []*settingsFile, err error) {
 	for _, name := range names {
 		f, err := readSettings(p.Public(name))

@@ -138,7 +138,7 @@ func addSnapshots(a *policy.Archive, service, directory string, known []debianKe
 type debianKey struct {
 	fingerprint string
 	directory   string // of the archive, on mirrors and in snapshots
-	automatic   bool   // it signs every index, and not only those of one stable release
+	automatic   bool   // it signs every index, not only the indexes of one stable release
 }
 
 // retiredKeys are the archive keys since Debian 8, which signed the first builds with a .buildinfo.

@@ -60,7 +60,7 @@ type HSM interface {
 // SelfSign has a key sign its certificate for Secure Boot.
 type SelfSign func(crypto.Signer) (signingkey.X509, error)
 
-// certificateLife is that of reprosign-signer certify.
+// certificateLife is the same lifetime that reprosign-signer certify gives a certificate.
 const certificateLife = 2 * 365 * 24 * time.Hour
 
 // KeyImport names a key that users trust already. Its zero value names none.

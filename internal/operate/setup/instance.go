@@ -17,8 +17,8 @@ const (
 	instanceState    = "/var/lib/reprosign-rebuilders"
 )
 
-// The nth instance has the nth port and the nth range of user ids for builds. Both are apart from
-// those of init, of witnesses, and of a rebuilder with the default settings.
+// The nth instance has the nth port and the nth range of user ids for builds. Neither overlaps with
+// the ports and user ids that init, witnesses, or a rebuilder with the default settings use.
 const (
 	firstInstancePort = 9700
 	firstInstanceUID  = 210_000

@@ -16,7 +16,7 @@ import (
 type coordinatorSecrets struct {
 	Database databaseAccess `json:"database"`
 	LogKey   string         `json:"log_key"` // PEM
-	// Settings are those of the inviting coordinator, in TOML. Coordinators share streams and
+	// Settings are the inviting coordinator's settings, in TOML. Coordinators share streams and
 	// witnesses, and must treat them alike.
 	Settings string `json:"settings"`
 }

@@ -33,7 +33,7 @@ type JoinOptions struct {
 	// a proxy. Operator is who runs the witness or the rebuilder. All have defaults.
 	Listen, URL, Operator string
 
-	Architecture string // that a rebuilder builds for; empty means that of this machine
+	Architecture string // that a rebuilder builds for; empty means this machine's architecture
 
 	Address string // at which others reach this machine
 

@@ -63,7 +63,7 @@ func planBus(ctx context.Context, g guest) (member, error) {
 	return m, err
 }
 
-// findAddresses finds this host among those of the invitation.
+// findAddresses finds this host among the bus servers that the invitation lists.
 func (h *busHost) findAddresses(ctx context.Context) error {
 	name := h.options.Name
 	if h.joined {

@@ -15,8 +15,8 @@ import (
 // maxServerPEM is the largest size of a file with a server's certificates or key, in bytes.
 const maxServerPEM = 1 << 20
 
-// serverKey returns the content of [Place.natsKey]: that of the options, or else the installed one.
-// Both are checked, because the invitation may have another name or CA now.
+// serverKey returns the content of [Place.natsKey]. It reads the files that the options name, or else the
+// installed file. It checks either, because the invitation may have another name or CA now.
 func (h busHost) serverKey() ([]byte, error) {
 	file := cmp.Or(h.options.Bus.Certificate, h.natsKey())
 	chain, err := userfile.ReadFile(file, maxServerPEM)

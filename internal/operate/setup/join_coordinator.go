@@ -47,7 +47,7 @@ func planCoordinator(ctx context.Context, g guest) (m member, err error) {
 
 func (c furtherCoordinator) settingsFile() string { return c.Public("coordinator.toml") }
 
-// checkPlace refuses a place with another coordinator. That of an interrupted run has our name.
+// checkPlace refuses a place with another coordinator. A coordinator from an interrupted run has our name.
 func (c furtherCoordinator) checkPlace() error {
 	f, err := readSettings(c.settingsFile())
 	if osfile.NameExists(c.Public(AnswersFile)) || err == nil && f.get("name") != c.options.Name {
@@ -87,7 +87,7 @@ func (c furtherCoordinator) member() (member, error) {
 	return m, nil
 }
 
-// settings returns those of the inviting coordinator, with this machine's name, files and addresses.
+// settings returns the inviting coordinator's settings, with this machine's name, files and addresses.
 func (c furtherCoordinator) settings() (s settings.Coordinator, err error) {
 	if err := toml.Unmarshal([]byte(c.secrets.Settings), &s); err != nil {
 		return s, fmt.Errorf("configuration in the invitation: %w", err)
@@ -110,7 +110,7 @@ func (c furtherCoordinator) settings() (s settings.Coordinator, err error) {
 	return s, nil
 }
 
-// isProxy reports whether a URL is not that of a dashboard itself, which has no TLS.
+// isProxy reports whether a URL points to a proxy. A dashboard itself has no TLS.
 func isProxy(url string) bool { return strings.HasPrefix(url, "https://") }
 
 func (c furtherCoordinator) request() (policydiff.JoinRequest, error) {

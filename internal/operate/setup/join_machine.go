@@ -22,7 +22,7 @@ const attestationFile = "attestation.pem"
 
 var isArchitecture = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,31}$`).MatchString
 
-// architectureOf returns the architecture that a request names. For an empty request it is that of this machine.
+// architectureOf returns the architecture that a request names, or else this machine's architecture.
 func architectureOf(r policydiff.JoinRequest) string {
 	if len(r.Architectures) > 0 {
 		return r.Architectures[0]
@@ -30,7 +30,7 @@ func architectureOf(r policydiff.JoinRequest) string {
 	return packaging.Architecture(runtime.GOARCH)
 }
 
-// takeIdentity sets the name and the operator in the options to those of the inviting rebuilder.
+// takeIdentity copies the name and the operator of the inviting rebuilder into the options.
 func (s *rebuilderSecrets) takeIdentity(o *JoinOptions) error {
 	if cmp.Or(o.Name, s.Name) != s.Name || cmp.Or(o.Operator, s.Operator) != s.Operator {
 		return failure.Advise(failure.Usagef("the invitation is for a further machine of rebuilder %s, which has the same name and operator", s.Name),

@@ -28,7 +28,7 @@ const (
 
 // MonitorOptions are the [JoinOptions] of a monitor. Empty ones leave its settings as they are.
 type MonitorOptions struct {
-	Dashboards []string // URLs, besides that of the invitation
+	Dashboards []string // URLs, in addition to the URL in the invitation
 	HSMCounts  []string // URLs of the signers' metrics
 	Webhook    string   // file with the URL to which alarms are posted
 }
@@ -164,8 +164,8 @@ func (w watcher) update(context.Context) ([]content, error) {
 	return append(files, f.content()), f.err
 }
 
-// dashboardsAfter returns the dashboards that replace those of the settings. An invitation knows
-// only one coordinator's, so without the option it adds to them.
+// dashboardsAfter returns the new list of dashboards for the settings. An invitation knows only one
+// coordinator's dashboard, so without the option the result also keeps the earlier dashboards.
 func (w watcher) dashboardsAfter(before []string) []string {
 	if w.options.Monitor.Dashboards != nil {
 		return w.dashboards

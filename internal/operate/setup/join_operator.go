@@ -81,7 +81,7 @@ func (o Operator) member() member {
 	return member{Plan: plan, processes: []Process{p.process()}, settings: p.file, request: o.request}
 }
 
-// adminSettings are those of the command reprosign, which connects as the rebuilder.
+// adminSettings returns the settings of the command reprosign, which connects as the rebuilder.
 func (o Operator) adminSettings() File {
 	p := o.cli(settings.CLI{Role: rebuilderName, Name: o.Name}, rebuilderName, o.Bus, o.CA)
 	return File{p.file, "your configuration for the reprosign command", public, p.encode}

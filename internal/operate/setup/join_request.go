@@ -31,8 +31,8 @@ func (g guest) requestFile(request func() (policydiff.JoinRequest, error)) File 
 	}}
 }
 
-// readRequest reads the party's request. If the installation has changed all keys by which the
-// request names it, it gets those of the invitation. Its checksum stays.
+// readRequest reads the party's request. If the installation has changed all keys by which the request names
+// it, readRequest puts the invitation's keys into the request. The request's checksum stays the same.
 func (j *Joined) readRequest(file string) (err error) {
 	j.RequestFile = file
 	if j.Request, j.Line, err = readRequest(file); err != nil {

@@ -31,7 +31,7 @@ func planSigner(ctx context.Context, g guest) (member, error) {
 	return g.planFirstSigner(ctx, s)
 }
 
-// signerSettings returns those of the signer that has joined here, or new ones without a device.
+// signerSettings returns the settings of the signer that has joined here, or new settings without a device.
 func (g guest) signerSettings(ctx context.Context) (*Signer, error) {
 	o := g.options
 	s, err := ReadSigner(g.Public(SignerFile))

@@ -325,8 +325,8 @@ func (w cosigner) accept(offered *policy.Chain) (pinned, newest *policy.Version,
 	return pinned, newest, w.checkDescent(pinned, offered)
 }
 
-// follow has the witness cosign the log of the accepted policy. The keys that it has stay, because
-// that policy may not be in force yet, except those of logs that a restore has ended.
+// follow has the witness cosign the log of the accepted policy. The witness keeps its other log keys, because
+// that policy may not be in force yet. It drops only the keys of logs that a restore has ended.
 func (w cosigner) follow(pinned *policy.Version, offered *policy.Chain) (changed []string, err error) {
 	if w.trusted.Digest == pinned.Digest {
 		return nil, nil

@@ -51,8 +51,8 @@ func indexKey(suite, index, owner string) SigningKey {
 // approvedComment is in the user id of a key for approvals. gpg and git show it with each signature.
 const approvedComment = "approved, not rebuilt"
 
-// approvedKey returns the key that signs on an approval. Names have no underscores, so no other
-// key has its id, not even that of an index with the name approved.
+// approvedKey returns the key that signs on an approval. Names have no underscores, so no other key
+// has the same id, not even the key of an index with the name approved.
 func approvedKey(suite, owner string) SigningKey {
 	return SigningKey{ID: suite + "_approved", UserID: owner, Approved: true}
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// Addition is how a suite, an index or approvals come into the policy, with one key. The key is that
-// of Certificate if that is set, otherwise the one to import, otherwise a new one.
+// Addition is how a suite, an index or approvals come into the policy, with one key. The key comes
+// from Certificate if that field is set. Otherwise it is the key to import, or else a new key.
 type Addition struct {
 	NewKey
 

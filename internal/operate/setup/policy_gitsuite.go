@@ -92,8 +92,8 @@ func forRPM(s *policy.Suite, key additionKey) error {
 	return nil
 }
 
-// aptArchives returns the archives for a new suite's lists of packages, which only apt
-// resolves: those of the suite like, else those of the first suite that has some, else all.
+// aptArchives returns the archives for a new suite's lists of packages, which only apt resolves. It prefers
+// the apt archives of the suite that like names, then the first suite that has any, and else returns all.
 func aptArchives(p *policy.Policy, like string) []string {
 	apt := func(archives []policy.Archive) (names []string) {
 		for _, a := range archives {

@@ -23,7 +23,7 @@ type Ports struct {
 	HSM         int `toml:"hsm"` // of the software HSM
 }
 
-// DefaultPorts are those of the annotated settings.
+// DefaultPorts are the ports that the annotated settings use.
 var DefaultPorts = Ports{Bus: 4222, Dashboard: 8080, Coordinator: 9464, Signer: 9465, Rebuilder: 9466, Pages: 9467, HSM: 8443}
 
 // freePorts returns the usual ports, or for those that are in use the next free ones.

@@ -25,14 +25,14 @@ var (
 	unitFile = regexp.MustCompile(`^` + unitForm + `\.d(/[\w.-]+\.conf)?$`)
 )
 
-// IsUnit reports whether a name is that of one of our units.
+// IsUnit reports whether a name belongs to one of our units.
 func IsUnit(name string) bool { return unitName.MatchString(name) }
 
 // IsUnitFile reports whether a path in [UnitDirectory] is a drop-in of one of our units, its
 // directory, or the unit that no package has.
 func IsUnitFile(path string) bool { return unitFile.MatchString(path) || path == softHSMUnit }
 
-// EnabledUnits returns those of our units that systemd starts at boot.
+// EnabledUnits returns our units that systemd starts at boot.
 func EnabledUnits() (units []string) {
 	links, _ := filepath.Glob(filepath.Join(unitPath, "*.target.wants", "*")) // the pattern is valid
 	for _, link := range links {

@@ -89,7 +89,7 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 	return c, i.awaitSigner(ctx, s, c.Fingerprint())
 }
 
-// awaitSigner waits until a running signer has loaded a certificate. Its error is that of ctx.
+// awaitSigner waits until a running signer has loaded a certificate. It fails only if ctx ends.
 func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint string) error {
 	within, cancel := context.WithTimeout(ctx, signerTimeout)
 	defer cancel()

@@ -54,7 +54,7 @@ func (in Installation) deviceFiles() []File {
 	return files
 }
 
-// signerDirectories returns those of the signer and its device, which may be the software HSM.
+// signerDirectories returns the directories of the signer and its device, which may be the software HSM.
 func (p Place) signerDirectories(software bool) []Directory {
 	list := []Directory{{p.certificateFile(""), publicDir}, {p.Private("hsm", ""), privateDir}, {p.Private(signerName, ""), privateDir}}
 	if !p.System() {

@@ -25,7 +25,7 @@ const (
 // inventory is what earlier runs have found out, so that a run looks only at what has changed.
 // Without it all evidence is verified again. Evidence that it does not know is never deleted.
 type inventory struct {
-	// Policy is the one with which all evidence verifies, but for that of Invalid.
+	// Policy is the policy with which all evidence verifies, except the evidence for the files in Invalid.
 	Policy  attest.Digest `json:"policy,omitzero"`
 	Invalid set           `json:"invalid"`
 	// BelowThreshold has the files whose evidence verifies, but has fewer operators than Policy requires.

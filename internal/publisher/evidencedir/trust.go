@@ -21,7 +21,7 @@ func (u *update) followPolicies(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Witnesses that the publisher chose for itself are not those of its clients.
+	// The publisher's clients do not use the witnesses that the publisher chose for itself.
 	u.newest, err = verify.Follow(evidence.Trust{Policy: u.Trust.Policy, History: u.Trust.History}, reply.Policies)
 	if err != nil {
 		return fmt.Errorf("following the coordinator's policies: %w", err)

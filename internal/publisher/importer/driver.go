@@ -39,8 +39,8 @@ type tryError struct{ error }
 // Unwrap implements errors.Unwrap.
 func (e tryError) Unwrap() error { return e.error }
 
-// drive follows a release, and replaces it by its next try for as long as it ends in conflict.
-// It returns nil when nothing is left to wait for. Other errors than [tryError] are those of
+// drive follows a release, and replaces it by its next try for as long as it ends in conflict. It
+// returns nil when nothing is left to wait for. Every error other than a [tryError] comes from
 // [publisher.Client.Follow]. With a zero deadline it only looks, and does not wait.
 func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline time.Time) error {
 	for {
@@ -137,9 +137,9 @@ func disputed(f bus.DifferingFile) bool {
 	return results > 1
 }
 
-// Wait is [publisher.Client.Wait] for releases that were just requested. A published package that
-// ends in conflict is first tried in other ways, and its result is that of the last try. The error
-// says that a try could not be requested.
+// Wait is [publisher.Client.Wait] for releases that were just requested. If a published package
+// ends in conflict, Wait first tries it in other ways, and returns the result of the last try. An
+// error means that a try could not be requested.
 func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publisher.WaitOptions) ([]publisher.WaitResult, error) {
 	defer c.Progress.Idle()
 	d := &driver{client: c, catalogs: b.Catalogs, template: b.Template, until: o.Until}

@@ -23,7 +23,7 @@ import (
 // Options say what [Run] requests.
 type Options struct {
 	Suite        string
-	Architecture string // as in the policy; the default is that of this machine
+	Architecture string // as in the policy; the default is this machine's architecture
 	BuildOptions string // DEB_BUILD_OPTIONS
 	Archives     publisher.ArchiveOptions
 
@@ -36,7 +36,7 @@ type Options struct {
 	// Changed has the first run only remember what is published, and request nothing.
 	Changed bool
 
-	// MaxOpen is how many releases may be open at one time, those of earlier runs included.
+	// MaxOpen is how many releases may be open at one time, including the releases of earlier runs.
 	MaxOpen int
 	// State is the file that records what was requested. The default is import-SUITE in the cache.
 	State string

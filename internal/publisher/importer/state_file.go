@@ -19,10 +19,10 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// stateFile is a file with a line for each build that was requested: the source's name, its
-// version with that of a binary-only rebuild, and any, all or (for pacman) binary. A line without
-// the last word, as earlier versions wrote it, stands for both builds. Lines that begin
-// with # are marks, which earlier versions take for unknown sources.
+// stateFile is a file with a line for each build that was requested: the source's name, its version
+// with the suffix of a binary-only rebuild, and any, all or (for pacman) binary. A line without the
+// last word, as earlier versions wrote it, stands for both builds. Lines that begin with # are
+// marks, which earlier versions take for unknown sources.
 type stateFile struct {
 	file *durable.Locked
 	seen map[string]bool

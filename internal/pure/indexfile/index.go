@@ -97,8 +97,8 @@ func (x *Index) IsCalled(name string) bool {
 // OtherRepository is the advice for an index file that belongs to another repository.
 const OtherRepository = "another repository needs its own index (reprosign index add)"
 
-// CheckName returns an error if the index file is that of another repository than the policy
-// names or, if that names none, than the last signed one. signed is nil if there is none.
+// CheckName returns an error unless the index file belongs to the repository that the policy names. If the
+// policy names none, CheckName compares with signed, the last signed index, which is nil if there is none.
 func (x *Index) CheckName(rules *policy.Index, signed *Index) error {
 	if x.Format.Unnamed {
 		return nil

@@ -12,9 +12,9 @@ import (
 // maxAhead is how much later than its decision an index may be dated.
 const maxAhead = 5 * time.Minute
 
-// ErrLaterDate ends a refusal that the same packages in a later file avoid: of a Date that is not
-// later than that of the previous index, or of a decision that a change of the policy has outdated.
-// Released publishers get no code, and recognise the refusal by this text.
+// ErrLaterDate ends a refusal that a publisher can avoid with the same packages in a later file.
+// Either the Date is not later than the Date of the previous index, or a change of the policy has
+// outdated the decision. Released publishers get no code, and recognise the refusal by this text.
 var ErrLaterDate = errors.New("write the index again, with a later Date")
 
 // Dates are the fields Date and Valid-Until of an index. Each is zero if it is missing.

@@ -71,7 +71,7 @@ type Format struct {
 	// its file must begin.
 	Identify func(name, version, architecture string) (knownAs, filePrefix string)
 
-	// recognizes tells an index file from those of all other formats, without validating it.
+	// recognizes tells an index file of this format from files of all other formats, without validating it.
 	recognizes func(content []byte) bool
 	// evidenceOf returns the path of the file that the evidence of an index is named after.
 	evidenceOf func(index string) string

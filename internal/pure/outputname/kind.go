@@ -9,9 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// Kind returns the kind that a file has in the release of a request. It is that of [packaging.KindOf], but
-// for the pacman packages and sdists of a Git tag: nfpm and most of Python's back-ends write the description
-// last, where KindOf does not look. [packaging.Read] refuses a file that has only the name of a pacman package.
+// Kind returns the kind that a file has in the release of a request. It agrees with
+// [packaging.KindOf], except for the pacman packages and sdists of a Git tag: nfpm and most of
+// Python's back-ends write the description last, where KindOf does not look. [packaging.Read]
+// refuses a file that has only the name of a pacman package.
 func Kind(q attest.Request, name string, r io.ReaderAt, size int64) string {
 	kind := packaging.KindOf(r, size)
 	switch {

@@ -27,8 +27,8 @@ var (
 	archive    = regexp.MustCompile(`\.(tar(\.\w+)?|tgz|zip)\z`)
 )
 
-// Decided returns the name under which rebuilders vote on a file of a request. kind is that of
-// [Kind]. The result for the same arguments must never change.
+// Decided returns the name under which rebuilders vote on a file of a request. kind is the result
+// of [Kind]. The result for the same arguments must never change.
 func Decided(q attest.Request, name, kind string) string {
 	if !tagpackage.Applies(q.Recipe) || isUnique(q, name, kind) || IsQualified(name) {
 		return name
@@ -62,8 +62,9 @@ func namesRelease(name, source, version string) bool {
 	return false
 }
 
-// namesOtherRelease reports whether people would take a file for that of another version or project. If it
-// were qualified, hello-1.0.tar.gz could get a second content. hello-ubuntu-22.04.zip names no project.
+// namesOtherRelease reports whether people would think that a file belongs to another version or
+// project. If such a name were qualified, hello-1.0.tar.gz could get a second content.
+// hello-ubuntu-22.04.zip names no project.
 func namesOtherRelease(name, source, kind string) bool {
 	m := anyRelease.FindStringSubmatch(name)
 	if m == nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// Package returns the package that people look for a decided file under, or false if its name tells
-// none. version is that of its release.
+// Package returns the package that people look for a decided file under, or false if the file's
+// name indicates no package. version is the version of the file's release.
 func Package(name, version string) (packaging.FileName, bool) {
 	if IsQualified(name) {
 		return packaging.FileName{}, false

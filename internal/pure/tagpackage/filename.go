@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// architectures are groups of names for the same machines: those of Go, goreleaser and distributions.
+// architectures groups the names that Go, goreleaser and distributions use for the same machines.
 var architectures = [][]string{
 	{"all", "any", "noarch"},
 	{"amd64", "amd64v1", "amd64v2", "amd64v3", "amd64v4", "x86_64", "x86-64", "x64", "64bit", "64-bit"},

@@ -63,7 +63,7 @@ func ServeHTTP(ctx context.Context, server *http.Server, listener net.Listener, 
 		return err
 	case <-ctx.Done():
 	}
-	// A context of its own: that of the process has ended.
+	// The shutdown needs its own context, because the context of the process has ended.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	err := server.Shutdown(ctx)

@@ -25,7 +25,7 @@ type Monitor struct {
 	Log  Log          `toml:"log"`
 }
 
-// WatchedLog is a log to watch. Settings other than Name and URL default to those of the [Monitor].
+// WatchedLog is a log to watch. Settings other than Name and URL default to the values in [Monitor].
 type WatchedLog struct {
 	Name      string `toml:"name"` // in alarms and in the state; empty means URL
 	URL       string `toml:"url"`

@@ -19,7 +19,7 @@ import (
 // keepFiles is how long the cache keeps a file after its last use.
 const keepFiles = 30 * 24 * time.Hour
 
-// Prune removes those of the cache's own entries from a directory that have not changed for long.
+// Prune removes the cache's own entries from a directory if they have not changed for a long time.
 func Prune(dir string, own func(fs.DirEntry) bool) error {
 	files, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

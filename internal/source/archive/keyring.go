@@ -11,8 +11,8 @@ import (
 )
 
 // KeyringFile lies beside a trust file, and has the certificates of its policy's archives. Nobody
-// has to trust it, because the policy has their fingerprints. Its name ends differently from those
-// of the keyrings that users import.
+// has to trust it, because the policy has their fingerprints. Its name has a different extension
+// than the keyrings that users import.
 const KeyringFile = "archives.keyring"
 
 // hostKeyrings are where distributions install the certificates of archives.
@@ -49,7 +49,7 @@ func FindCertificates(archives []policy.Archive, dirs ...string) []byte {
 	return Certificates(copies, fingerprints...)
 }
 
-// Certificates returns those of a keyring that have one of the fingerprints and can be read, in binary form.
+// Certificates returns, in binary form, a keyring's readable certificates that have one of the fingerprints.
 func Certificates(keyring []byte, fingerprints ...string) []byte {
 	var found bytes.Buffer
 	if k, err := openpgp.ReadKeyring(keyring, fingerprints); err != nil || k.Write(&found) != nil {

@@ -50,7 +50,7 @@ func Places(a policy.Archive, architecture, file string, seen ...time.Time) []st
 	return appendNew(urls, fetch.URLs(dirs, file))
 }
 
-// appendNew appends those of more that the list does not have yet.
+// appendNew appends each string in more that the list does not contain yet.
 func appendNew(list, more []string) []string {
 	for _, s := range more {
 		if !slices.Contains(list, s) {
@@ -68,8 +68,8 @@ func snapshotAt(a policy.Archive, at time.Time) string {
 	return a.Snapshots + "/" + at.UTC().Format(buildenv.SnapshotForm)
 }
 
-// PacmanSnapshots returns the URLs at which a pacman archive may be as it was at a time: in the
-// layout of the Arch Linux Archive, and in that of Debian's service.
+// PacmanSnapshots returns the URLs at which a pacman archive may be as it was at a time. One URL follows the
+// layout of the Arch Linux Archive, and the other follows the layout of Debian's service.
 func PacmanSnapshots(a policy.Archive, architecture string, at time.Time) []string {
 	day := at.UTC().Format("2006/01/02")
 	return []string{inArchArchive(a, "repos", day, a.Release, "os", architecture), snapshotAt(a, at)}

@@ -46,8 +46,8 @@ func (f PublishedFile) URLs(archives []policy.Archive) []string {
 	return appendNew(nil, append(mirrors, snapshots...))
 }
 
-// sourceDirectories returns where archives have the request's source. Its packages are usually
-// beside it, also those of a binary-only rebuild, and in the same place in an archive of debug symbols.
+// sourceDirectories returns where archives have the request's source. Its packages are usually beside it,
+// even after a binary-only rebuild. An archive of debug symbols has its packages in the same place.
 func (f PublishedFile) sourceDirectories(archives []policy.Archive) []string {
 	for _, u := range f.sourceURLs() {
 		for _, a := range archives {
@@ -59,7 +59,7 @@ func (f PublishedFile) sourceDirectories(archives []policy.Archive) []string {
 	return nil
 }
 
-// sourceURLs returns those of the .dsc. Upstream's files may be in another archive.
+// sourceURLs returns the URLs of the .dsc. Upstream's files may be in another archive.
 func (f PublishedFile) sourceURLs() []string {
 	for _, s := range f.Request.Recipe.Sources {
 		if strings.HasSuffix(s.Name, ".dsc") {
@@ -94,8 +94,8 @@ func (f PublishedFile) poolDirectories(a policy.Archive) []string {
 // maxUploadDelay is how long after its date a package is looked for in snapshots.
 const maxUploadDelay = 2 * 365 * 24 * time.Hour
 
-// aptSnapshots returns the snapshots that may have the file: that of the request's time, and
-// others at growing distances after the one that had the source, or after the file was made.
+// aptSnapshots returns the snapshots that may have the file. The first is the snapshot at the request's time.
+// Others follow at growing distances after the snapshot that had the source, or after the file was made.
 func (f PublishedFile) aptSnapshots(a policy.Archive) []string {
 	dirs := []string{snapshotAt(a, f.Requested)}
 	since := f.Made

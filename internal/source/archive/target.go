@@ -12,8 +12,8 @@ import (
 // Target is what is to be rebuilt: a published package, or a build that a local file describes.
 type Target struct {
 	Format policy.IndexFormat
-	// Name is that of a source or of one of its packages, and Version that of either. Without a
-	// version the newest one is built.
+	// Name and Version identify a source or one of its packages, and Version may be the version of
+	// either. Without a version, the newest version is built.
 	Name, Version string
 	Architecture  string // of the package, as its package URL says; may be empty
 	// Machine is the architecture of the machines that build. It is empty if only the plan tells.

@@ -139,7 +139,7 @@ func (h *history) useTrees(own *pack, ancestors []string) error {
 	return nil
 }
 
-// parents returns those of the pack's commit, each once.
+// parents returns the parents of the pack's commit, each once.
 func (p *pack) parents() []string {
 	_, parents := commitLinks(p.byID[p.commit].data)
 	slices.Sort(parents)

@@ -37,8 +37,8 @@ type tagRules struct {
 	names   map[string]bool
 }
 
-// newTagRules allows no further tag on the released commit: git describe could prefer it, such as
-// that of a release candidate, and the build would get another version.
+// newTagRules allows no further tag on the released commit. git describe could prefer such a tag,
+// for example the tag of a release candidate, and the build would get another version.
 func newTagRules(want packRequest, release string, ancestors []string) *tagRules {
 	r := &tagRules{commits: map[string]bool{}, names: map[string]bool{}}
 	for _, id := range ancestors {

@@ -18,7 +18,7 @@ type packRequest struct {
 	commit string
 	// A submodule is at path in the tree of the commit parent. Both are empty for the top.
 	parent, path string
-	// historyOf is the commit's own pack if that of its history is needed. Then path begins at the top.
+	// historyOf is the commit's own pack if the request is for its history pack. Then path begins at the top.
 	historyOf *pack
 	// full asks for a history with the trees and files of all ancestors.
 	full bool

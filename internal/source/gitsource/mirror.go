@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// cloneTimeout leaves time for the largest repositories, such as that of Linux.
+// cloneTimeout leaves time for the largest repositories, such as the Linux repository.
 const cloneTimeout = 2 * time.Hour
 
 // anonymous keeps the user's settings and passwords from git. The URL of a mirror is the choice of

@@ -131,7 +131,7 @@ func (p *pack) scanObjects(s *scanner, b *budgets) error {
 	return nil
 }
 
-// packInput counts what is read, and tells faults of the machine from those of the data.
+// packInput counts what is read, and tells faults of the machine from faults in the data.
 type packInput struct {
 	ctx   context.Context
 	r     io.Reader

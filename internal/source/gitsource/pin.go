@@ -181,7 +181,7 @@ func (m *Mirror) Choose(ctx context.Context, revision string) error {
 // abbreviatedID matches what people write for a commit.
 var abbreviatedID = regexp.MustCompile(`^[0-9a-f]{7,64}$`)
 
-// Include pins further commits: those of the words that are tags or ids in this repository. It
+// Include pins further commits, one for each word that is a tag or an id in this repository. It
 // returns the commits that were not pinned before.
 func (m *Mirror) Include(ctx context.Context, words []string) ([]string, error) {
 	var names []string

@@ -56,7 +56,7 @@ func OpenLocal(ctx context.Context, dir string) (*Local, error) {
 	return l, context.Cause(ctx)
 }
 
-// Name returns what [Source.Name] would be. For a linked worktree it is that of the main one.
+// Name returns what [Source.Name] would be. For a linked worktree, it returns the main worktree's name.
 func (l *Local) Name(ctx context.Context) (string, error) {
 	origin, err := l.git.origin(ctx)
 	if err != nil {

@@ -92,7 +92,7 @@ type node struct {
 	parent   *node   // nil at the top
 	children []*node // sorted by name
 	blob     *object // of a file or a link
-	// repository is set for the top directory and for that of a submodule, unless it is skipped.
+	// repository is set for the top directory, and for the directory of each submodule that is not skipped.
 	repository *pack
 	gitlink    string // the commit of a submodule
 }

@@ -84,7 +84,7 @@ type Options struct {
 	// Packages are directories of main packages, such as ./cmd/hello. They replace those that
 	// are found.
 	Packages []string `yaml:"packages"`
-	// Platforms are built besides that of the release's architecture, each as GOOS/GOARCH.
+	// Platforms lists further platforms to build besides the release's architecture, each as GOOS/GOARCH.
 	Platforms []string `yaml:"platforms"`
 	// Toolchain replaces the toolchain line of go.mod, which cannot repeat the go line.
 	Toolchain string `yaml:"toolchain"`

@@ -37,8 +37,8 @@ var unreleased = []string{
 	"test", "testdata", "tests", "third_party", "tools", "vendor",
 }
 
-// unreleasedCommands are those of them that are skipped below cmd too. There the others are
-// names of programs.
+// unreleasedCommands are the names in unreleased that are skipped below cmd too. Below cmd, the
+// other names in unreleased are names of programs.
 var unreleasedCommands = []string{"example", "examples", "internal", "testdata", "vendor"}
 
 // findPrograms returns the programs in dirs. Without dirs, it returns those that users expect.
@@ -207,7 +207,7 @@ func matches(name string, header []byte, cgo bool) bool {
 	return match && err == nil
 }
 
-// releaseTags satisfy constraints such as go1.21, also those of future versions.
+// releaseTags satisfy constraints such as go1.21, including constraints for future versions.
 var releaseTags = func() (tags []string) {
 	for minor := range 100 {
 		tags = append(tags, fmt.Sprintf("go1.%d", minor))

@@ -86,8 +86,8 @@ func (d Downloader) lookUp(ctx context.Context, db database, m module.Version) (
 	return "", errors.New("the answer has no sum")
 }
 
-// locate returns the URL of a database as go does: that of the setting, or of the first proxy
-// that serves the database, or the database's own.
+// locate returns the URL of a database as go does. It prefers the URL in the setting, then the
+// first proxy that serves the database, and then the database's own URL.
 func (d Downloader) locate(ctx context.Context, db database) (string, error) {
 	if db.url != "" {
 		return db.url, nil

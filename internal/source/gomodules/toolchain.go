@@ -15,7 +15,7 @@ const (
 	// oldestDefault is the oldest that a publisher may pin for such a source, so that it cannot
 	// choose one with old vulnerabilities. Raising it would refuse requests of older publishers.
 	oldestDefault = "go1.27.5"
-	// oldestMaintained is the series before that of defaultToolchain. Go fixes only its two newest.
+	// oldestMaintained is the series before defaultToolchain's series. Go fixes only its two newest series.
 	oldestMaintained = "go1.26"
 	// oldestToolchain is the first that was published as a module, and that builds the same
 	// bytes on every system.

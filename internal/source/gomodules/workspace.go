@@ -221,7 +221,7 @@ type replacement struct {
 	dir string
 }
 
-// replacements returns the replace lines by their left side. Those of go.work take precedence.
+// replacements returns the replace lines by their left side. The lines in go.work take precedence.
 func (w *workspace) replacements() map[module.Version]replacement {
 	all := map[module.Version]replacement{}
 	add := func(dir string, lines []*modfile.Replace) {

@@ -53,8 +53,8 @@ type Reference struct {
 // dockerHub has the names of that registry.
 var dockerHub = []string{"docker.io", "index.docker.io", "registry-1.docker.io"}
 
-// ParseReference reads REGISTRY/NAME[:TAG]@sha256:DIGEST, and ignores the tag. Errors are those
-// of [policy.CheckImage].
+// ParseReference reads REGISTRY/NAME[:TAG]@sha256:DIGEST, and ignores the tag. It returns the
+// errors of [policy.CheckImage].
 func ParseReference(s string) (Reference, error) {
 	if err := policy.CheckImage(s); err != nil {
 		return Reference{}, err
@@ -76,7 +76,7 @@ type Client struct {
 	// Credentials returns the content of a file as skopeo login and docker login write it. If it
 	// is nil, or has no entry for an image, the download is anonymous.
 	Credentials func() ([]byte, error)
-	// Architecture is that of the machine, as Go names it.
+	// Architecture is the machine's architecture, as Go names it.
 	Architecture string
 	// MaxBytes bounds the layers of an image together, before and after decompression.
 	MaxBytes int64

@@ -20,7 +20,7 @@ const (
 	maxEnv      = 512      // environment variables
 )
 
-// Media types of the OCI image format, and those of Docker that it was made from.
+// These are the media types of the OCI image format, and the Docker media types that it was made from.
 var (
 	manifestTypes = []string{
 		"application/vnd.oci.image.index.v1+json",

@@ -19,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/download"
 )
 
-// Directories below that of the downloads.
+// These are subdirectories of the download directory.
 const (
 	npmDir    = "npm"
 	cargoDir  = "cargo"

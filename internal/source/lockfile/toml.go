@@ -12,7 +12,7 @@ import (
 // Limits of a lock file in TOML.
 const (
 	maxTOMLMarks = 1 << 20 // commas, dots, equals signs and opening brackets, for each of which the parser may keep a node
-	maxTOMLKey   = 512     // bytes of a key with those of its tables
+	maxTOMLKey   = 512     // bytes of a key, including the names of the tables that contain it
 )
 
 // table is the document, or an element of an array of tables. The library's decoder is not used,

@@ -53,8 +53,8 @@ type Sources struct {
 	tops map[string]string
 }
 
-// AddFile adds a source: a tar or zip archive, or a file whose name ends like that of a lock
-// file. It passes over other files. After an error, nothing of the source was added.
+// AddFile adds a source: a tar or zip archive, or a file whose name ends like the name of a lock
+// file. It skips other files. If it returns an error, it has added nothing of the source.
 func (s *Sources) AddFile(ctx context.Context, source, file string) error {
 	f, err := os.Open(file)
 	if err != nil {

@@ -43,8 +43,8 @@ func (f *buildFile) addLock(name string) error {
 	return nil
 }
 
-// resolveLocks makes the paths of the lock files begin at the top of the repository. That of a
-// workspace is above its members.
+// resolveLocks makes the paths of the lock files begin at the top of the repository. The lock file
+// of a workspace is in a directory above the workspace's members.
 func (f *buildFile) resolveLocks(subdirectory string) error {
 	for _, names := range [][]string{f.locks, f.goLocks} {
 		for i, name := range names {
@@ -56,8 +56,8 @@ func (f *buildFile) resolveLocks(subdirectory string) error {
 	return nil
 }
 
-// LockPaths returns the lock files that a build file in a subdirectory names, and the module files beside those of Go.
-// They begin at the top. It returns none for an invalid build file, which [Read] refuses.
+// LockPaths returns the lock files that a build file in a subdirectory names, and the module file beside each
+// Go lock file. The paths begin at the top. It returns none for an invalid build file, which [Read] refuses.
 func LockPaths(buildFile []byte, subdirectory string) []string {
 	f, err := parseBuildFile(buildFile, NewestRules)
 	if err != nil || f.resolveLocks(subdirectory) != nil {
@@ -70,7 +70,7 @@ func LockPaths(buildFile []byte, subdirectory string) []string {
 	return paths
 }
 
-// addGoLocks adds the modules of further sums files to those of the go.mod at the top, if there is one.
+// addGoLocks adds the modules of further sums files to the modules of the top go.mod, if that file exists.
 func (p *Project) addGoLocks(tree fs.FS, f buildFile) error {
 	if f.goLocks == nil {
 		return nil

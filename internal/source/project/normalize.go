@@ -16,7 +16,7 @@ var normalizeArchives string
 // normalizeRequirements has zstd too, since a pattern does not tell how its files are compressed.
 var normalizeRequirements = []requirement{{name: "python3"}, {name: "zstd"}}
 
-// unlikeInPython finds what Python's patterns and those of outputs read differently.
+// unlikeInPython finds syntax that means one thing in Python's patterns and another in output patterns.
 var unlikeInPython = regexp.MustCompile(`\\|\[[!^]`)
 
 func checkNormalizePattern(pattern string) error {

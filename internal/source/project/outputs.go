@@ -38,10 +38,9 @@ func expandPattern(pattern, name, version string) string {
 // HasOutputs reports whether the build file names outputs.
 func (p *Project) HasOutputs() bool { return p.outputs != nil }
 
-// FindOutputs returns the paths in the built checkout that the build file's outputs match, sorted.
-// Each is a regular file, or a link to one, and their last elements differ. built must refuse
-// links that leave it, as that of an [os.Root] does. Apart from that of ctx, every error is the
-// fault of the source.
+// FindOutputs returns the paths in the built checkout that the build file's outputs match, sorted. Each is a
+// regular file, or a link to one, and their last elements differ. built must refuse links that leave it, as
+// the file system of an [os.Root] does. Apart from the error of ctx, every error is the fault of the source.
 func (p *Project) FindOutputs(ctx context.Context, built fs.FS, name, version string) ([]string, error) {
 	metered := &meter{ctx: ctx, tree: built}
 	found, err := p.findOutputs(metered, name, version)

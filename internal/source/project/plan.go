@@ -35,7 +35,7 @@ const MaxInput = 4 << 30
 type Options struct {
 	// Source and Version may be empty. They then are the tree's or else the repository's name, and the tag's version.
 	Source, Version string
-	// Architecture is that of the machines that build; see [Architecture].
+	// Architecture is the architecture of the machines that build; see [Architecture].
 	Architecture string
 	// If Rules are zero, the recipe names the earliest version that builds the tree as the newest does.
 	Rules Rules

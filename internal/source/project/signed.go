@@ -22,7 +22,7 @@ type Choices struct {
 
 // CheckSignedRelease refuses the choices by which a publisher could release something that the
 // tag's signer did not mean. Publishers and rebuilders call it for a source that has tag keys.
-// archives are those of the suite. It does not check the signature.
+// archives are the suite's archives. CheckSignedRelease does not check the signature.
 func CheckSignedRelease(c Choices, archives []policy.Archive) error {
 	version := gitsource.TagVersion(c.Tag)
 	switch {
@@ -40,8 +40,8 @@ func CheckSignedRelease(c Choices, archives []policy.Archive) error {
 var plainVersion = regexp.MustCompile(`(?i)\A\d{1,8}([._-]\d{1,8}){0,4}([._-]?(a|b|c|p|rc|alpha|beta|pre|post|dev)[._-]?\d{0,8}){0,2}\z`)
 
 // RestrictSignedTree is the part of [CheckSignedRelease] that requires the tree. It refuses a
-// directory that the tree does not give the source. Of earlier tags that none of keys has signed, it
-// leaves only version numbers; the results are those of [gitsource.Tree.RestrictTags].
+// directory that the tree does not give the source. Of earlier tags that none of keys has signed,
+// it leaves only version numbers. It returns the results of [gitsource.Tree.RestrictTags].
 func RestrictSignedTree(ctx context.Context, tree *gitsource.Tree, rules Rules, c Choices, keys []policy.TagKey) (hidden, blanked []string, err error) {
 	if err := checkSignedDirectory(tree, rules, c.Source, c.Subdirectory); err != nil {
 		return nil, nil, err

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 )
 
-// maxNeeds keeps the list of packages within that of a build file.
+// maxNeeds keeps the list of packages short enough for a build file.
 const maxNeeds = 100
 
 // literalName matches the name of a library, header or program that has no variable in it.

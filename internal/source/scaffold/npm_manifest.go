@@ -143,7 +143,7 @@ func (p *npmPackage) isPublished(t *tree) bool {
 		slices.ContainsFunc(p.entryPoints(), func(file string) bool { return file != "index.js" })
 }
 
-// npmPackages returns the package at the top, and those of its workspace that are published.
+// npmPackages returns the package at the top, and the published packages of its workspace.
 func npmPackages(t *tree) (top *npmPackage, published []*npmPackage, err error) {
 	if !t.has("package.json") {
 		return nil, nil, nil

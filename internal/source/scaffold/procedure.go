@@ -100,7 +100,7 @@ func (p procedure) checksums() string {
 	return group(checksumsName, p.text)
 }
 
-// products are recognized by the names of files. Those of systems alone would also match the jobs that test.
+// products are recognized by file names. The name of a system alone would also match the jobs that test.
 var products = []struct {
 	name string
 	sign *regexp.Regexp

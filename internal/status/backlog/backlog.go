@@ -49,7 +49,7 @@ type Load struct {
 	Lane
 
 	Started  int // they count against the quota
-	Starting int // those of Started that a coordinator is about to open
+	Starting int // how many of Started a coordinator is about to open
 }
 
 // Rebuilder is what the heartbeats say of a rebuilder, and how much work it has.

@@ -155,7 +155,7 @@ func requiredIf(is bool) part {
 	return none
 }
 
-// voter is a rebuilder or an approver. Those of one operator count once.
+// voter is a rebuilder or an approver. Voters with the same operator count once.
 type voter struct {
 	key      attest.VerifierKey
 	operator string
@@ -178,7 +178,7 @@ func (k ByKeys) among(voters []voter, threshold int, entry int64) part {
 	return spare
 }
 
-// decided reports whether a key is that of a decision's signer, of its log, or of one of the log's witnesses.
+// decided reports whether a key belongs to a decision's signer, to its log, or to one of the log's witnesses.
 func (k ByKeys) decided(p *policy.Policy, signer string) bool {
 	return k.isOf(p.SignerKey, signer) || k.has(p.Log.Key) ||
 		slices.ContainsFunc(p.Witnesses.Keys, func(w policy.Witness) bool { return k.has(w.Key) })

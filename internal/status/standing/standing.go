@@ -37,8 +37,8 @@ type Try struct {
 	Signed  bool
 }
 
-// Counted returns those tries of one version that count, the one with the worst result first.
-// Its result is that of the package. The tries must be in the order of their openings.
+// Counted returns the tries of one version that count, with the worst result first. The result of
+// that first try is the result of the package. The tries must be in the order of their openings.
 //
 // Debian builds a source in two parts, any and all; a release of the whole source is a try of
 // both. For each part, only the newest binary-only rebuild counts. Of its tries, an equal one

@@ -55,7 +55,7 @@ func ShiftFile(t Time, sign int64) Time {
 
 // clockEdits are the places where the standard library exchanges a time with the kernel.
 var clockEdits = []struct{ file, old, new string }{
-	// Now returns before this line if the clock is that of testing/synctest.
+	// Now returns before this line if it uses the fake clock of testing/synctest.
 	{"time/time.go", "mono -= startNano\n", "mono -= startNano\n\tsec += ahead\n"},
 	{"os/stat_linux.go", "time.Unix(fs.sys.Mtim.Unix())", "time.ShiftFile(time.Unix(fs.sys.Mtim.Unix()), 1)"},
 	{"os/file_posix.go", "t.UnixNano()", "time.ShiftFile(t, -1).UnixNano()"},

@@ -14,7 +14,7 @@ import (
 
 // host is what a [Machine] has that runs systemd.
 type host struct {
-	root   string    // its files; /usr is that of the test's machine, with our package on top
+	root   string    // its files; /usr comes from the test's machine, with our package on top
 	cgroup string    // holds all its services
 	nspawn *exec.Cmd // nil while the power is off
 	init   string    // process id of its systemd

@@ -1,5 +1,5 @@
-// Package wiretest holds the messages and answers of today, with every member
-// that they can have, against those of released versions.
+// Package wiretest compares today's messages and answers, with every member that they can have,
+// with the messages and answers of released versions.
 package wiretest
 
 import (

@@ -1,7 +1,7 @@
 // Package fetchtest holds the faults of mirrors that every user of package fetch must handle.
 //
-// Call [Run]. The mirrors are HTTP servers on connections in memory, and time is that of package
-// synctest, so that pauses and timeouts take no time.
+// Call [Run]. The mirrors are HTTP servers on connections in memory. The tests use the fake clock
+// of package synctest, so that pauses and timeouts take no time.
 package fetchtest
 
 import (

@@ -42,7 +42,7 @@ func (m *mirrors) start(t *testing.T) *http.Client {
 	return client
 }
 
-// onlyFile is a file system in which every name is that of one file.
+// onlyFile is a file system in which every name opens the same file.
 type onlyFile string
 
 // Open implements [http.FileSystem].

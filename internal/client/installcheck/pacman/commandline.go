@@ -19,8 +19,8 @@ type commandLine struct {
 	targets        []string
 }
 
-// parentCommandLine returns the zero value if the parent is another program than pacman, if its
-// paths are those of another root directory, or if /proc is missing.
+// parentCommandLine returns the zero value if the parent process is not pacman, if the parent
+// resolves paths in another root directory, or if /proc is missing.
 func parentCommandLine() commandLine {
 	parent := filepath.Join("/proc", strconv.Itoa(os.Getppid()))
 	text, err := os.ReadFile(filepath.Join(parent, "cmdline"))

@@ -28,8 +28,8 @@ const startTimeout = time.Minute
 // its start, such as that for the routes of a cluster.
 const listenerTimeout = 2 * time.Second
 
-// Options are the settings of a NATS server that depend on the machine. They replace those
-// of the configuration text, which holds everything else, such as users and permissions.
+// Options are the settings of a NATS server that depend on the machine. They replace the same
+// settings in the configuration text, which holds everything else, such as users and permissions.
 type Options struct {
 	// Dir is the directory for JetStream's data. It is required and replaces store_dir.
 	Dir string

@@ -28,7 +28,7 @@ type BuildInfo struct {
 	Packages        archive.Packages
 	Files           []attest.Source // that were built, without URLs
 
-	built     string // the version with that of a binary-only rebuild
+	built     string // the version, with the suffix of a binary-only rebuild
 	date      time.Time
 	path      string // of the unpacked source; empty if it is not recorded
 	entry     string // what a binary-only rebuild has put before the changelog

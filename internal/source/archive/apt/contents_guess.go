@@ -15,7 +15,7 @@ var otherNames = map[string]string{
 	"z": "zlibg", "zlib": "zlibg", "bzlib": "bz", "pam": "pamg",
 }
 
-// The plus signs of libxml++ count, and that of gtk+-3.0 does not.
+// These patterns keep the plus signs of libxml++, but remove the plus sign of gtk+-3.0.
 var (
 	punctuation = regexp.MustCompile(`\Alib|\b\+-|[^a-z0-9+]`)
 	nonLetters  = regexp.MustCompile(`\Alib|\b\+-|[^a-z+]`)
@@ -56,7 +56,7 @@ func (g guesser) of(n Need) []string {
 	return names
 }
 
-// library drops parts from the end of a name until it is that of a package: wayland-client is in libwayland-dev.
+// library drops parts from the end of a name until it matches a package: wayland-client is in libwayland-dev.
 func (g guesser) library(name string) []string {
 	for stem := name; stem != ""; stem = stem[:max(0, strings.LastIndexAny(stem, "-_."))] {
 		exact := punctuation.ReplaceAllString(stem, "")

@@ -115,7 +115,7 @@ func (b *binary) rebuild() string {
 	return b.version[at:]
 }
 
-// build returns the version of the source with that of a binary-only rebuild.
+// build returns the version of the source, followed by the suffix of a binary-only rebuild, such as +b1.
 func (b *binary) build() string { return b.sourceVersion + b.rebuild() }
 
 // readBinaries reads a list of packages. It leaves out irregular ones, whose names must not

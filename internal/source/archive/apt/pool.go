@@ -78,8 +78,8 @@ func poolOf(architecture string, packages map[string]*binary, others []*binary) 
 }
 
 // installBuilder chooses what every build of a source package has. debians says that Debian's own
-// builders are meant. Those of Debian 12 have usr-is-merged where apt would take usrmerge, and so
-// keep /usr unmerged. Version 38 no longer allows that.
+// builders are meant. The builders of Debian 12 have usr-is-merged where apt would take usrmerge,
+// and so keep /usr unmerged. Version 38 no longer allows that.
 func (p *pool) installBuilder(debians bool) error {
 	names := p.withEssential("build-essential", "fakeroot")
 	if b := p.packages["usr-is-merged"]; debians && b != nil && packaging.CompareVersions(b.version, "38~") < 0 {
@@ -88,7 +88,7 @@ func (p *pool) installBuilder(debians bool) error {
 	return p.install(names)
 }
 
-// withEssential returns the names with those of the essential packages, sorted.
+// withEssential adds the names of the essential packages to names, and returns the sorted list.
 func (p *pool) withEssential(names ...string) []string {
 	for name, b := range p.packages {
 		if b.essential {

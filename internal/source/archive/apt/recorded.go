@@ -21,7 +21,7 @@ const addServices = "the admins can add Debian's with reprosign policy edit --sn
 
 // record names the .buildinfo of a build.
 type record struct {
-	source, version string // the version has that of a binary-only rebuild
+	source, version string // the version includes the suffix of a binary-only rebuild
 	kind            archive.Packages
 	published       []*binary // that it must describe; none if the archives have replaced them
 }

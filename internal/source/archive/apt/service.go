@@ -43,7 +43,8 @@ func (a *Catalog) recordOutage(ctx context.Context, service string, cause error)
 	return a.outages[service].err
 }
 
-// download returns a small file of a service. The error is [fetch.ErrNotFound], [ErrUnavailable] or that of ctx.
+// download returns a small file of a service. It fails with [fetch.ErrNotFound], [ErrUnavailable]
+// or the error of ctx.
 func (a *Catalog) download(ctx context.Context, service, path string, limit int64) (data []byte, err error) {
 	if o := a.outages[service]; o.err != nil && time.Since(o.since) < servicePause {
 		return nil, o.err

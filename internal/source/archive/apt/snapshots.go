@@ -61,7 +61,7 @@ func (h *history) searchSnapshots(ctx context.Context) error {
 			return err
 		}
 	}
-	// The release that has most of the packages is that of the builder.
+	// The builder ran the release that has most of the packages.
 	slices.SortStableFunc(lines, func(a, b *timeline) int { return b.looks[0].recorded - a.looks[0].recorded })
 	now := time.Now().Truncate(time.Minute)
 	for _, horizon := range horizons {

@@ -26,8 +26,8 @@ const (
 	silentDevtools = "20210202-3"
 )
 
-// addConfig adds the makepkg.conf that a package was built with. That of devtools is not in the
-// build environment: devtools is installed outside of it.
+// addConfig adds the makepkg.conf that a package was built with. The makepkg.conf of devtools is
+// not in the build environment, because devtools is installed outside of that environment.
 func (p *planner) addConfig(ctx context.Context, plan *archive.Plan, build packaging.BuildInfo) error {
 	devtools, err := p.findDevtools(ctx, build)
 	if err != nil || devtools.Name == "" {

@@ -40,7 +40,7 @@ type candidate struct {
 }
 
 // candidates returns where to look for a package: first where a database lists it. A package
-// without architecture may be for any, or for that of the machines that build.
+// without architecture may be for any, or for the architecture of the machines that build.
 func (a *Catalog) candidates(wanted packaging.InstalledPackage) []candidate {
 	if wanted.Architecture == "" {
 		forAny := wanted

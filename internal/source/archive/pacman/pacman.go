@@ -27,7 +27,7 @@ type Catalog struct {
 	client fetch.Client
 	// keyring has the certificates of all archives, for the rebuilders.
 	keyring []byte
-	// keys are those of each archive, by its name.
+	// keys holds the keyring of each archive, by the archive's name.
 	keys   map[string]openpgp.Keyring
 	places []place
 }

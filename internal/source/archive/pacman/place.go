@@ -23,7 +23,7 @@ type place struct {
 	// index names the place in a list. Rebuilders look at the same URLs; see [archive.Places].
 	index buildenv.Index
 	urls  []string // none for inAllVersions, where they depend on the package
-	// packages are those of its database, by name. Not every place has one.
+	// packages holds the packages in the place's database, by name. Not every place has a database.
 	packages map[string]repoindex.Entry
 }
 
@@ -50,7 +50,7 @@ func (p place) directories(name string) []string {
 	return p.urls
 }
 
-// paths returns where a package may be that no database lists. A mirror's URL may be that of a
+// paths returns where a package may be that no database lists. A mirror's URL may point to a
 // directory with all versions, which has bash in b/bash.
 func (p place) paths(wanted packaging.InstalledPackage) []string {
 	directories := []string{""}
@@ -93,9 +93,9 @@ func (a *Catalog) readDatabase(ctx context.Context, p *place) error {
 	return nil
 }
 
-// addSnapshots adds the archives as they were around a build, unless the mirrors still list all
-// its packages. Arch Linux takes one snapshot a day, so a build can have packages of the one before
-// or after. Only one database is read: that of extra has 8 MB.
+// addSnapshots adds the archives as they were around a build, unless the mirrors still list all its
+// packages. Arch Linux takes one snapshot a day, so a build can have packages of the snapshot
+// before or after. addSnapshots reads only one database, because the database of extra has 8 MB.
 func (a *Catalog) addSnapshots(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) error {
 	removed := func(wanted packaging.InstalledPackage) bool {
 		return !slices.ContainsFunc(a.places, func(p place) bool { _, ok := p.entry(wanted); return ok })

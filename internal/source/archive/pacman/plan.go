@@ -41,7 +41,7 @@ func (a *Catalog) Plan(ctx context.Context, t archive.Target) ([]archive.Plan, e
 	return []archive.Plan{plan}, nil
 }
 
-// planPublished plans to rebuild a published package. The name may be that of its PKGBUILD.
+// planPublished plans to rebuild a published package. The caller may also pass the name of its PKGBUILD.
 func (a *Catalog) planPublished(ctx context.Context, wanted packaging.InstalledPackage, unattended bool) (archive.Plan, error) {
 	if wanted.Name == "" || strings.Contains(wanted.String(), "/") {
 		return archive.Plan{}, fmt.Errorf("%q is not the name of a package", wanted)
@@ -178,7 +178,7 @@ func (p *planner) published(ctx context.Context, wanted packaging.InstalledPacka
 		return nil, fmt.Errorf("no archive of the suite lists package %s; if it was removed, also specify its version", wanted.Name)
 	}
 	file, err := p.get(ctx, wanted)
-	// The name may be that of a PKGBUILD alone.
+	// The name may belong only to a PKGBUILD, and to no package.
 	for _, name := range slices.Sorted(maps.Keys(p.listed(wanted.Name, ""))) {
 		if source, _ := p.Find(name, ""); errors.Is(err, errNoPackage) && source.Name == wanted.Name && name != wanted.Name {
 			file, err = p.get(ctx, packaging.InstalledPackage{Name: name, Version: wanted.Version})
@@ -304,7 +304,7 @@ func buildOf(packages []string) (packaging.BuildInfo, error) {
 	return first, nil
 }
 
-// architectureOf returns that of the machine. Packages for any are built on one, too.
+// architectureOf returns the build machine's architecture. Even a package for any is built on some machine.
 func architectureOf(installed []packaging.InstalledPackage) string {
 	for _, p := range installed {
 		if p.Architecture != "any" {

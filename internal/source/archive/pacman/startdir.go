@@ -19,7 +19,7 @@ const ConfigName = "makepkg.conf"
 
 const escapePrefix = "escaped-"
 
-// checkName returns an error unless name is that of a file in the directory itself.
+// checkName returns an error unless name refers to a file directly in the directory.
 func checkName(name string) error {
 	if name == "" || name == "." || name == ".." || strings.Contains(name, "/") || strings.ContainsFunc(name, unicode.IsControl) {
 		return fmt.Errorf("%.200q is not the name of a file beside the PKGBUILD", name)

@@ -74,8 +74,8 @@ func (a *Catalog) spelling(name string) string {
 	return name
 }
 
-// checkArchitecture compares the architecture of a URL with that of its package, or of any
-// package of its source. For an old version it takes the present one, if there is one.
+// checkArchitecture compares the architecture in a URL with the architecture of its package, or of any
+// package of its source. For an old version, it compares with the present version, if there is one.
 func (a *Catalog) checkArchitecture(u purl.URL, name string, listed map[string]repoindex.Entry) error {
 	old := len(listed) == 0
 	if old {

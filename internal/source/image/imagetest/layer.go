@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Entry is an entry of a layer. A Size of zero stands for that of Content.
+// Entry is an entry of a layer. A Size of zero stands for the length of Content.
 type Entry struct {
 	tar.Header
 

@@ -154,7 +154,7 @@ func (p target) overrideIn(build *node) *node {
 	return nil
 }
 
-// flags returns those of go build. -trimpath keeps the rebuilder's directories out of the program.
+// flags returns the flags for go build. -trimpath keeps the rebuilder's directories out of the program.
 func (s scope) flags(setting func(key string) *node) []string {
 	args := []string{"-trimpath"}
 	for _, flag := range s.texts(setting("flags")) {

@@ -25,7 +25,7 @@ const MakeOut = "mkdir " + Out + "; echo '*' >" + Out + "/.gitignore # or go mar
 // Project is the tree that a configuration belongs to.
 type Project struct {
 	Tree fs.FS
-	// Name is that of the source, and Module the path in go.mod.
+	// Name is the source's name, and Module is the path in go.mod.
 	Name, Module string
 	// Workflows are the texts of those for GitHub.
 	Workflows []string
@@ -63,7 +63,7 @@ type translator struct {
 	work         int // see [MaxWork]
 }
 
-// Translate returns nil for a configuration that skips all builds, as that of a library does.
+// Translate returns nil for a configuration that skips all builds, as a library's configuration does.
 func Translate(text string, p Project) (*Release, error) {
 	config, err := yamlnode.Parse(text)
 	if err != nil {

@@ -33,7 +33,7 @@ type step struct {
 	blocks map[*plan]block
 }
 
-// steps returns those of all targets, in an order that keeps that of each.
+// steps returns the steps of all targets, and keeps the order of each target's own steps.
 func (l *loop) steps() []step {
 	var all []step
 	for stage := range packaging + 1 {

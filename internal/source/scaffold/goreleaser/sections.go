@@ -60,7 +60,7 @@ func (t *translator) setChecksums(s scope) {
 		return
 	}
 	name := s.with(fields{"Algorithm": "sha256"}).textOr(c.Get("name_template"), "{{.ProjectName}}_{{.Version}}_checksums.txt")
-	// The setting has no variable for the tag. That of a Go module begins with v.
+	// The setting has no variable for the tag. The tag of a Go module begins with v.
 	name = strings.ReplaceAll(name, s.fields["Tag"], "v"+s.fields["Version"])
 	if strings.ContainsFunc(strings.ReplaceAll(name, s.fields["Version"], ""), isPlaceholder) {
 		t.notef("the checksums are named checksums.txt, because their name can depend only on the version")

@@ -70,7 +70,7 @@ func (p target) environment(variables []string) []string {
 	return env
 }
 
-// ending is that of a program's file.
+// ending returns the file extension of a program for this target.
 func (p target) ending() string {
 	return fields{"windows": ".exe", "js": ".wasm", "wasip1": ".wasm"}[p.os]
 }

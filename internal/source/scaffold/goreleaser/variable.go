@@ -33,7 +33,7 @@ func (t *translator) placeholder(name, definition string, samples ...string) str
 // unknown stands for a value that only the project's own release job has.
 func (t *translator) unknown() string { return t.placeholder("unknown", "", "", "Some.value") }
 
-// out returns the path of a file of the release, and scratch that of any other.
+// out returns the path of a file of the release. scratch returns the path of any other file.
 func (t *translator) out(name string) string { return t.placeholder("out", "") + "/" + name }
 
 func (t *translator) scratch(name string) string {

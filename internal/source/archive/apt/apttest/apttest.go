@@ -32,7 +32,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Architecture is that of the archives' packages, beside all.
+// Architecture is the architecture of the archives' packages, unless a package is for all.
 const Architecture = "amd64"
 
 // Archive is an archive for apt with the component main.
@@ -46,9 +46,9 @@ type Archive struct {
 	// ValidUntil and ByHash are written into the next indexes.
 	ValidUntil time.Time
 	ByHash     bool
-	// Suite is that of the next indexes, by default the release. Fields are further lines for them.
+	// Suite names the suite in the next indexes, by default the release. Fields are further lines for them.
 	Suite, Fields string
-	// Ending is that of packed lists, and Pack packs them. The default is gzip.
+	// Ending is the file extension of packed lists, and Pack packs them. The default is gzip.
 	Ending string
 	Pack   func(tb testing.TB, list []byte) []byte
 

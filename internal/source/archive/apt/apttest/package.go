@@ -19,7 +19,7 @@ import (
 // Package is a package of an archive.
 type Package struct {
 	Name, Version string
-	Architecture  string // by default that of the archive
+	Architecture  string // by default the archive's architecture
 	Source        string // with the version in parentheses if it is another; by default the name
 	Fields        string // further lines of its description, such as "Depends: libc6\n"
 	// Files are its contents by path, such as usr/share/doc/hello/copyright.

@@ -29,7 +29,7 @@ type Repository struct {
 	Dir     string
 	Archive policy.Archive // as a policy names it
 	Keyring []byte
-	Base    string   // name of the PKGBUILD of what is packed next; empty: that of the package
+	Base    string   // name of the PKGBUILD of what is packed next; empty means the package's name
 	Depends []string // of what is packed next
 
 	t    testing.TB

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// PKGBUILD is that of the package sesame.
+// PKGBUILD is the build file of the package sesame.
 const PKGBUILD = "pkgname=sesame\n"
 
 // Sesame returns an archive that has published sesame 1:2.0-1, and a configuration for it.

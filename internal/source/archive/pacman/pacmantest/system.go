@@ -90,7 +90,7 @@ func filesystem() []File {
 	}
 }
 
-// installedFiles are those of an installed Debian package, below /usr where the links lead.
+// installedFiles returns the files of an installed Debian package, below /usr where the links lead.
 func (r *Repository) installedFiles(name, architecture string) []File {
 	r.t.Helper()
 	list, err := os.ReadFile(dpkgInfo + name + ".list")
