@@ -1,8 +1,8 @@
 # Runs a rebuilder every hour. Copy it to .github/workflows/rebuilder.yml in a repository of the
 # operator, and set the values under env. docs/guides/ci.md explains them.
 #
-# The environment "rebuilder" has the secrets ATTESTATION_KEY and NATS_SEED. Allow it only for
-# the default branch: whoever can change this file can vote.
+# Store the secrets ATTESTATION_KEY and NATS_SEED in the environment "rebuilder". Allow only the default
+# branch to use that environment, because whoever can change this file can vote.
 #
 # Set runs-on to a runner of your own: GitHub's terms limit hosted runners to the repository's own
 # project. On the free plan, a private repository has no environments, so the job would get no keys.
@@ -28,7 +28,7 @@ env:
   NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
   POLICY: .ci/reprosign/policy.json
   REBUILDER: gamma
-  EVERY: 1h # as in the schedule
+  EVERY: 1h # must match the schedule
   STATE: /var/lib/reprosign-once
 
 jobs:
@@ -63,7 +63,8 @@ jobs:
           printenv NATS_SEED | sudo install -m 600 /dev/stdin "$STATE/nats.seed"
 
       # As root the rebuilder gives each build a user of its own, which cannot read the runner's files.
-      # -E keeps the runner's proxy. With a list of variables, sudo would log its password.
+      # -E keeps the runner's proxy. If the variables were listed instead, sudo would log the proxy's
+      # password.
       - name: Build what is waiting
         run: |
           sudo -E "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 4h --drain 0s --debian-enabled \

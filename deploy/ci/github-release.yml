@@ -1,8 +1,8 @@
 # Releases a tag: submit, wait, verify, upload. Copy it to .github/workflows/release.yml, and set
 # the values under env. docs/guides/ci.md explains them.
 #
-# The environment "release" has the secrets PUBLISHER_KEY and NATS_SEED. Allow it only for the
-# tags v*, and let only maintainers push these.
+# Store the secrets PUBLISHER_KEY and NATS_SEED in the environment "release". Allow only the tags v* to
+# use that environment, and let only maintainers push these tags.
 name: Release
 
 on:
@@ -25,7 +25,7 @@ env:
   POLICY: .ci/reprosign/trust.json # with archives.keyring beside it
   PUBLISHER: publisher # "name" in config.toml
   SUITE: releases
-  # To have your own build confirmed, name its artifact here, and its job in "needs".
+  # If the rebuilders should confirm your own build, name its artifact here, and add its job to "needs".
   CLAIM: ""
 
 jobs:
@@ -36,7 +36,7 @@ jobs:
     permissions:
       contents: write # only the last step gets the token
     steps:
-      # Versions before 6.0.2 replace a signed tag with one that has no signature.
+      # Versions before 6.0.2 replace a signed tag with an unsigned tag.
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           fetch-depth: 0 # builds see the history and the earlier tags

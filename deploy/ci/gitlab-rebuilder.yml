@@ -21,7 +21,7 @@ rebuild:
     NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
     POLICY: .ci/reprosign/policy.json
     REBUILDER: gamma
-    EVERY: 1h # as in the schedule
+    EVERY: 1h # must match the schedule
     STATE: /var/lib/reprosign-once
   script:
     # Install reprosign.

@@ -20,7 +20,8 @@ release:
     POLICY: .ci/reprosign/trust.json # with archives.keyring beside it
     PUBLISHER: publisher # "name" in config.toml
     SUITE: releases
-    # To have your own build confirmed, name the directory that an earlier job keeps as artifacts.
+    # If the rebuilders should confirm your own build, name the directory that an earlier job keeps as
+    # artifacts.
     CLAIM: ""
     GIT_DEPTH: "0" # builds see the history and the earlier tags
     GIT_SUBMODULE_STRATEGY: recursive
@@ -48,7 +49,7 @@ release:
     # Attach the signatures of rpm packages and EFI programs, and verify.
     - reprosign attach --dir "$work/dist" --trust "$POLICY"
     - reprosign verify --dir "$work/dist" --trust "$POLICY" --suite "$SUITE" --version "$CI_COMMIT_TAG"
-    # Upload. The token goes through standard input, so that no list of processes shows it.
+    # Upload. The token goes through standard input, so that it does not appear in the process list.
     - |
       for file in "$work"/dist/*; do
         printf 'JOB-TOKEN: %s\n' "$CI_JOB_TOKEN" |

@@ -36,7 +36,7 @@ overrides:
       - systemd | systemd-standalone-sysusers
       - systemd | systemd-standalone-tmpfiles
     recommends:
-      - binutils # with it diffoscope reads programs
+      - binutils # diffoscope needs it to compare executables
       - ca-certificates
       - diffoscope-minimal
       - postgresql (>= 15)

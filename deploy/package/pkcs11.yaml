@@ -1,5 +1,5 @@
-# The package with the one program that is linked with libc. .ci/dist sets the variables, and builds
-# the directory TREE.
+# The package of reprosign-pkcs11, the only program that is linked with libc. .ci/dist sets the
+# variables, and builds the directory TREE.
 name: reprosign-pkcs11
 arch: ${GOARCH}
 version: ${PACKAGE_VERSION}
@@ -12,7 +12,7 @@ priority: optional
 description: |-
   PKCS #11 devices for reprosign
   With this program, the signer of reprosign uses keys behind a PKCS #11 module,
-  such as that of a YubiHSM 2 or of a cloud key service.
+  for example on a YubiHSM 2 or in a cloud key service.
 
 contents:
   - src: ${TREE}/

@@ -1,11 +1,11 @@
 #!/bin/sh
 # Runs after each installation and upgrade, on Debian, Fedora and Arch Linux. It creates users and
-# directories. It starts nothing: only processes that run already are restarted, with the new
-# programs. Nobody waits for them, because a rebuilder may first finish its builds.
+# directories. It starts no new service, but restarts the running services so that they use the new
+# programs. It does not wait for the restarts, because a rebuilder may first finish its builds.
 set -e
 systemd-sysusers reprosign.conf
 systemd-tmpfiles --create reprosign.conf
-reprosign upgrade || true # it says what to do, and the services keep working
+reprosign upgrade || true # it prints what to do; the services keep working even if it fails
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 	systemctl --no-block try-restart 'reprosign-*.service'

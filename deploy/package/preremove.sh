@@ -1,6 +1,7 @@
 #!/bin/sh
-# Runs before the files are removed or replaced. The first argument says why: dpkg passes words, rpm
-# the number of versions that remain, pacman the version. An upgrade does not stop anything.
+# Runs before the files are removed or replaced. The first argument says why: dpkg passes a word such as
+# "upgrade", rpm passes the number of versions that remain, and pacman passes the version. An upgrade
+# does not stop anything.
 set -e
 case ${1-} in
 upgrade | failed-upgrade | 1) ;;

@@ -11,8 +11,8 @@ section: admin
 priority: optional
 description: |-
   check that independent operators rebuilt a file
-  Verifies a file against its evidence from reprosign, offline. It can also have
-  apt and pacman do so for each package of a repository before they install it.
+  Verifies a file against its evidence from reprosign, offline. It can also make
+  apt and pacman verify each package of a repository before they install it.
 
 contents:
   - src: ${TREE}/

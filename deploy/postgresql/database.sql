@@ -15,8 +15,8 @@ SELECT 'CREATE DATABASE reprosign OWNER reprosign_owner ENCODING ''UTF8'' TEMPLA
 REVOKE ALL ON DATABASE reprosign FROM PUBLIC;
 GRANT CONNECT ON DATABASE reprosign TO reprosign_coordinator_login, reprosign_dashboard_login;
 
--- Set the passwords, unless pg_hba.conf requires certificates. Type these commands in psql. It does
--- not send the password itself, only its SCRAM verifier:
+-- Set the passwords, unless pg_hba.conf requires certificates. Type these commands in psql, which
+-- sends only the password's SCRAM verifier to the server:
 --
 --     \password reprosign_owner
 --     \password reprosign_coordinator_login

@@ -1,5 +1,5 @@
--- Creates the roles for reprosign. `reprosign init --database` runs this script and the next.
--- Otherwise run it once for each PostgreSQL cluster as a superuser:
+-- Creates the roles for reprosign. `reprosign init --database` runs this script and database.sql.
+-- If you do not use that command, run this script once for each PostgreSQL cluster as a superuser:
 --
 --     psql -f roles.sql postgres
 --

@@ -1,7 +1,7 @@
 # Releases a tag: submit, wait, verify, upload. Copy it to zuul.d of a config project, set the
 # variables, and add the job to the projects' release pipeline. docs/guides/ci.md explains them.
 #
-# Ansible expands {{ }} in Zuul's variables, and a tag may have these characters. So let the
+# Ansible expands {{ }} in Zuul's variables, and a tag name may contain these characters. So let the
 # pipeline's trigger accept only plain tags:  ref: ^refs/tags/v?[0-9][0-9A-Za-z._+-]*$
 - secret:
     name: reprosign
@@ -33,5 +33,6 @@
       reprosign_suite: releases
       reprosign_repository: https://{{ zuul.project.canonical_name }}
       reprosign_upload_url: https://tarballs.example.org/{{ zuul.project.name }}/
-      # To have your own build confirmed, name its directory on the node, as an absolute path.
+      # If the rebuilders should confirm your own build, write the absolute path of its directory on the
+      # node.
       reprosign_claim: ""

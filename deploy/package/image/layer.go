@@ -15,7 +15,7 @@ import (
 // authorities is where Go's programs look for certificate authorities first.
 const authorities = "etc/ssl/certs/ca-certificates.crt"
 
-// layer returns the files of the image as a tar archive, compressed and not.
+// layer returns the files of the image as a tar archive, both compressed and uncompressed.
 func layer(programs, roots string, created time.Time) (packed, unpacked []byte, err error) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)

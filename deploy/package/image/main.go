@@ -1,5 +1,5 @@
-// Command image writes a container image with the programs of reprosign and nothing else
-// but certificate authorities, as an OCI image layout. It needs neither a registry nor a
+// Command image writes a container image that contains only the programs of reprosign
+// and certificate authorities, as an OCI image layout. It needs neither a registry nor a
 // container runtime. The same input gives the same bytes.
 //
 //	$ image -programs bin -roots bundle.der -arch amd64 -version v0.3.0 -created 1790000000 -out layout
@@ -32,7 +32,7 @@ const (
 	fileMode      = 0o644
 )
 
-// nobody runs the programs: a user without a name, who owns nothing in the image.
+// nobody is the user that runs the programs. It has no name, and owns nothing in the image.
 const nobody = "65532:65532"
 
 type platform struct {
