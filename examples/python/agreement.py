@@ -1,4 +1,4 @@
-"""Whether votes agree (docs/spec/policy.md, "Evaluation")."""
+"""Decides whether votes agree (docs/spec/policy.md, "Evaluation")."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from statements import ISOLATION
 
 
 class Standing(TypedDict):
-    """Where an operator stands."""
+    """The state of an operator's votes."""
 
-    sets: set[str]  # what its rebuilders built
-    valid: set[str]  # the same, of rebuilders that have not lapsed
-    able: bool  # it has such a rebuilder
-    open: bool  # one of them has not answered
+    sets: set[str]  # the artifact sets that its rebuilders built
+    valid: set[str]  # the sets built by its rebuilders whose keys are valid
+    able: bool  # it has a rebuilder with a valid key
+    open: bool  # a rebuilder with a valid key has not answered yet
 
 
 def claimed_sets(claim: Object | None, artifacts: list[Object]) -> set[str] | None:
-    """Returns the sets that do not contradict the claim: the claimed one, and that of the
-    artifacts if they include all claimed files. Without a claim it returns None."""
+    """Returns the digests of the artifact sets that do not contradict the publisher's claim. These are the claimed set,
+    and the set of the given artifacts if they include all claimed files. Without a claim it returns None."""
     if claim is None:
         return None
     built = {a["name"]: a for a in artifacts}
@@ -30,7 +30,8 @@ def claimed_sets(claim: Object | None, artifacts: list[Object]) -> set[str] | No
 
 
 def backdated(rules: Policy, own: Policy, suite: str) -> Policy:
-    """Returns the keys and rules of a policy with the times of a release's own. Nobody is waited for."""
+    """Returns a copy of the policy `rules` that has the dates, deadline and retries of the release's own policy. Its
+    settle time is 0, so the evaluation does not wait for missing votes."""
     then, times = copy.copy(rules), own.suites[suite]
     then.issued, then.expires = own.issued, own.expires
     then.suites = {suite: {**rules.suites[suite], "deadline": times["deadline"], "retries": times["retries"], "settle": 0}}
@@ -42,7 +43,8 @@ def backdated(rules: Policy, own: Policy, suite: str) -> Policy:
 
 
 def settled(suite: Object, opening: Object, finished: list[int]) -> int:
-    """Returns when the settle time of rule 12 ends. finished has the time of each agreeing operator's earliest vote."""
+    """Returns when the settle time of rule 12 ends. `finished` contains the time of each agreeing operator's earliest
+    vote."""
     after_opening: int = opening["opened"] + suite["settle"]
     if "settleFromQuorum" not in suite or suite["settle"] == 0:
         return after_opening
@@ -54,13 +56,11 @@ def evaluate(
     policy: Policy, request: Object, opening: Object, release: str, claimed: set[str] | None, votes: list[Object], at: int, since: int,
 ) -> tuple[str | None, int, int, list[str], bool, set[str]]:
     """Applies rules 1 to 13 of "Evaluation". If the votes do not agree, it raises Refused.
-    Otherwise it returns the agreed set, how many of how many operators must agree, the
-    accepted statements, whether the decision must name SLSA_BUILD_REPRODUCED, and the operators
-    that agree.
+    Otherwise it returns the agreed set, the threshold, the number of invited operators, the accepted statements,
+    whether the decision must name SLSA_BUILD_REPRODUCED, and the operators that agree.
 
-    claimed is what claimed_sets returns. at is the time of the decision. since is the time
-    from which on the keys must have been valid: the opening's time, or an earlier one by
-    rule 14."""
+    `claimed` is the result of claimed_sets. `at` is the time of the decision. The keys must have been valid from the
+    time `since`. That is the time of the opening, or an earlier time under rule 14."""
     suite = policy.admit(request)
     need(opening["attempt"] <= suite["retries"] + 1, "more attempts than the policy allows")  # rule 5
     need(opening["deadline"] <= opening["opened"] + suite["deadline"], "the deadline is later than the suite allows")

@@ -49,8 +49,8 @@ class ApprovedEvidence(Decided):
         need(seen < self.approval["until"], "the approval had ended when the witnesses saw the decision")
 
     def judge(self) -> None:
-        """Verifies that the policy accepts the approval (docs/reference/policy.md, "Approvals"), and
-        that the decision says so correctly."""
+        """Verifies that the policy accepts the approval (docs/reference/policy.md, "Approvals"), and that the decision
+        names the right approvers and threshold."""
         p, d, a = self.policy, self.decision.value, self.approval
         need(a["log"] == p.origin, f"the approval is for another log, {a['log']}")
         need(a["at"] <= d["decided"] + GRACE, "the approval is dated in the future")

@@ -1,5 +1,5 @@
-"""Verifies the PKCS #7 signature of an EFI program (docs/spec/derived-values.md). There is only one
-form, so the variable parts are read, and the signature is encoded again and compared."""
+"""Verifies the PKCS #7 signature of an EFI program (docs/spec/derived-values.md). Only one encoding is allowed. So this
+module reads the variable parts, encodes the signature again, and compares the result with the input."""
 
 import hashlib
 
@@ -53,7 +53,8 @@ def member(element: bytes, *path: int) -> bytes:
 
 
 def read_certificate(certificate: bytes) -> tuple[bytes, rsa.RSAPublicKey]:
-    """Returns issuer and serial number, and the key. The policy pins all other bytes."""
+    """Returns the issuer with the serial number, and the public key. The fingerprint in the policy covers all other
+    bytes."""
     need(len(certificate) <= 4096, "X.509 certificate: too long")
     first = 1 if member(certificate, 0, 0)[0] == TAGGED else 0  # the version is optional
     serial, issuer, key_info = (member(certificate, 0, first + i) for i in (0, 2, 5))

@@ -1,4 +1,4 @@
-"""The trust file, and the chain of policies, which all kinds of evidence contain
+"""Reads the trust file, and verifies the chain of policies that every kind of evidence contains
 (docs/spec/evidence-bundle.md, "Trust" and "Verification")."""
 
 import contextlib
@@ -15,7 +15,7 @@ UPDATE = "proof is required that it was decided before its policy ended: `repros
 
 
 class Trust(NamedTuple):
-    """All that a verifier believes before it reads evidence."""
+    """Everything that a verifier trusts before it reads evidence."""
 
     pinned: Policy
     witnesses: Optional[Witnesses]
@@ -23,7 +23,7 @@ class Trust(NamedTuple):
 
 
 def read_trust(data: bytes) -> Trust:
-    """Reads a trust file: a signed policy, those before it, and the witnesses that are trusted."""
+    """Reads a trust file: a signed policy (the "pinned" policy), the earlier policies, and the trusted witnesses."""
     data = data[:-1] if data.endswith(b"\n") else data
     value = parse(data, 64 << 20)
     own, history = None, []
@@ -45,7 +45,7 @@ def read_trust(data: bytes) -> Trust:
 
 
 def check_proof(value: JSON) -> None:
-    """Checks the form of a proof. What it says matters only to those who need it."""
+    """Checks the form of a proof. Its content is verified later, and only if the proof is needed."""
     shape(value, "proof", ["inclusions", "policies", "record"])
     for inclusion in items(value["inclusions"], "proof: inclusions", 1, 32):
         need(all(isinstance(text, str) for text in shape(inclusion, "proof: inclusion", ["decision", "end"]).values()), "proof: inclusion")
@@ -76,8 +76,8 @@ class Bundle:
         self.steps.append((what, detail))
 
     def chain(self, claimed: str) -> None:
-        """Finds the policy that the evidence names: forwards from the pinned one by the admins'
-        signatures, or backwards by digests."""
+        """Finds the policy that the evidence names, starting from the pinned policy. The admins' signatures lead to
+        later policies, and digests lead to earlier policies."""
         policies = [Policy(Envelope(value, "policy")) for value in self.b["policies"]]
         need(all(a.serial < b.serial for a, b in zip(policies, policies[1:])), "policies are not sorted by serial")
         need(policies[-1].digest == claimed, "the chain does not end with the policy that the evidence names")
@@ -94,7 +94,7 @@ class Bundle:
             raise
         self.policy = self.known[claimed]
         self.ended = self.policy.serial < self.pinned.serial
-        self.witnesses = self.policy.witnesses if self.ended else self.trusted  # of the evidence's own checkpoints
+        self.witnesses = self.policy.witnesses if self.ended else self.trusted  # they must have cosigned the evidence's checkpoints
         self.unwitnessed = not (self.trusted and self.trusted.independent({self.pinned.log_operator, self.policy.log_operator}))
         if self.ended and not (self.witnesses and self.witnesses.independent({self.policy.log_operator})):
             self.unwitnessed = True
@@ -102,7 +102,7 @@ class Bundle:
         self.step("policy chain", f"leads to policy {self.policy.serial}")
 
     def forwards(self, policies: list[Policy]) -> list[Policy]:
-        """Verifies the policies from the pinned one on, and returns them."""
+        """Verifies the policies that follow the pinned policy, and returns the list."""
         newest = self.pinned
         for p in policies:
             if p.digest == self.pinned.digest:
@@ -115,8 +115,8 @@ class Bundle:
         return policies
 
     def backwards(self, policies: list[Policy]) -> Policy:
-        """Goes back from the pinned policy as far as each names the one before it, and returns
-        the oldest. Other policies prove nothing."""
+        """Goes back from the pinned policy for as long as each policy names its predecessor, and returns the oldest
+        policy reached. Policies outside this chain prove nothing."""
         offered = {p.digest: p for p in [*self.history, *policies]}
         for value in self.b["proof"]["policies"] if "proof" in self.b else []:
             with contextlib.suppress(Refused):  # it may be of a later format
@@ -129,7 +129,7 @@ class Bundle:
         return oldest
 
     def standing(self) -> list[str]:
-        """Adds warnings about the log and the policy that a reader must know."""
+        """Returns the warnings about the log and the policy that the user must see."""
         found = self.trusted.unchecked() if self.trusted else []
         if self.unwitnessed:
             found.append("unwitnessed: no witnesses of two other operators than the log's own vouch for log and time")

@@ -1,18 +1,18 @@
-"""Values that agents derive from built files, and vote on with them (docs/spec/derived-values.md)."""
+"""Values that rebuilders derive from built files, and include in their votes (docs/spec/derived-values.md)."""
 
 from collections.abc import Iterable
 
 from forms import Object, need
 
 
-# Each derivation, with the kind of the signatures over its value. The empty one stands for a file.
+# Each derivation, with the kind of the signatures over its value. The empty name stands for a plain file.
 SIGNED_AS = {"": "detached-binary", "authenticode": "authenticode", "relations": None, "rpm-header": "detached-binary"}
-# The member of a suite without which a set may not have such a value.
+# The field that a suite must have before an artifact set may contain such a value.
 SWITCHES = {"authenticode": "secureBoot", "rpm-header": "rpmHeaders"}
 
 
 def derivation(name: str) -> str:
-    """Returns how the member of a set with this name was derived, or "" for a file."""
+    """Returns the derivation in an artifact's name, such as "authenticode", or "" for a plain file."""
     return name.partition("/")[2]
 
 
@@ -21,7 +21,7 @@ def files(artifacts: list[Object]) -> list[Object]:
 
 
 def allowed(suite: Object, suites: Iterable[Object]) -> set[str]:
-    """Returns the derivations that a request for one of a policy's suites may ask for."""
+    """Returns the derivations that a request for this suite may ask for. `suites` are all suites of the policy."""
     found = {d for d, member in SWITCHES.items() if member in suite}
     if any("relations" in x and suite["name"] in [s["name"], *x.get("also", [])] for s in suites for x in s.get("indexes", [])):
         found.add("relations")

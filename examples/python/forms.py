@@ -12,7 +12,7 @@ from typing import Any, NoReturn, cast
 
 
 JSON = Any  # a parsed value, whose type the functions here check at run time
-Object = dict[str, Any]  # a JSON object, or what a reader has made of one
+Object = dict[str, Any]  # a JSON object, or the result of parsing such an object
 
 
 class Refused(Exception):
@@ -28,8 +28,8 @@ MAX_INTEGER = 2**53 - 1
 
 
 def canonical(value: JSON) -> bytes:
-    """Encodes a value as canonical JSON (RFC 8785). It is enough for the values here: names of
-    members are ASCII, and numbers are integers."""
+    """Encodes a value as canonical JSON (RFC 8785). This simple encoder is enough here, because field names are ASCII
+    and numbers are integers."""
     return json.dumps(value, sort_keys=True, separators=(",", ":"), ensure_ascii=False).encode()
 
 
@@ -57,8 +57,8 @@ def parse(data: bytes, limit: int) -> JSON:
 
 
 def shape(value: JSON, what: str, required: Sequence[str], optional: Sequence[str] = ()) -> Object:
-    """Checks that value is an object with exactly these members. Optional members must not be
-    empty or zero."""
+    """Checks that value is an object with all required fields and no unknown fields. Optional fields must not be empty
+    or zero."""
     need(isinstance(value, dict), f"{what}: not an object")
     need(set(required) <= set(value) <= {*required, *optional}, f"{what}: members {sorted(value)}")
     for name in optional:

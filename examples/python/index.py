@@ -53,7 +53,7 @@ class IndexEvidence(Decided):
         self.step("decision in the log", f"entry {self.decision.index}, by {d['signer']} at {stamp(d['decided'])}")
 
     def judge(self) -> None:
-        """Verifies that the decision follows the rule of the suite, and its dates."""
+        """Verifies that the decision follows the rule of the suite, and checks the dates."""
         d, rules = self.decision.value, self.rules
         c = d["counts"]
         need(d["rule"] == rules["rule"], "decided by another rule than the policy's")
@@ -103,7 +103,7 @@ class IndexEvidence(Decided):
         self.step("signatures", f"{len(self.signatures)}, each names this decision")
 
     def signed_by(self, signer: Object, allowed: list[Object]) -> None:
-        """Verifies one certificate, which must be among those allowed, and its signatures."""
+        """Verifies one certificate, which must be in `allowed`, and its signatures."""
         d = self.decision.value
         keys = signing_keys(unbase64(signer["certificate"], "OpenPGP certificate", 1, 32 << 10))
         named = [c for c in allowed if c["fingerprint"] in keys]
@@ -187,8 +187,8 @@ HEAD = b"-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA512\n\n"
 
 
 def read_cleartext(message: bytes) -> tuple[bytes, bytes]:
-    """Returns text and signature of a cleartext signed message, which must have exactly the form
-    that the signer writes."""
+    """Returns the text and the signature of a cleartext signed message, which must have exactly the form that the
+    signer writes."""
     body, found, armored = message.removeprefix(HEAD).partition(b"\n" + ARMOR)
     need(found, "InRelease: no text with a signature")
     lines = [line.removeprefix(b"- ") for line in (body + b"\n").split(b"\n")]

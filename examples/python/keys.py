@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.serialization import load_der_public_key
 from forms import JSON, Refused, items, need, parse, sha256, shape, string, unbase64
 
 try:
-    # By name, so that mypy passes whether or not the installed version has the module.
+    # Import by name, so that mypy passes whether or not the installed version has the module.
     MLDSA44PublicKey = importlib.import_module("cryptography.hazmat.primitives.asymmetric.mldsa").MLDSA44PublicKey
 except (ImportError, AttributeError):  # an older version
     MLDSA44PublicKey = None
@@ -26,14 +26,14 @@ P256_PREFIX = bytes.fromhex("3059301306072a8648ce3d020106082a8648ce3d03010703420
 
 
 class Verifier(Protocol):
-    """A public key of Ed25519 or ML-DSA-44."""
+    """An Ed25519 or ML-DSA-44 public key."""
 
     def verify(self, signature: bytes, data: bytes) -> None: ...
 
 
 class Key:
-    """A verifier key: <name>+<key id>+<base64(type || key)>. kinds are the allowed types. The
-    field public is None if the installed package cryptography does not support the type."""
+    """A verifier key: <name>+<key id>+<base64(type || key)>. `kinds` are the allowed types. The field `public` is None
+    if the installed package cryptography does not support the type."""
 
     public: ec.EllipticCurvePublicKey | Verifier | None
 
@@ -93,7 +93,7 @@ class Envelope:
         self.type = value["payloadType"]
         self.signatures = []
         for s in items(value["signatures"], f"{what}: signatures", 1, 64):
-            # A key id is any text, also 64 zeros, which other optional members must not be.
+            # A key id may be any text. Unlike other optional fields, it may even be 64 zeros.
             shape(s, f"{what}: signature", ["keyid", "sig"] if isinstance(s, dict) and "keyid" in s else ["sig"])
             string(s.get("keyid", "x"), r"[!-~]{1,320}", f"{what}: keyid")
             self.signatures.append(unbase64(s["sig"], f"{what}: signature", 1, 256))
@@ -110,7 +110,7 @@ class Envelope:
         return s["predicate"], s["subject"]
 
     def signers(self, keys: list[Key]) -> list[Key]:
-        """Returns those of the keys that have signed. Each counts once."""
+        """Returns the given keys that have signed the envelope. Each key counts once."""
         return [k for k in keys if any(k.verifies(self.pae, s) for s in self.signatures)]
 
     def signed_by(self, key: Key) -> None:

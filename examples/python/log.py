@@ -136,7 +136,7 @@ def read_tlog_proof(value: JSON) -> tuple[int, list[bytes], bytes]:
 
 
 class Decision:
-    """A decision in a Sigstore bundle. The constructor verifies it, and that it is in the log."""
+    """A decision in a Sigstore bundle. The constructor verifies the decision, and that it is in the log."""
 
     def __init__(self, value: JSON, policy: Policy, log: Key, witnesses: Witnesses | None, read: Callable[[Envelope], Object] = read_decision) -> None:
         self.origin = policy.origin
@@ -156,7 +156,7 @@ class Decision:
         need(isinstance(note, str), "Sigstore bundle: checkpoint")
         self.leaf, self.checkpoint = leaf_of(envelope, signer), note.encode()
         size, root, self.seen = logged(self.leaf, self.index, path, self.checkpoint, log, witnesses)
-        # Many members repeat others. So make the whole bundle again, and compare.
+        # Many fields repeat other fields. So build the whole bundle again, and compare it with the input.
         same(value, {
             "dsseEnvelope": value["dsseEnvelope"],
             "mediaType": "application/vnd.dev.sigstore.bundle.v0.3+json",

@@ -1,5 +1,6 @@
-"""What the pinned policy says about a decision that holds under its own policy: stolen keys, and
-policies that have ended (docs/spec/evidence-bundle.md, "Evidence under an earlier policy")."""
+"""Checks a decision against the pinned policy. Even if the decision is valid under its own policy, the pinned policy
+may declare a key stolen, or may have replaced the decision's policy
+(docs/spec/evidence-bundle.md, "Evidence under an earlier policy")."""
 
 from __future__ import annotations
 
@@ -22,16 +23,15 @@ class Decided(Bundle, ABC):
 
     @abstractmethod
     def authors(self) -> list[tuple[str, str]]:
-        """Returns role and name of the parties without whose signatures there is no decision."""
+        """Returns the role and name of each party whose signature the decision requires."""
 
     @abstractmethod
     def holds(self, rules: Policy, witnesses: Witnesses | None, counts: Callable[[Key], bool]) -> None:
-        """Verifies that the decision follows from the rules of a policy, by the time of some
-        witnesses, and with only the keys of rebuilders or approvers that count. The dates of
-        the policy do not matter."""
+        """Verifies that the decision follows from the policy `rules`. It uses the timestamps of `witnesses`, and only
+        the keys of rebuilders or approvers that `counts` accepts. It ignores the dates of the policy."""
 
     def still_counts(self, key: Key) -> bool:
-        """Returns whether the pinned policy has a key that the decision rests on."""
+        """Returns whether the pinned policy still contains this key, which the decision depends on."""
         return self.pinned.has("rebuilder", key)
 
     def against_pinned(self) -> None:
@@ -48,7 +48,7 @@ class Decided(Bundle, ABC):
             self.step("ended policy", f"the decision satisfies the keys and rules of the pinned policy {self.pinned.serial} too")
 
     def before_theft(self, key: Key) -> bool:
-        """Returns whether the decision was made before a key was stolen, if it ever was."""
+        """Returns True if the key was never stolen, or was stolen only after the decision."""
         entry = self.decision.index if self.ended else MAX_INTEGER
         return key.raw not in self.pinned.stolen or entry < self.pinned.stolen[key.raw]
 

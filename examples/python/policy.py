@@ -14,11 +14,11 @@ from statements import ISOLATION, RULES
 
 
 GRACE = 600  # seconds
-# Patterns of files: * and ?, sets such as [a-z] and [^a-z], and a backslash before a character that stands for itself.
+# File name patterns: * and ?, sets such as [a-z] and [^a-z], and a backslash to escape a character.
 PATTERN = r"([^\\\[]|\\.|\[(\^|(?!\^))(([^\\\]-]|\\.)(-([^\\\]-]|\\.))?)+\])*"
 PATH = r"(?=.{1,128}$)[0-9A-Za-z][!-.0-\[\]-~]*(/[0-9A-Za-z][!-.0-\[\]-~]*)*"
-FORMAT = 5  # the latest that is read here
-RECORDED = {"buildinfo", "builtIn", "snapshotKeys"}  # members of an archive that repeat recorded builds
+FORMAT = 5  # the latest policy format that this program reads
+RECORDED = {"buildinfo", "builtIn", "snapshotKeys"}  # the fields of an archive that are used to repeat recorded builds
 
 
 class IndexFormat(NamedTuple):
@@ -27,7 +27,7 @@ class IndexFormat(NamedTuple):
     dated: bool
     signatures: list[str]  # their kinds
     several_signers: bool  # two certificates may sign one index
-    members: set[str]  # of an index or archive in the policy, which only some formats have
+    members: set[str]  # the fields of an index or archive in the policy that only some formats have
 
 
 FORMATS = {
@@ -69,7 +69,7 @@ class Policy:
         self.admins = [self.key("admin", k, ED25519) for k in items(a["keys"], "admins", 1, 64)]
         self.k = number(a["threshold"], "admins: threshold", 1 if self.insecure else 2, len(self.admins))
         approvers = [self.key("approver", k, ED25519) for k in items(v.get("approvers", []), "approvers", 0, 256)]
-        self.people = {k.name: k for k in [*self.admins, *approvers]}  # whom a rule for approvals can name
+        self.people = {k.name: k for k in [*self.admins, *approvers]}  # the people that a rule for approvals can name
         need(len(self.people) == len(self.admins) + len(approvers), "policy: an approver has the name of an admin")
 
         log = shape(v["log"], "log", ["key", "origin"], ["operator"])
@@ -105,7 +105,7 @@ class Policy:
         need(not any(raw in self.stolen and not role.startswith("nats") for raw, (role, _) in self.keys.items()), "policy: a stolen key is in use")
         self.archives = archives(v["archives"]) if "archives" in v else []
         self.suites: dict[str, Object] = {}
-        fingerprints: dict[str, Object] = {}  # an entry of each certificate
+        fingerprints: dict[str, Object] = {}  # one entry for each certificate
         for s in items(v["suites"], "suites", 1, 128):
             self.suite(s, fingerprints)
         for s in self.suites.values():
@@ -269,7 +269,7 @@ class Policy:
         return key.name in self.role(role) and self.party(role, key.name).vkey == key.vkey
 
     def follows(self, before: "Policy") -> bool:
-        """Returns whether the policy names another as the one before it."""
+        """Returns whether the policy names `before` as its predecessor."""
         return self.previous == before.digest and before.serial < self.serial
 
     def signed_by(self, admins: list[Key], k: int) -> None:
@@ -288,7 +288,7 @@ class Policy:
         return found[0], [c for c in s["certificates"] if c.get("index") == request["index"]]
 
     def uses(self, fingerprint: str, use: str) -> int:
-        """Returns how many entries give a certificate this use."""
+        """Returns how many certificate entries in the suites have this fingerprint and this use."""
         return sum(c["fingerprint"] == fingerprint and c["use"] == use for s in self.suites.values() for c in s["certificates"])
 
     def invited(self, suite: Object, architecture: str) -> list[Object]:
@@ -354,7 +354,7 @@ class Witnesses:
 
 
 def stolen(value: JSON) -> dict[bytes, int]:
-    """Returns the raw keys that are stolen, each with the first entry at which it does not count."""
+    """Maps each stolen raw key to the first log entry at which the key no longer counts."""
     found = {}
     for s in items(value, "stolen", 1, 1024):
         shape(s, "stolen", ["key", "since"])

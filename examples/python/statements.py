@@ -213,7 +213,7 @@ def read_index_decision(envelope: Envelope) -> Object:
 
 
 def read_artifacts(value: JSON) -> str:
-    """Returns the artifact set and its digest (docs/spec/artifact-set.md)."""
+    """Checks an artifact set and returns its digest (docs/spec/artifact-set.md)."""
     for a in items(value, "artifacts", 1, MAX_SET):
         shape(a, "artifact", ["kind", "name", "sha256", "sha512", "size"])
         string(a["kind"], r"[a-z0-9.-]{1,32}", "artifact: kind")

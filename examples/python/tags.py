@@ -13,7 +13,7 @@ SOURCES = r"(?=[!-~]{1,128}$)[^*]*\*?"
 
 
 def check(suite: Object) -> None:
-    """Checks the members images, signedTagsOnly and tags of a suite."""
+    """Checks the fields images, signedTagsOnly and tags of a suite."""
     need("git" in suite["backends"] or not {"images", "signedTagsOnly", "tags"} & set(suite), "suite: tags and images require the back-end git")
     need(suite.get("signedTagsOnly", True) is True, "suite: signedTagsOnly")
     images = [string(image, IMAGE, "image") for image in items(suite.get("images", []), "images", 0, 1024)]
@@ -50,14 +50,14 @@ def reserves(pattern: str, name: str) -> bool:
 
 
 def keys_of(suite: Object, name: str, covers: Callable[[str, str], bool] = matches) -> list[Object]:
-    """Returns the keys of the narrowest rule that covers a name, or none."""
+    """Returns the keys of the narrowest rule that covers a name, or an empty list."""
     rules = [r for r in suite.get("tags", []) if covers(normal(r["source"]), normal(name))]
     rules.sort(key=lambda r: (not r["source"].endswith("*"), len(normal(r["source"]))))
     return list(rules[-1]["keys"]) if rules else []
 
 
 def among(keys: list[Object], others: list[Object]) -> bool:
-    """Returns whether there are keys, and each is one of the others."""
+    """Returns whether `keys` is not empty and all its keys are in `others`."""
     return bool(keys) and all(key in others for key in keys)
 
 
@@ -86,7 +86,7 @@ def check_file_name(suite: Object, source: str, file_name: str) -> None:
 
 
 def checked(suite: Object, request: Object) -> str:
-    """Says what the agents have checked of a release from Git, and what only the publisher says."""
+    """Describes a release from Git: what the rebuilders have checked, and what only the publisher claims."""
     commit, tag, repository, image = (request["recipe"]["parameters"].get(p, "") for p in ("commit", "tag", "repository", "image"))
     subdirectory = request["recipe"]["parameters"].get("subdirectory")
     part = f"the subdirectory {subdirectory} of " if subdirectory else ""

@@ -6,14 +6,12 @@
 TRUST is the signed policy that you trust, or a trust file. The program follows
 docs/spec, and needs only Python's standard library and the package
 "cryptography". It uses no network and does not read the clock. This file verifies
-releases; index.py verifies repository indexes, and approved.py what was signed by
-approval.
+releases; index.py verifies repository indexes, and approved.py verifies files and tags that were signed by approval.
 
-It checks the same as `reprosign verify`, except for three things. It does not check the
-self-signatures and the expiry of the OpenPGP certificate; gpg does. It does not compare
-name and version inside a package with the request. And it does not read signatures
-inside EFI programs and rpm packages. Numbers of sections and rules in comments
-refer to docs/spec/evidence-bundle.md and docs/spec/policy.md.
+It makes the same checks as `reprosign verify`, except for three things. It does not check the self-signatures and the
+expiry of the OpenPGP certificate; gpg does. It does not compare the name and version inside a package with the request.
+And it does not read signatures inside EFI programs and rpm packages. Numbers of sections and rules in comments refer to
+docs/spec/evidence-bundle.md and docs/spec/policy.md.
 
 Exit status: 0 verified, 1 not verified, 2 wrong usage.
 """
@@ -114,7 +112,7 @@ class Evidence(Decided):
 
     def check_artifacts(self, suite: Object) -> None:
         derived.check_set(suite, self.b["artifacts"])
-        if "confirmedBuilds" in suite and self.claim and "files" in self.claim:  # a claim without files is about all of them
+        if "confirmedBuilds" in suite and self.claim and "files" in self.claim:  # a claim that lists no files covers all files
             need(all(a in self.claim["files"] for a in self.files), "the suite signs only confirmed builds, and a file is not claimed")
         for a in self.files:
             need(a["kind"] in suite["kinds"], f"artifact {a['name']} is of kind {a['kind']}, which the suite does not allow")
@@ -169,7 +167,7 @@ class Evidence(Decided):
             keys[named[0]] = found[named[0]]
             order.append(named[0])
         need(order == sorted(set(order)), "OpenPGP certificates not sorted, or listed twice")
-        self.signatures: list[Signature] = []  # those of OpenPGP, which can be verified only with the file
+        self.signatures: list[Signature] = []  # OpenPGP signatures, which can be verified only with the file
         decisions, used, place = [self.decision, *self.earlier], set(), []
         artifacts = {a["name"]: a for a in b["artifacts"]}
         for s in b["signatures"]:
@@ -224,7 +222,8 @@ class Evidence(Decided):
         self.step("file", f"{file_name} is what was decided, with {len(over)} OpenPGP signature(s) over it")
 
     def built_once(self) -> list[str]:
-        """Returns the files on which no two builds agree: those of two operators, or one operator's and the publisher's."""
+        """Returns the files that no second build confirms. A file is confirmed if two operators built it, or one
+        operator and the publisher."""
         votes = [v for v in self.votes if self.before_theft(self.policy.party("rebuilder", v["rebuilder"]))]
         case = (self.policy, self.request, self.opening, self.release, claimed_sets(self.claim, self.b["artifacts"]), votes)
         *_, operators = evaluate(*case, self.decision.value["decided"], self.opening["opened"])
