@@ -140,7 +140,7 @@ func ParseJoinRequest(data []byte) (JoinRequest, error) {
 		err = fmt.Errorf("schema %.40q, expected %s", r.Schema, requestSchema)
 	}
 	if err == nil && !r.fitsRole() {
-		err = fmt.Errorf("its members are not those of the role %.40q", r.Asks())
+		err = fmt.Errorf("its fields do not match the role %.40q", r.Asks())
 	}
 	if err != nil {
 		return r, errors.Join(errors.New("not a request to join; expected the file request.txt that reprosign join writes"), err)
