@@ -35,7 +35,7 @@ type SigningApproval struct {
 	Log   string // origin of the log, so that no other installation accepts it
 	Suite string
 	Name  string // of the file, see [CheckArtifactName], or of the tag
-	// Size, SHA256 and SHA512 are those of the file, or of Text.
+	// Size, SHA256 and SHA512 describe the file, or Text if the approval is for a tag.
 	Size   int64
 	SHA256 Digest
 	SHA512 Digest512

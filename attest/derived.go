@@ -40,7 +40,7 @@ func SplitDerived(name string) (file string, d Derivation) {
 	return file, Derivation(rest)
 }
 
-// IsDerived reports whether a name in a set or a decision is that of a derived value, not of a file.
+// IsDerived reports whether a name in a set or a decision refers to a derived value rather than a file.
 func IsDerived(name string) bool { return strings.Contains(name, "/") }
 
 // Hash is [HashArtifact] for the value that d has derived from the named file.

@@ -156,7 +156,7 @@ func (e *Envelope) Verify(key VerifierKey) error {
 	return key.Verify(e.PAE(), e.Signatures[0].Sig)
 }
 
-// SignedBy returns those of keys that signed the envelope, in their order. It is for
+// SignedBy returns the given keys that signed the envelope, in the order of keys. It is for
 // policies and approvals, which several people sign.
 func (e *Envelope) SignedBy(keys []VerifierKey) []VerifierKey {
 	pae := e.PAE()

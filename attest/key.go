@@ -15,7 +15,7 @@ import (
 	"filippo.io/mldsa"
 )
 
-// Algorithm is the signature algorithm of a key. The values are those of C2SP signed-note.
+// Algorithm is the signature algorithm of a key. C2SP signed-note defines the values.
 type Algorithm byte
 
 // The algorithms of keys that sign statements. Opening keys and statement keys use ECDSA
@@ -53,9 +53,9 @@ var p256Prefix = []byte{
 
 const p256Point = 65
 
-// VerifierKey is a public key with the name of its holder. Its text form is that of C2SP
-// signed-note: <name>+<key id>+<base64(algorithm ‖ key)>. A P-256 key is encoded as
-// SubjectPublicKeyInfo. With the zero value every signature is bad.
+// VerifierKey is a public key with the name of its holder. Its text form follows C2SP signed-note:
+// <name>+<key id>+<base64(algorithm ‖ key)>. A P-256 key is encoded as SubjectPublicKeyInfo. The
+// zero value rejects every signature.
 type VerifierKey struct {
 	name string
 	alg  Algorithm

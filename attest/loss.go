@@ -41,7 +41,7 @@ type LostWithdrawal struct {
 	Statement Digest `json:"statement"` // digest of the withdrawal
 	Role      Role   `json:"role"`
 	By        string `json:"by"`
-	// Request is that of the withdrawn release. It is zero if the withdrawal names a file.
+	// Request identifies the request of the withdrawn release. It is zero if the withdrawal names a file.
 	Request Digest `json:"request,omitzero"`
 	// OnlyRelease says that the withdrawal covers no files, or that it was lifted.
 	OnlyRelease bool     `json:"onlyRelease,omitzero"`
@@ -64,7 +64,7 @@ func digestOfJSON(v any) Digest {
 	return SHA256(data)
 }
 
-// IDs returns the IDs of the names, and then those of the withdrawals.
+// IDs returns the IDs of the names, followed by the IDs of the withdrawals.
 func (l Lost) IDs() (ids []Digest) {
 	for _, n := range l.Names {
 		ids = append(ids, n.ID())

@@ -88,8 +88,8 @@ func clip(s string) string {
 	return s
 }
 
-// CleanReason turns any text, such as that of an error, into a valid reason: it replaces
-// control characters by spaces and cuts the text at [MaxReason] bytes.
+// CleanReason turns any text, such as an error message, into a valid reason: it replaces control
+// characters by spaces and cuts the text at [MaxReason] bytes.
 func CleanReason(s string) string {
 	s = strings.Map(func(r rune) rune {
 		if r == utf8.RuneError || isControl(r) {

@@ -246,8 +246,8 @@ func (c *Coordinator) Receipts(ctx context.Context, rebuilder string, r bus.Rece
 	return reply
 }
 
-// Withdraw stops a release or a file on the word of one admin, or a release on that of its
-// own publisher.
+// Withdraw stops a release or a file at the request of one admin. A publisher may also withdraw its
+// own release.
 func (c api) Withdraw(ctx context.Context, r bus.WithdrawRequest) bus.WithdrawReply {
 	reply, err := c.withdraw(ctx, r.Withdrawal)
 	if err != nil {

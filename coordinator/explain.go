@@ -56,8 +56,8 @@ type WantedPair struct{ First, Second WantedFile }
 // ExplainStore is the memory of what explains why builds differ. It is part of a [Store].
 // Nothing is asked for or accepted before the embargo of a release is over.
 type ExplainStore interface {
-	// Unexplained returns those of some releases whose builds differ or failed and that have
-	// more statements than at the last call of WantFiles, without the lists of files.
+	// Unexplained returns each given release whose builds differ or failed, and that has more
+	// statements than at the last call of WantFiles. The results do not contain the lists of files.
 	Unexplained(ctx context.Context, releases []attest.Digest) ([]Explanation, error)
 	// WantFiles notes which files are wanted. What does not fit into the rest of perRelease bytes
 	// is left out. If all releases then have more than total bytes, the oldest files are removed.

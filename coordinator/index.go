@@ -17,8 +17,8 @@ import (
 const (
 	// MaxUnnamedFiles bounds the files of one publisher that no request names, in bytes.
 	MaxUnnamedFiles = 4 << 30
-	// MaxFiles bounds all files of one publisher, in bytes: those of waiting requests
-	// stay until the signer has answered, and it may be away, and those of releases for weeks.
+	// MaxFiles bounds all files of one publisher, in bytes. The files of a waiting request stay until
+	// the signer has answered, and the signer may be away. The files of a release stay for weeks.
 	MaxFiles = 32 << 30
 	// UnnamedFilesStay is how long such a file waits for a request.
 	UnnamedFilesStay = 24 * time.Hour
@@ -26,7 +26,7 @@ const (
 	MaxWaitingIndexes = 64
 )
 
-// errWrongPieces: the pieces of a file are those of another one.
+// errWrongPieces says that the pieces uploaded for a file belong to a different file.
 var errWrongPieces = bus.Errorf(bus.KindConflict,
 	"the uploaded file does not match its digest and was removed; upload it again, and make sure that it does not change during the upload")
 
@@ -115,9 +115,8 @@ type IndexStore interface {
 	RetryIndex(ctx context.Context, j IndexJob, reason string, again time.Time, anew bool) error
 	// EndIndex ends a request that will not be signed.
 	EndIndex(ctx context.Context, j IndexJob, reason string, code bus.Code, verdict *bus.IndexVerdict) error
-	// DropFiles removes the files that nobody needs any more: the signer reads those of
-	// waiting requests, of the newest signed index, and of what was decided after it;
-	// agents read those of releases.
+	// DropFiles removes the files that nobody needs any more. The signer needs the files of waiting requests, of
+	// the newest signed index, and of whatever was decided after that index. Agents need the files of releases.
 	DropFiles(ctx context.Context) error
 
 	// Exempt stores that the admins exempted files from the rules of indexes, like Lift.
@@ -259,7 +258,7 @@ func (c *Coordinator) checkIndex(ctx context.Context, publisher string, q bus.In
 	return &bus.IndexSubmitted{Request: q.Request.Digest(), Verdict: &reply.Index.Verdict}, nil
 }
 
-// DownloadPiece answers whoever reads a file: the signer those of an index, agents those of a release.
+// DownloadPiece returns a piece of a file. The signer reads an index's files, and agents a release's files.
 func (c api) DownloadPiece(ctx context.Context, p bus.PieceOf) ([]byte, *bus.Error) {
 	if err := c.reading.Acquire(ctx, 1); err != nil {
 		return nil, answer(err)

@@ -19,8 +19,8 @@ const (
 	// maxUnconfirmed bounds the copies of one rebuilder that are incomplete, or that no decision
 	// names yet, in bytes: room for the largest delivery.
 	maxUnconfirmed = 8 << 30
-	// maxCopies bounds the agreed copies of releases from Git, in bytes, and also those of all
-	// other releases.
+	// maxCopies bounds the agreed copies of releases from Git, in bytes. The same limit applies
+	// separately to the agreed copies of all other releases.
 	maxCopies = 16 << 30
 	// copiesAtOnce bounds the database connections that deliveries use, so that votes find one.
 	copiesAtOnce = 2

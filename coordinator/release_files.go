@@ -33,9 +33,9 @@ func (m MissingFiles) Error() string {
 	return fmt.Sprintf("%d files that the request names are missing", len(m))
 }
 
-// requestFiles returns all files that agents need from here to build what is requested.
-// A publisher who names none may request something again: then they are those of the
-// earlier request.
+// requestFiles returns all files that agents need from the coordinator to build what is requested.
+// A publisher who names no files may be repeating a request. In that case requestFiles returns the
+// files of the earlier request.
 func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, named []bus.RepositoryFile) ([]bus.RepositoryFile, error) {
 	if err := checkFiles(named); err != nil {
 		return nil, err

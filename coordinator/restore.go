@@ -175,8 +175,8 @@ func (c *Coordinator) storeLoss(ctx context.Context, store restoreStore, lost at
 }
 
 // withdrawAgain logs a signed withdrawal once more, so that status, repositories and older signers
-// know it too. It passes over one that readers of the log would refuse, as that of a release which is
-// lost itself. The statement of loss keeps such a withdrawal in force.
+// know it too. It skips a withdrawal that readers of the log would refuse, for example because the
+// withdrawn release is lost too. The statement of loss keeps such a withdrawal in force.
 func (c *Coordinator) withdrawAgain(ctx context.Context, e *attest.Envelope) error {
 	w, err := lostnames.OpenWithdrawal(e, c.trust.Since(0))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 type signatures struct {
 	Certificate string          `json:"certificate"`
 	Count       int             `json:"count"`
-	Digests     []attest.Digest `json:"digests,omitzero"` // facts do not keep those of a release
+	Digests     []attest.Digest `json:"digests,omitzero"` // facts do not keep a release's signature digests
 }
 
 // signaturesOf returns the signatures that a fact reports, and the decision that they name. Their

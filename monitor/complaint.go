@@ -70,8 +70,8 @@ func (a *auditor) unjudged(c complaint, err error) Alarm {
 
 func (c complaint) cause() string { return fmt.Sprintf("entry %d", c.Entry) }
 
-// dispute judges a complaint by the release's evidence, and says what was left
-// out. Errors wrap [policy.ErrUnjustified], or are those of [auditor.judgeComplaint].
+// dispute judges a complaint by the release's evidence, and says what was left out. Its errors wrap
+// [policy.ErrUnjustified] or come from [auditor.judgeComplaint].
 func (a *auditor) dispute(ctx context.Context, c complaint) (string, error) {
 	r, known := a.follower.Release(c.Release)
 	newest, _ := a.follower.Chain().ByDigest(c.Newest)

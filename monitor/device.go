@@ -137,9 +137,9 @@ func (w *watch) signedBefore(r restore) (map[string]int64, error) {
 	return signed, err
 }
 
-// unwritten is more than the longest time that a device's newest uses of a key are in its
-// memory alone. A NetHSM writes its counts once an hour; a member of a cluster may then write
-// an older count of its own over that of another, which takes back another hour's.
+// unwritten exceeds the longest time for which a device keeps the newest uses of a key only in
+// memory. A NetHSM writes its counts once an hour. A member of a cluster may then overwrite another
+// member's count with its own older count, which takes back the uses of one more hour.
 const unwritten = 2 * time.Hour
 
 // deviceRecord balances the signatures that a device counts for one certificate

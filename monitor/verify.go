@@ -170,8 +170,8 @@ func (v *verification) checkpoint(ctx context.Context) (string, error) {
 	return fmt.Sprintf("the key of %s signed a tree of %d entries, root %v", c.Origin, c.Size, c.Root), v.witnessed(ctx, signed)
 }
 
-// witnessed finds the witnesses that cosigned the checkpoint: those of the trust, or, unless it
-// has its own, those of a later policy that replaced them.
+// witnessed finds the trusted witnesses that cosigned the checkpoint. Unless the trust names its own
+// witnesses, it also accepts the witnesses of a later policy that replaced the trusted witnesses.
 func (v *verification) witnessed(ctx context.Context, signed []byte) error {
 	if v.cosigners.IsZero() {
 		return nil

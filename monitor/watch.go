@@ -189,8 +189,8 @@ func (w *watch) note(a Alarm, stands bool) {
 	w.metrics.alarms.WithLabelValues(a.Log, string(a.Kind)).Inc()
 }
 
-// over ends all alarms of a kind whose condition held, but for those of causes
-// that still do.
+// over ends all alarms of a kind that stood because a condition held. It keeps the alarms whose
+// causes are listed in but, because their conditions still hold.
 func (w *watch) over(kind Kind, but ...string) {
 	for i := range w.state.Alarms {
 		a := &w.state.Alarms[i]
@@ -321,8 +321,8 @@ func (w *watch) root(ctx context.Context, newer translog.Checkpoint, size int64)
 	return w.log.Tree(newer).Root(ctx, size)
 }
 
-// trusted returns the witnesses that count: the trust's own, else those of the
-// newest policy.
+// trusted returns the witnesses that count: the trust's own witnesses if it names any, and
+// otherwise the witnesses of the newest policy.
 func (w *watch) trusted() policy.Witnesses {
 	if !w.Trust.Witnesses.IsZero() {
 		return w.Trust.Witnesses

@@ -112,8 +112,8 @@ type Config struct {
 	// ExplainPause is the time between two questions for what is wanted. Zero means
 	// DefaultExplainPause.
 	ExplainPause time.Duration
-	// Version is that of the program. Heartbeats publish it, with the free space of the fullest disk
-	// among those of the spool and of Directories.
+	// Version is the program's version. Heartbeats publish it, together with the free space of the
+	// fullest disk that holds the spool or one of Directories.
 	Version     string
 	Directories []string
 	Log         *slog.Logger // nil discards

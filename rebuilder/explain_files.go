@@ -130,7 +130,8 @@ func (a *Agent) publishedURLs(f bus.BuildFile) ([]string, error) {
 	return urls, nil
 }
 
-// debDate returns the date of the first member of a .deb, which is that of its changelog; zero for other files.
+// debDate returns the date of the first member of a .deb, which is the date of the package's
+// changelog. It returns zero for other files.
 func debDate(name string) time.Time {
 	const magic, from, to = "!<arch>\n", 24, 36 // the field in the member's header
 	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW, 0)

@@ -25,7 +25,7 @@ type result struct {
 	Statement []byte           `json:"statement"`
 	Artifacts attest.Artifacts `json:"artifacts,omitempty"`
 	States    []attest.State   `json:"states,omitempty"`
-	// Names are those of files and packages that the build has checked against the suite's tag rules.
+	// Names lists the file and package names that the build has checked against the suite's tag rules.
 	Names []string `json:"names,omitempty"`
 }
 
@@ -82,8 +82,8 @@ func (s *Spool) putResult(j *job, res result) error {
 	return nil
 }
 
-// copyResult gives a job the result of an earlier attempt, with the outputs and the log. The files
-// are linked, because the coordinators may still ask for those of the earlier attempt.
+// copyResult gives a job the result of an earlier attempt, with the outputs and the log. It links
+// the files, because the coordinators may still ask for the files of the earlier attempt.
 func (s *Spool) copyResult(earlier attest.Digest, j *job, res result) error {
 	if err := s.Start(j.id, j.task); err != nil {
 		return err

@@ -65,8 +65,8 @@ func (s *Spool) cleanRelease(release attest.Digest, now time.Time) error {
 	return s.removeExplaining(release)
 }
 
-// Shrink removes outputs, evidence and logs of the oldest builds until all together have
-// at most limit bytes. Those of a release that may be built again stay.
+// Shrink removes outputs, evidence and logs of the oldest builds until all together take at most
+// limit bytes. It keeps the files of a release that may be built again.
 func (s *Spool) Shrink(limit int64) error {
 	type build struct {
 		release attest.Digest

@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// DecideApproved judges the approval of a file or a Git tag under the newest policy. state is that
-// of the file, and empty for a tag. If the approval holds, the reply has the decision that it may
-// be signed, or names the logged decision on which the same bytes were signed.
+// DecideApproved judges the approval of a file or a Git tag under the newest policy. state is the hash state
+// of the file, and is empty for a tag. If the approval holds, the reply contains the decision that the file
+// or tag may be signed, or names the logged decision on which the same bytes were signed.
 func (s *Signer) DecideApproved(ctx context.Context, approval *attest.Envelope, state attest.State) bus.SignReply {
 	var reply bus.SignReply
 	err := s.checkAgainstLog(ctx, nil, func(v ledger.View) (err error) {

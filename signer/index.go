@@ -157,7 +157,7 @@ func (c *indexCase) findEarlierIndexes(v ledger.View, previous attest.Digest) er
 	}
 }
 
-// indexName identifies an index among those of all suites.
+// indexName identifies an index among the indexes of all suites.
 type indexName struct{ suite, index string }
 
 // decidedIndex is an index file with the rules under which it was decided. The signer reads it again by

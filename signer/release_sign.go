@@ -161,7 +161,7 @@ func (v *logView) verifySignRequest(req bus.SignRequest, at attest.Time) (k *pol
 	if err := suite.CheckRelease(k.Request.Source, req.Artifacts); err != nil {
 		return nil, d, err
 	}
-	// The device signs what the hash states say, so they must be those of the decided artifacts.
+	// The device signs what the hash states say, so the states must belong to the decided artifacts.
 	if err := attest.CheckStates(req.Artifacts, req.States); err != nil {
 		return nil, d, err
 	}

@@ -64,7 +64,7 @@ type Config struct {
 	// State is the directory in which a restore leaves the names that the log has lost. They stay
 	// taken. It can be empty.
 	State string
-	// Files are those of repositories whose indexes it signs; nil if it signs none.
+	// Files provides the files of repositories whose indexes the signer signs. It is nil if there are none.
 	Files Files
 	// Key is the statement key; every policy it decides under must list it.
 	Key attest.SigningKey

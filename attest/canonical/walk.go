@@ -81,9 +81,9 @@ func (w *Walk) Text(s string) {
 	}
 }
 
-// Spelling reads or writes a value that the caller has encoded already. When reading, the
-// caller decodes the value first, see [Walk.Ahead], and encodes it again. Unlike that of
-// [Walk.Text], the error does not show the value.
+// Spelling reads or writes a value that the caller has encoded already. When reading, the caller
+// decodes the value first, see [Walk.Ahead], and encodes it again. Unlike [Walk.Text], Spelling
+// does not show the value in its error.
 func (w *Walk) Spelling(s []byte) {
 	if !through(w, s) {
 		w.wrong(0, "a value in canonical form")

@@ -34,8 +34,8 @@ type Question struct {
 	Publisher string        // who requested the signature
 	At        attest.Time   // time of the decision
 	Previous  attest.Digest // the decision about the previous index, zero if there is none
-	// MayStay lists the packages of the last signed index. Versions are compared with them, and
-	// they need no decision under the rule new. Nil means those of the previous index.
+	// MayStay lists the packages of the last signed index. Versions are compared with them, and they
+	// need no decision under the rule new. Nil means the packages of the previous index.
 	MayStay *Listing
 	// Skipped says that indexes with the same files were signed after MayStay, which the caller has
 	// not read. They may have changed relations, so these are compared only with votes.

@@ -202,6 +202,6 @@ func (l *Listing) SamePackages(other *Listing) bool {
 // NAME.files is.
 func (l *Listing) HasFileLists() bool { return l.fileLists }
 
-// Architectures returns those of the packages, sorted and without the one for all machines. It
-// returns none for a format such as apt, where one index has many architectures.
+// Architectures returns the sorted architectures of the packages, except the architecture that means all
+// machines. It returns none for a format such as apt, where one index has many architectures.
 func (l *Listing) Architectures() []string { return slices.Sorted(maps.Keys(l.architectures)) }

@@ -38,8 +38,8 @@ func ReadApt(release *repoindex.Release, open func(repoindex.File) (io.ReadClose
 	return ReadAptContext(context.Background(), release, open, mayMiss)
 }
 
-// ReadAptContext reads the package lists of an apt repository. It stops at the next entry when
-// ctx ends. The other arguments are those of [repoindex.Release.Read].
+// ReadAptContext reads the package lists of an apt repository. It stops at the next entry when ctx
+// ends. It passes open and mayMiss to [repoindex.Release.Read].
 func ReadAptContext(ctx context.Context, release *repoindex.Release, open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool) (*Listing, error) {
 	return read(ctx, policy.IndexApt, nil, func(_ *indexformat.Format, each func(repoindex.Entry) error) error {
 		return release.Read(open, mayMiss, each)

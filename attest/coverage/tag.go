@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// tagHistory is a [History] that knows which files were built from Git tags. With any other, their
-// entries must be like those of a distribution's packages.
+// tagHistory is a [History] that knows which files were built from Git tags. With any other History, the
+// index entries of these files must follow the same rules as the entries of a distribution's packages.
 type tagHistory interface {
 	DecidedFromTag(suite, name string) bool
 }

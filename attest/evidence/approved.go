@@ -72,7 +72,7 @@ func ParseApproved(data []byte) (*ApprovedBundle, error) {
 	return &b, nil
 }
 
-// IsApproved reports whether evidence calls itself that of an approved file or tag.
+// IsApproved reports whether data claims to be evidence for an approved file or tag.
 func IsApproved(data []byte) bool { return hasMediaType(data, ApprovedMediaType) }
 
 // Encode returns the bundle's bytes; equal bundles have equal bytes.

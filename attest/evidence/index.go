@@ -133,8 +133,7 @@ func ParseIndex(data []byte) (*IndexBundle, error) {
 	return &b, nil
 }
 
-// IsIndex reports whether evidence calls itself that of a repository index, and not
-// that of a release.
+// IsIndex reports whether data claims to be evidence for a repository index rather than for a release.
 func IsIndex(data []byte) bool { return hasMediaType(data, IndexMediaType) }
 
 // Encode returns the bundle's bytes; equal bundles have equal bytes.

@@ -58,8 +58,8 @@ type indexSigner struct {
 	signatures  []IndexSignature // of the format's kinds, in its order
 }
 
-// Fingerprints returns those of the one or two certificates that have signed, in the order of the
-// policy.
+// Fingerprints returns the fingerprints of the one or two certificates that have signed, in the
+// order in which the policy lists them.
 func (r *IndexReport) Fingerprints() []string {
 	all := make([]string, len(r.signers))
 	for i, by := range r.signers {

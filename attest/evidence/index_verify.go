@@ -147,8 +147,8 @@ func (v *indexVerifier) dates() (string, error) {
 	return fmt.Sprintf("dated %v, valid until %v", d.Date, d.ValidUntil), nil
 }
 
-// certificates checks that the signers are among those of the policy, in its order. One of two may
-// be missing: it may have expired, or clients may accept only one signature.
+// certificates checks that the policy lists the signing certificates, and in the same order. One of
+// two certificates may be missing: it may have expired, or clients may accept only one signature.
 func (v *indexVerifier) certificates() (string, error) {
 	r := v.report
 	if v.bundle.Second != nil && !r.format.SeveralSigners {

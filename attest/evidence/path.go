@@ -18,23 +18,23 @@ var ErrOtherInstallation = errors.New("the trust file is of another installation
 type path struct {
 	trust Trust
 	proof *Proof // of the evidence; may be nil
-	// ownWitnesses has the witnesses of the last policy count, as the signer did, not
-	// those of the pinned one.
+	// ownWitnesses makes the check use the witnesses of the last policy, as the signer did, instead of
+	// the witnesses of the pinned policy.
 	ownWitnesses bool
-	// known says that a [Batch] has set chain to all policies of the trust, and that those of the
-	// evidence are among them.
+	// known says that a [Batch] has set chain to all policies of the trust, and that chain includes
+	// the policies of the evidence.
 	known bool
 
 	pinned, own *policy.Version
 	chain       *policy.Chain
-	trusted     policy.Witnesses // those of the trust file, or of its policy
+	trusted     policy.Witnesses // the witnesses of the trust file, or else of the pinned policy
 	witnesses   policy.Witnesses // that must have cosigned the checkpoints of the evidence
 
 	unwitnessed, insecure bool // see [Report]
 }
 
-// asSigner is the path of whoever makes evidence: its oldest policy is pinned, and
-// the witnesses are those of its last one.
+// asSigner returns the path for a caller that makes evidence. The path pins the oldest policy of
+// the evidence, and uses the witnesses of the last policy.
 func asSigner(policies []*attest.Envelope) path {
 	return path{trust: Trust{Policy: policies[0]}, ownWitnesses: true}
 }

@@ -27,8 +27,8 @@ var (
 // own policy ended. The keys of that policy may have been stolen since, but a thief cannot
 // insert an entry into the past of the log.
 type Proof struct {
-	// Inclusions are under checkpoints of different log keys or witnesses, newest first.
-	// A verifier takes the first that those of its trust file signed.
+	// Inclusions are under checkpoints of different log keys or witnesses, newest first. A verifier
+	// takes the first inclusion whose checkpoint the log key and witnesses of its trust file signed.
 	Inclusions []Inclusion `json:"inclusions"`
 	// Policies are all those after the decision's own, oldest first. They lead back from
 	// a pinned policy whose trust file has no history.
@@ -151,8 +151,8 @@ func (p *path) before(f requiredEntries, decision, end translog.Proof) (string, 
 		decision.Index, next.Serial, p.own.Serial, end.Index, checkpoint.Origin, checkpoint.Size), nil
 }
 
-// leafOf returns the leaf of the proof's record, which must be that of next. A coordinator of
-// the policy before may have signed it, or one that came with next or later.
+// leafOf returns the leaf of the proof's record, which must record the policy next. The record may
+// be signed by a coordinator of the policy before next, of next itself, or of a later policy.
 func (p *path) leafOf(next *policy.Version) ([]byte, error) {
 	e := p.proof.Record
 	for _, v := range p.chain.Since(p.own.Serial - 1) {

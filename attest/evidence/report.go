@@ -25,7 +25,7 @@ type Report struct {
 	Release  attest.Digest
 	Request  attest.Request
 	Policy   *policy.Version // that the release was opened and decided under
-	Pinned   *policy.Version // that of the trust file: an earlier or a later one, or the same
+	Pinned   *policy.Version // the trust file's policy, which may be Policy, or earlier or later
 	Decision attest.Decision
 	Verdict  policy.Verdict
 	Origin   string // of the log

@@ -26,8 +26,8 @@ const (
 // policy. One from under an earlier policy must satisfy the pinned one too, or have a [Proof].
 type Trust struct {
 	Policy *attest.Envelope
-	// Witnesses replace those of the policy. The zero value leaves it at those
-	// of the policy that is pinned; those of later ones never count.
+	// Witnesses replace the witnesses of the policy. If the field is zero, the verifier uses the
+	// witnesses of the pinned policy. The witnesses of later policies never count.
 	Witnesses policy.Witnesses
 	// History are policies before the pinned one, oldest first. Each is named by digest in
 	// the next, the last in Policy, so they add nothing that must be believed. It need not
@@ -160,7 +160,7 @@ func precede(chain *policy.Chain, known []*attest.Envelope) {
 		}
 	}
 	for found := true; found; {
-		// The digest is that of the payload, so a damaged envelope must not hide a sound one.
+		// The digest covers only the payload, so a damaged envelope must not hide a sound envelope.
 		found = slices.ContainsFunc(byDigest[chain.Oldest().Previous], func(e *attest.Envelope) bool { return chain.Precede(e) == nil })
 	}
 }

@@ -27,8 +27,8 @@ var (
 	cleartextTail = []byte("\n" + frame("BEGIN", blockSignature) + "\n")
 )
 
-// SignText returns the binary signature of kind [Cleartext] over a text. Arguments and
-// errors are those of [SignBytes]. [EncodeCleartext] puts text and signature into one file.
+// SignText returns the binary signature of kind [Cleartext] over a text. It has the same arguments
+// and errors as [SignBytes]. [EncodeCleartext] puts text and signature into one file.
 //
 // Each line of the text must end in a line feed, with or without a carriage return before it.
 // Other control characters than tabs are errors. An OpenPGP signature covers neither the kind of
@@ -41,8 +41,8 @@ func SignText(cert *Certificate, key crypto.Signer, text []byte, o Options) ([]b
 	return signBytes(cert, key, Cleartext, canonical, o)
 }
 
-// VerifyText verifies a binary signature of kind [Cleartext] over a text. Results and errors
-// are those of [Verify].
+// VerifyText verifies a binary signature of kind [Cleartext] over a text. It returns the same
+// results and errors as [Verify].
 func VerifyText(cert *Certificate, signature, text []byte) (*Signature, error) {
 	s, err := parseKind(Cleartext, signature)
 	if err != nil {

@@ -74,7 +74,7 @@ func (j *Joined) add(subkey part) {
 	j.subkeys[i].take(subkey)
 }
 
-// Fingerprint returns that of the primary key.
+// Fingerprint returns the fingerprint of the primary key.
 func (j *Joined) Fingerprint() string { return j.key.fingerprint.String() }
 
 // Binary returns the certificate without armor.

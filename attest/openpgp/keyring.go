@@ -14,15 +14,15 @@ import (
 	pgp "github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// MaxKeyring is the size limit of a keyring in bytes. That of Arch Linux has 1.7 MB, and
-// 0.3 MB as [Keyring.Write] writes it.
+// MaxKeyring is the size limit of a keyring in bytes. The keyring of Arch Linux takes 1.7 MB, or
+// 0.3 MB when [Keyring.Write] writes it.
 const MaxKeyring = 4 << 20
 
 // ErrNotVouched is wrapped by errors about a signature that no permitted key made.
 var ErrNotVouched = errors.New("no permitted key has signed this")
 
-// Keyring holds certificates of others, with any algorithm that go-crypto reads, such as those of
-// a distribution's archive. What reprosign itself signs is verified with [Verify].
+// Keyring holds other parties' certificates, such as the certificates of a distribution's archive. They may
+// use any algorithm that go-crypto reads. Use [Verify] for the signatures that reprosign itself makes.
 //
 // A signature counts if its key was valid at the time that it states: the policy says which keys
 // may sign, not the clock. As for gpg, the newest self-signatures give the expiry and the use of
@@ -35,9 +35,9 @@ type Keyring struct {
 	minimal []byte
 }
 
-// ReadKeyring reads certificates, binary or armored, and keeps those in which a key has one of
-// the fingerprints. It fails if none has. The fingerprint of a primary key permits all signing
-// keys of its certificate, that of a subkey only this subkey.
+// ReadKeyring reads certificates, binary or armored, and keeps each certificate in which a key has
+// one of the fingerprints. It fails if no key matches. The fingerprint of a primary key permits all
+// signing keys of its certificate. The fingerprint of a subkey permits only that subkey.
 //
 // A broken certificate or subkey does not affect the others. The error about a signature by
 // its key gives the cause.

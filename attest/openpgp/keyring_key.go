@@ -17,7 +17,7 @@ type keyringKey struct {
 	key *pgp.PublicKey
 	// expires is zero for never.
 	expires time.Time
-	// revocations are its own and those of the primary key.
+	// revocations holds the revocations of this key and of the primary key.
 	revocations []*pgp.Signature
 	// refused says why none of its signatures count. It completes "key 0123…".
 	refused error

@@ -17,8 +17,8 @@ var ErrInvalidates = errors.New("it cannot replace the earlier version of the ce
 // is removed. The file is binary or armored, and contains another version of the certificate or
 // a revocation certificate. Other certificates and other subkeys in it are ignored.
 //
-// The error wraps [ErrOtherKey] if nothing in the file is about this certificate. Other errors
-// are those of [ParsePublished].
+// The error wraps [ErrOtherKey] if nothing in the file is about this certificate. Otherwise Merge
+// returns the same errors as [ParsePublished].
 func (p *Published) Merge(file []byte) (*Published, error) {
 	merged, err := p.merge(file)
 	if err != nil {

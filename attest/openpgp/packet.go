@@ -153,7 +153,7 @@ func bitLength(value []byte) int {
 	return (len(value)-1)*8 + bits.Len8(value[0])
 }
 
-// readMPI reads one integer and refuses every spelling but that of appendMPI.
+// readMPI reads one integer. It accepts only the encoding that appendMPI writes.
 func readMPI(b []byte) (value, rest []byte, err error) {
 	if len(b) < 2 {
 		return nil, nil, malformed("truncated integer")

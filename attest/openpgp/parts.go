@@ -112,9 +112,9 @@ func (c *Certificate) adopt(subkey part) error {
 	return checkUse("a subkey", last.flags, flagSign)
 }
 
-// checkUse wants a key to be good for what it does here. What else it is for does
-// no harm: many keys of repositories may also encrypt, and a primary key may sign
-// beside its subkey. Signatures name the subkey then, as those of gpg do.
+// checkUse checks that a key's flags allow the use that it has here. Further flags do no harm: many
+// keys of repositories may also encrypt, and a primary key may sign as well as its subkey. In that
+// case signatures name the subkey, as gpg's signatures do.
 func checkUse(key string, got, want byte) error {
 	if got&want != want {
 		return unsuitable("%s has key flags 0x%02X, which lack some of 0x%02X (certify 0x01, sign 0x02)", key, got, want)

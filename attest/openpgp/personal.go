@@ -29,7 +29,7 @@ type personalSigner struct {
 	// expires is zero for never. The newest self-signatures decide, so a renewal also covers
 	// the time before it.
 	expires     time.Time
-	revocations []*pgp.Signature // its own and those of the primary key
+	revocations []*pgp.Signature // the revocations of this key and of the primary key
 }
 
 // ParsePersonalKey reads one binary certificate of at most [MaxKeyring] bytes, and verifies its

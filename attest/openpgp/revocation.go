@@ -160,9 +160,9 @@ func (r *Revocations) Collect(file []byte) {
 	}
 }
 
-// WithRevocations returns the certificate with those of the revocations by which its primary key
-// revokes itself or the signing subkey. It returns p if that adds none. Unlike [Published.Merge] it
-// cannot fail, so nothing else in a file keeps a revocation from counting.
+// WithRevocations returns the certificate with each given revocation by which its primary key
+// revokes itself or the signing subkey. It returns p if that adds no revocation. Unlike
+// [Published.Merge] it cannot fail, so nothing else in a file keeps a revocation from counting.
 func (p *Published) WithRevocations(all Revocations) *Published {
 	for _, raw := range all {
 		if s, _, err := readPacket(raw); err == nil && revokesKey(s) {

@@ -23,9 +23,9 @@ var ErrPassphrase = errors.New("wrong passphrase, or a damaged key")
 type SecretKey struct {
 	// Fingerprint has 40 upper-case hexadecimal digits.
 	Fingerprint string
-	// Certificate is the certificate in which this key signs. Its packets are those of the
-	// existing certificate, without other subkeys, revoked user ids, pictures and signatures
-	// by other people. It can be nil if Unfit is set.
+	// Certificate is the certificate in which this key signs. It contains the packets of the existing
+	// certificate, except other subkeys, revoked user ids, pictures and signatures by other people. It
+	// can be nil if Unfit is set.
 	Certificate *Certificate
 	// Public is the binary certificate with all its subkeys. It is not verified.
 	Public []byte

@@ -43,8 +43,8 @@ func SignState(cert *Certificate, key crypto.Signer, state []byte, size uint64, 
 	return signKind(cert, key, DetachedBinary, state, size, digest, o)
 }
 
-// SignBytes returns a binary signature of kind [DetachedBinary] over data. Errors are those
-// of [SignState].
+// SignBytes returns a binary signature of kind [DetachedBinary] over data. It returns the same
+// errors as [SignState].
 func SignBytes(cert *Certificate, key crypto.Signer, data []byte, o Options) ([]byte, error) {
 	return signBytes(cert, key, DetachedBinary, data, o)
 }

@@ -23,8 +23,7 @@ func (k Kind) octet() byte {
 	return typeBinary
 }
 
-// MaxSignature is the size limit of a binary signature in bytes. It is that of pacman's
-// repo-add.
+// MaxSignature is the size limit of a binary signature in bytes. pacman's repo-add has the same limit.
 const MaxSignature = 16384
 
 // Signature holds the contents of a signature. Trust them only if [Verify], [VerifyState] or

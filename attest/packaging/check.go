@@ -21,9 +21,9 @@ func (c *Contradiction) Error() string {
 	return fmt.Sprintf("%s: %s %q was requested, but found %q", c.File, c.What, c.Requested, c.Found)
 }
 
-// Check returns a *[Contradiction] if source, version or architecture differ from the
-// request, or if the file name does not match the package. For the zero Description, that
-// of a file that is no package, only a file name that ends like a package's is an error.
+// Check returns a *[Contradiction] if source, version or architecture differ from the request, or
+// if the file name does not match the package. The zero Description stands for a file that is not a
+// package. For such a file, Check fails only if the file name ends like the name of a package.
 // The packages of a Git tag have wider rules; see docs/spec/what-is-built.md.
 func (d Description) Check(fileName string, request attest.Request) error {
 	contradiction := func(what, requested, found string) error {

@@ -71,7 +71,7 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 	}
 	source := text[rpmSource]
 	if source == "" {
-		// The architecture of a source rpm is that of the machine which packed it.
+		// A source rpm states the architecture of the machine that packed it.
 		d.Kind = SourceRPM
 		d.Architecture = ""
 		d.Source = d.Name

@@ -5,8 +5,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// checkOfTag is [Description.Check] for a deb, rpm or pacman package of a Git tag. The request's
-// architecture is that of the machines that build, so the package may be for any.
+// checkOfTag is [Description.Check] for a deb, rpm or pacman package of a Git tag. The request
+// names the architecture of the build machines, so the package may be for any architecture.
 func (d Description) checkOfTag(fileName string, request attest.Request) error {
 	p := tagpackage.Package(d)
 	own, isOwn := d.named(fileName)

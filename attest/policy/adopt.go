@@ -58,9 +58,9 @@ func (v *Version) Succeeds(earlier *Version) bool {
 	return v.Serial > earlier.Serial && (v.Previous == earlier.Digest || earlier.Admins.checkSigned(v.Envelope) == nil)
 }
 
-// Trace adds the missing predecessors of the chain's policies, as far as find returns them.
-// find need not be trusted, since each is named by its digest; it returns nil for one that it
-// does not have. Errors are those of find, or wrap [ErrOtherChain] or [ErrUnreadable].
+// Trace adds the missing predecessors of the chain's policies, as far as find returns them. find need not be
+// trusted, since a digest names each predecessor; it returns nil for a policy that it does not have. Trace
+// returns the error from find, or an error that wraps [ErrOtherChain] or [ErrUnreadable].
 func (c *Chain) Trace(find func(attest.Digest) (*attest.Envelope, error)) error {
 	for _, v := range slices.Backward(c.Since(0)) {
 		for !v.Previous.IsZero() {

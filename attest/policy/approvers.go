@@ -14,7 +14,7 @@ import (
 type ApprovalRule struct {
 	Approvers []string            `json:"approvers,omitzero"` // names of admins or approvers; absent: all admins
 	Kind      attest.ApprovedKind `json:"kind"`
-	Threshold int                 `json:"threshold,omitzero"` // absent: that of the admins
+	Threshold int                 `json:"threshold,omitzero"` // absent: the admins' threshold
 }
 
 // ErrNoApprovalRule says that a suite signs nothing of some kind by approval.

@@ -19,8 +19,8 @@ type Archive struct {
 	// one were built. Only their snapshots vouch. For apt.
 	BuiltIn    []string `json:"builtIn,omitzero"`
 	Components []string `json:"components,omitzero"` // for apt: such as main
-	// Format is the form of its index. The packages of an apt archive are vouched for by the
-	// signed index, those of a pacman archive by a signature of their own.
+	// Format is the format of the archive's index. In an apt archive, the signed index vouches for the
+	// packages. In a pacman archive, each package has its own signature.
 	Format IndexFormat `json:"format"`
 	// Keys are fingerprints of keys, of which one must have signed. A primary key stands for
 	// its subkeys too, a subkey only for itself.
@@ -43,7 +43,7 @@ type Archive struct {
 const (
 	MaxArchives    = 64
 	maxArchiveURLs = 16
-	maxArchiveKeys = 1024 // Arch Linux has about 200, with those of former packagers
+	maxArchiveKeys = 1024 // Arch Linux has about 200, including the keys of former packagers
 	maxBuiltIn     = 8
 
 	maxArchiveKeysOfFormat2 = 128

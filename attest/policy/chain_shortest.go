@@ -6,16 +6,15 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// To returns the signed policies of an evidence bundle: from the oldest known
-// one to the one with the digest target, both included, and those of also that
-// lie between, oldest first. Of the others it leaves out as many as it can, so
-// that whoever pinned any of the known policies gets from his to target by those
-// that are left (see [Chain.Add]). It is nil if target is not known. If a policy was
-// pinned that the admins before it did not sign, it begins with that one.
+// To returns the signed policies of an evidence bundle, oldest first: the oldest known policy, the policy
+// with the digest target, and each policy between them whose digest is in also. It leaves out as many other
+// policies as it can, provided that a verifier who pinned any known policy can still reach target through the
+// remaining policies (see [Chain.Add]). It returns nil if target is not known. If a policy was pinned that
+// the admins before it did not sign, the result begins with that policy.
 //
-// From the oldest of also on it leaves out none, so that whoever pinned a newer one
-// gets back to it by the digests that they name (see [Chain.Precede]); unless it is
-// more than 64 policies away from target: then it leaves out those between as well.
+// To leaves out no policy after the oldest policy in also, so that a verifier who pinned a newer policy can
+// get back to it by the digests that the policies name (see [Chain.Precede]). But if that oldest policy is
+// more than 64 policies away from target, To leaves out policies between the two as well.
 func (c *Chain) To(target attest.Digest, also ...attest.Digest) []*attest.Envelope {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -239,8 +239,8 @@ func (t *tally) end(v *Verdict) string {
 	return fmt.Sprintf("waiting for %s until %s, %s", list(waiting), t.clock(until), then)
 }
 
-// failures says who did not build and why, those with the same reason together. The code is that of
-// the first clause.
+// failures says which operators did not build and why, with one clause for all operators that have
+// the same reason. It also returns the reason code of the first clause.
 func (t *tally) failures(all bool) (clauses []string, first ReasonCode) {
 	codes := map[string]ReasonCode{}
 	of := map[string][]string{}
@@ -359,7 +359,7 @@ func (t *tally) names(of func(*operator) bool) []string {
 	return names
 }
 
-// clock writes a time for people, without the date if it is that of the opening.
+// clock formats a time for people. It omits the date if the release was opened on the same day.
 func (t *tally) clock(at attest.Time) string {
 	if opened := t.c.Opening.Opened.Time(); at.Time().Format(time.DateOnly) == opened.Format(time.DateOnly) {
 		return at.Time().Format("15:04 UTC")

@@ -22,8 +22,8 @@ var typedTimes = json.WithUnmarshalers(json.UnmarshalFromFunc(func(d *jsontext.D
 	return err
 }))
 
-// typedTime has the groups date, hours and minutes, seconds, and offset. The only names of
-// zones are those of UTC: others, such as IST, stand for several offsets.
+// typedTime has the groups date, hours and minutes, seconds, and offset. It accepts a zone name
+// only if the name means UTC, because other names, such as IST, stand for several offsets.
 var typedTime = regexp.MustCompile(`(?i)^(\d{4}-\d\d?-\d\d?)` +
 	`(?:(?:T|\s+)(\d\d?:\d\d)(?:(:\d\d)(?:[.,]\d+)?)?\s*(?:Z|UTC|GMT|([+-]\d\d(?::?\d\d)?)(?: UTC)?)?)?$`)
 

@@ -15,7 +15,7 @@ import (
 const (
 	// MaxList is the size limit of one list. Debian's largest has 50 MB.
 	MaxList = 256 << 20
-	// MaxLists is the size limit of all lists together. Those of Debian have 470 MB.
+	// MaxLists is the size limit of all lists together. Debian's lists take 470 MB.
 	MaxLists = 4 << 30
 )
 

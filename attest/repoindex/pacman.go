@@ -46,8 +46,8 @@ func SearchPacmanSigned(database io.Reader, wanted func(name string) bool, each 
 	return nil
 }
 
-// databaseReader reads the members of a database. Those of one package are in a directory
-// NAME-VERSION, and follow one another.
+// databaseReader reads the members of a database. The members that describe one package are in a
+// directory NAME-VERSION, and follow one another.
 type databaseReader struct {
 	archive tarReader
 	content *bufio.Reader // of the current member

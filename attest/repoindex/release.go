@@ -28,8 +28,8 @@ type Release struct {
 	// AllInEveryList says that the list of each architecture also has the packages for all
 	// architectures (No-Support-for-Architecture-all).
 	AllInEveryList bool
-	// NotAutomatic says that apt installs its packages only where no other version will do.
-	// ButAutomaticUpgrades ranks them above those of other such releases.
+	// NotAutomatic says that apt installs the release's packages only where no other version will do.
+	// ButAutomaticUpgrades ranks these packages above the packages of other NotAutomatic releases.
 	NotAutomatic, ButAutomaticUpgrades bool
 
 	Files []File // the files that it names with a SHA-256 and a plain path

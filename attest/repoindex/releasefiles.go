@@ -34,7 +34,7 @@ func filesOf(p *Paragraph) (files []File, lines []int, err error) {
 	return all.files, all.lines, nil
 }
 
-// add takes in the words of a line. digests are those of earlier lines of its section.
+// add records the words of a line. digests holds the digests from earlier lines of the same section.
 func (r *releaseFiles) add(section string, words []string, line int, digests map[string]string) error {
 	if len(words) != 3 { // apt reads on over the end of a line
 		return fmt.Errorf("%.80q is not digest, size and name", strings.Join(words, " "))

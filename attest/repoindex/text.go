@@ -49,8 +49,8 @@ func (a *alphabet) check(text string) error {
 	return nil
 }
 
-// checkPath reports why name is not that of a file below a directory. No client finds another
-// place in such a name: there is no parent directory, no escape and no scheme.
+// checkPath returns an error unless name is the path of a file below a directory. A valid name cannot lead a
+// client to another place, because it contains no parent directory, no escape and no scheme.
 func checkPath(name string) error {
 	if err := pathCharacters.check(name); err != nil {
 		return err

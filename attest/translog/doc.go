@@ -10,9 +10,9 @@
 //	…
 //	checkpoint, err := proof.Verify(leaf, logKey)
 //
-// The package example does this, and first adds the statement to a log. Leaves are the
-// same as those of cosign (docs/spec/log.md). They contain the signature, and signing with
-// ECDSA again can give another one. So sign a logged statement only once.
+// The package example does this, and first adds the statement to a log. This package makes the same
+// leaves as cosign (docs/spec/log.md). A leaf contains the signature, and signing again with ECDSA
+// can give a different signature. So sign a logged statement only once.
 //
 // # Verify checkpoints
 //
@@ -41,8 +41,8 @@
 //
 // # Formats
 //
-// The formats are those of the C2SP specifications signed-note, tlog-checkpoint, tlog-tiles
-// and tlog-proof, and for witnesses tlog-cosignature, tlog-witness and tlog-policy. Programs
-// of others can therefore read, copy and cosign the log. golang.org/x/mod/sumdb computes the
-// hashes. The package uses no network and no files, and does not read the clock.
+// The formats follow the C2SP specifications signed-note, tlog-checkpoint, tlog-tiles and
+// tlog-proof, and for witnesses tlog-cosignature, tlog-witness and tlog-policy. Other people's
+// programs can therefore read, copy and cosign the log. golang.org/x/mod/sumdb computes the hashes.
+// The package uses no network and no files, and does not read the clock.
 package translog

@@ -6,8 +6,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// MaxFact is the size limit of an encoded fact in bytes. The largest facts are those of
-// policies, which they contain, and of decisions about 1,024 artifacts.
+// MaxFact is the size limit of an encoded fact in bytes. The largest facts describe a policy,
+// because they contain the whole policy, or a decision about 1,024 artifacts.
 const MaxFact = attest.MaxEnvelope + 64<<10
 
 // Kind is the kind of a log entry.
@@ -84,7 +84,7 @@ type OpeningFact struct {
 	Suite     string        `json:"suite"`
 	Source    string        `json:"source"`
 	Version   string        `json:"version,omitzero"` // of the source; absent in facts that older programs stored
-	// Tag and Commit are those of a release from Git. They are absent in older facts too.
+	// Tag and Commit are set for a release from Git. Like Version, they are absent in older facts.
 	Tag    string `json:"tag,omitzero"`
 	Commit string `json:"commit,omitzero"`
 }
@@ -136,7 +136,7 @@ type RecordFact struct {
 	At      attest.Time      `json:"at,omitzero"`
 	Until   attest.Time      `json:"until,omitzero"`
 	Policy  *attest.Envelope `json:"policy,omitzero"`
-	// Suite and Packages are those of an [attest.NameExemption], which has At and Until too.
+	// Suite and Packages come from an [attest.NameExemption], which also sets At and Until.
 	Suite    string   `json:"suite,omitzero"`
 	Packages []string `json:"packages,omitzero"`
 	// Admins names the admins who signed an exemption. It is absent in

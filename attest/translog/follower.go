@@ -63,8 +63,8 @@ func (f *Follower) Confirmed() Checkpoint { return f.confirmed }
 // [Follower.Pending] says that the pinned one is still to come.
 func (f *Follower) Chain() *policy.Chain { return f.policies.known }
 
-// Append reads the next entries of the log and returns a fact for each. After an error the
-// facts are those of the entries before the faulty one, which the follower has read. Errors
+// Append reads the next entries of the log and returns a fact for each. If an entry fails, the
+// follower has read the entries before it, and Append returns their facts with the error. Errors
 // can wrap [ErrMissingBody], [ErrOldPolicy], [policy.ErrOtherChain] or [policy.ErrUnreadable].
 func (f *Follower) Append(entries []Entry) ([]Fact, error) {
 	facts := make([]Fact, 0, len(entries))

@@ -61,10 +61,10 @@ func (f *Follower) DecidedPolicy(suite, name string) *policy.Version {
 	return x.versions[x.releases[o.release].version]
 }
 
-// DecidedVersion returns the version of a decided package for apt or pacman, or "" if no
-// decision has such a file. It is the version in the file's name. The name of a Debian package
-// has no epoch, so it gets that of its release. A tag's package with a name of another form has
-// the tag's version.
+// DecidedVersion returns the version of a decided package for apt or pacman, or "" if no decision
+// has such a file. It is the version in the file's name. The name of a Debian package has no epoch,
+// so the version gets the epoch of the package's release. If the name of a tag's package has
+// another form, DecidedVersion returns the tag's version.
 func (f *Follower) DecidedVersion(file attest.Key) string {
 	word, known := f.index.packages[file]
 	if !known {

@@ -20,10 +20,10 @@ func (f *Follower) WithdrawnFile(sha256 attest.Digest) (Withdrawal, bool) {
 }
 
 // WithdrawnFiles returns the files, by their SHA-256, that no index may list if this publisher
-// requests it: those of [Follower.WithdrawnFile] and of [Follower.Covered]. Files that other
-// publishers withdrew are included too, because an index also lists packages of others. The
-// exception are files that also belong to a release that is not withdrawn. The files of all
-// lost withdrawals are included without that exception.
+// requests it. These are the files that [Follower.WithdrawnFile] or [Follower.Covered] reports. The
+// result also includes files that other publishers withdrew, because an index lists their packages
+// too, unless such a file also belongs to a release that is not withdrawn. The result includes the
+// files of all lost withdrawals without that exception.
 //
 // Its cost depends on what was withdrawn, not on the length of the log.
 func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal {

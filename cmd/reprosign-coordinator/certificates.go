@@ -115,7 +115,7 @@ func (p certificatePublisher) certificates(ctx context.Context) error {
 	return nil
 }
 
-// fingerprints returns those of all certificates in a policy.
+// fingerprints returns the fingerprints of all certificates in a policy.
 func fingerprints(p *policy.Policy) (all []string) {
 	for i := range p.Suites {
 		all = append(all, p.Suites[i].SecureBoot...)

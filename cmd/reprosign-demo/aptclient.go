@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// aptClient is a user's machine: a root directory for apt, with no other source and no other key
-// than those of the demo's repository.
+// aptClient is a user's machine: a root directory in which apt has only the source and the key of
+// the demo's repository.
 type aptClient struct{ root string }
 
 // aptClientConfig takes the place of the machine's own configuration. apt does not download as

@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// layOut chooses the ports and creates the directories of an installation. Its settings are those
-// of reprosign init and join; its policy and signing keys are the demo's own.
+// layOut chooses the ports and creates the directories of an installation. The installation has the
+// configuration that reprosign init and join write, but the demo's own policy and signing keys.
 func (d *demo) layOut(ctx context.Context) error {
 	d.installation = setup.Installation{Place: setup.Place{Dir: d.workspace.work}, Answers: setup.Answers{Name: logOrigin, Address: "127.0.0.1"}}
 	p := &d.installation.Ports

@@ -3,7 +3,7 @@
 //
 //	$ reprosign-verify hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json --operators 2
 //
-// Its exit statuses are those of reprosign.
+// It uses the same exit statuses as reprosign.
 package main
 
 import (

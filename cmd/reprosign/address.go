@@ -61,8 +61,8 @@ If it is interrupted, run it again, and it continues.`,
 	return cmd
 }
 
-// installationDir returns the directory that was named, or that of the settings if they are not
-// the system's.
+// installationDir returns the directory that the user named. If the user named none, it returns the
+// directory of the configuration file, unless that file is the system's configuration.
 func (a *app) installationDir(named string) string {
 	if file, err := a.configFile(); err == nil && named == "" {
 		return setup.DirOfSettings(file)

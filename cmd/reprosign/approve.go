@@ -98,7 +98,7 @@ func argument(args []string, i int) string {
 	return ""
 }
 
-// checkApproveFlags reports whether the command line is that of the first approver.
+// checkApproveFlags checks the command line, and reports whether the user acts as the first approver.
 func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error) {
 	given := cmd.Flags().Changed
 	who := "a further approver"

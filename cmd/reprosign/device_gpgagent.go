@@ -25,7 +25,7 @@ type gpgAgent struct {
 	pinFile string
 }
 
-// Locate implements [setup.Device]. Without a socket it takes that of the person's own agent.
+// Locate implements [setup.Device]. If socket is empty, it uses the socket of the person's own agent.
 func (gpgAgent) Locate(ctx context.Context, socket string) (string, error) {
 	own, err := ownAgentSocket(ctx)
 	if socket == "" || socket == own { // Open starts that one

@@ -65,7 +65,7 @@ func (a *app) doctorOptions(args []string) doctor.Options {
 	}
 	if a.settings.NATS.URL != "" {
 		o.Connect, a.settings.NATS.Patience = a.connect, 0
-	} else { // settings for a bus may be those of another installation than this machine's
+	} else { // a configuration that names a bus may belong to an installation on another machine
 		places = append(places, setup.SystemSettings, ".", "reprosign")
 	}
 	for _, dir := range places {

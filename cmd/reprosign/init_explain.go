@@ -7,7 +7,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// explainInstallation prints the result, what is weak, and what to type next. adminFile is that of --database.
+// explainInstallation prints the result, what is weak, and what to type next. adminFile is the file
+// that the user passed with --database.
 func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminFile string) error {
 	if len(o.Missing) == 0 {
 		a.Printf("Nothing to do: everything is installed in %s.", in.Public(""))

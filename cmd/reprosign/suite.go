@@ -94,7 +94,7 @@ func (g *gitFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&g.Images, "image", nil, "container image that builds may run in, as REGISTRY/NAME@sha256:DIGEST; may be given several times")
 }
 
-// read reads the files of the tag keys, and those of Debian's keys.
+// read reads the files that contain the tag keys and Debian's keys.
 func (g *gitFlags) read() (err error) {
 	g.TagKeys, err = policyedit.ReadTagKeys(g.tagKeys)
 	if err == nil && g.debian != "" {

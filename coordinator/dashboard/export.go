@@ -139,7 +139,7 @@ func (b *Board) sendPackages(w http.ResponseWriter, r *http.Request, q query, co
 	h.Set("Content-Type", contentType)
 	h.Set("Cache-Control", response.CacheCheck)
 	h.Set("Vary", "Accept-Encoding")
-	h.Set("ETag", "W/"+tag) // weak, as it is that of both encodings
+	h.Set("ETag", "W/"+tag) // The tag is weak, because both encodings share it.
 	if strings.Contains(strings.Join(r.Header.Values("If-None-Match"), ","), tag) {
 		w.WriteHeader(http.StatusNotModified)
 		return nil

@@ -50,7 +50,7 @@ func stopped(findings []health.Finding) []Notice {
 	return notices
 }
 
-// noticeOf returns a finding as a notice. serial is that of the newest policy.
+// noticeOf returns a finding as a notice. serial is the serial number of the newest policy.
 func noticeOf(f health.Finding, serial uint64) Notice {
 	n := Notice{What: capital(strings.ReplaceAll(string(f.Topic), "-", " ")), Text: capital(f.Text) + ".", Link: "/log"}
 	if f.Advice != "" {

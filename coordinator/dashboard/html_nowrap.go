@@ -21,8 +21,8 @@ func fileName(name string) template.HTML {
 	return marked
 }
 
-// Browsers end lines after hyphens. hyphenated matches a word with a digit before one, as versions and the
-// names of packages' files have; date matches those of them that can stay as they are.
+// Browsers break lines after hyphens. hyphenated matches a word with a digit before a hyphen, such as a
+// version or a package's file name. date matches the dates among these words, which can stay as they are.
 var (
 	hyphenated = regexp.MustCompile(`\d\S*-\S`)
 	date       = regexp.MustCompile(`^\d{4}-\d\d-\d\d\W?$`)

@@ -169,7 +169,7 @@ func (s schemas) of(t reflect.Type) object {
 	}
 }
 
-// members adds the members of a struct. Its own take the place of those of embedded ones.
+// members adds the members of a struct. The struct's own members override the members of embedded structs.
 func (s schemas) members(t reflect.Type, properties object, required map[string]bool) {
 	for _, embedded := range []bool{true, false} {
 		for f := range t.Fields() {

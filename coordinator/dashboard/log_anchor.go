@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 )
 
-// endAnchor follows the name of a release in that of its anchor.
+// endAnchor is the suffix that turns the name of a release into the file name of its anchor.
 const endAnchor = ".anchor.sigstore.json"
 
 // AnchorOf is the entry of a decision in another log; see package anchor.

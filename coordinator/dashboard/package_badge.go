@@ -115,8 +115,8 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 	return found, err
 }
 
-// badgesOfFiles returns the results of the newest files of a binary package. If a file has none
-// of its own, it has that of its source.
+// badgesOfFiles returns the results of the newest files of a binary package. A file that has no
+// result of its own gets the result of its source.
 func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, error) {
 	files, _, err := b.findPackages(ctx, q, coordinator.PackagePosition{}, maxLimit)
 	if err != nil {

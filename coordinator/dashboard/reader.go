@@ -95,8 +95,8 @@ type ListReader interface {
 	OpenReleases(ctx context.Context) ([]coordinator.OpenRelease, error)
 	// Listing lists releases as Releases does, in the few words of the list of all.
 	Listing(ctx context.Context, f coordinator.Filter, limit int) ([]coordinator.Listed, error)
-	// Parts returns "any" or "all" for those of some releases that build only these packages of
-	// a Debian source.
+	// Parts returns "any" or "all" for each given release that builds only the "any" or only the "all"
+	// packages of a Debian source.
 	Parts(ctx context.Context, releases []attest.Digest) (map[attest.Digest]string, error)
 	// NextDeadlines lists the releases that are open, in the order of their deadlines.
 	NextDeadlines(ctx context.Context, limit int) ([]coordinator.Listed, error)
@@ -119,8 +119,8 @@ type ListReader interface {
 type WithdrawalReader interface {
 	Reader
 
-	// FileWithdrawals lists at most limit of those that are not lifted, newest first. Unless
-	// only is zero, it lists those of this file.
+	// FileWithdrawals lists at most limit withdrawals that name a file and are not lifted, newest
+	// first. If only is not zero, it lists just the withdrawals of the file with that digest.
 	FileWithdrawals(ctx context.Context, only attest.Digest, limit int) ([]coordinator.FileWithdrawal, error)
 }
 

@@ -27,8 +27,8 @@ const (
 
 var errFileWithdrawn = &problem{http.StatusGone, "Withdrawn", "This file or its release was withdrawn, so it cannot be downloaded."}
 
-// buildFile streams a stored file of a release's builds. Its bytes are those of one rebuilder, and
-// nobody has signed them.
+// buildFile streams a stored file of a release's builds. The file's bytes come from one rebuilder,
+// and nobody has signed them.
 func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
 	v, err := b.withBuildFiles(r)
 	if err != nil {

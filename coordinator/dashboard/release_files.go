@@ -127,8 +127,8 @@ func (b *Board) certificate(r *http.Request) (any, error) {
 // evidence serves a release's bundle. It grows when a certificate signs and when its policy ends,
 // so it is not kept for ever.
 //
-// Monitors read this route. Those of earlier versions cannot read a proof, and none needs one.
-// They send no Accept header, unlike browsers, curl and wget.
+// Monitors read this route. Monitors of earlier versions cannot read a proof, and no monitor needs
+// a proof. Monitors send no Accept header, unlike browsers, curl and wget.
 func (b *Board) evidence(r *http.Request) (any, error) {
 	id, err := digestIn(r, "id")
 	if err != nil {
@@ -155,8 +155,8 @@ func (b *Board) bundle(r *http.Request, id attest.Digest, usual proofChoice) (re
 	return b.evidenceFile(r, data, evidenceName(v), usual)
 }
 
-// evidenceName is what a bundle is saved under. That of a release which is not
-// signed vouches for no file, and is not to be taken for one that does.
+// evidenceName returns the file name under which a bundle is saved. The bundle of an unsigned release vouches
+// for no file, so its name must keep people from mistaking it for the bundle of a signed release.
 func evidenceName(v *coordinator.View) string {
 	if v.SignedAt.IsZero() {
 		return plainName(v) + ".unsigned.evidence.json"

@@ -176,7 +176,7 @@ func (b *Board) findReleases(r *http.Request, page Search, q search.Query, text 
 	return link("/releases/" + m.Release.String()), nil
 }
 
-// namesFor returns the names of packages that begin with a name, and that of a source with it.
+// namesFor returns the package names that begin with name. It adds name itself if a source has that name.
 func (b *Board) namesFor(ctx context.Context, name string) ([]string, error) {
 	names, err := b.reader.NamesLike(ctx, name, similarNames)
 	if err != nil || slices.Contains(names, name) {

@@ -49,7 +49,7 @@ type SuiteShare struct {
 	Waiting  int    `json:"waiting"`
 	Insecure bool   `json:"insecure"` // some of these results are under a policy that is marked so
 
-	Signed int `json:"signed"` // those of the equal ones that are signed
+	Signed int `json:"signed"` // the equal packages that are signed
 	Ended  int `json:"ended"`  // all that are not waiting
 	Open   int `json:"open"`   // the same as Waiting
 

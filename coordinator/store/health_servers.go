@@ -33,7 +33,7 @@ func eachServer(all *pgx.ConnConfig) []*pgx.ConnConfig {
 		c.TLSConfig = way.TLSConfig
 		c.Fallbacks = nil
 		c.ValidateConnect = nil
-		c.DialFunc = dial // that of the pool avoids a server that it has left
+		c.DialFunc = dial // The pool's dial function avoids a server that the pool has left.
 		// These would close the connections of the pool.
 		c.Tracer = nil
 		c.OnPgError = nil

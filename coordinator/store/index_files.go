@@ -112,7 +112,7 @@ func (w *Writer) Piece(ctx context.Context, p bus.PieceOf) ([]byte, error) {
 	return data, wrap(fmt.Sprintf("reading piece %d of file %s", p.Number, p.File.SHA256.Short()), err)
 }
 
-// MissingFiles returns those of the files that are not there whole.
+// MissingFiles returns the digests of the given files that are not completely stored.
 func (w *Writer) MissingFiles(ctx context.Context, files []bus.RepositoryFile) ([]attest.Digest, error) {
 	var missing []attest.Digest
 	err := w.mark(ctx, "looking for files", func(tx pgx.Tx) (err error) {

@@ -46,8 +46,8 @@ func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, only ...
 	return votes, wrap("reading votes", err)
 }
 
-// EndedLast returns the releases of a suite that were signed or ended last, at most limit,
-// without their votes and artifacts. It knows those of the last month.
+// EndedLast returns the releases of a suite that were signed or ended last, at most limit, without their
+// votes and artifacts. It knows only the releases that were signed or ended in the last month.
 func (r *Reader) EndedLast(ctx context.Context, suite string, limit int) ([]*coordinator.View, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT release FROM release_updates

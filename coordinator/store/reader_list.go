@@ -109,8 +109,8 @@ const (
 		   AND l.opened_at <= (SELECT max(opened_at) FROM invitations WHERE rebuilder = $%[1]d)) mine`
 )
 
-// Parts returns "any" or "all" for those of some releases that build only these packages of a
-// Debian source.
+// Parts returns "any" or "all" for each given release that builds only the "any" or only the "all"
+// packages of a Debian source.
 func (r *Reader) Parts(ctx context.Context, releases []attest.Digest) (map[attest.Digest]string, error) {
 	const doing = "reading which packages releases build"
 	rows, err := r.pool.Query(ctx, `SELECT release, part FROM parts WHERE release = ANY($1)`, column(releases))

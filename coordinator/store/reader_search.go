@@ -74,8 +74,8 @@ func (r *Reader) matches(ctx context.Context, sql string, args ...any) ([]search
 	return found, wrap(doing, markStolen(ctx, r, found, func(m *search.Row) (attest.Digest, *string) { return m.Release, &m.State }))
 }
 
-// describeMatches adds what their releases are, and sorts them. The order is that of the log,
-// since a further try may be opened in the same second.
+// describeMatches adds a description of its release to each match, and sorts the matches. It sorts
+// them in log order, because a further attempt may be opened in the same second.
 func (r *Reader) describeMatches(ctx context.Context, found []search.Row) error {
 	ids := make([]attest.Digest, len(found))
 	for i, m := range found {

@@ -14,8 +14,8 @@ import (
 const isWithdrawn = `(EXISTS (SELECT FROM withdrawn_files w WHERE w.release = a.release)
 	OR (SELECT r.state = 'withdrawn' FROM releases r WHERE r.id = a.release))`
 
-// bestFirst orders the artifacts a of the same bytes: first those of releases that are signed or
-// still can be, and the withdrawn ones last.
+// bestFirst orders artifacts (alias a) that have the same bytes. Artifacts of releases that are
+// signed or can still be signed come first, and withdrawn artifacts come last.
 const bestFirst = isWithdrawn + `, (SELECT l.state = 'expired' FROM listing l WHERE l.id = a.release), log_index`
 
 // showWithdrawn puts into views what withdrawals of other releases mean for them: a
@@ -75,7 +75,7 @@ func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) e
 }
 
 // FileWithdrawals lists at most limit withdrawals that name a file and are not lifted, newest
-// first. Unless only is zero, it lists those of this file.
+// first. If only is not zero, it lists just the withdrawals of the file with that digest.
 func (r *Reader) FileWithdrawals(ctx context.Context, only attest.Digest, limit int) ([]coordinator.FileWithdrawal, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT sha256, author, reason, log_index FROM file_withdrawals WHERE $1 OR sha256 = $2 ORDER BY log_index DESC LIMIT $3`, only.IsZero(), only[:], limit)

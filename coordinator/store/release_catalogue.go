@@ -198,9 +198,9 @@ func (c *catalogued) markNewest(ctx context.Context, tx pgx.Tx) error {
 	return err
 }
 
-// noteChanges numbers a change of lists that no new state of a release caused. Whoever keeps
-// a list until the next change would not notice it otherwise. The lock is that of the trigger
-// for published events; it comes last in a transaction, since others wait for it.
+// noteChanges numbers a change of lists that no new state of a release caused. Otherwise a reader that keeps
+// a list until the next change would not notice this change. noteChanges takes the same lock as the trigger
+// for published events. Call it last in a transaction, because other transactions wait for that lock.
 func noteChanges(b *pgx.Batch, releases []attest.Digest) {
 	exec(b, `SELECT pg_advisory_xact_lock(hashtext('reprosign.release_changes'))`)
 	exec(b, `INSERT INTO release_changes (release, state, at, progress) SELECT id, state, now(), true FROM listing WHERE id = ANY($1)`, column(releases))

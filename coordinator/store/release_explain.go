@@ -26,8 +26,8 @@ const (
 	mostWanted = 1000
 )
 
-// Unexplained returns those of some releases for which files are wanted that were not
-// listed yet. Builds that are all the same can still differ from the claim.
+// Unexplained returns each given release for which files are wanted that were not listed yet.
+// Builds that are all the same can still differ from the claim.
 func (w *Writer) Unexplained(ctx context.Context, releases []attest.Digest) ([]coordinator.Explanation, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT q.release, s.number

@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// UnloggedEquivocations returns proofs that still need their log entry. Those
-// of a release under embargo wait: the statements hold its digests.
+// UnloggedEquivocations returns proofs that still need their log entry. It skips the proofs for a
+// release under embargo, because their statements contain the release's digests.
 func (w *Writer) UnloggedEquivocations(ctx context.Context, limit int) ([]coordinator.Equivocation, error) {
 	const doing = "reading unlogged equivocations"
 	rows, err := w.pool.Query(ctx, `

@@ -187,8 +187,8 @@ func IndexEvidencePath(x *evidencetest.Index) string {
 	return "api/v1/indexes/" + x.Decision.Request.String() + "/evidence"
 }
 
-// Publish signs a checkpoint over what was logged, and serves it with the tiles,
-// entry bundles and bodies that it covers. Those of earlier sizes stay.
+// Publish signs a checkpoint over what was logged, and serves it with the tiles, entry bundles and
+// bodies that it covers. The log keeps serving the tiles, bundles and bodies of earlier tree sizes.
 func (l *Log) Publish(tb testing.TB) {
 	tb.Helper()
 	for _, e := range l.World.Log.Entries[l.published:] {

@@ -20,8 +20,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// archlinuxParameters are the recipe's parameters. They are what the .BUILDINFO of a package says, and go into that of the
-// new one.
+// archlinuxParameters are the recipe's parameters. Their values come from the .BUILDINFO of a
+// package, and go into the .BUILDINFO of the rebuilt package.
 //
 //	source_date_epoch  time of the build, in seconds since 1970
 //	packager           who built it
@@ -34,7 +34,7 @@ import (
 //
 //	check              yes: run the function check of the PKGBUILD
 //	executable         sources that get the mode 755, separated by spaces
-//	escaped            yes: names of sources are those of [pacman.EscapeName]
+//	escaped            yes: [pacman.EscapeName] made the names of the sources
 //	git                fixed: each source REPOSITORY.git.refs names a repository that the rebuilder downloads
 //	locks              lock files whose packages the build gets, each as SOURCE/PATH, separated by spaces
 var archlinuxParameters = map[string]parameter{
@@ -155,8 +155,8 @@ func (a archlinux) Fetch(ctx context.Context, job Job, site *Site) (Inputs, erro
 	return append(inputs, locked...).sorted(), os.WriteFile(filepath.Join(site.In, makepkgConfig), []byte(makepkgConfigOf(job, site)), 0o644)
 }
 
-// makepkgConfigOf returns the makepkg.conf of a job: that of the recipe or of the system, and behind it what is particular to
-// this build.
+// makepkgConfigOf returns the makepkg.conf of a job. The file loads the recipe's or else the
+// system's makepkg.conf, and then sets the values that are particular to this build.
 func makepkgConfigOf(job Job, site *Site) string {
 	var b strings.Builder
 	common := []string{"/etc/makepkg.conf", "/etc/makepkg.conf.d/*.conf"}
@@ -186,7 +186,8 @@ func makepkgConfigOf(job Job, site *Site) string {
 
 func startdirOf(job Job) string { return cmp.Or(job.Recipe.Parameters["startdir"], devtoolsStart) }
 
-// inDevtoolsDirectories reports whether the directories that a .BUILDINFO names are those of devtools. Then the others are too.
+// inDevtoolsDirectories reports whether a .BUILDINFO names the directories that devtools uses. If
+// so, the build uses devtools' other directories too.
 func inDevtoolsDirectories(job Job) bool {
 	return job.Recipe.Parameters["builddir"] == buildPath && startdirOf(job) == devtoolsStart
 }

@@ -44,7 +44,7 @@ type Job struct {
 	// Opened is when the release was opened. A source file that an archive has removed since then is downloaded from its
 	// snapshots of that time. It may be zero.
 	Opened time.Time
-	// TagKeys are those of which one must have signed a Git tag. Without any, the publisher chooses the commit.
+	// One of TagKeys must have signed a Git tag. If TagKeys is empty, the publisher chooses the commit.
 	TagKeys []policy.TagKey
 	// CheckFileName refuses the name of an output, as [policy.Suite.CheckFileName] does. It may be nil.
 	CheckFileName func(source, file string) error

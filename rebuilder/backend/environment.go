@@ -26,9 +26,10 @@ const (
 	environmentManifest = "manifest"
 )
 
-// environment describes what a build is made with. It explains differences and is not agreed on. Names: os, kernel,
-// machine, cpu, packages (the digest of the list of installed packages) and those of the back-end's toolchain. For a build
-// environment or an image, its digest stands for what the host has installed.
+// environment describes what a build is made with. It explains differences, and rebuilders need not
+// agree on it. Its keys are os, kernel, machine, cpu, packages (the digest of the list of installed
+// packages) and the keys for the back-end's toolchain. If the job has a build environment or an
+// image, its digest replaces the description of what the host has installed.
 func environment(ctx context.Context, b Backend, job Job) (map[string]string, error) {
 	env := map[string]string{"machine": runtime.GOARCH}
 	var uname unix.Utsname

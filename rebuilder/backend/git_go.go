@@ -29,7 +29,8 @@ type GoDownloads struct {
 	Proxy string
 	// SumDB is GOSUMDB, which verifies toolchains. With "off", no Go module is built.
 	SumDB string
-	// Dir keeps up to 4 GiB of downloads for later builds, also those of other lock files. Empty keeps none.
+	// Dir keeps up to 4 GiB of downloads for later builds, including downloads for other lock files.
+	// If Dir is empty, no downloads are kept.
 	Dir string
 	// Downloading is called before a module or another locked file is downloaded, from several goroutines. It may be nil.
 	Downloading func(module string)

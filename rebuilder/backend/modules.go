@@ -79,7 +79,7 @@ func withoutParents(inputs Inputs, proxy, main string, sums map[string]string) (
 	return kept, nil
 }
 
-// checkSums fills in the h1 sums of all zip files and compares those of dependencies with go.sum.
+// checkSums fills in the h1 sums of all zip files, and compares the sums of dependencies with go.sum.
 func checkSums(inputs Inputs, main, proxy string, sums map[string]string) error {
 	for i := range inputs {
 		in := &inputs[i]

@@ -19,8 +19,8 @@ import (
 // give, so it requires a recipe that says so.
 func (s *Site) uniform() bool { return s.checkout != nil && s.checkout.Rules >= project.Rules2 }
 
-// openInputs lets the build read what was fetched. tar and cp -p record owner and time, so a
-// uniform build finds those of the checkout.
+// openInputs lets the build read the fetched files. tar and cp -p record a file's owner and time,
+// so in a uniform build openInputs gives these files the same owner and time as the checkout.
 func (s *Site) openInputs() error {
 	if err := makeReadable(s.In); err != nil || !s.uniform() {
 		return err

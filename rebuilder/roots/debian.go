@@ -73,8 +73,9 @@ var debianInstaller = installer{
 	steps:     stepPattern(`(dpkg: error processing (?:package |archive ` + packagesPath + `/))|Setting up `),
 }
 
-// debianBases are the packages that all others may rely on, those of every package build, and
-// those of nearly every one. The first also has all that [usrLayout] looks at.
+// debianBases returns three groups: the packages that all others may rely on, the packages that
+// every package build needs, and the packages that nearly every build needs. The first group also
+// contains all packages that [usrLayout] looks at.
 func debianBases(_ buildenv.List, essential []string) ([][]string, error) {
 	if essential == nil {
 		return nil, fmt.Errorf("%w: no package is marked as essential; the list lacks the base system", ErrInstall)
@@ -82,8 +83,8 @@ func debianBases(_ buildenv.List, essential []string) ([][]string, error) {
 	return [][]string{append(essential, "usrmerge", "usr-is-merged"), {"build-essential", "fakeroot"}, {"debhelper"}}, nil
 }
 
-// usrLayout returns the script that gives the first stage the layout of Debian's builders. Those
-// of Debian 12 have usr-is-merged, and yet no merged /usr. Version 38 no longer allows that.
+// usrLayout returns the script that gives the first stage the layout of Debian's builders. The builders of
+// Debian 12 have usr-is-merged, and yet no merged /usr. Version 38 of that package no longer allows this.
 // Before Debian 12 nothing is merged, and since Debian 13 base-files has the links.
 func usrLayout(packages []buildenv.Package) (script string) {
 	for _, p := range packages {

@@ -156,7 +156,7 @@ func filesOf(l buildenv.List) map[attest.Digest]bool {
 	return all
 }
 
-// discard removes those of the caller's pinned files that nobody vouched for, and nobody else uses.
+// discard removes each file that the caller pinned, if nobody vouched for it and nobody else uses it.
 func (f *files) discard(refused buildenv.List) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -93,7 +93,8 @@ func baseKey(before attest.Digest, list buildenv.List, stage []buildenv.Package)
 	return attest.SHA256(text)
 }
 
-// install makes the root directory of a list, and those of its bases that are missing. The caller holds r's lock.
+// install makes the root directory of a list, and the missing root directories of the list's bases.
+// The caller holds r's lock.
 func (s *Store) install(ctx context.Context, r *root, rules attest.Digest, format installer, list buildenv.List, log io.Writer) error {
 	i := &installation{format: format, list: list, store: s, log: log}
 	stages, err := i.stages()
@@ -125,8 +126,8 @@ func (i *installation) ensureBase(ctx context.Context, base *root, before attest
 	return i.store.makeRoot(ctx, base, mark{Shared: true, Base: before}, func(dir string) error { return i.fill(ctx, dir, before, stage) })
 }
 
-// fill makes the empty directory dir a root directory with the packages of a base, if that is not
-// zero, and those of one more stage.
+// fill turns the empty directory dir into a root directory. It contains the packages of base,
+// unless base is zero, and the packages of one more stage.
 func (i *installation) fill(ctx context.Context, dir string, base attest.Digest, packages []buildenv.Package) error {
 	install := func() error { return i.step(ctx, dir, packages, base.IsZero()) }
 	if base.IsZero() {

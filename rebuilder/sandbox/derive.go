@@ -26,9 +26,10 @@ const (
 // DeriveRoot fills the empty directory dir with the root directory base, and calls change, which may run commands with
 // Spec.Install in dir. Both paths are absolute, and on one file system.
 //
-// change works on a copy, so nothing that it does reaches base. Afterwards the files that it has left alone are hard links
-// to those of base, and take no space: neither directory may be changed any more, but each can be removed without the
-// other. If change is nil, nothing is copied. If the disk is full, the error wraps [syscall.ENOSPC].
+// change works on a copy, so nothing that it does reaches base. Afterwards the files that it has
+// left alone are hard links to the files in base, and take no space. Neither directory may be
+// changed any more, but each can be removed without the other. If change is nil, nothing is copied.
+// If the disk is full, the error wraps [syscall.ENOSPC].
 func DeriveRoot(ctx context.Context, dir, base string, change func() error) error {
 	run := func(what, script string, input []byte) ([]byte, error) {
 		out, err := overRoots(ctx, input, "/bin/sh", "-c", script, "sh", dir, base)

@@ -103,7 +103,8 @@ func (w *witness) explain(r Result, heard attest.Cause) Fault {
 // endings are the signals by which people and programs end a process. Others, such as SIGSEGV, are its own doing.
 var endings = []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGKILL, syscall.SIGTERM}
 
-// place names a directory as the operator knows it: those of a slot are gone when somebody looks.
+// place names a directory as the operator knows it. It returns the work directory in place of a
+// slot's directory, which is gone by the time the operator looks.
 func (s *Slot) place(dir string) string {
 	if strings.HasPrefix(dir, s.dir) {
 		return s.box.cfg.WorkDir

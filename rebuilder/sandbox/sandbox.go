@@ -18,8 +18,8 @@ import (
 // ErrInsecure means that no level stronger than none works here and that Config.Insecure does not name it.
 var ErrInsecure = errors.New("no isolation works on this host")
 
-// Where uids are taken from when the configuration names no range: above those of people and below those that container
-// runtimes hand out by default.
+// The sandbox takes uids from this range if the configuration names no range. The range lies above
+// the uids of people and below the uids that container runtimes hand out by default.
 const (
 	DefaultUIDBase  = 200_000
 	DefaultUIDCount = 64
@@ -39,8 +39,9 @@ type Config struct {
 	// Secrets are files and directories no build may read: keys, the spool, configuration with credentials. The probe
 	// tries each of them.
 	Secrets []string
-	// Sockets are Unix sockets that no build may connect to, such as that of an ssh-agent with the agent's key. They need
-	// not exist. A level that cannot ensure this is refused, and so is every command that could reach one.
+	// Sockets are Unix sockets that no build may connect to, such as the socket of an ssh-agent with
+	// the agent's key. They need not exist. The sandbox refuses a level that cannot keep builds away
+	// from these sockets, and every command that could reach such a socket.
 	Sockets []string
 	// ReadOnly are host paths that builds see in addition to the system's, at the same place: toolchains in /opt.
 	ReadOnly []string

@@ -15,7 +15,7 @@ const (
 )
 
 // appendScratchDirs appends the empty directories at and below host in which everybody may write,
-// such as that of PHP's sessions. Builds see host at inside.
+// such as PHP's session directory. Builds see the directory host at the path inside.
 //
 // A build owns nothing in its root directory, so these are the places where an overlay would let
 // it make files. Mounting them singly needs no overlayfs, which bubblewrap 0.8 cannot mount and

@@ -83,8 +83,8 @@ func (c *uidClaim) release() error {
 	return c.lock.Close()
 }
 
-// takeUID claims the first uid of the range that nothing on the host uses. Processes that run under one without a claim are
-// not this agent's to kill: it has ended those of its own builds when it started.
+// takeUID claims the first uid of the range that nothing on the host uses. The agent must not kill processes
+// that run under an unclaimed uid: it already ended the processes of its own builds when it started.
 func (b *Sandbox) takeUID(ctx context.Context) (*uidClaim, error) {
 	first, count := b.cfg.UIDBase, b.cfg.UIDCount
 	for uid := first; uid < first+count; uid++ {

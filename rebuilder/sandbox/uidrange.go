@@ -13,8 +13,8 @@ type idRange struct{ first, count uint64 }
 var (
 	// highUIDs are above the accounts of people and services. Some programs take still higher ones for negative.
 	highUIDs = idRange{1 << 16, 1<<31 - 1<<16}
-	// spareUIDs are for containers that have only 65,536 ids. They are above those that useradd gives out, in a gap
-	// between those of systemd.
+	// spareUIDs are for containers that have only 65,536 ids. They are above the uids that useradd
+	// gives out, in a gap between the ranges that systemd uses.
 	spareUIDs = idRange{60_800, 384}
 )
 

@@ -6,8 +6,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// uniformLimits are the soft limits that Linux starts with. That of the stack sets the length of
-// command lines, by which xargs and libtool divide their work.
+// uniformLimits are the soft limits that Linux starts with. The stack limit sets the maximum length
+// of command lines, by which xargs and libtool divide their work.
 var uniformLimits = []string{"--nofile=1024:", "--stack=8388608:"}
 
 // seenID is the uid and gid that a command sees itself as.

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// Signatures implements [key.Device]. It fails unless the key can sign, as far as that is known without
-// a signature, and sends no PIN. The count is that of the card which is inserted now.
+// Signatures implements [key.Device]. It fails unless the key can sign, as far as that is known
+// without a signature, and sends no PIN. It returns the count from the card that is inserted now.
 func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	grip := strings.ToUpper(id)
 	var count uint64

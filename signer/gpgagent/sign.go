@@ -24,7 +24,7 @@ const (
 	// sha512ID is the number of SHA-512 in libgcrypt. For Ed25519 the agent and the card take the
 	// digest as the message.
 	sha512ID = 10
-	// sha256ID is that of SHA-256.
+	// sha256ID is the number of SHA-256 in libgcrypt.
 	sha256ID = 8
 )
 

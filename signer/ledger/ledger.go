@@ -264,7 +264,7 @@ type View struct {
 // Ask calls use with everything that was published before Ask was called. If ready is not nil
 // and returns false, Ask waits for further entries, until ready returns true or patience has
 // run out. The ledger is locked while use runs, so use must be quick and must not keep the view.
-// An error is that of use, or says why the ledger cannot answer, such as [ErrForked].
+// Ask returns the error from use, or an error that says why the ledger cannot answer, such as [ErrForked].
 func (l *Ledger) Ask(ctx context.Context, patience time.Duration, ready func(View) bool, use func(View) error) error {
 	deadline := time.Now().Add(patience)
 	readyOrLate := func(v View) bool {

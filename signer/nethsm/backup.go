@@ -42,9 +42,9 @@ func explainBackup(a *answer) error {
 // device stores entries while it reads them. After [ErrWrongPassphrase], [ErrNewerBackup] and [ErrProvisioned] the device
 // is unchanged; after [ErrBadBackup] it may hold a part.
 //
-// The device takes everything but the device id, so all passphrases are those of the time of the backup. It is then
-// locked. It shows its own TLS certificate until its next restart, and from then on has the certificate and the address
-// from the backup.
+// The device takes everything from the backup except the device id, so it has the passphrases that
+// were valid when the backup was made. The device is then locked. It shows its own TLS certificate
+// until its next restart, and from then on has the certificate and the address from the backup.
 //
 // No credentials are sent. With an administrator's, an operational device would delete all keys that are not in the backup.
 func (a *Admin) Restore(ctx context.Context, backup []byte, backupPassphrase string, now time.Time) error {

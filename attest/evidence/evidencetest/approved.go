@@ -17,9 +17,9 @@ import (
 const (
 	// ApprovedHolder is the holder of the certificate that signs by approval.
 	ApprovedHolder = "approved"
-	// ImageName is that of the approved file.
+	// ImageName is the name of the approved file.
 	ImageName = "image.iso"
-	// TagName is that of the approved tag.
+	// TagName is the name of the approved tag.
 	TagName = "v1.2"
 )
 

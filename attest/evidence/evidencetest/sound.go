@@ -14,7 +14,7 @@ import (
 type Sound struct {
 	Name  string
 	World Options // it takes place in
-	// Make returns the bundle; nil means that of the world's first release.
+	// Make returns the bundle. If Make is nil, the case uses the bundle of the world's first release.
 	Make func(tb testing.TB, w *World) *evidence.Bundle
 	// Trust is what the verifier believes when the bundle was made; nil means the
 	// world's first policy.

@@ -58,7 +58,7 @@ type Options struct {
 	// Epoch is the time of the policy; default [Issued]. The world's other times and its
 	// certificates move with it. A test of code that reads the real clock sets it to [Recently].
 	Epoch attest.Time
-	// Recipe is that of each release; by default one of the back-end command.
+	// Recipe is the recipe of every release. The default is a recipe for the back-end "command".
 	Recipe attest.Recipe
 	// Change is called with the policy before it is signed.
 	Change func(p *policy.Policy)

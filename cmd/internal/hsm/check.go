@@ -98,7 +98,7 @@ func (c *check) device(ctx context.Context) error {
 	return nil
 }
 
-// compare takes an error of one step as a finding, so that it does not hide those of the others.
+// compare records a step's error as a finding, so that the error does not hide the findings of other steps.
 // It gives up only if the device cannot be asked any more, or the person must correct the command.
 func (c *check) compare(ctx context.Context, list ...func(context.Context) error) error {
 	for _, step := range list {

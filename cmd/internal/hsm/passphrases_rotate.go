@@ -12,7 +12,7 @@ import (
 )
 
 // Rotate replaces everything that an administrator who has left may know: the sealed passphrases,
-// those of the signer and of the backup user, and the shares.
+// the passphrases of the signer and of the backup user, and the shares.
 //
 // The shares are replaced last. Until then the old ones open the file, with the old and the new
 // passphrases, so the same people can run an interrupted rotation again. It remembers the new holders.

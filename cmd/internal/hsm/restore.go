@@ -300,7 +300,7 @@ func (d *Device) adopt(ctx context.Context) (keys []string, found []Difference, 
 	if err := d.Finish(ctx); err != nil {
 		return nil, nil, err
 	}
-	// The backup may have users that were removed since, such as those of an administrator who has left.
+	// The backup may contain users that were removed since, such as the accounts of a former administrator.
 	if err := d.warnOfOtherUsers(ctx); err != nil {
 		return nil, nil, err
 	}

@@ -93,7 +93,7 @@ func SignX509(ctx context.Context, device key.Device, state signingkey.State, id
 	return selfSign(signingkey.Recording(key.SHA256Signer(ctx, k), func() error { return Recorder(state)(id, "certificate") }))
 }
 
-// CheckX509 fails unless a key of any kind of device is that of a certificate.
+// CheckX509 fails unless the device's key id matches the certificate. It works with any kind of device.
 func CheckX509(ctx context.Context, device key.Device, id string, c signingkey.X509) error {
 	k, err := key.OpenSHA256(ctx, device, id)
 	if err != nil {

@@ -118,8 +118,8 @@ func without(tags []string, tag string) []string {
 	return slices.DeleteFunc(slices.Clone(tags), func(t string) bool { return t == tag })
 }
 
-// compareKeys compares the keys of the settings with those of the device. It returns
-// those whose certificate is missing.
+// compareKeys compares the keys in the configuration with the keys in the device. It returns the
+// keys whose certificate is missing.
 func (s *survey) compareKeys(ctx context.Context, operatorTags []string) (uncertified []settings.Certificate, err error) {
 	tagged := map[string]bool{} // several certificates may name one key
 	for _, k := range s.keys() {
@@ -157,8 +157,8 @@ func (s *survey) keyInfo(ctx context.Context, id string) (*nethsm.KeyInfo, error
 	return &info, err
 }
 
-// matches reports whether a key, which is nil if the device lacks it, is that of its certificate.
-// If it is not, or has another type than the settings say, it notes that.
+// matches reports whether a key matches its certificate. info is nil if the device lacks the key. If the key
+// does not match, or its type differs from the configured type, matches records the difference.
 func (s *survey) matches(k settings.Certificate, info *nethsm.KeyInfo) bool {
 	if slices.Contains(s.Settings.SecureBoot, settings.KeyFile{File: k.File, Key: k.Key}) {
 		return s.matchesX509(k, info)

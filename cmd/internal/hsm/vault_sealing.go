@@ -105,8 +105,8 @@ func (s *survey) generation(ctx context.Context) error {
 	return nil
 }
 
-// applyNewest gives the device the newest sealed passphrases. That of its administrator comes last:
-// a device that has it has the others too.
+// applyNewest gives the device the newest sealed passphrases. It sets the administrator's
+// passphrase last, so a device that has this passphrase has all the others too.
 func (d *Device) applyNewest(ctx context.Context) error {
 	admin, err := d.Admin(ctx)
 	if err != nil {

@@ -49,7 +49,7 @@ func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
 	}
 }
 
-// export copies files to Options.Out, and replaces those of the same names.
+// export copies files to Options.Out, and replaces existing files that have the same names.
 func (m *machine) export(files attest.Artifacts, from string) error {
 	if m.Out == "" {
 		return nil

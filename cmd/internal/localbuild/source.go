@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// noVersion is that of an untagged commit of a project that states none.
+// noVersion is the version of an untagged commit if the project states no version.
 const noVersion = "0.0.0"
 
 // source is a tag to build. Rebuilders build only tags, so what has none is committed and tagged in

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// stampResolution is that of the coarsest time stamps in common use, those in zip files.
+	// stampResolution is the resolution of time stamps in zip files, which are the coarsest in common use.
 	stampResolution = 2 * time.Second
 	// A build that took longer than longBuild keeps all processors, unless there are manyProcessors.
 	longBuild      = 2 * time.Minute

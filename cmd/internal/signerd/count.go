@@ -124,7 +124,7 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 		d.log.WarnContext(ctx, "reading the recorded signatures failed", slog.Any("reason", err))
 		return
 	}
-	// Monitors must not take the old device's counts for those of the restored one.
+	// Monitors must not mistake the old device's counts for the restored device's counts.
 	if !restore.Finished.Equal(before.Finished) || !restore.Finished.IsZero() && d.replaced() {
 		restore.Begun = restore.Finished
 	}

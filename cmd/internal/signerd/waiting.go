@@ -18,8 +18,8 @@ func isTemporary(err error) bool {
 		errors.Is(err, key.ErrUnauthorized) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// awaitDevice waits for a device that is away, not operational or refuses the credentials. It asks
-// for a key, which need not exist, and calls onWait with each new reason. Its error is that of ctx.
+// awaitDevice waits for a device that is away, not operational or refuses the credentials. It asks for a key,
+// which need not exist, and calls onWait with each new reason. It returns an error only if ctx ends.
 func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Logger, onWait func(reason error)) error {
 	lastLogged := ""
 	pauses := retry.Pauses{First: devicePause, Longest: devicePause}

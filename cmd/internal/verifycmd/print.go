@@ -54,7 +54,7 @@ func (p Program) printVerified(results []verify.Result, bundle string, several b
 	return p.ReportButWorst(failures, failure.StatusOf)
 }
 
-// printChecks prints the checks of a file and the verdict. Those of the evidence are printed
+// printChecks prints the checks of a file and the verdict. It prints the checks of the evidence
 // only for the first file.
 func (p Program) printChecks(r *verify.Result, first bool) {
 	steps, caveats := r.Steps, r.Caveats

@@ -17,7 +17,7 @@ type GateDocument struct {
 	verify.Gate
 }
 
-// printGate prints the verdict on a directory, and the error of each file. It returns that of the whole.
+// printGate prints the verdict on a directory and each file's error. It returns the whole directory's error.
 func (p Program) printGate(g *verify.Gate, dir, output string) error {
 	if output != "json" {
 		p.printGateChecks(g)

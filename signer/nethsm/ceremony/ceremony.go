@@ -44,7 +44,7 @@ type Device struct {
 
 	// Step is told what was done, and what was there already. It may be nil.
 	Step func(what string)
-	// Record is that of [Users].
+	// Record has the same meaning as the field Record of [Users].
 	Record func(id, purpose string) error
 }
 

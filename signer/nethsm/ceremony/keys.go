@@ -85,7 +85,7 @@ func (h *Held) has(ctx context.Context, id string) (bool, error) {
 	return slices.Contains(ids, id), err
 }
 
-// tags returns those of the operator, which restrict a new key to it.
+// tags returns the operator's tags, which restrict a new key to that operator.
 func (h *Held) tags(ctx context.Context) ([]string, error) {
 	admin, operator := h.users.Admin, h.users.Operator.User
 	if Namespace(admin) != Namespace(operator) {
@@ -108,8 +108,8 @@ func (h *Held) Certify(ctx context.Context, id, userID string, lifetime time.Dur
 }
 
 // CertifyKey has the device make a key and certify it, and returns the certificate. The key gets
-// the operator's tags, not those of spec. The device keeps a copy of the certificate: a key that has
-// one already keeps it, and its type.
+// the operator's tags, not the tags in spec. The device keeps a copy of the certificate. A key that
+// already has a certificate keeps that certificate, and keeps its type.
 func (h *Held) CertifyKey(ctx context.Context, spec nethsm.KeySpec, userID string, lifetime time.Duration) (*openpgp.Certificate, error) {
 	id := spec.ID
 	stored, err := h.EnsureKey(ctx, spec)

@@ -15,7 +15,7 @@ import (
 
 const maxLabelBytes = 32
 
-// keys are those of the caller's namespace.
+// keys returns the keys in the caller's namespace.
 func (c *call) keys() map[string]*key { return c.contents.Keys[c.namespace()] }
 
 func (c *call) key() *key { return c.keys()[c.arguments["key"]] }

@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
 
-// Endings are those of the lists that apt reads, the quickest to decompress first.
+// Endings are the file name endings of the lists that apt reads, the quickest to decompress first.
 var Endings = [...]string{".gz", ".zst", ".lz4", ".bz2", ".xz", ".lzma"}
 
 type decoder func(*bufio.Reader) (io.Reader, error)

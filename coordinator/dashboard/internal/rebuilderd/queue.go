@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Jobs returns those of the open releases that are for a distribution.
+// Jobs returns a job for each open release that is for a distribution.
 func Jobs(rules *policy.Policy, open []coordinator.OpenRelease) []Job {
 	var queue []Job
 	distributions := map[string]string{}

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// Source reads public data. The first three methods are those of the dashboard's ListReader.
+// Source reads public data. It shares its first three methods with the dashboard's ListReader.
 type Source interface {
 	Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error)
 	PackagesChanged(ctx context.Context) (time.Time, error)

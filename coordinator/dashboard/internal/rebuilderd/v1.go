@@ -288,8 +288,8 @@ func (a *API) countBuilds(r *http.Request) (any, error) {
 	return c, nil
 }
 
-// distinct answers with the different values that packages have, among those of the
-// distribution and the release in the path.
+// distinct returns a handler that lists the different values that packages have. The handler
+// considers only the packages of the distribution and the release that the path names.
 func (a *API) distinct(value func(binaryPackage) string) Handler {
 	return func(r *http.Request) (any, error) {
 		in, err := a.inventory(r.Context())
