@@ -21,7 +21,7 @@ func (w *Witness) Handler() http.Handler {
 	return mux
 }
 
-// statuses are those of C2SP tlog-witness.
+// statuses are the HTTP statuses that C2SP tlog-witness defines.
 var statuses = []struct {
 	refusal error
 	status  int

@@ -105,7 +105,7 @@ func (q *indexRequest) earlierEvidence(ctx context.Context, status *bus.IndexSta
 	}
 	bundle, request, err := readEvidence(q.index.format.EvidencePath(q.index.path))
 	if err != nil || request.File.SHA256 != q.index.files[0].SHA256 || nameOf(request) != q.as {
-		return nil, nil //nolint:nilerr // there is none, or that of another file
+		return nil, nil //nolint:nilerr // There is no evidence, or it belongs to another file.
 	}
 	return bundle, nil
 }
