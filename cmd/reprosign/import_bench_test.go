@@ -33,24 +33,24 @@ const (
 	drawSize         = 200
 )
 
-// collectionOfPKGBUILDs returns the Git directory that REPROSIGN_PKGBUILDS names, or else a new clone.
+// collectionOfPKGBUILDs returns the Git directory that BENCH_PKGBUILDS names, or else a new clone.
 func collectionOfPKGBUILDs(t *testing.T) string {
 	t.Helper()
-	if dir := os.Getenv("REPROSIGN_PKGBUILDS"); dir != "" {
+	if dir := os.Getenv("BENCH_PKGBUILDS"); dir != "" {
 		return dir
 	}
 	dir := filepath.Join(t.TempDir(), "extra.git")
 	if _, err := gitsource.Clone(t.Context(), collectionURL, dir); err != nil {
-		t.Fatalf("%v; without a network, set REPROSIGN_PKGBUILDS to a bare clone", err)
+		t.Fatalf("%v; without a network, set BENCH_PKGBUILDS to a bare clone", err)
 	}
 	return dir
 }
 
 // TestBenchImportOfRealPKGBUILDs prints how many PKGBUILDs of a random draw import requests, and
-// why it leaves out the others. REPROSIGN_SEED chooses the draw. Their sources come from loopback.
+// why it leaves out the others. BENCH_SEED chooses the draw. Their sources come from loopback.
 func TestBenchImportOfRealPKGBUILDs(t *testing.T) {
 	collection := collectionOfPKGBUILDs(t)
-	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("REPROSIGN_SEED"), "1"), 10, 64)
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("BENCH_SEED"), "1"), 10, 64)
 	testkit.Check(t, err)
 	sandboxtest.RequireEnvironments(t)
 	dir := sandboxtest.Dir(t)

@@ -22,10 +22,10 @@ import (
 )
 
 // TestBenchPages asks for pages at a steady rate, as many users do, and prints how long the
-// answers took. REPROSIGN_RELEASES is how many releases there are, a million if it is not set.
+// answers took. BENCH_RELEASES is how many releases there are, a million if it is not set.
 func TestBenchPages(t *testing.T) {
 	n := 1_000_000
-	if text := os.Getenv("REPROSIGN_RELEASES"); text != "" {
+	if text := os.Getenv("BENCH_RELEASES"); text != "" {
 		var err error
 		n, err = strconv.Atoi(text)
 		testkit.Check(t, err)

@@ -33,9 +33,9 @@ type update struct {
 }
 
 // TestBenchDebianShare rebuilds Debian's last stable updates, and prints how many are equal to the
-// published ones. REPROSIGN_SHARE is how many, 20 if it is not set.
+// published ones. BENCH_SHARE is how many, 20 if it is not set.
 func TestBenchDebianShare(t *testing.T) {
-	want, err := strconv.Atoi(cmp.Or(os.Getenv("REPROSIGN_SHARE"), "20"))
+	want, err := strconv.Atoi(cmp.Or(os.Getenv("BENCH_SHARE"), "20"))
 	testkit.Check(t, err)
 	w := newDebianBuilder(t)
 	updates := w.lastUpdates(t, want)
