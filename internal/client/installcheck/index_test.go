@@ -36,7 +36,7 @@ func TestAForgedIndexGivesWayToTheLastVerifiedIndex(t *testing.T) {
 	t.Parallel()
 	for reason, forge := range map[string]func(*fixture){
 		"its evidence is missing": func(f *fixture) { f.store(f.index, f.index.Main, forgedIndex) },
-		"signed by another program": func(f *fixture) {
+		"signed by a program other than reprosign": func(f *fixture) {
 			f.store(f.index, f.index.Main, "-----BEGIN PGP SIGNED MESSAGE-----\n\n"+f.storedIndex())
 		},
 		"the decision has": func(f *fixture) {

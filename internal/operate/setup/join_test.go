@@ -111,7 +111,7 @@ func TestAForeignInvitationLeavesTheRequestOfAWitness(t *testing.T) {
 	o.Invitation = installed(t).InvitationFile()
 	o.Operator = "other"
 	_, err := quiet(new([]string)).Join(t.Context(), o)
-	if err == nil || !strings.Contains(err.Error(), "another installation") || !maps.Equal(before, contents(t, o.Dir)) {
+	if err == nil || !strings.Contains(err.Error(), "does not belong to the installation") || !maps.Equal(before, contents(t, o.Dir)) {
 		t.Errorf("got %v, or a file has changed", err)
 	}
 }
