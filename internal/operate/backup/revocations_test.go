@@ -39,7 +39,7 @@ func TestARestoreCarriesOverTheRevocationsThatAreInForce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newParty(t, "signer", "policy = 'DIR/policy.json'\nstate = 'DIR/state/signer'\n[[certificates]]\nfile = 'DIR/certificates/stable.asc'\nkey = 'stable'\n")
+			f := newParty(t, "signer", "policy = 'DIR/policy.json'\nstate = 'DIR/state/signer'\n[[certificate]]\nfile = 'DIR/certificates/stable.asc'\nkey = 'stable'\n")
 			put(t, filepath.Join(f.Dir, "certificates/stable.asc"), plain.Armor())
 			put(t, filepath.Join(f.Dir, "state/signer", signingkey.RecordFile), nil)
 			backup := testkit.Must(Write(t.Context(), f.Options)).File

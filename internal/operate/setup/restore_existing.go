@@ -162,7 +162,7 @@ func (e Existing) SigningKeys() (keys []signingkey.Key) {
 		return nil
 	}
 	for _, s := range e.files[signerName+settingsEnding].values {
-		if s.name == "certificates.file" {
+		if s.name == "certificate.file" {
 			keys = append(keys, signingkey.Key{File: s.value})
 		}
 	}
