@@ -3,9 +3,11 @@ package query
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/bus"
 )
@@ -24,6 +26,7 @@ func RevocationWarnings(ctx context.Context, conn *bus.Conn, d *Release) (warnin
 	if err != nil {
 		return []string{fmt.Sprintf(unknown, err)}
 	}
+	revoked := map[string]openpgp.Revocation{}
 	for _, data := range reply.Revoked {
 		certificate, err := openpgp.ParsePublished(data)
 		if err != nil {
@@ -32,14 +35,30 @@ func RevocationWarnings(ctx context.Context, conn *bus.Conn, d *Release) (warnin
 		}
 		revocation, isRevoked := certificate.Revocation()
 		if isRevoked && !revocation.Reason.KeepsEarlier() {
-			warnings = append(warnings, revocationWarning(d, certificate.Certificate().Fingerprint(), revocation))
+			revoked[certificate.Certificate().Fingerprint()] = revocation
 		}
+	}
+	advice := adviceAfterRevocation(d, revoked)
+	for _, fingerprint := range slices.Sorted(maps.Keys(revoked)) {
+		r := revoked[fingerprint]
+		warnings = append(warnings, fmt.Sprintf("certificate %s has signed %s and is revoked (%v, %s), %s",
+			fingerprint, d.Title(), r.Reason, r.Created.UTC().Format(time.DateOnly), advice))
 	}
 	return warnings
 }
 
-func revocationWarning(d *Release, fingerprint string, r openpgp.Revocation) string {
-	return fmt.Sprintf("certificate %s has signed %s and is revoked (%v, %s), so do not publish its signatures: users who have the revocation refuse them; "+
-		"when the policy names the next key in its place, run reprosign submit --again for this source, and fetch into an empty directory "+
-		"(docs/operate/stolen-key.md#an-openpgp-signing-key)", fingerprint, d.Title(), r.Reason, r.Created.UTC().Format(time.DateOnly))
+// adviceAfterRevocation tells the publisher to have the files signed again, unless another key has signed them all.
+func adviceAfterRevocation(d *Release, revoked map[string]openpgp.Revocation) string {
+	isValid := func(s Signature) bool {
+		_, isRevoked := revoked[s.Fingerprint]
+		return !isRevoked && !attest.IsX509(s.Fingerprint)
+	}
+	for _, a := range d.Artifacts {
+		if len(a.Signatures) > 0 && !slices.ContainsFunc(a.Signatures, isValid) {
+			return "so do not publish its signatures: users who have the revocation refuse them; " +
+				"when the policy names the next key in its place, run reprosign submit --again for this source, and fetch into an empty directory " +
+				"(docs/operate/stolen-key.md#an-openpgp-signing-key)"
+		}
+	}
+	return "but another key has signed the same files; fetch writes the other key's signatures if the policy no longer lists the revoked certificate"
 }

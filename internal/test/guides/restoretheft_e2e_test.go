@@ -14,6 +14,7 @@ func TestE2EARestoreAfterAKeyTheftSaysWhatIsRevokedWithdrawnAndLost(t *testing.T
 	m, run := newRestoreSite(t)
 	m.Start(t, "reprosign run "+restoreDir)
 	replaced := run(`release 1.1
+cp -a $D/sample sources
 reprosign backup nightly.age -R identity.pub --dir $D
 release 1.2
 publish 1.2
@@ -34,6 +35,9 @@ rm -r $D
 reprosign restore nightly.age -i identity.txt --dir $D --trust trust/trust.json --evidence apt --evidence earlier --evidence revoked.asc 2>&1`)
 	harness.Expect(t, restored, "(the trust file adds the changes up to policy", "by admin example, of reprosign-sample 1.2",
 		"but a withdrawal covers it", "the restored signer lacks it")
+	if lost := strings.Count(restored, "the restored signer lacks it"); lost != 1 {
+		t.Errorf("restore calls %d keys lost, want only stable-2:\n%s", lost, restored)
+	}
 	m.Run(t, "cmp revoked.asc "+restoreDir+"/certificates/stable.asc")
 
 	_, advice, _ := strings.Cut(restored, "--add-certificate ID.asc ")
@@ -51,4 +55,6 @@ reprosign restore nightly.age -i identity.txt --dir $D --trust trust/trust.json 
 	run(`reprosign signer add-key stable-3 --user-id Example
 reprosign policy edit --add-certificate $D/certificates/stable-3.asc ` + flags + " --key $KEY")
 	m.Ready(t)
+	run("reprosign submit sources/*_1.1.dsc --suite stable --again --wait --out again")
+	harness.Expect(t, run("reprosign fetch packages/*_1.1_all.deb --out refetched 2>&1"), warning, "another key has signed the same files")
 }
