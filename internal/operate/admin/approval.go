@@ -65,11 +65,22 @@ func parseApproval(path string) *Approval {
 
 // newApproval returns an approval that nobody has signed yet.
 func newApproval(a attest.Approval) (*Approval, error) {
+	if err := checkReason(a.Reason); err != nil {
+		return nil, err
+	}
 	attest.SortDigests(a.Digests)
 	if err := a.Check(); err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}
 	return &Approval{Approval: a}, nil
+}
+
+// checkReason names the flag, which the statement's own check cannot do.
+func checkReason(reason string) error {
+	if reason == "" {
+		return failure.Usagef("no reason; the first admin passes --reason TEXT, which becomes public")
+	}
+	return nil
 }
 
 func (a *Approval) seal(key attest.SigningKey) (*attest.Envelope, error) {

@@ -108,6 +108,9 @@ func (c Client) ExemptNames(ctx context.Context, names Names, until, reason stri
 	if err != nil {
 		return nil, err
 	}
+	if err := checkReason(reason); err != nil {
+		return nil, err
+	}
 	conn, err := c.Connect(ctx)
 	if err != nil {
 		return nil, err
