@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
@@ -70,19 +69,6 @@ func Clone(ctx context.Context, url, dir string) (*Mirror, error) {
 
 // Commit returns the id of the commit that the build checks out.
 func (m *Mirror) Commit() string { return m.pin.Commit }
-
-// Archive writes all files of [Mirror.Commit] as git archive does, but ignores the attributes that
-// would leave out or change files.
-func (m *Mirror) Archive(ctx context.Context, w io.Writer) error {
-	info := filepath.Join(m.repository.dir, "info")
-	if err := os.MkdirAll(info, 0o750); err != nil {
-		return err
-	}
-	if err := durable.Replace(filepath.Join(info, "attributes"), []byte("* -export-subst -export-ignore\n"), 0o600); err != nil {
-		return err
-	}
-	return errors.Join(m.Export(ctx, w), os.RemoveAll(info))
-}
 
 // Export is [Mirror.Archive] with the attributes export-subst and export-ignore in force.
 func (m *Mirror) Export(ctx context.Context, w io.Writer) error {

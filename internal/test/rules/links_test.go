@@ -74,6 +74,16 @@ func TestOfflineVerifierNeedsNeitherUnixNorNetwork(t *testing.T) {
 	}
 }
 
+// Only the long tests compile for Windows. This test finds the usual cause of a failure earlier.
+func TestSmallVerifierForWindowsTakesNoUnixLocks(t *testing.T) {
+	t.Parallel()
+	const locking = module + "/internal/base/durable"
+	linked := strings.Fields(goFor(t, "windows", "list", "-deps", smallVerifier))
+	if slices.Contains(linked, locking) {
+		t.Errorf("%s links %s, which does not compile for Windows", smallVerifier, locking)
+	}
+}
+
 // The signer holds the HSM's credentials, and the small verifier runs as root.
 func TestProgramsLinkOnlyTheirListedModules(t *testing.T) {
 	t.Parallel()

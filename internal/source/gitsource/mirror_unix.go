@@ -1,0 +1,28 @@
+//go:build unix
+
+package gitsource
+
+// This file is apart because reprosign-verify reads tags on Windows too, where package durable does not compile.
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// Archive writes all files of [Mirror.Commit] as git archive does, but ignores the attributes that
+// would leave out or change files.
+func (m *Mirror) Archive(ctx context.Context, w io.Writer) error {
+	info := filepath.Join(m.repository.dir, "info")
+	if err := os.MkdirAll(info, 0o750); err != nil {
+		return err
+	}
+	if err := durable.Replace(filepath.Join(info, "attributes"), []byte("* -export-subst -export-ignore\n"), 0o600); err != nil {
+		return err
+	}
+	return errors.Join(m.Export(ctx, w), os.RemoveAll(info))
+}
