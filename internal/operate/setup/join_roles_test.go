@@ -80,7 +80,11 @@ func TestAPlaceRefusesEveryRoleOfAnotherInstallation(t *testing.T) {
 	for _, role := range JoinRoles() {
 		o := JoinOptions{Invitation: fileWith(t, testkit.Must(foreign.EncodeFor(role))), Role: role, Name: "ci", Dir: dir}
 		_, err := quiet(new([]string)).Join(t.Context(), o)
-		if err == nil || !strings.Contains(err.Error(), "does not belong to the installation") || !maps.Equal(before, contents(t, dir)) {
+		want := "does not belong to the installation"
+		if role == "witness" {
+			want = "contains another installation"
+		}
+		if err == nil || !strings.Contains(err.Error(), want) || !maps.Equal(before, contents(t, dir)) {
 			t.Fatalf("%s: %v", role, err)
 		}
 	}
