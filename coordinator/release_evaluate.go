@@ -15,10 +15,10 @@ const evaluateBatch = 256
 // evaluate judges every release that is due. A release is due when new votes may decide it, or when its settle
 // time or its deadline has passed.
 func (c *Coordinator) evaluate(ctx context.Context) error {
-	if err := c.refresh(ctx); err != nil {
-		return err
-	}
 	for {
+		if err := c.refresh(ctx); err != nil {
+			return err
+		}
 		n, err := c.store.EvaluateDue(ctx, evaluateBatch, c.judge)
 		if err != nil {
 			return err

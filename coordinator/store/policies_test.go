@@ -89,3 +89,25 @@ func TestNoDecisionAboutAnIndexIsStoredUnderAnEndedPolicy(t *testing.T) {
 		t.Errorf("after the next policy: %v", err)
 	}
 }
+
+// A coordinator loads the policies before it judges, so a policy can be stored between these steps.
+func TestAReleaseIsJudgedAgainSoonIfItsJudgeMissedANewPolicy(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta"), threshold: 2})
+	w.addPolicy(2)
+
+	judged, err := w.writer.EvaluateDue(t.Context(), 1, func(coordinator.Case, attest.Time) coordinator.Transition {
+		return coordinator.Transition{State: coordinator.Building, Due: r.Opening.Deadline}
+	})
+	testkit.Check(t, err)
+
+	if judged != 1 {
+		t.Fatalf("%d releases were judged, want 1", judged)
+	}
+	var due time.Time
+	testkit.Check(t, w.owner.QueryRow(t.Context(), `SELECT due_at FROM releases WHERE id = $1`, r.ID[:]).Scan(&due))
+	if due.After(w.now().Add(time.Minute)) {
+		t.Errorf("the release waits until %v under a superseded policy", due)
+	}
+}

@@ -34,9 +34,10 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 			return err
 		}
 		// The clock is read after the locks: a vote that was counted before has
-		// an earlier time.
+		// an earlier time. A policy that made these releases due is visible too.
 		var now time.Time
-		if err := tx.QueryRow(ctx, `SELECT clock_timestamp()`).Scan(&now); err != nil {
+		var newest uint64
+		if err := tx.QueryRow(ctx, `SELECT clock_timestamp(), COALESCE(max(serial), 0) FROM policies`).Scan(&now, &newest); err != nil {
 			return err
 		}
 		cases, err := loadCases(ctx, tx, ids)
@@ -53,6 +54,11 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		closing := &reservation{}
 		for _, k := range cases {
 			m := move{release: k.Release, Transition: judge(k, attest.At(now))}
+			if k.Opening.PolicySerial < newest {
+				// A judge that has not loaded the new policy leaves the release open. It must be asked
+				// again soon, because rebuilders refuse the release and it would wait for its deadline.
+				m.Due = 0
+			}
 			if m.Close {
 				closing.add(k.Release, k.Suite, k.Request.Source, k.Request.Recipe, k.Sets[m.Set])
 			}
