@@ -88,6 +88,12 @@ func (a *Repository) RequestIndex(t *testing.T, x Index) attest.Digest {
 	a.Upload(t, x.Release, x.List)
 	r := a.SubmitIndex(t, a.Submission(t, x))
 	if r.Missing != nil {
+		// The coordinator may just have dropped a file that only an ended request named.
+		// A publisher then uploads the file again.
+		a.Upload(t, x.Release, x.List)
+		r = a.SubmitIndex(t, a.Submission(t, x))
+	}
+	if r.Missing != nil {
 		t.Fatalf("%v is missing", r.Missing)
 	}
 	return r.Request
