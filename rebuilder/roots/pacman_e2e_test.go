@@ -31,7 +31,7 @@ func TestE2EPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 	a := servePacman(t, repository, installed)
 	box, list := newSandbox(t), a.list
 	t.Run("unless they are too large", func(t *testing.T) {
-		wantTooLarge(t, refusal(t, a, roots.Config{Dir: sandboxtest.Dir(t), Sandbox: box, RootBytes: 1000}), list.Packages[0].String()+": with it")
+		wantTooLarge(t, refusal(t, a, roots.Config{Dir: sandboxtest.Dir(t), Sandbox: box, RootBytes: 1000}), list.Packages[0].String()+": with this package")
 	})
 	t.Run("and none is kept if one is gone", func(t *testing.T) {
 		gone := &archive{rules: a.rules, list: list}
