@@ -26,10 +26,11 @@ systemctl start reprosign-backup.service
 # It is restored on a machine that has only the package, and whose users have other ids.
 systemctl disable reprosign-coordinator reprosign-signer reprosign-dashboard reprosign-softhsm reprosign-rebuilder@1
 mv /var/lib/reprosign-backup backups
+cp /etc/reprosign/policy.json saved-policy.json
 rm -r /etc/reprosign /etc/systemd/system/reprosign-* /var/lib/reprosign-* /var/lib/private/reprosign-*
 usermod --uid 701 reprosign-coordinator
 usermod --uid 702 reprosign-signer
-reprosign restore "$(find backups -name '*.age' | sort | head -n 1)" --identity identity.txt
+reprosign restore "$(find backups -name '*.age' | sort | head -n 1)" --identity identity.txt --trust saved-policy.json
 systemctl is-active reprosign-backup.timer
 reprosign list --state signed | grep 'reprosign-sample 1.0 amd64'
 # The first checkpoint of the next log comes a moment after the start.
