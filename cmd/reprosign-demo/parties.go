@@ -30,7 +30,7 @@ const (
 )
 
 var (
-	adminNames = []string{"ada", "grace"}
+	adminNames = []string{"admin-1", "admin-2"}
 	// rebuilderNames and the operators they belong to.
 	rebuilderNames = []string{"alpha", "beta", "gamma", misconfigured}
 	operatorOf     = map[string]string{"alpha": "north", "beta": "south", "gamma": "east", misconfigured: "west"}

@@ -35,7 +35,7 @@ func list(items []string, conjunction string) string {
 	return strings.Join(items[:last], ", ") + conjunction + items[last]
 }
 
-// Names lists the names of keys: "ada, grace".
+// Names lists the names of keys: "admin-1, admin-2".
 func Names(keys []attest.VerifierKey) string {
 	names := make([]string, len(keys))
 	for i, k := range keys {

@@ -21,7 +21,7 @@ type Tally struct {
 	Missing int      // further signatures required
 }
 
-// String says what is missing, such as "1 more signature from alice, bob".
+// String says what is missing, such as "1 more signature from admin-1, admin-2".
 func (t Tally) String() string {
 	return words.Count(t.Missing, "more signature") + " from " + strings.Join(t.Pending, ", ")
 }
