@@ -42,6 +42,7 @@ type indexSigner struct {
 	withdrawn bool // a package, since the index was signed: only a check finds it
 	older     bool // refuses files databases
 	late      int  // how many more indexes it refuses for their Date
+	drops     int  // how many more times it drops the uploaded files before it answers
 	t         testing.TB
 }
 
@@ -72,6 +73,10 @@ func (c *coordinator) SubmitIndex(_ context.Context, _ string, q bus.IndexSubmis
 	r, err := attest.OpenIndexRequest(q.Request, w.Version.PublisherKey)
 	if err != nil {
 		return nil, bus.Errorf(bus.KindDenied, "%v", err)
+	}
+	if s.drops > 0 && len(s.pieces) > 0 {
+		s.drops--
+		clear(s.pieces)
 	}
 	out := &bus.IndexSubmitted{Request: q.Request.Digest(), Missing: s.missing(q.Files)}
 	if len(out.Missing) > 0 {
@@ -276,6 +281,26 @@ func (p *press) release(t *testing.T, ending string) string {
 	path := filepath.Join(p.dir, "Release"+ending)
 	write(t, path, text.Bytes(), nil)
 	return path
+}
+
+func TestFilesThatTheCoordinatorDropsAreUploadedAgain(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexApt)
+	p.signing.with(func(s *indexSigner) { s.drops = 1 })
+	p.run(t, failure.OK, "index", "sign", p.release(t, ""))
+	if n := p.signing.made(); n != 1 {
+		t.Errorf("%d indexes were signed, want 1", n)
+	}
+}
+
+func TestUploadsEndIfTheCoordinatorKeepsDroppingFiles(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexApt)
+	p.signing.with(func(s *indexSigner) { s.drops = 10 })
+	out := p.run(t, failure.Failed, "index", "sign", p.release(t, ""))
+	if !strings.Contains(out, "still missing at the coordinators") {
+		t.Errorf("the error does not name the cause:\n%s", out)
+	}
 }
 
 func TestIndexCheckBringsWhatIsMissingAndSignsNothing(t *testing.T) {

@@ -22,6 +22,11 @@ import (
 // some 2 MB of memory here and as much at the coordinator.
 const piecesAtOnce = 4
 
+// uploadAttempts is how often a publisher uploads the missing files of one request. Once is not
+// always enough: during the upload, a coordinator may drop a file that it had kept for an
+// earlier request.
+const uploadAttempts = 3
+
 // File is a file for the coordinators, and its local path.
 type File struct {
 	bus.RepositoryFile
@@ -59,21 +64,23 @@ func distinct(files []File) []File {
 	return kept
 }
 
-// withFiles asks the coordinators. If they answer that files are missing, it sends
-// these and asks again.
+// withFiles calls ask, which sends a request to the coordinators. If they answer that files
+// are missing, it uploads these files and asks again.
 func (c *Client) withFiles(ctx context.Context, files []File, ask func() (missing []attest.Digest, err error)) error {
-	missing, err := ask()
-	if err != nil || len(missing) == 0 {
-		return err
+	for uploads := 0; ; uploads++ {
+		missing, err := ask()
+		if err != nil || len(missing) == 0 {
+			return err
+		}
+		if uploads == uploadAttempts {
+			err := fmt.Errorf("%d of %d uploaded files are still missing at the coordinators", len(missing), len(files))
+			return failure.Advise(err, "run the command again")
+		}
+		required := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return !slices.Contains(missing, f.SHA256) })
+		if err := c.upload(ctx, required); err != nil {
+			return err
+		}
 	}
-	required := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return !slices.Contains(missing, f.SHA256) })
-	if err := c.upload(ctx, required); err != nil {
-		return err
-	}
-	if missing, err = ask(); err != nil || len(missing) == 0 {
-		return err
-	}
-	return failure.Advise(fmt.Errorf("%d of %d uploaded files are still missing at the coordinators", len(missing), len(required)), "run the command again")
 }
 
 // upload sends files to the coordinators in pieces, several at a time.
