@@ -169,6 +169,28 @@ func TestAPolicyThatHasExpiredIsRenewedBeforeTheLogChanges(t *testing.T) {
 	}
 }
 
+func TestAChangeOfTheLogRenewsTheRebuildersKeysWithThePolicy(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
+		p.Rebuilders[0].ValidUntil = p.Expires
+		p.Rebuilders[1].ValidUntil = p.Expires - 1
+	}})
+	chain, err := policy.Pin(w.Envelope)
+	if err != nil {
+		t.Fatal(err)
+	}
+	next, err := withKey(chain, nextKey(t).VerifierKey, false, w.Policy.Issued+60)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := next.Rebuilders[0].ValidUntil; got != next.Expires {
+		t.Errorf("a key that lasted as long as the policy expires at %v, want %v", got, next.Expires)
+	}
+	if got, want := next.Rebuilders[1].ValidUntil, w.Policy.Expires-1; got != want {
+		t.Errorf("a key that the admins had limited expires at %v, want %v", got, want)
+	}
+}
+
 func TestATimeoutHasAnotherStatusIfTheLogIsUnavailable(t *testing.T) {
 	t.Parallel()
 	over, cancel := context.WithTimeout(t.Context(), 0)

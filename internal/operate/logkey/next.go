@@ -8,11 +8,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// Rotate returns the next policy, which gives the log another key and changes
-// nothing else. The admins have to sign it. The key must be named by the log's origin.
+// Rotate returns the next policy, which renews the newest policy and gives the log another
+// key. The admins have to sign it. The key must be named by the log's origin.
 //
 // The log must be under the newest policy, and its checkpoint as that policy wants it.
 func Rotate(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey) (policy.Policy, error) {
@@ -68,10 +69,11 @@ func withKey(chain *policy.Chain, key attest.VerifierKey, ends bool, now attest.
 				"the next log needs a name that no log had before")
 		}
 	}
-	p.Serial = newest.Serial + 1
-	p.Previous = newest.Digest
-	p.Issued = now
-	p.Expires = now + (newest.Expires - newest.Issued)
+	validity := newest.Expires - newest.Issued
+	p, err := policyedit.Renew(newest, now, now+validity)
+	if err != nil {
+		return p, err
+	}
 	p.Log.Key = key
 	p.Log.Origin = key.Name()
 	if err := p.Check(); err != nil {

@@ -147,21 +147,30 @@ func (p Proposal) out(serial uint64) string {
 
 func yamlFile(out string) string { return strings.TrimSuffix(out, ".json") + ".yaml" }
 
-// successor returns the next policy with a change, issued at a time. It may not be valid.
-func (p Proposal) successor(at attest.Time, change Change) (policy.Policy, error) {
-	next, err := policy.Parse(p.Current.Envelope.Payload) // a deep copy
+// Renew returns the policy that follows current, with a new period of validity. The rebuilders'
+// keys are renewed with the policy, unless the admins have made a key expire before the policy.
+func Renew(current *policy.Version, issued, expires attest.Time) (policy.Policy, error) {
+	next, err := policy.Parse(current.Envelope.Payload) // a deep copy
 	if err != nil {
 		return next, err
 	}
-	next.Serial = p.Current.Serial + 1
-	next.Previous = p.Current.Digest
-	next.Issued = at
-	next.Expires = at.Add(Validity)
+	next.Serial = current.Serial + 1
+	next.Previous = current.Digest
+	next.Issued = issued
+	next.Expires = expires
 	for i := range next.Rebuilders {
-		// A key that ends before its policy was limited on purpose.
-		if r := &next.Rebuilders[i]; r.ValidUntil >= p.Current.Expires {
-			r.ValidUntil = max(r.ValidUntil, next.Expires)
+		if r := &next.Rebuilders[i]; r.ValidUntil >= current.Expires {
+			r.ValidUntil = max(r.ValidUntil, expires)
 		}
+	}
+	return next, nil
+}
+
+// successor returns the next policy with a change, issued at a time. It may not be valid.
+func (p Proposal) successor(at attest.Time, change Change) (policy.Policy, error) {
+	next, err := Renew(p.Current, at, at.Add(Validity))
+	if err != nil {
+		return next, err
 	}
 	if err := change(&next); err != nil {
 		return next, err
