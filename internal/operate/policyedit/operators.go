@@ -151,6 +151,9 @@ func (o Operators) withRequest(apply func(*policy.Policy, policydiff.JoinRequest
 			return failure.Advise(failure.Usagef("%s is a request to another installation than this %s", file, p.Log.Origin),
 				"nothing was changed; send its operator the output of reprosign invite %s, to join with", r.Asks())
 		}
+		if err := checkWitnessKnowsLog(p, r); err != nil {
+			return err
+		}
 		checksum, err := r.Checksum()
 		if err != nil {
 			return err

@@ -137,6 +137,30 @@ func TestARenewalExtendsTheKeysThatWereToLastAsLongAsThePolicy(t *testing.T) {
 	}
 }
 
+func TestAWitnessThatKnowsOnlyAnEarlierKeyOfTheLogIsNotAdded(t *testing.T) {
+	t.Parallel()
+	p, _ := newProposal(t)
+	add := func(invitation policy.Policy) error {
+		request := policydiff.JoinRequest{
+			Key: evidencetest.WitnessKey(t, "a").VerifierKey, Operator: "a", URL: "https://a.example.net",
+			Installation: policydiff.InstallationOf(&invitation),
+		}
+		return p.Try(operators(policyedit.Operators{Add: writeRequest(t, request)}).Apply)
+	}
+	if err := add(p.Current.Policy); err != nil {
+		t.Fatalf("with the current key: %v", err)
+	}
+	earlier := p.Current.Policy
+	earlier.Log.Key = evidencetest.Ed25519Key(t, "an earlier key of", earlier.Log.Origin).VerifierKey
+	err := add(earlier)
+	if err == nil {
+		t.Fatal("the witness was added")
+	}
+	if !strings.Contains(err.Error(), "an earlier key of the log") {
+		t.Errorf("the error does not name the cause: %v", err)
+	}
+}
+
 func TestMoreThanHalfOfTheWitnessesMustCosignAsTheyComeAndGo(t *testing.T) {
 	t.Parallel()
 	p, admins := newProposal(t)

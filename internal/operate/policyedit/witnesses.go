@@ -2,11 +2,13 @@ package policyedit
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
@@ -20,7 +22,22 @@ func witnessOf(r policydiff.JoinRequest) policy.Witness {
 	return policy.Witness{Key: r.Key, Operator: r.Operator, URL: r.URL}
 }
 
-// addOutsideWitness adds one that runs other software, and so has made no request.
+// checkWitnessKnowsLog refuses the request of a witness that has joined with an earlier key of the
+// log. That witness would cosign nothing, and so could stop all signing. A request that names no
+// installation cannot be checked.
+func checkWitnessKnowsLog(p *policy.Policy, r policydiff.JoinRequest) error {
+	if !r.Witness() || r.Installation == nil {
+		return nil
+	}
+	if slices.Contains(r.Installation, p.Log.Key.String()) {
+		return nil
+	}
+	err := failure.Usagef("witness %s made its request for an earlier key of the log, and would not cosign under the current key", r.Party())
+	return failure.Advise(err, "nothing was changed; send its operator the trust.json that reprosign trust export writes. "+
+		"The operator repeats the join command with that file and with --url %s, restarts the witness, and sends you the new request", words.Shell(r.URL))
+}
+
+// addOutsideWitness adds a witness that runs other software, and so has made no request.
 func addOutsideWitness(p *policy.Policy, text string) error {
 	parsed, err := ParseWitnesses([]string{text}, 0)
 	if err != nil {
