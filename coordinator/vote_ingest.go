@@ -290,6 +290,6 @@ func (c *Coordinator) sendReceipts(ctx context.Context, answers map[string]*atte
 // any answer that it does not get.
 func (c *Coordinator) sendAnswers(ctx context.Context, rebuilder string, sealed ...*attest.Envelope) {
 	if err := c.bus.PublishReceipt(ctx, rebuilder, sealed...); err != nil && ctx.Err() == nil {
-		c.log.WarnContext(ctx, "sending a receipt failed, the agent will request it", slog.Any("rebuilder", rebuilder), slog.Any("reason", err))
+		c.log.WarnContext(ctx, "sending a receipt failed, the rebuilder will request it", slog.Any("rebuilder", rebuilder), slog.Any("reason", err))
 	}
 }

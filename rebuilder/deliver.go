@@ -96,7 +96,7 @@ func (a *Agent) handOver(ctx context.Context) error {
 		err = a.offer(ctx, conn, bus.Offer{Release: release, Leaving: true})
 		// A refusal, as for a quota, would come again in every run, and the vote stands anyway.
 		if errors.Is(err, errNoDelivery) || bus.KindOf(err) == bus.KindDenied {
-			a.Log.WarnContext(ctx, "outputs are not uploaded; publishers cannot download them from this agent", slog.Any("release", release), slog.Any("reason", err))
+			a.Log.WarnContext(ctx, "outputs are not uploaded; publishers cannot download them from this rebuilder", slog.Any("release", release), slog.Any("reason", err))
 		} else if err != nil {
 			return fmt.Errorf("uploading the outputs of release %s: %w", release, err)
 		}

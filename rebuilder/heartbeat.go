@@ -37,7 +37,7 @@ func (a *Agent) agentName(ctx context.Context) string {
 	}
 	name := strings.ToLower(rand.Text()[:nameLength])
 	if err := durable.Replace(path, []byte(name), fileMode); err != nil {
-		a.Log.WarnContext(ctx, "storing the agent's name failed, it changes at the next restart", slog.Any("reason", err))
+		a.Log.WarnContext(ctx, "storing the name of this process failed, it changes at the next restart", slog.Any("reason", err))
 	}
 	return name
 }

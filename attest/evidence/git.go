@@ -63,8 +63,8 @@ func (g *Git) checked() string {
 		built += " in the image " + g.Image
 	}
 	if g.ChosenBy != ChosenByTagKey {
-		return fmt.Sprintf("the agents built %s; the publisher says that it is tag %s of %s", built, g.Tag, g.Repository)
+		return fmt.Sprintf("the rebuilders built %s; the publisher says that it is tag %s of %s", built, g.Tag, g.Repository)
 	}
-	return fmt.Sprintf("the agents built %s, and checked that its tag %s is signed by %s; the publisher says that it is from %s",
+	return fmt.Sprintf("the rebuilders built %s, and checked that its tag %s is signed by %s; the publisher says that it is from %s",
 		built, g.Tag, strings.Join(g.TagKeys, " or "), g.Repository)
 }

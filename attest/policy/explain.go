@@ -272,18 +272,18 @@ var causes = map[attest.Cause]string{
 	attest.CauseContradiction: "source or files are not what the request says",
 	attest.CauseLookalike:     "a client would take a built file for an index or a Git object",
 	attest.CauseDependencies:  "a build dependency is not installed",
-	attest.CauseConfiguration: "the agent is not set up for it",
+	attest.CauseConfiguration: "the rebuilder is not set up for it",
 	attest.CauseDisk:          "the disk is full",
 	attest.CauseMemory:        "there is too little memory",
 	attest.CauseKilled:        "the build was killed",
 	attest.CauseDownload:      "a download failed",
-	attest.CauseRestart:       "the agent was stopped during the build",
+	attest.CauseRestart:       "the rebuilder was stopped during the build",
 }
 
-// gitRemedies replace those that older agents name for a release from Git.
+// gitRemedies replace the remedies that older rebuilders name for a release from Git.
 var gitRemedies = map[string]string{
 	// No setting has the back-end's name.
-	"configure the back-end git": "upgrade the agent to a version with the back-end git, and let it install build environments (packages.dir)",
+	"configure the back-end git": "upgrade the rebuilder to a version with the back-end git, and let it install build environments (packages.dir)",
 	// The publisher need not wait for that.
 	"upgrade reprosign-rebuilder to the publisher's version": "upgrade reprosign-rebuilder to the publisher's version, or submit with --rules 1",
 }

@@ -67,7 +67,7 @@ func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *
 		return nil, fmt.Errorf("setting diffoscope: %w", err)
 	}
 	return func(ctx context.Context) error {
-		p.Log.InfoContext(ctx, "this agent does not compare files that differ", slog.Any("reason", err))
+		p.Log.InfoContext(ctx, "this rebuilder does not compare files that differ", slog.Any("reason", err))
 		for retry.Sleep(ctx, comparePause) == nil { // diffoscope may be installed while the agent runs
 			if worker, err := start(); err == nil {
 				return worker.Run(ctx)

@@ -90,7 +90,7 @@ def checked(suite: Object, request: Object) -> str:
     commit, tag, repository, image = (request["recipe"]["parameters"].get(p, "") for p in ("commit", "tag", "repository", "image"))
     subdirectory = request["recipe"]["parameters"].get("subdirectory")
     part = f"the subdirectory {subdirectory} of " if subdirectory else ""
-    built = f"the agents built {part}commit {commit}" + (f" in the image {image}" if image else "")
+    built = f"the rebuilders built {part}commit {commit}" + (f" in the image {image}" if image else "")
     if not keys_of(suite, request["source"]):
         return f"{built}; the publisher says that it is tag {tag} of {repository}"
     return f"{built}, and checked that its tag {tag} is signed by a key that the policy names; the publisher says that it is from {repository}"

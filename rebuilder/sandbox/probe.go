@@ -68,7 +68,7 @@ for f; do
 	if [ -d "$f" ]; then ls "$f" >/dev/null 2>&1 && echo "broken the build can list $f"
 	else cat "$f" >/dev/null 2>&1 && echo "broken the build can read $f"; fi
 done
-grep -l -a -e "PROBE=$secret" /proc/[0-9]*/environ >/dev/null 2>&1 && echo "broken the build can read the agent's environment"
+grep -l -a -e "PROBE=$secret" /proc/[0-9]*/environ >/dev/null 2>&1 && echo "broken the build can read the rebuilder's environment"
 for d in / /usr /etc /bin /dev /proc/sys /var/lib; do
 	( : > "$d/.reprosign-probe" ) 2>/dev/null && { rm -f "$d/.reprosign-probe"; echo "broken the build can write in $d"; }
 done

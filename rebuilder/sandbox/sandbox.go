@@ -107,7 +107,7 @@ func Open(ctx context.Context, cfg Config) (*Sandbox, error) {
 			slog.Any("isolation", report.Level), slog.String("cause", report.Cause()), slog.String("advice", report.Advice()))
 	}
 	if report.Level == attest.IsolationNone {
-		cfg.Log.WarnContext(ctx, "builds are not isolated, so only an insecure policy counts the votes of this agent")
+		cfg.Log.WarnContext(ctx, "builds are not isolated, so only an insecure policy counts the votes of this rebuilder")
 	}
 	box.report = report
 	return box, nil
