@@ -88,7 +88,7 @@ func (w *watch) compareCount(ctx context.Context, c counts, certificate string) 
 	case !known:
 		record = deviceRecord{Explained: count - logged, Retries: c.unseen, Restored: c.restore.finished}
 		w.logger.InfoContext(ctx, "first reading of the HSM's signature count", slog.String("certificate", certificate),
-			slog.Int64("device", count), slog.Int64("log", logged))
+			slog.Int64("device", count), slog.Int64("logged", logged))
 	case c.restore.finished > record.Restored:
 		signed, err := w.signedBefore(c.restore)
 		if err != nil {

@@ -234,7 +234,7 @@ func (v *verification) tree(ctx context.Context) (string, error) {
 	if root := w.edge.Root(); root != v.report.Checkpoint.Root {
 		return "", fmt.Errorf("%w: its %d entries have the root %v, but the signed root is %v", ErrDamaged, w.edge.Size(), root, v.report.Checkpoint.Root)
 	}
-	return fmt.Sprintf("%d entries in %d bundles give the %d tiles that are served, and the signed root", w.edge.Size(), bundles, w.tiles), nil
+	return fmt.Sprintf("the entries match the served tiles and the signed root (entries: %d, bundles: %d, tiles: %d)", w.edge.Size(), bundles, w.tiles), nil
 }
 
 // entries reads the entries again, each of which is in the tree now, with their bodies.

@@ -55,7 +55,7 @@ func TestALawfulLogVerifiesOverHTTPAndFromADirectory(t *testing.T) {
 			"pinned policy: policy 1 is pinned and signed by its admins; its log is log.example.org",
 			fmt.Sprintf("checkpoint: the key of log.example.org signed a tree of 5 entries, root %v", report.Checkpoint.Root),
 			"witnesses: 2 of 3 must cosign, and did: witness-1 at 2027-01-16T09:01:41Z and witness-2 at 2027-01-16T09:01:42Z",
-			"tree: 5 entries in 1 bundles give the 1 tiles that are served, and the signed root",
+			"tree: the entries match the served tiles and the signed root (entries: 5, bundles: 1, tiles: 1)",
 			"entries: each has its body and is valid under the policies, of which 1 is the newest: 1 signatures-made, 2 decision, 2 opening",
 			"decisions: 2, of which 2 were re-evaluated from their votes",
 			"signatures: 2 by 1 certificates, each for a decision earlier in the log",
@@ -79,7 +79,7 @@ func TestALogOfManyTilesVerifies(t *testing.T) {
 	l.Publish(t)
 	report, err := monitor.Verify(t.Context(), open(t, l.Serve(t)), pinned(l), monitor.VerifyOptions{})
 	testkit.Check(t, err)
-	if want := "600 entries in 3 bundles give the 4 tiles that are served, and the signed root"; report.Steps[3].Detail != want {
+	if want := "the entries match the served tiles and the signed root (entries: 600, bundles: 3, tiles: 4)"; report.Steps[3].Detail != want {
 		t.Errorf("got %q, want %q", report.Steps[3].Detail, want)
 	}
 }

@@ -37,7 +37,7 @@ func TestE2ERepreproHook(t *testing.T) {
 	p.signedSuite(t, suite, "hello")
 
 	p.signing.refuse(0)
-	_, advice, _ := strings.Cut(out, "published it with: ")
+	_, advice, _ := strings.Cut(out, "published the change with: ")
 	advice, _, _ = strings.Cut(advice, "\n")
 	p.mustTool(t, "sh", "-c", "cd / && "+advice)
 	p.signedSuite(t, suite, "hello", "world")

@@ -171,6 +171,7 @@ func (d *Device) finishOperator(ctx context.Context, next string) error {
 		return fmt.Errorf("removing the signer's old passphrase: %w", err)
 	}
 	d.access.Step("the signer has a new passphrase")
+	d.access.Hint("if further signers use this NetHSM, they cannot sign until they join again with a new invitation")
 	return nil
 }
 

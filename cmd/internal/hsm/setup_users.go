@@ -168,7 +168,8 @@ func (s *survey) operatorLogin(ctx context.Context) error {
 		s.change(refused, "give "+s.Wanted.Operator+" the signer's passphrase", func(ctx context.Context) error { return s.setOperator(ctx, current) })
 	default:
 		// The file may be outdated, and a running signer have the right one: replacing that would stop it.
-		s.report(refused, "check nethsm.url, nethsm.user and nethsm.passphrase; reprosign hsm setup --new-signer-passphrase sets a new passphrase")
+		s.report(refused, "check nethsm.url, nethsm.user and nethsm.passphrase; if another signer has changed the passphrase, join again with a new invitation from that signer; "+
+			"otherwise reprosign hsm setup --new-signer-passphrase sets a new passphrase")
 	}
 	s.stops()
 	return nil

@@ -4,6 +4,7 @@ import (
 	"crypto/rsa"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
@@ -15,7 +16,7 @@ func (k *Existing) Describe(w io.Writer) {
 	if c.Fingerprint() != c.PrimaryFingerprint() {
 		what = "a subkey of " + c.PrimaryFingerprint()
 	}
-	fmt.Fprintf(w, "%s signs: %s, of %q\n", c.Fingerprint(), what, c.UserIDs())
+	fmt.Fprintf(w, "%s will sign; it is %s, and belongs to %q\n", c.Fingerprint(), what, strings.Join(c.UserIDs(), ", "))
 	for _, other := range k.all {
 		if other.Fingerprint != c.Fingerprint() {
 			fmt.Fprintf(w, "%s is not imported\n", other.Fingerprint)

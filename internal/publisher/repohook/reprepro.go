@@ -21,8 +21,8 @@ import (
 // hook must not publish any itself.
 func (h *Hook) Reprepro(ctx context.Context, release string, outputs []string, getenv func(string) string) error {
 	if err := h.signForReprepro(ctx, release, getenv("REPREPRO_OUT_DIR"), outputs); err != nil {
-		return failure.Advise(err, "reprepro keeps the change in its database, and does not export it if you run the command again. "+
-			"Do not run deleteunreferenced before you have published it with: %s", exportCommand(release, getenv))
+		return failure.Advise(err, "reprepro keeps the change in its database, so repeating an include or remove command does not export it. "+
+			"Do not run deleteunreferenced until you have fixed the cause and published the change with: %s", exportCommand(release, getenv))
 	}
 	return nil
 }
