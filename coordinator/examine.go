@@ -81,7 +81,7 @@ func NewExaminer(c ExaminerConfig) *Examiner {
 }
 
 // Findings returns those about the whole installation, within two seconds. What stops this
-// coordinator is [health.Stopped], also if another one works.
+// coordinator is [health.Stopped], even if another one works.
 func (e *Examiner) Findings(ctx context.Context) []health.Finding {
 	others := e.others.Findings(ctx) // first, since the signer's checkpoint can halt the log
 	return health.Merge(e.ownFindings(), others)

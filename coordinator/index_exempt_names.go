@@ -23,7 +23,7 @@ type NameExemption struct {
 type nameExemptionStore interface {
 	// ExemptNames is [IndexStore.Exempt] for an exemption by name.
 	ExemptNames(ctx context.Context, digest attest.Digest, x attest.NameExemption, policy uint64, entry Entry) error
-	// ExemptIn returns the newest exemption of a package's name in each suite, also if it has ended.
+	// ExemptIn returns the newest exemption of a package's name in each suite, even if it has ended.
 	ExemptIn(ctx context.Context, name string) ([]bus.ExemptIn, error)
 }
 

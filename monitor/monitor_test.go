@@ -408,7 +408,7 @@ func TestWhatExpiresSoonIsAnAlarm(t *testing.T) {
 	until, _ := l.Certificate.Expires()
 	s.now = attest.At(until) - 86400
 	s.wants(t, "certificate "+l.Certificate.Fingerprint()+" of suite stable expires at", monitor.KeyExpires)
-	// Told once, also when the certificate is not served for a while.
+	// Told once, even when the certificate is not served for a while.
 	standing := kinds(s.pass(t).Standing)
 	l.Away("certificates/")
 	s.quiet(t, standing...)

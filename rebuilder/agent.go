@@ -3,7 +3,7 @@
 //
 // Call [OpenSpool] and [New] first, then [Agent.Run], or [Agent.Once] for a single run.
 //
-// Each release goes through these steps, in this order, also after a crash:
+// Each release goes through these steps, in this order, even after a crash:
 //
 //  1. The task is verified against the agent's own policy, and stored in the [Spool].
 //  2. The source is built in a sandbox. When every process of the build has ended, the

@@ -50,7 +50,7 @@ func read[T any](s *Spool, release attest.Digest, name string, parse func([]byte
 	return v, nil
 }
 
-// each calls f for every release that was started, also when it fails for some.
+// each calls f for every release that was started, even when it fails for some.
 func (s *Spool) each(f func(attest.Digest) error) error {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {

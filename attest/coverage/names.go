@@ -26,7 +26,7 @@ func (e *evaluation) exemptionByName(p, earlier *listed, s standing) (exemption,
 	if !known {
 		return exemption{}, s
 	}
-	// What a thief's exemption has let in must go, also if the admins have switched exempt_names off since.
+	// What a thief's exemption has let in must go, even if the admins have switched exempt_names off since.
 	if !e.q.Index.ExemptNames && !newest.Until.IsZero() {
 		s.why += ", and an exemption of its name counts only after reprosign policy edit --exempt-names on"
 		return exemption{}, s

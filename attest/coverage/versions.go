@@ -126,7 +126,7 @@ func (v *versions) floor(s slot) *offer {
 
 // floorOfAbsent returns the floor of a package that the last index does not list. Under an exemption by
 // name, a publisher alone can replace a decided file with a file whose listed version the log does
-// not know, and then remove that file. So the replaced files count too, also after the exemption.
+// not know, and then remove that file. So the replaced files count too, even after the exemption.
 func (v *versions) floorOfAbsent(s slot) *offer {
 	removed := v.lastRemoved(s)
 	if !v.wasExemptByName(s.name) {

@@ -21,7 +21,7 @@ func ChainOf(versions ...*Version) *Chain { return &Chain{versions: slices.Clone
 // perhaps with another one pinned. Do not use it for policies from others: an older policy is
 // only compared with its neighbours, and a newer one need only name the newest as its
 // predecessor, or be signed by its admins. If it does not fit, the error wraps [ErrOtherChain].
-// It returns the policy, also if it was known.
+// It returns the policy, even if it was known.
 func (c *Chain) Adopt(e *attest.Envelope) (*Version, error) {
 	v, err := readVersion(e)
 	if err != nil {

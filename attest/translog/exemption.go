@@ -15,7 +15,7 @@ type Exemption struct {
 	Approval attest.Digest // of its statement
 }
 
-// Exemption returns the exemption of a file, given by its SHA-256, also if it has ended. It
+// Exemption returns the exemption of a file, given by its SHA-256, even if it has ended. It
 // returns false if no approval names the file.
 func (f *Follower) Exemption(sha256 attest.Digest) (Exemption, bool) {
 	e, known := f.index.exempt[sha256]
@@ -30,7 +30,7 @@ func (f *Follower) Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended b
 	return at < e.Until, known && at >= e.Until
 }
 
-// NameExemption returns the exemption by name of a suite's package, also if it has ended. Its end is
+// NameExemption returns the exemption by name of a suite's package, even if it has ended. Its end is
 // zero if it rested on stolen keys. It returns false if no approval names the package.
 func (f *Follower) NameExemption(suite, name string) (Exemption, bool) {
 	e, known := f.index.exemptNames[suitePackage{suite, name}]

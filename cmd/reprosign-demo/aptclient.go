@@ -54,7 +54,7 @@ func (d *demo) newAptClient(name string) (*aptClient, error) {
 
 func (c *aptClient) path(name string) string { return filepath.Join(c.root, name) }
 
-// run runs a program on the machine, and returns all that it printed, also if it failed.
+// run runs a program on the machine, and returns all that it printed, even if it failed.
 func (c *aptClient) run(ctx context.Context, program string, args ...string) (string, error) {
 	env := append(os.Environ(), "LC_ALL=C.UTF-8", "APT_CONFIG="+c.path("apt.conf"))
 	stdout, stderr, err := process.Tool{Program: program, Args: args, Dir: c.root, Env: env}.Output(ctx)

@@ -103,7 +103,7 @@ func (c *pageCache) find(r *http.Request) (f *cachedPage, mine bool) {
 	return f, true
 }
 
-// make fills a page for all who wait for it, also when the one who asked first has gone.
+// make fills a page for all who wait for it, even when the one who asked first has gone.
 func (c *pageCache) make(f *cachedPage, r *http.Request, fill fill) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), requestTime)
 	defer cancel()

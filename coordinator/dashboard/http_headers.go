@@ -32,7 +32,7 @@ func secure(h http.Header, path string) {
 	h.Set("Cross-Origin-Resource-Policy", "cross-origin")
 }
 
-// kind is how a URL speaks, also when something is wrong.
+// kind is how a URL speaks, even when something is wrong.
 type kind int
 
 const (

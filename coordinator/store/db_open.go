@@ -144,7 +144,7 @@ func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
 		return nil
 	}
 	if !s.reads {
-		// Of several servers the one that can be written to, also when that changes.
+		// Of several servers the one that can be written to, even when that changes.
 		conn.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 		usable := conn.OnPgError
 		conn.OnPgError = func(c *pgconn.PgConn, err *pgconn.PgError) bool {

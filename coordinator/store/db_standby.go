@@ -12,7 +12,7 @@ import (
 
 // safeCommit is the value of synchronous_commit with which neither a crash nor a failover loses a
 // commit, whatever the server's default is. Only remote_apply is stronger than on, so it stays.
-// Setting NULL returns the default, also after [Writer.mark] has set another value.
+// Setting NULL returns the default, even after [Writer.mark] has set another value.
 const safeCommit = `CASE set_config('synchronous_commit', NULL, true) WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END`
 
 // awaitStandby makes the commit of its transaction wait for the disk, and for the synchronous

@@ -26,7 +26,7 @@ const asOf = `now()`
 
 // tx runs do in one transaction, repeating it when it lost against another one.
 // do must not keep anything of an earlier try. The synchronous standbys then have all that do has
-// read, also if it has written nothing.
+// read, even if it has written nothing.
 func (w *Writer) tx(ctx context.Context, what string, do func(pgx.Tx) error) error {
 	return w.begin(ctx, what, pgx.TxOptions{BeginQuery: "BEGIN; " + awaitStandby}, do)
 }

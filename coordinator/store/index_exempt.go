@@ -46,7 +46,7 @@ func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval,
 	})
 }
 
-// Exemption returns the times of the approval that counts for a file, also if it has
+// Exemption returns the times of the approval that counts for a file, even if it has
 // ended. It is nil if there is none.
 func (w *Writer) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error) {
 	var period *attest.Period

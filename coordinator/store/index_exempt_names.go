@@ -64,7 +64,7 @@ func checkNotSuperseded(ctx context.Context, tx pgx.Tx, x attest.NameExemption) 
 	return nil
 }
 
-// ExemptIn returns the newest exemption of a package's name in each suite, also if it has ended.
+// ExemptIn returns the newest exemption of a package's name in each suite, even if it has ended.
 func (w *Writer) ExemptIn(ctx context.Context, name string) ([]bus.ExemptIn, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT DISTINCT ON (suite) suite, ends_at FROM exempt_names WHERE name = $1 ORDER BY suite, signed_at DESC, ends_at`, name)

@@ -77,7 +77,7 @@ func dropWorkOfWithdrawn(b *pgx.Batch, request attest.Digest) {
 }
 
 // adds reports whether a withdrawal stops anything that is not stopped. One that is
-// stored adds nothing, also if it was lifted: anybody can deliver it again. Lost withdrawals do not
+// stored adds nothing, even if it was lifted: anybody can deliver it again. Lost withdrawals do not
 // count, because repositories and older signers need a signed statement.
 func adds(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, request attest.Digest) (more bool, err error) {
 	err = tx.QueryRow(ctx, `

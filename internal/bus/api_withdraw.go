@@ -17,7 +17,7 @@ type Withdrawable struct {
 	// Withdrawals are the signed withdrawals that cover the file, the release's
 	// files or, if it is one, the withdrawal itself. Lifted ones are left out.
 	Withdrawals []*attest.Envelope `json:"withdrawals"`
-	// Exemption is the file's newest one, also if it has ended; only if it was asked for.
+	// Exemption is the file's newest one, even if it has ended; only if it was asked for.
 	Exemption *attest.Period `json:"exemption,omitzero"`
 }
 
@@ -83,7 +83,7 @@ func (c *Conn) Withdrawable(ctx context.Context, about attest.Digest) (*Withdraw
 	return c.about(ctx, WithdrawRequest{About: about})
 }
 
-// Exemption returns the times of a file's newest exemption, also if it has ended; nil if there
+// Exemption returns the times of a file's newest exemption, even if it has ended; nil if there
 // is none. A coordinator that is too old for the question answers [KindInvalid].
 func (c *Conn) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error) {
 	about, err := c.about(ctx, WithdrawRequest{About: file, Exemption: true})

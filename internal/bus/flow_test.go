@@ -333,7 +333,7 @@ func TestFloodOfOneRebuilderLeavesRoomForTheOthers(t *testing.T) {
 	b := newBallot(quota + 2)
 	done := b.all
 	run(t, func(ctx context.Context) error { return c.Votes(ctx, 4, b.take) })
-	// What is stored makes room, also when nothing more can come in.
+	// What is stored makes room, even when nothing more can come in.
 	if _, err := available(t, func() (struct{}, error) { return struct{}{}, flooder.PublishVote(within(t), "alpha", over) }); err != nil {
 		t.Fatal(err)
 	}

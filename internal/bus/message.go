@@ -204,7 +204,7 @@ type StatusRequest struct {
 	// UrgentFor asks instead for the urgent releases that this rebuilder has not begun. Older
 	// coordinators refuse it, as [KindInvalid].
 	UrgentFor string `json:"urgentFor,omitzero"`
-	// ExemptName asks instead for the newest exemption of this package name in each suite, also if it
+	// ExemptName asks instead for the newest exemption of this package name in each suite, even if it
 	// has ended. Older coordinators refuse it, as [KindInvalid].
 	ExemptName string `json:"exemptName,omitzero"`
 	// LastIndex asks instead for the last signed version of an index. Older coordinators refuse it, as [KindInvalid].

@@ -47,7 +47,7 @@ func (c *Client) checkSources(ctx context.Context, digest attest.Digest, request
 	if err != nil || len(problems) == 0 {
 		return err
 	}
-	// A command that is run again must find its release, also if the sources are gone by now.
+	// A command that is run again must find its release, even if the sources are gone by now.
 	if _, err := c.Conn.Status(ctx, bus.StatusRequest{Request: digest}); bus.KindOf(err) != bus.KindNotFound {
 		return submitFailed(err)
 	}

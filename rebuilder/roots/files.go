@@ -80,7 +80,7 @@ func (f *files) open(want buildenv.File) (*os.File, error) {
 	return os.Open(f.path(want.SHA256))
 }
 
-// pin keeps the files of a list until unpin is called, also if they come only later.
+// pin keeps the files of a list until unpin is called, even if they come only later.
 func (f *files) pin(l buildenv.List) (unpin func()) {
 	wanted := filesOf(l)
 	f.mu.Lock()

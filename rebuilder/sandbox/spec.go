@@ -110,7 +110,7 @@ type Result struct {
 	UID uint32
 	// OverDisk is set when the writable mounts exceeded Limits.DiskBytes, whatever the exit code.
 	OverDisk bool
-	// Fault is what of the machine explains this end, also if the command says that all went well on a full disk.
+	// Fault is what of the machine explains this end, even if the command says that all went well on a full disk.
 	Fault Fault
 	// LogDigest is the SHA-256 of exactly the bytes that were written to Spec.Log. LogBytes counts what the command
 	// wrote; LogTruncated says that not all of it was kept.

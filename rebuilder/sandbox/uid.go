@@ -35,7 +35,7 @@ type uidClaim struct {
 	uid    uint32
 	lock   *durable.Locked
 	holder *exec.Cmd
-	hold   io.Closer // the holder's input; it ends with that, also when the agent is killed
+	hold   io.Closer // the holder's input; it ends with that, even when the agent is killed
 }
 
 // claimUID fails with errTaken if another agent has the uid. A process of the uid without a claim does not matter here.

@@ -54,7 +54,7 @@ func (t Tool) Run(ctx context.Context) error {
 	}
 }
 
-// Output is [Tool.Run], and returns what the tool printed, also after an error. The standard
+// Output is [Tool.Run], and returns what the tool printed, even after an error. The standard
 // error has no white space at its ends. Neither is bounded, so the tool must be trusted.
 func (t Tool) Output(ctx context.Context) (stdout, stderr string, err error) {
 	var out, errs strings.Builder

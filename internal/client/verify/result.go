@@ -146,7 +146,7 @@ type Index struct {
 	Date         attest.Time      `json:"date,omitzero"`
 	ValidUntil   attest.Time      `json:"valid_until,omitzero"`
 	Packages     int              `json:"packages"`
-	Reproduced   int              `json:"reproduced"`          // covered by a decision, also if built once
+	Reproduced   int              `json:"reproduced"`          // covered by a decision, even if built once
 	Compared     bool             `json:"builds_compared"`     // two builds agree on each covered package
 	Relations    bool             `json:"relations,omitzero"`  // the policy has them compared
 	Uncompared   int              `json:"uncompared,omitzero"` // covered before that

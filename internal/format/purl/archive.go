@@ -89,7 +89,7 @@ func (a Archive) mentions(vendor string) bool {
 // moving are names that stand for another release of Debian every few years.
 var moving = []string{"oldoldstable", "oldstable", "stable", "testing", "unstable"}
 
-// checkDistro takes the name or the number of a release, also after the vendor: SBOM tools write
+// checkDistro takes the name or the number of a release, even after the vendor: SBOM tools write
 // debian-12.5. The archive bookworm-security belongs to the release bookworm.
 func (u URL) checkDistro(a Archive) (doubt string, err error) {
 	distro := strings.ToLower(u.Distro)

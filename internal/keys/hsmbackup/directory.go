@@ -11,7 +11,7 @@
 //	000008-20310704T120000Z-change.bkp    made at the end of a change
 //	000008-20310704T120000Z-change.json
 //
-// The number gives the order, also after the clock was set back.
+// The number gives the order, even after the clock was set back.
 package hsmbackup
 
 import (

@@ -20,7 +20,7 @@ type Installer struct {
 	KeyPassphrase func(ctx context.Context, file, question string) ([]byte, error)
 
 	Hint, Warn func(format string, args ...any)
-	// Created gets the files that were created, also if an error follows.
+	// Created gets the files that were created, even if an error follows.
 	Created func([]File)
 	// KeyRead is called before a key is imported, and KeyImported when the HSM signs with it.
 	KeyRead, KeyImported func(*signingkey.Existing)

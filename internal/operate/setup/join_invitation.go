@@ -14,7 +14,7 @@ import (
 )
 
 // Invitation is what a machine needs to join: one file, which an admin hands over. Whoever changes
-// it on the way could lead that machine to another policy, also if it is encrypted.
+// it on the way could lead that machine to another policy, even if it is encrypted.
 type Invitation struct {
 	Bus    string           `json:"bus"`         // URLs, separated by commas
 	CA     string           `json:"ca,omitzero"` // certificate of the bus, PEM

@@ -15,7 +15,7 @@ import (
 // stored: .gitattributes changes nothing.
 //
 // The top directory and each submodule get a .git directory with their commit and history, and the
-// top one with the tag. Git finds the checkout unmodified, also after `cp -a` by another user.
+// top one with the tag. Git finds the checkout unmodified, even after `cp -a` by another user.
 func (t *Tree) Checkout(ctx context.Context, dir string) error {
 	return t.CheckoutWatched(ctx, dir, "")
 }

@@ -52,7 +52,7 @@ type Source struct {
 // are read in place and not changed. From other repositories only the files of the one commit
 // are downloaded, if the server can do that.
 //
-// The caller closes the source and removes dir, also after an error. Errors have a status of
+// The caller closes the source and removes dir, even after an error. Errors have a status of
 // package failure, and those about the source also wrap [ErrMalformed] or [ErrContradiction].
 func Fetch(ctx context.Context, t Target, dir string, o Options) (*Source, error) {
 	o.Commit = strings.ToLower(o.Commit)

@@ -69,7 +69,7 @@ func (r *repository) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response, httpclient.WithoutURL(err)
 }
 
-// httpsOnly refuses plain HTTP, also after a redirect and for tokens, unless both the registry
+// httpsOnly refuses plain HTTP, even after a redirect and for tokens, unless both the registry
 // and the request's host are this machine.
 type httpsOnly struct {
 	next          http.RoundTripper

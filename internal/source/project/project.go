@@ -46,7 +46,7 @@ type Project struct {
 	chosen  bool // see [Summary]
 	tarball bool
 	python  *python // nil unless the built-in rule builds it
-	// pythonRequires are the build requirements of a Python project, also if a command builds it.
+	// pythonRequires are the build requirements of a Python project, even if a command builds it.
 	pythonRequires []string
 	// sdistName says that NAME-VERSION.tar.gz is the name of the project's sdist.
 	sdistName    bool

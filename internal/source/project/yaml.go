@@ -105,7 +105,7 @@ func list(name string, limit int, item reader) reader {
 	}
 }
 
-// scalar reads a value as it was typed, also if it looks like a number, as a digest can.
+// scalar reads a value as it was typed, even if it looks like a number, as a digest can.
 func scalar(use func(string) error) reader {
 	return func(n ast.Node) error {
 		var s string

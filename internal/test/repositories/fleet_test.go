@@ -56,7 +56,7 @@ type fleet struct {
 	builds []finishedBuild
 }
 
-// finishedBuild is a build that has ended, also if it was cut off.
+// finishedBuild is a build that has ended, even if it was cut off.
 type finishedBuild struct {
 	machine         int
 	rebuilder       string

@@ -62,7 +62,7 @@ func parentOf(process string) string {
 	return parent
 }
 
-// configuringOption matches -o and -c, also after the usual short flags, and their long forms. The value
+// configuringOption matches -o and -c, even after the usual short flags, and their long forms. The value
 // is in the same word, or else in the next word.
 var configuringOption = regexp.MustCompile(`(?s)^(?:-[dfmqsuyV]*([oc])=?|--(o)ption(?:=|$)|--(c)onfig-file(?:=|$))(.*)$`)
 

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
-// Next implements [archive.Catalog]. The recorded environment comes before every guess, also if it was
+// Next implements [archive.Catalog]. The recorded environment comes before every guess, even if it was
 // unknown at the last try. While a service is unavailable, no try is the last one.
 func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, error) {
 	if last.Packages == archive.OfPKGBUILD { // a suite may have both formats, and a name in both
