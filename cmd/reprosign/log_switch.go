@@ -116,7 +116,7 @@ func (a *app) printSwitchProgress(kind logkey.Kind, what, output string) {
 // hintAfterSwitch says what is left to do when the log has its new key.
 func (a *app) hintAfterSwitch(c logkey.Change, file string) {
 	a.Hintf("publish %s, and distribute new trust files: reprosign trust export --trust %s --dir DIR", c.Dir, file)
-	a.Hintf("coordinators: set log_key to the file of the new key, remove next_log_key, restart, and then destroy the old key")
+	a.Hintf("coordinators: destroy the old key, move the new key to the path that the old key had, remove next_log_key, and restart")
 	if next := c.Policies.Newest(); !next.Witnesses.IsZero() {
 		keys := make([]attest.VerifierKey, len(next.Witnesses.Keys))
 		for i, w := range next.Witnesses.Keys {
