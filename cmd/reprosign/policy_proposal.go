@@ -196,7 +196,7 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 	default:
 		a.Hintf("policy %d is in %s; write the new trust files for your users with %s trust export --dir trust", r.Serial, file, a.self())
 		if p.Current.Insecure && !r.Insecure {
-			a.Hintf("users with an old trust file still see results marked as insecure; distribute %s, and replace your own trust file with it", file)
+			a.Hintf("users with an old trust file still see results marked as insecure; give them the new trust.json, and also save it as your own trust file (trust in config.toml)")
 		}
 		a.hintConsequences(f, p.Current.Policy, r)
 	}

@@ -87,7 +87,7 @@ func (e *exchange) undecided(ctx context.Context) error {
 			"use the account of that suite, or submit the source to suite %s", e.suite)
 	}
 	return failure.Advise(refusef(unknown, "no decision in the log has a file with SHA-512 %.16s…", e.SHA512.String()),
-		"a file is known only after the rebuilders agree on it; if its source is submitted, reprosign list shows the state; otherwise run reprosign submit --wait, and retry")
+		"a file is known only after the rebuilders agree on it, so an approval is not enough; if its source is submitted, reprosign list shows the state; otherwise run reprosign submit --wait, and retry")
 }
 
 // explainByName says what became of the release that the name of the file points to. The answer is

@@ -34,7 +34,7 @@ func checkWitnessKnowsLog(p *policy.Policy, r policydiff.JoinRequest) error {
 	}
 	err := failure.Usagef("witness %s made its request for an earlier key of the log, and would not cosign under the current key", r.Party())
 	return failure.Advise(err, "nothing was changed; send its operator the trust.json that reprosign trust export writes. "+
-		"The operator repeats the join command with that file and with --url %s, restarts the witness, and sends you the new request", words.Shell(r.URL))
+		"The operator repeats the join command with that file and with --url %s, restarts the witness, and sends you its request.txt again, which that command rewrites", words.Shell(r.URL))
 }
 
 // addOutsideWitness adds a witness that runs other software, and so has made no request.

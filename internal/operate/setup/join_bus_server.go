@@ -134,7 +134,7 @@ func (h busHost) checkServerCanRun(ctx context.Context, addresses []string) erro
 	for _, address := range addresses {
 		if err := tryListen(ctx, address); err != nil {
 			return failure.Advise(fmt.Errorf("the server could not start: %w", err),
-				"nothing was changed; to keep a NATS server that runs here, leave out --tls-cert and --tls-key")
+				"nothing was changed; stop the program that uses the port, such as a coordinator with its own bus; to keep a NATS server that runs here, leave out --tls-cert and --tls-key")
 		}
 	}
 	return nil
