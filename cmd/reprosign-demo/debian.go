@@ -78,7 +78,7 @@ func (d *demo) debianRelease(environment bool) *release {
 	if environment {
 		r.story += "Each rebuilder first installs its own build environment from Debian's packages, which takes a minute or two."
 	} else {
-		r.story += "The rebuilders share one build environment: the tools of this machine. Real ones each install their own."
+		r.story += "The rebuilders share one build environment: the tools of this machine. Real rebuilders each install their own environment."
 	}
 	return r
 }

@@ -48,7 +48,7 @@ func (d *demo) useStolenKey(ctx context.Context) error {
 	d.expect(refused, "%s did not stop a package that nobody rebuilt; apt has installed %q, and said: %s", verifierName, installed, said)
 	if refused {
 		d.summary.Refusals = append(d.summary.Refusals, refusal{Tried: "get a package installed with the stolen signing key", By: verifierName, Reason: firstLine(why)})
-		d.screen.good("apt hook", "takes the index from apt, and warns that the key may be stolen: %s", firstLine(why))
+		d.screen.good("apt hook", "refuses the index, and warns that the key may be stolen: %s", firstLine(why))
 	}
 	return nil
 }
