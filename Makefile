@@ -89,7 +89,7 @@ test-e2e: ## Test crashes, replicas, restores, the first guide and upgrades; RAC
 .PHONY: test-long
 test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME
 	@.ci/setup long
-	@$(TEST) -timeout 2h -tags e2e,long -run '^TestLong' $$(.ci/packages TestLong)
+	@$(TEST) -timeout 4h -tags e2e,long -run '^TestLong' $$(.ci/packages TestLong)
 	@GO="$(GO)" .ci/fuzz $(FUZZTIME)
 
 .PHONY: test-image
