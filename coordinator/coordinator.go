@@ -23,6 +23,8 @@ type Bus interface {
 	// Votes hands over batches of messages until ctx ends. A batch is
 	// acknowledged once handle returns nil and given again after an error.
 	Votes(ctx context.Context, batch int, handle func(context.Context, []bus.Message) error) error
+	// AwaitVotes returns when the coordinators have stored every vote that is on the bus now.
+	AwaitVotes(ctx context.Context) error
 	PublishTask(ctx context.Context, suite string, tasks ...bus.Task) error
 	PublishReceipt(ctx context.Context, rebuilder string, envelopes ...*attest.Envelope) error
 	PublishEvent(ctx context.Context, events ...bus.Event) error

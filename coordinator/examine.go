@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
 // ExaminerConfig is what an [Examiner] needs.
@@ -34,6 +35,9 @@ type ExaminerConfig struct {
 	}
 	Reader interface {
 		StuckReader
+		LateDissentReader
+		exemptionReader
+		queueReader
 		Work(ctx context.Context) (map[string]WorkView, error)
 		Counts(ctx context.Context) (map[string]map[State]int, error)
 	}
@@ -45,6 +49,10 @@ type ExaminerConfig struct {
 		Signing(ctx context.Context) (int, error)
 		// Unsignable describes at most limit logged releases whose signatures keep failing or were refused.
 		Unsignable(ctx context.Context, limit int) (Stuck, error)
+		// Paused counts the releases that a restore has paused.
+		Paused(ctx context.Context) (int, error)
+		// Backlog says what the queue waits for.
+		Backlog(ctx context.Context) (backlog.State, error)
 		Waits(ctx context.Context, longer time.Duration) ([]health.Wait, error)
 		NoteReport(ctx context.Context, r health.Report) error
 		Reports(ctx context.Context) ([]health.Report, error)

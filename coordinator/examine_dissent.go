@@ -34,11 +34,7 @@ type LateDissentReader interface {
 // examineDissent warns of late dissent. The vote came too late to stop the signature, so only a
 // person can still act on it.
 func (e *Examiner) examineDissent(ctx context.Context) ([]health.Finding, error) {
-	reader, ok := e.config.Reader.(LateDissentReader)
-	if !ok {
-		return nil, nil
-	}
-	newest, count, err := reader.LateDissent(ctx, lateDissentLasts, stuckListed)
+	newest, count, err := e.config.Reader.LateDissent(ctx, lateDissentLasts, stuckListed)
 	if err != nil || count == 0 {
 		return nil, err
 	}

@@ -27,15 +27,11 @@ type exemptionReader interface {
 
 // examineExemptions warns of exemptions that end soon. Several admins must sign a new one, which takes days.
 func (e *Examiner) examineExemptions(ctx context.Context, p *policy.Policy, now attest.Time) ([]health.Finding, error) {
-	reader, ok := e.config.Reader.(exemptionReader)
-	if !ok {
-		return nil, nil
-	}
-	files, err := reader.Exemptions(ctx)
+	files, err := e.config.Reader.Exemptions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	names, err := reader.RecentNameExemptions(ctx, endedNameNotice)
+	names, err := e.config.Reader.RecentNameExemptions(ctx, endedNameNotice)
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/status/backlog"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -48,6 +49,12 @@ func (*site) Signing(context.Context) (int, error)                    { return 0
 func (*site) Waits(context.Context, time.Duration) ([]health.Wait, error) { return nil, nil }
 
 func (*site) Counts(context.Context) (map[string]map[coordinator.State]int, error) { return nil, nil }
+
+func (*site) Paused(context.Context) (int, error)               { return 0, nil }
+func (*site) Backlog(context.Context) (backlog.State, error)    { return backlog.State{}, nil }
+func (*site) Queues(context.Context) ([]backlog.Summary, error) { return nil, nil }
+
+func (*site) Queued(context.Context, backlog.Filter, int) ([]backlog.Request, error) { return nil, nil }
 
 func (*site) Unsignable(context.Context, int) (coordinator.Stuck, error) {
 	return coordinator.Stuck{}, nil

@@ -65,7 +65,7 @@ func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health
 	if err != nil {
 		return nil, err
 	}
-	paused, err := examinePaused(ctx, e.config.Store)
+	paused, err := e.examinePaused(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -39,15 +39,14 @@ func (c *Coordinator) rebuiltFiles(ctx context.Context, publisher string, id att
 	if request.Publisher != publisher {
 		return nil, bus.Errorf(bus.KindDenied, "only the publisher of a release gets its unsigned files")
 	}
-	reader, ok := c.reader.(BuildFileReader)
-	if !ok || release.State != Conflict {
+	if release.State != Conflict {
 		return nil, nil
 	}
 	differing, err := c.contradictingClaim(ctx, id, request)
 	if err != nil {
 		return nil, err
 	}
-	explained, err := reader.Explained(ctx, id)
+	explained, err := c.reader.Explained(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -94,11 +93,10 @@ func (c *Coordinator) wantRebuilt(ctx context.Context, x *Explanation) error {
 // contradictingClaim returns the claimed files of which the rebuilders built only other versions.
 // It reads the builds as the public does, so it returns nothing under the embargo.
 func (c *Coordinator) contradictingClaim(ctx context.Context, id attest.Digest, request attest.Request) ([]bus.DifferingFile, error) {
-	claims, ok := c.store.(ClaimStore)
-	if !ok || request.Claim.IsZero() {
+	if request.Claim.IsZero() {
 		return nil, nil
 	}
-	claim, err := claims.EarlierClaim(ctx, request)
+	claim, err := c.store.EarlierClaim(ctx, request)
 	if errors.Is(err, ErrNotFound) { // a missing claim must not keep rebuilders from uploading other files
 		return nil, nil
 	}

@@ -19,7 +19,7 @@ type NameExemption struct {
 	LogIndex int64       `json:"logIndex"`
 }
 
-// nameExemptionStore is a [Store] that also stores exemptions by name.
+// nameExemptionStore is the part of a [Store] that keeps exemptions by name.
 type nameExemptionStore interface {
 	// ExemptNames is [IndexStore.Exempt] for an exemption by name.
 	ExemptNames(ctx context.Context, digest attest.Digest, x attest.NameExemption, policy uint64, entry Entry) error
@@ -29,10 +29,6 @@ type nameExemptionStore interface {
 
 // exemptNames logs an exemption by name, if the admins of the newest policy have signed it.
 func (c *Coordinator) exemptNames(ctx context.Context, e *attest.Envelope, newest *policy.Version) error {
-	store, ok := c.store.(nameExemptionStore)
-	if !ok {
-		return bus.Errorf(bus.KindInvalid, "this coordinator's store logs no exemptions by name")
-	}
 	x, err := attest.OpenNameExemption(e, newest.Admins.Keys, newest.Admins.Threshold)
 	if err != nil {
 		return refuseApproval(err, newest)
@@ -47,7 +43,7 @@ func (c *Coordinator) exemptNames(ctx context.Context, e *attest.Envelope, newes
 	if err != nil {
 		return err
 	}
-	err = store.ExemptNames(ctx, e.Digest(), x, newest.Serial, logged)
+	err = c.store.ExemptNames(ctx, e.Digest(), x, newest.Serial, logged)
 	if errors.Is(err, ErrExists) {
 		return nil // approved already
 	}
@@ -66,10 +62,6 @@ func isNameExemption(e *attest.Envelope) bool {
 
 // exemptIn answers [bus.StatusRequest].ExemptName.
 func (c *Coordinator) exemptIn(ctx context.Context, name string) bus.StatusReply {
-	store, ok := c.store.(nameExemptionStore)
-	if !ok {
-		return bus.StatusReply{}
-	}
-	suites, err := store.ExemptIn(ctx, name)
+	suites, err := c.store.ExemptIn(ctx, name)
 	return bus.StatusReply{ExemptIn: suites, Error: answer(err)}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/theft"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -25,6 +26,11 @@ func (fullStore) Policies(context.Context, uint64) ([]*attest.Envelope, error) {
 func (fullStore) UnpublishedPolicy(context.Context) (uint64, error) { return 0, nil }
 
 func (fullStore) UnpublishedWithdrawal(context.Context) (bool, error) { return false, nil }
+
+// noThefts knows of no stolen key.
+type noThefts struct{ StatusReader }
+
+func (noThefts) StolenFiles(context.Context, uint64) ([]theft.File, error) { return nil, nil }
 
 // slowSigner answers when it is told to.
 type slowSigner struct {
@@ -53,7 +59,7 @@ func TestChecksOfIndexesLeaveRoomAtTheSigner(t *testing.T) {
 	testkit.Check(t, err)
 	const all = 10
 	signer := slowSigner{asked: make(chan struct{}, all), answer: make(chan struct{})}
-	c, err := New(Config{Store: fullStore{}, Bus: signer, Trust: trust, Key: w.Coordinator, Log: slog.New(slog.DiscardHandler)})
+	c, err := New(Config{Store: fullStore{}, Reader: noThefts{}, Bus: signer, Trust: trust, Key: w.Coordinator, Log: slog.New(slog.DiscardHandler)})
 	testkit.Check(t, err)
 	text := []byte("an index")
 	file := attest.IndexFile{SHA256: attest.SHA256(text), SHA512: sha512.Sum512(text), Size: int64(len(text))}

@@ -16,18 +16,12 @@ type indexOrderStore interface {
 	ContinueIndex(ctx context.Context, n NewIndex, last attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error)
 }
 
-var errNoIndexOrder = bus.Errorf(bus.KindInvalid, "this coordinator does not tell which index was signed last")
-
 // LastIndex answers with the last signed version of an index, or with nil.
 func (c api) LastIndex(ctx context.Context, name bus.IndexName) (*bus.IndexStatus, *bus.Error) {
-	store, ok := c.store.(indexOrderStore)
-	if !ok {
-		return nil, errNoIndexOrder
-	}
 	if attest.CheckName(name.Suite) != nil || attest.CheckName(name.Index) != nil {
 		return nil, bus.Errorf(bus.KindInvalid, "no index can have this suite and name")
 	}
-	request, err := store.LastSignedIndex(ctx, name.Suite, name.Index)
+	request, err := c.store.LastSignedIndex(ctx, name.Suite, name.Index)
 	if err != nil || request.IsZero() {
 		return nil, answer(err)
 	}
@@ -40,9 +34,5 @@ func (c *Coordinator) requestIndex(ctx context.Context, n NewIndex, base *bus.In
 		missing, err = c.store.RequestIndex(ctx, n)
 		return missing, ahead, err
 	}
-	store, ok := c.store.(indexOrderStore)
-	if !ok {
-		return nil, ahead, errNoIndexOrder
-	}
-	return store.ContinueIndex(ctx, n, base.Request)
+	return c.store.ContinueIndex(ctx, n, base.Request)
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/theft"
 )
 
-// theftReader is a [Reader] that knows which files and releases rest on stolen keys.
+// theftReader is the part of a [StatusReader] that knows which files and releases rest on stolen keys.
 type theftReader interface {
 	StolenFiles(ctx context.Context, serial uint64) ([]theft.File, error)
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
@@ -82,15 +82,11 @@ func refusing(v bus.IndexVerdict, stolen map[string]theft.Cause) bus.IndexVerdic
 
 // stolenPackages returns, by their paths, the packages of a requested index whose quorum needed a stolen key.
 func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelope) (map[string]theft.Cause, error) {
-	reader, ok := c.reader.(theftReader)
-	if !ok {
-		return nil, nil
-	}
 	if err := c.checkSignerIsInformed(ctx); err != nil { // until then, a decision before the newest policy may not be logged
 		return nil, err
 	}
 	newest := c.trust.Newest()
-	files, err := reader.StolenFiles(ctx, newest.Serial)
+	files, err := c.reader.StolenFiles(ctx, newest.Serial)
 	if err != nil || len(files) == 0 {
 		return nil, err
 	}

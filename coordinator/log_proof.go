@@ -127,11 +127,7 @@ func (tiles) SaveTiles([]tlog.Tile, [][]byte) {}
 
 // proofOf answers a request for the proof of a decision whose policy has ended.
 func (c *Coordinator) proofOf(ctx context.Context, index int64) bus.StatusReply {
-	reader, ok := c.reader.(ProofReader)
-	if !ok {
-		return bus.StatusReply{Error: bus.Errorf(bus.KindNotFound, "this coordinator serves no proofs")}
-	}
-	proof, err := ProveInTime(ctx, reader, index)
+	proof, err := ProveInTime(ctx, c.reader, index)
 	if err != nil {
 		return bus.StatusReply{Error: answer(err)}
 	}

@@ -101,7 +101,7 @@ func (c api) Heartbeat(ctx context.Context, rebuilder string, w bus.Working) *bu
 	return c.answerRebuilder(ctx, rebuilder, "heartbeat", c.store.NoteWork(ctx, rebuilder, w))
 }
 
-// workReader is a [StatusReader] that also reads heartbeats.
+// workReader is the part of a [StatusReader] that reads heartbeats.
 type workReader interface {
 	Work(ctx context.Context) (map[string]WorkView, error)
 }
@@ -109,11 +109,7 @@ type workReader interface {
 // addWork adds what the rebuilders are doing that have not answered. The dashboard shows the same
 // to everybody, also during the embargo.
 func (c api) addWork(ctx context.Context, s *bus.ReleaseStatus) {
-	reader, ok := c.reader.(workReader)
-	if !ok {
-		return
-	}
-	work, err := reader.Work(ctx)
+	work, err := c.reader.Work(ctx)
 	if err != nil { // the status is of use without it
 		c.log.WarnContext(ctx, "reading the heartbeats failed", slog.Any("reason", err))
 		return

@@ -22,8 +22,8 @@ func (c *Coordinator) withTask(ctx context.Context, reply bus.StatusReply, wante
 	if !wanted || reply.Release == nil {
 		return reply
 	}
-	if store, ok := c.store.(queueStore); ok && reply.Release.Release == reply.Release.Request {
-		s, err := store.Request(ctx, reply.Release.Request)
+	if reply.Release.Release == reply.Release.Request {
+		s, err := c.store.Request(ctx, reply.Release.Request)
 		if err != nil {
 			return bus.StatusReply{Error: answer(err)}
 		}

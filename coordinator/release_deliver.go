@@ -28,8 +28,7 @@ const (
 	dropPause = time.Minute
 )
 
-// DeliveryStore keeps copies of artifacts on their way from rebuilders to publishers. A [Store]
-// that is not one delivers nothing.
+// DeliveryStore keeps copies of artifacts on their way from rebuilders to publishers.
 type DeliveryStore interface {
 	// RequestArtifacts notes that a publisher waits for artifacts, unless they have more than
 	// limit bytes together, or the release is not signed or has a withdrawn file. ErrNotFound if
@@ -76,21 +75,17 @@ type Offered struct {
 
 // deliveries is the state of a coordinator for [bus.DeliveryAPI].
 type deliveries struct {
-	store     DeliveryStore // nil if there is none
+	store     DeliveryStore
 	room      *semaphore.Weighted
 	requested *broadcast
 }
 
-func newDeliveries(s Store) deliveries {
-	store, _ := s.(DeliveryStore)
+func newDeliveries(store DeliveryStore) deliveries {
 	return deliveries{store: store, room: semaphore.NewWeighted(copiesAtOnce), requested: newBroadcast()}
 }
 
 // use calls the store when a connection is free for it.
 func (d deliveries) use(ctx context.Context, call func(DeliveryStore) error) error {
-	if d.store == nil {
-		return bus.Errorf(bus.KindInvalid, "this coordinator does not deliver artifacts")
-	}
 	if err := d.room.Acquire(ctx, 1); err != nil {
 		return bus.Errorf(bus.KindUnavailable, "coordinator is busy or stopping; try again")
 	}
@@ -202,9 +197,6 @@ func (c *Coordinator) withTerms(ctx context.Context, rebuilder string, o bus.Off
 
 // dropCopies removes copies from time to time, until ctx ends.
 func (c *Coordinator) dropCopies(ctx context.Context) error {
-	if c.deliveries.store == nil {
-		return nil
-	}
 	for {
 		if err := c.deliveries.store.DropCopies(ctx, maxCopies); err != nil && ctx.Err() == nil {
 			c.metrics.failures.WithLabelValues(string(TopicDelivery)).Inc()

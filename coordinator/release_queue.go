@@ -14,7 +14,7 @@ import (
 // topicQueue is the loop that opens queued requests. Votes and verdicts wake it, since they make room.
 const topicQueue Topic = "queue"
 
-// queueStore is what a [Store] implements to have a queue. Package store documents the methods.
+// queueStore is the part of a [Store] that keeps the queue. Package store documents the methods.
 type queueStore interface {
 	Enqueue(ctx context.Context, s Submission, quota int, urgent bool) (newest *Release, queued bool, err error)
 	IsQueued(ctx context.Context, request attest.Digest) (bool, error)
@@ -27,18 +27,13 @@ type queueStore interface {
 // storeRequest stores a request, and reports whether it has to wait in the queue. If it returns
 // neither that nor a release, the caller opens the request.
 func (c *Coordinator) storeRequest(ctx context.Context, s Submission, quota int, urgent bool) (newest *Release, waits bool, err error) {
-	store, ok := c.store.(queueStore)
-	if !ok {
-		newest, _, err = c.store.Submit(ctx, s, quota)
-		return newest, false, err
-	}
-	newest, queued, err := store.Enqueue(ctx, s, quota, urgent)
+	newest, queued, err := c.store.Enqueue(ctx, s, quota, urgent)
 	if err != nil || !queued {
 		return newest, false, err
 	}
 	// If there is room, the publisher gets the release in the reply.
 	for range openBatch {
-		next, err := c.dequeue(ctx, store)
+		next, err := c.dequeue(ctx)
 		if err != nil {
 			return nil, false, err
 		}
@@ -53,18 +48,14 @@ func (c *Coordinator) storeRequest(ctx context.Context, s Submission, quota int,
 			break
 		}
 	}
-	waits, err = store.IsQueued(ctx, s.Digest)
+	waits, err = c.store.IsQueued(ctx, s.Digest)
 	return nil, waits, err
 }
 
 // openQueued opens requests of the queue for as long as there is room.
 func (c *Coordinator) openQueued(ctx context.Context) error {
-	store, ok := c.store.(queueStore)
-	if !ok {
-		return nil
-	}
 	for {
-		next, err := c.dequeue(ctx, store)
+		next, err := c.dequeue(ctx)
 		if err != nil || next == nil {
 			return err
 		}
@@ -75,8 +66,8 @@ func (c *Coordinator) openQueued(ctx context.Context) error {
 }
 
 // dequeue takes nothing while the policy is not in force, because nothing could be opened.
-func (c *Coordinator) dequeue(ctx context.Context, store queueStore) (*Submission, error) {
-	return store.Dequeue(ctx, freshRequest, func(s backlog.State) (backlog.Head, bool) {
+func (c *Coordinator) dequeue(ctx context.Context) (*Submission, error) {
+	return c.store.Dequeue(ctx, freshRequest, func(s backlog.State) (backlog.Head, bool) {
 		version := c.trust.Newest()
 		if version.InForce(attest.At(time.Now())) != nil {
 			return backlog.Head{}, false
@@ -87,11 +78,7 @@ func (c *Coordinator) dequeue(ctx context.Context, store queueStore) (*Submissio
 
 // urgentFor answers [bus.StatusRequest].UrgentFor.
 func (c *Coordinator) urgentFor(ctx context.Context, rebuilder string) bus.StatusReply {
-	store, ok := c.store.(queueStore)
-	if !ok {
-		return bus.StatusReply{}
-	}
-	urgent, err := store.UrgentFor(ctx, rebuilder)
+	urgent, err := c.store.UrgentFor(ctx, rebuilder)
 	return bus.StatusReply{Urgent: urgent, Error: answer(err)}
 }
 
@@ -99,18 +86,14 @@ func (c *Coordinator) urgentFor(ctx context.Context, rebuilder string) bus.Statu
 // request. The log takes only withdrawals of releases. So a queued request is opened as a release
 // that is withdrawn from its start, and the author's command then signs a withdrawal of that release.
 func (c *Coordinator) withdrawRequest(ctx context.Context, w attest.Withdrawal) error {
-	store, ok := c.store.(queueStore)
-	if !ok {
-		return ErrNotFound
-	}
-	s, err := store.Request(ctx, w.Release)
+	s, err := c.store.Request(ctx, w.Release)
 	if err != nil {
 		return err
 	}
 	if w.Role == attest.RolePublisher && s.Request.Publisher != w.By {
 		return bus.Errorf(bus.KindDenied, "release was requested by another publisher than %q", w.By)
 	}
-	err = store.WithdrawRequest(ctx, s.Digest, w.Reason)
+	err = c.store.WithdrawRequest(ctx, s.Digest, w.Reason)
 	if errors.Is(err, ErrTooLate) {
 		return c.nameReleaseOf(ctx, s.Digest)
 	}

@@ -182,7 +182,7 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 	return r, nil
 }
 
-// attemptCounter is a [Store] that knows which attempts have ended with their policy.
+// attemptCounter is the part of a [Store] that knows which attempts have ended with their policy.
 type attemptCounter interface {
 	CountedAttempt(ctx context.Context, request attest.Digest, number int) (int, error)
 }
@@ -190,11 +190,10 @@ type attemptCounter interface {
 // countedAttempt returns the attempt that an opening states. After a change of policy it is the
 // same as before, so that the change uses up no retry.
 func (c *Coordinator) countedAttempt(ctx context.Context, request attest.Digest, number int) (int, error) {
-	store, ok := c.store.(attemptCounter)
-	if !ok || number == 1 {
+	if number == 1 {
 		return number, nil
 	}
-	return store.CountedAttempt(ctx, request, number)
+	return c.store.CountedAttempt(ctx, request, number)
 }
 
 // openNext opens what a crash between submission and opening left unopened,

@@ -16,21 +16,13 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// restoreStore is what a [Store] implements to go on after a restore. Package store documents the methods.
+// restoreStore is the part of a [Store] that lets the coordinator go on after a restore. Package
+// store documents the methods.
 type restoreStore interface {
 	Pause(ctx context.Context, serial uint64) error
-	Paused(ctx context.Context) (int, error)
 	LoggedLost(ctx context.Context, ids []attest.Digest) ([]attest.Digest, error)
 	AddLost(ctx context.Context, lost attest.Lost, policy uint64, entry Entry) error
 	LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, error)
-}
-
-func (c *Coordinator) restoreStore() (restoreStore, error) {
-	store, ok := c.store.(restoreStore)
-	if !ok {
-		return nil, bus.Errorf(bus.KindInvalid, "the store of this coordinator does not support restores")
-	}
-	return store, nil
 }
 
 // pauseIfRestored pauses the unfinished releases before the policy of a restore is stored. The
@@ -40,20 +32,12 @@ func (c *Coordinator) pauseIfRestored(ctx context.Context, v *policy.Version) er
 	if !strings.HasPrefix(v.Log.Origin, fmt.Sprintf("%d.", v.Serial)) || v.Previous.IsZero() {
 		return nil
 	}
-	store, err := c.restoreStore()
-	if err != nil {
-		return err
-	}
-	return store.Pause(ctx, v.Serial)
+	return c.store.Pause(ctx, v.Serial)
 }
 
 // examinePaused reports the releases that wait for an admin since a restore.
-func examinePaused(ctx context.Context, store any) ([]health.Finding, error) {
-	pausing, ok := store.(restoreStore)
-	if !ok {
-		return nil, nil
-	}
-	n, err := pausing.Paused(ctx)
+func (e *Examiner) examinePaused(ctx context.Context) ([]health.Finding, error) {
+	n, err := e.config.Store.Paused(ctx)
 	if err != nil || n == 0 {
 		return nil, err
 	}
@@ -85,22 +69,14 @@ func (c api) ReportLost(ctx context.Context, signer string, lost attest.Lost) *b
 
 // LostAbout implements [bus.LostAPI].
 func (c api) LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, *bus.Error) {
-	store, err := c.restoreStore()
-	if err != nil {
-		return attest.Lost{}, answer(err)
-	}
-	lost, err := store.LostAbout(ctx, about, after)
+	lost, err := c.store.LostAbout(ctx, about, after)
 	return lost, answer(err)
 }
 
 // withdrawnBeforeRestore says who withdrew a file whose decision a restore has lost, or returns [ErrNotFound].
 func (c *Coordinator) withdrawnBeforeRestore(ctx context.Context, sha256 attest.Digest) error {
-	store, ok := c.store.(restoreStore)
-	if !ok {
-		return ErrNotFound
-	}
 	for after := (attest.Digest{}); ; {
-		page, err := store.LostAbout(ctx, sha256, after)
+		page, err := c.store.LostAbout(ctx, sha256, after)
 		if err != nil {
 			return err
 		}
@@ -119,11 +95,7 @@ func (c *Coordinator) withdrawnBeforeRestore(ctx context.Context, sha256 attest.
 }
 
 func (c *Coordinator) logLost(ctx context.Context, page attest.Lost) error {
-	store, err := c.restoreStore()
-	if err != nil {
-		return err
-	}
-	logged, err := store.LoggedLost(ctx, page.IDs())
+	logged, err := c.store.LoggedLost(ctx, page.IDs())
 	if err != nil {
 		return err
 	}
@@ -142,10 +114,10 @@ func (c *Coordinator) logLost(ctx context.Context, page attest.Lost) error {
 			return err
 		}
 	}
-	return c.storeLoss(ctx, store, lost)
+	return c.storeLoss(ctx, lost)
 }
 
-func (c *Coordinator) storeLoss(ctx context.Context, store restoreStore, lost attest.Lost) error {
+func (c *Coordinator) storeLoss(ctx context.Context, lost attest.Lost) error {
 	newest := c.trust.Newest()
 	key, err := newest.CoordinatorKey(c.key.Name())
 	if err != nil || key.Fingerprint() != c.key.Fingerprint() {
@@ -163,7 +135,7 @@ func (c *Coordinator) storeLoss(ctx context.Context, store restoreStore, lost at
 	if err != nil {
 		return err
 	}
-	err = store.AddLost(ctx, lost, newest.Serial, logged)
+	err = c.store.AddLost(ctx, lost, newest.Serial, logged)
 	if errors.Is(err, ErrSuperseded) {
 		return bus.Errorf(bus.KindUnavailable, "a policy after policy %d came into force meanwhile", newest.Serial)
 	}

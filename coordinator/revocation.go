@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// RevocationStore is what a [Store] also implements to log the revocations of OpenPGP keys.
+// RevocationStore is the part of a [Store] that logs the revocations of OpenPGP keys.
 type RevocationStore interface {
 	// LogRevocation stores a verified revocation with its certificate and its
 	// log entry. It returns ErrExists if the log has that signature for that certificate already.
@@ -26,10 +26,6 @@ func (c api) LogRevocation(ctx context.Context, r bus.Revocation) *bus.Error {
 // logRevocation adds a revocation to the log, where every signer reads it. Who has sent the
 // revocation does not matter, because only the holder of the primary key can have made it.
 func (c *Coordinator) logRevocation(ctx context.Context, r bus.Revocation) error {
-	store, ok := c.store.(RevocationStore)
-	if !ok {
-		return bus.Errorf(bus.KindInvalid, "this coordinator's store logs no revocations")
-	}
 	certificate, err := openpgp.ParseCertificate(r.Certificate)
 	if err != nil {
 		return bus.Errorf(bus.KindInvalid, "revocation: %v", err)
@@ -45,7 +41,7 @@ func (c *Coordinator) logRevocation(ctx context.Context, r bus.Revocation) error
 	if err != nil {
 		return err
 	}
-	err = store.LogRevocation(ctx, certificate, r.Signature, logged)
+	err = c.store.LogRevocation(ctx, certificate, r.Signature, logged)
 	if errors.Is(err, ErrExists) {
 		return nil
 	}
@@ -56,7 +52,7 @@ func (c *Coordinator) logRevocation(ctx context.Context, r bus.Revocation) error
 	return nil
 }
 
-// revocationReader is a [Reader] that has certificates and their revocations.
+// revocationReader is the part of a [StatusReader] that has certificates and their revocations.
 type revocationReader interface {
 	Certificate(ctx context.Context, fingerprint string) ([]byte, error)
 	Revocations(ctx context.Context) ([][]byte, error)
@@ -64,16 +60,12 @@ type revocationReader interface {
 
 // revokedCertificates returns the revoked OpenPGP certificates that have signed a release, with their revocations.
 func (c *Coordinator) revokedCertificates(ctx context.Context, release *bus.ReleaseStatus) (revoked [][]byte, err error) {
-	reader, ok := c.reader.(revocationReader)
-	if !ok {
-		return nil, nil
-	}
-	revocations, err := reader.Revocations(ctx)
+	revocations, err := c.reader.Revocations(ctx)
 	if err != nil || len(revocations) == 0 {
 		return nil, err
 	}
 	for _, fingerprint := range openPGPCertificatesOf(release) {
-		data, err := reader.Certificate(ctx, fingerprint)
+		data, err := c.reader.Certificate(ctx, fingerprint)
 		if err != nil {
 			return nil, err
 		}

@@ -13,10 +13,6 @@ import (
 
 // Search implements [bus.SearchAPI].
 func (c api) Search(ctx context.Context, text string) (bus.Found, *bus.Error) {
-	index, ok := c.reader.(search.Index)
-	if !ok {
-		return bus.Found{}, bus.Errorf(bus.KindInvalid, "this coordinator cannot search")
-	}
 	q, err := search.Parse(text)
 	if err != nil {
 		return bus.Found{}, bus.Errorf(bus.KindInvalid, "%v", err)
@@ -26,7 +22,7 @@ func (c api) Search(ctx context.Context, text string) (bus.Found, *bus.Error) {
 	if err != nil {
 		return bus.Found{}, answer(err)
 	}
-	found, err := q.Run(ctx, index, c.storedPolicy)
+	found, err := q.Run(ctx, c.reader, c.storedPolicy)
 	if err != nil {
 		return bus.Found{}, answer(err)
 	}
@@ -58,16 +54,12 @@ func (c *Coordinator) storedPolicy(ctx context.Context, digest attest.Digest) (*
 // items answers [bus.Conn.Items]. It asks the store, because the reader does not see the
 // approvals and indexes that wait for their decision.
 func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items, error) {
-	index, ok := c.store.(search.ItemIndex)
-	if !ok {
-		return nil, bus.Errorf(bus.KindInvalid, "this coordinator cannot list items")
-	}
 	if q.Keys == nil {
 		named, err := search.Parse(q.Named)
 		if err != nil {
 			return nil, bus.Errorf(bus.KindInvalid, "%v", err)
 		}
-		return named.Items(ctx, index)
+		return named.Items(ctx, c.store)
 	}
 	if !slices.Contains(bus.ItemKinds(), q.Kind) || len(q.Keys.Parties) > search.MaxKeys {
 		return nil, bus.Errorf(bus.KindInvalid, "expected one of the kinds %v, and at most %d keys", bus.ItemKinds(), search.MaxKeys)
@@ -87,7 +79,7 @@ func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items
 		}
 		return read[digest], err
 	}
-	page, err := by.Page(ctx, index, q.Kind, q.After)
+	page, err := by.Page(ctx, c.store, q.Kind, q.After)
 	if err != nil || q.Kind != bus.ItemRelease {
 		return page, err
 	}
@@ -96,15 +88,14 @@ func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items
 
 // showStolen gives releases the state [Stolen], which only the reader knows.
 func (c *Coordinator) showStolen(ctx context.Context, releases []bus.Item) error {
-	reader, ok := c.reader.(theftReader)
-	if !ok || len(releases) == 0 {
+	if len(releases) == 0 {
 		return nil
 	}
 	ids := make([]attest.Digest, len(releases))
 	for i, r := range releases {
 		ids[i] = r.ID
 	}
-	views, err := reader.ReleasesOf(ctx, ids)
+	views, err := c.reader.ReleasesOf(ctx, ids)
 	for _, v := range views {
 		if v.State == Stolen {
 			releases[slices.Index(ids, v.Release)].State = string(Stolen)

@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/status/search"
 )
 
 // Errors of a store that its callers act on.
@@ -72,6 +73,17 @@ type Store interface {
 	ApprovedStore
 	CatalogueStore
 	ExplainStore
+	DeliveryStore
+	RevocationStore
+	search.ItemIndex
+	attemptCounter
+	indexOrderStore
+	listedStore
+	nameExemptionStore
+	onceStore
+	queueStore
+	rankingStore
+	restoreStore
 
 	// Now returns the database's time.
 	Now(ctx context.Context) (time.Time, error)
@@ -86,7 +98,8 @@ type Store interface {
 	Policies(ctx context.Context, after uint64) ([]*attest.Envelope, error)
 
 	// Submit stores a request. If it has a release already, that release (the
-	// newest attempt) is returned and created is false.
+	// newest attempt) is returned and created is false. Submit bypasses the queue, so the
+	// coordinator calls Enqueue instead.
 	Submit(ctx context.Context, s Submission, quota int) (newest *Release, created bool, err error)
 	// Open stores a release, its tasks and its log entry. ErrExists if that
 	// attempt was opened by somebody else, ErrTooLate if the request was withdrawn,

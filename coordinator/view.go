@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/status/search"
 )
 
 // View is all that anybody may know of a release: the embargo is applied
@@ -118,6 +119,13 @@ type Reader interface {
 type StatusReader interface {
 	Reader
 	BuildReader
+	BuildFileReader
+	ProofReader
+	search.Index
+	queueReader
+	revocationReader
+	theftReader
+	workReader
 
 	// NewestOfSource returns the release of a source that was opened last.
 	NewestOfSource(ctx context.Context, source string) (attest.Digest, error)

@@ -18,18 +18,10 @@ import (
 // queued is only shown, never stored: the request has no release yet.
 const queued State = bus.StateQueued
 
-// queueReader is a reader that also reads the queue. Package store documents the methods.
+// queueReader reads the queue. Package store documents the methods.
 type queueReader interface {
 	Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error)
 	Queues(ctx context.Context) ([]backlog.Summary, error)
-}
-
-func (c *Coordinator) unopened(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
-	reader, ok := c.reader.(queueReader)
-	if !ok {
-		return nil, nil
-	}
-	return reader.Queued(ctx, f, limit)
 }
 
 // viewOfRequest returns the newest release of a request, or else the request itself.
@@ -45,7 +37,7 @@ func (c *Coordinator) viewOfRequest(ctx context.Context, request attest.Digest) 
 }
 
 func (c *Coordinator) viewOfUnopened(ctx context.Context, request attest.Digest) (*View, error) {
-	found, err := c.unopened(ctx, backlog.Filter{Digest: request}, 1)
+	found, err := c.reader.Queued(ctx, backlog.Filter{Digest: request}, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +53,7 @@ func (c *Coordinator) viewOfUnopened(ctx context.Context, request attest.Digest)
 
 // viewOfSource returns the request for a source that will be opened last, or else its newest release.
 func (c *Coordinator) viewOfSource(ctx context.Context, source string) (*View, error) {
-	found, err := c.unopened(ctx, backlog.Filter{Source: source}, bus.MaxList)
+	found, err := c.reader.Queued(ctx, backlog.Filter{Source: source}, bus.MaxList)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +89,7 @@ func (c *Coordinator) viewOf(r backlog.Request) *View {
 
 // listQueued answers a request for the list of the state queued, or of [bus.ListEnded].
 func (c *Coordinator) listQueued(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, error) {
-	found, err := c.unopened(ctx, backlog.Filter{Suite: r.Suite, Source: r.Source, After: r.Release, Ended: r.State == bus.ListEnded}, bus.MaxList)
+	found, err := c.reader.Queued(ctx, backlog.Filter{Suite: r.Suite, Source: r.Source, After: r.Release, Ended: r.State == bus.ListEnded}, bus.MaxList)
 	list := make([]*bus.ReleaseStatus, len(found))
 	for i, request := range found {
 		list[i] = status(c.viewOf(request))
@@ -110,7 +102,7 @@ func (c *Coordinator) searchQueued(ctx context.Context, q search.Query) ([]bus.M
 	if q.Prefix == "" && (q.Name == "" || q.URL.Type != "") {
 		return nil, nil
 	}
-	found, err := c.unopened(ctx, backlog.Filter{Prefix: q.Prefix, Source: q.Name, Version: q.Version}, bus.MaxList)
+	found, err := c.reader.Queued(ctx, backlog.Filter{Prefix: q.Prefix, Source: q.Name, Version: q.Version}, bus.MaxList)
 	slices.Reverse(found) // newest first
 	return c.matchesOf(q, found), err
 }
@@ -121,7 +113,7 @@ func (c *Coordinator) searchEnded(ctx context.Context, q search.Query) ([]bus.Ma
 	if q.Prefix == "" && (q.Version == "" || q.URL.Type != "") {
 		return nil, nil
 	}
-	found, err := c.unopened(ctx, backlog.Filter{Prefix: q.Prefix, Source: q.Name, Version: q.Version, Ended: true}, bus.MaxList)
+	found, err := c.reader.Queued(ctx, backlog.Filter{Prefix: q.Prefix, Source: q.Name, Version: q.Version, Ended: true}, bus.MaxList)
 	return c.matchesOf(q, found), err
 }
 
@@ -143,11 +135,7 @@ func (c *Coordinator) matchesOf(q search.Query, found []backlog.Request) []bus.M
 
 // examineQueue says how long the queues are.
 func (e *Examiner) examineQueue(ctx context.Context) ([]health.Finding, error) {
-	r, ok := e.config.Reader.(queueReader)
-	if !ok {
-		return nil, nil
-	}
-	queues, err := r.Queues(ctx)
+	queues, err := e.config.Reader.Queues(ctx)
 	if err != nil || len(queues) == 0 {
 		return nil, err
 	}
@@ -165,25 +153,15 @@ func (e *Examiner) examineQueue(ctx context.Context) ([]health.Finding, error) {
 	}}, nil
 }
 
-// backlogStore is a store that says what the queue waits for.
-type backlogStore interface {
-	Backlog(ctx context.Context) (backlog.State, error)
-}
-
 // remedyForQueue names the quota only if it holds a request back.
 func (e *Examiner) remedyForQueue(ctx context.Context) (string, error) {
-	const moreSlots = "they wait for the rebuilders, so more slots open them sooner"
-	store, ok := e.config.Store.(backlogStore)
-	if !ok {
-		return moreSlots, nil
-	}
-	state, err := store.Backlog(ctx)
+	state, err := e.config.Store.Backlog(ctx)
 	if err != nil {
 		return "", err
 	}
 	full := state.AtQuota(e.config.Trust.Newest())
 	if len(full) == 0 {
-		return moreSlots, nil
+		return "they wait for the rebuilders, so more slots open them sooner", nil
 	}
 	return "the quota of " + strings.Join(full, ", ") + " is full; if the rebuilders have room, a higher quota opens them sooner", nil
 }

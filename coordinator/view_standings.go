@@ -29,7 +29,7 @@ type StandingCount struct {
 	N        int
 }
 
-// rankingStore is a [Store] that keeps the standings of packages.
+// rankingStore is the part of a [Store] that keeps the standings of packages.
 type rankingStore interface {
 	// Rank updates the standings of the packages of up to limit releases that have changed, and
 	// returns how many releases there were.
@@ -48,12 +48,8 @@ const (
 // rank brings the standings of packages up to date. It does so at once after a change, because
 // pages show them beside the states of releases.
 func (c *Coordinator) rank(ctx context.Context) error {
-	store, ranks := c.store.(rankingStore)
-	if !ranks {
-		return nil
-	}
 	for {
-		if n, err := store.Rank(ctx, rankBatch); err != nil || n == 0 {
+		if n, err := c.store.Rank(ctx, rankBatch); err != nil || n == 0 {
 			return err
 		}
 		if err := retry.Sleep(ctx, rankPause); err != nil {

@@ -20,7 +20,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -116,19 +115,19 @@ func TestE2EReleasesShareADirectoryAndNoOtherFileIsReplaced(t *testing.T) {
 
 // tampering is a store whose answers about artifacts a test can hold back or change.
 type tampering struct {
-	*store.Writer
+	coordinator.Store
 
 	piece atomic.Pointer[func(bus.ArtifactPiece, []byte) (available bool)]
 	state atomic.Pointer[func(*coordinator.DeliveryState)]
 }
 
 func (s *tampering) wrap(writer coordinator.Store) coordinator.Store {
-	s.Writer, _ = writer.(*store.Writer)
+	s.Store = writer
 	return s
 }
 
 func (s *tampering) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) ([]byte, error) {
-	data, err := s.Writer.ArtifactPiece(ctx, p)
+	data, err := s.Store.ArtifactPiece(ctx, p)
 	if change := s.piece.Load(); change != nil && err == nil && !(*change)(p, data) {
 		err = coordinator.ErrUnavailable
 	}
@@ -136,7 +135,7 @@ func (s *tampering) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) ([]b
 }
 
 func (s *tampering) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (coordinator.DeliveryState, error) {
-	d, err := s.Writer.RequestArtifacts(ctx, q, limit)
+	d, err := s.Store.RequestArtifacts(ctx, q, limit)
 	if change := s.state.Load(); change != nil && q.Names != nil {
 		(*change)(&d)
 	}
@@ -272,9 +271,16 @@ func TestE2EFilesThatNobodyHasEndTheDownload(t *testing.T) {
 	d.run(t, 0, "verify", "--dir", "dist")
 }
 
+// beforeDeliveries refuses a request for artifacts, as an older coordinator does.
+type beforeDeliveries struct{ coordinator.Store }
+
+func (beforeDeliveries) RequestArtifacts(context.Context, bus.DeliveryRequest, int64) (coordinator.DeliveryState, error) {
+	return coordinator.DeliveryState{}, bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
 func TestE2EAnOlderCoordinatorCompletesOnlyFilesThatAreThere(t *testing.T) {
 	t.Parallel()
-	d := newDepot(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return struct{ coordinator.Store }{s} }})
+	d := newDepot(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return beforeDeliveries{s} }})
 	file := output{"file", 10}
 	release := d.release(t, "1.0", file)
 	harness.Expect(t, d.get(t, failure.Failed, release, "dist"), "too old to deliver files", "upgrade them")

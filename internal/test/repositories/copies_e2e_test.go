@@ -173,9 +173,20 @@ func TestE2EOnlyOneOfTwoSimultaneousJobsIsSigned(t *testing.T) {
 	}
 }
 
+// beforeIndexOrder refuses requests about the last signed index, as an older coordinator does.
+type beforeIndexOrder struct{ coordinator.Store }
+
+func (beforeIndexOrder) LastSignedIndex(context.Context, string, string) (attest.Digest, error) {
+	return attest.Digest{}, bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
+func (beforeIndexOrder) ContinueIndex(context.Context, coordinator.NewIndex, attest.Digest) ([]attest.Digest, attest.Digest, error) {
+	return nil, attest.Digest{}, bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
 func TestE2EPublishWorksWithACoordinatorThatCannotCheckTheCopy(t *testing.T) {
 	t.Parallel()
-	older := func(s coordinator.Store) coordinator.Store { return struct{ coordinator.Store }{s} }
+	older := func(s coordinator.Store) coordinator.Store { return beforeIndexOrder{s} }
 	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Store: older}))
 	p.publish(t, nil, builtDeb(t, "hello", "1"))
 	harness.Expect(t, fmt.Sprint(p.notices), "does not check that")

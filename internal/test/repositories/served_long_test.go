@@ -15,7 +15,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
@@ -95,6 +94,21 @@ func TestLongEvidenceOfAnotherSuiteIsServedOnlyUnderAlso(t *testing.T) {
 	s.wantRelease("bb", other)
 }
 
+// beforeLookups refuses to look up the files of a repository, as an older coordinator does.
+type beforeLookups struct{ coordinator.Store }
+
+func (beforeLookups) FileDecisions(context.Context, []string, []attest.Digest) ([]bus.FileDecision, error) {
+	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
+func (beforeLookups) ChangedFiles(context.Context, []string, int64) (bus.Changes, error) {
+	return bus.Changes{}, bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
+func (beforeLookups) Notices(context.Context, []string, int64) ([]bus.Notice, error) {
+	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
 func TestLongPublishFillsAnOlderRepositoryWithoutANewIndex(t *testing.T) {
 	t.Parallel()
 	upgraded := false
@@ -102,7 +116,7 @@ func TestLongPublishFillsAnOlderRepositoryWithoutANewIndex(t *testing.T) {
 		if upgraded {
 			return s
 		}
-		return struct{ coordinator.Store }{s} // its coordinator answers as older ones do
+		return beforeLookups{s}
 	}})
 	index := s.publish(t, nil, builtDeb(t, "hello", "1")).SHA256
 	if !strings.Contains(strings.Join(s.notices, "\n"), "coordinator is too old") {
@@ -118,7 +132,7 @@ func TestLongPublishFillsAnOlderRepositoryWithoutANewIndex(t *testing.T) {
 }
 
 // partlyUpgraded answers as a new coordinator does, and then as an old one.
-type partlyUpgraded struct{ *store.Writer }
+type partlyUpgraded struct{ coordinator.Store }
 
 func (partlyUpgraded) ChangedFiles(context.Context, []string, int64) (bus.Changes, error) {
 	return bus.Changes{}, bus.Errorf(bus.KindInvalid, "unknown member")
@@ -126,7 +140,7 @@ func (partlyUpgraded) ChangedFiles(context.Context, []string, int64) (bus.Change
 
 func TestLongPublishOnlyWarnsWhileSomeCoordinatorsAreOld(t *testing.T) {
 	t.Parallel()
-	s := newServedSuite(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return partlyUpgraded{s.(*store.Writer)} }})
+	s := newServedSuite(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return partlyUpgraded{s} }})
 	s.publish(t, nil, builtDeb(t, "hello", "1"))
 	if !strings.Contains(strings.Join(s.notices, "\n"), "upgrade all coordinators") {
 		t.Errorf("warnings: %q", s.notices)
