@@ -24,13 +24,19 @@ export GOFLAGS     := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
+# Without a terminal, nobody can press Ctrl-C to close the dashboard. ARGS come last, so they can override --once.
 .PHONY: demo
 demo: ## Run the whole signing cycle on this machine: make demo ARGS="…"
 	@.ci/setup demo
 	@echo "Compiling the programs that the demo runs. The first time, Go also downloads and compiles their libraries."
 	@echo "That takes two to five minutes on two cores, and a few seconds from then on."
 	@$(MAKE) --no-print-directory --silent static
-	@exec bin/reprosign-demo --cache /var/tmp/reprosign-demo-$$UID $(ARGS)
+	@flags=(--cache /var/tmp/reprosign-demo-$$UID); \
+	if [[ ! -t 0 || ! -t 1 ]]; then \
+		flags+=(--once); \
+		$(if $(filter --once%,$(ARGS)),,echo "Without a terminal, the demo ends by itself. To keep its dashboard open, run: make demo ARGS=--once=false";) \
+	fi; \
+	exec bin/reprosign-demo "$${flags[@]}" $(ARGS)
 
 .PHONY: build
 build: static ## Build all programs into bin/; reprosign-pkcs11 only if there is a C compiler
