@@ -51,7 +51,7 @@ func Bzip2(r io.Reader) (io.Reader, error) { return bzip2.NewReader(r), nil }
 func (p Profile) Zstd(r io.Reader) (io.Reader, error) {
 	return zstd.NewReader(r,
 		zstd.WithDecoderConcurrency(1),
-		zstd.WithDecodeBuffersBelow(0), // or a bytes.Buffer is decoded into memory at once
+		zstd.WithDecodeBuffersBelow(0), // otherwise the library decodes a whole bytes.Buffer into memory at once
 		zstd.WithDecoderMaxWindow(MaxWindow),
 		zstd.WithDecoderLowmem(p.lowMemory))
 }
@@ -80,6 +80,7 @@ func (p Profile) RawLZMA(r io.Reader, properties byte, dictionary uint32) (io.Re
 
 // Limit returns a reader that fails if r has more than limit bytes.
 func Limit(r io.Reader, limit int64) io.Reader {
+	// The reader asks for one byte more than the limit, to tell too much data from exactly enough.
 	return &limitReader{io.LimitedReader{R: r, N: limit + 1}, limit}
 }
 

@@ -1,4 +1,4 @@
-// Package ahead reads a stream in another goroutine than the one that uses it.
+// Package ahead reads a stream in one goroutine while another goroutine uses the bytes.
 package ahead
 
 import (
@@ -13,43 +13,49 @@ const (
 	ringSize  = 8
 )
 
-// Read calls consume with the content of r, which another goroutine reads if its expected size is
-// worth it: unpacking, hashing and parsing a list each take about as long. Nothing reads r after
-// Read has returned.
+// Read calls consume with the content of r. If the expected size is large, another goroutine reads r
+// meanwhile. This saves time, because unpacking, hashing and parsing a list each take about equally
+// long. Nothing reads r after Read has returned.
 func Read(r io.Reader, size int64, consume func(io.Reader) error) error {
 	if size <= blockSize {
 		return consume(r)
 	}
-	// One block is being filled, and one is being consumed.
+	// The channel holds two blocks fewer than the ring, because one block is being filled and one is being
+	// consumed. Otherwise the reading goroutine would overwrite a block that is still in use.
 	q := &queue{blocks: make(chan []byte, ringSize-2)}
 	done := make(chan struct{})
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	defer close(done)
-	reading.Go(func() { q.fill(r, done) })
+	reading.Go(func() { q.readBlocks(r, done) })
 	return consume(q)
 }
 
 // queue passes blocks from one goroutine to another.
 type queue struct {
 	blocks chan []byte
-	err    error  // why blocks is closed
-	left   []byte // of the block that is being consumed
+	err    error  // the reason why the channel is closed
+	left   []byte // the rest of the block that is being consumed
 }
 
-func (q *queue) fill(r io.Reader, done <-chan struct{}) {
+// readBlocks sends the content of r to the channel, until r ends or fails, or done is closed.
+func (q *queue) readBlocks(r io.Reader, done <-chan struct{}) {
 	defer close(q.blocks)
 	defer func() {
-		if p := recover(); p != nil { // the caller could not, and one list would end the signer
+		// The caller cannot recover from a panic in this goroutine, so one bad list would end the signer.
+		if p := recover(); p != nil {
 			q.err = fmt.Errorf("internal error in a decoder: %v", p)
 		}
 	}()
 	ring := new([ringSize][blockSize]byte)
 	for i := 0; q.err == nil; i = (i + 1) % ringSize {
-		// Not io.ReadFull: it gives the same error for the end of r as a decoder for a truncated file.
+		// io.ReadFull would return io.ErrUnexpectedEOF at the regular end of r. A decoder returns the same
+		// error for a truncated file, so the consumer could not tell the two cases apart.
 		filled := 0
-		for n := 0; filled < blockSize && q.err == nil; filled += n {
+		for filled < blockSize && q.err == nil {
+			var n int
 			n, q.err = r.Read(ring[i][filled:])
+			filled += n
 		}
 		select {
 		case q.blocks <- ring[i][:filled]:
@@ -62,10 +68,11 @@ func (q *queue) fill(r io.Reader, done <-chan struct{}) {
 // Read implements [io.Reader].
 func (q *queue) Read(p []byte) (int, error) {
 	for len(q.left) == 0 {
-		var open bool
-		if q.left, open = <-q.blocks; !open {
+		block, open := <-q.blocks
+		if !open {
 			return 0, q.err
 		}
+		q.left = block
 	}
 	n := copy(p, q.left)
 	q.left = q.left[n:]

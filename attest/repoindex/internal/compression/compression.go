@@ -32,17 +32,19 @@ func ByEnding(ending string, r io.Reader) (io.Reader, error) {
 		return nil, fmt.Errorf("no decoder for %q", ending)
 	}
 	packed := bufio.NewReaderSize(r, 64<<10)
-	if _, err := packed.Peek(1); errors.Is(err, io.EOF) {
+	_, err := packed.Peek(1)
+	if errors.Is(err, io.EOF) {
 		return bytes.NewReader(nil), nil // scripts make an empty list with touch
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	return decode(packed)
 }
 
-// byContent has the first bytes of each method, in hexadecimal. A pattern must not match
-// anything that libarchive does not take for this method: libarchive would then look for an
-// archive in the compressed bytes, and could find another one.
+// byContent has the first bytes of each method, in hexadecimal. A pattern may match only files that
+// libarchive also decompresses with this method. Otherwise libarchive would look for an archive in
+// the compressed bytes, and could find another archive than the signer.
 var byContent = [...]struct {
 	begin  *regexp.Regexp
 	decode decoder
@@ -73,13 +75,15 @@ func ByContent(r io.Reader) (io.Reader, error) {
 		return nil, err
 	}
 	plain := bufio.NewReaderSize(content, 64<<10)
-	if decode, err = decoderOf(plain); decode != nil {
+	// libarchive would decompress the content again, and so would read other bytes than the caller.
+	inner, err := decoderOf(plain)
+	if inner != nil {
 		return nil, errors.New("compressed twice")
 	}
 	return plain, err
 }
 
-// decoderOf returns nil if r is not compressed.
+// decoderOf returns the decoder for the first bytes of r, or nil if r is not compressed.
 func decoderOf(r *bufio.Reader) (decoder, error) {
 	const longest = 16
 	head, err := r.Peek(longest)

@@ -15,7 +15,7 @@ func newGzip(r *bufio.Reader) (io.Reader, error) {
 	}
 	member.Multistream(false)
 	return &parts{current: member, next: func() (io.Reader, error) {
-		if err := atEnd(r); err != nil {
+		if err := detectEnd(r); err != nil {
 			return nil, err
 		}
 		err := member.Reset(r)

@@ -12,18 +12,18 @@ import (
 // Flags of an lz4 frame.
 const (
 	lz4Fixed         = 0xe3 // the version, independent blocks, a reserved bit, a dictionary
-	lz4Independent   = 0x60 // what these bits must be
+	lz4Independent   = 0x60 // the value that the bits of lz4Fixed must have
 	lz4BlockChecksum = 0x10
 	lz4ContentSize   = 0x08
 	lz4Checksum      = 0x04
 )
 
 // newIndependentLZ4 reads frames whose blocks do not refer to one another, as the program lz4
-// writes them by default. Of linked blocks libarchive remembers only the last one, and reads
-// zeros in the place of earlier ones.
+// writes them by default. It refuses linked blocks, because libarchive remembers only the last
+// block, and reads zeros in the place of earlier blocks.
 func newIndependentLZ4(r *bufio.Reader) (io.Reader, error) {
 	frames := &lz4Frames{r: r}
-	return lz4.NewReader(&parts{next: frames.next}), nil
+	return lz4.NewReader(&parts{next: frames.nextPart}), nil
 }
 
 // lz4Frames passes on compressed data unchanged, and checks the header of each frame.
@@ -32,40 +32,46 @@ type lz4Frames struct {
 	flags byte // zero between frames
 }
 
-// next returns a header, a block or the end of a frame.
-func (f *lz4Frames) next() (io.Reader, error) {
+// nextPart returns a header, a block or the end of a frame.
+func (f *lz4Frames) nextPart() (io.Reader, error) {
 	if f.flags == 0 {
-		return f.header()
+		return f.readHeader()
 	}
-	head, err := take(f.r, 4)
+	head, err := readExactly(f.r, 4)
 	if err != nil {
 		return nil, err
 	}
-	const stored = 1 << 31
+	const stored = 1 << 31 // marks a block that is not compressed
 	word := binary.LittleEndian.Uint32(head)
 	size := int64(word&^stored) + f.sizeIf(lz4BlockChecksum, 4)
-	if word == 0 {
+	if word == 0 { // the end of the frame
 		size = f.sizeIf(lz4Checksum, 4)
 		f.flags = 0
 	}
 	return io.MultiReader(bytes.NewReader(head), io.LimitReader(f.r, size)), nil
 }
 
-func (f *lz4Frames) header() (io.Reader, error) {
-	if err := atEnd(f.r); err != nil {
+// readHeader checks and returns the header of the next frame.
+func (f *lz4Frames) readHeader() (io.Reader, error) {
+	if err := detectEnd(f.r); err != nil {
 		return nil, err
 	}
-	head, err := take(f.r, 6)
+	head, err := readExactly(f.r, 6)
 	if err != nil {
 		return nil, err
 	}
-	const reserved = 0x8f // beside the size of blocks
-	if f.flags = head[4]; string(head[:4]) != "\x04\x22\x4d\x18" || f.flags&lz4Fixed != lz4Independent || head[5]&reserved != 0 {
+	f.flags = head[4]
+	const reserved = 0x8f // the other bits of that byte give the size of blocks
+	isFrame := string(head[:4]) == "\x04\x22\x4d\x18" && head[5]&reserved == 0
+	isIndependent := f.flags&lz4Fixed == lz4Independent
+	if !isFrame || !isIndependent {
 		return nil, damaged("lz4", "not a frame of independent blocks")
 	}
-	return io.MultiReader(bytes.NewReader(head), io.LimitReader(f.r, f.sizeIf(lz4ContentSize, 8)+1)), nil
+	rest := f.sizeIf(lz4ContentSize, 8) + 1 // the header ends with a checksum of one byte
+	return io.MultiReader(bytes.NewReader(head), io.LimitReader(f.r, rest)), nil
 }
 
+// sizeIf returns the size of an optional field, or 0 if the frame does not have the field's flag.
 func (f *lz4Frames) sizeIf(flag byte, size int64) int64 {
 	if f.flags&flag == 0 {
 		return 0

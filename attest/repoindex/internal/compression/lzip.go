@@ -16,36 +16,39 @@ func newLzip(r *bufio.Reader) (io.Reader, error) {
 	begun := false
 	return &parts{next: func() (io.Reader, error) {
 		if begun {
-			trailer, err := take(r, 20)
+			trailer, err := readExactly(r, 20)
 			if err != nil {
 				return nil, err
 			}
 			if binary.LittleEndian.Uint32(trailer) != sum.Sum32() {
 				return nil, damaged("lzip", "wrong checksum")
 			}
-			if err := atEnd(r); err != nil {
+			if err := detectEnd(r); err != nil {
 				return nil, err
 			}
 		}
 		begun = true
 		sum.Reset()
-		member, err := lzipMember(r)
+		member, err := openLzipMember(r)
 		return io.TeeReader(member, sum), err
 	}}, nil
 }
 
-func lzipMember(r *bufio.Reader) (io.Reader, error) {
-	head, err := take(r, 6)
+// openLzipMember reads the header of a member, and returns a reader of the member's content.
+func openLzipMember(r *bufio.Reader) (io.Reader, error) {
+	head, err := readExactly(r, 6)
 	if err != nil {
 		return nil, err
 	}
+	// The last byte gives the size of the dictionary: a power of two, less some sixteenths of it.
 	const least, most = 12, 29
 	exponent := head[5] & 0x1f
 	sixteenths := uint32(head[5] >> 5)
-	if string(head[:5]) != "LZIP\x01" || exponent < least || exponent > most {
+	validExponent := exponent >= least && exponent <= most
+	if string(head[:5]) != "LZIP\x01" || !validExponent {
 		return nil, damaged("lzip", "no header")
 	}
-	const properties = 0x5d // the only ones that lzip uses
+	const properties = 0x5d // lzip always uses these properties of LZMA
 	dictionary := uint32(1) << exponent
 	return decompress.Indexes.RawLZMA(r, properties, dictionary-dictionary/16*sixteenths)
 }

@@ -17,7 +17,7 @@ const lzopBlock = 256 << 10
 // content.
 func newLzop(r *bufio.Reader) (io.Reader, error) {
 	const versionAt, flagsAt, nameAt = 9, 17, 34
-	head, err := take(r, nameAt)
+	head, err := readExactly(r, nameAt)
 	if err != nil {
 		return nil, err
 	}
@@ -26,28 +26,34 @@ func newLzop(r *bufio.Reader) (io.Reader, error) {
 		layout = 0x1f43 // flags for checksums, a filter and further fields
 		usual  = 0x0001
 	)
-	if binary.BigEndian.Uint16(head[versionAt:]) < oldest || binary.BigEndian.Uint32(head[flagsAt:])&layout != usual {
+	version := binary.BigEndian.Uint16(head[versionAt:])
+	flags := binary.BigEndian.Uint32(head[flagsAt:])
+	if version < oldest || flags&layout != usual {
 		return nil, damaged("lzop", "written with unusual options")
 	}
-	if _, err := take(r, int(head[nameAt-1])+4); err != nil { // name and checksum of the header
+	// Skip the name of the file, and the checksum of the header.
+	nameLength := int(head[nameAt-1])
+	if _, err := readExactly(r, nameLength+4); err != nil {
 		return nil, err
 	}
-	return &parts{next: func() (io.Reader, error) { return nextLzop(r) }}, nil
+	return &parts{next: func() (io.Reader, error) { return readLzopBlock(r) }}, nil
 }
 
-func nextLzop(r *bufio.Reader) (io.Reader, error) {
-	head, err := take(r, 4)
+// readLzopBlock returns the content of the next block, or [io.EOF] after the last block.
+func readLzopBlock(r *bufio.Reader) (io.Reader, error) {
+	head, err := readExactly(r, 4)
 	if err != nil {
 		return nil, err
 	}
 	size := binary.BigEndian.Uint32(head)
 	if size == 0 {
-		if err := atEnd(r); err != nil {
+		if err := detectEnd(r); err != nil {
 			return nil, err
 		}
 		return nil, damaged("lzop", "data after the compressed stream")
 	}
-	if head, err = take(r, 8); err != nil {
+	head, err = readExactly(r, 8)
+	if err != nil {
 		return nil, err
 	}
 	packed := binary.BigEndian.Uint32(head)
@@ -55,13 +61,14 @@ func nextLzop(r *bufio.Reader) (io.Reader, error) {
 	if size > lzopBlock || packed > size {
 		return nil, damaged("lzop", "block too large")
 	}
-	block, err := take(r, int(packed))
+	block, err := readExactly(r, int(packed))
 	if err != nil {
 		return nil, err
 	}
-	if packed < size { // else it is stored as it is
+	if packed < size { // lzop stores a block uncompressed if compression would not make it smaller
 		plain := make([]byte, size)
-		if n, err := lzo.Decompress(block, plain); err != nil || n != len(plain) {
+		n, err := lzo.Decompress(block, plain)
+		if err != nil || n != len(plain) {
 			return nil, damaged("lzop", "damaged block")
 		}
 		block = plain

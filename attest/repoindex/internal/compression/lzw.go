@@ -8,20 +8,20 @@ import (
 	"slices"
 )
 
-// Codes of the program compress. Those below lzwClear stand for a byte.
+// Codes of the program compress. Each code below lzwClear stands for one byte.
 const (
 	lzwClear    = 256
 	lzwMinWidth = 9 // bits
 	lzwMaxWidth = 16
 )
 
-// lzw reads files that end in .Z. Package compress/lzw cannot: its codes have at most 12 bits.
+// lzw reads files that end in .Z. Package compress/lzw cannot read them, because its codes have at most 12 bits.
 type lzw struct {
 	r               *bufio.Reader
 	width, maxWidth int
-	// table has the strings by their codes: each is an earlier one and one more byte.
+	// table has the strings by their codes: each string is an earlier string and one more byte.
 	table    []lzwString
-	previous int // code; -1 at the start
+	previous int // the code before the current code; -1 at the start
 	out      []byte
 }
 
@@ -31,7 +31,7 @@ type lzwString struct {
 }
 
 func newLZW(r *bufio.Reader) (io.Reader, error) {
-	head, err := take(r, 3)
+	head, err := readExactly(r, 3)
 	if err != nil {
 		return nil, err
 	}
@@ -43,18 +43,18 @@ func newLZW(r *bufio.Reader) (io.Reader, error) {
 	for c := range lzwClear {
 		z.table[c] = lzwString{first: byte(c), last: byte(c)}
 	}
-	z.clear()
-	return &parts{next: z.group}, nil
+	z.clearTable()
+	return &parts{next: z.decodeGroup}, nil
 }
 
-func (z *lzw) clear() {
+func (z *lzw) clearTable() {
 	z.width = lzwMinWidth
 	z.table = z.table[:lzwClear+1]
 	z.previous = -1
 }
 
-// group decodes the next eight codes, or the last ones. They have the same width.
-func (z *lzw) group() (io.Reader, error) {
+// decodeGroup decodes the next eight codes, or fewer at the end of the file. All codes of a group have the same width.
+func (z *lzw) decodeGroup() (io.Reader, error) {
 	var group [lzwMaxWidth + 2]byte
 	n, err := io.ReadFull(z.r, group[:z.width])
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -63,14 +63,15 @@ func (z *lzw) group() (io.Reader, error) {
 	z.out = z.out[:0]
 	for bit := 0; bit+z.width <= 8*n; bit += z.width {
 		at := group[bit/8:]
-		code := (int(at[0]) | int(at[1])<<8 | int(at[2])<<16) >> (bit % 8) & (1<<z.width - 1)
-		// compress clears only a full table. After an early code of this kind, libarchive
-		// goes on at another place than other readers.
+		threeBytes := int(at[0]) | int(at[1])<<8 | int(at[2])<<16
+		code := threeBytes >> (bit % 8) & (1<<z.width - 1)
+		// compress clears only a full table. If lzwClear comes too early, libarchive goes on at another
+		// place than other readers, so decodeCode refuses that code.
 		if code == lzwClear && z.width == z.maxWidth {
-			z.clear()
+			z.clearTable()
 			break // the rest of the group is padding
 		}
-		if err := z.decode(code); err != nil {
+		if err := z.decodeCode(code); err != nil {
 			return nil, err
 		}
 	}
@@ -80,9 +81,11 @@ func (z *lzw) group() (io.Reader, error) {
 	return bytes.NewReader(z.out), nil
 }
 
-func (z *lzw) decode(code int) error {
+// decodeCode adds the next string to the table, and appends the string of a code to the output.
+func (z *lzw) decodeCode(code int) error {
 	if z.previous >= 0 && len(z.table) < 1<<z.maxWidth {
-		// The new string ends with the first byte of this one, which may be the new one itself.
+		// The new string is the previous string, followed by the first byte of this code's string. The code
+		// may stand for the new string itself, which begins like the previous string.
 		first := z.table[z.previous].first
 		added := lzwString{prefix: uint16(z.previous), first: first, last: first}
 		if code < len(z.table) {

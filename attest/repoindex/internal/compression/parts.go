@@ -8,7 +8,7 @@ import (
 	"io"
 )
 
-// parts reads one part after the other, until next returns an error.
+// parts joins the readers that next returns, until next returns an error. The regular end is [io.EOF].
 type parts struct {
 	next func() (io.Reader, error)
 
@@ -39,10 +39,14 @@ func (p *parts) Read(buffer []byte) (int, error) {
 // 10 KiB when it writes to a pipe.
 const maxPadding = 1 << 20
 
-// atEnd returns [io.EOF] if nothing but zeros is left, and nil if another stream may follow.
-func atEnd(r *bufio.Reader) error {
-	if next, err := r.Peek(1); err != nil || next[0] != 0 {
+// detectEnd returns [io.EOF] if nothing but zeros is left, and nil if another stream may follow.
+func detectEnd(r *bufio.Reader) error {
+	next, err := r.Peek(1)
+	if err != nil {
 		return err
+	}
+	if next[0] != 0 {
+		return nil
 	}
 	rest, err := io.ReadAll(io.LimitReader(r, maxPadding+1))
 	if err != nil {
@@ -54,12 +58,14 @@ func atEnd(r *bufio.Reader) error {
 	return io.EOF
 }
 
-// take reads n bytes that must be there.
-func take(r io.Reader, n int) ([]byte, error) {
+// readExactly reads n bytes. It never returns [io.EOF], because the caller would take that for the regular end.
+func readExactly(r io.Reader, n int) ([]byte, error) {
 	data := make([]byte, n)
-	if _, err := io.ReadFull(r, data); errors.Is(err, io.EOF) {
+	_, err := io.ReadFull(r, data)
+	if errors.Is(err, io.EOF) {
 		return nil, io.ErrUnexpectedEOF
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	return data, nil
