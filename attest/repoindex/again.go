@@ -7,41 +7,45 @@ import (
 	"golang.org/x/crypto/blake2b"
 )
 
-// TextID identifies the exact bytes of a paragraph. It is never stored, and so can be their BLAKE2b:
-// without special instructions, SHA-256 takes three times as long.
+// TextID identifies the exact bytes of a paragraph. It is their BLAKE2b, because SHA-256 takes three
+// times as long on a processor without special instructions. No program stores a TextID, so the choice is free.
 type TextID [blake2b.Size256]byte
 
 // Recall returns the entry that [Release.ReadAgain] has found in the same text before, or false.
-// The entry requires only what the limits of an index count: names, versions, Architecture, File
-// and SHA256.
+// The entry needs only the fields that count towards the limits of an index: names, versions,
+// Architecture, File and SHA256.
 type Recall func(TextID) (Entry, bool)
 
 // ReadAgain is [Release.Read] for a caller that keeps the entries of an earlier index. It sets
 // Entry.Text, and does not parse a paragraph that recall knows. All digests and limits are checked.
 func (r *Release) ReadAgain(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, recall Recall, each func(Entry) error) error {
-	return r.read(open, mayMiss, each, recall.readPackages)
+	return r.readLists(open, mayMiss, each, recall.readPackages)
 }
 
 func (recall Recall) readPackages(list string, r io.Reader, each func(Entry) error) error {
 	s := newScanner(r, maxParagraph)
 	for {
-		e, line, err := recall.next(s)
-		if line == 0 || err != nil {
+		e, line, err := recall.nextEntry(s)
+		if err != nil {
 			return err
 		}
-		if err := pass(e, list, line, each); err != nil {
+		if line == 0 {
+			return nil
+		}
+		if err := passEntry(e, list, line, each); err != nil {
 			return err
 		}
 	}
 }
 
-// next returns the next entry and the number of its first line, which is 0 after the last one.
-func (recall Recall) next(s *scanner) (e Entry, line int, err error) {
+// nextEntry returns the next entry and the number of its first line. After the last entry, the number is 0.
+func (recall Recall) nextEntry(s *scanner) (e Entry, line int, err error) {
 	var id TextID
-	if text, lines := s.peek(); text != nil {
+	if text, lines := s.peekParagraph(); text != nil {
 		id = blake2b.Sum256(text)
 		if e, known := recall(id); known {
 			e.Text = id
+			// The scanner skips the paragraph, but must count it for its limits and line numbers.
 			line = s.line + 1
 			s.line += lines
 			s.total += len(text)
@@ -49,29 +53,33 @@ func (recall Recall) next(s *scanner) (e Entry, line int, err error) {
 			return e, line, err
 		}
 	}
-	p, err := s.next()
+	p, err := s.nextParagraph()
 	if p == nil {
 		return Entry{}, 0, err
 	}
-	e, err = p.withRelations()
+	e, err = p.entryWithRelations()
 	e.Text = id
 	return e, p.fields[0].line, err
 }
 
-// peek returns all that [scanner.next] would read, and its number of lines, if that text means the
-// same at any place of any list: it begins with a field, and ends with its only empty line. It
-// returns nil for other text, and for a paragraph that is not in the buffer as a whole.
-func (s *scanner) peek() (text []byte, lines int) {
+// peekParagraph returns the text that [scanner.nextParagraph] would read, and the number of its lines.
+//
+// The caller recalls an entry by this text, so the text must mean the same at any place of any list.
+// That is so if it begins with a field, and ends with its only empty line. peekParagraph returns nil
+// for other text, and for a paragraph that is only partly in the buffer.
+func (s *scanner) peekParagraph() (text []byte, lines int) {
 	text, _ = s.r.Peek(min(s.r.Buffered(), MaxList-s.total)) // reads nothing, so it cannot fail
 	if len(text) == 0 || isBlank(rune(text[0])) {
 		return nil, 0
 	}
+	// A line that begins with a carriage return can be an empty line too, so the search gives up there.
 	for at := 0; at < len(text) && text[at] != '\r'; lines++ {
 		length := bytes.IndexByte(text[at:], '\n')
 		if length < 0 {
 			break
 		}
-		if at += length + 1; length == 0 {
+		at += length + 1
+		if length == 0 {
 			return text[:at], lines + 1
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"io"
 )
 
-// checkedReader reads a file, and reports its end only if size and digests are
-// those that the Release file names. It gives no more than that size.
+// checkedReader reads a file, and returns [io.EOF] only if the file has the size and the digests
+// that the Release file gives. It never returns more bytes than that size.
 type checkedReader struct {
 	r    io.Reader
 	file File
@@ -28,20 +28,27 @@ func newCheckedReader(r io.Reader, f File) *checkedReader {
 
 func (c *checkedReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
-	if c.left -= int64(n); c.left < 0 {
+	c.left -= int64(n)
+	if c.left < 0 {
 		return 0, fmt.Errorf("file %s has more than the %d bytes given in the Release file", c.file.Name, c.file.Size)
 	}
 	c.sha256.Write(p[:n])
 	if c.sha512 != nil {
 		c.sha512.Write(p[:n])
 	}
-	if err == io.EOF && !c.complete() { //nolint:errorlint // readers return it as it is
+	if err == io.EOF && !c.matchesFile() { //nolint:errorlint // readers do not wrap io.EOF
 		err = fmt.Errorf("file %s has another size or digest than given in the Release file", c.file.Name)
 	}
 	return n, err
 }
 
-func (c *checkedReader) complete() bool {
-	return c.left == 0 && [sha256.Size]byte(c.sha256.Sum(nil)) == c.file.SHA256 &&
-		(c.sha512 == nil || [sha512.Size]byte(c.sha512.Sum(nil)) == c.file.SHA512)
+// matchesFile reports whether the bytes read so far have the size and the digests of the file.
+func (c *checkedReader) matchesFile() bool {
+	if c.left != 0 {
+		return false
+	}
+	if [sha256.Size]byte(c.sha256.Sum(nil)) != c.file.SHA256 {
+		return false
+	}
+	return c.sha512 == nil || [sha512.Size]byte(c.sha512.Sum(nil)) == c.file.SHA512
 }

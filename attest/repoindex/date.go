@@ -9,7 +9,7 @@ import (
 )
 
 // Parts of a time. apt looks only at the first three letters of the weekday, and ignores a
-// fraction of a second. It takes no zone other than UTC, however that is spelled.
+// fraction of a second. apt accepts only the zone UTC, but in several spellings.
 const (
 	weekdayPart = `^(?i:sun|mon|tue|wed|thu|fri|sat)`
 	dayPart     = `0*(?P<day>\d\d?)`
@@ -44,11 +44,18 @@ func parseTime(text string) (time.Time, error) {
 			n, _ := strconv.Atoi(match[form.pattern.SubexpIndex(name)]) // at most four digits
 			return n
 		}
-		year, month := form.century+part("year"), monthOf(match[form.pattern.SubexpIndex("month")])
-		t := time.Date(year, month, part("day"), part("hour"), part("minute"), 0, 0, time.UTC)
+		year := form.century + part("year")
+		month := monthOf(match[form.pattern.SubexpIndex("month")])
+		day, hour, minute, second := part("day"), part("hour"), part("minute"), part("second")
+
+		// time.Date turns the 30th of February into a day in March, so a time exists only if its parts
+		// come back unchanged. The seconds are added afterwards, because a leap second changes the minute.
+		t := time.Date(year, month, day, hour, minute, 0, 0, time.UTC)
 		const leapSecond = 60
-		if year >= 1900 && t.Month() == month && t.Day() == part("day") && t.Minute() == part("minute") && t.Hour() == part("hour") && part("second") <= leapSecond {
-			return t.Add(time.Duration(part("second")) * time.Second), nil
+		dayExists := t.Month() == month && t.Day() == day
+		clockExists := t.Hour() == hour && t.Minute() == minute && second <= leapSecond
+		if year >= 1900 && dayExists && clockExists {
+			return t.Add(time.Duration(second) * time.Second), nil
 		}
 	}
 	return time.Time{}, fmt.Errorf("%.80q is not a time in UTC like %q", text, "Fri, 02 Jan 2026 03:04:05 UTC")

@@ -16,15 +16,16 @@ import (
 type fieldKind int
 
 const (
-	// unknownField is ignored line by line before pacman 6.1, and since then up to an empty line.
+	// unknownField is a field that pacman does not know. Before version 6.1, pacman skips it line by
+	// line. Later versions skip everything up to an empty line.
 	unknownField fieldKind = iota
 	listField              // lines up to an empty one
 	lineField              // one line
 	entryField             // one line that goes into the Entry
 )
 
-// pacmanFields are the fields that some version of pacman knows. One that not all of them know
-// counts as a list, so that it must end with an empty line.
+// pacmanFields are the fields that some version of pacman knows. A field that only some versions
+// know counts as a list here, so that it must end with an empty line.
 var pacmanFields = map[string]fieldKind{
 	"%NAME%": entryField, "%VERSION%": entryField, "%ARCH%": entryField, "%BASE%": entryField,
 	"%FILENAME%": entryField, "%CSIZE%": entryField, "%SHA256SUM%": entryField,
@@ -35,7 +36,7 @@ var pacmanFields = map[string]fieldKind{
 }
 
 // description is what the members of one directory say about a package. pacman reads the same
-// fields from desc, depends and files, and the last one wins.
+// fields from desc, depends and files, and keeps the last value of each field.
 type description struct {
 	directory, name, version string
 
@@ -44,23 +45,29 @@ type description struct {
 	lists   relations.Pacman
 }
 
-// newDescription takes name and version from the directory, as pacman does: the last two
-// hyphens part name, version and release.
+// newDescription takes the name and the version from the directory, as pacman does. The last two
+// hyphens separate the name, the version and the release.
 func newDescription(directory string) (*description, error) {
 	release := max(strings.LastIndexByte(directory, '-'), 0)
 	version := strings.LastIndexByte(directory[:release], '-')
 	if version <= 0 {
 		return nil, errors.New("member is not directly in a directory NAME-VERSION")
 	}
-	d := &description{directory: directory, name: directory[:version], version: directory[version+1:], members: map[string]bool{}, fields: map[string]string{}}
+	d := &description{
+		directory: directory,
+		name:      directory[:version],
+		version:   directory[version+1:],
+		members:   map[string]bool{},
+		fields:    map[string]string{},
+	}
 	if len(d.name) > maxWord || len(d.version) > maxWord {
 		return nil, fmt.Errorf("name or version has more than %d bytes", maxWord)
 	}
 	return d, nil
 }
 
-// read reads a member, and returns the number of its lines.
-func (d *description) read(member string, content *bufio.Reader) (lines int, err error) {
+// readFields reads the fields in a member, and returns the number of the member's lines.
+func (d *description) readFields(member string, content *bufio.Reader) (lines int, err error) {
 	if d.members[member] {
 		return 0, malformed("package has two entries, which pacman would mix")
 	}
@@ -69,14 +76,15 @@ func (d *description) read(member string, content *bufio.Reader) (lines int, err
 	for lines = 1; ; lines++ {
 		line, err := content.ReadSlice('\n')
 		last := err == io.EOF
-		switch {
-		case err != nil && !last && !errors.Is(err, bufio.ErrBufferFull):
+		tooLong := errors.Is(err, bufio.ErrBufferFull)
+		if err != nil && !last && !tooLong {
 			return lines, err
-		case err != nil && !last || lines > maxLines:
+		}
+		if tooLong || lines > maxLines {
 			return lines, malformed("line %d: member has more than %d lines, or a line has more than %d bytes", lines, maxLines, maxLine)
 		}
 		// Like pacman, this takes the end of the member for the end of one more line.
-		if err := state.add(bytes.TrimSuffix(line, []byte("\n"))); err != nil {
+		if err := state.addLine(bytes.TrimSuffix(line, []byte("\n"))); err != nil {
 			return lines, malformed("line %d: %w", lines, err)
 		}
 		if last && state.field != "" {
@@ -88,35 +96,37 @@ func (d *description) read(member string, content *bufio.Reader) (lines int, err
 	}
 }
 
-// memberState is where in a member the reading is.
+// memberState says which field of a member is being read.
 type memberState struct {
 	*description
 
 	member string
-	field  string // whose value comes next; empty between fields
+	field  string // the field whose value comes next; empty between fields
 	kind   fieldKind
 }
 
-func (s *memberState) add(line []byte) error {
+// addLine reads a line, which begins a field or belongs to the value of the current field.
+func (s *memberState) addLine(line []byte) error {
 	if bytes.IndexByte(line, 0) >= 0 {
 		return errors.New("NUL within the line")
 	}
 	if s.field == "" {
-		return s.begin(line)
+		return s.beginField(line)
 	}
-	// A reader that does not know the field would take it for the next one.
+	// A version of pacman that does not know the current field would take such a line for the next field.
 	if len(line) > 0 && line[0] == '%' && pacmanFields[string(line)] != unknownField {
 		return fmt.Errorf("%s within %s could be read as another field", line, s.field)
 	}
 	if s.kind == entryField {
-		if err := s.set(s.field, string(line)); err != nil {
+		if err := s.setEntryField(s.field, string(line)); err != nil {
 			return err
 		}
 	}
 	if s.field == "%PGPSIG%" {
 		s.fields[s.field] = string(line)
 	}
-	if s.kind == listField && s.member != "files" { // which has only paths, and millions of them
+	// The member files has no relations. It has only paths, and a database has millions of them.
+	if s.kind == listField && s.member != "files" {
 		s.lists.AddListed(s.field, line)
 	}
 	if len(line) == 0 || s.kind == lineField || s.kind == entryField {
@@ -125,17 +135,20 @@ func (s *memberState) add(line []byte) error {
 	return nil
 }
 
-// begin takes a line between fields.
-func (s *memberState) begin(line []byte) error {
+// beginField reads a line between fields, which must be empty or name the next field.
+func (s *memberState) beginField(line []byte) error {
 	if len(line) == 0 {
 		return nil
 	}
-	if len(line) < 3 || len(line) > maxFieldName || line[0] != '%' || line[len(line)-1] != '%' || !isFieldName(line) {
+	if !isPacmanFieldName(line) {
 		return fmt.Errorf("%.80q is not a field", line)
 	}
 	s.field = string(line)
 	s.kind = pacmanFields[s.field]
-	if s.member == "files" && s.field != "%FILES%" || s.member == "depends" && s.kind == entryField {
+	// pacman reads the same fields from all three members, so it would use a field that a reader of desc misses.
+	misplacedInFiles := s.member == "files" && s.field != "%FILES%"
+	misplacedInDepends := s.member == "depends" && s.kind == entryField
+	if misplacedInFiles || misplacedInDepends {
 		return fmt.Errorf("field %s belongs in desc, not in %s", s.field, s.member)
 	}
 	if _, repeated := s.fields[s.field]; repeated {
@@ -148,8 +161,16 @@ func (s *memberState) begin(line []byte) error {
 	return nil
 }
 
-// set takes the value of a field that goes into the entry.
-func (d *description) set(field, value string) error {
+// isPacmanFieldName reports whether a line has the form %NAME%.
+func isPacmanFieldName(line []byte) bool {
+	if len(line) < 3 || len(line) > maxFieldName {
+		return false
+	}
+	return line[0] == '%' && line[len(line)-1] == '%' && isFieldName(line)
+}
+
+// setEntryField checks and stores the value of a field that goes into the entry.
+func (d *description) setEntryField(field, value string) error {
 	limit := maxWord
 	if field == "%FILENAME%" {
 		limit = maxPath
@@ -158,6 +179,7 @@ func (d *description) set(field, value string) error {
 	case len(value) > limit:
 		return fmt.Errorf("field %s has more than %d bytes", field, limit)
 	case field == "%NAME%" && value != d.name, field == "%VERSION%" && value != d.version:
+		// pacman would only print an error, and use the name and the version from the directory.
 		return fmt.Errorf("%s %.80q does not match the name of the directory", field, value)
 	case field == "%FILENAME%" && (strings.HasPrefix(value, ".") || strings.Contains(value, "/")):
 		return fmt.Errorf("file name %.80q has a slash or begins with a dot, which pacman refuses", value)
@@ -166,7 +188,8 @@ func (d *description) set(field, value string) error {
 	return nil
 }
 
-func (d *description) entry() (Entry, error) {
+// toEntry returns the entry of the package. The caller must have read all its members.
+func (d *description) toEntry() (Entry, error) {
 	e := Entry{
 		Name: d.name, Version: d.version, Architecture: d.fields["%ARCH%"], File: d.fields["%FILENAME%"],
 		Source: cmp.Or(d.fields["%BASE%"], d.name), SourceVersion: d.version,
@@ -174,11 +197,11 @@ func (d *description) entry() (Entry, error) {
 	_, e.HasSignature = d.fields["%PGPSIG%"]
 	_, listed := d.fields["%FILES%"]
 	e.HasFileList = listed || d.members["files"]
-	e.irregular("name", pacmanName.check(e.Name))
-	e.irregular("version", pacmanVersion.check(e.Version))
-	e.irregular("architecture", architecture.check(e.Architecture))
-	e.irregular("file name", checkPath(e.File))
-	e.irregular("source", pacmanName.check(e.Source))
+	e.noteIrregular("name", pacmanName.checkWord(e.Name))
+	e.noteIrregular("version", pacmanVersion.checkWord(e.Version))
+	e.noteIrregular("architecture", architecture.checkWord(e.Architecture))
+	e.noteIrregular("file name", checkPath(e.File))
+	e.noteIrregular("source", pacmanName.checkWord(e.Source))
 	e.setSize([]byte(d.fields["%CSIZE%"]))
 	if err := e.setSHA256([]byte(d.fields["%SHA256SUM%"])); err != nil {
 		return Entry{}, malformed("%w", err)

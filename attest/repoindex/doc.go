@@ -22,6 +22,6 @@
 // one package and a client another one. Such an index is an error, which names the line.
 // docs/spec/repository-index.md lists these cases and the limits.
 //
-// Package deb822 is not used here because it reads as dpkg does, not as apt does: for it a line
-// of blanks ends a paragraph, and a signature may be around the text.
+// This package does not use package deb822, which reads as dpkg does and not as apt does. In
+// deb822, a line of blanks ends a paragraph, and a signature may surround the text.
 package repoindex

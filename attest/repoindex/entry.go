@@ -41,9 +41,9 @@ type Entry struct {
 	// argument of a program.
 	Irregular string
 	// Relations is the text of docs/spec/relations.md. If the entry is correct, packaging.Relations
-	// returns the same for the file.
+	// returns the same text for the package file.
 	Relations string
-	// Text is set by [Release.ReadAgain], for most entries. Those where it is zero cannot be recalled.
+	// Text is set by [Release.ReadAgain], for most entries. An entry whose Text is zero cannot be recalled.
 	Text TextID
 }
 
@@ -53,29 +53,43 @@ const (
 	maxPath = 4096 // PATH_MAX
 )
 
-// irregular notes the first reason why no decision can cover the entry.
-func (e *Entry) irregular(what string, reason error) {
+// noteIrregular notes why no decision can cover the entry. It keeps the first reason, and ignores a nil reason.
+func (e *Entry) noteIrregular(what string, reason error) {
 	if reason != nil && e.Irregular == "" {
 		e.Irregular = what + " " + reason.Error()
 	}
 }
 
-// setSize reads the size. Clients install the file with the digest even if they know no size.
+// setSize reads the size. A bad size only makes the entry irregular, because clients install the file
+// with the digest even if they know no size.
 func (e *Entry) setSize(text []byte) {
-	var err error
-	if e.Size, err = number(text); err == nil && e.Size == 0 {
+	size, err := parseSize(text)
+	if err == nil && size == 0 {
 		err = errors.New("is missing or zero")
 	}
-	e.irregular("size", err)
+	e.Size = size
+	e.noteIrregular("size", err)
+}
+
+// setSHA512 reads the SHA-512, which an entry need not have.
+func (e *Entry) setSHA512(text []byte) {
+	if len(text) == 0 {
+		return
+	}
+	if err := e.SHA512.UnmarshalText(text); err != nil {
+		e.SHA512 = attest.Digest512{}
+		e.noteIrregular("SHA512", errors.New("is not 128 hexadecimal digits in lower case"))
+	}
 }
 
 // setSHA256 reads the digest. Without it nobody can tell whether the file is withdrawn.
 func (e *Entry) setSHA256(text []byte) error {
-	if e.SHA256.UnmarshalText(text) != nil {
-		if e.SHA256.UnmarshalText(bytes.ToLower(text)) != nil {
+	if err := e.SHA256.UnmarshalText(text); err != nil {
+		// A digest with capitals is still read, so that the caller can compare it with withdrawals.
+		if err := e.SHA256.UnmarshalText(bytes.ToLower(text)); err != nil {
 			e.SHA256 = attest.Digest{}
 		}
-		e.irregular("SHA256", errors.New("has capitals, so it matches no file for clients"))
+		e.noteIrregular("SHA256", errors.New("has capitals, so it matches no file for clients"))
 	}
 	if e.SHA256.IsZero() {
 		return fmt.Errorf("package %.80q has no SHA256 of 64 hexadecimal digits, so withdrawals cannot be checked", e.Name)

@@ -30,18 +30,22 @@ type List struct {
 	Packed []File // in the order of [Endings]
 }
 
-// listOf returns the name of the list of which a file is a form, or "" if it is none. No client
-// reads a file with another ending, such as Packages.old.
+// listOf returns the name of the list that a file contains, such as Packages for Packages.xz. It
+// returns "" if the file is not a list.
 func listOf(file string) string {
 	base := file[strings.LastIndexByte(file, '/')+1:]
 	ending, named := strings.CutPrefix(base, "Packages")
-	if !named || ending != "" && !slices.Contains(compression.Endings[:], ending) {
+	if !named {
+		return ""
+	}
+	// No client reads a file with another ending, such as Packages.old.
+	if ending != "" && !slices.Contains(compression.Endings[:], ending) {
 		return ""
 	}
 	return strings.TrimSuffix(file, ending)
 }
 
-// listsOf finds the lists of packages among the files, which are on the given lines.
+// listsOf finds the lists of packages among the files. lines has the line of each file, for errors.
 func listsOf(files []File, lines []int) ([]List, error) {
 	named := make(map[string]File, len(files))
 	for _, f := range files {
@@ -61,9 +65,10 @@ func listsOf(files []File, lines []int) ([]List, error) {
 			return nil, fmt.Errorf("line %d: list has more than %d bytes", lines[i], MaxList)
 		}
 		if f.Name != name {
-			continue
+			continue // a compressed form is added together with its uncompressed list
 		}
-		if total += f.Size; total > MaxLists {
+		total += f.Size
+		if total > MaxLists {
 			return nil, fmt.Errorf("line %d: more than %d bytes in all lists", lines[i], int64(MaxLists))
 		}
 		l := List{File: f}
@@ -89,16 +94,20 @@ func listsOf(files []File, lines []int) ([]List, error) {
 // mayMiss reports whether another file, given by its name, may be missing too. Clients might
 // then read a list that nobody has checked. A nil mayMiss allows none.
 func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(Entry) error) error {
-	return r.read(open, mayMiss, each, func(list string, r io.Reader, each func(Entry) error) error { return readPackages(list, r, nil, each) })
+	parseAll := func(list string, r io.Reader, each func(Entry) error) error {
+		return readPackages(list, r, nil, each)
+	}
+	return r.readLists(open, mayMiss, each, parseAll)
 }
 
 // parser calls each for the entries of an uncompressed list.
 type parser func(list string, r io.Reader, each func(Entry) error) error
 
-func (r *Release) read(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, each func(Entry) error, parse parser) error {
+// readLists is [Release.Read] with the parser that the caller chooses.
+func (r *Release) readLists(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, each func(Entry) error, parse parser) error {
 	seen := newTally(r.Lists)
-	take := func(e Entry) error {
-		if err := seen.add(e); err != nil {
+	countAndPass := func(e Entry) error {
+		if err := seen.addEntry(e); err != nil {
 			return err
 		}
 		return each(e)
@@ -107,7 +116,8 @@ func (r *Release) read(open func(File) (io.ReadCloser, error), mayMiss func(stri
 		mayMiss = func(string) bool { return false }
 	}
 	for _, l := range r.Lists {
-		if err := l.read(open, mayMiss, func(r io.Reader) error { return parse(l.Name, r, take) }); err != nil {
+		parseList := func(r io.Reader) error { return parse(l.Name, r, countAndPass) }
+		if err := l.readAllForms(open, mayMiss, parseList); err != nil {
 			return fmt.Errorf("list %s: %w", l.Name, err)
 		}
 	}
@@ -135,14 +145,14 @@ func (r *Release) Needed(mayMiss func(name string) bool) []File {
 // ReadList calls each for every entry of one list, and stops at the first error. r is the
 // file f, which may be compressed. Do not use the entries before ReadList returns nil.
 //
-// This is enough for who looks for packages and compares their digests. A signer must call
-// [Release.Read], since clients may read another form of the list.
+// This is enough for a caller that looks for packages and compares their digests. A signer must
+// call [Release.Read], since clients may read another form of the list.
 func ReadList(f File, r io.Reader, each func(Entry) error) error {
 	return SearchList(f, r, nil, each)
 }
 
 // SearchList is [ReadList] for the packages whose name, in lower case, is wanted. It is faster,
-// because it checks only the syntax of the others. A nil wanted takes all.
+// because it checks only the syntax of the other packages. A nil wanted selects all packages.
 func SearchList(f File, r io.Reader, wanted func(name string) bool, each func(Entry) error) error {
 	source := newCheckedReader(r, f)
 	plain, err := Unpack(f.Name, source)
@@ -153,20 +163,24 @@ func SearchList(f File, r io.Reader, wanted func(name string) bool, each func(En
 	if err := readPackages(f.Name, plain, wanted, each); err != nil {
 		return fmt.Errorf("list %s: %w", f.Name, err)
 	}
-	if err := discard(source); err != nil {
+	if err := readToEnd(source); err != nil {
 		return fmt.Errorf("list %s: %w", f.Name, err)
 	}
 	return nil
 }
 
-func (l List) read(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, parse func(io.Reader) error) error {
-	// The first form that is there gives the entries; the others are equal.
+// readAllForms parses the first form of the list that exists. The other forms need no parsing, because
+// [List.readForm] checks that they unpack to the same bytes.
+func (l List) readAllForms(open func(File) (io.ReadCloser, error), mayMiss func(string) bool, parse func(io.Reader) error) error {
 	consume := func(r io.Reader) error { return ahead.Read(r, l.Size, parse) }
 	found := false
 	for _, form := range append([]File{l.File}, l.Packed...) {
 		file, err := open(form)
-		if errors.Is(err, ErrMissing) && (form.Name == l.Name || mayMiss(form.Name)) {
-			continue
+		if errors.Is(err, ErrMissing) {
+			// Debian's own archive names the uncompressed lists, but does not serve them.
+			if form.Name == l.Name || mayMiss(form.Name) {
+				continue
+			}
 		}
 		if err != nil {
 			return fmt.Errorf("opening %s: %w", form.Name, err)
@@ -175,7 +189,7 @@ func (l List) read(open func(File) (io.ReadCloser, error), mayMiss func(string) 
 			return err
 		}
 		found = true
-		consume = discard
+		consume = readToEnd
 	}
 	if !found && !mayMiss(l.Name) {
 		return fmt.Errorf("%w: neither the list nor a compressed form of it", ErrMissing)
@@ -183,8 +197,8 @@ func (l List) read(open func(File) (io.ReadCloser, error), mayMiss func(string) 
 	return nil
 }
 
-// readForm hands the unpacked list to consume, and fails if form or list are
-// not what the Release file says.
+// readForm passes the unpacked list to consume. It fails if the file, or the list in it, has
+// another size or digest than the Release file gives.
 func (l List) readForm(form File, file io.ReadCloser, consume func(io.Reader) error) error {
 	defer file.Close()
 	source := newCheckedReader(file, form)
@@ -195,15 +209,16 @@ func (l List) readForm(form File, file io.ReadCloser, consume func(io.Reader) er
 	if err != nil {
 		return fmt.Errorf("unpacking %s: %w", form.Name, err)
 	}
-	err = ahead.Read(plain, l.Size, func(plain io.Reader) error { return consume(newCheckedReader(plain, l.File)) })
-	if err != nil {
+	checkAndConsume := func(plain io.Reader) error { return consume(newCheckedReader(plain, l.File)) }
+	if err := ahead.Read(plain, l.Size, checkAndConsume); err != nil {
 		return fmt.Errorf("unpacking %s: %w", form.Name, err)
 	}
-	// What a decoder leaves, the digest still covers.
-	return discard(source)
+	// A decoder may stop before the end of the file, but source compares the digest only at the end.
+	return readToEnd(source)
 }
 
-func discard(r io.Reader) error {
+// readToEnd reads and discards the rest of r, so that a [checkedReader] compares its digests.
+func readToEnd(r io.Reader) error {
 	_, err := io.Copy(io.Discard, r)
 	return err
 }

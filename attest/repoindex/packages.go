@@ -2,13 +2,11 @@ package repoindex
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"path"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/internal/relations"
 )
 
@@ -18,16 +16,16 @@ func readPackages(list string, r io.Reader, wanted func(string) bool, each func(
 		if wanted != nil && !wanted(strings.ToLower(p.Get("package"))) {
 			return nil
 		}
-		e, err := p.withRelations()
+		e, err := p.entryWithRelations()
 		if err != nil {
 			return err
 		}
-		return pass(e, list, p.fields[0].line, each)
+		return passEntry(e, list, p.fields[0].line, each)
 	})
 }
 
-// pass calls each for the entry at a line of a list.
-func pass(e Entry, list string, line int, each func(Entry) error) error {
+// passEntry calls each for an entry of a list, and adds the entry's line and name to an error.
+func passEntry(e Entry, list string, line int, each func(Entry) error) error {
 	e.List = list
 	if err := each(e); err != nil {
 		return fmt.Errorf("line %d, package %.80q: %w", line, e.Name, err)
@@ -63,30 +61,28 @@ func (p *Paragraph) Entry() (Entry, error) {
 			continue
 		}
 		var err error
-		if *to, err = p.oneLine(f, limit); err != nil {
+		*to, err = p.oneLineValue(f, limit)
+		if err != nil {
 			return Entry{}, malformed("%w", err)
 		}
 	}
 	if len(name) == 0 {
 		return Entry{}, malformed("line %d: paragraph has no field Package", p.fields[0].line)
 	}
-	// Repositories without directories write ./name.
-	e := Entry{Name: string(name), Version: string(version), Architecture: string(architecture), File: string(bytes.TrimPrefix(file, []byte("./")))}
-	e.checkDebian()
+	file = bytes.TrimPrefix(file, []byte("./")) // repositories without directories write ./name
+	e := Entry{Name: string(name), Version: string(version), Architecture: string(architecture), File: string(file)}
+	e.noteDebianIrregularities()
 	e.setSource(source)
 	e.setSize(size)
-	if len(sha512) > 0 && e.SHA512.UnmarshalText(sha512) != nil {
-		e.SHA512 = attest.Digest512{}
-		e.irregular("SHA512", errors.New("is not 128 hexadecimal digits in lower case"))
-	}
+	e.setSHA512(sha512)
 	if err := e.setSHA256(sha256); err != nil {
 		return Entry{}, malformed("line %d: %w", p.fields[0].line, err)
 	}
 	return e, nil
 }
 
-// withRelations is [Paragraph.Entry] with Relations.
-func (p *Paragraph) withRelations() (Entry, error) {
+// entryWithRelations is [Paragraph.Entry] with Relations.
+func (p *Paragraph) entryWithRelations() (Entry, error) {
 	e, err := p.Entry()
 	if err != nil {
 		return e, err
@@ -99,12 +95,13 @@ func (p *Paragraph) withRelations() (Entry, error) {
 	return e, nil
 }
 
-// checkDebian notes what is irregular, and changes it to what apt makes of it.
-func (e *Entry) checkDebian() {
-	e.irregular("name", debianName.check(e.Name))
-	e.irregular("version", debianVersion.check(e.Version))
-	e.irregular("architecture", architecture.check(e.Architecture))
-	e.irregular("file name", checkPath(e.File))
+// noteDebianIrregularities notes why no decision can cover the entry, if there is a reason. It then
+// changes an irregular name or architecture to the value that apt would use.
+func (e *Entry) noteDebianIrregularities() {
+	e.noteIrregular("name", debianName.checkWord(e.Name))
+	e.noteIrregular("version", debianVersion.checkWord(e.Version))
+	e.noteIrregular("architecture", architecture.checkWord(e.Architecture))
+	e.noteIrregular("file name", checkPath(e.File))
 	if e.Irregular != "" && !strings.Contains(e.Name, "/") {
 		e.Name = string(toLower([]byte(e.Name)))
 	}
@@ -113,7 +110,8 @@ func (e *Entry) checkDebian() {
 	}
 }
 
-// setSource reads "name" or "name (version)". What it does not say is as for the package.
+// setSource reads the field Source, which is "name" or "name (version)". If the field leaves out the
+// name or the version, the source has the name or the version of the package.
 func (e *Entry) setSource(text []byte) {
 	e.Source, e.SourceVersion = e.Name, e.Version
 	if len(text) == 0 {
@@ -121,28 +119,28 @@ func (e *Entry) setSource(text []byte) {
 	}
 	name, rest, versioned := strings.Cut(string(text), " ")
 	e.Source = name
-	e.irregular("source", debianName.check(name))
+	e.noteIrregular("source", debianName.checkWord(name))
 	if !versioned {
 		return
 	}
 	version, opened := strings.CutPrefix(strings.TrimLeft(rest, " \t"), "(")
 	version, closed := strings.CutSuffix(version, ")")
 	if !opened || !closed {
-		e.irregular("source", fmt.Errorf("%.80q is not name (version)", text))
+		e.noteIrregular("source", fmt.Errorf("%.80q is not name (version)", text))
 		return
 	}
 	e.SourceVersion = version
-	e.irregular("version of the source", debianVersion.check(version))
+	e.noteIrregular("version of the source", debianVersion.checkWord(version))
 }
 
-// IrregularSource is for a paragraph of a Sources file what [Entry.Irregular] is for a package.
-// It looks at name, version and directory.
+// IrregularSource returns why no decision can cover a paragraph of a Sources file, or "", like
+// [Entry.Irregular] for a package. It checks the name, the version and the directory.
 func (p *Paragraph) IrregularSource() string {
 	var e Entry
-	e.irregular("name", debianName.check(p.Get("Package")))
-	e.irregular("version", debianVersion.check(p.Get("Version")))
+	e.noteIrregular("name", debianName.checkWord(p.Get("Package")))
+	e.noteIrregular("version", debianVersion.checkWord(p.Get("Version")))
 	if directory := path.Clean(p.Get("Directory")); directory != "." {
-		e.irregular("directory", checkPath(directory))
+		e.noteIrregular("directory", checkPath(directory))
 	}
 	return e.Irregular
 }

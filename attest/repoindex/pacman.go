@@ -31,8 +31,9 @@ func ReadPacman(database io.Reader, each func(Entry) error) error {
 	return SearchPacman(database, nil, each)
 }
 
-// SearchPacman is [ReadPacman] for the packages whose name is wanted. It is faster, because it does
-// not read the fields of the others: pacman takes a name from the directory. A nil wanted takes all.
+// SearchPacman is [ReadPacman] for the packages whose name is wanted. It is faster, because it does not
+// read the fields of the other packages: pacman takes a package's name from its directory. A nil wanted
+// selects all packages.
 func SearchPacman(database io.Reader, wanted func(name string) bool, each func(Entry) error) error {
 	return SearchPacmanSigned(database, wanted, func(e Entry, _ string) error { return each(e) })
 }
@@ -58,8 +59,8 @@ type databaseReader struct {
 	names   map[string]bool // of all packages so far
 	seen    tally
 
-	descs, fileLists int64 // bytes so far
-	lines            int
+	descs, fileLists int64 // bytes so far, of the members that are not file lists and of the file lists
+	lines            int   // so far, of all members
 }
 
 func readPacman(database io.Reader, wanted func(string) bool, each func(Entry, string) error) error {
@@ -67,40 +68,48 @@ func readPacman(database io.Reader, wanted func(string) bool, each func(Entry, s
 	if err != nil {
 		return fmt.Errorf("unpacking: %w", err)
 	}
-	d := &databaseReader{archive: tarReader{r: plain}, content: bufio.NewReaderSize(nil, maxLine), wanted: wanted, each: each, names: make(map[string]bool)}
+	d := &databaseReader{
+		archive: tarReader{r: plain},
+		content: bufio.NewReaderSize(nil, maxLine),
+		wanted:  wanted,
+		each:    each,
+		names:   make(map[string]bool),
+	}
 	for {
-		m, err := d.archive.next()
+		m, err := d.archive.nextMember()
 		if err != nil {
 			return err
 		}
 		if m == nil {
-			return d.finish()
+			return d.finishPackage()
 		}
 		directory, file, _ := strings.Cut(m.name, "/")
-		if err := d.count(file, m.size); err != nil {
+		if err := d.countMember(file, m.size); err != nil {
 			return fmt.Errorf("%.80q: %w", m.name, err)
 		}
 		if m.directory {
-			continue // it says nothing to pacman
+			continue // pacman ignores directories, and uses only the paths of the files
 		}
 		if d.current != nil && d.current.directory != directory {
-			if err := d.finish(); err != nil {
+			if err := d.finishPackage(); err != nil {
 				return err
 			}
 		}
-		if err := d.read(directory, file); err != nil {
+		if err := d.readMember(directory, file); err != nil {
 			return fmt.Errorf("%.80q: %w", m.name, err)
 		}
 	}
 }
 
-// count checks the limits of sizes before a member is read.
-func (d *databaseReader) count(file string, size int64) error {
+// countMember adds the size of a member to the totals, and checks the limits. The caller has not read the
+// member yet, so it never unpacks a member that is too large.
+func (d *databaseReader) countMember(file string, size int64) error {
 	limit, sum := int64(maxDesc), &d.descs
 	if file == "files" {
 		limit, sum = maxFileList, &d.fileLists
 	}
-	switch *sum += size; {
+	*sum += size
+	switch {
 	case size > limit:
 		return malformed("member has more than %d bytes", limit)
 	case d.descs+d.archive.headers > MaxDatabase:
@@ -111,51 +120,71 @@ func (d *databaseReader) count(file string, size int64) error {
 	return nil
 }
 
-// read reads a member into the description of its package.
-func (d *databaseReader) read(directory, file string) (err error) {
+// readMember reads a member into the description of its package.
+func (d *databaseReader) readMember(directory, file string) error {
 	if file == "" || strings.Contains(file, "/") {
 		return malformed("member is not directly in a directory NAME-VERSION")
 	}
 	if d.current == nil {
-		if d.current, err = newDescription(directory); err != nil {
-			return malformed("%w", err)
+		if err := d.beginPackage(directory); err != nil {
+			return err
 		}
-		if d.names[d.current.name] {
-			return malformed("package has two entries, which pacman would mix")
-		}
-		d.names[d.current.name] = true
 	}
 	if file != "desc" && file != "depends" && file != "files" {
-		return nil // pacman ignores it
+		return nil // pacman ignores other members
 	}
-	if d.skips(d.current) {
+	if !d.isWanted(d.current) {
 		return nil
 	}
 	d.content.Reset(&d.archive)
-	lines, err := d.current.read(file, d.content)
-	if d.lines += lines; err == nil && d.lines > maxAllLines {
+	lines, err := d.current.readFields(file, d.content)
+	if err != nil {
+		return err
+	}
+	d.lines += lines
+	if d.lines > maxAllLines {
 		return malformed("database has more than %d lines", maxAllLines)
 	}
-	return err
+	return nil
 }
 
-func (d *databaseReader) skips(p *description) bool { return d.wanted != nil && !d.wanted(p.name) }
+// beginPackage starts the description of the package in a directory.
+func (d *databaseReader) beginPackage(directory string) error {
+	described, err := newDescription(directory)
+	if err != nil {
+		return malformed("%w", err)
+	}
+	if d.names[described.name] {
+		return malformed("package has two entries, which pacman would mix")
+	}
+	d.names[described.name] = true
+	d.current = described
+	return nil
+}
 
-// finish hands over the package whose members were read last.
-func (d *databaseReader) finish() error {
+func (d *databaseReader) isWanted(p *description) bool { return d.wanted == nil || d.wanted(p.name) }
+
+// finishPackage passes the package whose members were read last to the caller, if there is such a package.
+func (d *databaseReader) finishPackage() error {
 	described := d.current
-	if d.current = nil; described == nil || d.skips(described) {
+	d.current = nil
+	if described == nil || !d.isWanted(described) {
 		return nil
 	}
-	e, err := described.entry()
-	if err == nil {
-		err = d.seen.add(e)
-	}
-	if err == nil {
-		err = d.each(e, described.fields["%PGPSIG%"])
-	}
-	if err != nil {
+	if err := d.passPackage(described); err != nil {
 		return fmt.Errorf("%.85q: %w", described.directory+"/desc", err)
 	}
 	return nil
+}
+
+// passPackage counts the entry of a package, and calls each for it.
+func (d *databaseReader) passPackage(described *description) error {
+	e, err := described.toEntry()
+	if err != nil {
+		return err
+	}
+	if err := d.seen.addEntry(e); err != nil {
+		return err
+	}
+	return d.each(e, described.fields["%PGPSIG%"])
 }

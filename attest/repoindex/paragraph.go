@@ -28,33 +28,37 @@ type Paragraph struct {
 type field struct {
 	name       string // in lower case
 	line       int    // number of its first line in the file
-	begin, end int    // of its value in the text, from the colon on
+	begin, end int    // where its value is in the paragraph's text; it begins after the colon
 }
 
 // Get returns the value of a field without blanks at its ends, or "" if there is no such
 // field. Upper and lower case of the name do not matter.
 func (p *Paragraph) Get(name string) string {
-	f := p.find(name)
+	f := p.findField(name)
 	return string(bytes.TrimFunc(p.text[f.begin:f.end], isBlank))
 }
 
-// find returns a field, or one without a value if there is none of this name.
-func (p *Paragraph) find(name string) field {
+// findField returns the field with this name. If there is none, it returns a field without a value.
+func (p *Paragraph) findField(name string) field {
 	for _, f := range p.fields {
-		if len(f.name) == len(name) && (f.name == name || strings.EqualFold(f.name, name)) {
+		if len(f.name) != len(name) {
+			continue
+		}
+		if f.name == name || strings.EqualFold(f.name, name) {
 			return f
 		}
 	}
 	return field{}
 }
 
-// oneLine returns the value of a field that must have at most one line and limit bytes.
-func (p *Paragraph) oneLine(f field, limit int) ([]byte, error) {
+// oneLineValue returns the value of a field that must have at most one line and limit bytes.
+func (p *Paragraph) oneLineValue(f field, limit int) ([]byte, error) {
 	value := p.text[f.begin:f.end]
 	if bytes.IndexByte(value, '\n') >= 0 {
 		return nil, fmt.Errorf("line %d: field %s continues on the next line", f.line, f.name)
 	}
-	if value = bytes.TrimFunc(value, isBlank); len(value) > limit {
+	value = bytes.TrimFunc(value, isBlank)
+	if len(value) > limit {
 		return nil, fmt.Errorf("line %d: field %s has more than %d bytes", f.line, f.name, limit)
 	}
 	return value, nil
@@ -66,7 +70,7 @@ func (p *Paragraph) oneLine(f field, limit int) ([]byte, error) {
 func ReadParagraphs(list io.Reader, each func(*Paragraph) error) error {
 	s := newScanner(list, maxParagraph)
 	for {
-		p, err := s.next()
+		p, err := s.nextParagraph()
 		if p == nil {
 			return err
 		}
@@ -80,19 +84,19 @@ func ReadParagraphs(list io.Reader, each func(*Paragraph) error) error {
 //
 //   - a field given twice, in any case: apt takes the last one, others the first;
 //   - a comment or another line without a colon, which apt joins with the next line;
-//   - a line of blanks between fields: the end of the paragraph, or not;
-//   - NUL, and a carriage return within a line.
+//   - a line of blanks between fields: apt continues the paragraph, others end it;
+//   - NUL, and a carriage return within a line: some readers end the line there.
 type scanner struct {
 	r     *bufio.Reader
 	limit int // bytes of a paragraph
 
-	line        int // number of the last one read
+	line        int // number of the line that was read last
 	size, total int // bytes read of this paragraph, and of the file
 	paragraph   Paragraph
 	names       map[string]*fieldName // by each spelling, and in lower case
 }
 
-// fieldName tells in constant time whether a paragraph has a field already.
+// fieldName remembers where a field was last seen. With it, the scanner finds a repeated field in constant time.
 type fieldName struct {
 	name string
 	line int // where it was last seen
@@ -106,40 +110,44 @@ func (s *scanner) malformed(line int, format string, args ...any) error {
 	return malformed("line %d: %w", line, fmt.Errorf(format, args...))
 }
 
-// next returns the next paragraph, or nil after the last one.
-func (s *scanner) next() (*Paragraph, error) {
+// nextParagraph returns the next paragraph, or nil after the last one.
+func (s *scanner) nextParagraph() (*Paragraph, error) {
 	p := &s.paragraph
 	p.text = p.text[:0]
 	p.fields = p.fields[:0]
 	s.size = 0
+	// A list with new field names in every paragraph must not fill the memory.
 	if len(s.names) > maxFields {
 		clear(s.names)
 	}
-	blank := 0 // the first line of blanks since the last field
+	blank := 0 // number of the first line of blanks since the last field
 	for {
 		begin := len(p.text)
-		line, err := s.read()
-		ended := err == io.EOF //nolint:errorlint // a wrapped one would be a failure
+		line, err := s.readLine()
+		ended := err == io.EOF //nolint:errorlint // a wrapped io.EOF would be a failure
 		if err != nil && !ended {
 			return nil, err
 		}
+		empty := len(line) == 0 // also at the end of the file
 		switch {
-		case len(line) == 0 && len(p.fields) > 0:
+		case empty && len(p.fields) > 0:
 			return p, nil
-		case len(line) == 0 && blank > 0:
+		case empty && blank > 0:
 			return nil, s.malformed(blank, "paragraph without fields, which apt refuses")
 		case ended:
 			return nil, nil
-		case len(line) == 0 && s.line > 1:
-		case len(line) == 0 || isBlank(rune(line[0])) && len(bytes.TrimLeftFunc(line, isBlank)) == 0:
-			// For apt, even an empty line begins a paragraph if it is the first of the file.
-			if p.text = p.text[:begin]; blank == 0 {
+		case empty && s.line > 1:
+			// Further empty lines between paragraphs mean nothing.
+		case empty || isLineOfBlanks(line):
+			// For apt, an empty first line of the file begins a paragraph, as a line of blanks does.
+			p.text = p.text[:begin]
+			if blank == 0 {
 				blank = s.line
 			}
 		case blank > 0 && len(p.fields) > 0:
 			return nil, s.malformed(blank, "line of blanks between fields")
 		default:
-			if err := s.add(line, begin); err != nil {
+			if err := s.addLine(line, begin); err != nil {
 				return nil, s.malformed(s.line, "%w", err)
 			}
 			blank = 0
@@ -147,21 +155,34 @@ func (s *scanner) next() (*Paragraph, error) {
 	}
 }
 
-// read appends the next line to the text of the paragraph, and returns it without its end.
-func (s *scanner) read() ([]byte, error) {
-	p, begin := &s.paragraph, len(s.paragraph.text)
+// isLineOfBlanks reports whether a line, which must not be empty, has only blanks. The first byte
+// settles this for most lines.
+func isLineOfBlanks(line []byte) bool {
+	return isBlank(rune(line[0])) && len(bytes.TrimLeftFunc(line, isBlank)) == 0
+}
+
+// readLine appends the next line to the text of the paragraph, and returns the line. It removes the
+// line feed at the end, and a carriage return before it.
+func (s *scanner) readLine() ([]byte, error) {
+	p := &s.paragraph
+	begin := len(p.text)
 	s.line++
 	for {
 		piece, err := s.r.ReadSlice('\n')
-		if s.size += len(piece); s.size > s.limit {
+		s.size += len(piece)
+		if s.size > s.limit {
 			return nil, s.malformed(s.line, "paragraph has more than %d bytes, with the empty lines before it", s.limit)
 		}
-		if s.total += len(piece); s.total > MaxList {
+		s.total += len(piece)
+		if s.total > MaxList {
 			return nil, s.malformed(s.line, "list has more than %d bytes", MaxList)
 		}
 		p.text = append(p.text, piece...)
-		if err == nil || err == io.EOF && len(p.text) > begin {
+		if err == nil {
 			break
+		}
+		if err == io.EOF && len(p.text) > begin {
+			break // the last line needs no line feed
 		}
 		if !errors.Is(err, bufio.ErrBufferFull) {
 			return nil, err
@@ -180,12 +201,14 @@ func (s *scanner) read() ([]byte, error) {
 	return line, nil
 }
 
-// add takes in a line that is not blank. It is the end of the text, from begin on.
-func (s *scanner) add(line []byte, begin int) error {
+// addLine begins a field with a line that is not blank, or continues the last field. The line is
+// already at the end of the paragraph's text, where it starts at begin.
+func (s *scanner) addLine(line []byte, begin int) error {
 	p := &s.paragraph
-	if len(p.fields) == 0 || line[0] != ' ' && line[0] != '\t' {
+	indented := line[0] == ' ' || line[0] == '\t'
+	if len(p.fields) == 0 || !indented {
 		colon := bytes.IndexByte(line, ':')
-		known := s.name(line[:max(colon, 0)])
+		known := s.lookUpName(line[:max(colon, 0)])
 		if known == nil {
 			return fmt.Errorf("%.80q is not a field", line)
 		}
@@ -203,12 +226,14 @@ func (s *scanner) add(line []byte, begin int) error {
 	return nil
 }
 
-// name returns the field name that stands before a colon, or nil if it is none.
-func (s *scanner) name(spelled []byte) *fieldName {
+// lookUpName returns the field name for the text before a colon, or nil if that text is not a valid
+// name. All spellings of a name give the same result.
+func (s *scanner) lookUpName(spelled []byte) *fieldName {
 	if known := s.names[string(spelled)]; known != nil {
 		return known
 	}
-	if spelled = bytes.TrimRightFunc(spelled, isBlank); !isFieldName(spelled) {
+	spelled = bytes.TrimRightFunc(spelled, isBlank)
+	if !isFieldName(spelled) {
 		return nil
 	}
 	lower := strings.ToLower(string(spelled))
@@ -219,13 +244,16 @@ func (s *scanner) name(spelled []byte) *fieldName {
 	return s.names[lower]
 }
 
-// isFieldName reports whether a name is printable ASCII without blanks that
-// begins neither a comment nor the frame of a signature.
+// isFieldName reports whether a name is valid for a field. It must be printable ASCII without blanks.
 func isFieldName(name []byte) bool {
 	for _, c := range name {
 		if c <= ' ' || c > '~' {
 			return false
 		}
 	}
-	return len(name) > 0 && len(name) <= maxFieldName && name[0] != '#' && name[0] != '-'
+	if len(name) == 0 || len(name) > maxFieldName {
+		return false
+	}
+	// Some readers take such a line for a comment, or for the frame of a signature.
+	return name[0] != '#' && name[0] != '-'
 }

@@ -32,8 +32,8 @@ type Release struct {
 	// ButAutomaticUpgrades ranks these packages above the packages of other NotAutomatic releases.
 	NotAutomatic, ButAutomaticUpgrades bool
 
-	Files []File // the files that it names with a SHA-256 and a plain path
-	Lists []List // the package lists among them
+	Files []File // the files that the Release file names with a SHA-256 and a plain path
+	Lists []List // the package lists among Files
 }
 
 // IsOf reports whether this is the Release file of a directory below dists, such as trixie,
@@ -48,13 +48,13 @@ type File struct {
 	Name   string // path relative to the directory of the Release file
 	Size   int64  // bytes
 	SHA256 attest.Digest
-	SHA512 attest.Digest512 // zero if it has none
+	SHA512 attest.Digest512 // zero if the Release file gives no SHA-512
 }
 
 // ParseRelease reads a Release file. For an InRelease file, pass the text inside. Errors wrap
 // [ErrMalformed] and name a line.
 func ParseRelease(text []byte) (*Release, error) {
-	p, err := onlyParagraph(text)
+	p, err := scanRelease(text)
 	if err != nil {
 		return nil, fmt.Errorf("Release: %w", err)
 	}
@@ -65,40 +65,47 @@ func ParseRelease(text []byte) (*Release, error) {
 	return r, nil
 }
 
-// onlyParagraph returns the fields of a Release file. They are the same with and without
-// blanks at the ends of lines, which apt removes from InRelease and not from Release.
-func onlyParagraph(text []byte) (*Paragraph, error) {
+// scanRelease returns the only paragraph of a Release file. apt removes blanks at the ends of lines
+// from InRelease, but not from Release, so the fields must be the same with and without these blanks.
+func scanRelease(text []byte) (*Paragraph, error) {
 	if len(text) > MaxRelease {
 		return nil, malformed("file has more than %d bytes", MaxRelease)
 	}
-	odd := func(r rune) bool { return isControl(r) && r != '\t' && r != '\n' && r != '\r' }
-	if at := bytes.IndexFunc(text, odd); at >= 0 {
-		return nil, malformed("line %d: control character %q", 1+bytes.Count(text[:at], []byte("\n")), text[at])
+	// apt takes some control characters for blanks.
+	isForbidden := func(r rune) bool { return isControl(r) && r != '\t' && r != '\n' && r != '\r' }
+	if at := bytes.IndexFunc(text, isForbidden); at >= 0 {
+		line := 1 + bytes.Count(text[:at], []byte("\n"))
+		return nil, malformed("line %d: control character %q", line, text[at])
 	}
 	text = bytes.TrimRightFunc(text, isBlank)
 	s := newScanner(bytes.NewReader(text), MaxRelease)
-	p, err := s.next()
-	switch {
-	case err != nil:
+	p, err := s.nextParagraph()
+	if err != nil {
 		return nil, err
-	case p == nil || p.fields[0].line > 2:
+	}
+	if p == nil || p.fields[0].line > 2 {
 		return nil, s.malformed(1, "paragraph without fields, which apt refuses")
-	case s.total < len(text):
+	}
+	if s.total < len(text) {
 		return nil, s.malformed(s.line, "text after an empty line, which apt ignores")
 	}
 	return p, nil
 }
 
-// maxReleaseValue bounds the fields of one line, in bytes. gpg verifies no longer line.
+// maxReleaseValue bounds the value of a field of one line, in bytes. gpg cuts much longer lines when it
+// verifies a signature.
 const maxReleaseValue = 16 << 10
 
+// releaseOf returns what the paragraph of a Release file says.
 func releaseOf(p *Paragraph) (*Release, error) {
-	yes := func(field string) bool {
+	isYes := func(field string) bool {
 		return slices.Contains([]string{"yes", "true", "with", "on", "enable", "1"}, strings.ToLower(p.Get(field)))
 	}
 	r := &Release{
-		ByHash: yes("Acquire-By-Hash"), NotAutomatic: yes("NotAutomatic"), ButAutomaticUpgrades: yes("ButAutomaticUpgrades"),
-		AllInEveryList: slices.Contains(strings.Fields(p.Get("No-Support-for-Architecture-all")), "Packages"),
+		ByHash:               isYes("Acquire-By-Hash"),
+		NotAutomatic:         isYes("NotAutomatic"),
+		ButAutomaticUpgrades: isYes("ButAutomaticUpgrades"),
+		AllInEveryList:       slices.Contains(strings.Fields(p.Get("No-Support-for-Architecture-all")), "Packages"),
 	}
 	var architectures, components, date, until string
 	values := map[string]*string{
@@ -111,24 +118,29 @@ func releaseOf(p *Paragraph) (*Release, error) {
 		if to == nil {
 			continue
 		}
-		value, err := p.oneLine(f, maxReleaseValue)
+		value, err := p.oneLineValue(f, maxReleaseValue)
 		if err != nil {
 			return nil, err
 		}
-		if *to = string(value); *to != "" && times[f.name] != nil {
-			if *times[f.name], err = parseTime(*to); err != nil {
-				return nil, fmt.Errorf("line %d: %w", f.line, err)
-			}
+		*to = string(value)
+		toTime := times[f.name]
+		if toTime == nil || len(value) == 0 {
+			continue
+		}
+		*toTime, err = parseTime(*to)
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %w", f.line, err)
 		}
 	}
 	if until != "" && r.ValidUntil.Unix() <= 0 {
-		f := p.find("Valid-Until")
+		f := p.findField("Valid-Until")
 		return nil, fmt.Errorf("line %d: %.80q is not a time after 1970 for apt, which ignores it", f.line, until)
 	}
 	if date == "" {
 		return nil, fmt.Errorf("line %d: paragraph has no field Date", p.fields[0].line)
 	}
-	r.Architectures, r.Components = strings.Fields(architectures), strings.Fields(components)
+	r.Architectures = strings.Fields(architectures)
+	r.Components = strings.Fields(components)
 	files, lines, err := filesOf(p)
 	if err != nil {
 		return nil, err

@@ -6,25 +6,26 @@ import (
 	"strings"
 )
 
-// releaseFiles collects the files of a Release file. apt puts the sections of digests
-// together: it knows a file that any section names, with the size that the first one gives. So
-// SHA256 must name all lists, and the others must say nothing else.
+// releaseFiles collects the files of a Release file. apt merges the sections of digests: apt knows
+// every file that any section names, and takes its size from the first section. So the section SHA256
+// must name all lists, and the other sections must not contradict it.
 type releaseFiles struct {
 	files  []File
-	lines  []int          // of the files
-	places map[string]int // in files, by name
+	lines  []int          // the line on which each file is first named
+	places map[string]int // the index in files, by name
 }
 
 // filesOf returns the files that have a SHA-256 and a plain path, and their lines.
 func filesOf(p *Paragraph) (files []File, lines []int, err error) {
 	all := releaseFiles{places: make(map[string]int)}
+	// SHA256 comes first, because addLine compares the other sections with it.
 	for _, section := range []string{"SHA256", "SHA512", "SHA1", "MD5Sum"} {
-		f := p.find(section)
+		f := p.findField(section)
 		digests := make(map[string]string) // by name
 		number := f.line
 		for line := range bytes.Lines(p.text[f.begin:f.end]) {
 			if words := strings.FieldsFunc(string(line), isBlank); len(words) > 0 {
-				if err := all.add(section, words, number, digests); err != nil {
+				if err := all.addLine(section, words, number, digests); err != nil {
 					return nil, nil, fmt.Errorf("line %d: %w", number, err)
 				}
 			}
@@ -34,37 +35,50 @@ func filesOf(p *Paragraph) (files []File, lines []int, err error) {
 	return all.files, all.lines, nil
 }
 
-// add records the words of a line. digests holds the digests from earlier lines of the same section.
-func (r *releaseFiles) add(section string, words []string, line int, digests map[string]string) error {
-	if len(words) != 3 { // apt reads on over the end of a line
+// addLine records the words of a line. digests holds the digests from earlier lines of the same section.
+func (r *releaseFiles) addLine(section string, words []string, line int, digests map[string]string) error {
+	// apt ignores the ends of lines here, so it would pair the words differently than other programs.
+	if len(words) != 3 {
 		return fmt.Errorf("%.80q is not digest, size and name", strings.Join(words, " "))
 	}
 	digest, name := words[0], words[2]
-	size, err := number([]byte(words[1]))
+	size, err := parseSize([]byte(words[1]))
 	if err != nil {
 		return fmt.Errorf("size %w", err)
 	}
 	if len(name) > maxPath {
 		return fmt.Errorf("path has more than %d bytes", maxPath)
 	}
+
 	place, known := r.places[name]
-	if earlier, repeated := digests[name]; repeated && earlier != digest || known && r.files[place].Size != size {
+	earlier, repeated := digests[name]
+	digestDiffers := repeated && earlier != digest
+	sizeDiffers := known && r.files[place].Size != size
+	if digestDiffers || sizeDiffers {
 		return fmt.Errorf("file %.80q is named with two different digests or sizes", name)
 	}
 	digests[name] = digest
-	if odd := checkPath(name); odd != nil || !known && section != "SHA256" {
-		switch {
-		case listOf(name) == "":
-			return nil // it says nothing about packages
-		case odd != nil:
-			return fmt.Errorf("list without a plain path: %w", odd)
-		default:
-			return fmt.Errorf("list %.80s is in %s and not in SHA256", name, section)
+
+	// The signer can check a file only if the file has a plain path and a SHA-256. An unchecked list could
+	// offer any package to clients. Other files say nothing about packages, and are ignored.
+	if err := checkPath(name); err != nil {
+		if listOf(name) == "" {
+			return nil
 		}
+		return fmt.Errorf("list without a plain path: %w", err)
 	}
+	if !known && section != "SHA256" {
+		if listOf(name) == "" {
+			return nil
+		}
+		return fmt.Errorf("list %.80s is in %s and not in SHA256", name, section)
+	}
+
 	if !known {
-		place, r.places[name] = len(r.files), len(r.files)
-		r.files, r.lines = append(r.files, File{Name: name, Size: size}), append(r.lines, line)
+		place = len(r.files)
+		r.places[name] = place
+		r.files = append(r.files, File{Name: name, Size: size})
+		r.lines = append(r.lines, line)
 	}
 	switch section {
 	case "SHA256":

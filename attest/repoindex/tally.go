@@ -10,13 +10,14 @@ const (
 	maxText    = 128 << 20 // bytes in names, versions, architectures and file names
 )
 
-// tally checks what concerns all entries of an index together.
+// tally checks the rules that concern all entries of an index together: the limits above, and that
+// each file has only one digest.
 type tally struct {
 	entries, text int
 	digests       map[string]attest.Digest // by file name
 }
 
-// newTally has room for the longest of some lists, because a growing map takes twice the time.
+// newTally reserves room for the entries of the longest list, because a map that grows takes twice the time.
 func newTally(lists []List) tally {
 	const usualEntry = 768 // bytes
 	var longest int64
@@ -26,7 +27,8 @@ func newTally(lists []List) tally {
 	return tally{digests: make(map[string]attest.Digest, min(longest, MaxList)/usualEntry)}
 }
 
-func (t *tally) add(e Entry) error {
+// addEntry counts an entry, and returns an error if the index now breaks a rule.
+func (t *tally) addEntry(e Entry) error {
 	t.entries++
 	t.text += len(e.Name) + len(e.Version) + len(e.Architecture) + len(e.File)
 	if e.Source != e.Name || e.SourceVersion != e.Version {
@@ -39,13 +41,15 @@ func (t *tally) add(e Entry) error {
 		t.digests = make(map[string]attest.Digest)
 	}
 	key := e.File
-	if key == "" { // it counts as a file of its own; no name has a NUL
+	if key == "" {
+		// An entry without a file name counts as a file of its own. No real name has a NUL.
 		key = "\x00" + e.SHA256.String()
 	}
 	if earlier, known := t.digests[key]; known && earlier != e.SHA256 {
 		return malformed("file %.80q is listed with two different SHA256 values", e.File)
 	}
-	if t.digests[key] = e.SHA256; len(t.digests) > maxFiles {
+	t.digests[key] = e.SHA256
+	if len(t.digests) > maxFiles {
 		return malformed("index has more than %d files", maxFiles)
 	}
 	return nil

@@ -17,8 +17,10 @@ const (
 )
 
 // tarReader reads archives of files and directories in the formats ustar, pax and GNU.
-// archive/tar is not used: it knows extensions that rename and resize members, and not the
-// same ones as libarchive, with which pacman reads.
+//
+// Package archive/tar cannot be used. Some extensions of tar rename and resize members, and
+// archive/tar knows other extensions than libarchive, the library that pacman uses. So the signer
+// and pacman could find different members in one archive.
 type tarReader struct {
 	r       io.Reader
 	offset  int64 // bytes read
@@ -39,18 +41,21 @@ func (t *tarReader) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := t.r.Read(p[:min(int64(len(p)), t.left)])
-	t.offset, t.left = t.offset+int64(n), t.left-int64(n)
+	t.offset += int64(n)
+	t.left -= int64(n)
 	if errors.Is(err, io.EOF) && t.left == 0 {
 		err = nil
 	}
-	return n, t.incomplete(err)
+	return n, t.readError(err)
 }
 
-// next goes to the next member. It returns nil after the last one.
-func (t *tarReader) next() (*member, error) {
+// nextMember goes to the next member. It returns nil after the last member.
+func (t *tarReader) nextMember() (*member, error) {
 	var extended extension
 	for {
-		t.left += -(t.offset + t.left) & (tarBlock - 1) // the content is filled up to a block
+		// Skip the rest of the current content, and the padding that fills its last block.
+		padding := -(t.offset + t.left) & (tarBlock - 1)
+		t.left += padding
 		if _, err := io.Copy(io.Discard, t); err != nil {
 			return nil, err
 		}
@@ -58,19 +63,23 @@ func (t *tarReader) next() (*member, error) {
 		at := t.offset
 		n, err := io.ReadFull(t.r, block[:])
 		t.offset += int64(n)
-		if ended := err == io.EOF || err == nil && block == [tarBlock]byte{}; ended && extended.kind == 0 { //nolint:errorlint // ReadFull returns it as it is
-			return nil, t.end()
+		atEOF := err == io.EOF //nolint:errorlint // ReadFull does not wrap io.EOF
+		isZeroBlock := err == nil && block == [tarBlock]byte{}
+		// After an extended header, the archive must not end before the member that the header describes.
+		if extended.kind == 0 && (atEOF || isZeroBlock) {
+			return nil, t.checkTail()
 		}
 		if err != nil {
-			return nil, t.incomplete(err)
+			return nil, t.readError(err)
 		}
 		h, err := parseHeader(&block)
 		if err != nil {
 			return nil, malformed("archive at byte %d: %w", at, err)
 		}
-		t.left, t.headers = h.size, t.headers+tarBlock
+		t.left = h.size
+		t.headers += tarBlock
 		if !h.isExtension() {
-			m, err := extended.apply(h)
+			m, err := extended.applyTo(h)
 			if err != nil {
 				return nil, malformed("archive at byte %d: %w", at, err)
 			}
@@ -81,31 +90,35 @@ func (t *tarReader) next() (*member, error) {
 			return nil, err
 		}
 		t.headers += h.size
-		if err := extended.add(h.kind, content); err != nil {
+		if err := extended.addHeader(h.kind, content); err != nil {
 			return nil, malformed("archive at byte %d: %w", at, err)
 		}
 	}
 }
 
-// end reads what follows the first block of zeros. libarchive stops there; other readers go on.
-func (t *tarReader) end() error {
+// checkTail returns an error unless only zeros follow the first block of zeros. libarchive stops at
+// that block, but other readers go on, and could find further members.
+func (t *tarReader) checkTail() error {
 	buffer := make([]byte, 32<<10)
 	for tail := 0; tail <= maxTail; {
 		n, err := t.r.Read(buffer)
 		if bytes.Count(buffer[:n], []byte{0}) < n {
 			return malformed("archive at byte %d: data after its end", t.offset)
 		}
-		if tail += n; err == io.EOF {
+		tail += n
+		if err == io.EOF {
 			return nil
-		} else if err != nil {
-			return t.incomplete(err)
+		}
+		if err != nil {
+			return t.readError(err)
 		}
 	}
 	return malformed("archive has more than %d zero bytes after its end", maxTail)
 }
 
-// incomplete is for places where data must not end: io.EOF would say that all is well.
-func (t *tarReader) incomplete(err error) error {
+// readError converts the error of a read at a place where the archive must not end. It never returns
+// [io.EOF], because the caller would take that for the regular end.
+func (t *tarReader) readError(err error) error {
 	switch {
 	case err == nil:
 		return nil

@@ -19,7 +19,7 @@ const (
 	tarLongName  = 'L' // GNU's name of the next member
 )
 
-// header is what says where a member ends and belongs.
+// header has the fields of a tar header that give the kind, the name and the size of a member.
 type header struct {
 	kind byte
 	name string
@@ -30,14 +30,22 @@ func (h header) isExtension() bool {
 	return h.kind == tarPax || h.kind == tarGlobal || h.kind == tarLongName
 }
 
-// parseHeader accepts only headers of which libarchive is sure that they are tar's. If it is
-// not, it tries other formats, and could find a zip file within the content.
+// parseHeader accepts only headers that libarchive is sure to recognize as tar. If libarchive is in
+// doubt, it tries other formats, and could find a zip file within the content.
 func parseHeader(b *[tarBlock]byte) (header, error) {
 	var (
-		name, size, checksum, link = b[:100], b[124:136], b[148:156], b[157:257]
-		magic, prefix, sparse      = string(b[257:265]), b[345:500], b[369:]
-		numbers                    = [...][]byte{b[100:108], b[108:116], b[116:124], b[136:148], b[329:337], b[337:345]}
+		name     = b[:100]
+		size     = b[124:136]
+		checksum = b[148:156]
+		kind     = b[156]
+		link     = b[157:257]
+		magic    = string(b[257:265])
+		prefix   = b[345:500] // only in ustar and pax
+		sparse   = b[369:]    // only in GNU
+		// The mode, the owner, the group, the time, and the two numbers of a device.
+		numbers = [...][]byte{b[100:108], b[108:116], b[116:124], b[136:148], b[329:337], b[337:345]}
 	)
+	// The checksum is the sum of all bytes, with spaces in the place of the checksum itself.
 	sum := len(checksum) * ' '
 	for _, c := range b {
 		sum += int(c)
@@ -46,29 +54,38 @@ func parseHeader(b *[tarBlock]byte) (header, error) {
 		sum -= int(c)
 	}
 	const posix, gnu = "ustar\x0000", "ustar  \x00"
-	if octal(checksum) != int64(sum) || magic != posix && magic != gnu {
+	knownFormat := magic == posix || magic == gnu
+	if parseOctal(checksum) != int64(sum) || !knownFormat {
 		return header{}, errors.New("no tar header of the formats ustar, pax or GNU")
 	}
-	h := header{kind: b[156], size: octal(size)}
-	odd := func(n []byte) bool { return n[0] != 0x80 && n[0] != 0xff && octal(n) < 0 } // neither binary nor octal
-	if h.size < 0 || slices.ContainsFunc(numbers[:], odd) {
+	h := header{kind: kind, size: parseOctal(size)}
+	if h.size < 0 || slices.ContainsFunc(numbers[:], isDamagedNumber) {
 		return header{}, errors.New("tar header with a number that is not octal")
 	}
 	if magic == gnu {
 		prefix = nil
 	}
 	var err error
-	if h.name, err = memberName(name); err != nil {
+	h.name, err = memberName(name)
+	if err != nil {
 		return header{}, err
 	}
-	directory, err := memberName(prefix)
+	directory, prefixErr := memberName(prefix)
 	if directory != "" {
 		h.name = strings.TrimSuffix(directory, "/") + "/" + h.name
 	}
-	if link[0] != 0 || magic == gnu && len(bytes.TrimRight(sparse, "\x00")) > 0 {
+	isLink := link[0] != 0
+	isSparse := magic == gnu && len(bytes.TrimRight(sparse, "\x00")) > 0
+	if isLink || isSparse {
 		return header{}, errNotPlain(h.name)
 	}
-	return h, err
+	return h, prefixErr
+}
+
+// isDamagedNumber reports whether a number in a header is neither binary nor octal.
+func isDamagedNumber(text []byte) bool {
+	isBinary := text[0] == 0x80 || text[0] == 0xff
+	return !isBinary && parseOctal(text) < 0
 }
 
 func errNotPlain(name string) error {
@@ -84,8 +101,8 @@ func memberName(text []byte) (string, error) {
 	return string(text), nil
 }
 
-// octal reads a number of a header. It returns -1 for anything else.
-func octal(text []byte) int64 {
+// parseOctal reads a number in a header. It returns -1 if the text is not an octal number.
+func parseOctal(text []byte) int64 {
 	var n int64
 	for _, c := range bytes.TrimRight(bytes.TrimLeft(text, " "), " \x00") {
 		if c < '0' || c > '7' {
@@ -96,70 +113,111 @@ func octal(text []byte) int64 {
 	return n
 }
 
-// extension is what the headers before a member's own say about it.
+// extension collects what extended headers say about the next member. They stand before the member's own header.
 type extension struct {
-	kind       byte   // of the last such header
-	name, size string // empty if they say nothing
+	kind       byte   // of the last extended header; zero if there was none
+	name, size string // empty if no extended header gives them
 }
 
-// add takes in an extension. Versions of libarchive differ in which of several wins, so there
-// may be only one, after at most one global header.
-func (x *extension) add(kind byte, content []byte) (err error) {
-	if x.kind != 0 && (x.kind != tarGlobal || kind == tarGlobal) || len(content) > maxExtension {
+// addHeader reads the content of an extended header.
+func (x *extension) addHeader(kind byte, content []byte) error {
+	// Versions of libarchive differ in which of several extended headers wins. So a member may have
+	// only one header of its own, which may follow one global header.
+	isFirst := x.kind == 0
+	followsGlobal := x.kind == tarGlobal && kind != tarGlobal
+	tooMany := !isFirst && !followsGlobal
+	if tooMany || len(content) > maxExtension {
 		return fmt.Errorf("more than one extended header for a member, or one of more than %d bytes", maxExtension)
 	}
-	if x.kind = kind; kind == tarLongName {
-		if x.name, err = memberName(content); err == nil && x.name == "" {
-			err = errors.New("extended header with an empty name")
-		}
-		return err
+	x.kind = kind
+	if kind == tarLongName {
+		return x.setLongName(content)
 	}
 	for rest := string(content); rest != ""; {
-		// A record is "LENGTH KEY=VALUE\n".
-		digits, _, _ := strings.Cut(rest, " ")
-		length, err := strconv.ParseUint(digits, 10, 31)
-		if err != nil || int(length) > len(rest) || int(length) < len(digits)+2 || rest[length-1] != '\n' {
+		key, value, after, ok := cutRecord(rest)
+		if !ok {
 			return fmt.Errorf("extended header with the damaged record %.80q", rest)
 		}
-		key, value, _ := strings.Cut(rest[len(digits)+1:length-1], "=")
-		if err := x.set(key, value); err != nil {
+		if err := x.addRecord(key, value); err != nil {
 			return err
 		}
-		rest = rest[length:]
+		rest = after
 	}
 	return nil
 }
 
-// harmlessRecords are how the keys of pax records begin that change neither name nor content.
+// setLongName reads the content of a GNU header that gives the name of the next member.
+func (x *extension) setLongName(content []byte) error {
+	name, err := memberName(content)
+	if err != nil {
+		return err
+	}
+	if name == "" {
+		return errors.New("extended header with an empty name")
+	}
+	x.name = name
+	return nil
+}
+
+// cutRecord cuts the first pax record from text. A record is "LENGTH KEY=VALUE\n", where LENGTH counts
+// all bytes of the record. ok is false if the record is damaged.
+func cutRecord(text string) (key, value, rest string, ok bool) {
+	digits, _, _ := strings.Cut(text, " ")
+	length, err := strconv.ParseUint(digits, 10, 31)
+	if err != nil {
+		return "", "", "", false
+	}
+	shortest := len(digits) + len(" \n")
+	if int(length) > len(text) || int(length) < shortest {
+		return "", "", "", false
+	}
+	if text[length-1] != '\n' {
+		return "", "", "", false
+	}
+	key, value, _ = strings.Cut(text[len(digits)+1:length-1], "=")
+	return key, value, text[length:], true
+}
+
+// harmlessRecords has the prefixes of the pax keys that change neither the name nor the content of a member.
 var harmlessRecords = []string{
 	"atime", "ctime", "mtime", "uid", "gid", "uname", "gname", "comment", "hdrcharset", "LIBARCHIVE.creationtime", "LIBARCHIVE.xattr.",
 	"SCHILY.xattr.", "SCHILY.acl.", "SCHILY.fflags", "SCHILY.dev", "SCHILY.ino", "SCHILY.nlink", "RHT.security.",
 }
 
-func (x *extension) set(key, value string) (err error) {
-	// libarchive ignores global records, GNU tar does not.
-	own := x.kind == tarPax && value != "" && !strings.Contains(value, "\x00")
+func isHarmlessRecord(key string) bool {
+	return slices.ContainsFunc(harmlessRecords, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// addRecord accepts one path, one size, and any harmless pax records. It refuses all other records.
+func (x *extension) addRecord(key, value string) (err error) {
+	// A global header must not give a path or a size, because libarchive ignores it and GNU tar does not.
+	usable := x.kind == tarPax && value != "" && !strings.Contains(value, "\x00")
 	switch {
-	case own && key == "path" && x.name == "":
+	case usable && key == "path" && x.name == "":
 		x.name, err = memberName([]byte(value))
-	case own && key == "size" && x.size == "":
+	case usable && key == "size" && x.size == "":
 		x.size = value
-	case !slices.ContainsFunc(harmlessRecords, func(begin string) bool { return strings.HasPrefix(key, begin) }):
+	case !isHarmlessRecord(key):
 		err = fmt.Errorf("extended header with the record %.80q, which is unknown, empty, repeated or global", key)
 	}
 	return err
 }
 
-// apply returns the member of a header.
-func (x *extension) apply(h header) (*member, error) {
+// applyTo returns the member that the extended headers and the member's own header describe together.
+func (x *extension) applyTo(h header) (*member, error) {
 	if x.name != "" {
 		h.name = x.name
 	}
+	// With two different sizes, readers would disagree about where the next member begins.
 	if x.size != "" && x.size != strconv.FormatInt(h.size, 10) {
 		return nil, fmt.Errorf("extended header with another size for %.80q", h.name)
 	}
 	m := &member{name: h.name, size: h.size, directory: h.kind == tarDirectory || strings.HasSuffix(h.name, "/")}
-	if h.kind != tarFile && h.kind != tarOldFile && h.kind != tarDirectory || m.directory && m.size > 0 {
+	if h.kind != tarFile && h.kind != tarOldFile && h.kind != tarDirectory {
+		return nil, errNotPlain(h.name)
+	}
+	// Readers differ in whether they skip the content of a directory.
+	if m.directory && m.size > 0 {
 		return nil, errNotPlain(h.name)
 	}
 	return m, nil

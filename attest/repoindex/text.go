@@ -23,18 +23,18 @@ const (
 )
 
 var (
-	first          = alphabetOf(alphanumeric)
-	debianName     = alphabetOf(lowerCase + "+-.") // dpkg takes Foo for foo
-	debianVersion  = alphabetOf(alphanumeric + "+-.:~")
-	pacmanName     = alphabetOf(alphanumeric + "+-._@")
-	pacmanVersion  = alphabetOf(alphanumeric + "+-._:~")
-	architecture   = alphabetOf(lowerCase + "-_") // pacman has x86_64
-	pathCharacters = alphabetOf(alphanumeric + "+-.:~_@^=,/")
+	firstCharacters = alphabetOf(alphanumeric)
+	debianName      = alphabetOf(lowerCase + "+-.") // dpkg takes Foo for foo
+	debianVersion   = alphabetOf(alphanumeric + "+-.:~")
+	pacmanName      = alphabetOf(alphanumeric + "+-._@")
+	pacmanVersion   = alphabetOf(alphanumeric + "+-._:~")
+	architecture    = alphabetOf(lowerCase + "-_") // pacman has x86_64
+	pathCharacters  = alphabetOf(alphanumeric + "+-.:~_@^=,/")
 )
 
-// check reports why text is not a word of the alphabet that begins with a letter or digit.
+// checkWord returns an error unless text is a word of the alphabet, and begins with a letter or digit.
 // The error continues a sentence such as "the name …".
-func (a *alphabet) check(text string) error {
+func (a *alphabet) checkWord(text string) error {
 	if text == "" {
 		return errors.New("is missing")
 	}
@@ -42,7 +42,7 @@ func (a *alphabet) check(text string) error {
 		if c >= 128 || !a[c] {
 			return fmt.Errorf("%.80q has the character %q", text, c)
 		}
-		if i == 0 && !first[c] {
+		if i == 0 && !firstCharacters[c] {
 			return fmt.Errorf("%.80q begins with %q", text, c)
 		}
 	}
@@ -52,7 +52,7 @@ func (a *alphabet) check(text string) error {
 // checkPath returns an error unless name is the path of a file below a directory. A valid name cannot lead a
 // client to another place, because it contains no parent directory, no escape and no scheme.
 func checkPath(name string) error {
-	if err := pathCharacters.check(name); err != nil {
+	if err := pathCharacters.checkWord(name); err != nil {
 		return err
 	}
 	if strings.Contains(name, "//") || strings.Contains(name, "/.") || strings.HasSuffix(name, "/") {
@@ -61,12 +61,14 @@ func checkPath(name string) error {
 	return nil
 }
 
-// number reads a count of bytes in decimal digits.
-func number(text []byte) (int64, error) {
-	const most = 1e15 // no file is larger
+// parseSize reads a count of bytes in decimal digits. An empty text is 0.
+func parseSize(text []byte) (int64, error) {
+	const tooLarge = 1e15 // no file is this large, and n cannot overflow below it
 	var n int64
 	for _, c := range text {
-		if n = 10*n + int64(c-'0'); c < '0' || c > '9' || n >= most {
+		isDigit := c >= '0' && c <= '9'
+		n = 10*n + int64(c-'0')
+		if !isDigit || n >= tooLarge {
 			return 0, fmt.Errorf("%.80q is not a number of bytes", text)
 		}
 	}

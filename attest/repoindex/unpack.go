@@ -11,8 +11,8 @@ import (
 // Endings returns the endings of compressed lists that apt reads, the quickest to unpack first.
 func Endings() []string { return slices.Clone(compression.Endings[:]) }
 
-// Unpack returns the content of a list of packages or sources, which may be packed. The end of
-// its name says how. Close does not close r. Digests are not compared.
+// Unpack returns the content of a list of packages or sources, which may be compressed. The ending of
+// name gives the method. Close does not close r. Unpack compares no digests.
 func Unpack(name string, r io.Reader) (io.ReadCloser, error) {
 	dot := strings.LastIndexByte(name, '.')
 	if dot <= strings.LastIndexByte(name, '/') {
