@@ -21,18 +21,19 @@ func parseRelease(content []byte) (*Index, error) {
 	}
 	x := &Index{
 		Codename: r.Codename, Suite: r.Suite, Dates: indexformat.Dates{Date: r.Date, ValidUntil: r.ValidUntil},
-		needed: r.Needed, read: r.Read, readAgain: r.ReadAgain, digests: lists(r.Lists).digests,
+		needed: r.Needed, read: r.Read, readAgain: r.ReadAgain, digests: lists(r.Lists).readDigests,
 	}
 	for _, l := range r.Lists {
-		x.Lists = append(append(x.Lists, l.File), l.Packed...)
+		x.Lists = append(x.Lists, l.File)
+		x.Lists = append(x.Lists, l.Packed...)
 	}
 	return x, nil
 }
 
 type lists []repoindex.List
 
-// digests reads each list in the first form that is there.
-func (all lists) digests(open func(repoindex.File) (io.ReadCloser, error)) (digests []attest.Digest, _ error) {
+// readDigests returns the digests of the packages in all lists. It reads the first form of each list that exists.
+func (all lists) readDigests(open func(repoindex.File) (io.ReadCloser, error)) (digests []attest.Digest, _ error) {
 	for _, l := range all {
 		for _, form := range append([]repoindex.File{l.File}, l.Packed...) {
 			found, err := scanDigests(form, open)
@@ -48,8 +49,11 @@ func (all lists) digests(open func(repoindex.File) (io.ReadCloser, error)) (dige
 	return digests, nil
 }
 
+// scanDigests returns the values of the fields SHA256 in a list. It is faster than the parser, because
+// it looks at single lines and checks nothing.
 func scanDigests(list repoindex.File, open func(repoindex.File) (io.ReadCloser, error)) (digests []attest.Digest, _ error) {
-	const field, maxLine = "SHA256", 2 << 20 // more than a paragraph may have
+	const field = "SHA256"
+	const maxLine = 2 << 20 // bytes; more than a paragraph may have
 	file, err := open(list)
 	if err != nil {
 		return nil, err
@@ -66,18 +70,29 @@ func scanDigests(list repoindex.File, open func(repoindex.File) (io.ReadCloser, 
 		if len(line) < len(field) || !bytes.EqualFold(line[:len(field)], []byte(field)) {
 			continue
 		}
-		var digest attest.Digest
 		value, isField := bytes.CutPrefix(bytes.TrimSpace(line[len(field):]), []byte(":"))
-		if value = bytes.TrimSpace(value); isField && (digest.UnmarshalText(value) == nil || digest.UnmarshalText(bytes.ToLower(value)) == nil) {
+		if !isField {
+			continue
+		}
+		if digest, ok := parseDigest(bytes.TrimSpace(value)); ok {
 			digests = append(digests, digest)
 		}
 	}
 	return digests, lines.Err()
 }
 
+// parseDigest reads a SHA-256. Like package repoindex, it also accepts capitals.
+func parseDigest(text []byte) (digest attest.Digest, ok bool) {
+	err := digest.UnmarshalText(text)
+	if err != nil {
+		err = digest.UnmarshalText(bytes.ToLower(text))
+	}
+	return digest, err == nil
+}
+
 var dateField = regexp.MustCompile(`(?im)^Date[ \t]*:[^\r\n]*`)
 
-// renewRelease makes a Release file one second later. It stays valid until the same time.
+// renewRelease returns the Release file with a Date that is one second later. Valid-Until does not change.
 func renewRelease(x *Index) ([]byte, error) {
 	date := x.Dates.Date.Add(time.Second).UTC().Format(time.RFC1123)
 	return dateField.ReplaceAllLiteral(x.Content, []byte("Date: "+date)), nil

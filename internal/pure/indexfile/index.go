@@ -1,5 +1,5 @@
 // Package indexfile reads and renews the index files that package indexformat describes. The two
-// are apart because a verifier of evidence needs neither the parsers nor their decompressors.
+// packages are separate because a verifier of evidence needs neither the parsers nor their decompressors.
 package indexfile
 
 import (
@@ -30,7 +30,7 @@ type Index struct {
 	// Codename and Suite are the names of its repository. Either can be empty.
 	Codename, Suite string
 	Dates           indexformat.Dates
-	// Lists are the files with lists of packages that it names, in every compressed form.
+	// Lists are the lists of packages that the index file names, in every compressed form.
 	Lists []repoindex.File
 
 	needed func(mayMiss func(name string) bool) []repoindex.File // nil if there are no lists
@@ -66,8 +66,8 @@ func (x *Index) ReadAgain(open func(repoindex.File) (io.ReadCloser, error), mayM
 	return x.readAgain(open, mayMiss, recall, each)
 }
 
-// Digests returns the SHA-256 of each entry in the lists that are there, sorted. It may check
-// nothing, so the result is right only for an index that [Index.Read] accepts, such as a signed one.
+// Digests returns the SHA-256 of each entry in the lists that exist, sorted. It may skip all checks,
+// so the result is right only for an index that [Index.Read] accepts, such as a signed index.
 func (x *Index) Digests(open func(repoindex.File) (io.ReadCloser, error)) (all []attest.Digest, err error) {
 	if x.digests != nil {
 		all, err = x.digests(open)
@@ -110,18 +110,24 @@ func (x *Index) CheckName(rules *policy.Index, signed *Index) error {
 		}
 		return nil
 	}
-	switch {
-	case signed == nil, signed.Codename == "" && signed.Suite == "":
-		return nil
-	case signed.Codename != "" && x.Codename != "": // two distributions can have one Suite
-		if signed.Codename == x.Codename {
-			return nil
-		}
-	case x.IsCalled(signed.Codename), x.IsCalled(signed.Suite):
+	if signed == nil || x.hasNameOf(signed) {
 		return nil
 	}
 	return fmt.Errorf("the index file belongs to %q, but the previous index file belongs to %q; %s; to rename this index, set its published_as in the policy",
 		name, cmp.Or(signed.Codename, signed.Suite), OtherRepository)
+}
+
+// hasNameOf reports whether the index file belongs to the same repository as an earlier index file.
+// If the earlier file names no repository, any name will do.
+func (x *Index) hasNameOf(earlier *Index) bool {
+	if earlier.Codename == "" && earlier.Suite == "" {
+		return true
+	}
+	// Two distributions can have the same Suite, so Codename decides if both files have that field.
+	if earlier.Codename != "" && x.Codename != "" {
+		return earlier.Codename == x.Codename
+	}
+	return x.IsCalled(earlier.Codename) || x.IsCalled(earlier.Suite)
 }
 
 // CheckSignable returns an error if one of the signatures cannot be made over the index file.

@@ -9,10 +9,12 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
+// parseDatabase reads nothing yet, because a pacman database contains only its packages.
 func parseDatabase(content []byte) (*Index, error) {
-	return &Index{read: func(_ func(repoindex.File) (io.ReadCloser, error), _ func(string) bool, each func(repoindex.Entry) error) error {
+	read := func(_ func(repoindex.File) (io.ReadCloser, error), _ func(string) bool, each func(repoindex.Entry) error) error {
 		return repoindex.ReadPacman(bytes.NewReader(content), each)
-	}}, nil
+	}
+	return &Index{read: read}, nil
 }
 
 // Places in a tar archive, in bytes.
@@ -24,11 +26,14 @@ const (
 // renewDatabase adds a block of zeros to the end of the archive. A compressed database is packed
 // with gzip, whatever it was before: pacman and repo-add go by the content, not by the name.
 func renewDatabase(x *Index) ([]byte, error) {
-	if err := x.Read(nil, nil, func(repoindex.Entry) error { return nil }); err != nil { // limits what is unpacked
+	// UnpackDatabase has no size limit, so Read must first check the limits.
+	ignore := func(repoindex.Entry) error { return nil }
+	if err := x.Read(nil, nil, ignore); err != nil {
 		return nil, err
 	}
 	zeros := make([]byte, tarBlock)
-	if len(x.Content) >= tarBlock && bytes.HasPrefix(x.Content[tarMagic:], []byte("ustar")) {
+	isUncompressed := len(x.Content) >= tarBlock && bytes.HasPrefix(x.Content[tarMagic:], []byte("ustar"))
+	if isUncompressed {
 		return append(bytes.Clone(x.Content), zeros...), nil
 	}
 	plain, err := repoindex.UnpackDatabase(bytes.NewReader(x.Content))

@@ -42,8 +42,8 @@ var apt = Format{
 
 const releaseFile = "Release"
 
-// besideRelease returns the path of a signature beside a Release file. It keeps the ending:
-// while reprepro has an index signed, all names end in .new.
+// besideRelease returns a function that gives the path of a signature beside a Release file. The
+// signature gets the ending of the Release file: while reprepro has an index signed, all names end in .new.
 func besideRelease(name string) func(index string) string {
 	return func(index string) string {
 		dir, base := path.Split(index)
@@ -51,6 +51,7 @@ func besideRelease(name string) func(index string) string {
 	}
 }
 
+// identifyDeb is [Format.Identify] for apt. The name of a file has the version without its epoch.
 func identifyDeb(name, version, architecture string) (knownAs, filePrefix string) {
 	if _, rest, hasEpoch := strings.Cut(version, ":"); hasEpoch {
 		version = rest
@@ -59,9 +60,13 @@ func identifyDeb(name, version, architecture string) (knownAs, filePrefix string
 	return strings.ToLower(name), name + "_" + version + "_" + architecture + "."
 }
 
-// isText tells a text from an archive. That has a NUL in its first block or, if it is
+// isText tells a text from a tar archive. An archive has a NUL in its first block or, if it is
 // compressed, other bytes that are not text.
 func isText(content []byte) bool {
 	head := content[:min(len(content), 512)]
-	return len(head) > 0 && head[0] <= unicode.MaxASCII && !bytes.ContainsFunc(head, func(r rune) bool { return r < ' ' && !unicode.IsSpace(r) })
+	if len(head) == 0 || head[0] > unicode.MaxASCII {
+		return false
+	}
+	isControl := func(r rune) bool { return r < ' ' && !unicode.IsSpace(r) }
+	return !bytes.ContainsFunc(head, isControl)
 }

@@ -28,7 +28,7 @@ func CheckCounts(d attest.IndexDecision, rules *policy.Index) error {
 		}
 	case attest.IndexNew:
 		allowed = c.Covered + c.Exempt + c.Kept
-	case attest.IndexReport:
+	case attest.IndexReport: // this rule allows every package
 	}
 	if allowed != c.Packages {
 		return fmt.Errorf("%d of %d packages may not be listed by rule %s", c.Packages-allowed, c.Packages, d.Rule)

@@ -53,8 +53,9 @@ func (f *Format) CheckDates(d Dates, rules *policy.Index, decided attest.Time) e
 		return nil
 	}
 	date, until := d.Recorded()
-	switch longest := rules.LongestValidity(); {
-	case date <= 0: // a decision cannot record an earlier one
+	longest := rules.LongestValidity()
+	switch {
+	case date <= 0: // a decision cannot record an earlier date
 		return errors.New("the index has no Date after 1970-01-01T00:00:00Z")
 	case date > decided.Add(maxAhead):
 		return fmt.Errorf("its Date is %v, more than %v after the signer's clock (%v); check the clock of the repository's machine", date, maxAhead, decided)
@@ -69,10 +70,14 @@ func (f *Format) CheckDates(d Dates, rules *policy.Index, decided attest.Time) e
 // CheckNewDates is [Format.CheckDates] with the two rules that only a signer can check: the index
 // has not expired, and is later than the previous one. previous is zero if there is none.
 func (f *Format) CheckNewDates(d Dates, rules *policy.Index, now, previous attest.Time) error {
-	if err := f.CheckDates(d, rules, now); err != nil || f.Undated {
+	if err := f.CheckDates(d, rules, now); err != nil {
 		return err
 	}
-	switch date, until := d.Recorded(); {
+	if f.Undated {
+		return nil
+	}
+	date, until := d.Recorded()
+	switch {
 	case date <= previous:
 		return fmt.Errorf("its Date is %v, the one before it has %v; %w", date, previous, ErrLaterDate)
 	case !d.ValidUntil.IsZero() && until <= now:

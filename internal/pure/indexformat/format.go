@@ -3,8 +3,8 @@
 // take them from here. Package indexfile reads the files.
 //
 // Each format is one [Format] value in a file of its own. Callers get it from [Lookup], which
-// refuses unknown formats, and never compare its name. A boolean that a format leaves out has the
-// value that checks more, or that does no more than sign the index.
+// refuses unknown formats, and never compare its name. It is safe for a format to leave out a
+// boolean: the value false either causes more checks, or switches off something besides signing the index.
 //
 // Packages below attest import this one, so it does no input or output and reads no clock.
 package indexformat
@@ -42,8 +42,8 @@ type Format struct {
 
 	// Signatures are all signatures of one certificate over an index, sorted by kind.
 	Signatures []Signature
-	// SeveralSigners says that clients accept an index if they trust one of its signers. Others
-	// require the key of every signature, so only one certificate may sign for them.
+	// SeveralSigners says that clients accept an index if they trust one of its signers. Other
+	// clients require the key of every signature, so only one certificate may sign for them.
 	SeveralSigners bool
 	// FilePrefix is how the name of an index file must begin, so that the names of its
 	// signatures follow from it. It is empty if any name will do.
@@ -51,14 +51,14 @@ type Format struct {
 	// IsFileName reports whether a file with this name is an index and not a package.
 	IsFileName func(name string) bool
 	// ClientPath returns the file that clients download first, below the URL of a repository.
-	// name is the one that the index is published as.
+	// name is the name under which the index is published.
 	ClientPath func(name string) string
 
 	// PackageKind is the kind of the listed files, as in package packaging.
 	PackageKind string
-	// PackageEnding is how their names end, with the dot.
+	// PackageEnding is how the names of the listed files end, with the dot.
 	PackageEnding string
-	// Backend is the name of the back-end that builds them.
+	// Backend is the name of the back-end that builds the listed files.
 	Backend string
 	// ClientsVerifyPackages says that clients also verify signatures of single packages, with
 	// the keys that they trust for the index.
