@@ -11,10 +11,10 @@ import (
 type syntax int
 
 const (
-	word      syntax = iota // as it is
+	word      syntax = iota // the value counts as it is
 	flag                    // even an empty value counts: it clears what another field or version has set
 	multiArch               // "no" is the same as no value
-	list                    // of packages and their versions
+	list                    // the value is a list of packages and their versions
 )
 
 // debFields are in the order of the text.
@@ -45,9 +45,9 @@ var debFields = [...]struct {
 	{"revision", word},
 	{"package-revision", word},
 	{"package_revision", word},
-	// It says that the package is installed, and belongs only in dpkg's own list.
+	// Status says that the package is installed. The field belongs only in dpkg's own list.
 	{"status", word},
-	// Debian's installer chooses its parts by these.
+	// Debian's installer chooses its parts by these fields.
 	{"subarchitecture", word},
 	{"kernel-version", word},
 	{"installer-menu-item", word},
@@ -69,32 +69,44 @@ type Deb struct {
 }
 
 // Set takes the name of a field, in lower case, and all that follows its colon, without copying it.
-// Further lines of a value must begin with a blank, so that none looks like a field. Set ignores
+// Further lines of a value must beginText with a blank, so that none looks like a field. Set ignores
 // fields that are not in the text.
 func (d *Deb) Set(name string, value []byte) {
 	if i, known := debPlaces[name]; known {
-		d.values[i], d.given[i] = trimValue(value), true
+		d.values[i] = trimValue(value)
+		d.given[i] = true
 	}
 }
 
 // Text returns the text for the package.
 func (d *Deb) Text(file attest.Digest) []byte {
-	text := begin("deb", file)
+	text := beginText("deb", file)
 	for i, f := range debFields {
 		value := d.values[i]
-		switch {
-		case !d.given[i], len(value) == 0 && f.syntax != flag, f.syntax == multiArch && string(value) == "no":
-		case f.syntax == list:
-			text = append(appendList(appendName(text, f.name), value), '\n')
-		default:
-			text = append(append(appendName(text, f.name), value...), '\n')
+		if !d.given[i] || f.syntax.isSameAsMissing(value) {
+			continue
 		}
+		text = appendName(text, f.name)
+		if f.syntax == list {
+			text = appendList(text, value)
+		} else {
+			text = append(text, value...)
+		}
+		text = append(text, '\n')
 	}
 	return text
 }
 
-// trim removes the blanks at both ends. It is called for each word of a list, where bytes.TrimFunc is slow.
-func trim(value []byte) []byte {
+// isSameAsMissing reports whether apt treats a field with this value as if the field were missing.
+func (s syntax) isSameAsMissing(value []byte) bool {
+	if len(value) == 0 {
+		return s != flag
+	}
+	return s == multiArch && string(value) == "no"
+}
+
+// trimBlanks removes the blanks at both ends. It runs for each word of a list, where bytes.TrimFunc is too slow.
+func trimBlanks(value []byte) []byte {
 	for len(value) > 0 && isBlank(rune(value[0])) {
 		value = value[1:]
 	}
@@ -112,39 +124,49 @@ func trimEnd(value []byte) []byte {
 // tab, and then does not recognize a word such as "yes".
 func trimValue(value []byte) []byte {
 	value = trimEnd(value)
-	for len(value) > 1 && isBlank(rune(value[0])) && (value[0] != '\n' || value[1] == ' ') {
+	for len(value) > 1 && isBlank(rune(value[0])) {
+		if value[0] == '\n' && value[1] != ' ' {
+			break
+		}
 		value = value[1:]
 	}
 	return value
 }
 
 // appendList appends a list of packages without the blanks around names, operators and versions.
-// Blanks within them stay. So does the order, because apt prefers what comes first.
+// It keeps the blanks within them. It also keeps the order, because apt prefers what comes first.
 func appendList(text, value []byte) []byte {
 	for {
 		end := slices.IndexFunc(value, func(c byte) bool { return c == ',' || c == '|' || c == '(' })
 		if end < 0 {
-			return append(text, trim(value)...)
+			return append(text, trimBlanks(value)...)
 		}
 		mark := value[end]
-		text = append(append(text, trim(value[:end])...), mark)
-		if value = value[end+1:]; mark != '(' {
+		text = append(text, trimBlanks(value[:end])...)
+		text = append(text, mark)
+		value = value[end+1:]
+		if mark != '(' {
 			continue
 		}
 		condition, rest, closed := bytes.Cut(value, []byte(")"))
 		if !closed {
 			return append(text, value...)
 		}
-		text, value = append(appendCondition(text, condition), ')'), rest
+		text = appendCondition(text, condition)
+		text = append(text, ')')
+		value = rest
 	}
 }
 
-// appendCondition appends what stands in parentheses. The space keeps "< =1" apart from "<= 1".
+// appendCondition appends what stands in parentheses. It writes one space after the operator, so
+// that "< =1" and "<= 1" give different texts.
 func appendCondition(text, condition []byte) []byte {
-	trimmed := trim(condition)
+	trimmed := trimBlanks(condition)
 	for _, operator := range [...]string{">=", "<=", "<<", ">>", "=", "<", ">"} {
 		if version, found := bytes.CutPrefix(trimmed, []byte(operator)); found {
-			return append(append(append(text, operator...), ' '), trim(version)...)
+			text = append(text, operator...)
+			text = append(text, ' ')
+			return append(text, trimBlanks(version)...)
 		}
 	}
 	return append(text, condition...)

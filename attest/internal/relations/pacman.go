@@ -26,20 +26,23 @@ type Pacman struct{ lists [len(pacmanLists)][]byte }
 // AddOwn takes a line of .PKGINFO, and treats its blanks as repo-add does. It ignores fields that
 // are not in the text.
 func (p *Pacman) AddOwn(name, value string) {
-	if i := slices.IndexFunc(pacmanLists[:], func(f pacmanField) bool { return f.own == name }); i >= 0 {
-		p.add(i, strings.Join(strings.FieldsFunc(value, isBlank), " "))
+	i := slices.IndexFunc(pacmanLists[:], func(f pacmanField) bool { return f.own == name })
+	if i >= 0 {
+		p.addValue(i, strings.Join(strings.FieldsFunc(value, isBlank), " "))
 	}
 }
 
 // AddListed takes a line of a field in a database, where pacman takes every blank for a part of the
 // name. It ignores fields that are not in the text.
 func (p *Pacman) AddListed(field string, line []byte) {
-	if i := slices.IndexFunc(pacmanLists[:], func(f pacmanField) bool { return f.database == field }); i >= 0 {
-		p.add(i, string(line))
+	i := slices.IndexFunc(pacmanLists[:], func(f pacmanField) bool { return f.database == field })
+	if i >= 0 {
+		p.addValue(i, string(line))
 	}
 }
 
-func (p *Pacman) add(i int, value string) {
+// addValue adds a value to the list at index i of pacmanLists.
+func (p *Pacman) addValue(i int, value string) {
 	if value == "" {
 		return
 	}
@@ -52,7 +55,8 @@ func (p *Pacman) add(i int, value string) {
 
 // Text returns the text for the package. No argument may have a line feed.
 func (p *Pacman) Text(file attest.Digest, name, version, architecture string) []byte {
-	text := appendLine(begin("pacman", file), "pkgname", name)
+	text := beginText("pacman", file)
+	text = appendLine(text, "pkgname", name)
 	text = appendLine(text, "pkgver", version)
 	text = appendLine(text, "arch", architecture)
 	for _, lines := range p.lists {
@@ -62,5 +66,7 @@ func (p *Pacman) Text(file attest.Digest, name, version, architecture string) []
 }
 
 func appendLine(text []byte, name, value string) []byte {
-	return append(append(appendName(text, name), value...), '\n')
+	text = appendName(text, name)
+	text = append(text, value...)
+	return append(text, '\n')
 }

@@ -15,9 +15,9 @@ import (
 // usualSize is enough for most packages, in bytes.
 const usualSize = 320
 
-// begin returns the first line of a text. With the file's digest in it no two files share a text, so
-// a withdrawal, which goes by digest, concerns only one of them.
-func begin(kind string, file attest.Digest) []byte {
+// beginText returns the first line of a text. The line has the file's digest, so that no two files
+// share a text. A withdrawal names a digest, and would otherwise concern every file with that text.
+func beginText(kind string, file attest.Digest) []byte {
 	text := appendName(make([]byte, 0, usualSize), kind)
 	return append(hex.AppendEncode(text, file[:]), '\n')
 }
