@@ -10,8 +10,8 @@ type FileName struct {
 	Architecture string // as the package's format writes it; empty if the name does not say
 }
 
-// ParseFileName reads the name of a package file. It returns false if the name has
-// not the form of any kind of package. Names of source distributions for Python have
+// ParseFileName reads the name of a package file. It returns false if the name does
+// not have the form of any kind of package. Names of source distributions for Python have
 // no form of their own, so they are not recognized.
 func ParseFileName(name string) (FileName, bool) {
 	for end, kind := range fileNameEnds {
@@ -21,8 +21,8 @@ func ParseFileName(name string) (FileName, bool) {
 		}
 		f := FileName{Kind: kind}
 		switch kind {
-		case Deb:
-			f.Name, f.Version, f.Architecture, ok = three(stem, "_", "_")
+		case Deb: // name_version_architecture
+			f.Name, f.Version, f.Architecture, ok = splitDebName(stem)
 		case Pacman: // name-version-release-architecture
 			stem, f.Architecture, _ = cutLast(stem, "-")
 			f.Name, f.Version, ok = cutVersion(stem)
@@ -31,7 +31,8 @@ func ParseFileName(name string) (FileName, bool) {
 			f.Name, f.Version, ok = cutVersion(stem)
 		case Wheel: // name-version[-build]-python-abi-platform
 			parts := strings.Split(stem, "-")
-			if ok = len(parts) == 5 || len(parts) == 6; ok {
+			ok = len(parts) == 5 || len(parts) == 6
+			if ok {
 				f.Name = parts[0]
 				f.Version = parts[1]
 				f.Architecture = parts[len(parts)-1]
@@ -42,10 +43,13 @@ func ParseFileName(name string) (FileName, bool) {
 	return FileName{}, false
 }
 
-func three(s, first, second string) (a, b, c string, ok bool) {
-	a, rest, _ := strings.Cut(s, first)
-	b, c, ok = strings.Cut(rest, second)
-	return a, b, c, ok && c != "" && !strings.Contains(c, second)
+// splitDebName splits name_version_architecture. ok is false if the architecture is missing, or if a
+// further part follows it.
+func splitDebName(stem string) (name, version, architecture string, ok bool) {
+	name, rest, _ := strings.Cut(stem, "_")
+	version, architecture, _ = strings.Cut(rest, "_")
+	ok = architecture != "" && !strings.Contains(architecture, "_")
+	return name, version, architecture, ok
 }
 
 // cutVersion cuts name-version-release before the version.
@@ -62,8 +66,8 @@ func cutLast(s, sep string) (before, after string, ok bool) {
 	return s, "", false
 }
 
-// FullVersion returns the version of a package file with the epoch that the version of
-// its source has, if the two are the same apart from it.
+// FullVersion restores the epoch, which the name of a package file leaves out. It returns the version
+// of the source if that version differs only by its epoch, and otherwise the version of the file.
 func FullVersion(file, source string) string {
 	if withoutEpoch(source) == file {
 		return source

@@ -24,7 +24,7 @@ func SplitVersion(v string) (epoch, upstream, revision string) {
 	return epoch, v, ""
 }
 
-// compareParts compares text and numbers by turns. No number is the number 0.
+// compareParts compares text and numbers by turns. A missing number counts as 0.
 func compareParts(a, b string) int {
 	for a != "" || b != "" {
 		var textA, textB, numberA, numberB string
@@ -32,7 +32,10 @@ func compareParts(a, b string) int {
 		textB, b = cutAt(b, isDigit)
 		numberA, a = cutAt(a, isNoDigit)
 		numberB, b = cutAt(b, isNoDigit)
-		if c := cmp.Or(compareText(textA, textB), compareNumbers(numberA, numberB)); c != 0 {
+		if c := compareText(textA, textB); c != 0 {
+			return c
+		}
+		if c := compareNumbers(numberA, numberB); c != 0 {
 			return c
 		}
 	}
@@ -48,7 +51,7 @@ func compareNumbers(a, b string) int {
 func isDigit(r rune) bool   { return r >= '0' && r <= '9' }
 func isNoDigit(r rune) bool { return !isDigit(r) }
 
-// cutAt cuts s before the first character that ends the part.
+// cutAt cuts s before the first character for which ends returns true.
 func cutAt(s string, ends func(rune) bool) (part, rest string) {
 	if at := strings.IndexFunc(s, ends); at >= 0 {
 		return s[:at], s[at:]
@@ -56,17 +59,19 @@ func cutAt(s string, ends func(rune) bool) (part, rest string) {
 	return s, ""
 }
 
-// compareText sorts a tilde before the end of the text, and letters before all else.
+// compareText compares two texts without digits, character by character.
 func compareText(a, b string) int {
 	for i := range max(len(a), len(b)) {
-		if c := cmp.Compare(weight(a, i), weight(b, i)); c != 0 {
+		if c := cmp.Compare(sortWeight(a, i), sortWeight(b, i)); c != 0 {
 			return c
 		}
 	}
 	return 0
 }
 
-func weight(s string, i int) int {
+// sortWeight returns where dpkg sorts the character at s[i]. A tilde comes first, then the end of the
+// text, then letters, and then all other characters.
+func sortWeight(s string, i int) int {
 	switch {
 	case i >= len(s):
 		return 0

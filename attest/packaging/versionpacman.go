@@ -18,10 +18,11 @@ func ComparePacmanVersions(a, b string) int {
 	return compareSegments(releaseA[1:], releaseB[1:])
 }
 
-// splitPacmanVersion returns the parts of [epoch:]version[-release]. The release begins with
-// its hyphen, because an empty one is not a missing one.
+// splitPacmanVersion returns the parts of [epoch:]version[-release]. The release keeps its hyphen,
+// because pacman treats an empty release differently from a missing release.
 func splitPacmanVersion(v string) (epoch, version, release string) {
-	if digits, rest := cutAt(v, isNoDigit); strings.HasPrefix(rest, ":") {
+	digits, rest := cutAt(v, isNoDigit)
+	if strings.HasPrefix(rest, ":") {
 		epoch, v = digits, rest[1:]
 	}
 	if at := strings.LastIndexByte(v, '-'); at >= 0 {
@@ -30,8 +31,8 @@ func splitPacmanVersion(v string) (epoch, version, release string) {
 	return epoch, v, ""
 }
 
-// compareSegments compares runs of digits and runs of letters. Of the separators between them
-// only the length counts.
+// compareSegments compares runs of digits and runs of letters. For the separators between these runs,
+// pacman compares only the length.
 func compareSegments(a, b string) int {
 	for a != "" && b != "" {
 		var beforeA, beforeB string
@@ -44,8 +45,11 @@ func compareSegments(a, b string) int {
 		if isDigit(rune(a[0])) {
 			ends, compare = isNoDigit, compareNumbers
 		}
+		if c := cmp.Compare(len(beforeA), len(beforeB)); c != 0 {
+			return c
+		}
 		// A number is higher than letters.
-		if c := cmp.Or(cmp.Compare(len(beforeA), len(beforeB)), cmp.Compare(rank(a), rank(b))); c != 0 {
+		if c := cmp.Compare(rankOfRest(a), rankOfRest(b)); c != 0 {
 			return c
 		}
 		var segmentA, segmentB string
@@ -55,12 +59,12 @@ func compareSegments(a, b string) int {
 			return c
 		}
 	}
-	return cmp.Compare(rank(a), rank(b))
+	return cmp.Compare(rankOfRest(a), rankOfRest(b))
 }
 
-// rank orders what is left of two versions by how it begins: letters (1.0rc1), nothing (1.0),
-// anything else (1.0.1).
-func rank(rest string) int {
+// rankOfRest orders the rest of a version by how it begins. Letters are lowest (1.0rc1), then comes
+// an empty rest (1.0), and then anything else (1.0.1).
+func rankOfRest(rest string) int {
 	switch {
 	case rest == "":
 		return 0

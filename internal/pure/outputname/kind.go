@@ -15,11 +15,13 @@ import (
 // refuses a file that has only the name of a pacman package.
 func Kind(q attest.Request, name string, r io.ReaderAt, size int64) string {
 	kind := packaging.KindOf(r, size)
-	switch {
-	case kind != packaging.File || !tagpackage.Applies(q.Recipe):
-	case strings.HasSuffix(name, "."+packaging.Pacman):
+	if kind != packaging.File || !tagpackage.Applies(q.Recipe) {
+		return kind
+	}
+	if strings.HasSuffix(name, "."+packaging.Pacman) {
 		return packaging.Pacman
-	case strings.HasSuffix(name, ".tar.gz") && isNamedSdist(name, r, size):
+	}
+	if strings.HasSuffix(name, ".tar.gz") && isNamedSdist(name, r, size) {
 		return packaging.Sdist
 	}
 	return kind
@@ -28,5 +30,8 @@ func Kind(q attest.Request, name string, r io.ReaderAt, size int64) string {
 // isNamedSdist reports whether an archive has a PKG-INFO at its top, and is named after it.
 func isNamedSdist(name string, r io.ReaderAt, size int64) bool {
 	d, err := packaging.Read(r, size, packaging.Sdist)
-	return err == nil && d.Check(name, attest.Request{Source: d.Source, Version: d.SourceVersion}) == nil
+	if err != nil {
+		return false
+	}
+	return d.Check(name, attest.Request{Source: d.Source, Version: d.SourceVersion}) == nil
 }

@@ -20,7 +20,8 @@ const separator = "@"
 var (
 	// qualified matches SOURCE@VERSION@ARCHITECTURE@NAME. Only NAME can contain the separator.
 	qualified = regexp.MustCompile(`\A([\w.+-]+)@[\w.+~-]+@[\w-]+@([A-Za-z0-9].*)\z`)
-	// afterVersion matches the rest of a name if it does not continue the version, as .1 does after 1.0.
+	// afterVersion matches the rest of a name, unless the rest continues the version. After 1.0, it matches
+	// .zip but not .1.
 	afterVersion = regexp.MustCompile(`\A(\z|[-_.]([A-Za-uw-z]|v[A-Za-z]))`)
 	// anyRelease matches a name that begins with some project and a version with a dot.
 	anyRelease = regexp.MustCompile(`\A(.+?)[-_]v?[0-9]+\.[0-9]`)
@@ -30,10 +31,14 @@ var (
 // Decided returns the name under which rebuilders vote on a file of a request. kind is the result
 // of [Kind]. The result for the same arguments must never change.
 func Decided(q attest.Request, name, kind string) string {
-	if !tagpackage.Applies(q.Recipe) || isUnique(q, name, kind) || IsQualified(name) {
+	if !tagpackage.Applies(q.Recipe) {
+		return name
+	}
+	if isUnique(q, name, kind) || IsQualified(name) {
 		return name
 	}
 	long := strings.Join([]string{q.Source, q.Version, packaging.Architecture(q.Architecture), name}, separator)
+	// The qualified name is usable only if a statement can hold it, and if Short gives the name back.
 	if len(long) > attest.MaxArtifactName || Short(long) != name {
 		return name
 	}
@@ -55,7 +60,8 @@ func isUnique(q attest.Request, name, kind string) bool {
 // namesRelease reports whether a name begins with a source and the whole of a version.
 func namesRelease(name, source, version string) bool {
 	for _, between := range []string{"-", "_", "-v", "_v"} {
-		if rest, ok := strings.CutPrefix(name, source+between+version); ok && afterVersion.MatchString(rest) {
+		rest, ok := strings.CutPrefix(name, source+between+version)
+		if ok && afterVersion.MatchString(rest) {
 			return true
 		}
 	}
@@ -64,20 +70,21 @@ func namesRelease(name, source, version string) bool {
 
 // namesOtherRelease reports whether people would think that a file belongs to another version or
 // project. If such a name were qualified, hello-1.0.tar.gz could get a second content.
-// hello-ubuntu-22.04.zip names no project.
+// In a release of hello, the name hello-ubuntu-22.04.zip does not suggest a project hello-ubuntu.
 func namesOtherRelease(name, source, kind string) bool {
 	m := anyRelease.FindStringSubmatch(name)
 	if m == nil {
 		return false
 	}
+	project := m[1]
 	if strings.HasPrefix(name, source+"-") || strings.HasPrefix(name, source+"_") {
-		return m[1] == source
+		return project == source
 	}
 	return kind == packaging.Executable || archive.MatchString(name)
 }
 
-// DecidedSet returns a copy of a sorted set with the names of [Decided]. A derived value follows its
-// file. The order is kept, so the copy may not be sorted.
+// DecidedSet returns a copy of a sorted set with the names of [Decided]. A derived value is renamed
+// together with its file. The order is kept, so the copy may not be sorted.
 func DecidedSet(q attest.Request, set attest.Artifacts) attest.Artifacts {
 	renamed := make(attest.Artifacts, len(set))
 	for i, a := range set {
@@ -92,7 +99,8 @@ func DecidedSet(q attest.Request, set attest.Artifacts) attest.Artifacts {
 // Split returns the source that a qualified name belongs to, and the short name. For any other name
 // it returns "" and that name.
 func Split(name string) (source, short string) {
-	if !strings.Contains(name, separator) { // as nearly all names of a distribution
+	// Nearly all names in a distribution have no separator, and so need no regular expression.
+	if !strings.Contains(name, separator) {
 		return "", name
 	}
 	if m := qualified.FindStringSubmatch(name); m != nil {

@@ -14,7 +14,10 @@ func Package(name, version string) (packaging.FileName, bool) {
 		return packaging.FileName{}, false
 	}
 	named, usual := packaging.ParseFileName(name)
-	if !usual || named.Version == "v"+version || strings.HasSuffix(named.Version, "-linux") {
+	// Some names that goreleaser writes only look usual. ParseFileName then takes the v of the tag, or the
+	// word linux, for a part of the version.
+	misread := named.Version == "v"+version || strings.HasSuffix(named.Version, "-linux")
+	if !usual || misread {
 		if p, ok := tagpackage.Guess(name, named.Kind, version); ok {
 			return packaging.FileName{Kind: p.Kind, Name: p.Name, Version: p.Version, Architecture: p.Architecture}, true
 		}

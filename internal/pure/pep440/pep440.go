@@ -9,11 +9,16 @@ import (
 // Equal reports whether two versions are the same text, or equal by the rules of Python
 // packages (PEP 440). So 1.2.0-rc.1 equals 1.2rc1, and also Debian's 1.2~rc1.
 func Equal(a, b string) bool {
-	normal, ok := normalVersion(a)
-	other, _ := normalVersion(b)
-	return a == b || ok && normal == other
+	if a == b {
+		return true
+	}
+	normalA, validA := normalVersion(a)
+	normalB, validB := normalVersion(b)
+	return validA && validB && normalA == normalB
 }
 
+// pythonVersion matches a version in lower case. Its groups are the epoch, the release, the kind and the
+// number of a pre-release, the post-release, the development release, and the local version.
 var pythonVersion = regexp.MustCompile(`^v?(?:(\d+)!)?(\d+(?:\.\d+)*)` +
 	`(?:[-_.~]?(alpha|a|beta|b|preview|pre|c|rc)[-_.]?(\d*))?` +
 	`(-\d+|[-_.]?(?:post|rev|r)[-_.]?\d*)?` +
@@ -23,35 +28,49 @@ var pythonVersion = regexp.MustCompile(`^v?(?:(\d+)!)?(\d+(?:\.\d+)*)` +
 // versionParts is a version in a form that compares with ==. A part is empty if it is absent.
 type versionParts struct{ epoch, release, pre, post, dev, local string }
 
+// normalVersion returns the parts of a version, or false if it is not a version by PEP 440.
 func normalVersion(version string) (versionParts, bool) {
 	m := pythonVersion.FindStringSubmatch(strings.ToLower(version))
 	if m == nil {
 		return versionParts{}, false
 	}
-	// number returns the digits at the end of s without leading zeros. None are 0.
-	number := func(s string) string {
-		return "0" + strings.TrimLeft(s[len(strings.TrimRight(s, "0123456789")):], "0")
+	epoch, release, preKind, preNumber, post, dev, local := m[1], m[2], m[3], m[4], m[5], m[6], m[7]
+	v := versionParts{
+		epoch:   normalNumber(epoch),
+		release: normalRelease(release),
+		local:   strings.NewReplacer("-", ".", "_", ".").Replace(local),
 	}
-	release := strings.Split(m[2], ".")
-	for i := range release {
-		release[i] = number(release[i])
-	}
-	for len(release) > 1 && release[len(release)-1] == "0" {
-		release = release[:len(release)-1]
-	}
-	v := versionParts{epoch: number(m[1]), release: strings.Join(release, "."), local: strings.NewReplacer("-", ".", "_", ".").Replace(m[7])}
-	switch m[3] {
+	switch preKind {
 	case "":
 	case "a", "alpha", "b", "beta":
-		v.pre = m[3][:1] + number(m[4])
+		v.pre = preKind[:1] + normalNumber(preNumber)
 	default:
-		v.pre = "rc" + number(m[4])
+		v.pre = "rc" + normalNumber(preNumber)
 	}
-	if m[5] != "" {
-		v.post = number(m[5])
+	if post != "" {
+		v.post = normalNumber(post)
 	}
-	if m[6] != "" {
-		v.dev = number(m[6])
+	if dev != "" {
+		v.dev = normalNumber(dev)
 	}
 	return v, true
+}
+
+// normalRelease returns the same text for equal releases, such as 1.2, 1.02 and 1.2.0.
+func normalRelease(release string) string {
+	numbers := strings.Split(release, ".")
+	for i := range numbers {
+		numbers[i] = normalNumber(numbers[i])
+	}
+	for len(numbers) > 1 && numbers[len(numbers)-1] == "0" {
+		numbers = numbers[:len(numbers)-1]
+	}
+	return strings.Join(numbers, ".")
+}
+
+// normalNumber returns the digits at the end of s with exactly one leading zero, so that the result
+// is never empty. A missing number counts as 0.
+func normalNumber(s string) string {
+	digitsAt := len(strings.TrimRight(s, "0123456789"))
+	return "0" + strings.TrimLeft(s[digitsAt:], "0")
 }

@@ -17,7 +17,7 @@ import (
 // File is a file of a release.
 type File struct {
 	Source, Version string // of the request
-	Name            string // as it is decided, so perhaps qualified
+	Name            string // the decided name, which may be qualified
 	SHA256          attest.Digest
 }
 
@@ -47,7 +47,8 @@ func (f File) String() string {
 	return fmt.Sprintf("the file %s of %s %s", outputname.Short(f.Name), f.Source, f.Version)
 }
 
-// Key is the same for all spellings of a name. Other files can have it too.
+// Key is the same for all spellings of a name. Files of other versions or architectures have the same
+// key too, so compare the files that a key finds with [File.Contradicts].
 type Key struct{ suite, source, short string }
 
 // KeyOf returns the key of a name that a source has in a suite.

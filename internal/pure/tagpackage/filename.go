@@ -22,8 +22,8 @@ var architectures = [][]string{
 }
 
 // FitsName reports whether a file name has the form NAME[_[v]VERSION][_linux]_ARCHITECTURE.KIND, with
-// the package's own values. Each _ may also be a hyphen or a dot. Nothing else is allowed in it: users
-// of gpg, and the signer, see only the name.
+// the package's own values. Each _ may also be a hyphen or a dot. The name may contain nothing else,
+// because the signer and users of gpg see only the name.
 func (p Package) FitsName(file string) (fits, hasVersion bool) {
 	rest, begins := strings.CutPrefix(file, p.Name)
 	rest, ends := strings.CutSuffix(rest, "."+p.Kind)
@@ -41,11 +41,16 @@ func (p Package) FitsName(file string) (fits, hasVersion bool) {
 	if !ok {
 		return false, false
 	}
-	if rest, _ = cutLastPart(rest, "linux"); rest == "" {
+	rest, _ = cutLastPart(rest, "linux")
+	if rest == "" {
 		return true, false
 	}
+	if !isSeparator(rest[0]) {
+		return false, false
+	}
+	// The name may have the package's version without its epoch, or the version as the tag writes it.
 	version := strings.TrimPrefix(rest[1:], "v")
-	fits = isSeparator(rest[0]) && (version == epoch.ReplaceAllString(p.Version, "") || spells(p.Kind, p.Version, version))
+	fits = version == epoch.ReplaceAllString(p.Version, "") || isSpellingOf(p.Kind, p.Version, version)
 	return fits, fits
 }
 
@@ -63,7 +68,11 @@ func HasVersion(file, source, kind string) bool {
 // cutLastPart removes a separator and one of the parts, in any case, from the end of s.
 func cutLastPart(s string, parts ...string) (rest string, found bool) {
 	for _, part := range parts {
-		if at := len(s) - len(part); at > 0 && isSeparator(s[at-1]) && strings.EqualFold(s[at:], part) {
+		at := len(s) - len(part)
+		if at <= 0 {
+			continue
+		}
+		if isSeparator(s[at-1]) && strings.EqualFold(s[at:], part) {
 			return s[:at-1], true
 		}
 	}

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// nativeArchitectures are the names that nfpm writes into each kind of package, for those in file names.
+// nativeArchitectures maps the architecture in a file name to the architecture that nfpm writes into
+// each kind of package.
 var nativeArchitectures = map[string]map[string]string{
 	"deb":  {"x86_64": "amd64", "64bit": "amd64", "aarch64": "arm64", "386": "i386", "armv6": "armhf", "armv7": "armhf", "ppc64le": "ppc64el"},
 	"rpm":  {"amd64": "x86_64", "64bit": "x86_64", "arm64": "aarch64", "386": "i386", "armv6": "armv6hl", "armv7": "armv7hl", "all": "noarch"},
@@ -14,20 +15,26 @@ var nativeArchitectures = map[string]map[string]string{
 }
 
 // Guess returns the name, version and architecture that nfpm gives a package by default, if its file
-// name is as for [Package.FitsName] and has the tag's version. It is for lists; no verdict rests on it.
+// name is as for [Package.FitsName] and has the tag's version. The result only helps people to find
+// a package in a list. No verdict rests on it.
 func Guess(file, kind, tagged string) (Package, bool) {
 	stem, _ := cutLastPart(strings.TrimSuffix(file, "."+kind), "hardfloat", "softfloat")
 	rest, known := cutLastPart(stem, append(slices.Concat(architectures...), "riscv64", "s390x")...)
-	versions := spellings(kind, tagged)
+	versions := spellingsOf(kind, tagged)
 	if !known || versions == nil || nativeArchitectures[kind] == nil {
 		return Package{}, false
 	}
 	architecture := strings.ToLower(stem[len(rest)+1:])
 	rest, _ = cutLastPart(rest, "linux")
 	name, ok := cutLastPart(rest, tagged, "v"+tagged)
-	p := Package{Kind: kind, Name: name, Version: versions[len(versions)-1], Architecture: cmp.Or(nativeArchitectures[kind][architecture], architecture)}
+	p := Package{
+		Kind:         kind,
+		Name:         name,
+		Version:      versions[len(versions)-1],
+		Architecture: cmp.Or(nativeArchitectures[kind][architecture], architecture),
+	}
 	if kind != "deb" {
-		p.Version += "-1"
+		p.Version += "-1" // rpm and pacman require a release, and nfpm's default is 1
 	}
 	return p, ok
 }

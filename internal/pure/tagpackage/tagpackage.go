@@ -1,5 +1,5 @@
 // Package tagpackage says which names and versions the packages of a Git tag may have
-// (docs/spec/what-is-built.md). They are those that nfpm and goreleaser write.
+// (docs/spec/what-is-built.md). These are the names and versions that nfpm and goreleaser write.
 //
 // Rebuilders apply these rules to a package, and the signer to its entry in an index. They are a part
 // of version 2 of the built-in rules, and so must not change.
@@ -33,13 +33,19 @@ type Package struct {
 const pacman = "pkg.tar.zst"
 
 // IsOfSource reports whether the package belongs to a source. nfpm makes each package its own source.
-// Such a package must be named after the real one, as hello-server is.
+// Such a package must be named after the real source, as hello-server is named after hello.
 func (p Package) IsOfSource(source string) bool {
-	return p.Source == source || p.Source == p.Name && strings.HasPrefix(p.Name, source+"-")
+	if p.Source == source {
+		return true
+	}
+	isOwnSource := p.Source == p.Name
+	return isOwnSource && strings.HasPrefix(p.Name, source+"-")
 }
 
 // IsOfVersion reports whether the package was built from the version that a tag names.
-func (p Package) IsOfVersion(tagged string) bool { return spells(p.Kind, p.SourceVersion, tagged) }
+func (p Package) IsOfVersion(tagged string) bool {
+	return isSpellingOf(p.Kind, p.SourceVersion, tagged)
+}
 
 var (
 	epoch = regexp.MustCompile(`\A[0-9]+:`)
@@ -48,17 +54,19 @@ var (
 	numbers   = regexp.MustCompile(`\A0*([0-9]+)(?:\.0*([0-9]+))?(?:\.0*([0-9]+))?\z`)
 )
 
-// spells reports whether a package's version is a tag's.
-func spells(kind, version, tagged string) bool {
+// isSpellingOf reports whether a package's version is one of the ways to write a tag's version. The package
+// may add an epoch, metadata and a revision.
+func isSpellingOf(kind, version, tagged string) bool {
 	version = epoch.ReplaceAllString(version, "")
-	return slices.ContainsFunc(spellings(kind, tagged), func(s string) bool {
+	return slices.ContainsFunc(spellingsOf(kind, tagged), func(s string) bool {
 		rest, ok := strings.CutPrefix(version, s)
 		return ok && additions.MatchString(rest)
 	})
 }
 
-// spellings returns the ways to write a tag's version. In each a pre-release sorts before its release.
-func spellings(kind, tagged string) []string {
+// spellingsOf returns the ways to write a tag's version in a kind of package. In each of these ways, the
+// package manager sorts a pre-release before its release.
+func spellingsOf(kind, tagged string) []string {
 	end := strings.IndexAny(tagged+"+", "-+")
 	release := tagged[:end]
 	rests := []string{tagged[end:]}
@@ -69,13 +77,15 @@ func spellings(kind, tagged string) []string {
 			rests = []string{"~" + pre, "~" + underscored}
 		case strings.IndexFunc(pre, unicode.IsLetter) == 0:
 			rests = []string{underscored}
-		default: // 1.2-1 is not 1.21
+		default:
+			// pacman's pre-releases have no separator, so 1.2-1 would become the different version 1.21.
 			return nil
 		}
 	}
 	var all []string
 	for _, rest := range rests {
 		all = append(all, release+rest)
+		// nfpm writes three numbers without leading zeros, so the tag 1.02 becomes 1.2.0.
 		if m := numbers.FindStringSubmatch(release); m != nil {
 			all = append(all, m[1]+"."+cmp.Or(m[2], "0")+"."+cmp.Or(m[3], "0")+rest)
 		}
@@ -85,7 +95,7 @@ func spellings(kind, tagged string) []string {
 
 // FromTag returns the lowest version that a package of a tag can have.
 func FromTag(kind, tagged string) string {
-	if all := spellings(kind, tagged); all != nil {
+	if all := spellingsOf(kind, tagged); all != nil {
 		return all[0]
 	}
 	return tagged
