@@ -33,7 +33,7 @@ func InEndedLog(path string, isLost func(index int64, fact *translog.Fact) bool)
 	for index := int64(0); ; index++ {
 		fact, err := nextFact(lines)
 		if errors.Is(err, io.EOF) || errors.Is(err, durable.ErrTorn) {
-			return log.result(), nil
+			return log.withoutLifted(), nil
 		}
 		if err != nil {
 			return attest.Lost{}, err
@@ -41,14 +41,14 @@ func InEndedLog(path string, isLost func(index int64, fact *translog.Fact) bool)
 		if fact.Problem != "" {
 			continue
 		}
-		if err := log.learn(fact, isLost(index, fact)); err != nil {
+		if err := log.learnFact(fact, isLost(index, fact)); err != nil {
 			return attest.Lost{}, err
 		}
 	}
 }
 
 // RevocationsInLog returns the OpenPGP signatures of the revocations in a signer's copy of a log.
-// With an error, it returns those before the damage.
+// If the copy is damaged, it returns an error together with the signatures before the damage.
 func RevocationsInLog(path string) (signatures [][]byte, _ error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -70,7 +70,7 @@ func RevocationsInLog(path string) (signatures [][]byte, _ error) {
 	}
 }
 
-// nextFact passes over the lines that have no fact: the head, and checkpoints.
+// nextFact returns the next fact. It skips the lines that have no fact: the head, and checkpoints.
 func nextFact(lines *bufio.Reader) (*translog.Fact, error) {
 	for {
 		data, err := durable.ReadLine(lines, maxLine)
@@ -89,16 +89,17 @@ func nextFact(lines *bufio.Reader) (*translog.Fact, error) {
 	}
 }
 
-// endedLog is what the facts so far say.
+// endedLog collects what the facts that were read so far say.
 type endedLog struct {
 	openings    map[attest.Digest]*translog.OpeningFact // by release
-	files       map[attest.Digest][]attest.Digest       // that were decided, by request
+	files       map[attest.Digest][]attest.Digest       // the decided files, by request
 	lifted      map[attest.Digest]bool
 	withdrawals []*translog.RecordFact
 	found       attest.Lost
 }
 
-func (l *endedLog) learn(f *translog.Fact, isLost bool) error {
+// learnFact takes note of a fact. isLost says that the restored log does not have the fact's entry.
+func (l *endedLog) learnFact(f *translog.Fact, isLost bool) error {
 	switch {
 	case f.Opening != nil:
 		l.openings[f.Statement] = f.Opening
@@ -114,6 +115,7 @@ func (l *endedLog) learn(f *translog.Fact, isLost bool) error {
 		l.found.Names = append(l.found.Names, f.Loss.Names...)
 		l.found.Withdrawals = append(l.found.Withdrawals, f.Loss.Withdrawals...)
 	case f.Record == nil || len(f.Record.Bodies) == 0:
+		// The fact is neither a withdrawal nor a lift.
 	case f.Kind == translog.KindWithdrawal:
 		l.withdrawals = append(l.withdrawals, f.Record)
 	default:
@@ -124,6 +126,8 @@ func (l *endedLog) learn(f *translog.Fact, isLost bool) error {
 	return nil
 }
 
+// learnDecision takes note of the files of every decision, because a later withdrawal may stop them.
+// It keeps their names only if the decision is lost.
 func (l *endedLog) learnDecision(d *translog.DecisionFact, isLost bool) error {
 	o := l.openings[d.Release]
 	if o == nil {
@@ -138,12 +142,14 @@ func (l *endedLog) learnDecision(d *translog.DecisionFact, isLost bool) error {
 	return nil
 }
 
-func (l *endedLog) result() attest.Lost {
+// withoutLifted returns the names and withdrawals that were found, except what the admins have lifted.
+func (l *endedLog) withoutLifted() attest.Lost {
 	all := l.found.Withdrawals
 	for _, record := range l.withdrawals {
-		all = append(all, split(l.itemOf(record))...)
+		all = append(all, splitWithdrawal(l.withdrawalOf(record))...)
 	}
-	result := attest.Lost{Names: slices.DeleteFunc(l.found.Names, func(n Name) bool { return l.lifted[n.ID()] })}
+	isLifted := func(n Name) bool { return l.lifted[n.ID()] }
+	result := attest.Lost{Names: slices.DeleteFunc(l.found.Names, isLifted)}
 	for _, w := range all {
 		if l.lifted[w.ID()] {
 			continue
@@ -160,7 +166,9 @@ func (l *endedLog) result() attest.Lost {
 	return Merge(result)
 }
 
-func (l *endedLog) itemOf(record *translog.RecordFact) attest.LostWithdrawal {
+// withdrawalOf returns a withdrawal with the request and the files that it stops. The next log needs
+// both, because that log may have neither the opening of the release nor its decision.
+func (l *endedLog) withdrawalOf(record *translog.RecordFact) attest.LostWithdrawal {
 	w := attest.LostWithdrawal{Statement: record.Bodies[0], Role: record.Role, By: record.By, OnlyRelease: record.OnlyRelease, Signed: record.Withdrawal}
 	if w.Role == "" { // facts of older programs name no role
 		w.Role = attest.RoleAdmin

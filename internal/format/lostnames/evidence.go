@@ -23,41 +23,43 @@ import (
 
 // InEvidence returns the names in an evidence file: the files of a release, an approved tag, or the
 // packages of the index beside it. A signer of one of the policies must have signed its decision.
-// Nothing else is verified, because the decision's own policy may be lost too, and a name permits nothing.
+// InEvidence verifies nothing else, because the decision's own policy may be lost too. This is safe,
+// because a lost name can only forbid a signature, and never permits one.
 func InEvidence(file string, policies []*policy.Version) ([]Name, error) {
 	data, err := userfile.ReadFile(file, evidence.MaxBundle)
 	if err != nil {
 		return nil, err
 	}
-	switch data = bytes.TrimSpace(data); {
+	data = bytes.TrimSpace(data)
+	switch {
 	case evidence.IsIndex(data) && IsServedEvidence(file):
 		return nil, nil // a repository has the same evidence beside the index
 	case evidence.IsIndex(data):
-		return inIndex(data, policies, strings.TrimSuffix(file, indexformat.EvidenceEnding))
+		return namesInIndex(data, policies, strings.TrimSuffix(file, indexformat.EvidenceEnding))
 	case evidence.IsApproved(data):
-		return inApproved(data, policies)
+		return namesInApproved(data, policies)
 	default:
-		return inRelease(data, policies)
+		return namesInRelease(data, policies)
 	}
 }
 
-// ownDecision parses a decision that a signer of one of the policies has signed.
-func ownDecision[D any](logged *evidence.Sigstore, policies []*policy.Version, parse func([]byte) (D, error)) (none D, _ error) {
-	signed := func(s policy.Party) bool { return logged.Envelope != nil && logged.Envelope.Verify(s.Key) == nil }
+// parseOwnDecision parses a decision that a signer of one of the policies has signed.
+func parseOwnDecision[D any](logged *evidence.Sigstore, policies []*policy.Version, parse func([]byte) (D, error)) (none D, _ error) {
+	hasSigned := func(s policy.Party) bool { return logged.Envelope != nil && logged.Envelope.Verify(s.Key) == nil }
 	for _, v := range slices.Backward(policies) {
-		if slices.ContainsFunc(v.Signers, signed) {
+		if slices.ContainsFunc(v.Signers, hasSigned) {
 			return parse(logged.Envelope.Payload)
 		}
 	}
 	return none, errors.New("no signer of this installation has signed its decision; if the signer has got a new key since the backup, add --trust")
 }
 
-func inRelease(data []byte, policies []*policy.Version) (names []Name, _ error) {
+func namesInRelease(data []byte, policies []*policy.Version) (names []Name, _ error) {
 	b, err := evidence.Parse(data)
 	if err != nil {
 		return nil, err
 	}
-	d, err := ownDecision(b.Decision, policies, attest.ParseDecision)
+	d, err := parseOwnDecision(b.Decision, policies, attest.ParseDecision)
 	if err != nil {
 		return nil, err
 	}
@@ -74,24 +76,24 @@ func inRelease(data []byte, policies []*policy.Version) (names []Name, _ error) 
 	return names, nil
 }
 
-func inApproved(data []byte, policies []*policy.Version) ([]Name, error) {
+func namesInApproved(data []byte, policies []*policy.Version) ([]Name, error) {
 	b, err := evidence.ParseApproved(data)
 	if err != nil {
 		return nil, err
 	}
-	d, err := ownDecision(b.Decision, policies, attest.ParseApprovedDecision)
+	d, err := parseOwnDecision(b.Decision, policies, attest.ParseApprovedDecision)
 	if err != nil {
 		return nil, err
 	}
 	return OfApproval(d.Approved()), nil
 }
 
-func inIndex(data []byte, policies []*policy.Version, indexFile string) (names []Name, _ error) {
+func namesInIndex(data []byte, policies []*policy.Version, indexFile string) (names []Name, _ error) {
 	b, err := evidence.ParseIndex(data)
 	if err != nil {
 		return nil, err
 	}
-	d, err := ownDecision(b.Decision, policies, attest.ParseIndexDecision)
+	d, err := parseOwnDecision(b.Decision, policies, attest.ParseIndexDecision)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +112,8 @@ func inIndex(data []byte, policies []*policy.Version, indexFile string) (names [
 		}
 		return f, err
 	}
-	suites := append([]string{d.Suite}, rules.Also...) // it does not say in which a package was decided
+	// The index does not say in which suite a package was decided, so the name is taken in each of them.
+	suites := append([]string{d.Suite}, rules.Also...)
 	err = index.Read(open, rules.MayMiss, func(e repoindex.Entry) error {
 		for _, suite := range suites {
 			names = append(names, Name{Suite: suite, Name: path.Base(e.File), SHA256: e.SHA256})
@@ -140,6 +143,7 @@ func indexRules(b *evidence.IndexBundle, d attest.IndexDecision) (*policy.Index,
 	return suite.Index(d.Index)
 }
 
+// readIndex reads the index file that a decision is about. It refuses a file with another digest.
 func readIndex(file string, rules *policy.Index, d attest.IndexDecision) (*indexfile.Index, error) {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {

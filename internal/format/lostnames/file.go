@@ -14,14 +14,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// LostFile has what a restore has found. A coordinator has it beside its pinned policy, and a signer
-// in its state directory.
+// LostFile is the name of the file with the names and withdrawals that a restore has found. A coordinator
+// has the file beside its pinned policy, and a signer in its state directory.
 const LostFile = "lost.json"
 
 // pageBytes keeps a page well below the limits of a statement and of a message.
 const pageBytes = 256 << 10
 
-// ReadLost returns what [AddLost] has stored in a directory. Most have nothing.
+// ReadLost returns what [AddLost] has stored in a directory. Without a restore there is no such file, and
+// the result is empty.
 func ReadLost(directory string) (attest.Lost, error) {
 	path := filepath.Join(directory, LostFile)
 	var lost attest.Lost
@@ -35,7 +36,7 @@ func ReadLost(directory string) (attest.Lost, error) {
 	return lost, nil
 }
 
-// AddLost adds to the file in a directory.
+// AddLost adds names and withdrawals to the [LostFile] in a directory.
 func AddLost(directory string, lost attest.Lost) error {
 	if lost.Len() == 0 {
 		return nil
@@ -55,8 +56,8 @@ func AddLost(directory string, lost attest.Lost) error {
 	return durable.Install(filepath.Join(directory, LostFile), data, fileMode)
 }
 
-// Merge returns each item once. It leaves out names that no release or tag can have, as an index may
-// list them.
+// Merge joins lists, and returns each item once. It leaves out names that no release or tag can have,
+// because an index may list files with such names.
 func Merge(lists ...attest.Lost) (all attest.Lost) {
 	names := map[Name]bool{}
 	withdrawals := map[attest.Digest]int{} // the place of each ID
@@ -73,7 +74,7 @@ func Merge(lists ...attest.Lost) (all attest.Lost) {
 			case !known:
 				withdrawals[w.ID()] = len(all.Withdrawals)
 				all.Withdrawals = append(all.Withdrawals, w)
-			case w.Signed != nil:
+			case w.Signed != nil: // prefer the copy with the signed statement, which has the reason
 				all.Withdrawals[i] = w
 			}
 		}
@@ -85,14 +86,14 @@ func Merge(lists ...attest.Lost) (all attest.Lost) {
 func Pages(lost attest.Lost) iter.Seq[attest.Lost] {
 	return func(yield func(attest.Lost) bool) {
 		for rest := lost.Withdrawals; len(rest) > 0; {
-			n := fitting(rest)
+			n := countFitting(rest)
 			if !yield(attest.Lost{Withdrawals: rest[:n]}) {
 				return
 			}
 			rest = rest[n:]
 		}
 		for rest := lost.Names; len(rest) > 0; {
-			n := fitting(rest)
+			n := countFitting(rest)
 			if !yield(attest.Lost{Names: rest[:n]}) {
 				return
 			}
@@ -101,13 +102,16 @@ func Pages(lost attest.Lost) iter.Seq[attest.Lost] {
 	}
 }
 
-// fitting returns how many of the first items fit into a page, at least one.
-func fitting[T any](items []T) int {
+// countFitting returns how many of the first items fit into a page, at least one.
+func countFitting[T any](items []T) int {
 	size := 0
 	for i, item := range items {
 		data, _ := json.Marshal(item) // the statement refuses an item that cannot be encoded
 		size += len(data)
-		if i > 0 && size > pageBytes || i == attest.MaxLostItems {
+		if i > 0 && size > pageBytes {
+			return i
+		}
+		if i == attest.MaxLostItems {
 			return i
 		}
 	}

@@ -33,7 +33,7 @@ const (
 // Name is what the name of a file or a tag stands for.
 type Name = attest.LostName
 
-// key is unique as in the log: a file name in its suite, a tag name in its project.
+// key identifies a name as the log does. A file name is unique in its suite, and a tag name in its project.
 type key struct{ suite, project, name string }
 
 func keyOf(n Name) key {
@@ -66,7 +66,7 @@ type Set struct {
 	byKey map[key][]Name // a withdrawn tag can be followed by another
 }
 
-// Read returns the names in a signer's state directory. Most have none.
+// Read returns the names in a signer's state directory. If there is no such file, the set is empty.
 func Read(directory string) (Set, error) {
 	path := filepath.Join(directory, FileName)
 	var names []Name
@@ -82,7 +82,7 @@ func Read(directory string) (Set, error) {
 	return s, nil
 }
 
-// Add adds names to those in the state directory of a signer that is stopped.
+// Add adds names to the file in a signer's state directory. The signer must be stopped.
 func Add(directory string, names []Name) error {
 	if len(names) == 0 {
 		return nil
@@ -119,8 +119,9 @@ func (s *Set) Add(names ...Name) {
 // All returns the names in the order in which they were added.
 func (s Set) All() []Name { return slices.Clone(s.all) }
 
-// known returns what a name stands for by the set and by the log, unless the admins have lifted that.
-func (s Set) known(log *translog.Follower, n Name) []Name {
+// findLost returns the lost names with the same key as n, from the log and from the set. It leaves out
+// the names that the admins have lifted.
+func (s Set) findLost(log *translog.Follower, n Name) []Name {
 	lifted := func(lost Name) bool { return log.Lifted(lost.ID()) }
 	return slices.DeleteFunc(slices.Concat(log.LostNames(n), s.byKey[keyOf(n)]), lifted)
 }
@@ -130,13 +131,15 @@ func (s Set) CheckName(log *translog.Follower, suite, source, name string, sha25
 	if err := log.CheckName(suite, source, name, sha256); err != nil {
 		return err
 	}
+	// A decision in the log takes precedence over lost names. A lost name may come from an index with the
+	// rule report, which can list other content than was decided.
 	if _, decided := log.DecidedFile(suite, name); decided {
-		return nil // an index with the rule report may have listed other content
+		return nil
 	}
 	// A release's status hides digests, so the advice says where the ID is.
 	const lost = "(signed before a restore); publish it under another name or version, or, if that is false, " +
 		"have the admins lift the ID in the signer's log: reprosign withdraw lift"
-	for _, n := range s.known(log, Name{Suite: suite, Name: name}) {
+	for _, n := range s.findLost(log, Name{Suite: suite, Name: name}) {
 		switch {
 		case n.Source != "" && n.Source != source:
 			return fmt.Errorf("file name %s %w, %s %s %v", name, translog.ErrNameSource, n.Source, lost, n.ID())
@@ -152,8 +155,12 @@ func (s Set) CheckTag(log *translog.Follower, a attest.SigningApproval) error {
 	if a.Kind != attest.ApprovedTag {
 		return nil
 	}
-	for _, n := range s.known(log, ofTag(a)) {
-		if _, withdrawn := log.WithdrawnFile(n.SHA256); !withdrawn && n.SHA256 != a.SHA256 {
+	for _, n := range s.findLost(log, ofTag(a)) {
+		_, withdrawn := log.WithdrawnFile(n.SHA256)
+		if withdrawn {
+			continue // the withdrawal of a text frees the name of its tag
+		}
+		if n.SHA256 != a.SHA256 {
 			return fmt.Errorf("%w: %s was signed with other content before a restore; choose another name, or have an admin withdraw file %s",
 				translog.ErrTagTaken, a.Subject(), n.SHA256)
 		}

@@ -27,7 +27,7 @@ func IsNotices(file string) bool {
 }
 
 // InNotices returns the withdrawals in a repository's notices that an admin or a publisher of one of
-// the policies has signed. The error says which others it has left out.
+// the policies has signed. It leaves out all other withdrawals, and names them in the error.
 func InNotices(file string, policies []*policy.Version) ([]attest.LostWithdrawal, error) {
 	data, err := userfile.ReadFile(file, repoevidence.MaxNotices)
 	if err != nil {
@@ -40,17 +40,18 @@ func InNotices(file string, policies []*policy.Version) ([]attest.LostWithdrawal
 	var all []attest.LostWithdrawal
 	var refused []error
 	for _, notice := range notices.Withdrawals {
-		w, err := inNotice(notice, policies)
+		w, err := withdrawalInNotice(notice, policies)
 		if err != nil {
 			refused = append(refused, fmt.Errorf("withdrawal %s: %w", notice.Statement.Digest().Short(), err))
 			continue
 		}
-		all = append(all, split(w)...)
+		all = append(all, splitWithdrawal(w)...)
 	}
 	return all, errors.Join(refused...)
 }
 
-func inNotice(notice repoevidence.Withdrawal, policies []*policy.Version) (attest.LostWithdrawal, error) {
+// withdrawalInNotice verifies a withdrawal, and returns it with the request and the files that it stops.
+func withdrawalInNotice(notice repoevidence.Withdrawal, policies []*policy.Version) (attest.LostWithdrawal, error) {
 	w, err := OpenWithdrawal(notice.Statement, policies)
 	if err != nil {
 		return attest.LostWithdrawal{}, fmt.Errorf("%w; if its author has got a new key since the backup, add --trust", err)
@@ -72,7 +73,7 @@ func inNotice(notice repoevidence.Withdrawal, policies []*policy.Version) (attes
 		return lost, nil
 	}
 	for _, e := range notice.Decisions {
-		d, err := ownDecision(&evidence.Sigstore{Envelope: e}, policies, attest.ParseDecision)
+		d, err := parseOwnDecision(&evidence.Sigstore{Envelope: e}, policies, attest.ParseDecision)
 		if err != nil {
 			return attest.LostWithdrawal{}, err
 		}
@@ -90,16 +91,17 @@ func inNotice(notice repoevidence.Withdrawal, policies []*policy.Version) (attes
 func OpenWithdrawal(e *attest.Envelope, policies []*policy.Version) (w attest.Withdrawal, err error) {
 	err = errors.New("no policy is known")
 	for _, v := range slices.Backward(policies) {
-		if w, err = attest.OpenWithdrawal(e, v.AuthorKey); err == nil {
+		w, err = attest.OpenWithdrawal(e, v.AuthorKey)
+		if err == nil {
 			break
 		}
 	}
 	return w, err
 }
 
-// split sorts the files of a withdrawal, so that it has the same ID wherever it was found. It returns
-// several items if one cannot hold all files.
-func split(w attest.LostWithdrawal) (items []attest.LostWithdrawal) {
+// splitWithdrawal returns a withdrawal as one item, or as several items if it has too many files. It
+// sorts the files, so that the withdrawal has the same ID wherever it was found.
+func splitWithdrawal(w attest.LostWithdrawal) (items []attest.LostWithdrawal) {
 	if len(w.Files) == 0 {
 		return []attest.LostWithdrawal{w}
 	}
