@@ -13,8 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// BlockFile beside the settings keeps the services of a machine from starting: they may continue
-// on another one, or be restored only in part. A coordinator also looks beside its private database.
+// BlockFile is a file beside the settings that keeps the services of a machine from starting. The
+// services may have moved to another machine, or be restored only in part. A coordinator also looks for
+// the file beside its private database.
 const BlockFile = "blocked.txt"
 
 // Block makes [CheckBlocked] fail for a directory. The reason is for a person,

@@ -36,8 +36,8 @@ func GenerateKey(alg attest.Algorithm) (crypto.Signer, error) {
 	}
 }
 
-// PublicKey returns the public key of a private key, with a name. The algorithm tells a
-// witness's key from others: both are Ed25519.
+// PublicKey returns the public key of a private key, with a name. The caller gives the
+// algorithm, because a witness's key is an Ed25519 key like the keys of other parties.
 func PublicKey(alg attest.Algorithm, name string, private crypto.Signer) (attest.VerifierKey, error) {
 	if alg == attest.Cosignature {
 		key, err := attest.NewCosigningKey(name, private)
@@ -64,18 +64,20 @@ func LoadPartyKey(path, name string) (attest.SigningKey, error) {
 	return loadKey(path, name, LoadPrivateKey, attest.NewSigningKey)
 }
 
-func loadKey(path, name string, load func(string) (crypto.Signer, error), named func(string, crypto.Signer) (attest.SigningKey, error)) (attest.SigningKey, error) {
+// loadKey reads a private key with load, and gives it its name with addName.
+func loadKey(path, name string, load func(string) (crypto.Signer, error), addName func(string, crypto.Signer) (attest.SigningKey, error)) (attest.SigningKey, error) {
 	private, err := load(path)
 	if err != nil {
 		return attest.SigningKey{}, fmt.Errorf("loading the key of %q: %w", name, err)
 	}
-	key, err := named(name, private)
+	key, err := addName(name, private)
 	if err != nil {
 		return attest.SigningKey{}, fmt.Errorf("loading the key of %q from %s: %w", name, path, err)
 	}
 	return key, nil
 }
 
+// loadFileKey is [OpenKey] for a key that must be in a file. It refuses a key in ssh-agent.
 func loadFileKey(path string) (crypto.Signer, error) {
 	key, err := OpenKey(path)
 	if _, inAgent := key.(*sshagent.Key); inAgent {
@@ -105,10 +107,14 @@ func LoadPrivateKey(path string) (crypto.Signer, error) {
 // the agent. Such a file may have any mode.
 func ReadKeyFile(path string) (secret []byte, held *sshagent.Key, err error) {
 	data, err := readCleaned(path, sshagent.IsPublicKey)
-	if err != nil || !sshagent.IsPublicKey(data) {
-		return data, nil, err
+	if err != nil {
+		return nil, nil, err
 	}
-	if held, err = sshagent.Select(data, os.Getenv(sshagent.SocketVariable)); err != nil {
+	if !sshagent.IsPublicKey(data) {
+		return data, nil, nil
+	}
+	held, err = sshagent.Select(data, os.Getenv(sshagent.SocketVariable))
+	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return nil, held, nil
@@ -118,7 +124,8 @@ func ReadKeyFile(path string) (secret []byte, held *sshagent.Key, err error) {
 // It does not read a pipe, which can be read only once.
 func AgentKey(path string) *sshagent.Key {
 	file, _ := SecretFile(path)
-	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+	info, err := os.Stat(file)
+	if err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
 	secret, held, _ := ReadKeyFile(path)
@@ -138,13 +145,14 @@ func OpenKey(path string) (crypto.Signer, error) {
 	}
 	defer clear(data)
 	block, rest := pem.Decode(data)
-	if block == nil || block.Type != pemType || len(block.Headers) != 0 || len(bytes.TrimSpace(rest)) != 0 {
+	// A block with headers is encrypted.
+	if !isOnlyBlock(block, rest, pemType) || len(block.Headers) != 0 {
 		return nil, notAKey(path, data, block)
 	}
 	defer clear(block.Bytes)
 	private, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		// The parser's error may describe the key's bytes.
+		// The parser's error is left out, because it may describe the key's bytes.
 		return nil, fmt.Errorf("%s contains no PKCS#8 key", path)
 	}
 	signer, ok := private.(crypto.Signer)
@@ -154,7 +162,16 @@ func OpenKey(path string) (crypto.Signer, error) {
 	return signer, nil
 }
 
-// notAKey says what a file is that people take for a private key, and what to do.
+// isOnlyBlock reports whether [pem.Decode] has found a block of this type, and nothing after it.
+func isOnlyBlock(block *pem.Block, rest []byte, blockType string) bool {
+	if block == nil || block.Type != blockType {
+		return false
+	}
+	return len(bytes.TrimSpace(rest)) == 0
+}
+
+// notAKey returns the error for a file that is not a usable private key. If people often mistake
+// such a file for a key, the error says what the file is, and what to do.
 func notAKey(path string, data []byte, block *pem.Block) error {
 	const advice = "create a key with reprosign keygen"
 	is := ""
@@ -206,7 +223,7 @@ func LoadPublicKey(path, name string) (attest.VerifierKey, error) {
 		return attest.VerifierKey{}, fmt.Errorf("loading the public key of %q: %w", name, err)
 	}
 	block, rest := pem.Decode(data)
-	if block == nil || block.Type != publicPEMType || len(bytes.TrimSpace(rest)) != 0 {
+	if !isOnlyBlock(block, rest, publicPEMType) {
 		return attest.VerifierKey{}, fmt.Errorf("loading the public key of %q: %s is not one PEM block of type %q", name, path, publicPEMType)
 	}
 	public, err := x509.ParsePKIXPublicKey(block.Bytes)

@@ -57,8 +57,8 @@ func Load[T any](s Source, defaults T) (T, error) {
 	return cfg, nil
 }
 
-// expandHome replaces the ~ at the beginning of a path, as a shell does: in a file, and in a
-// flag such as --key=~/key.pem, no shell does it.
+// expandHome replaces the ~ at the beginning of a path, as a shell does. No shell does this for a path
+// in a file, or in a flag such as --key=~/key.pem.
 func expandHome(v reflect.Value, environ []string) error {
 	switch v.Kind() {
 	case reflect.String:
@@ -110,7 +110,7 @@ func loadFile(path string, into any) error {
 		}
 		return fmt.Errorf("reading the configuration: %w", errors.Join(all...))
 	case errors.As(err, &broken):
-		// Not the library's long form, which quotes lines: they may hold a secret.
+		// The library's long message is not used, because it quotes lines, which may hold a secret.
 		line, _ := broken.Position()
 		return fmt.Errorf("reading the configuration: %s:%d: %s", path, line, strings.TrimPrefix(broken.Error(), "toml: "))
 	case err != nil:

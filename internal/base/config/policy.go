@@ -9,19 +9,19 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// LoadPolicy reads the policy that a process trusts from the start, the pinned policy. It is the newest of
-// the chain. The file is a signed policy, or a trust file, which may have the policies before it. A process
-// uses the witnesses of its policies, and ignores the witnesses in a trust file.
+// LoadPolicy reads the pinned policy, which a process trusts from the start. The pinned policy is the
+// newest policy of the returned chain. The file is a signed policy, or a trust file, which may also have
+// earlier policies. A process uses the witnesses of its policies, and ignores the witnesses in a trust file.
 func LoadPolicy(path string) (*policy.Chain, error) {
 	data, err := userfile.ReadText(path, evidence.MaxTrust+userfile.MaxSpaces)
 	if err != nil {
 		return nil, fmt.Errorf("reading the pinned policy: %w", err)
 	}
-	// A draft is not parsed, so that the signer runs no YAML parser.
-	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) && bytes.Contains(data, []byte("admins:")) {
+	if looksLikeDraft(data) {
 		return nil, fmt.Errorf("pinned policy %s: it is not signed; the admins sign it with reprosign policy sign", path)
 	}
-	if data, err = userfile.CanonicalJSON(data); err != nil {
+	data, err = userfile.CanonicalJSON(data)
+	if err != nil {
 		return nil, fmt.Errorf("pinned policy %s: %w", path, err)
 	}
 	trust, err := evidence.ParseTrust(data)
@@ -33,4 +33,11 @@ func LoadPolicy(path string) (*policy.Chain, error) {
 		return nil, fmt.Errorf("pinned policy %s: %w", path, err)
 	}
 	return chain, nil
+}
+
+// looksLikeDraft reports whether a file seems to be an unsigned policy in YAML. It does not parse the
+// file, so that the signer runs no YAML parser.
+func looksLikeDraft(data []byte) bool {
+	isJSON := bytes.HasPrefix(bytes.TrimSpace(data), []byte("{"))
+	return !isJSON && bytes.Contains(data, []byte("admins:"))
 }

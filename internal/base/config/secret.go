@@ -23,7 +23,7 @@ const (
 	credentialsDirectory = "CREDENTIALS_DIRECTORY"
 
 	ownerOnly    os.FileMode = 0o077 // bits that a secret file must not have
-	notForOthers os.FileMode = 0o007 // the same for a credential
+	notForOthers os.FileMode = 0o007 // bits that a systemd credential must not have
 )
 
 // ReadSecretFile returns the content of a file with a key, a seed or the like; see [secrettext.Clean].
@@ -40,6 +40,7 @@ func ReadPassphraseFile(path string) ([]byte, error) { return readSecret(path, n
 
 func neverPublic([]byte) bool { return false }
 
+// readCleaned is [readSecret] followed by [secrettext.Clean].
 func readCleaned(path string, isPublic func([]byte) bool) ([]byte, error) {
 	saved, err := readSecret(path, isPublic)
 	if err != nil {
@@ -53,12 +54,13 @@ func readCleaned(path string, isPublic func([]byte) bool) ([]byte, error) {
 	return text, nil
 }
 
-// readSecret returns a file as it was saved. Others may read one whose content is public.
+// readSecret returns a file as it was saved. It refuses a file that other users can access, unless
+// isPublic says that the content is no secret.
 func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 	forbidden := ownerOnly
 	if strings.HasPrefix(path, credentialScheme) {
-		// systemd lets the unit's user in by an access list, which shows as
-		// group bits; the directory is closed to everybody else.
+		// systemd gives the unit's user access through an access list, which appears in the mode as group
+		// bits. These bits are harmless, because nobody else can enter the directory.
 		forbidden = notForOthers
 	}
 	path, err := SecretFile(path)
@@ -70,12 +72,13 @@ func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 		return nil, fmt.Errorf("reading a secret: %w", err)
 	}
 	defer f.Close()
-	// Of the open file, so that nobody can put another in its place meanwhile.
+	// The checks use the open file and not its path, so that nobody can swap the file before it is read.
 	info, err := f.Stat()
 	if err != nil {
 		return nil, fmt.Errorf("reading a secret: %w", err)
 	}
-	if !info.Mode().IsRegular() && info.Mode()&os.ModeNamedPipe == 0 {
+	isPipe := info.Mode()&os.ModeNamedPipe != 0
+	if !info.Mode().IsRegular() && !isPipe {
 		return nil, fmt.Errorf("reading a secret: %s is not a regular file", path)
 	}
 	data, err := io.ReadAll(io.LimitReader(f, MaxSecret+1))
@@ -85,7 +88,9 @@ func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 	if len(data) > MaxSecret {
 		return nil, fmt.Errorf("reading a secret: %s has more than %d bytes", path, MaxSecret)
 	}
-	if mode := info.Mode().Perm(); mode&forbidden != 0 && !isPublic(secrettext.Clean(data)) {
+	mode := info.Mode().Perm()
+	isExposed := mode&forbidden != 0
+	if isExposed && !isPublic(secrettext.Clean(data)) {
 		clear(data)
 		return nil, fmt.Errorf("reading a secret: %s has mode %04o, others can read it: replace the secret, or if you are sure that nobody has read it, run chmod 600 %s", path, mode, path)
 	}
@@ -95,7 +100,7 @@ func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 	return data, nil
 }
 
-// ReadOptionalSecret is [ReadPassphraseFile] for a secret that there need not be. It returns nil for an
+// ReadOptionalSecret is [ReadPassphraseFile] for a secret that may be absent. It returns nil for an
 // empty path and for an empty file.
 func ReadOptionalSecret(path string) ([]byte, error) {
 	if path == "" {
@@ -124,14 +129,23 @@ func SecretFile(path string) (string, error) {
 	if dir == "" {
 		return "", fmt.Errorf("reading %s: systemd passed no credentials; the unit needs LoadCredential=%s:/path", path, id)
 	}
-	if id == "" || id != filepath.Base(id) || id == "." || id == ".." {
+	// The name must not lead out of the directory of the credentials.
+	if !isFileName(id) {
 		return "", fmt.Errorf("reading %s: the name of a credential must not contain a slash", path)
 	}
 	return filepath.Join(dir, id), nil
 }
 
-// CheckSecretFlag fails if a value of a flag that takes the file of a secret names no file. The error
-// does not repeat the value, which may be the secret itself. Empty values and credentials pass.
+// isFileName reports whether name is the name of a file directly in a directory.
+func isFileName(name string) bool {
+	if name == "" || name == "." || name == ".." {
+		return false
+	}
+	return name == filepath.Base(name)
+}
+
+// CheckSecretFlag checks a flag that takes the file of a secret. It fails if a value names no file. The
+// error does not repeat the value, which may be the secret itself. Empty values and credentials pass.
 func CheckSecretFlag(flag string, values ...string) error {
 	for i, path := range values {
 		if path == "" || path == "-" || strings.HasPrefix(path, credentialScheme) {

@@ -44,10 +44,12 @@ func settingsOf(into any) ([]setting, error) {
 	if v.Kind() != reflect.Struct {
 		return nil, fmt.Errorf("configuration is a %v, must be a struct", v.Type())
 	}
-	return walk(v, "", false), nil
+	return settingsInStruct(v, "", false), nil
 }
 
-func walk(v reflect.Value, path string, secret bool) []setting {
+// settingsInStruct lists the settings of a struct, and of the structs in it. Their keys begin with path.
+// If secret is true, all of them are secrets.
+func settingsInStruct(v reflect.Value, path string, secret bool) []setting {
 	var all []setting
 	for i := range v.NumField() {
 		field := v.Type().Field(i)
@@ -56,7 +58,7 @@ func walk(v reflect.Value, path string, secret bool) []setting {
 			continue
 		}
 		if field.Anonymous && name == "" { // as in TOML, its settings belong to the outer struct
-			all = append(all, walk(v.Field(i), path, secret)...)
+			all = append(all, settingsInStruct(v.Field(i), path, secret)...)
 			continue
 		}
 		if name == "" {
@@ -67,10 +69,10 @@ func walk(v reflect.Value, path string, secret bool) []setting {
 			secret: secret || field.Tag.Get("secret") == "true", value: v.Field(i),
 		}
 		switch {
-		case s.scalar():
+		case s.hasTextForm():
 			all = append(all, s)
 		case s.value.Kind() == reflect.Struct:
-			all = append(all, walk(s.value, s.key+".", s.secret)...)
+			all = append(all, settingsInStruct(s.value, s.key+".", s.secret)...)
 		}
 	}
 	return all
@@ -93,7 +95,8 @@ func (s setting) unmarshaler() (encoding.TextUnmarshaler, bool) {
 	return u, ok
 }
 
-func (s setting) scalar() bool {
+// hasTextForm reports whether a variable or a flag can give the value.
+func (s setting) hasTextForm() bool {
 	_, text := s.unmarshaler()
 	return text || s.isBool() || s.isList() || s.value.Kind() == reflect.String || s.value.CanInt()
 }
@@ -113,7 +116,8 @@ func (s setting) set(text string) error {
 	case s.isList():
 		list := reflect.MakeSlice(s.value.Type(), 0, 1)
 		for item := range strings.SplitSeq(text, ",") {
-			if item = strings.TrimSpace(item); item != "" {
+			item = strings.TrimSpace(item)
+			if item != "" {
 				list = reflect.Append(list, reflect.ValueOf(item).Convert(s.value.Type().Elem()))
 			}
 		}
@@ -154,7 +158,7 @@ const masked = "(set, not shown)"
 
 // Effective returns the settings as TOML, with secrets masked.
 func Effective[T any](cfg T) (string, error) {
-	settings, err := settingsOf(&cfg) // a copy: masking must not reach the caller's
+	settings, err := settingsOf(&cfg) // cfg is a copy, so masking does not change the caller's settings
 	if err != nil {
 		return "", err
 	}

@@ -37,13 +37,17 @@ func InstallDirectoryIn(root *os.Root, name string, mode fs.FileMode) error {
 
 func installDirectory(t tree, name string, mode fs.FileMode) error {
 	err := t.Mkdir(name, mode)
-	if parent := filepath.Dir(name); errors.Is(err, fs.ErrNotExist) && parent != name {
-		if err = installDirectory(t, parent, mode); err == nil {
+	parent := filepath.Dir(name)
+	if errors.Is(err, fs.ErrNotExist) && parent != name {
+		err = installDirectory(t, parent, mode)
+		if err == nil {
 			err = t.Mkdir(name, mode)
 		}
 	}
 	if err != nil {
-		if info, _ := t.Stat(name); info == nil || !info.IsDir() {
+		// The error does not matter if the directory exists. Another process may just have created it.
+		info, _ := t.Stat(name)
+		if info == nil || !info.IsDir() {
 			return err
 		}
 		return nil
@@ -55,8 +59,8 @@ func installDirectory(t tree, name string, mode fs.FileMode) error {
 	return errors.Join(setMode(dir, mode), dir.Close())
 }
 
-// SyncDirectory returns when the disk has which files are in a directory, and which
-// are not any more.
+// SyncDirectory returns when the entries of a directory are on the disk. A crash can then no longer
+// undo the creation, renaming or removal of a file in it.
 func SyncDirectory(dir string) error { return syncDirectory(host{}, dir) }
 
 func syncDirectory(t tree, name string) error {
@@ -65,9 +69,10 @@ func syncDirectory(t tree, name string) error {
 		return err
 	}
 	defer dir.Close()
-	// EINVAL comes from file systems that cannot do it, such as the shared folders of virtual machines.
-	if err := dir.Sync(); !errors.Is(err, syscall.EINVAL) {
-		return err
+	err = dir.Sync()
+	if errors.Is(err, syscall.EINVAL) {
+		// Some file systems cannot sync a directory, such as the shared folders of virtual machines.
+		return nil
 	}
-	return nil
+	return err
 }

@@ -15,7 +15,7 @@ func HardLink(path, file string) error {
 	}
 	dir, name := filepath.Split(path)
 	partial := dir + partialName(name)
-	_ = os.Remove(partial) // what a crash has left; if it stays, Link says so
+	_ = os.Remove(partial) // a crash may have left this name; if it cannot be removed, Link fails
 	if err := os.Link(file, partial); err != nil {
 		return err
 	}

@@ -9,19 +9,19 @@ import (
 )
 
 var (
-	// ErrTorn says that the last line of a file has no end: whoever wrote it was interrupted.
+	// ErrTorn says that the last line of a file has no line feed, because its writer was interrupted.
 	ErrTorn = errors.New("incomplete last line")
-	// ErrTooLong says that a line is longer than any that was written.
+	// ErrTooLong says that a line is longer than any line that the writer writes.
 	ErrTooLong = errors.New("line too long")
 )
 
-// ReadLine returns the next line with its end. Behind the last line the error is
-// [io.EOF], or [ErrTorn] if something is left there. A line of more than about most
-// bytes is [ErrTooLong]. The line is valid until the next read.
+// ReadLine returns the next line with its line feed. After the last line, the error is [io.EOF], or
+// [ErrTorn] if bytes without a line feed follow. For a line of more than about most bytes, the error
+// is [ErrTooLong]. The line is valid until the next read.
 func ReadLine(r *bufio.Reader, most int) ([]byte, error) {
 	line, err := r.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
-		line = bytes.Clone(line)
+		line = bytes.Clone(line) // the next read overwrites the reader's buffer
 		for errors.Is(err, bufio.ErrBufferFull) {
 			if len(line) > most {
 				return nil, fmt.Errorf("%w: more than %d bytes", ErrTooLong, most)

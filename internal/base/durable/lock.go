@@ -20,7 +20,7 @@ var ErrInUse = errors.New("in use by another process")
 // this leaves nothing behind that root could own.
 const Directory = fs.ModeDir
 
-// Locked is a file that one process has open alone. The kernel releases it if the process dies.
+// Locked is an open file that this process has locked. The kernel releases the lock if the process dies.
 type Locked struct{ *os.File }
 
 // Close releases the lock and closes the file. Closing alone would not be enough: a program
@@ -38,8 +38,8 @@ func TryLock(path string, mode fs.FileMode) (*Locked, error) {
 	return openLocked(host{}, path, os.O_RDWR|os.O_CREATE|os.O_APPEND|syscall.O_NOFOLLOW, mode)
 }
 
-// Lock is [TryLock], but waits for the holder. Before it does, it calls waiting, unless that is
-// nil. If ctx ends first, the error wraps both [ErrInUse] and the error of ctx.
+// Lock is [TryLock], but waits for the holder. Before it begins to wait, it calls waiting, unless waiting
+// is nil. If ctx ends first, the error wraps both [ErrInUse] and the error of ctx.
 func Lock(ctx context.Context, path string, mode fs.FileMode, waiting func()) (*Locked, error) {
 	pauses := retry.Pauses{First: 5 * time.Millisecond, Longest: 100 * time.Millisecond}
 	for first := true; ; first = false {
@@ -56,8 +56,8 @@ func Lock(ctx context.Context, path string, mode fs.FileMode, waiting func()) (*
 	}
 }
 
-// OpenAppend is [TryLock] for a file with content. Writes go to the end. That the file is there
-// survives a crash from now on; what is written does after a Sync.
+// OpenAppend is [TryLock] for a file with content. Writes go to the end. Once OpenAppend has returned,
+// a crash cannot remove the file. What the caller writes survives a crash only after a Sync.
 func OpenAppend(path string, mode fs.FileMode) (*Locked, error) {
 	f, err := TryLock(path, mode)
 	if err != nil {
@@ -84,14 +84,15 @@ func openLocked(t tree, name string, flag int, mode fs.FileMode) (*Locked, error
 	if err != nil {
 		return nil, err
 	}
-	if err := acquire(t, name, f); err != nil {
+	if err := lockExclusively(t, name, f); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return &Locked{f}, nil
 }
 
-// acquire locks f, which was opened under a name.
-func acquire(t tree, name string, f *os.File) error {
+// lockExclusively locks f, which the caller has opened under name. It fails with [ErrInUse] if another
+// process has the lock, or if name now leads to another file.
+func lockExclusively(t tree, name string, f *os.File) error {
 	if err := flock(f, syscall.LOCK_EX); err != nil {
 		return err
 	}
@@ -99,8 +100,10 @@ func acquire(t tree, name string, f *os.File) error {
 	if err != nil {
 		return err
 	}
-	// The last holder may have removed or renamed the file after it was opened here.
-	if named, _ := t.Stat(name); !os.SameFile(held, named) {
+	// The last holder may have removed or renamed the file after this process opened it. Another process
+	// could then lock a new file of the same name, and both would believe that they have the lock.
+	named, _ := t.Stat(name)
+	if !os.SameFile(held, named) {
 		return ErrInUse
 	}
 	return nil

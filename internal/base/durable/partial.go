@@ -33,12 +33,14 @@ func partialName(name string) string {
 func createPartial(dir *os.Root, name string, mode fs.FileMode) (*Locked, string, error) {
 	const tries = 5
 	partial := partialName(name)
-	_ = removeAbandoned(dir, partial) // what stays makes the first try fail
+	_ = removeAbandoned(dir, partial) // if the file stays, the first try fails and the next uses a random name
 	for range tries {
 		f, err := dir.OpenFile(partial, os.O_RDWR|os.O_CREATE|os.O_EXCL, mode)
 		if err == nil {
-			// Where there are no locks, nobody can take the file for abandoned either.
-			if !errors.Is(acquire(dir, partial, f), ErrInUse) {
+			// The lock tells other processes that the file is not abandoned. Only ErrInUse matters here: on a
+			// file system without locks, removeAbandoned cannot lock the file either, and so leaves it alone.
+			lockErr := lockExclusively(dir, partial, f)
+			if !errors.Is(lockErr, ErrInUse) {
 				return &Locked{f}, partial, nil
 			}
 			err = f.Close() // another process took it for abandoned, and removes it
@@ -53,8 +55,12 @@ func createPartial(dir *os.Root, name string, mode fs.FileMode) (*Locked, string
 
 // removeAbandoned removes a hidden file, unless its writer still runs.
 func removeAbandoned(dir *os.Root, partial string) error {
-	if info, err := dir.Lstat(partial); err != nil || !info.Mode().IsRegular() {
+	info, err := dir.Lstat(partial)
+	if err != nil {
 		return err
+	}
+	if !info.Mode().IsRegular() {
+		return nil
 	}
 	f, err := openLocked(dir, partial, os.O_RDWR|syscall.O_NONBLOCK, 0)
 	if err != nil {

@@ -24,13 +24,13 @@ type Pending struct {
 func (f File) Prepare() (*Pending, error) {
 	p := &Pending{want: f}
 	if err := p.openDirectory(); err != nil {
-		return nil, p.named(err)
+		return nil, p.pathError(err)
 	}
-	if err := p.create(); err != nil {
+	if err := p.createHiddenFile(); err != nil {
 		p.Close()
-		return nil, p.named(err)
+		return nil, p.pathError(err)
 	}
-	if err := p.fill(); err != nil {
+	if err := p.writeAndSync(); err != nil {
 		p.Close()
 		return nil, err
 	}
@@ -61,33 +61,38 @@ func Target(path string) string {
 	return cmp.Or(target, path)
 }
 
-// create makes the hidden file, with its final owner and mode.
-func (p *Pending) create() error {
+// createHiddenFile makes the hidden file, with its final owner and mode.
+func (p *Pending) createHiddenFile() error {
 	old, err := p.dir.Lstat(p.name)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(err, fs.ErrNotExist): // there is nothing to replace
 	case err != nil:
 		return err
 	case p.want.NoReplace:
 		return fs.ErrExist
-	case old.Mode().Type() == fs.ModeSymlink:
+	case old.Mode().Type() == fs.ModeSymlink: // Commit replaces the link itself
 	case !old.Mode().IsRegular():
 		return errNotRegular
 	case p.want.Preserve:
-		// Until it has the old group, the old mode would let the wrong users open it.
-		if p.file, p.partial, err = createPartial(p.dir, p.name, 0o600); err != nil {
+		// The new file starts private. Until it has the old group, the old mode would let the wrong users open it.
+		p.file, p.partial, err = createPartial(p.dir, p.name, 0o600)
+		if err != nil {
 			return err
 		}
 		return copyAccess(p.file.File, old)
 	}
 	p.file, p.partial, err = createPartial(p.dir, p.name, p.want.Mode)
-	if err == nil && p.want.IgnoreUmask {
-		err = setMode(p.file.File, p.want.Mode)
+	if err != nil {
+		return err
 	}
-	return err
+	if p.want.IgnoreUmask {
+		return setMode(p.file.File, p.want.Mode)
+	}
+	return nil
 }
 
-func (p *Pending) fill() (err error) {
+// writeAndSync writes the content to the hidden file, and returns when the content is on the disk.
+func (p *Pending) writeAndSync() (err error) {
 	if p.want.Fill != nil {
 		err = p.want.Fill(p.file.File)
 	} else {
@@ -96,6 +101,7 @@ func (p *Pending) fill() (err error) {
 	if err == nil {
 		err = p.file.Sync()
 	}
+	// The caller does not know the hidden name, so the error names the final path.
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == p.Name() {
 		e.Path = p.want.Path
 	}
@@ -108,17 +114,22 @@ func (p *Pending) Name() string { return p.file.Name() }
 // Commit gives the file its name. A crash can undo this until [SyncDirectory] has returned.
 func (p *Pending) Commit() error {
 	if p.want.NoReplace {
-		if p.dir.Link(p.partial, p.name) == nil {
+		// Unlike Rename, Link fails if the name is taken.
+		if err := p.dir.Link(p.partial, p.name); err == nil {
 			p.removePartial()
 			return nil
 		}
 		// Either the name is taken, or the file system has no links, like FAT.
-		if _, err := p.dir.Lstat(p.name); !errors.Is(err, fs.ErrNotExist) {
-			return p.named(cmp.Or(err, fs.ErrExist))
+		_, err := p.dir.Lstat(p.name)
+		if err == nil {
+			return p.pathError(fs.ErrExist)
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return p.pathError(err)
 		}
 	}
 	if err := p.dir.Rename(p.partial, p.name); err != nil {
-		return p.named(err)
+		return p.pathError(err)
 	}
 	p.partial = ""
 	return nil
@@ -135,13 +146,13 @@ func (p *Pending) Close() {
 
 func (p *Pending) removePartial() {
 	if p.partial != "" {
-		_ = p.dir.Remove(p.partial) // else the next write does
+		_ = p.dir.Remove(p.partial) // if this fails, the next write removes the file
 		p.partial = ""
 	}
 }
 
-// named returns an error with the path that the caller knows, not with the hidden name.
-func (p *Pending) named(err error) error {
+// pathError returns an error with the path that the caller knows, not with the hidden name.
+func (p *Pending) pathError(err error) error {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		err = errno
 	}
@@ -151,8 +162,11 @@ func (p *Pending) named(err error) error {
 // setMode sets the permissions of a file or directory that this process has just created.
 func setMode(f *os.File, mode fs.FileMode) error {
 	info, err := f.Stat()
-	if err != nil || info.Mode().Perm() == mode {
+	if err != nil {
 		return err
+	}
+	if info.Mode().Perm() == mode {
+		return nil
 	}
 	err = f.Chmod(mode | info.Mode()&fs.ModeSetgid)
 	if errors.Is(err, syscall.EPERM) || errors.Is(err, errors.ErrUnsupported) {
@@ -172,14 +186,22 @@ func copyAccess(f *os.File, old fs.FileInfo) error {
 	mode := old.Mode().Perm()
 	others := mode & 0o007
 	// systemd kills some services for any chown, so make no needless one.
-	if have.Gid != want.Gid && f.Chown(-1, int(want.Gid)) != nil {
-		mode = mode&^0o070 | others<<3 // our group does not get the rights of the old one
+	if have.Gid != want.Gid {
+		if err := f.Chown(-1, int(want.Gid)); err != nil {
+			// The file keeps this process's group, which must not get the rights of the old group.
+			mode = mode&^0o070 | others<<3
+		}
 	}
-	if err := setMode(f, mode); err != nil || have.Uid == want.Uid {
+	if err := setMode(f, mode); err != nil {
 		return err
 	}
-	// Only root can give a file away. It must not take a private one from a service.
-	if err := f.Chown(int(want.Uid), -1); err != nil && os.Geteuid() == 0 && others == 0 {
+	if have.Uid == want.Uid {
+		return nil
+	}
+	// Only root can give a file away, so a failure is normal for other users. If root fails with a private
+	// file, the service that owned the old file could not read the new file, so that is an error.
+	err = f.Chown(int(want.Uid), -1)
+	if os.Geteuid() == 0 && others == 0 {
 		return err
 	}
 	return nil

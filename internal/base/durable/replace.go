@@ -49,7 +49,7 @@ func Install(path string, data []byte, mode fs.FileMode) error {
 	return File{Path: path, Data: data, Mode: mode, IgnoreUmask: true}.Write()
 }
 
-// Copy is [Replace] with what from gives, which may be long.
+// Copy is [Replace] with the content of a reader, which may be too long to keep in memory.
 func Copy(path string, from io.Reader, mode fs.FileMode) error {
 	fill := func(to *os.File) error {
 		_, err := io.Copy(to, from)
@@ -58,9 +58,9 @@ func Copy(path string, from io.Reader, mode fs.FileMode) error {
 	return File{Path: path, Fill: fill, Mode: mode}.Write()
 }
 
-// ReplaceAll is [File.Write] for files that belong together. None is replaced before all
-// are on the disk, so that a full disk leaves the old ones. They then take their
-// places in order; only a crash at that moment can part them.
+// ReplaceAll is [File.Write] for files that belong together. It replaces no file before all new files
+// are on the disk, so that a full disk leaves the old files. It then renames the new files in order.
+// Only a crash at that moment can leave some old and some new files.
 func ReplaceAll(files ...File) error {
 	var prepared []*Pending
 	for _, f := range files {
@@ -76,7 +76,7 @@ func ReplaceAll(files ...File) error {
 			return err
 		}
 		if err := syncDirectory(p.dir, "."); err != nil {
-			return p.named(err)
+			return p.pathError(err)
 		}
 	}
 	return nil

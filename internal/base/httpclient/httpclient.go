@@ -70,6 +70,9 @@ func WithoutURL(err error) error {
 
 // IsLoopback reports whether the host of a URL is localhost or a loopback address.
 func IsLoopback(u *url.URL) bool {
+	if u.Hostname() == "localhost" {
+		return true
+	}
 	address, err := netip.ParseAddr(u.Hostname())
-	return u.Hostname() == "localhost" || err == nil && address.IsLoopback()
+	return err == nil && address.IsLoopback()
 }

@@ -7,31 +7,36 @@ import (
 	"sync"
 )
 
-// upgrader asks with https for what it cannot get at port 80. Debian's mirrors are known by http
-// URLs, and many machines can go out only through port 443 or HTTPS_PROXY.
+// upgrader repeats a request with https if it cannot reach the host at port 80. Debian's mirrors are known
+// by http URLs, and many machines can go out only through port 443 or HTTPS_PROXY.
 type upgrader struct {
-	next     *http.Transport
-	upgraded sync.Map // the hosts for which that has worked; a firewall may let each attempt wait
+	next *http.Transport
+	// upgraded has the hosts for which https has worked. They are not tried at port 80 again, because a
+	// firewall may let each attempt wait.
+	upgraded sync.Map
 }
 
 // RoundTrip implements [http.RoundTripper]. If both HTTP and HTTPS fail, it returns the HTTP error.
 func (u *upgrader) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Scheme != "http" || r.URL.Port() != "" || r.Body != nil && r.Body != http.NoBody {
+	isPlainHTTP := r.URL.Scheme == "http" && r.URL.Port() == ""
+	hasBody := r.Body != nil && r.Body != http.NoBody // the first attempt would consume it
+	if !isPlainHTTP || hasBody {
 		return u.next.RoundTrip(r)
 	}
 	if _, known := u.upgraded.Load(r.URL.Host); known {
-		return u.secure(r)
+		return u.sendWithHTTPS(r)
 	}
 	response, err := u.next.RoundTrip(r)
 	if _, unreachable := errors.AsType[*net.OpError](err); unreachable {
-		if response, again := u.secure(r); again == nil {
+		if response, httpsErr := u.sendWithHTTPS(r); httpsErr == nil {
 			return response, nil
 		}
 	}
 	return response, err
 }
 
-func (u *upgrader) secure(r *http.Request) (*http.Response, error) {
+// sendWithHTTPS sends a request with https instead of http, and remembers whether that has worked.
+func (u *upgrader) sendWithHTTPS(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.URL.Scheme = "https"
 	response, err := u.next.RoundTrip(r)
