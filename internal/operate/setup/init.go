@@ -29,19 +29,28 @@ type InitOptions struct {
 // Init creates an installation with all processes, or completes one that was interrupted. It asks
 // for the answers that are missing. Under systemd it also starts the services.
 func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, out Outcome, err error) {
-	if in.Place, err = placeOf(o.Dir); err != nil {
+	in.Place, err = placeOf(o.Dir)
+	if err != nil {
 		return in, out, err
 	}
-	if in.Tools, err = findTools(); err != nil {
+	in.Tools, err = findTools()
+	if err != nil {
 		return in, out, err
 	}
-	if err := cmp.Or(o.Import.readCertificate(), o.readServers()); err != nil {
+	if err := o.Import.readCertificate(); err != nil {
 		return in, out, err
 	}
-	if in.Answers, err = i.answers(ctx, in.Place, &o, in.Archives != nil); err != nil {
+	if err := o.readServers(); err != nil {
 		return in, out, err
 	}
-	if err := cmp.Or(o.checkNoDevice(in.Answers), in.checkGivenBusCA(o.BusCA)); err != nil {
+	in.Answers, err = i.answers(ctx, in.Place, &o, in.Archives != nil)
+	if err != nil {
+		return in, out, err
+	}
+	if err := o.checkNoDevice(in.Answers); err != nil {
+		return in, out, err
+	}
+	if err := in.checkGivenBusCA(o.BusCA); err != nil {
 		return in, out, err
 	}
 	if err := i.chooseAccess(ctx, &in, o.Seal, o.PIN); err != nil {
@@ -51,7 +60,8 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 		return in, out, err
 	}
 	out.Plan = in.Plan()
-	if out.Missing, err = out.Plan.Missing(); err != nil {
+	out.Missing, err = out.Plan.Missing()
+	if err != nil {
 		return in, out, err
 	}
 	if len(out.Missing) > 0 {
@@ -116,8 +126,12 @@ func (i Installer) resume(ctx context.Context, place Place, earlier, given Answe
 	if !earlier.HasSigner() || osfile.NameExists(place.Public(policyFile)) || (Installation{Place: place, Answers: earlier}).hasKey() {
 		return earlier, earlier.checkFlags(given)
 	}
-	if a, err = i.correct(ctx, place, earlier, given); err != nil || a == earlier || dryRun {
+	a, err = i.correct(ctx, place, earlier, given)
+	if err != nil {
 		return a, err
+	}
+	if a == earlier || dryRun {
+		return a, nil
 	}
 	return a, a.save(place.Public(AnswersFile))
 }
@@ -144,7 +158,10 @@ func (i Installer) correct(ctx context.Context, place Place, earlier, given Answ
 	if err != nil {
 		return a, err
 	}
-	return a, cmp.Or(failure.New(failure.Usage, a.Check()), a.checkFlags(given))
+	if err := a.Check(); err != nil {
+		return a, failure.New(failure.Usage, err)
+	}
+	return a, a.checkFlags(given)
 }
 
 // hasKey reports whether a file of the installation belongs to a key in the device.
