@@ -125,6 +125,8 @@ type Case struct {
 
 	Suite string
 	Sets  map[attest.Digest]attest.Artifacts // the lists behind the votes' set digests
+	// Earlier has the votes in other releases of the same build. [Judge] waits for operators that dissented there.
+	Earlier []EarlierVote
 }
 
 // Transition is what the coordinator makes of a case.

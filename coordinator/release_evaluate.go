@@ -92,6 +92,9 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	case policy.Withdrawn:
 		t.State = Withdrawn
 	case policy.Agreed:
+		if awaitsDissenters(k, verdict, at) {
+			return waitForDissenters(t, k, verdict)
+		}
 		t.Close = true
 		t.Set = verdict.Set
 		t.Reason = t.Reason + "; waiting for the signer's decision"

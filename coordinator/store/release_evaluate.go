@@ -50,6 +50,9 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		if err := dateByArrival(ctx, tx, ids, cases); err != nil {
 			return err
 		}
+		if err := loadEarlierVotes(ctx, tx, ids, cases); err != nil {
+			return err
+		}
 		var moves transitions
 		closing := &reservation{}
 		for _, k := range cases {

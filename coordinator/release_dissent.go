@@ -1,0 +1,85 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// EarlierVote is a vote in another release of the same build: of the same suite, source, version and
+// architecture. That release may be an earlier attempt, or belong to another request.
+type EarlierVote struct {
+	Rebuilder string
+	Operator  string // under the policy of that release
+	Set       attest.Digest
+}
+
+// awaitsDissenters reports whether a release on which enough operators agree must still wait for operators
+// that have voted for other files in another release of the same build.
+//
+// The settle time alone is too short for that. Whoever can start a new attempt could otherwise have the
+// release signed by operators that reuse their results, or that are faster, while the dissenter still builds.
+//
+// Only the coordinator knows the earlier votes, so the rule can only close the votes later. It ends at the
+// deadline, so that an operator cannot block a release by dissenting once and then staying silent.
+func awaitsDissenters(k Case, verdict policy.Verdict, at attest.Time) bool {
+	if at >= k.Opening.Deadline {
+		return false
+	}
+	suite, err := k.Policy.Suite(k.Request.Suite)
+	if err != nil {
+		return false // the policy agrees to no release of an unknown suite
+	}
+	invited := k.Policy.Invited(suite, k.Request.Architecture)
+	dissent := len(verdict.Differ) + len(verdict.Equivocated)
+	for _, operator := range withoutResult(verdict) {
+		if dissentedEarlier(operator, invited, k.Earlier, verdict.Set) {
+			dissent++
+		}
+	}
+	return dissent > suite.MaxDissent
+}
+
+// withoutResult returns the invited operators that have neither voted nor reported that their build failed.
+// A fault of a machine and a lapsed key say nothing about the files, so these operators are included.
+func withoutResult(verdict policy.Verdict) []string {
+	operators := slices.Concat(verdict.Waiting, verdict.Errored, verdict.Lapsed)
+	slices.Sort(operators)
+	return operators
+}
+
+// dissentedEarlier reports whether an operator has voted for another set than the agreed one. The admins may
+// since have renamed the operator or replaced its rebuilder, so either name identifies the vote.
+func dissentedEarlier(operator string, invited []*policy.Rebuilder, earlier []EarlierVote, agreed attest.Digest) bool {
+	for _, vote := range earlier {
+		if vote.Set == agreed {
+			continue
+		}
+		if vote.Operator == operator {
+			return true
+		}
+		for _, r := range invited {
+			if r.Operator == operator && r.Key.Name() == vote.Rebuilder {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// waitForDissenters turns the transition of an agreed release into a wait until its deadline.
+//
+// The embargo hides who built what. So the reason names all operators without a result, which is public,
+// and does not say which of them have dissented.
+func waitForDissenters(t Transition, k Case, verdict policy.Verdict) Transition {
+	deadline := k.Opening.Deadline
+	t.Due = min(deadline, verdict.Next)
+	t.ReasonCode = policy.ReasonCode{Kind: policy.ReasonOther}
+	t.Reason = fmt.Sprintf("waiting for an operator that dissented earlier; %d of %d operators agree, but an earlier attempt or request "+
+		"for this version got a vote for other files; no result yet from %s; at the deadline, %v, it is signed without that operator",
+		len(verdict.Agree), verdict.Operators, strings.Join(withoutResult(verdict), ", "), deadline)
+	return t
+}
