@@ -89,7 +89,8 @@ type IndexStore interface {
 	EarlierFiles(ctx context.Context, r attest.Request, sources []attest.Source) ([]bus.RepositoryFile, error)
 
 	// RequestIndex stores a request, unless files are missing, which it returns. One
-	// that was refused before waits again; any other that is there stays as it is.
+	// that was refused before waits again; any other that is there stays as it is,
+	// except that an undecided one gets the new signature.
 	// ErrQuota if too many wait for the same index, ErrTooLate if it was signed and a later
 	// one was signed too.
 	RequestIndex(ctx context.Context, n NewIndex) (missing []attest.Digest, err error)

@@ -263,6 +263,23 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION reprosign.only_signature_changes() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    IF to_jsonb(NEW) - 'envelope' <> to_jsonb(OLD) - 'envelope'
+       OR convert_from(NEW.envelope, 'UTF8')::jsonb - 'signatures' <> convert_from(OLD.envelope, 'UTF8')::jsonb - 'signatures' THEN
+        RAISE EXCEPTION 'only the signature of a row of % may change', TG_TABLE_NAME USING ERRCODE = 'restrict_violation';
+    END IF;
+    IF EXISTS (SELECT FROM openings WHERE request = OLD.digest)
+       OR EXISTS (SELECT FROM index_progress WHERE request = OLD.digest AND decision IS NOT NULL) THEN
+        RAISE EXCEPTION 'the request is opened or decided, so its signature stays' USING ERRCODE = 'restrict_violation';
+    END IF;
+    RETURN NEW;
+END
+$$;
+
 CREATE FUNCTION reprosign.package_list_changes() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'reprosign', 'pg_temp'
@@ -805,8 +822,10 @@ ALTER TABLE ONLY reprosign.requests
     ADD CONSTRAINT requests_pkey PRIMARY KEY (digest);
 CREATE INDEX requests_by_source ON reprosign.requests USING btree (suite, source);
 CREATE INDEX requests_from_git ON reprosign.requests USING btree (suite, git_source) WHERE (git_source <> ''::text);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.requests FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER signed_anew BEFORE UPDATE ON reprosign.requests FOR EACH ROW EXECUTE FUNCTION reprosign.only_signature_changes();
+CREATE TRIGGER stays BEFORE DELETE OR TRUNCATE ON reprosign.requests FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.requests TO reprosign_coordinator;
+GRANT UPDATE(envelope) ON TABLE reprosign.requests TO reprosign_coordinator;
 
 CREATE TABLE reprosign.withdrawals (
     digest reprosign.sha256_digest NOT NULL,
@@ -1699,8 +1718,10 @@ CREATE TABLE reprosign.index_requests (
 );
 ALTER TABLE ONLY reprosign.index_requests
     ADD CONSTRAINT index_requests_pkey PRIMARY KEY (digest);
-CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.index_requests FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+CREATE TRIGGER signed_anew BEFORE UPDATE ON reprosign.index_requests FOR EACH ROW EXECUTE FUNCTION reprosign.only_signature_changes();
+CREATE TRIGGER stays BEFORE DELETE OR TRUNCATE ON reprosign.index_requests FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.index_requests TO reprosign_coordinator;
+GRANT UPDATE(envelope) ON TABLE reprosign.index_requests TO reprosign_coordinator;
 
 CREATE VIEW public_face.indexes WITH (security_barrier='true') AS
  SELECT r.digest AS request,

@@ -17,10 +17,10 @@ import (
 )
 
 var appendOnly = []string{
-	"policies", "requests", "claims", "openings", "withdrawals", "statements", "equivocations",
+	"policies", "claims", "openings", "withdrawals", "statements", "equivocations",
 	"logged_equivocations", "artifact_sets", "rejections", "dead_letters", "decisions", "artifacts",
 	"signatures", "signatures_made", "complaints", "log_leaves", "log_bodies", "log_entries", "log_checkpoints",
-	"index_requests", "index_decisions", "index_signed", "index_exemptions", "exempt_names",
+	"index_decisions", "index_signed", "index_exemptions", "exempt_names",
 	"signing_approvals", "approved_decisions", "approved_signatures",
 }
 
@@ -70,6 +70,32 @@ func TestWhatIsSignedCanOnlyBeAddedTo(t *testing.T) {
 	}
 }
 
+func TestOnlyTheSignatureOfAnUnopenedRequestCanChange(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	owner, role := w.connect(""), w.connect("reprosign_coordinator")
+	for _, table := range []string{"requests", "index_requests"} {
+		refusedWith(t, role, insufficientPrivilege, "UPDATE "+table+" SET suite = 'other'")
+		for _, sql := range []string{"DELETE FROM " + table, "TRUNCATE " + table + " CASCADE"} {
+			refusedWith(t, role, insufficientPrivilege, sql)
+			refusedWith(t, owner, restrictViolation, sql)
+		}
+	}
+	s := w.submission("hello", "1.0", nil)
+	_, _, err := w.writer.Submit(t.Context(), s, 10)
+	testkit.Check(t, err)
+	const replace = "UPDATE requests SET envelope = $1"
+	refusedWith(t, owner, restrictViolation, "UPDATE requests SET suite = 'other'")
+	refusedWith(t, role, restrictViolation, replace, testkit.Must(w.submission("hello", "2.0", nil).Envelope.Encode()))
+
+	signedAnew := testkit.Must(s.Request.Seal(p256(t, s.Request.Publisher)))
+	_, err = role.Exec(t.Context(), replace, testkit.Must(signedAnew.Encode()))
+	testkit.Check(t, err)
+
+	testkit.Check(t, w.writer.Open(t.Context(), w.newRelease(s, rules{invited: operators("alpha"), threshold: 1})))
+	refusedWith(t, role, restrictViolation, replace, testkit.Must(s.Envelope.Encode()))
+}
+
 // The backup of a separate database is made with the coordinator's role.
 func TestTheCoordinatorMayReadEveryTableAndSequence(t *testing.T) {
 	t.Parallel()
@@ -87,7 +113,7 @@ func TestPublicFaceReachesNothingButItsViews(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	role := w.connect("reprosign_dashboard")
-	for _, table := range append(appendOnly, "releases", "names", "embargoes", "request_progress", "request_files", "log_pending", "evidence_wanted", "evidence_progress", "schema_version", "explained_releases", "build_files", "build_pieces", "comparisons", "approval_progress") {
+	for _, table := range append(appendOnly, "requests", "index_requests", "releases", "names", "embargoes", "request_progress", "request_files", "log_pending", "evidence_wanted", "evidence_progress", "schema_version", "explained_releases", "build_files", "build_pieces", "comparisons", "approval_progress") {
 		refusedWith(t, role, insufficientPrivilege, "SELECT * FROM reprosign."+table)
 	}
 	for _, sql := range []string{

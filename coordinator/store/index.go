@@ -63,11 +63,17 @@ func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, last 
 		if replaced {
 			return coordinator.ErrTooLate
 		}
-		if err == nil && state != bus.IndexRefused {
-			return nil
-		}
 		if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 			return err
+		}
+		known := err == nil
+		if known {
+			if err := replaceIndexSignature(ctx, tx, n.Digest, encoded); err != nil {
+				return err
+			}
+		}
+		if known && state != bus.IndexRefused {
+			return nil
 		}
 		if last != nil {
 			ahead, err = requestAhead(ctx, tx, q, *last)
@@ -108,6 +114,15 @@ func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, last 
 		return nil, attest.Digest{}, err
 	}
 	return missing, ahead, nil
+}
+
+// replaceIndexSignature is [replaceSignature] for an index. A decided request keeps its signature, because the
+// evidence needs the one that the decision's policy accepts. The caller has locked the request's progress.
+func replaceIndexSignature(ctx context.Context, tx pgx.Tx, request attest.Digest, envelope []byte) error {
+	_, err := tx.Exec(ctx, `
+		UPDATE index_requests SET envelope = $2
+		 WHERE digest = $1 AND envelope <> $2 AND (SELECT decision IS NULL FROM index_progress WHERE request = $1)`, request[:], envelope)
+	return err
 }
 
 // ClaimIndexes leases requests for the signer: of each index the one that has waited longest.

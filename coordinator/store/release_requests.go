@@ -66,6 +66,11 @@ func storeRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quot
 		s.Request.Publisher, quota, s.Digest[:]).Scan(&stored.withinQuota, &known, &underWay); err != nil {
 		return stored, err
 	}
+	if known {
+		if err := replaceSignature(ctx, tx, s); err != nil {
+			return stored, err
+		}
+	}
 	if underWay {
 		return stored, nil
 	}
@@ -90,6 +95,20 @@ func storeRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quot
 	stored.created = err == nil && !known
 	stored.started = err == nil
 	return stored, err
+}
+
+// replaceSignature gives a stored request the signature with which it was submitted again, unless the request
+// has been opened. Its publisher may have a new key, and rebuilders would refuse a task with the old signature.
+func replaceSignature(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {
+	encoded, err := s.Envelope.Encode()
+	if err != nil {
+		return err
+	}
+	// [Writer.Open] locks the same row, so no opening can come between the check and the update.
+	_, err = tx.Exec(ctx, `
+		WITH unopened AS (SELECT request FROM request_progress WHERE request = $1 AND attempts = 0 FOR NO KEY UPDATE)
+		UPDATE requests SET envelope = $2 WHERE digest = (SELECT request FROM unopened) AND envelope <> $2`, s.Digest[:], encoded)
+	return err
 }
 
 func insertRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission) error {

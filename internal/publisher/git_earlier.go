@@ -26,6 +26,12 @@ func (e earlierRelease) hasPackages() bool {
 	return slices.ContainsFunc(e.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
 }
 
+// mayProceed reports whether a release is unfinished and can still be signed. A request that is signed with a
+// replaced key cannot, although it stays in the queue until its turn comes.
+func (e earlierRelease) mayProceed(key attest.SigningKey) bool {
+	return !e.status.Final && len(e.sealed.SignedBy([]attest.VerifierKey{key.VerifierKey})) > 0
+}
+
 // continueGit returns the release that stands for a request already, or nil.
 //
 // The same command does not always make the same request: packs differ between machines, and the
@@ -65,7 +71,7 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	for _, stands := range []func(earlierRelease) bool{
 		func(e earlierRelease) bool { return decided(e) && (r.Claim == nil || e.request.Claim == claim) },
 		func(e earlierRelease) bool { return e.status.State == "signed" }, // with another claim, which resume compares
-		func(e earlierRelease) bool { return !e.status.Final && alike(e) },
+		func(e earlierRelease) bool { return e.mayProceed(c.Key) && alike(e) },
 		// A job that is restarted must not undo a withdrawal.
 		func(e earlierRelease) bool {
 			return e.status.State == "withdrawn" && (alike(e) || e.status.LogIndex != nil)

@@ -151,7 +151,7 @@ func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, al
 	alike := func(e earlierRelease) bool {
 		return e.request.Publisher == c.Name && e.hasPackages() == withPackages && (r.Claim == nil || e.request.Claim == r.Claim.Digest())
 	}
-	if at := slices.IndexFunc(all, func(e earlierRelease) bool { return alike(e) && !e.status.Final }); at >= 0 {
+	if at := slices.IndexFunc(all, func(e earlierRelease) bool { return alike(e) && e.mayProceed(c.Key) }); at >= 0 {
 		return c.resume(ctx, all[at], r.Claim)
 	}
 	if len(all) == 0 || !withPackages || !r.Statement.Inputs.IsZero() {
