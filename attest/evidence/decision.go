@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // decided is a logged decision that signatures may name.
@@ -75,9 +76,12 @@ func (v *verifier) checkVerdict() (string, error) {
 	if v.contradiction != nil {
 		return "", v.contradiction
 	}
-	blind := "the votes were blind"
-	if !d.Blind {
+	blind := "the votes were blind, as far as this evidence shows"
+	switch {
+	case !d.Blind:
 		blind = "the votes were not blind: the artifacts were public before"
+	case len(v.bundle.Earlier) > 0: // the following steps refuse an earlier decision that is not about a file of this release
+		blind = "the votes were not blind for the files that an earlier decision names"
 	}
 	return fmt.Sprintf("the decision lists exactly these votes; %s", blind), nil
 }
@@ -122,7 +126,19 @@ func (v *verifier) checkEarlierDecisions() (string, error) {
 	if len(v.earlier) == 0 {
 		return "none needed", nil
 	}
+	v.report.decidedBefore = v.filesDecidedBefore()
 	return fmt.Sprintf("%d in the log, before this one%s", len(v.earlier), older.String()), nil
+}
+
+// filesDecidedBefore returns the names of the release's files whose digests an earlier decision has made public.
+func (v *verifier) filesDecidedBefore() []string {
+	var names []string
+	for _, a := range v.bundle.Artifacts.Files() {
+		if slices.ContainsFunc(v.earlier, func(d decided) bool { return d.agreedOn(a) }) {
+			names = append(names, outputname.Short(a.Name))
+		}
+	}
+	return names
 }
 
 // agreedOn reports whether d decided about the bytes of a, under any name.

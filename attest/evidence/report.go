@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -56,6 +57,8 @@ type Report struct {
 	claim      *attest.Claim
 	signing    []string // fingerprints, in the policy's order
 	signatures []signature
+
+	decidedBefore []string // names of the files that an earlier decision in the evidence is about
 }
 
 // Step is one check that passed, in plain words.
@@ -105,9 +108,7 @@ func (r *Report) Caveats() []string {
 	}
 	c = append(c, r.builtOnce()...)
 	c = append(c, r.shared()...)
-	if !r.Decision.Blind {
-		c = append(c, "not blind: the artifacts were public before the votes, which could have been copied")
-	}
+	c = append(c, r.notBlind()...)
 	if git := r.Git(); git != nil && git.ChosenBy == ChosenByPublisher {
 		c = append(c, publisherChose)
 	}
@@ -115,6 +116,21 @@ func (r *Report) Caveats() []string {
 		c = append(c, named)
 	}
 	return c
+}
+
+// notBlind returns the caveat about files that a rebuilder could have voted for without building them, if there
+// are any. The decision only repeats what the publisher says, so an earlier decision overrules it.
+func (r *Report) notBlind() []string {
+	const copied = "not blind: an earlier decision made the digests of %s public, so the votes for them could have been copied"
+	switch {
+	case !r.Decision.Blind:
+		return []string{"not blind: the artifacts were public before the votes, which could have been copied"}
+	case len(r.decidedBefore) == 0:
+		return nil
+	case len(r.decidedBefore) == len(r.set.Files()):
+		return []string{fmt.Sprintf(copied, "all files")}
+	}
+	return []string{fmt.Sprintf(copied, strings.Join(r.decidedBefore, ", "))}
 }
 
 // filesAndIndexes is the caveat about a certificate that signs both.

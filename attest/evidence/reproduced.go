@@ -44,22 +44,33 @@ func (r *IndexReport) Reproduced() bool { return r.notReproduced == "" }
 // whyNotReproduced says why [IndexReport.Reproduced] is false. Otherwise the text is empty.
 func (v *indexVerifier) whyNotReproduced() string {
 	suites := append([]string{v.suite.Name}, v.rules.Also...)
-	var known uint64
 	for _, p := range slices.Backward(v.chain.Since(0)) {
 		if p.Serial > v.own.Serial {
 			continue
 		}
-		known++
 		for _, s := range p.Suites {
 			if slices.Contains(suites, s.Name) && !requiresSecondBuild(s) {
 				return fmt.Sprintf("policy %d accepts a single build in suite %s", p.Serial, s.Name)
 			}
 		}
 	}
-	if known < v.own.Serial {
+	if !knowsAllBefore(v.chain, v.own) {
 		return "the trust file lacks earlier policies, which may have accepted a single build"
 	}
 	return ""
+}
+
+// knowsAllBefore reports whether a chain has every predecessor of a policy, back to the first policy. It follows
+// the digests, because serials do not count policies: a restore continues with a serial that is a date.
+func knowsAllBefore(chain *policy.Chain, p *policy.Version) bool {
+	for !p.Previous.IsZero() {
+		previous, known := chain.ByDigest(p.Previous)
+		if !known {
+			return false
+		}
+		p = previous
+	}
+	return true
 }
 
 // requiresSecondBuild reports whether every file that a suite signs is reproduced.

@@ -64,22 +64,55 @@ func TestAFileIsReproducedOnlyIfTwoBuildsAgree(t *testing.T) {
 	}
 }
 
+func TestFilesOfAnEarlierDecisionAreNotCalledBlind(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{})
+	trust := evidence.Trust{Policy: w.Envelope}
+	first, second := w.Release(t, 1), w.Release(t, 2)
+	second.Signatures = first.Signatures
+	again := second.Parts()
+	again.Earlier = []evidence.Logged{{Envelope: first.Decision, Proof: first.DecisionProof}}
+	for name, c := range map[string]struct {
+		parts    evidence.Parts
+		notBlind bool
+	}{
+		"the first release":    {first.Parts(), false},
+		"the same files again": {again, true},
+	} {
+		bundle := testkit.Must(evidence.Build(c.parts))
+		report := testkit.Must(evidence.Verify(bundle, trust))
+		saysNotBlind := func(text string) bool { return strings.Contains(text, "not blind") }
+		if slices.ContainsFunc(report.Steps, func(s evidence.Step) bool { return saysNotBlind(s.Detail) }) != c.notBlind {
+			t.Errorf("%s: steps %q", name, report.Steps)
+		}
+		for _, caveats := range [][]string{report.Caveats(), askIndependently(t, testkit.Must(bundle.Encode()), trust).Caveats} {
+			if slices.ContainsFunc(caveats, saysNotBlind) != c.notBlind {
+				t.Errorf("%s: caveats %q", name, caveats)
+			}
+		}
+	}
+}
+
 func TestAnIndexIsReproducedOnlyIfEveryPolicySoFarRequiredTwoBuilds(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		first, second int // thresholds
+		first, second int    // thresholds
+		serial        uint64 // of the second policy
 		history       bool
 		want          string
 	}{
-		"always one":           {1, 1, true, "built by a rebuilder"},
-		"one at first":         {1, 2, true, "built by a rebuilder"},
-		"always two":           {2, 2, true, "reproduced"},
-		"the first is unknown": {2, 2, false, "built by a rebuilder"},
+		"always one":                     {1, 1, 2, true, "built by a rebuilder"},
+		"one at first":                   {1, 2, 2, true, "built by a rebuilder"},
+		"always two":                     {2, 2, 2, true, "reproduced"},
+		"the first is unknown":           {2, 2, 2, false, "built by a rebuilder"},
+		"restored":                       {2, 2, 20270116080220, true, "reproduced"},
+		"restored, one at first":         {1, 2, 20270116080220, true, "built by a rebuilder"},
+		"restored, the first is unknown": {2, 2, 20270116080220, false, "built by a rebuilder"},
 	} {
 		w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt, Rebuilders: c.first, Change: allowOneOperator})
 		first := w.Envelope
 		next := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt, Rebuilders: c.second, Change: allowOneOperator}).Policy
-		next.Serial = 2
+		next.Serial = c.serial
 		next.Previous = first.Digest()
 		next.Issued++
 		w.Use(t, w.Seal(t, next))

@@ -201,6 +201,9 @@ func (a *app) printCheck(c policyedit.Checked) error {
 		return c.Unverified
 	}
 	a.Printf("Follows policy %d, whose admins have signed it too.", c.Before.Serial)
+	if c.Policy.Previous == c.Before.Envelope.Digest() { // serials may be skipped, as after a restore
+		return nil
+	}
 	if first, last := c.Before.Serial+1, c.Serial-1; first == last {
 		a.Printf("Policy %d is between them and is not shown.", first)
 	} else if first < last {

@@ -43,6 +43,18 @@ func TestThePageOfAPolicyShowsWhatLoosensFirst(t *testing.T) {
 	wantText(t, h.get("/api/v1/policies/2").body, `"changes"`, `"gone"`, `"added"`, `"keys"`)
 }
 
+func TestThePagesOfPoliciesLinkToEachOtherOverSkippedSerials(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	restored := h.world.Policy
+	restored.Serial = 20270116080220
+	restored.Previous = h.world.Version.Digest
+	sealed := h.world.Seal(t, restored)
+	testkit.Check(t, h.writer.AddPolicy(t.Context(), restored.Serial, sealed.Digest(), sealed, h.record(sealed)))
+	wantText(t, h.page("/policies/1"), `rel="next" href="/policies/20270116080220"`)
+	wantText(t, h.page("/policies/20270116080220"), `rel="prev" href="/policies/1"`)
+}
+
 func TestAPolicyThatTheDashboardCannotReadTakesOnlyItsOwnPagesAway(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t)

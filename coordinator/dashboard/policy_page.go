@@ -27,6 +27,9 @@ type PolicyPage struct {
 	Gone  []string `json:"gone,omitzero"`
 	Added []string `json:"added,omitzero"`
 	Keys  []string `json:"keys,omitzero"` // whose keys were replaced
+
+	// These are the serials of the neighbouring policies, or 0. Serials may be skipped, as after a restore.
+	previous, following uint64
 }
 
 func (b *Board) policy(r *http.Request) (any, error) {
@@ -49,8 +52,11 @@ func (b *Board) policy(r *http.Request) (any, error) {
 		switch {
 		case p.Serial == serial:
 			found, page.Digest = p, e.Digest()
-		case found != nil && before == nil:
+		case found == nil:
+			page.following = p.Serial
+		case before == nil:
 			before = p
+			page.previous = p.Serial
 		}
 	}
 	if found == nil {
@@ -78,15 +84,10 @@ var errNoPolicyYet = &problem{
 }
 
 // Previous returns the number of the policy before this one, 0 if it is the first.
-func (p PolicyPage) Previous() uint64 { return p.Serial - 1 }
+func (p PolicyPage) Previous() uint64 { return p.previous }
 
 // Following returns the number of the next policy, 0 if this is the newest.
-func (p PolicyPage) Following() uint64 {
-	if p.Serial >= p.Newest {
-		return 0
-	}
-	return p.Serial + 1
-}
+func (p PolicyPage) Following() uint64 { return p.following }
 
 // Nested reports whether a sentence goes on about the suite of the one before.
 func (PolicyPage) Nested(sentence string) bool { return sentence[:1] == " " }

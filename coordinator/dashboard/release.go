@@ -195,6 +195,9 @@ func (b *Board) release(r *http.Request) (any, error) {
 		Insecure: rules.Insecure, Unwitnessed: !rules.Witnessed(), Git: evidence.GitOf(rules, request),
 		Level: ifInsecure(rules, level.OfSuite(rules, v.Suite, !rules.Witnessed())),
 	}
+	if hasEarlierSignature(v) {
+		out.Blind = false
+	}
 	out.Outside = outsidetag.Of(request.Recipe)
 	var sets map[attest.Digest]attest.Artifacts
 	if v.Disclosed {
@@ -314,4 +317,17 @@ func (r Release) Timeline() []Step {
 		add("Deadline", r.Deadline)
 	}
 	return steps
+}
+
+// hasEarlierSignature reports whether a file of a release was signed on an earlier decision, which has made the
+// file's digests public.
+func hasEarlierSignature(v *coordinator.View) bool {
+	for _, a := range v.Artifacts {
+		for _, s := range a.Signatures {
+			if s.Release != v.Release {
+				return true
+			}
+		}
+	}
+	return false
 }

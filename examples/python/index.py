@@ -76,8 +76,11 @@ class IndexEvidence(Decided):
             for name, suite in p.suites.items():
                 if name in suites and suite["threshold"] < 2 and "confirmedBuilds" not in suite:
                     return f"policy {p.serial} accepts a single build in suite {name}"
-        if len(so_far) < self.policy.serial:
-            return "the trust file lacks earlier policies, which may have accepted a single build"
+        oldest = self.policy
+        while oldest.serial > 1:  # serials may be skipped, so only the digests show that no policy is missing
+            if oldest.previous not in self.known:
+                return "the trust file lacks earlier policies, which may have accepted a single build"
+            oldest = self.known[oldest.previous]
         return ""
 
     def dates(self, rules: Object) -> None:

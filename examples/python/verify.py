@@ -232,6 +232,11 @@ class Evidence(Decided):
         claimed = {a["name"] for a in self.claim.get("files", self.files)} if self.claim else set()
         return [tags.split_name(a["name"])[1] for a in self.files if a["name"] not in claimed]
 
+    def decided_before(self) -> list[str]:
+        """Returns the files whose digests an earlier decision of this evidence has made public."""
+        public = {agreed[1:] for e in self.earlier for agreed in e.value["agreed"]}
+        return [tags.split_name(a["name"])[1] for a in self.files if (a["sha256"], a["sha512"]) in public]
+
     def caveats(self) -> list[str]:
         found = []
         if not self.b["signatures"]:
@@ -246,6 +251,8 @@ class Evidence(Decided):
             found.append(FILES_AND_INDEXES)
         if not self.decision.value["blind"]:
             found.append("not blind: the artifacts were public before the votes")
+        elif public := self.decided_before():
+            found.append(f"not blind: an earlier decision made the digests of {', '.join(public)} public")
         silent = [tags.split_name(a["name"])[1] for a in self.files if a["kind"] not in ("deb", "pkg.tar.zst", "rpm", "srpm", "wheel", "sdist")]
         backend = self.request["recipe"]["backend"]
         if backend == "git" and not tags.keys_of(self.suite, self.request["source"]):

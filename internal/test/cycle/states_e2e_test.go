@@ -124,6 +124,16 @@ func TestE2ETheSameBytesInTwoReleasesHaveOneSignature(t *testing.T) {
 		testkit.Check(t, err)
 		h.Verify(t, reply.Evidence, b)
 	}
+	later := second
+	if *one.LogIndex > *two.LogIndex {
+		later = first
+	}
+	for _, release := range []attest.Digest{first, second} {
+		notBlind := strings.Contains(h.Page(t, "/releases/"+release.String()), "Not blind.")
+		if notBlind != (release == later) {
+			t.Errorf("the page says that the votes were not blind: %t; its release is the later one: %t", notBlind, release == later)
+		}
+	}
 }
 
 func TestE2ENothingShownBeforeTheDecisionHoldsADigestOfTheArtifacts(t *testing.T) {
