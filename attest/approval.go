@@ -51,10 +51,11 @@ func (a Approval) Check() error {
 	if a.Kind != ApprovalLift && a.Kind != ApprovalListing {
 		return fmt.Errorf("approval: %w", malformed("kind %q", clip(string(a.Kind))))
 	}
-	if ends := a.Kind == ApprovalListing; ends == a.Until.IsZero() || ends && (a.Until <= a.At || a.Until > a.At.Add(MaxExemption)) {
+	if !a.hasEndOfKind() {
 		return fmt.Errorf("approval: %w", malformed("from %v until %v: an exemption must end, at most 90 days later; other approvals have no end", a.At, a.Until))
 	}
-	if len(a.Digests) == 0 || len(a.Digests) > MaxApproved || !slices.IsSortedFunc(a.Digests, compareDigests) {
+	countInRange := len(a.Digests) >= 1 && len(a.Digests) <= MaxApproved
+	if !countInRange || !slices.IsSortedFunc(a.Digests, compareDigests) {
 		return fmt.Errorf("approval: %w", malformed("%d digests, or unsorted, 1 to %d allowed", len(a.Digests), MaxApproved))
 	}
 	if err := checkDistinct(a.Digests); err != nil {
@@ -69,6 +70,14 @@ func (a Approval) Check() error {
 	return nil
 }
 
+// hasEndOfKind reports whether an exemption ends in time, or an approval of another kind has no end.
+func (a Approval) hasEndOfKind() bool {
+	if a.Kind != ApprovalListing {
+		return a.Until.IsZero()
+	}
+	return !a.Until.IsZero() && endsWithin(a.At, a.Until, MaxExemption)
+}
+
 // Encode returns the approval in canonical JSON: the payload of its envelope. It fails if [Approval.Check] does.
 func (a Approval) Encode() ([]byte, error) {
 	if err := a.Check(); err != nil {
@@ -78,12 +87,12 @@ func (a Approval) Encode() ([]byte, error) {
 }
 
 func (a *Approval) walk(w *canonical.Walk) {
-	moment(w, beginStatement+`{"at":`, &a.At)
+	walkTime(w, beginStatement+`{"at":`, &a.At)
 	canonical.Word(w, `,"kind":`, &a.Kind)
 	canonical.Word(w, `,"reason":`, &a.Reason)
 	subject := "withdrawal"
 	if a.Kind == ApprovalListing {
-		moment(w, `,"until":`, &a.Until)
+		walkTime(w, `,"until":`, &a.Until)
 		subject = "file"
 	}
 	canonical.List(w, `},"predicateType":"`+ApprovalType+`","subject":`, &a.Digests, func(d *Digest) {
@@ -96,11 +105,13 @@ func (a *Approval) walk(w *canonical.Walk) {
 // Seal signs the approval as the first admin. Others add their signatures with
 // [Envelope.AddSignature].
 func (a Approval) Seal(key SigningKey) (*Envelope, error) {
-	return seal("approval", key.Name(), key, a.Encode)
+	return sealStatement("approval", key.Name(), key, a.Encode)
 }
 
 // ParseApproval reads a payload and verifies no signature; [OpenApproval] does both.
-func ParseApproval(payload []byte) (Approval, error) { return parse[Approval]("approval", payload) }
+func ParseApproval(payload []byte) (Approval, error) {
+	return parseStatement[Approval]("approval", payload)
+}
 
 // OpenApproval returns an approval if at least threshold of the admins signed it, and
 // at least one. An admin who signed twice counts once. If too few signed, the error
@@ -109,7 +120,7 @@ func OpenApproval(e *Envelope, admins []VerifierKey, threshold int) (Approval, e
 	return openByAdmins("approval", e, ParseApproval, admins, threshold)
 }
 
-// openByAdmins is [open] for a statement that several admins must sign.
+// openByAdmins is [openStatement] for a statement that several admins must sign.
 func openByAdmins[S any](what string, e *Envelope, parse func([]byte) (S, error), admins []VerifierKey, threshold int) (S, error) {
 	var none S
 	if e == nil || e.PayloadType != StatementType {
@@ -122,6 +133,7 @@ func openByAdmins[S any](what string, e *Envelope, parse func([]byte) (S, error)
 	if err != nil {
 		return none, err
 	}
+	// At least one admin must have signed, even if the caller passes a threshold of zero.
 	if n := len(e.SignedBy(admins)); n < max(threshold, 1) {
 		return none, fmt.Errorf("opening %s: %w: %d admins signed it, %d required", what, ErrTooFewSigned, n, threshold)
 	}

@@ -34,11 +34,11 @@ type ApprovedDecision struct {
 // Approved returns the approval in the decision. It is the zero value only if
 // [ApprovedDecision.Check] fails.
 func (d ApprovedDecision) Approved() SigningApproval {
-	a, _ := d.approved()
+	a, _ := d.parseApproval()
 	return a
 }
 
-func (d ApprovedDecision) approved() (SigningApproval, error) {
+func (d ApprovedDecision) parseApproval() (SigningApproval, error) {
 	if d.Approval == nil || d.Approval.PayloadType != StatementType {
 		return SigningApproval{}, malformed("approval missing")
 	}
@@ -69,7 +69,7 @@ func (d ApprovedDecision) check() error {
 	if err := CheckFingerprint(d.Certificate); err != nil {
 		return err
 	}
-	a, err := d.approved()
+	a, err := d.parseApproval()
 	if err != nil {
 		return err
 	}
@@ -78,14 +78,17 @@ func (d ApprovedDecision) check() error {
 			return fmt.Errorf("approver: %w", err)
 		}
 	}
-	switch n := len(d.Approvers); {
-	case d.Policy.IsZero() || d.PolicySerial < 1 || d.PolicySerial > maxSerial || d.Decided.IsZero():
+	n := len(d.Approvers)
+	reachesThreshold := d.Threshold >= 1 && n >= d.Threshold
+	tooManyApprovers := n > d.Eligible || n > len(d.Approval.Signatures)
+	switch {
+	case d.Policy.IsZero() || !isPolicySerial(d.PolicySerial) || d.Decided.IsZero():
 		return malformed("policy or time missing")
 	case d.Decided >= a.Until:
 		return malformed("decided at %v, but the approval ended at %v", d.Decided, a.Until)
-	case d.Threshold < 1 || n < d.Threshold || n > d.Eligible || n > len(d.Approval.Signatures):
+	case !reachesThreshold || tooManyApprovers:
 		return malformed("%d of %d approvers with %d signatures, %d required", n, d.Eligible, len(d.Approval.Signatures), d.Threshold)
-	case !ascending(d.Approvers, strings.Compare):
+	case !isAscending(d.Approvers, strings.Compare):
 		return malformed("approvers are not sorted or listed twice")
 	}
 	return nil
@@ -105,7 +108,7 @@ func (d *ApprovedDecision) walk(w *canonical.Walk) {
 	approval.Walk(w)
 	canonical.List(w, `,"approvers":`, &d.Approvers, func(name *string) { canonical.Word(w, "", name) })
 	canonical.Word(w, `,"certificate":`, &d.Certificate)
-	moment(w, `,"decided":`, &d.Decided)
+	walkTime(w, `,"decided":`, &d.Decided)
 	canonical.Number(w, `,"eligible":`, &d.Eligible)
 	w.Text(`,"ground":"` + string(GroundApproval) + `"`)
 	w.Hex(`,"policy":`, d.Policy[:])
@@ -119,17 +122,17 @@ func (d *ApprovedDecision) walk(w *canonical.Walk) {
 
 // Seal signs the decision with a statement key.
 func (d ApprovedDecision) Seal(key SigningKey) (*Envelope, error) {
-	return seal("approved decision", d.Signer, key, d.Encode)
+	return sealStatement("approved decision", d.Signer, key, d.Encode)
 }
 
 // ParseApprovedDecision reads a payload and verifies no signature.
 func ParseApprovedDecision(payload []byte) (ApprovedDecision, error) {
-	return parse[ApprovedDecision]("approved decision", payload)
+	return parseStatement[ApprovedDecision]("approved decision", payload)
 }
 
 // OpenApprovedDecision verifies the signature with the statement key of the signer that the
 // decision names, and returns the decision. It does not verify the approvers' signatures;
 // policy.Policy.Approve does.
 func OpenApprovedDecision(e *Envelope, signers Keys) (ApprovedDecision, error) {
-	return open("approved decision", e, ParseApprovedDecision, func(d ApprovedDecision) string { return d.Signer }, signers)
+	return openStatement("approved decision", e, ParseApprovedDecision, func(d ApprovedDecision) string { return d.Signer }, signers)
 }

@@ -26,6 +26,9 @@ const MaxApprovalAge = 30 * 24 * time.Hour
 // maxOrigin is the length of the longest host name.
 const maxOrigin = 253
 
+// isOrigin reports whether s has the length and the characters that the origin of a log may have.
+func isOrigin(s string) bool { return s != "" && len(s) <= maxOrigin && isPrintableASCII(s) }
+
 // SigningApproval permits the signature of one file or Git tag that nobody has rebuilt. Each
 // approver adds a signature to the same envelope. It names no policy, so that it survives a
 // change of the policy while it goes from one approver to the next. policy.Policy.Approve
@@ -76,9 +79,9 @@ func (a SigningApproval) Subject() string {
 	return "file " + a.Name
 }
 
-// State returns the SHA-512 state of the approved bytes. For a file that is delivered, if it
-// fits the approval. A tag comes without a state, since its text is there. Errors wrap
-// [ErrBadState].
+// State returns the SHA-512 state of the approved bytes. For a file, it returns the delivered state
+// after checking it against the approval. For a tag, no state may be delivered, because the approval
+// contains the whole text. Errors wrap [ErrBadState].
 func (a SigningApproval) State(delivered State) (State, error) {
 	if a.Kind != ApprovedTag {
 		if err := delivered.Check(a.Artifact()); err != nil {
@@ -107,11 +110,11 @@ func (a SigningApproval) check() error {
 		return fmt.Errorf("suite: %w", err)
 	}
 	switch {
-	case a.Log == "" || len(a.Log) > maxOrigin || !printableASCII(a.Log):
+	case !isOrigin(a.Log):
 		return malformed("log %q is not a host name", clip(a.Log))
 	case a.At.IsZero() || a.Reason == "":
 		return malformed("time or reason missing")
-	case a.Until <= a.At || a.Until > a.At.Add(MaxApprovalAge):
+	case !endsWithin(a.At, a.Until, MaxApprovalAge):
 		return malformed("from %v until %v: it must end later, by at most %d days", a.At, a.Until, MaxApprovalAge/(24*time.Hour))
 	}
 	if err := checkReason(a.Reason); err != nil {
@@ -152,7 +155,7 @@ func (a SigningApproval) Encode() ([]byte, error) {
 }
 
 func (a *SigningApproval) walk(w *canonical.Walk) {
-	moment(w, beginStatement+`{"at":`, &a.At)
+	walkTime(w, beginStatement+`{"at":`, &a.At)
 	canonical.Word(w, `,"kind":`, &a.Kind)
 	canonical.Word(w, `,"log":`, &a.Log)
 	canonical.Word(w, `,"reason":`, &a.Reason)
@@ -164,7 +167,7 @@ func (a *SigningApproval) walk(w *canonical.Walk) {
 	if a.Kind == ApprovedTag {
 		canonical.Word(w, `,"text":`, &a.Text)
 	}
-	moment(w, `,"until":`, &a.Until)
+	walkTime(w, `,"until":`, &a.Until)
 	w.Hex(`},"predicateType":"`+SigningApprovalType+oneSubject, a.SHA256[:])
 	w.Hex(`,"sha512":`, a.SHA512[:])
 	canonical.Word(w, `},"name":`, &a.Name)
@@ -174,7 +177,7 @@ func (a *SigningApproval) walk(w *canonical.Walk) {
 // Seal signs the approval as the first approver. Others add their signatures with
 // [Envelope.AddSignature]. Each signature has a key id, since the payload names no author.
 func (a SigningApproval) Seal(key SigningKey) (*Envelope, error) {
-	e, err := seal("signing approval", key.Name(), key, a.Encode)
+	e, err := sealStatement("signing approval", key.Name(), key, a.Encode)
 	if err != nil {
 		return nil, err
 	}
@@ -184,5 +187,5 @@ func (a SigningApproval) Seal(key SigningKey) (*Envelope, error) {
 
 // ParseSigningApproval reads a payload and verifies no signature; policy.Policy.Approve does both.
 func ParseSigningApproval(payload []byte) (SigningApproval, error) {
-	return parse[SigningApproval]("signing approval", payload)
+	return parseStatement[SigningApproval]("signing approval", payload)
 }

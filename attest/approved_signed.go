@@ -25,7 +25,7 @@ func (s ApprovedSigned) Check() error {
 	if err := CheckFingerprint(s.Certificate); err != nil {
 		return fmt.Errorf("approved signed: %w", err)
 	}
-	if s.Decision.IsZero() || s.LogIndex < 0 || s.LogIndex > maxSerial || s.Signature.IsZero() {
+	if s.Decision.IsZero() || !isLogIndex(s.LogIndex) || s.Signature.IsZero() {
 		return fmt.Errorf("approved signed: %w", malformed("decision, log index or signature missing"))
 	}
 	return nil
@@ -50,16 +50,16 @@ func (s *ApprovedSigned) walk(w *canonical.Walk) {
 
 // Seal signs the statement with a statement key.
 func (s ApprovedSigned) Seal(key SigningKey) (*Envelope, error) {
-	return seal("approved signed", s.Signer, key, s.Encode)
+	return sealStatement("approved signed", s.Signer, key, s.Encode)
 }
 
 // ParseApprovedSigned reads a payload and verifies no signature; [OpenApprovedSigned] does both.
 func ParseApprovedSigned(payload []byte) (ApprovedSigned, error) {
-	return parse[ApprovedSigned]("approved signed", payload)
+	return parseStatement[ApprovedSigned]("approved signed", payload)
 }
 
 // OpenApprovedSigned verifies the signature with the statement key of the signer that the
 // statement names, and returns the statement.
 func OpenApprovedSigned(e *Envelope, signers Keys) (ApprovedSigned, error) {
-	return open("approved signed", e, ParseApprovedSigned, func(s ApprovedSigned) string { return s.Signer }, signers)
+	return openStatement("approved signed", e, ParseApprovedSigned, func(s ApprovedSigned) string { return s.Signer }, signers)
 }

@@ -56,10 +56,10 @@ func CheckArtifactName(s string) error {
 	if s == "" || len(s) > MaxArtifactName {
 		return malformed("artifact name of %d bytes, 1 to %d allowed", len(s), MaxArtifactName)
 	}
-	if !printableASCII(s) || strings.ContainsAny(s, `/\`) {
+	if !isPrintableASCII(s) || strings.ContainsAny(s, `/\`) {
 		return malformed("artifact name %q contains a path separator, a space or a character outside printable ASCII", clip(s))
 	}
-	if c := s[0]; !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9') {
+	if !isAlphanumeric(rune(s[0])) {
 		return malformed("artifact name %q does not start with a letter or digit", clip(s))
 	}
 	return nil
@@ -94,7 +94,7 @@ func (s Artifacts) Check() error {
 	if len(s) == 0 {
 		return fmt.Errorf("%w: %w", ErrMalformed, ErrNoArtifacts)
 	}
-	if err := checkMembers("artifacts", s, func(a Artifact) string { return a.Name }); err != nil {
+	if err := checkMemberCount("artifacts", s, func(a Artifact) string { return a.Name }); err != nil {
 		return err
 	}
 	for i, a := range s {
@@ -127,8 +127,8 @@ func (s Artifacts) Encode() ([]byte, error) {
 	if err := s.Check(); err != nil {
 		return nil, fmt.Errorf("encoding artifact set: %w", err)
 	}
-	const each = 320 // bytes, if its name is not longer than most are
-	return canonical.Append(make([]byte, 0, each*len(s)), s.Walk)
+	const usualSize = 320 // bytes of one artifact
+	return canonical.Append(make([]byte, 0, usualSize*len(s)), s.Walk)
 }
 
 // Walk reads or writes the set as a part of a larger message; see package canonical.
@@ -168,7 +168,7 @@ func ParseArtifacts(data []byte) (Artifacts, error) {
 // HashArtifact reads r to its end, once, and returns the artifact and its SHA-512
 // state. It uses the same small amount of memory for a file of any size.
 func HashArtifact(r io.Reader, name, kind string) (Artifact, State, error) {
-	// Before the hours that a large file may take.
+	// Hashing a large file can take hours, so the name and the kind are checked first.
 	if err := CheckArtifactName(name); err != nil {
 		return Artifact{}, nil, err
 	}

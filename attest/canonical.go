@@ -40,11 +40,11 @@ func UnmarshalStrict(data []byte, limit int, v any) error {
 		return fmt.Errorf("%w: %d bytes, at most %d allowed", ErrMalformed, len(data), limit)
 	}
 	if err := json.Unmarshal(data, v, noUnknown); err != nil {
-		return quoted(err)
+		return clippedError(err)
 	}
 	again, err := MarshalCanonical(v)
 	if err != nil {
-		return quoted(err)
+		return clippedError(err)
 	}
 	if !bytes.Equal(data, again) {
 		return fmt.Errorf("%w: %w", ErrMalformed, canonical.ErrNotCanonical)
@@ -52,9 +52,9 @@ func UnmarshalStrict(data []byte, limit int, v any) error {
 	return nil
 }
 
-// quoted bounds an error that may quote the input at any length, an unknown
-// member's name for one: hostile bytes must not fill logs and rejections.
-func quoted(err error) error { return malformed("%s", clip(err.Error())) }
+// clippedError shortens an error of the JSON package, which may quote any amount of the input, such
+// as the name of an unknown member. An attacker must not be able to fill logs and rejections that way.
+func clippedError(err error) error { return malformed("%s", clip(err.Error())) }
 
 func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrMalformed, fmt.Errorf(format, args...))

@@ -46,8 +46,12 @@ func (r Rebuild) Cause() Cause { return Cause(r.Environment[EnvironmentCause]) }
 
 // Again returns when the agent will build the release again, or zero if it will not.
 func (r Rebuild) Again() Time {
+	text, given := r.Environment[EnvironmentAgain]
+	if !given || r.Outcome == Built {
+		return 0
+	}
 	var at Time
-	if text, there := r.Environment[EnvironmentAgain]; !there || r.Outcome == Built || at.UnmarshalText([]byte(text)) != nil {
+	if err := at.UnmarshalText([]byte(text)); err != nil {
 		return 0
 	}
 	return at

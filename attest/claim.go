@@ -32,7 +32,12 @@ func (c Claim) Digest() Digest {
 func (c Claim) Matches(salted Digest) bool {
 	if c.Files != nil {
 		set, err := c.Files.SetDigest()
-		if err != nil || set != c.Set || !bytes.HasPrefix(c.Salt[:], []byte(PartialSalt)) {
+		if err != nil || set != c.Set {
+			return false
+		}
+		// The request's digest does not cover Files. Without this check, whoever passes the claim on
+		// could turn a claim about all files into a claim about some of them.
+		if !bytes.HasPrefix(c.Salt[:], []byte(PartialSalt)) {
 			return false
 		}
 	}
@@ -55,8 +60,8 @@ func (c Claim) Contradicted(built Artifacts) Artifacts {
 	return other
 }
 
-// Beside returns the claim as it is shown beside the agreed files: without Files if these
-// are all that is claimed. Versions that know no Files can then read it.
+// Beside returns the claim in the form that is shown beside the agreed files. If the claimed files
+// are exactly the agreed files, it leaves out Files, so that versions without that field can read it.
 func (c *Claim) Beside(agreed Artifacts) *Claim {
 	if c == nil || c.Files == nil || !slices.Equal(*c.Files, agreed) {
 		return c

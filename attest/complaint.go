@@ -46,7 +46,7 @@ func (c Complaint) Encode() ([]byte, error) {
 }
 
 func (c *Complaint) walk(w *canonical.Walk) {
-	moment(w, beginStatement+`{"issued":`, &c.Issued)
+	walkTime(w, beginStatement+`{"issued":`, &c.Issued)
 	canonical.Word(w, `,"rebuilder":`, &c.Rebuilder)
 	w.Hex(`,"receipt":`, c.Receipt[:])
 	w.Hex(`,"release":`, c.Release[:])
@@ -57,14 +57,16 @@ func (c *Complaint) walk(w *canonical.Walk) {
 
 // Seal signs the complaint with the rebuilder's key.
 func (c Complaint) Seal(key SigningKey) (*Envelope, error) {
-	return seal("complaint", c.Rebuilder, key, c.Encode)
+	return sealStatement("complaint", c.Rebuilder, key, c.Encode)
 }
 
 // ParseComplaint reads a payload and verifies no signature; [OpenComplaint] does both.
-func ParseComplaint(payload []byte) (Complaint, error) { return parse[Complaint]("complaint", payload) }
+func ParseComplaint(payload []byte) (Complaint, error) {
+	return parseStatement[Complaint]("complaint", payload)
+}
 
 // OpenComplaint verifies the signature with the key of the rebuilder that the
 // complaint names, and returns the complaint.
 func OpenComplaint(e *Envelope, rebuilders Keys) (Complaint, error) {
-	return open("complaint", e, ParseComplaint, func(c Complaint) string { return c.Rebuilder }, rebuilders)
+	return openStatement("complaint", e, ParseComplaint, func(c Complaint) string { return c.Rebuilder }, rebuilders)
 }

@@ -79,10 +79,10 @@ func (k SigningKey) Cosign(text []byte, at Time) ([]byte, error) {
 	if !k.alg.Cosigns() {
 		return nil, fmt.Errorf("cosigning: key of %q is %v, but must be a witness key", k.name, k.alg)
 	}
-	if err := checkCosigned(at); err != nil {
+	if err := checkCosignatureTime(at); err != nil {
 		return nil, fmt.Errorf("cosigning as %q: %w", k.name, err)
 	}
-	message, err := k.cosigned(text, at)
+	message, err := k.cosignedMessage(text, at)
 	if err != nil {
 		return nil, fmt.Errorf("cosigning as %q: %w", k.name, err)
 	}
@@ -115,10 +115,10 @@ func (k VerifierKey) VerifyCosignature(text, cosignature []byte) (Time, error) {
 		return 0, malformed("cosignature of %q: time %d is after the year 9999", k.name, seconds)
 	}
 	at := Time(seconds)
-	if err := checkCosigned(at); err != nil {
+	if err := checkCosignatureTime(at); err != nil {
 		return 0, malformed("cosignature of %q: %w", k.name, err)
 	}
-	message, err := k.cosigned(text, at)
+	message, err := k.cosignedMessage(text, at)
 	if err != nil {
 		return 0, fmt.Errorf("cosignature of %q: %w", k.name, err)
 	}
@@ -135,17 +135,17 @@ func (k VerifierKey) verifyCosigned(message, signature []byte) bool {
 	return ed25519.Verify(ed25519.PublicKey(k.raw), message, signature)
 }
 
-// cosigned is the message that k's witness signs over a checkpoint. In Ed25519 the
-// witness's name is not part of it: one key, one witness.
-func (k VerifierKey) cosigned(text []byte, at Time) ([]byte, error) {
+// cosignedMessage returns the bytes that the witness signs for a checkpoint. With Ed25519 they do not
+// contain the witness's name, so two witnesses must never share a key.
+func (k VerifierKey) cosignedMessage(text []byte, at Time) ([]byte, error) {
 	if k.alg == CosignatureMLDSA44 {
 		return cosignedTree(k.name, text, at)
 	}
 	return fmt.Appendf(nil, "cosignature/v1\ntime %d\n%s", int64(at), text), nil
 }
 
-// cosignedTree is the cosigned_message of C2SP tlog-cosignature, over the whole tree
-// that a checkpoint shows. Of the checkpoint's text it holds the first three lines.
+// cosignedTree returns the cosigned_message of C2SP tlog-cosignature for the whole tree of a
+// checkpoint. The message covers only the checkpoint's first three lines: origin, size and root.
 func cosignedTree(witness string, text []byte, at Time) ([]byte, error) {
 	lines := bytes.SplitN(text, []byte("\n"), 4)
 	if len(lines) != 4 || len(lines[0]) == 0 || len(lines[0]) > math.MaxUint8 {
@@ -159,17 +159,20 @@ func cosignedTree(witness string, text []byte, at Time) ([]byte, error) {
 	if err != nil || len(root) != sha256.Size {
 		return nil, malformed("root hash %.50q", lines[2])
 	}
-	b := append([]byte("subtree/v1\n\x00"), byte(len(witness))) // a key's name is short enough
-	b = binary.BigEndian.AppendUint64(append(b, witness...), uint64(at))
-	b = append(append(b, byte(len(lines[0]))), lines[0]...)
-	b = binary.BigEndian.AppendUint64(b, 0) // where the tree begins
+	b := []byte("subtree/v1\n\x00")
+	b = append(b, byte(len(witness))) // checkKeyName has limited the name to MaxText bytes
+	b = append(b, witness...)
+	b = binary.BigEndian.AppendUint64(b, uint64(at))
+	b = append(b, byte(len(lines[0])))
+	b = append(b, lines[0]...)
+	b = binary.BigEndian.AppendUint64(b, 0) // the subtree begins at the first leaf
 	b = binary.BigEndian.AppendUint64(b, size)
 	return append(b, root...), nil
 }
 
-// checkCosigned refuses what no clock says. Zero is left to other kinds of
-// cosignatures, which make no statement about time.
-func checkCosigned(at Time) error {
+// checkCosignatureTime refuses a time that no clock can show. It also refuses zero, which marks
+// other kinds of cosignatures that make no statement about time.
+func checkCosignatureTime(at Time) error {
 	if at <= 0 || at > latestTime {
 		return errors.New("time is outside the years 1970 to 9999")
 	}

@@ -57,15 +57,15 @@ type Agreed struct {
 // MaxVotes is the largest number of votes and reports in a decision.
 const MaxVotes = 1024
 
-// URIs in the terms of SLSA, but for what they end with.
+// SLSA names things by URIs. A digest or a policy's serial follows each of these prefixes.
 const (
 	releaseURI   = "urn:reprosign:release:"
 	statementURI = "urn:reprosign:statement:"
 	policyURI    = "urn:reprosign:policy:"
 )
 
-// level is what the verdict amounts to, in SLSA's terms a custom level.
-func (d Decision) level() string {
+// slsaLevel returns the verdict as a custom level of SLSA.
+func (d Decision) slsaLevel() string {
 	return fmt.Sprintf("REPROSIGN_REPRODUCED_%d_OF_%d", d.Threshold, d.Operators)
 }
 
@@ -91,31 +91,35 @@ func (d Decision) Check() error {
 	if d.Ground != GroundQuorum {
 		return fmt.Errorf("decision: %w", malformed("ground %q", clip(string(d.Ground))))
 	}
-	if d.PolicySerial < 1 || d.PolicySerial > maxSerial || d.Decided.IsZero() {
+	if !isPolicySerial(d.PolicySerial) || d.Decided.IsZero() {
 		return fmt.Errorf("decision: %w", malformed("policy serial or time missing"))
 	}
 	if d.Threshold < 1 || d.Operators < d.Threshold || d.Operators > MaxVotes {
 		return fmt.Errorf("decision: %w", malformed("%d of %d operators", d.Threshold, d.Operators))
 	}
-	if len(d.Votes) < d.Threshold || len(d.Votes) > MaxVotes || !slices.IsSortedFunc(d.Votes, compareDigests) {
+	votesInRange := len(d.Votes) >= d.Threshold && len(d.Votes) <= MaxVotes
+	if !votesInRange || !slices.IsSortedFunc(d.Votes, compareDigests) {
 		return fmt.Errorf("decision: %w", malformed("%d votes, or unsorted", len(d.Votes)))
 	}
 	for i, v := range d.Votes {
-		if v.IsZero() || i > 0 && v == d.Votes[i-1] {
+		repeated := i > 0 && v == d.Votes[i-1]
+		if v.IsZero() || repeated {
 			return fmt.Errorf("decision: %w", malformed("a vote is listed twice or empty"))
 		}
 	}
 	if d.Reproduced && len(d.Votes) < 2 {
 		return fmt.Errorf("decision: %w", malformed("reproduced by a single vote"))
 	}
-	if err := checkMembers("artifacts", d.Artifacts, func(a Agreed) string { return a.Name }); err != nil {
+	if err := checkMemberCount("artifacts", d.Artifacts, func(a Agreed) string { return a.Name }); err != nil {
 		return fmt.Errorf("decision: %w", err)
 	}
 	for i, a := range d.Artifacts {
 		if err := checkMemberName(a.Name); err != nil {
 			return fmt.Errorf("decision: %w", err)
 		}
-		if a.SHA256.IsZero() || a.SHA512.IsZero() || i > 0 && d.Artifacts[i-1].Name >= a.Name {
+		digestMissing := a.SHA256.IsZero() || a.SHA512.IsZero()
+		outOfOrder := i > 0 && d.Artifacts[i-1].Name >= a.Name
+		if digestMissing || outOfOrder {
 			return fmt.Errorf("decision: %w", malformed("artifact %q has no digest or is not sorted by name", a.Name))
 		}
 	}
@@ -147,7 +151,8 @@ func (d Decision) Encode() ([]byte, error) {
 	return writeStatement(d.walk)
 }
 
-// walk says several things twice, in SLSA's terms and in our own.
+// walk reads or writes the decision. Some values occur twice: once where SLSA defines a member for
+// them, and once in the member "reprosign". A parser accepts the statement only if both agree.
 func (d *Decision) walk(w *canonical.Walk) {
 	canonical.List(w, beginStatement+`{"inputAttestations":`, &d.Votes, func(vote *Digest) {
 		w.Hex(`{"digest":{"sha256":`, vote[:])
@@ -166,9 +171,9 @@ func (d *Decision) walk(w *canonical.Walk) {
 	w.Hex(`,"request":`, d.Request[:])
 	canonical.Number(w, `,"threshold":`, &d.Threshold)
 	w.HexAgain(`},"resourceUri":"`+releaseURI, d.Release[:])
-	moment(w, `,"timeVerified":`, &d.Decided)
+	walkTime(w, `,"timeVerified":`, &d.Decided)
 	w.Text(`,"verificationResult":"PASSED","verifiedLevels":["`)
-	w.Text(d.level())
+	w.Text(d.slsaLevel())
 	w.Mark(`","SLSA_BUILD_REPRODUCED`, &d.Reproduced)
 	canonical.Word(w, `"],"verifier":{"id":`, &d.Signer)
 	canonical.List(w, `}},"predicateType":"`+DecisionType+`","subject":`, &d.Artifacts, func(a *Agreed) {
@@ -182,14 +187,16 @@ func (d *Decision) walk(w *canonical.Walk) {
 
 // Seal signs the decision with a statement key.
 func (d Decision) Seal(key SigningKey) (*Envelope, error) {
-	return seal("decision", d.Signer, key, d.Encode)
+	return sealStatement("decision", d.Signer, key, d.Encode)
 }
 
 // ParseDecision reads a payload and verifies no signature; [OpenDecision] does both.
-func ParseDecision(payload []byte) (Decision, error) { return parse[Decision]("decision", payload) }
+func ParseDecision(payload []byte) (Decision, error) {
+	return parseStatement[Decision]("decision", payload)
+}
 
 // OpenDecision verifies the signature with the statement key of the signer that the
 // decision names, and returns the decision.
 func OpenDecision(e *Envelope, signers Keys) (Decision, error) {
-	return open("decision", e, ParseDecision, func(d Decision) string { return d.Signer }, signers)
+	return openStatement("decision", e, ParseDecision, func(d Decision) string { return d.Signer }, signers)
 }

@@ -91,8 +91,8 @@ func (s Artifacts) checkDerived() error {
 	return nil
 }
 
-// checkMembers checks the length of a list of files and derived values.
-func checkMembers[T any](what string, list []T, name func(T) string) error {
+// checkMemberCount checks the length of a list of files and derived values.
+func checkMemberCount[T any](what string, list []T, name func(T) string) error {
 	files := 0
 	for _, member := range list {
 		if !IsDerived(name(member)) {
@@ -121,7 +121,8 @@ func (r Recipe) Derivations() ([]Derivation, error) {
 	var list []Derivation
 	for word := range strings.SplitSeq(value, " ") {
 		d := Derivation(word)
-		if !slices.Contains(Derivations(), d) || len(list) > 0 && list[len(list)-1] >= d {
+		outOfOrder := len(list) > 0 && list[len(list)-1] >= d
+		if !slices.Contains(Derivations(), d) || outOfOrder {
 			return nil, malformed("parameter %q is %q; it must list some of %v, in this order", DeriveParameter, clip(value), Derivations())
 		}
 		list = append(list, d)
@@ -137,6 +138,7 @@ func (r Recipe) WithDerivations(list ...Derivation) Recipe {
 			words = append(words, string(d))
 		}
 	}
+	// Unlike maps.Clone, this gives a map that can be written to even if Parameters is nil.
 	r.Parameters = maps.Collect(maps.All(r.Parameters))
 	delete(r.Parameters, DeriveParameter)
 	if words != nil {

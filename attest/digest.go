@@ -40,7 +40,7 @@ func (d Digest) String() string { return hex.EncodeToString(d[:]) }
 // compare digests by it.
 func (d Digest) Short() string { return hex.EncodeToString(d[:6]) }
 
-// checkDistinct refuses a list that names something twice or nothing at all.
+// checkDistinct refuses a list that contains a digest twice, or contains the zero digest.
 func checkDistinct(list []Digest) error {
 	seen := make(map[Digest]bool, len(list))
 	for _, d := range list {
@@ -57,7 +57,8 @@ func (d Digest) AppendText(b []byte) ([]byte, error) { return hex.AppendEncode(b
 
 // digestOfList returns the SHA-256 of the canonical JSON array of digests.
 func digestOfList(list []Digest) Digest {
-	data, _ := writeStatement(func(w *canonical.Walk) { digests(w, "", &list) }) // fails on nothing
+	// Writing a list of digests cannot fail.
+	data, _ := writeStatement(func(w *canonical.Walk) { walkDigests(w, "", &list) })
 	return SHA256(data)
 }
 
@@ -86,12 +87,14 @@ func decodeHex(dst, text []byte) error {
 	if len(text) != hex.EncodedLen(len(dst)) {
 		return fmt.Errorf("%w: %d characters", errDigestSpelling, len(text))
 	}
-	const low = 'a' &^ 'A' // the bit that digits and lower-case letters have, and no upper-case one
-	all := byte(low)
+	// hex.Decode also accepts upper case, which would give one digest several spellings. In ASCII,
+	// digits and lower-case letters have a bit that upper-case letters lack.
+	const lowerCaseBit = 'a' &^ 'A'
+	common := byte(lowerCaseBit)
 	for _, c := range text {
-		all &= c
+		common &= c
 	}
-	if all != low {
+	if common != lowerCaseBit {
 		return errDigestSpelling
 	}
 	if _, err := hex.Decode(dst, text); err != nil {

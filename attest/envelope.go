@@ -84,7 +84,7 @@ func (e *Envelope) Check() error {
 		if len(s.Sig) == 0 || len(s.Sig) > maxSignature {
 			return malformed("signature of %d bytes, 1 to %d allowed", len(s.Sig), maxSignature)
 		}
-		if len(s.KeyID) > maxKeyID || !printableASCII(s.KeyID) {
+		if len(s.KeyID) > maxKeyID || !isPrintableASCII(s.KeyID) {
 			return malformed("keyid is longer than %d bytes or not printable ASCII", maxKeyID)
 		}
 	}
@@ -97,8 +97,8 @@ func (e *Envelope) Encode() ([]byte, error) {
 	if err := e.Check(); err != nil {
 		return nil, fmt.Errorf("encoding envelope: %w", err)
 	}
-	const around = 1024 // bytes, if it has not more signatures than most have
-	return canonical.Append(make([]byte, 0, base64.StdEncoding.EncodedLen(len(e.Payload))+around), e.Walk)
+	const usualOverhead = 1024 // bytes for the payload type and a few signatures
+	return canonical.Append(make([]byte, 0, base64.StdEncoding.EncodedLen(len(e.Payload))+usualOverhead), e.Walk)
 }
 
 // Walk reads or writes the envelope as a part of a larger message; see package
@@ -136,7 +136,7 @@ func (e *Envelope) PAEDigest() Digest {
 	return Digest(h.Sum(nil))
 }
 
-// appendHead appends what comes before the payload in the encoding that is signed.
+// appendHead appends the part of [Envelope.PAE] that comes before the payload.
 func (e *Envelope) appendHead(b []byte) []byte {
 	b = append(b, "DSSEv1 "...)
 	b = strconv.AppendInt(b, int64(len(e.PayloadType)), 10)
@@ -205,7 +205,8 @@ func Seal(payloadType string, payload []byte, key SigningKey) (*Envelope, error)
 // PredicateType returns the predicate type in a statement's payload, or "" if there is
 // none. Use it only to choose a Parse function, which checks the whole payload.
 func PredicateType(payload []byte) string {
-	// Nothing but a member begins with quotes, and none of this name comes after it.
+	// Quotes inside a JSON string are escaped, so this text can only be the name of a member. The
+	// predicate may have a member of the same name, but the statement's own member comes last.
 	const member = `,"predicateType":"`
 	at := bytes.LastIndex(payload, []byte(member))
 	if at < 0 {

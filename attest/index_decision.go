@@ -101,7 +101,7 @@ func (d IndexDecision) Check() error {
 	if err := d.File.check(); err != nil {
 		return fmt.Errorf("index decision: %w", err)
 	}
-	if d.Request.IsZero() || d.Policy.IsZero() || d.PolicySerial < 1 || d.PolicySerial > maxSerial || d.Decided.IsZero() {
+	if d.Request.IsZero() || d.Policy.IsZero() || !isPolicySerial(d.PolicySerial) || d.Decided.IsZero() {
 		return fmt.Errorf("index decision: %w", malformed("request, policy or time missing"))
 	}
 	if !slices.Contains(IndexRules(), d.Rule) {
@@ -110,22 +110,25 @@ func (d IndexDecision) Check() error {
 	if !d.ValidUntil.IsZero() && d.ValidUntil <= d.Date {
 		return fmt.Errorf("index decision: %w", malformed("valid until %v, dated %v", d.ValidUntil, d.Date))
 	}
-	if c := d.Counts; min(c.Packages, c.Covered, c.Exempt, c.Kept) < 0 || c.Covered+c.Exempt+c.Kept > c.Packages {
+	c := d.Counts
+	anyNegative := min(c.Packages, c.Covered, c.Exempt, c.Kept) < 0
+	if anyNegative || c.Covered+c.Exempt+c.Kept > c.Packages {
 		return fmt.Errorf("index decision: %w", malformed("%d packages, of which %d covered, %d exempt and %d kept", c.Packages, c.Covered, c.Exempt, c.Kept))
 	}
-	if c := d.Counts; c.Uncompared < 0 || c.Uncompared > c.Covered {
+	if c.Uncompared < 0 || c.Uncompared > c.Covered {
 		return fmt.Errorf("index decision: %w", malformed("%d covered packages, of which %d uncompared", c.Covered, c.Uncompared))
 	}
 	if d.Previous.IsZero() && len(d.Removed)+len(d.Barred) > 0 {
 		return fmt.Errorf("index decision: %w", malformed("the first index of a suite lists removed packages"))
 	}
-	if !ascending(d.Removed, compareRemoved) || !ascending(d.Barred, compareKeys) {
+	if !isAscending(d.Removed, compareRemoved) || !isAscending(d.Barred, compareKeys) {
 		return fmt.Errorf("index decision: %w", malformed("removed packages are not sorted or listed twice"))
 	}
 	return nil
 }
 
-func ascending[T any](list []T, compare func(a, b T) int) bool {
+// isAscending reports whether list is sorted and contains no value twice.
+func isAscending[T any](list []T, compare func(a, b T) int) bool {
 	for i := 1; i < len(list); i++ {
 		if compare(list[i-1], list[i]) >= 0 {
 			return false
@@ -164,7 +167,7 @@ func (d IndexDecision) Encode() ([]byte, error) {
 }
 
 func (d *IndexDecision) walk(w *canonical.Walk) {
-	packed(w, beginStatement+`{"barred":`, &d.Barred)
+	walkPacked(w, beginStatement+`{"barred":`, &d.Barred)
 	canonical.Number(w, `,"counts":{"covered":`, &d.Counts.Covered)
 	canonical.Number(w, `,"exempt":`, &d.Counts.Exempt)
 	canonical.Number(w, `,"kept":`, &d.Counts.Kept)
@@ -173,28 +176,28 @@ func (d *IndexDecision) walk(w *canonical.Walk) {
 		canonical.Number(w, "", &d.Counts.Uncompared)
 	}
 	w.Text(`}`)
-	momentUnlessZero(w, `,"date":`, &d.Date)
-	moment(w, `,"decided":`, &d.Decided)
+	walkTimeUnlessZero(w, `,"date":`, &d.Date)
+	walkTime(w, `,"decided":`, &d.Decided)
 	w.Text(`,"ground":"` + string(GroundCoverage) + `"`)
 	canonical.Word(w, `,"index":`, &d.Index)
 	w.Hex(`,"policy":`, d.Policy[:])
 	canonical.Number(w, `,"policySerial":`, &d.PolicySerial)
 	w.HexUnlessZero(`,"previous":"`, d.Previous[:])
-	packed(w, `,"removed":`, &d.Removed)
+	walkPacked(w, `,"removed":`, &d.Removed)
 	w.Hex(`,"request":`, d.Request[:])
 	canonical.Word(w, `,"rule":`, &d.Rule)
 	canonical.Word(w, `,"signer":`, &d.Signer)
 	canonical.Number(w, `,"size":`, &d.File.Size)
 	canonical.Word(w, `,"suite":`, &d.Suite)
-	momentUnlessZero(w, `,"validUntil":`, &d.ValidUntil)
-	d.File.subject(w, IndexDecisionType)
+	walkTimeUnlessZero(w, `,"validUntil":`, &d.ValidUntil)
+	d.File.walkSubject(w, IndexDecisionType)
 }
 
-// packed goes through a list of values that each have as many bytes, in base64.
-func packed[T any](w *canonical.Walk, before string, list *[]T) {
+// walkPacked reads or writes a list of values of a fixed size as one string in base64.
+func walkPacked[T any](w *canonical.Walk, before string, list *[]T) {
 	var raw []byte
 	if !w.Reading() {
-		raw, _ = binary.Append(nil, binary.BigEndian, *list) // fails on no value of a fixed size
+		raw, _ = binary.Append(nil, binary.BigEndian, *list) // cannot fail for values of a fixed size
 	}
 	w.Base64(before, &raw)
 	if !w.Reading() {
@@ -208,22 +211,22 @@ func packed[T any](w *canonical.Walk, before string, list *[]T) {
 	}
 	if len(raw) > 0 {
 		*list = make([]T, len(raw)/size)
-		_, _ = binary.Decode(raw, binary.BigEndian, *list) // it has their size
+		_, _ = binary.Decode(raw, binary.BigEndian, *list) // cannot fail, because raw has exactly the size of the list
 	}
 }
 
 // Seal signs the decision with a statement key.
 func (d IndexDecision) Seal(key SigningKey) (*Envelope, error) {
-	return seal("index decision", d.Signer, key, d.Encode)
+	return sealStatement("index decision", d.Signer, key, d.Encode)
 }
 
 // ParseIndexDecision reads a payload and verifies no signature; [OpenIndexDecision] does both.
 func ParseIndexDecision(payload []byte) (IndexDecision, error) {
-	return parse[IndexDecision]("index decision", payload)
+	return parseStatement[IndexDecision]("index decision", payload)
 }
 
 // OpenIndexDecision verifies the signature with the statement key of the signer that the
 // decision names, and returns the decision.
 func OpenIndexDecision(e *Envelope, signers Keys) (IndexDecision, error) {
-	return open("index decision", e, ParseIndexDecision, func(d IndexDecision) string { return d.Signer }, signers)
+	return openStatement("index decision", e, ParseIndexDecision, func(d IndexDecision) string { return d.Signer }, signers)
 }

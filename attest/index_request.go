@@ -30,7 +30,7 @@ type IndexRequest struct {
 
 const indexSubject = "index"
 
-// check reports why no index can have this size and these digests.
+// check refuses a file without digests, or with a size that no index can have.
 func (f IndexFile) check() error {
 	if f.SHA256.IsZero() || f.SHA512.IsZero() {
 		return malformed("digest of the index file missing")
@@ -41,8 +41,8 @@ func (f IndexFile) check() error {
 	return nil
 }
 
-// subject goes through the index file as the one subject of a statement.
-func (f *IndexFile) subject(w *canonical.Walk, predicateType string) {
+// walkSubject reads or writes the end of a statement whose only subject is the index file.
+func (f *IndexFile) walkSubject(w *canonical.Walk, predicateType string) {
 	w.Hex(`},"predicateType":"`+predicateType+oneSubject, f.SHA256[:])
 	w.Hex(`,"sha512":`, f.SHA512[:])
 	w.Text(`},"name":"` + indexSubject + `"}]}`)
@@ -74,21 +74,21 @@ func (r *IndexRequest) walk(w *canonical.Walk) {
 	canonical.Word(w, `,"publisher":`, &r.Publisher)
 	canonical.Number(w, `,"size":`, &r.File.Size)
 	canonical.Word(w, `,"suite":`, &r.Suite)
-	r.File.subject(w, IndexRequestType)
+	r.File.walkSubject(w, IndexRequestType)
 }
 
 // Seal signs the request with the publisher's key.
 func (r IndexRequest) Seal(key SigningKey) (*Envelope, error) {
-	return seal("index request", r.Publisher, key, r.Encode)
+	return sealStatement("index request", r.Publisher, key, r.Encode)
 }
 
 // ParseIndexRequest reads a payload and verifies no signature; [OpenIndexRequest] does both.
 func ParseIndexRequest(payload []byte) (IndexRequest, error) {
-	return parse[IndexRequest]("index request", payload)
+	return parseStatement[IndexRequest]("index request", payload)
 }
 
 // OpenIndexRequest verifies the signature with the key of the publisher that the
 // request names, and returns the request.
 func OpenIndexRequest(e *Envelope, publishers Keys) (IndexRequest, error) {
-	return open("index request", e, ParseIndexRequest, func(r IndexRequest) string { return r.Publisher }, publishers)
+	return openStatement("index request", e, ParseIndexRequest, func(r IndexRequest) string { return r.Publisher }, publishers)
 }

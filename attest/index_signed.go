@@ -33,12 +33,14 @@ func (s IndexSigned) Check() error {
 	if err := CheckFingerprint(s.Certificate); err != nil {
 		return fmt.Errorf("index signed: %w", err)
 	}
-	if s.Decision.IsZero() || s.LogIndex < 0 || s.LogIndex > maxSerial || len(s.Signatures) == 0 {
+	if s.Decision.IsZero() || !isLogIndex(s.LogIndex) || len(s.Signatures) == 0 {
 		return fmt.Errorf("index signed: %w", malformed("decision, log index or signatures missing"))
 	}
 	kinds := []SignatureKind{Cleartext, DetachedBinary}
 	for i, g := range s.Signatures {
-		if !slices.Contains(kinds, g.Kind) || g.Signature.IsZero() || i > 0 && s.Signatures[i-1].Kind >= g.Kind {
+		wellFormed := slices.Contains(kinds, g.Kind) && !g.Signature.IsZero()
+		outOfOrder := i > 0 && s.Signatures[i-1].Kind >= g.Kind
+		if !wellFormed || outOfOrder {
 			return fmt.Errorf("index signed: %w", malformed("signature of kind %q has no digest, is not sorted or is listed twice", clip(string(g.Kind))))
 		}
 	}
@@ -68,16 +70,16 @@ func (s *IndexSigned) walk(w *canonical.Walk) {
 
 // Seal signs the statement with a statement key.
 func (s IndexSigned) Seal(key SigningKey) (*Envelope, error) {
-	return seal("index signed", s.Signer, key, s.Encode)
+	return sealStatement("index signed", s.Signer, key, s.Encode)
 }
 
 // ParseIndexSigned reads a payload and verifies no signature; [OpenIndexSigned] does both.
 func ParseIndexSigned(payload []byte) (IndexSigned, error) {
-	return parse[IndexSigned]("index signed", payload)
+	return parseStatement[IndexSigned]("index signed", payload)
 }
 
 // OpenIndexSigned verifies the signature with the statement key of the signer that the
 // statement names, and returns the statement.
 func OpenIndexSigned(e *Envelope, signers Keys) (IndexSigned, error) {
-	return open("index signed", e, ParseIndexSigned, func(s IndexSigned) string { return s.Signer }, signers)
+	return openStatement("index signed", e, ParseIndexSigned, func(s IndexSigned) string { return s.Signer }, signers)
 }

@@ -92,21 +92,24 @@ func NewVerifierKey(name string, public crypto.PublicKey) (VerifierKey, error) {
 // ParseVerifierKey reads the text form. It is an error if the key id does not belong to
 // name and key.
 func ParseVerifierKey(s string) (VerifierKey, error) {
-	name, rest, ok1 := strings.Cut(s, "+")
-	id, b64, ok2 := strings.Cut(rest, "+")
+	name, rest, hasID := strings.Cut(s, "+")
+	id, b64, hasKey := strings.Cut(rest, "+")
 	data, err := base64.StdEncoding.Strict().DecodeString(b64)
-	if !ok1 || !ok2 || err != nil || len(data) < 1 {
+	isBase64 := err == nil && len(data) > 0
+	if !hasID || !hasKey || !isBase64 {
 		return VerifierKey{}, malformed("verifier key %q is not of the form name+id+base64", clip(s))
 	}
 	var k VerifierKey
-	switch body := data[1:]; Algorithm(data[0]) {
+	body := data[1:]
+	switch Algorithm(data[0]) {
 	case Ed25519:
 		k, err = NewVerifierKey(name, ed25519.PublicKey(body))
 	case Cosignature:
 		k, err = NewCosignatureKey(name, ed25519.PublicKey(body))
 	case CosignatureMLDSA44:
 		var p *mldsa.PublicKey
-		if p, err = mldsa.NewPublicKey(mldsa.MLDSA44(), body); err == nil {
+		p, err = mldsa.NewPublicKey(mldsa.MLDSA44(), body)
+		if err == nil {
 			k, err = NewMLDSA44CosignatureKey(name, p)
 		}
 	case ECDSAP256:
@@ -115,7 +118,8 @@ func ParseVerifierKey(s string) (VerifierKey, error) {
 			return VerifierKey{}, malformed("verifier key %q: not a P-256 SubjectPublicKeyInfo", clip(name))
 		}
 		var p *ecdsa.PublicKey
-		if p, err = ecdsa.ParseUncompressedPublicKey(elliptic.P256(), []byte(point)); err == nil {
+		p, err = ecdsa.ParseUncompressedPublicKey(elliptic.P256(), []byte(point))
+		if err == nil {
 			k, err = NewVerifierKey(name, p)
 		}
 	default:
@@ -220,7 +224,8 @@ func (k VerifierKey) verify(message, signature []byte) bool {
 	case ECDSAP256:
 		digest := sha256.Sum256(message)
 		return ecdsa.VerifyASN1(k.ec, digest[:], signature)
-	case Cosignature, CosignatureMLDSA44: // see VerifyCosignature
+	case Cosignature, CosignatureMLDSA44:
+		// A witness key must not be able to sign a statement. Only VerifyCosignature accepts it.
 	}
 	return false
 }
@@ -268,8 +273,8 @@ func (k SigningKey) Sign(message []byte) ([]byte, error) {
 	return signature, nil
 }
 
-// checkKeyName follows C2SP signed-note, narrowed to printable ASCII: log keys
-// are named by a host name, the others by a party's name.
+// checkKeyName applies the rules of C2SP signed-note, and in addition allows only printable ASCII.
+// That is enough, because the name of a key is the host name of a log or the name of a party.
 func checkKeyName(name string) error {
 	if err := checkText("key name", name); err != nil {
 		return err

@@ -18,9 +18,9 @@ const (
 	maxLostText = 1024
 )
 
-// Lost is what forbade signatures in a log that has ended, and that a restore has lost. It permits
-// nothing, so it needs no proof. If an item is false, the admins lift it by its ID, with an
-// [ApprovalLift].
+// Lost lists the names and withdrawals that forbade signatures in an earlier log, and that a restore
+// has lost. The list can only forbid signatures, so it needs no proof. If an item is false, the
+// admins lift it by its ID, with an [ApprovalLift].
 type Lost struct {
 	Names       []LostName       `json:"names,omitempty"`
 	Withdrawals []LostWithdrawal `json:"withdrawals,omitempty"`
@@ -60,7 +60,8 @@ func (w LostWithdrawal) ID() Digest {
 }
 
 func digestOfJSON(v any) Digest {
-	data, _ := MarshalCanonical(v) // it fails only on text that Check refuses
+	// Encoding fails only for text that the item's Check method refuses.
+	data, _ := MarshalCanonical(v)
 	return SHA256(data)
 }
 
@@ -106,7 +107,7 @@ func (n LostName) Check() error {
 		return malformed("lost name without a name or a digest")
 	}
 	for _, text := range []string{n.Source, n.Version, n.Name} {
-		if len(text) > maxLostText || !printable(text) {
+		if len(text) > maxLostText || !isPrintable(text) {
 			return malformed("lost name: %q is not printable, or has more than %d bytes", clip(text), maxLostText)
 		}
 	}
@@ -173,7 +174,7 @@ func (l Loss) Encode() ([]byte, error) {
 
 // Seal signs the statement with an opening key.
 func (l Loss) Seal(key SigningKey) (*Envelope, error) {
-	return seal("loss", l.Coordinator, key, l.Encode)
+	return sealStatement("loss", l.Coordinator, key, l.Encode)
 }
 
 // ParseLoss reads a payload and verifies no signature.

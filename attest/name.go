@@ -24,53 +24,59 @@ func CheckName(s string) error {
 	}
 	for i := range len(s) {
 		c := s[i]
-		inner := i > 0 && i < len(s)-1
-		if !(c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '-' && inner) {
+		letterOrDigit := c >= 'a' && c <= 'z' || c >= '0' && c <= '9'
+		innerHyphen := c == '-' && i > 0 && i < len(s)-1
+		if !letterOrDigit && !innerHyphen {
 			return malformed("name %q contains characters other than lower-case letters, digits and inner hyphens", clip(s))
 		}
 	}
 	return nil
 }
 
-// checkText admits printable ASCII without spaces: enough for every version
-// and architecture of the distributions, and nothing a page or a terminal could misread.
+// checkText accepts printable ASCII without spaces. That is enough for the versions and architectures
+// of all distributions, and no such text can mislead the reader of a page or a terminal.
 func checkText(what, s string) error {
 	if s == "" || len(s) > MaxText {
 		return malformed("%s has %d bytes, 1 to %d allowed", what, len(s), MaxText)
 	}
-	if !printableASCII(s) {
+	if !isPrintableASCII(s) {
 		return malformed("%s %q contains a space or a character outside printable ASCII", what, clip(s))
 	}
 	return nil
 }
 
-// checkReason admits printable text in any script.
+// checkReason accepts printable text in any script.
 func checkReason(s string) error {
 	if len(s) > MaxReason {
 		return malformed("reason has %d bytes, at most %d allowed", len(s), MaxReason)
 	}
-	if !printable(s) {
+	if !isPrintable(s) {
 		return malformed("reason is not UTF-8 or contains a control character")
 	}
 	return nil
 }
 
-// printable reports whether s is UTF-8 without the characters that rewrite the
-// terminal or page they are shown on.
-func printable(s string) bool {
+// isPrintable reports whether s is UTF-8 without any character that could change how a terminal or a
+// page shows the text around it.
+func isPrintable(s string) bool {
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, isControl)
 }
 
-// isControl picks controls, line separators and marks that turn the direction
-// of writing or show nothing. The list is spelled out because the tables of
-// package unicode change between Go versions, and what is valid must not.
+// isControl reports whether r is a control character, separates lines, changes the direction of
+// writing, or is invisible. It does not use the tables of package unicode: they change between Go
+// versions, and a statement that was valid once must stay valid.
 func isControl(r rune) bool {
 	return r < ' ' || r >= 0x7f && r < 0xa0 || r == 0x61c || r >= 0x200b && r <= 0x200f || r >= 0x2028 && r <= 0x202e ||
 		r >= 0x2060 && r <= 0x206f || r == 0xfeff || r >= 0xfff9 && r <= 0xfffb
 }
 
-// printableASCII reports whether s has nothing but visible ASCII, spaces excluded.
-func printableASCII(s string) bool {
+// isAlphanumeric reports whether r is an ASCII letter or digit.
+func isAlphanumeric(r rune) bool {
+	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
+}
+
+// isPrintableASCII reports whether s has nothing but visible ASCII, spaces excluded.
+func isPrintableASCII(s string) bool {
 	for i := range len(s) {
 		if s[i] <= ' ' || s[i] > '~' {
 			return false
@@ -79,7 +85,7 @@ func printableASCII(s string) bool {
 	return true
 }
 
-// clip keeps hostile words from filling a log line.
+// clip shortens untrusted text for an error message, so that an attacker cannot fill a log line.
 func clip(s string) string {
 	const most = 240
 	if len(s) > most {

@@ -44,8 +44,7 @@ func CheckPackageName(s string) error {
 }
 
 func isNotInPackageNames(r rune) bool {
-	alphanumeric := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
-	return !alphanumeric && !strings.ContainsRune("@._+-", r)
+	return !isAlphanumeric(r) && !strings.ContainsRune("@._+-", r)
 }
 
 // Check returns nil if the exemption is well-formed, else an error that wraps [ErrMalformed].
@@ -57,7 +56,7 @@ func (x NameExemption) Check() error {
 }
 
 func (x NameExemption) check() error {
-	if x.Log == "" || len(x.Log) > maxOrigin || !printableASCII(x.Log) {
+	if !isOrigin(x.Log) {
 		return malformed("log %q is not a host name", clip(x.Log))
 	}
 	if err := CheckName(x.Suite); err != nil {
@@ -77,7 +76,7 @@ func (x NameExemption) check() error {
 	if x.At.IsZero() || x.Reason == "" {
 		return malformed("time or reason missing")
 	}
-	if x.Until <= x.At || x.Until > x.At.Add(MaxExemption) {
+	if !endsWithin(x.At, x.Until, MaxExemption) {
 		return malformed("from %v until %v: an exemption must end, at most 90 days later", x.At, x.Until)
 	}
 	return checkReason(x.Reason)
@@ -92,12 +91,12 @@ func (x NameExemption) Encode() ([]byte, error) {
 }
 
 func (x *NameExemption) walk(w *canonical.Walk) {
-	moment(w, beginStatement+`{"at":`, &x.At)
+	walkTime(w, beginStatement+`{"at":`, &x.At)
 	canonical.Word(w, `,"log":`, &x.Log)
 	canonical.List(w, `,"packages":`, &x.Packages, func(name *string) { canonical.Word(w, "", name) })
 	canonical.Word(w, `,"reason":`, &x.Reason)
 	canonical.Word(w, `,"suite":`, &x.Suite)
-	moment(w, `,"until":`, &x.Until)
+	walkTime(w, `,"until":`, &x.Until)
 	// in-toto requires a subject with a digest. It follows from the names, so the reader only compares it.
 	list := SHA256([]byte(strings.Join(x.Packages, "\n") + "\n"))
 	w.Text(`},"predicateType":"` + NameExemptionType + oneSubject + `"` + list.String() + `"},"name":"packages"}]}`)
@@ -105,12 +104,12 @@ func (x *NameExemption) walk(w *canonical.Walk) {
 
 // Seal signs the exemption as the first admin. Others add their signatures with [Envelope.AddSignature].
 func (x NameExemption) Seal(key SigningKey) (*Envelope, error) {
-	return seal("exemption by name", key.Name(), key, x.Encode)
+	return sealStatement("exemption by name", key.Name(), key, x.Encode)
 }
 
 // ParseNameExemption reads a payload and verifies no signature; [OpenNameExemption] does both.
 func ParseNameExemption(payload []byte) (NameExemption, error) {
-	return parse[NameExemption]("exemption by name", payload)
+	return parseStatement[NameExemption]("exemption by name", payload)
 }
 
 // OpenNameExemption is [OpenApproval] for an exemption by name.

@@ -26,6 +26,9 @@ type Opening struct {
 // maxSerial keeps policy serials exact in JSON.
 const maxSerial = 1<<53 - 1
 
+// isPolicySerial reports whether a policy can have this serial.
+func isPolicySerial(serial uint64) bool { return serial >= 1 && serial <= maxSerial }
+
 // Check returns nil if the opening is well-formed, else an error that wraps [ErrMalformed].
 func (o Opening) Check() error {
 	if err := CheckName(o.Coordinator); err != nil {
@@ -34,7 +37,8 @@ func (o Opening) Check() error {
 	if o.Request.IsZero() || o.Policy.IsZero() || o.Nonce.IsZero() {
 		return fmt.Errorf("opening: %w", malformed("request, policy or nonce missing"))
 	}
-	if o.Attempt < 1 || o.Attempt > MaxAttempts || o.PolicySerial < 1 || o.PolicySerial > maxSerial {
+	attemptInRange := o.Attempt >= 1 && o.Attempt <= MaxAttempts
+	if !attemptInRange || !isPolicySerial(o.PolicySerial) {
 		return fmt.Errorf("opening: %w", malformed("attempt %d or policy serial %d out of range", o.Attempt, o.PolicySerial))
 	}
 	if o.Opened.IsZero() || o.Deadline <= o.Opened {
@@ -54,9 +58,9 @@ func (o Opening) Encode() ([]byte, error) {
 func (o *Opening) walk(w *canonical.Walk) {
 	canonical.Number(w, beginStatement+`{"attempt":`, &o.Attempt)
 	canonical.Word(w, `,"coordinator":`, &o.Coordinator)
-	moment(w, `,"deadline":`, &o.Deadline)
+	walkTime(w, `,"deadline":`, &o.Deadline)
 	w.Hex(`,"nonce":`, o.Nonce[:])
-	moment(w, `,"opened":`, &o.Opened)
+	walkTime(w, `,"opened":`, &o.Opened)
 	w.Hex(`,"policy":`, o.Policy[:])
 	canonical.Number(w, `,"policySerial":`, &o.PolicySerial)
 	w.Hex(`,"request":`, o.Request[:])
@@ -66,14 +70,16 @@ func (o *Opening) walk(w *canonical.Walk) {
 
 // Seal signs the opening with an opening key.
 func (o Opening) Seal(key SigningKey) (*Envelope, error) {
-	return seal("opening", o.Coordinator, key, o.Encode)
+	return sealStatement("opening", o.Coordinator, key, o.Encode)
 }
 
 // ParseOpening reads a payload and verifies no signature; [OpenOpening] does both.
-func ParseOpening(payload []byte) (Opening, error) { return parse[Opening]("opening", payload) }
+func ParseOpening(payload []byte) (Opening, error) {
+	return parseStatement[Opening]("opening", payload)
+}
 
 // OpenOpening verifies the signature with the opening key of the coordinator that the
 // opening names, and returns the opening.
 func OpenOpening(e *Envelope, coordinators Keys) (Opening, error) {
-	return open("opening", e, ParseOpening, func(o Opening) string { return o.Coordinator }, coordinators)
+	return openStatement("opening", e, ParseOpening, func(o Opening) string { return o.Coordinator }, coordinators)
 }

@@ -139,11 +139,11 @@ func (r *Rebuild) walk(w *canonical.Walk) {
 	w.Hex(beginStatement+`{"buildDefinition":{"buildType":"`+RebuildBuildType+`","externalParameters":{"release":`, r.Release[:])
 	w.Words(`},"internalParameters":{"environment":`, &r.Environment)
 	canonical.Word(w, `,"isolation":`, &r.Isolation)
-	reference(w, `},"resolvedDependencies":`, &r.Inputs, "input-manifest")
+	walkReference(w, `},"resolvedDependencies":`, &r.Inputs, "input-manifest")
 	canonical.Word(w, `},"runDetails":{"builder":{"id":`, &r.Rebuilder)
-	reference(w, `},"byproducts":`, &r.Log, "build-log")
-	moment(w, `,"metadata":{"finishedOn":`, &r.Finished)
-	moment(w, `,"startedOn":`, &r.Started)
+	walkReference(w, `},"byproducts":`, &r.Log, "build-log")
+	walkTime(w, `,"metadata":{"finishedOn":`, &r.Finished)
+	walkTime(w, `,"startedOn":`, &r.Started)
 	canonical.Word(w, `},"reprosign_outcome":`, &r.Outcome)
 	name, subject := sourceSubject, &r.Source
 	if r.Outcome == Built {
@@ -157,16 +157,18 @@ func (r *Rebuild) walk(w *canonical.Walk) {
 
 // Seal signs the statement with the rebuilder's key.
 func (r Rebuild) Seal(key SigningKey) (*Envelope, error) {
-	return seal("rebuild", r.Rebuilder, key, r.Encode)
+	return sealStatement("rebuild", r.Rebuilder, key, r.Encode)
 }
 
 // ParseRebuild parses a payload without verifying any signature. [OpenRebuild] does both.
-func ParseRebuild(payload []byte) (Rebuild, error) { return parse[Rebuild]("rebuild", payload) }
+func ParseRebuild(payload []byte) (Rebuild, error) {
+	return parseStatement[Rebuild]("rebuild", payload)
+}
 
 // OpenRebuild verifies the signature with the key of the rebuilder that the
 // statement names, and returns the statement.
 func OpenRebuild(e *Envelope, rebuilders Keys) (Rebuild, error) {
-	return open("rebuild", e, ParseRebuild, rebuilderOf, rebuilders)
+	return openStatement("rebuild", e, ParseRebuild, rebuilderOf, rebuilders)
 }
 
 func rebuilderOf(r Rebuild) string { return r.Rebuilder }

@@ -52,9 +52,9 @@ func (r Receipt) Encode() ([]byte, error) {
 
 func (r *Receipt) walk(w *canonical.Walk) {
 	canonical.Word(w, beginStatement+`{"coordinator":`, &r.Coordinator)
-	digests(w, `,"counted":`, &r.Counted)
-	moment(w, `,"issued":`, &r.Issued)
-	digests(w, `,"late":`, &r.Late)
+	walkDigests(w, `,"counted":`, &r.Counted)
+	walkTime(w, `,"issued":`, &r.Issued)
+	walkDigests(w, `,"late":`, &r.Late)
 	canonical.Word(w, `,"rebuilder":`, &r.Rebuilder)
 	subject := digestOfList(slices.Concat(r.Counted, r.Late))
 	w.HexAgain(`},"predicateType":"`+ReceiptType+oneSubject+`"`, subject[:])
@@ -63,16 +63,18 @@ func (r *Receipt) walk(w *canonical.Walk) {
 
 // Seal signs the receipt with an opening key.
 func (r Receipt) Seal(key SigningKey) (*Envelope, error) {
-	return seal("receipt", r.Coordinator, key, r.Encode)
+	return sealStatement("receipt", r.Coordinator, key, r.Encode)
 }
 
 // ParseReceipt reads a payload and verifies no signature; [OpenReceipt] does both.
-func ParseReceipt(payload []byte) (Receipt, error) { return parse[Receipt]("receipt", payload) }
+func ParseReceipt(payload []byte) (Receipt, error) {
+	return parseStatement[Receipt]("receipt", payload)
+}
 
 // OpenReceipt verifies the signature with the opening key of the coordinator that the
 // receipt names, and returns the receipt.
 func OpenReceipt(e *Envelope, coordinators Keys) (Receipt, error) {
-	return open("receipt", e, ParseReceipt, func(r Receipt) string { return r.Coordinator }, coordinators)
+	return openStatement("receipt", e, ParseReceipt, func(r Receipt) string { return r.Coordinator }, coordinators)
 }
 
 // RejectionCode is the reason of a rejection, for programs.
@@ -133,7 +135,7 @@ func (r Rejection) Encode() ([]byte, error) {
 func (r *Rejection) walk(w *canonical.Walk) {
 	canonical.Word(w, beginStatement+`{"code":`, &r.Code)
 	canonical.Word(w, `,"coordinator":`, &r.Coordinator)
-	moment(w, `,"issued":`, &r.Issued)
+	walkTime(w, `,"issued":`, &r.Issued)
 	canonical.Word(w, `,"reason":`, &r.Reason)
 	canonical.Word(w, `,"rebuilder":`, &r.Rebuilder)
 	w.Hex(`},"predicateType":"`+RejectionType+oneSubject, r.Statement[:])
@@ -142,14 +144,16 @@ func (r *Rejection) walk(w *canonical.Walk) {
 
 // Seal signs the rejection with an opening key.
 func (r Rejection) Seal(key SigningKey) (*Envelope, error) {
-	return seal("rejection", r.Coordinator, key, r.Encode)
+	return sealStatement("rejection", r.Coordinator, key, r.Encode)
 }
 
 // ParseRejection reads a payload and verifies no signature; [OpenRejection] does both.
-func ParseRejection(payload []byte) (Rejection, error) { return parse[Rejection]("rejection", payload) }
+func ParseRejection(payload []byte) (Rejection, error) {
+	return parseStatement[Rejection]("rejection", payload)
+}
 
 // OpenRejection verifies the signature with the opening key of the coordinator that the
 // rejection names, and returns the rejection.
 func OpenRejection(e *Envelope, coordinators Keys) (Rejection, error) {
-	return open("rejection", e, ParseRejection, func(r Rejection) string { return r.Coordinator }, coordinators)
+	return openStatement("rejection", e, ParseRejection, func(r Rejection) string { return r.Coordinator }, coordinators)
 }

@@ -49,7 +49,7 @@ func (r Recipe) Check() error {
 		if err := checkText("parameter name", k); err != nil {
 			return malformed("recipe: %w", err)
 		}
-		if len(v) > maxParameter || !printable(v) {
+		if len(v) > maxParameter || !isPrintable(v) {
 			return malformed("recipe: parameter %q is longer than %d bytes, not UTF-8 or contains a control character", k, maxParameter)
 		}
 	}
@@ -78,7 +78,8 @@ func (s Source) check() error {
 	if err := CheckArtifactName(s.Name); err != nil {
 		return malformed("source: %w", err)
 	}
-	if s.Size < 0 || s.Size > MaxArtifactSize || s.SHA256.IsZero() {
+	sizeInRange := s.Size >= 0 && s.Size <= MaxArtifactSize
+	if !sizeInRange || s.SHA256.IsZero() {
 		return malformed("source %q: size %d or digest missing", s.Name, s.Size)
 	}
 	if len(s.URLs) > maxURLs {
@@ -95,17 +96,16 @@ func (s Source) check() error {
 // CheckURL returns nil if u is an absolute https, http or file URL of at most 2,048 bytes
 // without credentials and fragment, else an error that wraps [ErrMalformed].
 func CheckURL(u string) error {
-	if !plainURL(u) {
+	if !isPlainURL(u) {
 		return malformed("%q is not a plain https, http or file URL", clip(u))
 	}
 	return nil
 }
 
-// plainURL reports whether u is an absolute URL without credentials and
-// fragment. Package net/url would decide differently from one Go version to
-// the next.
-func plainURL(u string) bool {
-	if len(u) > maxURL || !printableASCII(u) || strings.ContainsAny(u, "#\"<>\\^`{|}") {
+// isPlainURL reports whether u is an absolute URL without credentials and fragment. It does not use
+// package net/url, whose rules change from one Go version to the next.
+func isPlainURL(u string) bool {
+	if len(u) > maxURL || !isPrintableASCII(u) || strings.ContainsAny(u, "#\"<>\\^`{|}") {
 		return false
 	}
 	scheme, rest, _ := strings.Cut(u, "://")

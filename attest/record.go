@@ -45,7 +45,8 @@ func NewRecord(coordinator string, kind RecordKind, envelopes ...*Envelope) (Rec
 		if err != nil {
 			return Record{}, fmt.Errorf("record: %w", err)
 		}
-		r.Bodies, r.Envelopes = append(r.Bodies, e.Digest()), append(r.Envelopes, SHA256(encoded))
+		r.Bodies = append(r.Bodies, e.Digest())
+		r.Envelopes = append(r.Envelopes, SHA256(encoded))
 	}
 	return r, r.Check()
 }
@@ -71,7 +72,9 @@ func (r Record) Check() error {
 	if !known {
 		return fmt.Errorf("record: %w", malformed("kind %q", clip(string(r.Kind))))
 	}
-	if len(r.Bodies) == 0 || len(r.Bodies) > maxRecordBodies || bodies != anyBodies && len(r.Bodies) != bodies {
+	countInRange := len(r.Bodies) >= 1 && len(r.Bodies) <= maxRecordBodies
+	countFitsKind := bodies == anyBodies || len(r.Bodies) == bodies
+	if !countInRange || !countFitsKind {
 		return fmt.Errorf("record: %w", malformed("%d bodies of kind %s, 1 to %d allowed, one for an approval, two for an equivocation, three for a complaint",
 			len(r.Bodies), r.Kind, maxRecordBodies))
 	}
@@ -95,9 +98,9 @@ func (r Record) Encode() ([]byte, error) {
 }
 
 func (r *Record) walk(w *canonical.Walk) {
-	digests(w, beginStatement+`{"bodies":`, &r.Bodies)
+	walkDigests(w, beginStatement+`{"bodies":`, &r.Bodies)
 	canonical.Word(w, `,"coordinator":`, &r.Coordinator)
-	digests(w, `,"envelopes":`, &r.Envelopes)
+	walkDigests(w, `,"envelopes":`, &r.Envelopes)
 	canonical.Word(w, `,"kind":`, &r.Kind)
 	subject := digestOfList(r.Bodies)
 	w.HexAgain(`},"predicateType":"`+RecordType+oneSubject+`"`, subject[:])
@@ -106,14 +109,14 @@ func (r *Record) walk(w *canonical.Walk) {
 
 // Seal signs the record with an opening key.
 func (r Record) Seal(key SigningKey) (*Envelope, error) {
-	return seal("record", r.Coordinator, key, r.Encode)
+	return sealStatement("record", r.Coordinator, key, r.Encode)
 }
 
 // ParseRecord reads a payload and verifies no signature; [OpenRecord] does both.
-func ParseRecord(payload []byte) (Record, error) { return parse[Record]("record", payload) }
+func ParseRecord(payload []byte) (Record, error) { return parseStatement[Record]("record", payload) }
 
 // OpenRecord verifies the signature with the opening key of the coordinator that the
 // record names, and returns the record.
 func OpenRecord(e *Envelope, coordinators Keys) (Record, error) {
-	return open("record", e, ParseRecord, func(r Record) string { return r.Coordinator }, coordinators)
+	return openStatement("record", e, ParseRecord, func(r Record) string { return r.Coordinator }, coordinators)
 }

@@ -7,8 +7,8 @@ import (
 )
 
 // Request asks the rebuilders to build a package, and the signer to sign it. A publisher
-// signs the request. It holds no time and no counter: who submits it again gets the same
-// release, not a new one.
+// signs the request. It holds no time and no counter, so a publisher who submits it again
+// gets the same release, not a new one.
 type Request struct {
 	Publisher    string
 	Suite        string
@@ -81,14 +81,16 @@ func (r *Request) walk(w *canonical.Walk) {
 
 // Seal signs the request with the publisher's key.
 func (r Request) Seal(key SigningKey) (*Envelope, error) {
-	return seal("release request", r.Publisher, key, r.Encode)
+	return sealStatement("release request", r.Publisher, key, r.Encode)
 }
 
 // ParseRequest reads a payload and verifies no signature; [OpenRequest] does both.
-func ParseRequest(payload []byte) (Request, error) { return parse[Request]("release request", payload) }
+func ParseRequest(payload []byte) (Request, error) {
+	return parseStatement[Request]("release request", payload)
+}
 
 // OpenRequest verifies the signature with the key of the publisher that the
 // request names, and returns the request.
 func OpenRequest(e *Envelope, publishers Keys) (Request, error) {
-	return open("release request", e, ParseRequest, func(r Request) string { return r.Publisher }, publishers)
+	return openStatement("release request", e, ParseRequest, func(r Request) string { return r.Publisher }, publishers)
 }

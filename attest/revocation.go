@@ -57,16 +57,16 @@ func (r *Revocation) walk(w *canonical.Walk) {
 
 // Seal signs the revocation with an opening key.
 func (r Revocation) Seal(key SigningKey) (*Envelope, error) {
-	return seal("revocation", r.Coordinator, key, r.Encode)
+	return sealStatement("revocation", r.Coordinator, key, r.Encode)
 }
 
 // ParseRevocation reads a payload and verifies no signature; [OpenRevocation] does both.
 func ParseRevocation(payload []byte) (Revocation, error) {
-	return parse[Revocation]("revocation", payload)
+	return parseStatement[Revocation]("revocation", payload)
 }
 
 // OpenRevocation verifies the envelope with the opening key of the coordinator that the statement
 // names, and returns the statement. It does not verify the OpenPGP signature.
 func OpenRevocation(e *Envelope, coordinators Keys) (Revocation, error) {
-	return open("revocation", e, ParseRevocation, func(r Revocation) string { return r.Coordinator }, coordinators)
+	return openStatement("revocation", e, ParseRevocation, func(r Revocation) string { return r.Coordinator }, coordinators)
 }

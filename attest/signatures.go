@@ -32,7 +32,14 @@ func SignatureKindOf(fingerprint string) SignatureKind {
 // headers get [DetachedBinary], Authenticode digests get [Authenticode], and relations get none.
 func (k SignatureKind) Signs(name string) bool {
 	_, d := SplitDerived(name)
-	return k == DetachedBinary && (d == "" || d == DeriveRPMHeader) || k == Authenticode && d == DeriveAuthenticode
+	switch k {
+	case DetachedBinary:
+		return d == "" || d == DeriveRPMHeader
+	case Authenticode:
+		return d == DeriveAuthenticode
+	default:
+		return false
+	}
 }
 
 // SignaturesMade says that the HSM made these signatures after a decision. The signer
@@ -63,10 +70,11 @@ func (m SignaturesMade) Check() error {
 	if err := CheckFingerprint(m.Certificate); err != nil && !IsX509(m.Certificate) {
 		return fmt.Errorf("signatures made: %w", err)
 	}
-	if m.Release.IsZero() || m.Decision.IsZero() || m.LogIndex < 0 || m.LogIndex > maxSerial || m.Kind != SignatureKindOf(m.Certificate) {
+	namesDecision := !m.Release.IsZero() && !m.Decision.IsZero() && isLogIndex(m.LogIndex)
+	if !namesDecision || m.Kind != SignatureKindOf(m.Certificate) {
 		return fmt.Errorf("signatures made: %w", malformed("release, decision, log index or kind missing"))
 	}
-	if err := checkMembers("signatures", m.Signatures, func(s ArtifactSignature) string { return s.Artifact }); err != nil {
+	if err := checkMemberCount("signatures", m.Signatures, func(s ArtifactSignature) string { return s.Artifact }); err != nil {
 		return fmt.Errorf("signatures made: %w", err)
 	}
 	for i, s := range m.Signatures {
@@ -76,12 +84,17 @@ func (m SignaturesMade) Check() error {
 		if !m.Kind.Signs(s.Artifact) {
 			return fmt.Errorf("signatures made: %w", malformed("%q gets no signature of kind %s", s.Artifact, m.Kind))
 		}
-		if s.SHA512.IsZero() || s.Signature.IsZero() || i > 0 && m.Signatures[i-1].Artifact >= s.Artifact {
+		digestMissing := s.SHA512.IsZero() || s.Signature.IsZero()
+		outOfOrder := i > 0 && m.Signatures[i-1].Artifact >= s.Artifact
+		if digestMissing || outOfOrder {
 			return fmt.Errorf("signatures made: %w", malformed("signature of %q has no digest or is not sorted by name", s.Artifact))
 		}
 	}
 	return nil
 }
+
+// isLogIndex reports whether a log entry can have this number.
+func isLogIndex(index int64) bool { return index >= 0 && index <= maxSerial }
 
 // Encode returns the statement in canonical JSON: the payload of its envelope. It fails if [SignaturesMade.Check] does.
 func (m SignaturesMade) Encode() ([]byte, error) {
@@ -109,16 +122,16 @@ func (m *SignaturesMade) walk(w *canonical.Walk) {
 
 // Seal signs the statement with a statement key.
 func (m SignaturesMade) Seal(key SigningKey) (*Envelope, error) {
-	return seal("signatures made", m.Signer, key, m.Encode)
+	return sealStatement("signatures made", m.Signer, key, m.Encode)
 }
 
 // ParseSignaturesMade reads a payload and verifies no signature; [OpenSignaturesMade] does both.
 func ParseSignaturesMade(payload []byte) (SignaturesMade, error) {
-	return parse[SignaturesMade]("signatures made", payload)
+	return parseStatement[SignaturesMade]("signatures made", payload)
 }
 
 // OpenSignaturesMade verifies the signature with the statement key of the signer that the
 // statement names, and returns the statement.
 func OpenSignaturesMade(e *Envelope, signers Keys) (SignaturesMade, error) {
-	return open("signatures made", e, ParseSignaturesMade, func(m SignaturesMade) string { return m.Signer }, signers)
+	return openStatement("signatures made", e, ParseSignaturesMade, func(m SignaturesMade) string { return m.Signer }, signers)
 }

@@ -41,8 +41,8 @@ func (s State) Check(a Artifact) error {
 	if a.Size < 0 || count != uint64(a.Size) {
 		return bad("byte count differs from the size")
 	}
-	// UnmarshalBinary ignores what lies behind the buffered bytes; left
-	// unchecked it would give one state many spellings.
+	// UnmarshalBinary ignores the unused part of the buffer. Without this check, one state would
+	// have many encodings.
 	unused := s[stateBlock+int(count%sha512.BlockSize) : stateCount]
 	if len(bytes.Trim(unused, "\x00")) != 0 {
 		return bad("unused buffer bytes are not zero")

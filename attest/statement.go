@@ -39,21 +39,22 @@ const (
 // policy.Policy.RebuilderKey, have this type.
 type Keys func(name string) (VerifierKey, error)
 
-// All statements are an in-toto Statement v1 around a predicate. This is what
-// comes before the predicate, and what comes after its type in those with one subject.
+// Every statement is an in-toto Statement v1 that contains a predicate. beginStatement is the text
+// before the predicate. oneSubject follows the predicate type in a statement that has one subject.
 const (
 	beginStatement = `{"_type":"` + inTotoStatement + `","predicate":`
 	oneSubject     = `","subject":[{"digest":{"sha256":`
 )
 
-// writeStatement returns what a walk writes.
+// writeStatement returns the canonical JSON that steps writes.
 func writeStatement(steps func(*canonical.Walk)) ([]byte, error) {
-	const size = 1024 // of most, in bytes
-	return canonical.Append(make([]byte, 0, size), steps)
+	const usualSize = 1024 // bytes
+	return canonical.Append(make([]byte, 0, usualSize), steps)
 }
 
-// parse has a statement's walk read a payload to its end.
-func parse[S any, P interface {
+// parseStatement reads a whole payload with the walk method of S, and checks that the statement is
+// well-formed. It verifies no signature.
+func parseStatement[S any, P interface {
 	*S
 	walk(w *canonical.Walk)
 	Check() error
@@ -68,9 +69,9 @@ func parse[S any, P interface {
 	return s, nil
 }
 
-// open parses a statement, finds its author's key and verifies the envelope
-// with it. It is the one way from bytes to a statement that may be believed.
-func open[S any](what string, e *Envelope, parse func([]byte) (S, error), author func(S) string, keys Keys) (S, error) {
+// openStatement parses a statement, finds its author's key, and verifies the envelope with that key.
+// A caller may believe a statement with one author only if this function has returned it.
+func openStatement[S any](what string, e *Envelope, parse func([]byte) (S, error), author func(S) string, keys Keys) (S, error) {
 	var none S
 	if e == nil || e.PayloadType != StatementType {
 		return none, fmt.Errorf("opening %s: %w", what, malformed("the envelope does not contain a statement"))
@@ -96,8 +97,9 @@ func open[S any](what string, e *Envelope, parse func([]byte) (S, error), author
 	return s, nil
 }
 
-// seal encodes and signs a statement; the author it names must be the key's name.
-func seal(what, author string, key SigningKey, encode func() ([]byte, error)) (*Envelope, error) {
+// sealStatement encodes and signs a statement. It refuses a key of anyone but the named author,
+// because no reader would accept the envelope.
+func sealStatement(what, author string, key SigningKey, encode func() ([]byte, error)) (*Envelope, error) {
 	if author != key.Name() {
 		return nil, fmt.Errorf("sealing %s: its author is %q, but the key belongs to %q", what, author, key.Name())
 	}

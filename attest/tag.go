@@ -86,7 +86,7 @@ func (t Tag) check() error {
 }
 
 func isTaggerPart(s string) bool {
-	return s != "" && len(s) <= MaxText && printable(s) && !strings.ContainsAny(s, "<>") && s == strings.Trim(s, " ")
+	return s != "" && len(s) <= MaxText && isPrintable(s) && !strings.ContainsAny(s, "<>") && s == strings.Trim(s, " ")
 }
 
 func checkTagMessage(message string) error {
@@ -95,10 +95,11 @@ func checkTagMessage(message string) error {
 		return malformed("the tag's message does not end with a line feed")
 	}
 	for line := range strings.SplitSeq(lines, "\n") {
-		if !printable(strings.ReplaceAll(line, "\t", " ")) {
+		if !isPrintable(strings.ReplaceAll(line, "\t", " ")) {
 			return malformed("the tag's message is not UTF-8 or contains a control character")
 		}
-		// Git knows four such lines today, and may learn more.
+		// Git takes four lines with this prefix for the start of a signature. Later versions may
+		// add more, so every such line is refused.
 		if strings.HasPrefix(line, "-----BEGIN ") {
 			return malformed("the tag's message has the line %q, which git could take for the start of a signature", clip(line))
 		}
@@ -113,13 +114,24 @@ func CheckTagName(s string) error {
 	if err := checkText("tag name", s); err != nil {
 		return err
 	}
-	bad := strings.ContainsAny(s, `~^:?*[\`) || strings.Contains(s, "..") || strings.Contains(s, "@{") ||
-		strings.HasPrefix(s, "-") || strings.HasSuffix(s, ".")
-	for part := range strings.SplitSeq(s, "/") {
-		bad = bad || part == "" || strings.HasPrefix(part, ".") || strings.HasSuffix(part, ".lock")
-	}
-	if bad {
+	if !isGitTagName(s) {
 		return malformed("git does not allow the tag name %q", s)
 	}
 	return nil
+}
+
+// isGitTagName applies the rules of git to a name that is known to be printable ASCII.
+func isGitTagName(s string) bool {
+	if strings.ContainsAny(s, `~^:?*[\`) || strings.Contains(s, "..") || strings.Contains(s, "@{") {
+		return false
+	}
+	if strings.HasPrefix(s, "-") || strings.HasSuffix(s, ".") {
+		return false
+	}
+	for part := range strings.SplitSeq(s, "/") {
+		if part == "" || strings.HasPrefix(part, ".") || strings.HasSuffix(part, ".lock") {
+			return false
+		}
+	}
+	return true
 }

@@ -9,7 +9,8 @@ import (
 // 2006-01-02T15:04:05Z.
 type Time int64
 
-// timeLayout is what [time.RFC3339], which package time is quick with, comes to in UTC.
+// timeLayout is the form that [time.RFC3339] has in UTC. The code formats times with time.RFC3339
+// itself, because package time has a fast path for that layout.
 const timeLayout = "2006-01-02T15:04:05Z"
 
 // latestTime keeps the year at four digits, so that text order is time order.
@@ -23,6 +24,11 @@ func (t Time) Time() time.Time { return time.Unix(int64(t), 0).UTC() }
 
 // Add returns the time t+d. Fractions of a second in d are ignored.
 func (t Time) Add(d time.Duration) Time { return t + Time(d/time.Second) }
+
+// endsWithin reports whether end is later than start, by no more than limit.
+func endsWithin(start, end Time, limit time.Duration) bool {
+	return end > start && end <= start.Add(limit)
+}
 
 // IsZero reports whether the time was never set.
 func (t Time) IsZero() bool { return t == 0 }

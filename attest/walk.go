@@ -6,11 +6,12 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// moment goes through a time in its text form.
-func moment(w *canonical.Walk, before string, t *Time) {
+// walkTime reads or writes a time in its text form.
+func walkTime(w *canonical.Walk, before string, t *Time) {
 	w.Text(before)
 	w.Text(`"`)
 	if w.Reading() {
+		// If the input is not a valid time, Spelling finds below that it differs from the guess.
 		var guess time.Time
 		_ = guess.UnmarshalText(w.Ahead(len(timeLayout)))
 		*t = At(guess)
@@ -23,19 +24,19 @@ func moment(w *canonical.Walk, before string, t *Time) {
 	w.Spelling(append(text, '"'))
 }
 
-// momentUnlessZero goes through a time that is left out when it was never set.
-func momentUnlessZero(w *canonical.Walk, before string, t *Time) {
+// walkTimeUnlessZero reads or writes an optional time, which is missing if t is zero.
+func walkTimeUnlessZero(w *canonical.Walk, before string, t *Time) {
 	if w.Has(before, `"1970-01-01T00:00:00Z"`, !t.IsZero()) {
-		moment(w, "", t)
+		walkTime(w, "", t)
 	}
 }
 
-func digests(w *canonical.Walk, before string, all *[]Digest) {
+func walkDigests(w *canonical.Walk, before string, all *[]Digest) {
 	canonical.List(w, before, all, func(d *Digest) { w.Hex("", d[:]) })
 }
 
-// reference goes through an array of one reference to a digest, or of none if it is zero.
-func reference(w *canonical.Walk, before string, d *Digest, name string) {
+// walkReference reads or writes an array that holds one named digest. The array is empty if d is zero.
+func walkReference(w *canonical.Walk, before string, d *Digest, name string) {
 	w.Text(before)
 	if !w.HexUnlessZero(`[{"digest":{"sha256":"`, d[:]) {
 		w.Text(`[]`)

@@ -38,7 +38,7 @@ func TestWalkReadsOneSpellingOfNoReference(t *testing.T) {
 	zero := `[{"digest":{"sha256":"` + Digest{}.String() + `"},"name":"build-log"}]`
 	for spelling, good := range map[string]bool{`[]`: true, `[null]`: false, `null`: false, zero: false} {
 		d := Digest{1}
-		err := canonical.Read([]byte(spelling), MaxPayload, func(w *canonical.Walk) { reference(w, "", &d, "build-log") })
+		err := canonical.Read([]byte(spelling), MaxPayload, func(w *canonical.Walk) { walkReference(w, "", &d, "build-log") })
 		if (err == nil) != good || err == nil && !d.IsZero() {
 			t.Errorf("%s: %v, %v", spelling, d, err)
 		}

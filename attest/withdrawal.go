@@ -47,10 +47,12 @@ func (w Withdrawal) Check() error {
 	if w.Role != RoleAdmin && w.Role != RolePublisher {
 		return fmt.Errorf("withdrawal: %w", malformed("role %q", clip(string(w.Role))))
 	}
-	if w.Release.IsZero() && w.File.IsZero() || w.At.IsZero() || w.Reason == "" {
+	subjectMissing := w.Release.IsZero() && w.File.IsZero()
+	if subjectMissing || w.At.IsZero() || w.Reason == "" {
 		return fmt.Errorf("withdrawal: %w", malformed("release, time or reason missing"))
 	}
-	if !w.File.IsZero() && (w.Role != RoleAdmin || !w.Release.IsZero() || w.OnlyRelease) {
+	aboutRelease := !w.Release.IsZero() || w.OnlyRelease
+	if !w.File.IsZero() && (w.Role != RoleAdmin || aboutRelease) {
 		return fmt.Errorf("withdrawal: %w", malformed("only an admin can withdraw a file, and says nothing about a release then"))
 	}
 	if err := checkReason(w.Reason); err != nil {
@@ -68,12 +70,14 @@ func (w Withdrawal) Encode() ([]byte, error) {
 }
 
 func (w *Withdrawal) walk(k *canonical.Walk) {
-	moment(k, beginStatement+`{"at":`, &w.At)
+	walkTime(k, beginStatement+`{"at":`, &w.At)
 	canonical.Word(k, `,"by":`, &w.By)
 	k.Mark(`,"onlyRelease":true`, &w.OnlyRelease)
 	canonical.Word(k, `,"reason":`, &w.Reason)
 	canonical.Word(k, `,"role":`, &w.Role)
-	subject, isFile := cmp.Or(w.File, w.Release), !w.File.IsZero()
+	// The subject's name follows its digest, so a parser learns only afterwards which field to set.
+	subject := cmp.Or(w.File, w.Release)
+	isFile := !w.File.IsZero()
 	k.Hex(`},"predicateType":"`+WithdrawalType+oneSubject, subject[:])
 	k.Mark(`},"name":"file"}]}`, &isFile)
 	if isFile {
@@ -86,19 +90,23 @@ func (w *Withdrawal) walk(k *canonical.Walk) {
 
 // Seal signs the withdrawal with its author's key.
 func (w Withdrawal) Seal(key SigningKey) (*Envelope, error) {
-	return seal("withdrawal", w.By, key, w.Encode)
+	return sealStatement("withdrawal", w.By, key, w.Encode)
 }
 
 // ParseWithdrawal reads a payload and verifies no signature; [OpenWithdrawal] does both.
 func ParseWithdrawal(payload []byte) (Withdrawal, error) {
-	return parse[Withdrawal]("withdrawal", payload)
+	return parseStatement[Withdrawal]("withdrawal", payload)
 }
 
 // OpenWithdrawal verifies the signature and returns the withdrawal. It gets the author's
 // key from the function author, such as policy.Policy.AuthorKey.
 func OpenWithdrawal(e *Envelope, author func(role Role, name string) (VerifierKey, error)) (Withdrawal, error) {
+	// The key depends on the author's role as well as on the name. openStatement calls nameOf first.
 	var role Role
-	return open("withdrawal", e, ParseWithdrawal,
-		func(w Withdrawal) string { role = w.Role; return w.By },
-		func(name string) (VerifierKey, error) { return author(role, name) })
+	nameOf := func(w Withdrawal) string {
+		role = w.Role
+		return w.By
+	}
+	keyOf := func(name string) (VerifierKey, error) { return author(role, name) }
+	return openStatement("withdrawal", e, ParseWithdrawal, nameOf, keyOf)
 }
