@@ -18,6 +18,7 @@ func (w *Walk) Hex(before string, b []byte) {
 	w.Text(before)
 	w.Text(`"`)
 	if w.reading {
+		// If the input is not lower-case hexadecimal, hexAgain finds that it differs from b.
 		_, _ = hex.Decode(b, w.ahead(0, hex.EncodedLen(len(b))))
 	}
 	w.hexAgain(b)
@@ -40,7 +41,7 @@ func (w *Walk) hexAgain(b []byte) {
 func (w *Walk) HexUnlessZero(before string, b []byte) bool {
 	if w.reading {
 		clear(b)
-		if w.next(before) {
+		if w.continuesWith(before) {
 			_, _ = hex.Decode(b, w.ahead(len(before), len(before)+hex.EncodedLen(len(b))))
 		}
 	}
@@ -55,7 +56,7 @@ func (w *Walk) HexUnlessZero(before string, b []byte) bool {
 func (w *Walk) Truth(before string, b *bool) {
 	w.Text(before)
 	if w.reading {
-		*b = w.next("true")
+		*b = w.continuesWith("true")
 	}
 	w.Text(strconv.FormatBool(*b))
 }
@@ -73,11 +74,13 @@ func (w *Walk) Base64(before string, b *[]byte) {
 	default:
 		text, _, _ := bytes.Cut(w.data, []byte(`"`))
 		decoded, err := strict.AppendDecode(nil, text)
+		// Even the strict decoder skips line ends. Comparing the lengths finds them.
 		if err != nil || strict.EncodedLen(len(decoded)) != len(text) {
-			w.wrong(0, "standard base64")
+			w.failAt(0, "standard base64")
 			return
 		}
-		*b, w.data = decoded, w.data[len(text):]
+		*b = decoded
+		w.data = w.data[len(text):]
 	}
 	w.Text(`"`)
 }
@@ -86,6 +89,7 @@ func (w *Walk) Base64(before string, b *[]byte) {
 func Number[N int | int64 | uint64](w *Walk, before string, n *N) {
 	w.Text(before)
 	if w.reading {
+		// If the input is not a canonical number, Spelling finds below that it differs from the guess.
 		digits := len(w.data) - len(bytes.TrimLeft(w.data, "0123456789"))
 		guess, _ := strconv.ParseUint(string(w.ahead(0, min(digits, 16))), 10, 53)
 		*n = N(guess)
@@ -100,7 +104,7 @@ func Word[S ~string](w *Walk, before string, s *S) {
 	switch {
 	case w.err != nil:
 	case !w.reading:
-		if plain(*s) == len(*s) {
+		if plainPrefixLen(*s) == len(*s) {
 			w.data = append(append(append(w.data, '"'), *s...), '"')
 			return
 		}
@@ -108,22 +112,23 @@ func Word[S ~string](w *Walk, before string, s *S) {
 		w.data = data
 		w.Fail(err)
 	default:
-		text, spelling := w.quoted()
+		text, spelling := w.peekString()
 		if spelling == nil || !bytes.HasPrefix(w.data, spelling) {
-			w.wrong(0, "a string in canonical form")
+			w.failAt(0, "a string in canonical form")
 			return
 		}
-		*s, w.data = S(text), w.data[len(spelling):]
+		*s = S(text)
+		w.data = w.data[len(spelling):]
 	}
 }
 
-// quoted returns the text that is next to be read, if one is, and how it has to
-// be spelled.
-func (w *Walk) quoted() (text, spelling []byte) {
+// peekString decodes the JSON string at the start of the input without consuming it. It returns the
+// string's value and its canonical spelling, or nil if the input does not start with a valid string.
+func (w *Walk) peekString() (text, spelling []byte) {
 	if len(w.data) == 0 || w.data[0] != '"' {
 		return nil, nil
 	}
-	end := 1 + plain(w.data[1:])
+	end := 1 + plainPrefixLen(w.data[1:])
 	if end < len(w.data) && w.data[end] == '"' {
 		return w.data[1:end], w.data[:end+1]
 	}
@@ -140,8 +145,8 @@ func (w *Walk) quoted() (text, spelling []byte) {
 	return text, spelling
 }
 
-// plain returns how many bytes at the beginning of a text are spelled by themselves.
-func plain[T ~string | ~[]byte](s T) int {
+// plainPrefixLen returns how many bytes at the start of s are ASCII that JSON does not escape.
+func plainPrefixLen[T ~string | ~[]byte](s T) int {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c == '"' || c == '\\' || c >= utf8.RuneSelf {
 			return i
@@ -157,7 +162,7 @@ func List[T any](w *Walk, before string, items *[]T, step func(*T)) {
 	if w.reading {
 		*items = []T{}
 	}
-	for i := 0; w.more(`]`, i, len(*items)); i++ {
+	for i := 0; w.nextItem(`]`, i, len(*items)); i++ {
 		if w.reading {
 			*items = append(*items, *new(T))
 		}
@@ -175,17 +180,18 @@ func (w *Walk) Words(before string, m *map[string]string) {
 	if w.reading {
 		*m = map[string]string{}
 	}
-	for i := 0; w.more(`}`, i, len(names)); i++ {
+	for i := 0; w.nextItem(`}`, i, len(names)); i++ {
 		if w.reading {
 			names = append(names, "")
 		}
 		Word(w, "", &names[i])
 		if i > 0 && names[i] <= names[i-1] {
-			w.wrong(0, "sorted names without duplicates")
+			w.failAt(0, "sorted names without duplicates")
 		}
 		value := (*m)[names[i]]
 		Word(w, `:`, &value)
-		if w.reading { // whoever writes may share the map
+		// A writer must not change the map, because other goroutines may be reading it.
+		if w.reading {
 			(*m)[names[i]] = value
 		}
 	}

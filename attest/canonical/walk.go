@@ -17,7 +17,7 @@ var ErrNotCanonical = errors.New("not canonical JSON (RFC 8785)")
 type Walk struct {
 	reading bool
 	data    []byte // written so far, or left to read
-	size    int    // of all that is read, in bytes
+	size    int    // length of the whole input in bytes, when reading
 	err     error
 }
 
@@ -37,7 +37,7 @@ func Read(data []byte, limit int, steps func(*Walk)) error {
 	w := Walk{reading: true, data: data, size: len(data)}
 	steps(&w)
 	if w.err == nil && len(w.data) > 0 {
-		w.refuse("")
+		w.failAtDifference("")
 	}
 	return w.err
 }
@@ -48,36 +48,38 @@ func (w *Walk) Reading() bool { return w.reading }
 // Fail stops reading or writing with err, unless err is nil. Later calls then do nothing.
 func (w *Walk) Fail(err error) {
 	if w.err == nil && err != nil {
-		w.err, w.data = err, nil
+		w.err = err
+		w.data = nil
 	}
 }
 
-// refuse says what belongs where the walk has come to.
-func (w *Walk) refuse(want string) {
+// failAtDifference stops reading at the first byte that differs from the fixed text want. An empty
+// want stands for the end of the message.
+func (w *Walk) failAtDifference(want string) {
 	const shown = 40
 	same := 0
 	for same < min(len(w.data), len(want)) && w.data[same] == want[same] {
 		same++
 	}
 	expected := "the end of the message"
-	if want = want[same:]; want != "" {
-		expected = fmt.Sprintf("%.*q", shown, want)
+	if missing := want[same:]; missing != "" {
+		expected = fmt.Sprintf("%.*q", shown, missing)
 	}
-	w.wrong(same, expected)
+	w.failAt(same, expected)
 }
 
-// wrong ends the walk some bytes further on. It says what was expected there, but not
-// what is there: a private key may have been named in place of a statement, and
-// errors are logged.
-func (w *Walk) wrong(further int, expected string) {
-	w.Fail(fmt.Errorf("%w: %w: expected %s at byte %d of %d", ErrMalformed, ErrNotCanonical, expected, w.size-len(w.data)+further, w.size))
+// failAt stops reading with an error about the byte at offset from the current position. The error
+// says what was expected there, but never quotes the input: errors are logged, and a user may have
+// passed a private key in place of a statement.
+func (w *Walk) failAt(offset int, expected string) {
+	w.Fail(fmt.Errorf("%w: %w: expected %s at byte %d of %d", ErrMalformed, ErrNotCanonical, expected, w.size-len(w.data)+offset, w.size))
 }
 
 // Text reads or writes fixed text, such as the name of a member. The error shows the text
 // if something else is there.
 func (w *Walk) Text(s string) {
-	if !through(w, s) {
-		w.refuse(s)
+	if !appendOrConsume(w, s) {
+		w.failAtDifference(s)
 	}
 }
 
@@ -85,13 +87,14 @@ func (w *Walk) Text(s string) {
 // decodes the value first, see [Walk.Ahead], and encodes it again. Unlike [Walk.Text], Spelling
 // does not show the value in its error.
 func (w *Walk) Spelling(s []byte) {
-	if !through(w, s) {
-		w.wrong(0, "a value in canonical form")
+	if !appendOrConsume(w, s) {
+		w.failAt(0, "a value in canonical form")
 	}
 }
 
-// through reports whether s is what belongs here, unless the walk has failed before.
-func through[T string | []byte](w *Walk, s T) bool {
+// appendOrConsume appends s when writing, and consumes s when reading. It returns false only if the
+// input does not continue with s. After an earlier error it does nothing.
+func appendOrConsume[T string | []byte](w *Walk, s T) bool {
 	switch {
 	case w.err != nil:
 	case !w.reading:
@@ -111,13 +114,13 @@ func (w *Walk) ahead(from, to int) []byte {
 	return w.data[min(from, len(w.data)):min(to, len(w.data))]
 }
 
-// next reports whether a text is next to be read.
-func (w *Walk) next(s string) bool { return w.reading && string(w.ahead(0, len(s))) == s }
+// continuesWith reports whether the unread input starts with s. It returns false when writing.
+func (w *Walk) continuesWith(s string) bool { return w.reading && string(w.ahead(0, len(s))) == s }
 
 // Mark reads or writes an optional fixed text, which is there if b is true.
 func (w *Walk) Mark(s string, b *bool) {
 	if w.reading {
-		*b = w.next(s)
+		*b = w.continuesWith(s)
 	}
 	if *b {
 		w.Text(s)
@@ -125,11 +128,11 @@ func (w *Walk) Mark(s string, b *bool) {
 }
 
 // Has reads or writes the text before an optional value, and reports whether the value
-// follows. When writing, there says so. When reading, a value equal to none counts as
-// missing, since it is never written.
+// follows. When writing, the argument there decides. When reading, a value that is spelled like
+// none counts as missing, because a writer always leaves that value out.
 func (w *Walk) Has(before, none string, there bool) bool {
 	if w.reading {
-		there = w.next(before) && string(w.ahead(len(before), len(before)+len(none))) != none
+		there = w.continuesWith(before) && string(w.ahead(len(before), len(before)+len(none))) != none
 	}
 	if there {
 		w.Text(before)
@@ -153,9 +156,12 @@ func Present[T any](w *Walk, p **T) *T {
 	return new(T)
 }
 
-// more reports whether there is an item i, and goes through the comma before it.
-func (w *Walk) more(end string, i, items int) bool {
-	if w.err != nil || w.next(end) || !w.reading && i == items {
+// nextItem reports whether an array or object has an item i, and reads or writes the comma before
+// that item. A reader stops at the closing bracket end, and a writer after the given number of items.
+func (w *Walk) nextItem(end string, i, items int) bool {
+	allRead := w.continuesWith(end)
+	allWritten := !w.reading && i == items
+	if w.err != nil || allRead || allWritten {
 		return false
 	}
 	if i > 0 {
