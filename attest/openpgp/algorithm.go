@@ -28,9 +28,9 @@ const (
 // that it is damaged.
 var ErrBadSignature = errors.New("OpenPGP signature does not verify")
 
-// algorithm is how a raw signature value is spelled: as one or several
-// multiprecision integers of the same width in bytes. Without its key a
-// signature by RSA is read as wide as the longest key makes it.
+// algorithm describes the encoding of a signature value: one or several multiprecision integers that
+// have the same width in bytes. A parser does not know the key, so it pads an RSA signature to the
+// width of the longest key.
 type algorithm struct {
 	id              byte
 	integers, width int
@@ -54,8 +54,8 @@ func (a algorithm) appendValue(b, raw []byte) []byte {
 	return b
 }
 
-// readValue reads the integers, which must be all of b, and restores the
-// leading zeros they lost.
+// readValue reads the integers, which must fill all of b. It restores the leading zeros that their
+// encoding has dropped.
 func (a algorithm) readValue(b []byte) ([]byte, error) {
 	raw := make([]byte, a.integers*a.width)
 	for i := range a.integers {
@@ -81,9 +81,8 @@ func (p publicKey) belongsTo(signer crypto.Signer) bool {
 	return ok && k.Equal(signer.Public())
 }
 
-// sign asks the key for a raw signature value over a SHA-512 digest. The answer
-// is not to be trusted: hardware and the protocols before it do fail, and the
-// finished packet is verified by whoever calls.
+// sign asks the key for a raw signature value over a SHA-512 digest. The caller must verify the
+// finished packet, because a device or the protocol that leads to it can give a wrong answer.
 func (p publicKey) sign(key crypto.Signer, digest []byte) ([]byte, error) {
 	var options crypto.SignerOpts = crypto.SHA512
 	if p.id == algorithmEd25519 {
@@ -106,9 +105,11 @@ func (p publicKey) verify(digest, raw []byte) error {
 			return nil
 		}
 	case *rsa.PublicKey:
-		// Zeros alone may stand before a shorter key's signature: it has one spelling.
-		spare := len(raw) - k.Size()
-		if len(bytes.Trim(raw[:spare], "\x00")) == 0 && rsa.VerifyPKCS1v15(k, crypto.SHA512, digest, raw[spare:]) == nil {
+		// readValue has padded the signature to the width of the longest key. Only zeros may come before
+		// the signature of a shorter key, or else one signature would have many encodings.
+		padding := len(raw) - k.Size()
+		paddedWithZeros := len(bytes.Trim(raw[:padding], "\x00")) == 0
+		if paddedWithZeros && rsa.VerifyPKCS1v15(k, crypto.SHA512, digest, raw[padding:]) == nil {
 			return nil
 		}
 	}

@@ -16,8 +16,8 @@ const (
 	blockPrivate     = "PGP PRIVATE KEY BLOCK"
 )
 
-// maxArmored bounds the armored form of n bytes written anywhere: base64, line
-// ends, frame and comments.
+// maxArmored returns the size limit for n bytes in armor. It leaves room for the base64, line ends,
+// frame and comments that any program writes.
 func maxArmored(n int) int { return 2*n + 1024 }
 
 // Armor returns the armored form of a binary signature: no headers, lines of 64
@@ -53,18 +53,18 @@ func encodeArmor(block string, data []byte) []byte {
 	return out.Bytes()
 }
 
-// decodeArmor reads one block with nothing before or behind it but white space.
-// The decoder of go-crypto would skip both.
+// decodeArmor reads one block, and allows only white space before and after it. The decoder of
+// go-crypto alone would skip any other text there.
 func decodeArmor(block string, data []byte, limit int) ([]byte, error) {
 	if len(data) > maxArmored(limit) {
 		return nil, malformed("%d bytes, at most %d allowed", len(data), maxArmored(limit))
 	}
 	text := strings.TrimSpace(string(data))
-	if block != blockPrivate && strings.HasPrefix(text, frame("BEGIN", blockPrivate)) {
+	if block != blockPrivate && strings.HasPrefix(text, armorLine("BEGIN", blockPrivate)) {
 		return nil, errSecretKey
 	}
-	inner, begun := strings.CutPrefix(text, frame("BEGIN", block))
-	inner, ended := strings.CutSuffix(inner, frame("END", block))
+	inner, begun := strings.CutPrefix(text, armorLine("BEGIN", block))
+	inner, ended := strings.CutSuffix(inner, armorLine("END", block))
 	if !begun || !ended || strings.Contains(inner, "-----") {
 		return nil, malformed("not exactly one armored block %q", block)
 	}
@@ -79,4 +79,4 @@ func decodeArmor(block string, data []byte, limit int) ([]byte, error) {
 	return out, nil
 }
 
-func frame(edge, block string) string { return "-----" + edge + " " + block + "-----" }
+func armorLine(edge, block string) string { return "-----" + edge + " " + block + "-----" }

@@ -33,22 +33,22 @@ type body struct {
 	algorithm
 	kind     byte
 	hash     byte
-	hashed   []byte // subpackets under the signature
-	unhashed []byte // subpackets beside it
+	hashed   []byte // subpackets that the signature covers
+	unhashed []byte // subpackets that it does not cover, so that anybody can change them
 	left     [2]byte
 	raw      []byte // the signature value, see algorithm
 }
 
-// hashedPart is the packet from its version to the end of the hashed subpackets.
+// hashedPart returns the packet from its version to the end of the hashed subpackets.
 func (b *body) hashedPart() []byte {
 	part := []byte{version4, b.kind, b.id, b.hash}
 	part = binary.BigEndian.AppendUint16(part, uint16(len(b.hashed)))
 	return append(part, b.hashed...)
 }
 
-// finish appends the hashed part and the trailer (RFC 9580 §5.2.4) to a hash
-// that has taken in what is signed, and returns the digest.
-func (b *body) finish(h hash.Hash) []byte {
+// finishDigest adds the hashed part and the trailer (RFC 9580 §5.2.4) to h, and returns the digest.
+// h must already have hashed the signed data.
+func (b *body) finishDigest(h hash.Hash) []byte {
 	part := b.hashedPart()
 	h.Write(part)
 	h.Write(binary.BigEndian.AppendUint32([]byte{version4, 0xFF}, uint32(len(part))))
@@ -63,8 +63,7 @@ func (b *body) encode() []byte {
 	return b.appendValue(out, b.raw)
 }
 
-// parseBody reads a whole signature packet body. What the subpackets say is for
-// the caller to judge.
+// parseBody reads a whole signature packet body. The caller must check the subpackets.
 func parseBody(data []byte) (*body, error) {
 	if len(data) < 4 || data[0] != version4 {
 		return nil, malformed("signature is not of version 4")
@@ -79,14 +78,17 @@ func parseBody(data []byte) (*body, error) {
 		if len(rest) < 2 {
 			return nil, malformed("truncated signature")
 		}
-		if *area, rest, err = split(rest[2:], uint64(binary.BigEndian.Uint16(rest))); err != nil {
+		*area, rest, err = cutAfter(rest[2:], uint64(binary.BigEndian.Uint16(rest)))
+		if err != nil {
 			return nil, err
 		}
 	}
-	if copy(b.left[:], rest) != len(b.left) {
+	if len(rest) < len(b.left) {
 		return nil, malformed("truncated signature")
 	}
-	if b.raw, err = a.readValue(rest[len(b.left):]); err != nil {
+	copy(b.left[:], rest)
+	b.raw, err = a.readValue(rest[len(b.left):])
+	if err != nil {
 		return nil, err
 	}
 	return b, nil

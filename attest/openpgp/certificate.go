@@ -55,6 +55,7 @@ func ParseCertificate(data []byte) (*Certificate, error) {
 }
 
 func parseCertificate(data []byte) (*Certificate, error) {
+	// The first byte of every packet has its highest bit set, so other data can only be armor.
 	if len(data) > 0 && data[0]&0x80 == 0 {
 		decoded, err := decodeArmor(blockCertificate, data, MaxCertificate)
 		if err != nil {
@@ -85,7 +86,7 @@ func (c *Certificate) PrimaryFingerprint() string { return c.primary.fingerprint
 func (c *Certificate) SigningKey() crypto.PublicKey { return c.signing.key }
 
 // KeyCreated returns when the signing key was created, in UTC.
-func (c *Certificate) KeyCreated() time.Time { return moment(c.signing.created) }
+func (c *Certificate) KeyCreated() time.Time { return decodeTime(c.signing.created) }
 
 // Expires returns when the certificate expires, in UTC, or false if it never does.
 func (c *Certificate) Expires() (time.Time, bool) { return c.expires, !c.expires.IsZero() }
@@ -105,11 +106,13 @@ func (c *Certificate) Binary() []byte { return bytes.Clone(c.raw) }
 // Armor returns the certificate in armored form. The result is always the same.
 func (c *Certificate) Armor() []byte { return encodeArmor(blockCertificate, c.raw) }
 
-// checkValidAt refuses moments before the keys and their first self-signatures
-// existed and from the expiry on, as sqv does. Certificates are therefore
-// extended by adding self-signatures, never by replacing them.
+// checkValidAt refuses a time before the keys had their first self-signatures, and any time from the
+// expiry on. sqv applies the same rule. An extension must therefore add a self-signature and keep the
+// older ones, or else earlier signatures would become invalid.
 func (c *Certificate) checkValidAt(t time.Time) error {
-	if t.Before(c.validFrom) || !c.expires.IsZero() && !t.Before(c.expires) {
+	tooEarly := t.Before(c.validFrom)
+	expired := !c.expires.IsZero() && !t.Before(c.expires)
+	if tooEarly || expired {
 		until := "without end"
 		if !c.expires.IsZero() {
 			until = "until " + c.expires.Format(time.RFC3339)

@@ -29,7 +29,7 @@ func SplitKeyring(data []byte) ([][]byte, error) {
 	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("-----BEGIN")) {
 		return splitPackets(data)
 	}
-	end := frame("END", blockCertificate)
+	end := armorLine("END", blockCertificate)
 	var all [][]byte
 	for block := range strings.SplitAfterSeq(string(data), end) {
 		if strings.TrimSpace(block) == "" {

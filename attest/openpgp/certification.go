@@ -88,7 +88,7 @@ func (p *Published) CertifiedBy(certifier Certifier, now time.Time) bool {
 // same second, a revocation is the newer one.
 func newestBy(key, subject *pgp.PublicKey, id part, now time.Time) (newest *pgp.Signature) {
 	for _, p := range id.signatures {
-		s, err := read[*pgp.Signature](p.raw)
+		s, err := parseWithGoCrypto[*pgp.Signature](p.raw)
 		if err != nil || s.CreationTime.After(now) || key.VerifyUserIdSignature(string(id.body), subject, s) != nil {
 			continue
 		}

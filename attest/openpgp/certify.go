@@ -36,7 +36,7 @@ func certify(n NewCertificate, key crypto.Signer) (*Certificate, error) {
 	if err := checkUserID(n.UserID); err != nil {
 		return nil, err
 	}
-	created, err := seconds(n.Created)
+	created, err := encodeTime(n.Created)
 	if err != nil {
 		return nil, err
 	}
@@ -74,12 +74,12 @@ func (p publicKey) signAbout(key crypto.Signer, kind byte, at time.Time, subpack
 	if !p.belongsTo(key) {
 		return packet{}, ErrOtherKey
 	}
-	created, err := seconds(at)
+	created, err := encodeTime(at)
 	if err != nil {
 		return packet{}, err
 	}
 	if created < p.created {
-		return packet{}, fmt.Errorf("%w: the key is from %s; check the clock", ErrNotValidThen, moment(p.created).Format(time.RFC3339))
+		return packet{}, fmt.Errorf("%w: the key is from %s; check the clock", ErrNotValidThen, decodeTime(p.created).Format(time.RFC3339))
 	}
 	b := body{algorithm: p.algorithm, kind: kind, hash: hashSHA512}
 	b.hashed = append(appendIdentity(nil, created, p.fingerprint), subpackets...)
@@ -104,7 +104,7 @@ func userIDPrefix(key publicKey, id []byte) []byte {
 }
 
 func checkUserID(id string) error {
-	if id == "" || len(id) > MaxUserID || !oneLine(id) {
+	if id == "" || len(id) > MaxUserID || !isOneLine(id) {
 		return malformed("user id is not one line of UTF-8 of 1 to %d bytes", MaxUserID)
 	}
 	return nil

@@ -20,11 +20,11 @@ const (
 	MaxTextLine = 16 << 10
 )
 
-// The frame of a cleartext signed message before the text, and how the armor
-// behind it begins.
+// In a cleartext signed message, cleartextHead comes before the text. cleartextTail ends the text's
+// last line and begins the armored signature.
 var (
 	cleartextHead = []byte("-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA512\n\n")
-	cleartextTail = []byte("\n" + frame("BEGIN", blockSignature) + "\n")
+	cleartextTail = []byte("\n" + armorLine("BEGIN", blockSignature) + "\n")
 )
 
 // SignText returns the binary signature of kind [Cleartext] over a text. It has the same arguments
@@ -95,7 +95,7 @@ func DecodeCleartext(message []byte) (text, signature []byte, err error) {
 }
 
 func decodeCleartext(message []byte) (text, signature []byte, err error) {
-	// Of a text, at most every line has grown by the two bytes of the escape.
+	// Escaping adds at most two bytes to a line, so the text cannot have grown beyond three times its limit.
 	if limit := 3*MaxText + maxArmored(MaxSignature); len(message) > limit {
 		return nil, nil, malformed("%d bytes, at most %d allowed", len(message), limit)
 	}
@@ -108,7 +108,8 @@ func decodeCleartext(message []byte) (text, signature []byte, err error) {
 	for line := range bytes.Lines(rest[:end]) {
 		text = append(text, bytes.TrimPrefix(line, []byte("- "))...)
 	}
-	if signature, err = Dearmor(rest[end:]); err != nil {
+	signature, err = Dearmor(rest[end:])
+	if err != nil {
 		return nil, nil, err
 	}
 	again, err := EncodeCleartext(text, signature)

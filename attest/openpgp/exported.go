@@ -26,8 +26,8 @@ type exported struct {
 	secret      []byte         // the part of the packet behind the public key
 }
 
-// cutExported cuts an exported key at its keys and user ids. The signatures are
-// judged later, with the certificate; only what others say about the key is left out.
+// cutExported cuts an exported key at its keys and user ids. It leaves out certifications by other
+// keys. It verifies no signature, because that happens when the certificate is parsed.
 func cutExported(data []byte) ([]exported, error) {
 	var list []exported
 	for len(data) > 0 {
@@ -51,10 +51,11 @@ func cutExported(data []byte) ([]exported, error) {
 			return nil, malformed("packet of type %d before the primary key", p.tag)
 		case p.tag != tagSignature:
 			list = append(list, exported{certificate: bytes.Clone(p.raw), spare: p.tag == tagUserAttribute})
-		case !byOthers(p, list[0].key):
+		case !isSignedByOther(p, list[0].key):
 			last := &list[len(list)-1]
 			last.certificate = append(last.certificate, p.raw...)
-			last.spare = last.spare || len(p.body) > 1 && p.body[1] == typeUserRevocation
+			revokesUserID := len(p.body) > 1 && p.body[1] == typeUserRevocation
+			last.spare = last.spare || revokesUserID
 		}
 	}
 	if len(list) == 0 {
@@ -63,12 +64,12 @@ func cutExported(data []byte) ([]exported, error) {
 	return list, nil
 }
 
-// readExportedKey parts the public half of a key from its secret. go-crypto reads
-// the one and stops before the other.
+// readExportedKey separates the public half of a key from its secret. go-crypto finds the boundary:
+// when it reads the packet as a public key, it stops before the secret.
 func readExportedKey(p packet) (exported, error) {
 	framed := appendPacket(make([]byte, 0, len(p.body)+6), tagPublicKey, p.body)
 	defer clear(framed)
-	key, err := read[*pgp.PublicKey](framed)
+	key, err := parseWithGoCrypto[*pgp.PublicKey](framed)
 	if err != nil {
 		return exported{}, err
 	}
@@ -105,12 +106,13 @@ func framedLike(p packet, tag byte, body []byte) []byte {
 	return append(header, body...)
 }
 
-// byOthers reports whether a signature is what another key says about a user id.
-// A revocation of the key always stays, whoever made it.
-func byOthers(signature packet, primary *pgp.PublicKey) bool {
-	s, err := read[*pgp.Signature](signature.raw)
+// isSignedByOther reports whether another key has made this signature about a user id. It returns
+// false for the revocation of a key, which must stay in the certificate whoever has made it.
+func isSignedByOther(signature packet, primary *pgp.PublicKey) bool {
+	s, err := parseWithGoCrypto[*pgp.Signature](signature.raw)
 	if err != nil || s.IssuerKeyId == nil || *s.IssuerKeyId == primary.KeyId {
 		return false
 	}
-	return s.SigType >= typeCertifyFirst && s.SigType <= typeCertifyLast || s.SigType == typeUserRevocation
+	isCertification := s.SigType >= typeCertifyFirst && s.SigType <= typeCertifyLast
+	return isCertification || s.SigType == typeUserRevocation
 }

@@ -67,7 +67,7 @@ type draft struct {
 // extension returns the self-signatures that extend the certificate. They say what the newest
 // ones say, except for the expiry.
 func (c *Certificate) extension(until time.Time) ([]draft, error) {
-	end, err := seconds(until)
+	end, err := encodeTime(until)
 	switch {
 	case err != nil:
 		return nil, err
@@ -85,7 +85,7 @@ func (c *Certificate) extension(until time.Time) ([]draft, error) {
 	var drafts []draft
 	size := len(c.raw)
 	for _, id := range p.userIDs {
-		_, last, err := span(id, c.primary, c.primary, c.verifyUserID)
+		_, last, err := verifySelfSignatures(id, c.primary, c.primary, c.verifyUserID)
 		if err != nil {
 			return nil, err
 		}

@@ -14,8 +14,8 @@ type Joined struct {
 	key publicKey // the primary one
 }
 
-// Join returns one certificate for each primary key, in the order of the list, with all that the
-// list says about it.
+// Join returns one certificate for each primary key, in the order of the list. That certificate has
+// the user ids, subkeys and signatures of all certificates in the list with this primary key.
 func Join(list ...*Published) []*Joined {
 	var all []*Joined
 	for _, p := range list {
@@ -25,9 +25,9 @@ func Join(list ...*Published) []*Joined {
 			all = append(all, &Joined{p.clone(), key})
 			continue
 		}
-		all[i].take(p.whole)
+		all[i].mergeFrom(p.whole)
 		for _, subkey := range p.subkeys {
-			all[i].add(subkey)
+			all[i].addSubkey(subkey)
 		}
 	}
 	return all
@@ -42,13 +42,13 @@ func (j *Joined) AddSubkeys(keyring []byte, except ...string) {
 			continue
 		}
 		for _, subkey := range other.subkeys {
-			key, err := read[*pgp.PublicKey](subkey.raw)
+			key, err := parseWithGoCrypto[*pgp.PublicKey](subkey.raw)
 			if err != nil || slices.Contains(except, fingerprintOf(key)) {
 				continue
 			}
 			subkey.signatures = slices.DeleteFunc(subkey.signatures, func(s packet) bool { return !j.bindsOrRevokes(key, s) })
 			if len(subkey.signatures) > 0 {
-				j.add(subkey)
+				j.addSubkey(subkey)
 			}
 		}
 	}
@@ -65,13 +65,14 @@ func (j *Joined) bindsOrRevokes(subkey *pgp.PublicKey, signature packet) bool {
 	return s.SigType == pgp.SigTypeSubkeyBinding && primary.VerifyKeySignature(subkey, s) == nil
 }
 
-// add keeps the subkeys in the order of their bytes, which begin with the time of their creation.
-func (j *Joined) add(subkey part) {
+// addSubkey adds a subkey, or its new signatures. It keeps the subkeys sorted by their bytes. These
+// begin with the creation time, so the oldest subkey comes first.
+func (j *Joined) addSubkey(subkey part) {
 	i, found := slices.BinarySearchFunc(j.subkeys, subkey, func(a, b part) int { return bytes.Compare(a.body, b.body) })
 	if !found {
 		j.subkeys = slices.Insert(j.subkeys, i, part{packet: subkey.packet})
 	}
-	j.subkeys[i].take(subkey)
+	j.subkeys[i].mergeFrom(subkey)
 }
 
 // Fingerprint returns the fingerprint of the primary key.

@@ -177,7 +177,7 @@ func splitMessage(message []byte) (text, signatures []byte, err error) {
 	head, rest, _ := bytes.Cut(message, []byte("\n\n"))
 	first, hashes, _ := bytes.Cut(head, []byte("\n"))
 	end := bytes.Index(rest, cleartextTail)
-	if string(first) != frame("BEGIN", "PGP SIGNED MESSAGE") || end < 0 {
+	if string(first) != armorLine("BEGIN", "PGP SIGNED MESSAGE") || end < 0 {
 		return nil, nil, malformed("no text between the frames of a cleartext signed message")
 	}
 	for line := range bytes.SplitSeq(hashes, []byte("\n")) {

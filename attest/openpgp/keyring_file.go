@@ -103,11 +103,11 @@ func keyringPackets(data []byte) ([]packet, error) {
 // cutBlock returns the first armored block of certificates, and what follows it. A block
 // without an end takes all that is left.
 func cutBlock(data []byte) (block, rest []byte, found bool) {
-	begin := bytes.Index(data, []byte(frame("BEGIN", blockCertificate)))
+	begin := bytes.Index(data, []byte(armorLine("BEGIN", blockCertificate)))
 	if begin < 0 {
 		return nil, nil, false
 	}
-	end := []byte(frame("END", blockCertificate))
+	end := []byte(armorLine("END", blockCertificate))
 	block, rest, _ = bytes.Cut(data[begin:], end)
 	return slices.Concat(block, end), rest, true
 }

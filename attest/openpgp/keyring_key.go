@@ -56,7 +56,7 @@ func newestValid(p part, primary *pgp.PublicKey, verify func(*pgp.Signature) err
 		if !slices.Contains(types, pgp.SignatureType(signatureType(raw.body))) {
 			continue
 		}
-		s, err := read[*pgp.Signature](raw.raw)
+		s, err := parseWithGoCrypto[*pgp.Signature](raw.raw)
 		if err == nil && (!s.CheckKeyIdOrFingerprint(primary) || newest.Signature != nil && s.CreationTime.Before(newest.CreationTime)) {
 			continue
 		}
@@ -87,7 +87,7 @@ func (k *keyringKey) addRevocations(signatures []packet, kind byte, verify func(
 		if signatureType(raw.body) != kind {
 			continue
 		}
-		s, err := read[*pgp.Signature](raw.raw)
+		s, err := parseWithGoCrypto[*pgp.Signature](raw.raw)
 		if err == nil {
 			err = verify(s)
 		}

@@ -31,14 +31,14 @@ func ListKeys(certificate []byte) []ListedKey {
 		return nil
 	}
 	w := all[0]
-	primary, err := read[*pgp.PublicKey](w.primary.raw)
+	primary, err := parseWithGoCrypto[*pgp.PublicKey](w.primary.raw)
 	if err != nil || primary.Version != version4 {
 		return nil
 	}
 	issuer := fingerprint(primary.Fingerprint)
 	keys := []ListedKey{listKey(primary, w.primary, issuer, w.userIDs...)}
 	for _, subkey := range w.subkeys {
-		if key, err := read[*pgp.PublicKey](subkey.raw); err == nil {
+		if key, err := parseWithGoCrypto[*pgp.PublicKey](subkey.raw); err == nil {
 			keys = append(keys, listKey(key, subkey, issuer, subkey))
 		}
 	}
@@ -55,7 +55,7 @@ func listKey(key *pgp.PublicKey, own part, issuer fingerprint, described ...part
 			continue
 		}
 		s := slices.MaxFunc(signatures, byTime)
-		if at := moment(claimedNumber(s, subCreationTime)); at.After(k.Renewed) {
+		if at := decodeTime(claimedNumber(s, subCreationTime)); at.After(k.Renewed) {
 			k.Renewed = at
 		}
 		end := k.Created.Add(time.Duration(claimedNumber(s, subKeyLifetime)) * time.Second)
@@ -64,21 +64,21 @@ func listKey(key *pgp.PublicKey, own part, issuer fingerprint, described ...part
 		}
 		k.Signs = k.Signs || permitsSigning(s)
 		k.SHA1 = k.SHA1 || usesSHA1(s.body)
-		k.SHA1Back = usesSHA1(claimed(s, subEmbedded))
+		k.SHA1Back = usesSHA1(claimedSubpacket(s, subEmbedded))
 	}
 	return k
 }
 
 // claimedNumber is [claimed] for a subpacket of four bytes. It returns 0 if there is none.
 func claimedNumber(s packet, kind byte) uint32 {
-	if content := claimed(s, kind); len(content) == 4 {
+	if content := claimedSubpacket(s, kind); len(content) == 4 {
 		return binary.BigEndian.Uint32(content)
 	}
 	return 0
 }
 
 func byTime(a, b packet) int {
-	return bytes.Compare(claimed(a, subCreationTime), claimed(b, subCreationTime))
+	return bytes.Compare(claimedSubpacket(a, subCreationTime), claimedSubpacket(b, subCreationTime))
 }
 
 // usesSHA1 looks at the body of a signature packet.

@@ -40,8 +40,11 @@ func (p *Published) merge(file []byte) (*Published, error) {
 			return nil, err
 		}
 		byPrimary := func(s packet) bool { return issuedBy(s, p.certificate.primary.fingerprint) }
-		if bytes.Equal(other.primary.body, w.primary.body) || other.primary.raw == nil && slices.ContainsFunc(other.primary.signatures, byPrimary) {
-			w.take(other)
+		hasSamePrimary := bytes.Equal(other.primary.body, w.primary.body)
+		// A revocation certificate contains no key, so only its issuer says to which key it belongs.
+		isOwnRevocation := other.primary.raw == nil && slices.ContainsFunc(other.primary.signatures, byPrimary)
+		if hasSamePrimary || isOwnRevocation {
+			w.mergeFrom(other)
 			found = true
 		}
 	}
@@ -56,19 +59,20 @@ func (w whole) clone() whole {
 	return whole{primary: w.primary, userIDs: slices.Clone(w.userIDs), subkeys: slices.Clone(w.subkeys)}
 }
 
-// take adds what another version of the certificate has.
-func (w *whole) take(other whole) {
-	w.primary.take(other.primary)
+// mergeFrom adds the user ids and signatures of another version of the certificate, but no subkeys.
+func (w *whole) mergeFrom(other whole) {
+	w.primary.mergeFrom(other.primary)
 	for _, id := range other.userIDs {
 		i := indexOf(w.userIDs, id)
 		if i < 0 {
-			i, w.userIDs = len(w.userIDs), append(w.userIDs, part{packet: id.packet})
+			i = len(w.userIDs)
+			w.userIDs = append(w.userIDs, part{packet: id.packet})
 		}
-		w.userIDs[i].take(id)
+		w.userIDs[i].mergeFrom(id)
 	}
 	for _, subkey := range other.subkeys {
 		if i := indexOf(w.subkeys, subkey); i >= 0 {
-			w.subkeys[i].take(subkey)
+			w.subkeys[i].mergeFrom(subkey)
 		}
 	}
 }
@@ -77,11 +81,12 @@ func indexOf(list []part, wanted part) int {
 	return slices.IndexFunc(list, func(p part) bool { return bytes.Equal(p.body, wanted.body) })
 }
 
-// take adds signatures, and orders all by their time, so that the order of merges does not matter.
-func (p *part) take(other part) {
+// mergeFrom adds the signatures of other that p lacks. It sorts all signatures by their time, so that
+// the order of merges does not matter.
+func (p *part) mergeFrom(other part) {
 	p.signatures = slices.Clone(p.signatures)
 	for _, s := range other.signatures {
-		if !p.has(s) {
+		if !p.hasSignature(s) {
 			p.signatures = append(p.signatures, s)
 		}
 	}
@@ -90,9 +95,9 @@ func (p *part) take(other part) {
 	})
 }
 
-// has reports whether a part has a signature. Programs frame the same signature in different
-// ways, and add unhashed subpackets to it.
-func (p *part) has(signature packet) bool {
+// hasSignature reports whether a part contains a signature. It compares only the signed part and the
+// value, because programs frame the same signature in different ways, and add unhashed subpackets.
+func (p *part) hasSignature(signature packet) bool {
 	signed, _, value, ok := signatureAreas(signature)
 	return slices.ContainsFunc(p.signatures, func(s packet) bool {
 		if !ok {
@@ -117,19 +122,23 @@ func (p *Published) CheckReplaces(earlier *Published) error {
 	for _, old := range slices.Concat([]part{earlier.primary}, earlier.userIDs, earlier.subkeys) {
 		i := indexOf(all, old)
 		for _, s := range old.signatures {
-			switch {
-			case !issuedBy(s, was.primary.fingerprint) || i >= 0 && all[i].has(s):
-			case revokesKey(s):
-				return fmt.Errorf("%w: it lacks the revocation", ErrInvalidates)
-			default:
-				return fmt.Errorf("%w: it lacks a self-signature, without which earlier signatures are invalid", ErrInvalidates)
+			if !issuedBy(s, was.primary.fingerprint) {
+				continue // no signature depends on a certification by another key
 			}
+			if i >= 0 && all[i].hasSignature(s) {
+				continue
+			}
+			if revokesKey(s) {
+				return fmt.Errorf("%w: it lacks the revocation", ErrInvalidates)
+			}
+			return fmt.Errorf("%w: it lacks a self-signature, without which earlier signatures are invalid", ErrInvalidates)
 		}
 	}
 	if c.validFrom.After(was.validFrom) {
 		return fmt.Errorf("%w: signatures before %s would be invalid", ErrInvalidates, c.validFrom.Format(time.RFC3339))
 	}
-	if !c.expires.IsZero() && (was.expires.IsZero() || c.expires.Before(was.expires)) {
+	expiresEarlier := !c.expires.IsZero() && (was.expires.IsZero() || c.expires.Before(was.expires))
+	if expiresEarlier {
 		return fmt.Errorf("%w: it shortens the validity to %s", ErrInvalidates, c.expires.Format(time.RFC3339))
 	}
 	return nil

@@ -43,8 +43,8 @@ const (
 	tagUserAttribute = 17
 )
 
-// Length octets (RFC 9580 §4.2.1, §5.2.3.7). Packets and subpackets differ only
-// between 224 and 254, and nothing here is long enough to need those.
+// Length octets (RFC 9580 §4.2.1, §5.2.3.7). Packets and subpackets encode their lengths in the same
+// way, except for a first octet from 224 to 254. This package neither writes nor accepts such an octet.
 const (
 	lengthTwoOctets  = 192
 	lengthPartial    = 224
@@ -78,9 +78,9 @@ func appendLength(b []byte, n int) []byte {
 	}
 }
 
-// readPacket takes the first packet off data, in the new framing or in the old
-// one that gpg writes. Partial and indeterminate lengths are for data streams
-// and are refused.
+// readPacket returns the first packet in data and the bytes after it. It accepts the new framing, and
+// the old framing that gpg writes. It refuses partial and indeterminate lengths, which only data
+// streams need.
 func readPacket(data []byte) (packet, []byte, error) {
 	if len(data) == 0 || data[0]&0x80 == 0 {
 		return packet{}, nil, malformed("packet header missing")
@@ -116,7 +116,7 @@ func readCounted(b []byte) (content, rest []byte, err error) {
 	default:
 		return nil, nil, malformed("length is truncated or partial")
 	}
-	return split(b, n)
+	return cutAfter(b, n)
 }
 
 func readOldLength(b []byte, lengthType byte) (content, rest []byte, err error) {
@@ -129,18 +129,18 @@ func readOldLength(b []byte, lengthType byte) (content, rest []byte, err error) 
 	for _, c := range b[:octets] {
 		n = n<<8 | uint64(c)
 	}
-	return split(b[octets:], n)
+	return cutAfter(b[octets:], n)
 }
 
-func split(b []byte, n uint64) (content, rest []byte, err error) {
+func cutAfter(b []byte, n uint64) (content, rest []byte, err error) {
 	if n > uint64(len(b)) {
 		return nil, nil, malformed("%d bytes announced, %d present", n, len(b))
 	}
 	return b[:n:n], b[n:], nil
 }
 
-// appendMPI writes a multiprecision integer (RFC 9580 §3.2). Leading zero
-// octets vanish: one in about 128 Ed25519 signatures is shorter for it.
+// appendMPI writes a multiprecision integer (RFC 9580 §3.2). It drops leading zero octets, so
+// about one in 128 Ed25519 signatures is shorter than the others.
 func appendMPI(b, value []byte) []byte {
 	value = bytes.TrimLeft(value, "\x00")
 	return append(binary.BigEndian.AppendUint16(b, uint16(bitLength(value))), value...)
@@ -159,7 +159,7 @@ func readMPI(b []byte) (value, rest []byte, err error) {
 		return nil, nil, malformed("truncated integer")
 	}
 	announced := int(binary.BigEndian.Uint16(b))
-	value, rest, err = split(b[2:], uint64(announced+7)/8)
+	value, rest, err = cutAfter(b[2:], uint64(announced+7)/8)
 	if err != nil {
 		return nil, nil, err
 	}

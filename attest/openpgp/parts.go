@@ -18,7 +18,7 @@ type part struct {
 	signatures []packet
 }
 
-// readParts settles number and order of the packets and nothing else.
+// readParts checks only the number and the order of the packets. [parts.evaluate] verifies them.
 func readParts(data []byte) (*parts, error) {
 	var c parts
 	var current *part
@@ -42,7 +42,7 @@ func readParts(data []byte) (*parts, error) {
 		case p.tag == tagSignature && current != nil && len(current.signatures) < maxSelfSignatures:
 			current.signatures = append(current.signatures, p)
 		case p.tag == tagSignature:
-			return nil, unwanted(p)
+			return nil, misplacedError(p)
 		default:
 			return nil, malformed("packet of type %d at place %d; allowed are a primary key, 1 to %d user ids and one subkey", p.tag, place, maxUserIDs)
 		}
@@ -53,8 +53,8 @@ func readParts(data []byte) (*parts, error) {
 	return &c, nil
 }
 
-// evaluate verifies all self-signatures and draws from them which key signs and
-// from when to when. raw is what the certificate gives back as its bytes.
+// evaluate verifies all self-signatures, and derives from them which key signs and when it is valid.
+// [Certificate.Binary] will return raw.
 func (p *parts) evaluate(raw []byte) (*Certificate, error) {
 	primary, err := parsePublicKey(p.primary.body)
 	if err != nil {
@@ -66,20 +66,21 @@ func (p *parts) evaluate(raw []byte) (*Certificate, error) {
 		if err := checkUserID(string(id.body)); err != nil {
 			return nil, err
 		}
-		first, last, err := span(id, primary, primary, c.verifyUserID)
+		first, last, err := verifySelfSignatures(id, primary, primary, c.verifyUserID)
 		if err != nil {
 			return nil, err
 		}
 		if i == 0 {
-			c.validFrom, flags = moment(first.created), last.flags
+			c.validFrom = decodeTime(first.created)
+			flags = last.flags
 		}
 		if last.flags != flags {
 			return nil, malformed("user ids disagree about the use of the key")
 		}
-		if from := moment(first.created); from.Before(c.validFrom) {
+		if from := decodeTime(first.created); from.Before(c.validFrom) {
 			c.validFrom = from
 		}
-		c.expireWith(primary, last)
+		c.applyLifetime(primary, last)
 		c.userIDs = append(c.userIDs, string(id.body))
 	}
 	if len(p.subkeys) == 0 {
@@ -91,24 +92,24 @@ func (p *parts) evaluate(raw []byte) (*Certificate, error) {
 	if err := checkUse("a primary key beside a signing subkey", flags, flagCertify); err != nil {
 		return nil, err
 	}
-	return c, c.adopt(p.subkeys[0])
+	return c, c.adoptSubkey(p.subkeys[0])
 }
 
-// adopt makes the subkey the signing key.
-func (c *Certificate) adopt(subkey part) error {
+// adoptSubkey verifies the subkey's bindings, and makes the subkey the signing key.
+func (c *Certificate) adoptSubkey(subkey part) error {
 	key, err := parsePublicKey(subkey.body)
 	if err != nil {
 		return err
 	}
 	c.signing = key
-	first, last, err := span(subkey, c.primary, key, c.verifyBinding)
+	first, last, err := verifySelfSignatures(subkey, c.primary, key, c.verifyBinding)
 	if err != nil {
 		return err
 	}
-	if from := moment(first.created); from.After(c.validFrom) {
+	if from := decodeTime(first.created); from.After(c.validFrom) {
 		c.validFrom = from
 	}
-	c.expireWith(key, last)
+	c.applyLifetime(key, last)
 	return checkUse("a subkey", last.flags, flagSign)
 }
 
@@ -122,23 +123,24 @@ func checkUse(key string, got, want byte) error {
 	return nil
 }
 
-// expireWith narrows the validity to the lifetime that last gives to key, and notes its time.
-func (c *Certificate) expireWith(key publicKey, last *selfSignature) {
-	if at := moment(last.created); at.After(c.renewed) {
+// applyLifetime shortens the certificate's validity if the newest self-signature, last, lets key
+// expire earlier. It also records when the certificate was last renewed.
+func (c *Certificate) applyLifetime(key publicKey, last *selfSignature) {
+	if at := decodeTime(last.created); at.After(c.renewed) {
 		c.renewed = at
 	}
 	if last.lifetime == 0 {
 		return
 	}
-	until := moment(key.created).Add(time.Duration(last.lifetime) * time.Second)
+	until := decodeTime(key.created).Add(time.Duration(last.lifetime) * time.Second)
 	if c.expires.IsZero() || until.Before(c.expires) {
 		c.expires = until
 	}
 }
 
-// span verifies all self-signatures of a part and returns the first and the
-// last by time. The last one holds; the first says since when there is one.
-func span(p part, issuer, subject publicKey, verify func(part, packet, *selfSignature) error) (first, last *selfSignature, err error) {
+// verifySelfSignatures verifies all self-signatures of a part, and returns the oldest and the newest.
+// The oldest says since when the part is valid. The newest gives its flags and its lifetime.
+func verifySelfSignatures(p part, issuer, subject publicKey, verify func(part, packet, *selfSignature) error) (first, last *selfSignature, err error) {
 	times := make(map[uint32]bool)
 	for _, signature := range p.signatures {
 		s, err := parseSelfSignature(signature.body, issuer.fingerprint)
@@ -169,8 +171,9 @@ func span(p part, issuer, subject publicKey, verify func(part, packet, *selfSign
 }
 
 func (c *Certificate) verifyUserID(id part, p packet, s *selfSignature) error {
-	if s.kind < typeCertifyFirst || s.kind > typeCertifyLast || s.embedded != nil {
-		return unwanted(p)
+	isCertification := s.kind >= typeCertifyFirst && s.kind <= typeCertifyLast
+	if !isCertification || s.embedded != nil {
+		return misplacedError(p)
 	}
 	primary, signature, err := secondReader(c.primary, p.raw)
 	if err != nil {
@@ -182,12 +185,12 @@ func (c *Certificate) verifyUserID(id part, p packet, s *selfSignature) error {
 	return nil
 }
 
-// verifyBinding checks that the primary key adopts the subkey and the subkey
-// agrees; without its answer anybody could adopt it.
+// verifyBinding verifies that the primary key has signed the subkey, and that the subkey has signed
+// back. Without that back-signature, anybody could add another person's subkey to a certificate.
 func (c *Certificate) verifyBinding(_ part, p packet, s *selfSignature) error {
-	// The sign flag also makes go-crypto verify the answer below.
+	// go-crypto verifies the back-signature below only if the binding has the sign flag.
 	if s.kind != typeSubkeyBinding || s.flags != flagSign || s.embedded == nil {
-		return unwanted(p)
+		return misplacedError(p)
 	}
 	answer, err := parseSelfSignature(s.embedded, c.signing.fingerprint)
 	if err != nil {
@@ -210,8 +213,8 @@ func (c *Certificate) verifyBinding(_ part, p packet, s *selfSignature) error {
 	return nil
 }
 
-// unwanted explains why a signature cannot stand where it stands.
-func unwanted(signature packet) error {
+// misplacedError returns the error for a signature that is not allowed at its place in a certificate.
+func misplacedError(signature packet) error {
 	var kind byte
 	if len(signature.body) > 1 {
 		kind = signature.body[1]

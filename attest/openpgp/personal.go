@@ -62,14 +62,14 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.Identities)) {
 		id := e.Identities[name]
-		if id.SelfSignature == nil || slices.ContainsFunc(id.Revocations, func(r *pgp.Signature) bool {
-			return !r.CreationTime.Before(id.SelfSignature.CreationTime)
-		}) {
+		if !isValidIdentity(id) {
 			continue
 		}
 		errs = append(errs, id.UserId.Serialize(&minimal))
 		keep(id.SelfSignature)
-		if e.SelfSignature == nil && (self == nil || id.SelfSignature.CreationTime.After(self.CreationTime)) {
+		// Before version 6, the newest self-signature on a user id gives the primary key's flags and expiry.
+		isNewest := self == nil || id.SelfSignature.CreationTime.After(self.CreationTime)
+		if e.SelfSignature == nil && isNewest {
 			self = id.SelfSignature
 		}
 	}
@@ -99,6 +99,17 @@ func ParsePersonalKey(data []byte) (*PersonalKey, error) {
 	}
 	k.minimal = minimal.Bytes()
 	return &k, nil
+}
+
+// isValidIdentity reports whether a user id has a self-signature that is newer than all its revocations.
+func isValidIdentity(id *gocrypto.Identity) bool {
+	if id.SelfSignature == nil {
+		return false
+	}
+	inEffect := func(revocation *pgp.Signature) bool {
+		return !revocation.CreationTime.Before(id.SelfSignature.CreationTime)
+	}
+	return !slices.ContainsFunc(id.Revocations, inEffect)
 }
 
 // expiryOf returns when a key or its self-signature expires, or zero for never.
@@ -134,7 +145,7 @@ func (k *PersonalKey) End() (time.Time, error) {
 	var last time.Time
 	why := errors.New("the certificate has no key for signatures")
 	for _, s := range k.signers {
-		end, err := s.end()
+		end, err := s.signingEnd()
 		switch {
 		case err != nil:
 			why = err
@@ -150,8 +161,8 @@ func (k *PersonalKey) End() (time.Time, error) {
 	return last, nil
 }
 
-// end is [PersonalKey.End] for one key.
-func (s personalSigner) end() (time.Time, error) {
+// signingEnd is [PersonalKey.End] for one key.
+func (s personalSigner) signingEnd() (time.Time, error) {
 	name := fingerprintOf(s.key)
 	switch s.key.PubKeyAlgo {
 	case pgp.PubKeyAlgoDSA:
@@ -190,13 +201,17 @@ func (k *PersonalKey) SignsWith(fingerprint string) bool {
 // accepts. That holds after a renewal, but not after a key was revoked or left out.
 func (k *PersonalKey) Includes(earlier *PersonalKey) bool {
 	for _, was := range earlier.signers {
-		before, err := was.end()
+		before, err := was.signingEnd()
 		if err != nil {
 			continue
 		}
 		kept := slices.ContainsFunc(k.signers, func(s personalSigner) bool {
-			end, err := s.end()
-			return err == nil && fingerprintOf(s.key) == fingerprintOf(was.key) && firstEnd(before, end).Equal(before)
+			end, err := s.signingEnd()
+			if err != nil {
+				return false
+			}
+			lastsAsLong := firstEnd(before, end).Equal(before)
+			return fingerprintOf(s.key) == fingerprintOf(was.key) && lastsAsLong
 		})
 		if !kept {
 			return false

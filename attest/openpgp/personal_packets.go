@@ -21,7 +21,7 @@ func readablePackets(data []byte) ([]byte, error) {
 		switch {
 		case p.tag == tagSecretKey || p.tag == tagSecretSubkey:
 			return nil, errSecretKey
-		case (p.tag == tagPublicKey) != (parts == nil):
+		case (p.tag == tagPublicKey) != (parts == nil): // the first packet, and no other, must be a primary key
 			return nil, malformed("not exactly one certificate")
 		case p.tag == tagSignature:
 			owner := &parts[len(parts)-1]
@@ -35,9 +35,10 @@ func readablePackets(data []byte) ([]byte, error) {
 	}
 	var readable []byte
 	for _, p := range parts {
-		if _, err := pgp.Read(bytes.NewReader(p.raw)); err != nil && p.tag == tagPublicKey {
-			return nil, malformed("primary key: %w", err)
-		} else if err != nil {
+		if _, err := pgp.Read(bytes.NewReader(p.raw)); err != nil {
+			if p.tag == tagPublicKey {
+				return nil, malformed("primary key: %w", err)
+			}
 			continue
 		}
 		signatures, err := p.readableSignatures()
@@ -58,7 +59,9 @@ var signatureTypes = map[byte][]pgp.SignatureType{
 	tagPublicSubkey: {pgp.SigTypeSubkeyBinding, pgp.SigTypeSubkeyRevocation},
 }
 
-// readableSignatures returns nil for a subkey without a binding.
+// readableSignatures returns the signatures that go-crypto can read and that belong to this kind of
+// part. It returns nil for a subkey without a binding. A revocation that it would have to leave out
+// is an error, because the key would then seem valid.
 func (p part) readableSignatures() ([]byte, error) {
 	var readable []byte
 	bound := p.tag != tagPublicSubkey

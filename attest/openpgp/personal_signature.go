@@ -75,7 +75,7 @@ func (k *PersonalKey) Verify(s *PersonalSignature, data []byte) error {
 		return ErrOtherKey
 	}
 	signer := k.signers[i]
-	end, err := signer.end()
+	end, err := signer.signingEnd()
 	if err != nil {
 		return err
 	}

@@ -43,8 +43,8 @@ const nativePoint = 0x40
 // shorter ones by default for many years.
 var rsaLengths = [...]int{2048, 3072, RSABits}
 
-// newPublicKey builds the packet body of a key. The creation time is part of
-// the fingerprint: it is fixed once, at the ceremony.
+// newPublicKey builds the packet body of a key. The fingerprint covers the creation time,
+// so that time must never change after the ceremony that has created the key.
 func newPublicKey(key crypto.PublicKey, created uint32) (publicKey, error) {
 	header := binary.BigEndian.AppendUint32([]byte{version4}, created)
 	var id byte
@@ -57,7 +57,8 @@ func newPublicKey(key crypto.PublicKey, created uint32) (publicKey, error) {
 		id = algorithmEd25519
 		material = appendMPI([]byte(ed25519Curve), append([]byte{nativePoint}, k...))
 	case *rsa.PublicKey:
-		if k == nil || k.N == nil || !slices.Contains(rsaLengths[:], k.N.BitLen()) || k.E != rsaExponent {
+		hasAllowedLength := k != nil && k.N != nil && slices.Contains(rsaLengths[:], k.N.BitLen())
+		if !hasAllowedLength || k.E != rsaExponent {
 			return publicKey{}, unsuitable("RSA key is not of %v bits with exponent %d", rsaLengths, rsaExponent)
 		}
 		id = algorithmRSA
@@ -96,7 +97,8 @@ func parsePublicKey(body []byte) (publicKey, error) {
 	case algorithmEd25519:
 		material, found := bytes.CutPrefix(material, []byte(ed25519Curve))
 		point, _, err := readMPI(material)
-		if !found || err != nil || len(point) != 1+ed25519.PublicKeySize || point[0] != nativePoint {
+		isNativePoint := err == nil && len(point) == 1+ed25519.PublicKeySize && point[0] == nativePoint
+		if !found || !isNativePoint {
 			return publicKey{}, malformed("key of algorithm 22 is not on the curve Ed25519")
 		}
 		key = ed25519.PublicKey(bytes.Clone(point[1:]))
@@ -129,19 +131,20 @@ func parsePublicKey(body []byte) (publicKey, error) {
 	return p, nil
 }
 
-// hashPrefix is how a key enters a hash (RFC 9580 §5.2.4).
+// hashPrefix returns the bytes that fingerprints and signatures hash for a key (RFC 9580 §5.2.4).
 func (p publicKey) hashPrefix() []byte {
 	b := binary.BigEndian.AppendUint16([]byte{0x99}, uint16(len(p.body)))
 	return append(b, p.body...)
 }
 
-// seconds converts a moment to the 32-bit count of OpenPGP, which ends in 2106.
-func seconds(t time.Time) (uint32, error) {
+// encodeTime converts a time to OpenPGP's 32-bit count of seconds, which ends in 2106.
+func encodeTime(t time.Time) (uint32, error) {
 	s := t.Unix()
-	if s <= 0 || s > math.MaxUint32 || t.Nanosecond() != 0 {
+	inRange := s > 0 && s <= math.MaxUint32
+	if !inRange || t.Nanosecond() != 0 {
 		return 0, malformed("time %s is not a whole second between 1970 and 2106", t.UTC().Format(time.RFC3339Nano))
 	}
 	return uint32(s), nil
 }
 
-func moment(s uint32) time.Time { return time.Unix(int64(s), 0).UTC() }
+func decodeTime(s uint32) time.Time { return time.Unix(int64(s), 0).UTC() }

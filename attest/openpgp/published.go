@@ -42,9 +42,9 @@ type whole struct {
 // revoked certificate is no error.
 func ParsePublished(data []byte) (*Published, error) { return ParsePublishedKey(data, "") }
 
-// ParsePublishedKey is [ParsePublished] for the certificate in which the key with a fingerprint
-// signs, unless that is empty. All other subkeys are left out. The error wraps [ErrOtherKey] if there
-// is no such key.
+// ParsePublishedKey is like [ParsePublished], but the caller chooses the signing key by its
+// fingerprint. All other subkeys are left out. The error wraps [ErrOtherKey] if there is no such key.
+// If signing is empty, ParsePublishedKey does the same as ParsePublished.
 func ParsePublishedKey(data []byte, signing string) (*Published, error) {
 	p, err := parsePublished(data, signing)
 	if err != nil {
@@ -58,7 +58,7 @@ func parsePublished(data []byte, signing string) (*Published, error) {
 		return nil, unsuitable("it is empty; gpg --export writes nothing if no key has the name")
 	}
 	if data[0]&0x80 == 0 {
-		if bytes.Count(data, []byte(frame("BEGIN", blockCertificate))) > 1 {
+		if bytes.Count(data, []byte(armorLine("BEGIN", blockCertificate))) > 1 {
 			return nil, errSeveral
 		}
 		decoded, err := decodeArmor(blockCertificate, data, MaxPublished)
@@ -89,7 +89,7 @@ func parsePublished(data []byte, signing string) (*Published, error) {
 }
 
 func (p packet) isKey(fingerprint string) bool {
-	key, err := read[*pgp.PublicKey](p.raw)
+	key, err := parseWithGoCrypto[*pgp.PublicKey](p.raw)
 	return err == nil && fingerprintOf(key) == fingerprint
 }
 
@@ -143,7 +143,8 @@ func cutWhole(data []byte) (whole, error) {
 	return w, nil
 }
 
-// evaluate verifies what the primary key says, and derives the certificate that signs.
+// evaluate verifies the self-signatures and the revocations, and derives the [Certificate] that a
+// signer uses.
 func (w whole) evaluate() (*Published, error) {
 	if len(w.encode()) > MaxPublished {
 		return nil, malformed("more than the %d bytes allowed", MaxPublished)
@@ -152,6 +153,7 @@ func (w whole) evaluate() (*Published, error) {
 	if err != nil {
 		return nil, err
 	}
+	// own gets only what parseCertificate accepts: no revocations, and no signatures by other keys.
 	own := whole{primary: part{packet: w.primary.packet}}
 	for _, id := range w.userIDs {
 		id.signatures = slices.DeleteFunc(slices.Clone(id.signatures), func(s packet) bool { return !issuedBy(s, primary.fingerprint) })
@@ -168,10 +170,12 @@ func (w whole) evaluate() (*Published, error) {
 		own.subkeys = append(own.subkeys, withoutReplacedSHA1(subkey))
 	}
 	p := &Published{whole: w}
-	if p.certificate, err = parseCertificate(own.encode()); err != nil {
+	p.certificate, err = parseCertificate(own.encode())
+	if err != nil {
 		return nil, err
 	}
-	if p.revocation, err = w.revocation(p.certificate); err != nil {
+	p.revocation, err = w.worstRevocation(p.certificate)
+	if err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -185,7 +189,9 @@ func withoutReplacedSHA1(p part) part {
 	}
 	newest := slices.MaxFunc(p.signatures, byTime)
 	p.signatures = slices.DeleteFunc(slices.Clone(p.signatures), func(s packet) bool {
-		return (usesSHA1(s.body) || usesSHA1(claimed(s, subEmbedded))) && byTime(s, newest) < 0
+		weak := usesSHA1(s.body) || usesSHA1(claimedSubpacket(s, subEmbedded))
+		replaced := byTime(s, newest) < 0
+		return weak && replaced
 	})
 	return p
 }
@@ -235,22 +241,22 @@ func signatureAreas(p packet) (signed, unhashed, value []byte, ok bool) {
 	if len(p.body) < signatureHead || p.body[0] != version4 {
 		return nil, nil, nil, false
 	}
-	signed, rest, err := split(p.body, signatureHead+uint64(binary.BigEndian.Uint16(p.body[signatureHead-2:])))
+	signed, rest, err := cutAfter(p.body, signatureHead+uint64(binary.BigEndian.Uint16(p.body[signatureHead-2:])))
 	if err != nil || len(rest) < 2 {
 		return nil, nil, nil, false
 	}
-	unhashed, value, err = split(rest[2:], uint64(binary.BigEndian.Uint16(rest)))
+	unhashed, value, err = cutAfter(rest[2:], uint64(binary.BigEndian.Uint16(rest)))
 	return signed, unhashed, value, err == nil
 }
 
-// claimed returns the content of the first subpacket of a kind in a signature, hashed or not, or
+// claimedSubpacket returns the content of the first subpacket of a kind in a signature, hashed or not, or
 // nil. Nothing is verified.
-func claimed(p packet, kind byte) []byte {
+func claimedSubpacket(p packet, kind byte) []byte {
 	signed, unhashed, _, ok := signatureAreas(p)
 	if !ok {
 		return nil
 	}
-	list, _ := readSubpackets(slices.Concat(signed[signatureHead:], unhashed)) // a damaged one claims nothing
+	list, _ := readSubpackets(slices.Concat(signed[signatureHead:], unhashed)) // a damaged area gives an empty list
 	if i := slices.IndexFunc(list, func(s subpacket) bool { return s.kind == kind }); i >= 0 {
 		return list[i].content
 	}
@@ -259,11 +265,11 @@ func claimed(p packet, kind byte) []byte {
 
 // issuedBy reports whether a signature claims to be by a key.
 func issuedBy(p packet, issuer fingerprint) bool {
-	return bytes.Equal(claimed(p, subIssuer), issuer.keyID()) || bytes.HasSuffix(claimed(p, subIssuerFingerprint), issuer[:])
+	return bytes.Equal(claimedSubpacket(p, subIssuer), issuer.keyID()) || bytes.HasSuffix(claimedSubpacket(p, subIssuerFingerprint), issuer[:])
 }
 
 // permitsSigning reports whether a signature claims that its subkey signs.
 func permitsSigning(p packet) bool {
-	flags := claimed(p, subKeyFlags)
+	flags := claimedSubpacket(p, subKeyFlags)
 	return len(flags) > 0 && flags[0]&flagSign != 0
 }

@@ -55,12 +55,12 @@ func Revoke(c *Certificate, key crypto.Signer, r Revocation) ([]byte, error) {
 	return encodeArmor(blockCertificate, signature.raw), nil
 }
 
-// revocation verifies the revocations of both keys, and returns the one that invalidates the
+// worstRevocation verifies the revocations of both keys, and returns the one that invalidates the
 // most signatures, or nil.
-func (w whole) revocation(c *Certificate) (*Revocation, error) {
+func (w whole) worstRevocation(c *Certificate) (*Revocation, error) {
 	signatures := slices.Clone(w.primary.signatures)
 	if i := slices.IndexFunc(signatures, func(s packet) bool { return !ofType(typeKeyRevocation)(s) }); i >= 0 {
-		return nil, unwanted(signatures[i])
+		return nil, misplacedError(signatures[i])
 	}
 	for _, subkey := range w.subkeys {
 		for _, s := range subkey.signatures {
@@ -75,11 +75,19 @@ func (w whole) revocation(c *Certificate) (*Revocation, error) {
 		if err != nil {
 			return nil, err
 		}
-		if worst == nil || worst.Reason.KeepsEarlier() && (!r.Reason.KeepsEarlier() || r.Created.Before(worst.Created)) {
+		if worst == nil || r.invalidatesMoreThan(*worst) {
 			worst = &r
 		}
 	}
 	return worst, nil
+}
+
+// invalidatesMoreThan reports whether r invalidates signatures that other leaves valid.
+func (r Revocation) invalidatesMoreThan(other Revocation) bool {
+	if !other.Reason.KeepsEarlier() {
+		return false // other already invalidates all signatures
+	}
+	return !r.Reason.KeepsEarlier() || r.Created.Before(other.Created)
 }
 
 // RevokedKey verifies one binary signature by which the primary key revokes itself or the signing
@@ -152,7 +160,8 @@ func (r *Revocations) Collect(file []byte) {
 	for _, w := range cutKeyring(file) {
 		for _, key := range slices.Concat([]part{w.primary}, w.subkeys) {
 			for _, s := range key.signatures {
-				if revokesKey(s) && !slices.ContainsFunc(*r, func(known []byte) bool { return bytes.Equal(known, s.raw) }) {
+				isSame := func(known []byte) bool { return bytes.Equal(known, s.raw) }
+				if revokesKey(s) && !slices.ContainsFunc(*r, isSame) {
 					*r = append(*r, s.raw)
 				}
 			}
@@ -173,20 +182,22 @@ func (p *Published) WithRevocations(all Revocations) *Published {
 }
 
 func (p *Published) withRevocation(s packet) *Published {
-	if claimed(s, subIssuer) != nil && !issuedBy(s, p.certificate.primary.fingerprint) {
-		return p // most are about other keys, and need not be verified
+	// Most revocations are about other keys. Comparing the issuer saves the time to verify them.
+	if claimedSubpacket(s, subIssuer) != nil && !issuedBy(s, p.certificate.primary.fingerprint) {
+		return p
 	}
 	w := p.clone()
 	key := &w.primary
 	if ofType(typeSubRevocation)(s) && len(w.subkeys) > 0 {
 		key = &w.subkeys[0]
 	}
-	if key.has(s) {
+	if key.hasSignature(s) {
 		return p
 	}
-	key.take(part{signatures: []packet{s}})
-	revocation, err := w.revocation(p.certificate)
+	key.mergeFrom(part{signatures: []packet{s}})
+	revocation, err := w.worstRevocation(p.certificate)
 	if err != nil {
+		// The signature is forged, or revokes another key. Only the copy w contains it.
 		return p
 	}
 	return &Published{whole: w, certificate: p.certificate, revocation: revocation}

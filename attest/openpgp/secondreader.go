@@ -10,21 +10,20 @@ import (
 // secondReader returns the key as go-crypto reads it. go-crypto verifies all
 // self-signatures, and gives the second opinion on every signature made here.
 func (p publicKey) secondReader() (*pgp.PublicKey, error) {
-	return read[*pgp.PublicKey](appendPacket(nil, tagPublicKey, p.body))
+	return parseWithGoCrypto[*pgp.PublicKey](appendPacket(nil, tagPublicKey, p.body))
 }
 
-// secondReader returns a key and the signature in a packet.
+// secondReader returns a key and a signature packet as go-crypto reads them.
 func secondReader(p publicKey, signature []byte) (*pgp.PublicKey, *pgp.Signature, error) {
 	key, err := p.secondReader()
 	if err != nil {
 		return nil, nil, err
 	}
-	s, err := read[*pgp.Signature](signature)
+	s, err := parseWithGoCrypto[*pgp.Signature](signature)
 	return key, s, err
 }
 
-// secondOpinion verifies a signature packet over a hash that has taken in what
-// is signed.
+// secondOpinion verifies a signature packet with go-crypto. h must already have hashed the signed data.
 func secondOpinion(p publicKey, signature []byte, h hash.Hash) error {
 	key, s, err := secondReader(p, signature)
 	if err != nil {
@@ -33,7 +32,7 @@ func secondOpinion(p publicKey, signature []byte, h hash.Hash) error {
 	return key.VerifySignature(h, s)
 }
 
-func read[T pgp.Packet](raw []byte) (T, error) {
+func parseWithGoCrypto[T pgp.Packet](raw []byte) (T, error) {
 	var none T
 	p, err := pgp.Read(bytes.NewReader(raw))
 	if err != nil {

@@ -59,7 +59,7 @@ func parseSecretKeys(data []byte, now time.Time) ([]SecretKey, error) {
 		return nil, malformed("more than the %d bytes allowed", MaxExportedKey)
 	}
 	if len(data) > 0 && data[0]&0x80 == 0 {
-		if bytes.HasPrefix(bytes.TrimSpace(data), []byte(frame("BEGIN", blockCertificate))) {
+		if bytes.HasPrefix(bytes.TrimSpace(data), []byte(armorLine("BEGIN", blockCertificate))) {
 			return nil, errPublicKey
 		}
 		decoded, err := decodeArmor(blockPrivate, data, MaxExportedKey)
@@ -149,7 +149,7 @@ func (k SecretKey) Use(passphrase []byte, f func(crypto.Signer) error) error {
 }
 
 func (k SecretKey) decrypt(passphrase []byte) (crypto.Signer, error) {
-	locked, err := read[*pgp.PrivateKey](k.packet)
+	locked, err := parseWithGoCrypto[*pgp.PrivateKey](k.packet)
 	if err != nil {
 		return nil, err
 	}

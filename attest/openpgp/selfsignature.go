@@ -11,17 +11,17 @@ type selfSignature struct {
 	created  uint32
 	flags    byte
 	lifetime uint32 // seconds from the creation of the key, 0 = without end
-	embedded []byte // body of the subkey's answer
+	embedded []byte // body of the subkey's back-signature
 }
 
-// Subpackets that gpg and sq write into self-signatures and that change nothing
-// about the validity of a signing key: preferences, features, notations.
+// harmlessSubpackets are the preferences, features and notations that gpg and sq write into
+// self-signatures. They do not affect the validity of a signing key.
 var harmlessSubpackets = [...]byte{11, subNotation, 21, 22, 23, subPrimaryUserID, 30, 34, 39}
 
 var errForeign = malformed("certification by another key, which only a published certificate may have")
 
-// parseSelfSignature reads a self-signature and refuses every subpacket it does
-// not know: some limit what the key may do.
+// parseSelfSignature reads a self-signature without verifying it. It refuses every subpacket that
+// it does not know, because such a subpacket might limit what the key may do.
 func parseSelfSignature(data []byte, issuer fingerprint) (*selfSignature, error) {
 	b, err := parseBody(data)
 	if err != nil {
@@ -48,7 +48,7 @@ func parseSelfSignature(data []byte, issuer fingerprint) (*selfSignature, error)
 				return nil, malformed("subpacket of type %d given twice", sub.kind)
 			}
 			seen[sub.kind] = true
-			if err := s.take(sub, area.hashed, issuer); err != nil {
+			if err := s.applySubpacket(sub, area.hashed, issuer); err != nil {
 				return nil, err
 			}
 		}
@@ -59,10 +59,10 @@ func parseSelfSignature(data []byte, issuer fingerprint) (*selfSignature, error)
 	return s, nil
 }
 
-// take notes what one subpacket says. Everything counts only under the
-// signature, except the hints which key to try and the answer of the subkey,
-// which carries its own signature.
-func (s *selfSignature) take(sub subpacket, hashed bool, issuer fingerprint) error {
+// applySubpacket stores the value of one subpacket in s. Anybody can change the unhashed area, so only
+// two things may be there: the issuer, which is merely a hint at the key, and the subkey's
+// back-signature, which is verified by itself.
+func (s *selfSignature) applySubpacket(sub subpacket, hashed bool, issuer fingerprint) error {
 	wrong := func() error {
 		return malformed("subpacket of type %d (hashed: %t) is not allowed in a self-signature of this key", sub.kind, hashed)
 	}

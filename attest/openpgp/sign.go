@@ -52,7 +52,7 @@ func SignBytes(cert *Certificate, key crypto.Signer, data []byte, o Options) ([]
 func signBytes(cert *Certificate, key crypto.Signer, kind Kind, data []byte, o Options) ([]byte, error) {
 	h := sha512.New()
 	h.Write(data)
-	state, err := suspend(h)
+	state, err := saveState(h)
 	if err != nil {
 		return nil, fmt.Errorf("hashing: %w", err)
 	}
@@ -72,7 +72,7 @@ func signState(cert *Certificate, key crypto.Signer, kind Kind, state []byte, si
 	if !signing.belongsTo(key) {
 		return nil, ErrOtherKey
 	}
-	created, err := seconds(o.Created)
+	created, err := encodeTime(o.Created)
 	if err != nil {
 		return nil, err
 	}
@@ -82,11 +82,13 @@ func signState(cert *Certificate, key crypto.Signer, kind Kind, state []byte, si
 	if err := checkNotations(o.Notations); err != nil {
 		return nil, err
 	}
-	h, err := resume(state, size, digest)
+	h, err := restoreStateOfFile(state, size, digest)
 	if err != nil {
 		return nil, err
 	}
-	b := body{algorithm: signing.algorithm, kind: kind.octet(), hash: hashSHA512}
+	// The signature type comes from this package and never from the state's sender, who can
+	// therefore not obtain a signature on a key or a certificate.
+	b := body{algorithm: signing.algorithm, kind: kind.typeOctet(), hash: hashSHA512}
 	b.hashed = appendHashed(nil, created, signing.fingerprint, o.Notations)
 	if err := b.sign(signing, key, h); err != nil {
 		return nil, err
@@ -98,22 +100,22 @@ func signState(cert *Certificate, key crypto.Signer, kind Kind, state []byte, si
 	return signature, nil
 }
 
-// sign completes a body over a hash that has taken in what is signed.
+// sign has the key sign, and stores the result in b. h must already have hashed the signed data.
 func (b *body) sign(p publicKey, key crypto.Signer, h hash.Hash) error {
-	digest := b.finish(h)
+	digest := b.finishDigest(h)
 	copy(b.left[:], digest)
 	raw, err := p.sign(key, digest)
 	b.raw = raw
 	return err
 }
 
-// selfVerify reads the finished bytes back with two implementations. It starts
-// from the state again, so that nothing that went wrong while signing is reused.
+// selfVerify parses and verifies the finished signature with two implementations. Each one restores
+// the hash from the state again, so that a fault during signing cannot also spoil the verification.
 func selfVerify(cert *Certificate, kind Kind, signature, state []byte, size uint64, digest [sha512.Size]byte) error {
 	if _, err := verifyState(cert, kind, signature, state); err != nil {
 		return err
 	}
-	h, err := resume(state, size, digest)
+	h, err := restoreStateOfFile(state, size, digest)
 	if err != nil {
 		return err
 	}

@@ -15,8 +15,8 @@ type Kind string
 // its own.
 const DetachedBinary Kind = "detached-binary"
 
-// octet returns the signature type that stands for the kind.
-func (k Kind) octet() byte {
+// typeOctet returns the signature type that stands for the kind.
+func (k Kind) typeOctet() byte {
 	if k == Cleartext {
 		return typeText
 	}
@@ -72,18 +72,19 @@ func parseSignature(kind Kind, data []byte) (*Signature, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.kind != kind.octet() || b.hash != hashSHA512 {
-		return nil, malformed("signature of type 0x%02X with hash %d; %s has type 0x%02X with SHA-512 (10)", b.kind, b.hash, kind, kind.octet())
+	if b.kind != kind.typeOctet() || b.hash != hashSHA512 {
+		return nil, malformed("signature of type 0x%02X with hash %d; %s has type 0x%02X with SHA-512 (10)", b.kind, b.hash, kind, kind.typeOctet())
 	}
 	s, issuer, err := readHashed(b.hashed)
 	if err != nil {
 		return nil, err
 	}
-	s.Kind, s.body = kind, *b
+	s.Kind = kind
+	s.body = *b
 
-	// What was read is written again: lengths, order, spare subpackets and the
-	// unhashed area have one spelling only.
-	created, err := seconds(s.Created)
+	// A signature must have only one encoding. Encoding the parsed values again reveals another form of
+	// a length, another order, additional subpackets, and anything in the unhashed area.
+	created, err := encodeTime(s.Created)
 	if err != nil {
 		return nil, err
 	}
@@ -104,8 +105,8 @@ func appendHashed(b []byte, created uint32, issuer fingerprint, notations []Nota
 	return b
 }
 
-// readHashed collects what the subpackets say; the caller's re-encoding check
-// settles their number and order.
+// readHashed returns the values in the hashed subpackets. It does not check their number and order,
+// because parseSignature does that by encoding the signature again.
 func readHashed(area []byte) (*Signature, fingerprint, error) {
 	list, err := readSubpackets(area)
 	if err != nil {
@@ -119,7 +120,7 @@ func readHashed(area []byte) (*Signature, fingerprint, error) {
 			if len(sub.content) != 4 {
 				return nil, fingerprint{}, malformed("creation time of %d bytes", len(sub.content))
 			}
-			s.Created = moment(binary.BigEndian.Uint32(sub.content))
+			s.Created = decodeTime(binary.BigEndian.Uint32(sub.content))
 		case subIssuerFingerprint:
 			if len(sub.content) != 1+len(issuer) {
 				return nil, fingerprint{}, malformed("issuer fingerprint of %d bytes", len(sub.content))

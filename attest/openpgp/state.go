@@ -10,9 +10,9 @@ import (
 	"hash"
 )
 
-// A state is Go's encoding of a SHA-512 in progress: magic "sha\x07", eight
-// chaining words, one block of buffer with its unused part zero, byte count.
-// A golden file of the tests pins it.
+// A state is Go's encoding of an unfinished SHA-512. It consists of the magic "sha\x07", eight
+// chaining words, a buffer of one block whose unused part is zero, and the byte count. A test
+// compares this encoding with a golden file, in case Go changes it.
 const (
 	// StateSize is the length of a state in bytes.
 	StateSize = 204
@@ -31,11 +31,11 @@ func badState(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrBadState, fmt.Errorf(format, args...))
 }
 
-// resume restores a state after the last check before a signature: it must have
-// taken in exactly size bytes and finish to exactly digest. Packages that count
-// votes check states too; this check does not rely on them.
-func resume(state []byte, size uint64, digest [sha512.Size]byte) (hash.Hash, error) {
-	h, err := restore(state)
+// restoreStateOfFile restores a state only if it has hashed exactly size bytes and gives exactly
+// digest. The packages that count votes check states too. But this is the last check before the key
+// signs, so it does not rely on them.
+func restoreStateOfFile(state []byte, size uint64, digest [sha512.Size]byte) (hash.Hash, error) {
+	h, err := restoreState(state)
 	if err != nil {
 		return nil, err
 	}
@@ -48,10 +48,10 @@ func resume(state []byte, size uint64, digest [sha512.Size]byte) (hash.Hash, err
 	return h, nil
 }
 
-// restore accepts exactly the states that a SHA-512 in progress marshals to.
-// UnmarshalBinary checks the magic, but takes any bytes in the unused part of
-// the buffer; marshalling again finds those.
-func restore(state []byte) (hash.Hash, error) {
+// restoreState accepts exactly the encodings that Go writes for an unfinished SHA-512.
+// UnmarshalBinary checks the magic, but accepts any bytes in the unused part of the buffer. Encoding
+// the state again reveals such bytes.
+func restoreState(state []byte) (hash.Hash, error) {
 	if len(state) != StateSize {
 		return nil, badState("%d bytes, %d expected", len(state), StateSize)
 	}
@@ -66,7 +66,7 @@ func restore(state []byte) (hash.Hash, error) {
 	if err := u.UnmarshalBinary(state); err != nil {
 		return nil, badState("restoring it: %w", err)
 	}
-	again, err := suspend(h)
+	again, err := saveState(h)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func restore(state []byte) (hash.Hash, error) {
 	return h, nil
 }
 
-func suspend(h hash.Hash) ([]byte, error) {
+func saveState(h hash.Hash) ([]byte, error) {
 	m, ok := h.(encoding.BinaryMarshaler)
 	if !ok {
 		return nil, badState("this SHA-512 implementation cannot write a state")

@@ -47,7 +47,8 @@ const notationFlags = 0x80000000
 
 func (n Notation) check() error {
 	word, domain, found := strings.Cut(n.Name, "@")
-	if !found || word == "" || domain == "" || strings.Contains(domain, "@") || len(n.Name) > MaxNotationName {
+	isWordAtDomain := found && word != "" && domain != "" && !strings.Contains(domain, "@")
+	if !isWordAtDomain || len(n.Name) > MaxNotationName {
 		return malformed("notation name of %d bytes is not word@domain of at most %d", len(n.Name), MaxNotationName)
 	}
 	for i := range len(n.Name) {
@@ -55,7 +56,7 @@ func (n Notation) check() error {
 			return malformed("notation name %q contains characters outside printable ASCII", n.Name)
 		}
 	}
-	if len(n.Value) > MaxNotationValue || !oneLine(n.Value) {
+	if len(n.Value) > MaxNotationValue || !isOneLine(n.Value) {
 		return malformed("value of notation %s is not one line of UTF-8 of at most %d bytes", n.Name, MaxNotationValue)
 	}
 	return nil
@@ -78,8 +79,8 @@ func checkNotations(notations []Notation) error {
 	return nil
 }
 
-// oneLine reports whether s can be printed on a terminal without harm.
-func oneLine(s string) bool {
+// isOneLine reports whether s can be printed on a terminal without harm.
+func isOneLine(s string) bool {
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
@@ -132,8 +133,8 @@ func readSubpackets(area []byte) ([]subpacket, error) {
 	return list, nil
 }
 
-// appendIdentity writes what every signature of this package begins with: when
-// and by which key.
+// appendIdentity writes the creation time and the issuer, with which every signature of this package
+// begins.
 func appendIdentity(b []byte, created uint32, issuer fingerprint) []byte {
 	b = appendSubpacket(b, subCreationTime, binary.BigEndian.AppendUint32(nil, created))
 	b = appendSubpacket(b, subIssuer, issuer.keyID())

@@ -36,7 +36,7 @@ func verifyState(cert *Certificate, kind Kind, signature, state []byte) (*Signat
 	if err != nil {
 		return nil, err
 	}
-	h, err := restore(state)
+	h, err := restoreState(state)
 	if err != nil {
 		return nil, fmt.Errorf("verifying OpenPGP signature: %w", err)
 	}
@@ -57,7 +57,9 @@ func (s *Signature) check(cert *Certificate, h hash.Hash) error {
 	if err := cert.checkValidAt(s.Created); err != nil {
 		return err
 	}
-	digest := s.body.finish(h)
+	digest := s.body.finishDigest(h)
+	// The signature value does not cover the copy of the digest's first two bytes. Without this check,
+	// anybody could turn one valid signature into others.
 	if [2]byte(digest) != s.body.left {
 		return ErrBadSignature
 	}
