@@ -23,7 +23,8 @@ func decode(data []byte, into form) error {
 	if err == nil {
 		return into.check()
 	}
-	// Otherwise the error would name a member that the other kinds lack.
+	// The data may be sound evidence of another kind. Saying so helps the user more than the parser's
+	// error, which would only name a member that it did not expect.
 	if _, expected := into.(*ApprovedBundle); !expected && IsApproved(data) {
 		return malformed("it is the evidence of a file or a tag that was approved, not rebuilt")
 	}
@@ -44,7 +45,8 @@ func encode(b form) ([]byte, error) {
 	return data, err
 }
 
-// hasMediaType needs no parser: the form of evidence is canonical, and no string in it has a bare quote.
+// hasMediaType reports whether evidence has this media type. A search is enough, because evidence
+// is canonical JSON, in which quotes inside a string are escaped.
 func hasMediaType(data []byte, mediaType string) bool {
 	return bytes.Contains(data, []byte(`"mediaType":"`+mediaType+`"`))
 }

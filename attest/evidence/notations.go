@@ -31,9 +31,9 @@ func parseReference(text string) (attest.Digest, error) {
 	return attest.ParseDigest(digest)
 }
 
-// Notations returns what a signature over a file says besides who and when.
-// The signer writes them and the verifier expects them, to the byte: they
-// follow from the logged decision and the file alone.
+// Notations returns what a signature over a file says besides its key and its time. The signer
+// writes the notations, and the verifier expects exactly the same bytes. Both derive them from the
+// logged decision and the file alone.
 func Notations(origin string, decision attest.Digest, ground attest.Ground, sha512 attest.Digest512) []openpgp.Notation {
 	return []openpgp.Notation{
 		{Name: NotationEvidence, Value: Reference(origin, decision)},
@@ -48,8 +48,8 @@ func ApprovedNotations(origin string, digest attest.Digest, d attest.ApprovedDec
 	return append(Notations(origin, digest, attest.GroundApproval, sha512), openpgp.Notation{Name: NotationApproval, Value: d.Sentence()})
 }
 
-// DecisionNamed returns the digest of the decision that an OpenPGP signature says it was
-// made on. Nothing is verified.
+// DecisionNamed returns the digest of the decision that an OpenPGP signature names in its
+// notations. It does not verify the signature.
 func DecisionNamed(signature []byte) (attest.Digest, error) {
 	parsed, err := openpgp.ParseSignature(signature)
 	if err != nil {

@@ -21,17 +21,18 @@ const (
 	MaxHistory = 4096
 )
 
-// Trust is all that a verifier believes before it reads a bundle: one signed policy, which
-// the admins handed out, and the witnesses of the log. A bundle leads on from there to a later
-// policy. One from under an earlier policy must satisfy the pinned one too, or have a [Proof].
+// Trust is all that a verifier believes before it reads a bundle: one signed policy, which the
+// admins handed out, and the witnesses of the log. A bundle can contain the later policies that
+// follow the pinned policy. A bundle that was made under an earlier policy must also satisfy the
+// pinned policy, or have a [Proof].
 type Trust struct {
 	Policy *attest.Envelope
 	// Witnesses replace the witnesses of the policy. If the field is zero, the verifier uses the
 	// witnesses of the pinned policy. The witnesses of later policies never count.
 	Witnesses policy.Witnesses
-	// History are policies before the pinned one, oldest first. Each is named by digest in
-	// the next, the last in Policy, so they add nothing that must be believed. It need not
-	// reach back to the first policy.
+	// History holds policies before the pinned one, oldest first. Each policy names the digest of
+	// its predecessor, so the verifier needs to believe only Policy. The history need not reach back
+	// to the first policy.
 	History []*attest.Envelope
 }
 
@@ -43,9 +44,9 @@ type trustFile struct {
 	Witnesses policy.Witnesses   `json:"witnesses,omitzero"`
 }
 
-// ParseTrust reads a trust file (docs/spec/evidence-bundle.md, "Trust"): one signed policy
-// envelope alone, or an object of it, earlier policies and witnesses. A line end behind it,
-// which editors leave, is no part of it.
+// ParseTrust reads a trust file (docs/spec/evidence-bundle.md, "Trust"). The file is either the
+// envelope of one signed policy, or an object with that envelope, earlier policies and witnesses.
+// ParseTrust ignores a line feed at the end, because editors add one.
 func ParseTrust(data []byte) (Trust, error) {
 	t, err := parseTrust(bytes.TrimSuffix(data, []byte("\n")))
 	if err != nil {
@@ -112,9 +113,9 @@ func (t Trust) Pinned() (*policy.Version, policy.Witnesses, error) {
 	return pinned, t.Witnesses, nil
 }
 
-// WithHistory returns the trust with as many earlier policies as its own history and known lead
-// back to, at most [MaxHistory]. known may be in any order, and come from anywhere: what the
-// pinned policy does not vouch for is left out.
+// WithHistory returns the trust with a history that reaches back as far as possible, by at most
+// [MaxHistory] policies. It takes the policies from t.History and from known. known may be in any
+// order and come from anywhere, because only predecessors of the pinned policy are kept.
 func (t Trust) WithHistory(known []*attest.Envelope) (Trust, error) {
 	chain, err := t.pin()
 	if err != nil {
@@ -146,8 +147,8 @@ func (t Trust) Chain() (*policy.Chain, error) {
 	return chain, nil
 }
 
-// precede leads a chain back, as far as each policy names one of known as the one before it.
-// The others prove nothing and are passed over.
+// precede extends a chain backwards for as long as known contains the predecessor of the chain's
+// oldest policy. It ignores all other envelopes in known.
 func precede(chain *policy.Chain, known []*attest.Envelope) {
 	if chain.Oldest().Previous.IsZero() {
 		return
@@ -171,7 +172,10 @@ func (t Trust) pin() (*policy.Chain, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := chain.Newest().CheckWitnesses(t.Witnesses); !t.Witnesses.IsZero() && err != nil {
+	if t.Witnesses.IsZero() {
+		return chain, nil
+	}
+	if err := chain.Newest().CheckWitnesses(t.Witnesses); err != nil {
 		return nil, err
 	}
 	return chain, nil
