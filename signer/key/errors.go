@@ -3,7 +3,7 @@ package key
 import "errors"
 
 // The kinds of failure. Errors of this package's implementations wrap exactly one of them, or the context's error when
-// the caller gave up; test with [errors.Is]. Each kind is one reaction, and the sentence after it says which.
+// the caller gave up; test with [errors.Is]. The comment of each kind says how the caller should react.
 var (
 	// ErrUnavailable: the device cannot be reached, is unplugged or broke down while answering. Try again later, with growing pauses.
 	ErrUnavailable = errors.New("device unavailable")

@@ -14,7 +14,8 @@ func CheckID(id string) error {
 	}
 	for i, c := range []byte(id) {
 		alphanumeric := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
-		if !alphanumeric && (i == 0 || c != '_' && c != '.' && c != '-') {
+		allowedPunctuation := i > 0 && (c == '_' || c == '.' || c == '-')
+		if !alphanumeric && !allowedPunctuation {
 			return fmt.Errorf("%w: id %q, expected letters, digits and _ . - after a letter or digit", ErrMisconfigured, id)
 		}
 	}

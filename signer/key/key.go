@@ -1,7 +1,7 @@
 // Package key is the interface between the signer and the devices that hold its keys.
 //
-// A device is opened once; keys in it are opened by id; a key makes one kind of signature, over one size of
-// digest: a [Key] signs for OpenPGP, and a [SHA256Key] for Secure Boot.
+// The signer opens a device once, and then opens each key in it by its id. A key makes one kind of signature, over
+// one size of digest: a [Key] signs for OpenPGP, and a [SHA256Key] for Secure Boot.
 //
 // Get a [Device] from a package such as nethsm or softkey first. Then call its Open, and Sign of the [Key].
 //
@@ -9,7 +9,8 @@
 // asking twice for the same digest gives the same bytes and a request may be repeated after a crash. ECDSA and PSS
 // would give other bytes each time, so this package does not offer them.
 //
-// Errors are of a few kinds ([ErrUnavailable], [ErrLocked], …), one for each reaction of the caller: wait, alert or stop. Package keytest is the conformance suite that every device passes.
+// Errors are of a few kinds, such as [ErrUnavailable] and [ErrLocked]. The kind tells the caller whether to wait, alert
+// or stop. Package keytest is the conformance suite that every device passes.
 package key
 
 import (
@@ -27,8 +28,8 @@ const (
 	// message of the caller's choice.
 	DigestSize = sha512.Size
 
-	// MinRSABits is the shortest modulus of an RSA key: below it no verifier should be asked to trust a signature. Which
-	// length a certificate needs (4096) is the certificate's rule, not the device's.
+	// MinRSABits is the shortest modulus of an RSA key. No verifier should have to trust a shorter key. The rules for
+	// certificates can require more, as they do for a new OpenPGP key (4096).
 	MinRSABits = 2048
 
 	// MaxRSABits is the longest modulus of an RSA key, and the largest a NetHSM holds.
@@ -57,9 +58,9 @@ type Device interface {
 	// sign, or are of a kind this package does not know.
 	Open(ctx context.Context, id string) (Key, error)
 
-	// Signatures returns how often the device itself says the key was used: a number the signer does not keep and can
-	// hold against the log (docs/design/invariants.md, 11). It counts attempts whose answer was lost as well. It never falls
-	// while the device keeps its state.
+	// Signatures returns the device's own count of the key's signatures. The signer does not control this number, so
+	// monitors can compare it with the log (docs/design/invariants.md, 11). It includes attempts whose answer was lost.
+	// It never falls while the device keeps its state.
 	//
 	// It is also the signer's health check, so every call asks the device, and none makes a signature. A device without a
 	// count returns ErrNoCount, but only if it has answered, holds the key and knows of nothing that keeps it from signing.

@@ -9,12 +9,12 @@ import (
 	"io"
 )
 
-// Signer presents k as a [crypto.Signer], which has no room for a context, for one request: the context given here
-// bounds every Sign on the value. Make a new one per request; it costs nothing.
+// Signer returns k as a [crypto.Signer] for one request. The Sign method of crypto.Signer takes no context, so every
+// call uses the context that is given here. Make a new Signer for each request, which is cheap.
 //
-// It signs what k signs and nothing else. An Ed25519 key wants [crypto.Hash](0), because OpenPGP's digest is the message
-// and [crypto.SHA512] would mean Ed25519ph; an RSA key wants [crypto.SHA512]; PSS is refused. The random source is not
-// used.
+// The result makes only the kind of signature that k makes. For an Ed25519 key the option must be [crypto.Hash](0),
+// because OpenPGP signs the digest as the message, and [crypto.SHA512] would mean Ed25519ph. For an RSA key the option
+// must be [crypto.SHA512], and PSS is refused. The random source is not used.
 func Signer(ctx context.Context, k Key) crypto.Signer {
 	return signer{ctx: ctx, key: k}
 }

@@ -239,7 +239,7 @@ func ask[T any](ctx context.Context, a *Admin, name, path string) (*T, error) {
 	if err != nil {
 		return nil, err
 	}
-	return decode[T](got)
+	return decodeAnswer[T](got)
 }
 
 // send makes one change. A nil body is none, which the device wants called JSON all the same.

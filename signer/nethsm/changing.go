@@ -25,12 +25,13 @@ func SplitChanging(text string) (current, next string) {
 	return current, next
 }
 
-// choose returns the passphrase to send. Of two, it is one that was not refused last. If both were
-// refused, they take turns, at the pace that [client.mayLogIn] sets for the last one.
-func (c *client) choose(text string) (string, error) {
+// choosePassphrase returns the passphrase to send. If there are two, it avoids the passphrase that
+// the device refused last. If the device has refused both, they take turns, and [client.admitLogin]
+// allows one try in each [loginPause].
+func (c *client) choosePassphrase(text string) (string, error) {
 	current, next := SplitChanging(text)
 	if next == "" {
-		return current, c.mayLogIn(current)
+		return current, c.admitLogin(current)
 	}
 	c.mu.Lock()
 	refused, before := c.refused, c.refusedBefore
@@ -40,26 +41,34 @@ func (c *client) choose(text string) (string, error) {
 		current, other = next, current
 	}
 	if before == sha256.Sum256([]byte(current)) {
-		return current, c.mayLogIn(other)
+		return current, c.admitLogin(other)
 	}
 	return current, nil
 }
 
-// withEither sends a request. If the device refuses one of two passphrases, it has done nothing, so
+// sendWithEitherPassphrase sends a request. If the device refuses one of two passphrases, it has done nothing, so
 // the request is sent again with the other.
-func (c *client) withEither(ctx context.Context, r request) (*answer, error) {
-	a, err := c.once(ctx, r)
-	if !errors.Is(err, key.ErrUnauthorized) || r.public || r.stream != nil || !c.hasUntried() {
+func (c *client) sendWithEitherPassphrase(ctx context.Context, r request) (*answer, error) {
+	a, err := c.sendOnce(ctx, r)
+	if !errors.Is(err, key.ErrUnauthorized) {
 		return a, err
 	}
-	if err := retry.Sleep(ctx, time.Second); err != nil { // so long, the device refuses all logins of the user
+	// A public request contains no passphrase, and a secret body is overwritten when it is sent.
+	if r.public || r.stream != nil {
+		return a, err
+	}
+	if !c.hasUntriedPassphrase() {
+		return a, err
+	}
+	// After a failed login, the device refuses all logins of the user for one second.
+	if err := retry.Sleep(ctx, time.Second); err != nil {
 		return nil, err
 	}
-	return c.once(ctx, r)
+	return c.sendOnce(ctx, r)
 }
 
-// hasUntried reports whether there are two passphrases, of which the device has refused exactly one.
-func (c *client) hasUntried() bool {
+// hasUntriedPassphrase reports whether there are two passphrases, of which the device has refused exactly one.
+func (c *client) hasUntriedPassphrase() bool {
 	text, err := c.config.Passphrase()
 	current, next := SplitChanging(text)
 	c.mu.Lock()

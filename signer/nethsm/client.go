@@ -24,7 +24,8 @@ import (
 const (
 	apiPath = "/api/v1/"
 
-	// maxAttempts bounds how often one request is sent, and firstPause, which doubles, how closely.
+	// maxAttempts limits how often the client sends one request. The pause between two attempts starts at firstPause,
+	// and doubles up to longestPause.
 	maxAttempts  = 3
 	firstPause   = 250 * time.Millisecond
 	longestPause = time.Second
@@ -32,8 +33,8 @@ const (
 	// breather is how long nothing is sent after the device asked for a pause (429) or broke down (503).
 	breather = time.Second
 
-	// loginPause is how long nothing is sent with credentials that the device refused. Each refusal costs everybody with
-	// this address and user name a second.
+	// loginPause is how long the client does not send credentials that the device has refused. After each refusal, the
+	// device locks out all clients with this address and user name for a second.
 	loginPause = time.Minute
 
 	maxAnswerBytes = 64 << 10 // a signature, a key, a tag list
@@ -41,7 +42,7 @@ const (
 	maxDrainBytes  = 256 << 10
 )
 
-// client sends requests: one at a time per worker, over connections kept open.
+// client sends requests to one device, over connections that it keeps open. Each worker sends one request at a time.
 type client struct {
 	config  Config
 	base    *url.URL
@@ -52,11 +53,11 @@ type client struct {
 
 	mu            sync.Mutex
 	closed        bool
-	resumeAt      time.Time         // nothing is sent earlier
-	refused       [sha256.Size]byte // of the passphrase the device refused, zero for none
-	refusedBefore [sha256.Size]byte // of another one that it refused before that, see [Changing]
-	since         time.Time         // when it was refused first
-	loginAt       time.Time         // when one request may try it again, for all others
+	resumeAt      time.Time         // the client sends nothing before this time
+	refused       [sha256.Size]byte // digest of the passphrase that the device refused last, or zero
+	refusedBefore [sha256.Size]byte // digest of another passphrase that it refused before that, see [Changing]
+	since         time.Time         // when the device first refused the last passphrase
+	loginAt       time.Time         // when a single request may try that passphrase again
 }
 
 func newClient(config Config) (*client, error) {
@@ -77,7 +78,7 @@ func newClient(config Config) (*client, error) {
 	}, nil
 }
 
-// newHTTPClient uses no proxy and follows no redirect: passphrases go to the device only.
+// newHTTPClient returns a client that uses no proxy and follows no redirect, so that only the device gets the passphrase.
 func newHTTPClient(config Config) *http.Client {
 	return httpclient.New(httpclient.Options{
 		TLS: config.Trust.tlsConfig(), HTTP1: true, RawBody: true,
@@ -97,7 +98,7 @@ type request struct {
 	limit       int64 // bytes of the answer's body; 0 is maxAnswerBytes
 	public      bool  // sent without credentials
 	repeat      bool  // may be sent again after a network error: nothing but a count changes in the device
-	secret      bool  // the body holds a passphrase or key: the device's words, which could quote it, are not repeated
+	secret      bool  // the body holds a passphrase or key, so errors leave out the device's message, which could quote it
 	before      func() error
 	timeout     time.Duration       // if longer than the configured one
 	explain     func(*answer) error // knows what a refusal means for this request, or returns nil
@@ -110,15 +111,17 @@ type answer struct {
 	body   []byte
 }
 
-// do sends the request, again if it may be and the network failed. Whatever the device itself answers is final.
+// do sends a request. If the network fails, it sends a repeatable request again. An answer of the device is final.
 func (c *client) do(ctx context.Context, r request) (*answer, error) {
 	for attempt := 1; ; attempt++ {
-		a, err := c.withEither(ctx, r)
+		a, err := c.sendWithEitherPassphrase(ctx, r)
 		if !r.public {
 			c.metrics.judge(err)
 		}
 		var network *networkError
-		if err == nil || !errors.As(err, &network) || !r.repeat || attempt == maxAttempts {
+		networkFailed := errors.As(err, &network)
+		mayRepeat := r.repeat && attempt < maxAttempts
+		if !networkFailed || !mayRepeat {
 			return a, err
 		}
 		c.metrics.retries.Inc()
@@ -134,7 +137,7 @@ func (c *client) do(ctx context.Context, r request) (*answer, error) {
 type networkError struct{ cause error }
 
 func (e *networkError) Error() string {
-	if errors.Is(e.cause, context.DeadlineExceeded) && !e.unsent() {
+	if errors.Is(e.cause, context.DeadlineExceeded) && !e.failedToConnect() {
 		return fmt.Sprintf("%v: no answer: %v: it may be busy, as while it generates an RSA key: wait and retry, and check that this machine can reach it",
 			key.ErrUnavailable, e.cause)
 	}
@@ -142,13 +145,14 @@ func (e *networkError) Error() string {
 }
 func (e *networkError) Unwrap() error { return key.ErrUnavailable }
 
-// unsent reports whether there was not even a connection.
-func (e *networkError) unsent() bool {
+// failedToConnect reports whether the client could not connect, so that the device cannot have received the request.
+func (e *networkError) failedToConnect() bool {
 	var dial *net.OpError
 	return errors.As(e.cause, &dial) && dial.Op == "dial"
 }
 
-func (c *client) once(ctx context.Context, r request) (*answer, error) {
+// sendOnce makes one attempt at a request, as soon as a worker is free.
+func (c *client) sendOnce(ctx context.Context, r request) (*answer, error) {
 	if err := c.takeSlot(ctx); err != nil {
 		return nil, err
 	}
@@ -157,7 +161,7 @@ func (c *client) once(ctx context.Context, r request) (*answer, error) {
 	defer cancel()
 	a, err := c.exchange(attempt, r)
 	if errors.Is(err, key.ErrLocked) || errors.Is(err, key.ErrUnauthorized) {
-		err = c.elseState(attempt, err)
+		err = c.explainByState(attempt, err)
 	}
 	if err != nil && ctx.Err() != nil {
 		return nil, ctx.Err() // the caller gave up, whatever the network said about it
@@ -166,7 +170,7 @@ func (c *client) once(ctx context.Context, r request) (*answer, error) {
 }
 
 func (c *client) exchange(ctx context.Context, r request) (*answer, error) {
-	sent, passphrase, err := c.build(ctx, r)
+	sent, passphrase, err := c.newHTTPRequest(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -181,14 +185,15 @@ func (c *client) exchange(ctx context.Context, r request) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.remember(ctx, a.status, passphrase)
+	c.recordStatus(ctx, a.status, passphrase)
 	if r.explain != nil {
 		if err := r.explain(a); err != nil {
 			return nil, err
 		}
 	}
-	secret := r.secret || passphrase != "" && bytes.Contains(a.body, []byte(passphrase))
-	if err := statusError(a, secret); err != nil {
+	// Errors are logged, so they must not repeat an answer that could contain a secret.
+	quotesPassphrase := passphrase != "" && bytes.Contains(a.body, []byte(passphrase))
+	if err := statusError(a, r.secret || quotesPassphrase); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -217,7 +222,8 @@ func (c *client) takeSlot(ctx context.Context) error {
 	return err
 }
 
-func (c *client) build(ctx context.Context, r request) (*http.Request, string, error) {
+// newHTTPRequest returns the HTTP request for r, and the passphrase in it. The passphrase is empty if r is public.
+func (c *client) newHTTPRequest(ctx context.Context, r request) (*http.Request, string, error) {
 	sent, err := http.NewRequestWithContext(ctx, r.method, c.base.Scheme+"://"+c.base.Host+apiPath+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, "", fmt.Errorf("%w: building the request: %w", key.ErrMisconfigured, err)
@@ -243,7 +249,7 @@ func (c *client) build(ctx context.Context, r request) (*http.Request, string, e
 	if err != nil {
 		return nil, "", fmt.Errorf("obtaining the passphrase of user %q: %w", c.config.User, err)
 	}
-	passphrase, err := c.choose(text)
+	passphrase, err := c.choosePassphrase(text)
 	if err != nil {
 		return nil, "", err
 	}
@@ -254,9 +260,9 @@ func (c *client) build(ctx context.Context, r request) (*http.Request, string, e
 	return sent, passphrase, nil
 }
 
-// mayLogIn holds a passphrase back that the device refused, but for one request each [loginPause]: the device also refuses
-// the right one while it cannot read its users.
-func (c *client) mayLogIn(passphrase string) error {
+// admitLogin returns an error for the passphrase that the device refused last. It still admits one request in each
+// [loginPause], because the device also refuses the right passphrase while it cannot read its users.
+func (c *client) admitLogin(passphrase string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.refused != sha256.Sum256([]byte(passphrase)) {
@@ -298,8 +304,9 @@ func (c *client) roundTrip(sent *http.Request, r request) (*answer, error) {
 	return &answer{status: response.StatusCode, header: response.Header, body: body}, nil
 }
 
-// remember draws the conclusions of an answer for the requests to come.
-func (c *client) remember(ctx context.Context, status int, passphrase string) {
+// recordStatus records what an answer means for later requests: that the device has refused a passphrase, that it
+// accepts the passphrase again, or that it needs a pause.
+func (c *client) recordStatus(ctx context.Context, status int, passphrase string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	sent := sha256.Sum256([]byte(passphrase))

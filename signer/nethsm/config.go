@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// MaxWorkers bounds the requests in flight to one device. It has one core: more only wait inside it, where nobody
-	// can tell waiting from hanging.
+	// MaxWorkers bounds the requests in flight to one device. The device has one core. Further requests would only
+	// wait inside it, and the client could not tell that from a device that hangs.
 	MaxWorkers = 4
 
-	// MinRequestTimeout is the shortest time a request may be given. An RSA-4096 signature, or somebody else's key
-	// generation in front of it, can take that long.
+	// MinRequestTimeout is the shortest time a request may be given. An RSA-4096 signature can take that long,
+	// and so can a request that waits while the device generates a key for somebody else.
 	MinRequestTimeout = 30 * time.Second
 
 	// longTimeout is the least time that is given to a backup, a restore and the generation of an RSA key.
@@ -38,16 +38,16 @@ type Config struct {
 	// URL is the device's address, scheme, host and port only: "https://192.168.1.1".
 	URL string
 
-	// Trust says how the device proves that it is the one. Required.
+	// Trust says how the device proves its identity. It is required.
 	Trust Trust
 
 	// User is the device's user: "operator", or "stable~operator" in a namespace. The signer's is an Operator, whose
 	// one key carries a tag the user shares. Administrators cannot sign.
 	User string
 
-	// Passphrase returns the user's passphrase, 10 to 200 bytes; see [PassphraseFile]. It is asked for each request, so
-	// that a file can be replaced while the program runs, and kept nowhere. One that the device refuses is sent once a
-	// minute at most; another one at once.
+	// Passphrase returns the user's passphrase, 10 to 200 bytes; see [PassphraseFile]. The client calls it for each
+	// request and does not store the result, so that an operator can replace the file while the program runs. If the
+	// device refuses a passphrase, the client sends it at most once a minute. It tries a different passphrase at once.
 	Passphrase func() (string, error)
 
 	// Workers is the number of requests in flight, 1 to [MaxWorkers]; 0 is 1.
@@ -57,9 +57,9 @@ type Config struct {
 	// [MinRequestTimeout]; 0 is a minute.
 	RequestTimeout time.Duration
 
-	// Attempt, if not nil, is called before each time the device is asked to sign with the key, repetitions included;
-	// an error of it ends the call. Whoever compares the device's count of signatures with the log (docs/design/invariants.md,
-	// 11) records it there: an attempt without an answer may have been counted.
+	// Attempt, if not nil, is called before every request for a signature, including repeated requests. If it returns
+	// an error, the client does not send the request. The device may count an attempt that gets no answer, so a caller
+	// that compares the device's count with the log (docs/design/invariants.md, 11) records each attempt here.
 	Attempt func(id string) error
 
 	// Logger receives repetitions and refused credentials; nil discards them.
@@ -73,7 +73,7 @@ var userPattern = regexp.MustCompile(`^([a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}~)?[a-zA
 // which may hold a password by mistake.
 func (c Config) check() (*url.URL, error) {
 	base, err := url.Parse(c.URL)
-	if err != nil || base.Host == "" || base.User != nil || strings.Trim(base.Path, "/") != "" || base.RawQuery != "" || base.Fragment != "" {
+	if err != nil || !hasOnlyHost(base) {
 		return nil, fmt.Errorf("%w: the URL is not scheme, host and port only, like https://192.168.1.1", key.ErrMisconfigured)
 	}
 	if c.Trust.kind == trustNothing {
@@ -91,6 +91,12 @@ func (c Config) check() (*url.URL, error) {
 	return base, nil
 }
 
+// hasOnlyHost reports whether u has a host, but no credentials, path, query or fragment.
+func hasOnlyHost(u *url.URL) bool {
+	hasPath := strings.Trim(u.Path, "/") != ""
+	return u.Host != "" && u.User == nil && !hasPath && u.RawQuery == "" && u.Fragment == ""
+}
+
 func (c Config) checkUser() error {
 	if !userPattern.MatchString(c.User) {
 		return fmt.Errorf("%w: user %q is not an id or namespace~id", key.ErrMisconfigured, c.User)
@@ -101,12 +107,12 @@ func (c Config) checkUser() error {
 	return nil
 }
 
-// PassphraseFile returns a source that reads the passphrase from a file each time: its content without one final
-// newline. Others than its owner must not be able to read the file, nor its group to write it; a systemd credential
-// passes.
+// PassphraseFile returns a function that reads the passphrase from a file on each call. The passphrase is the file's
+// content without one final newline. The function refuses a file that its group can write or execute, or to which
+// other users have any access. It accepts a systemd credential.
 func PassphraseFile(path string) func() (string, error) {
 	return func() (string, error) {
-		// Group-read is let through: it is how the access list of a systemd credential shows in the mode.
+		// The group may read the file, because the access list of a systemd credential appears as that bit of the mode.
 		const forbidden = 0o037
 		file, err := os.Open(path)
 		if err != nil {

@@ -4,16 +4,21 @@
 //
 // # Reactions
 //
-// A request without an answer is repeated, at most twice, because a signature changes nothing in the device but its
-// count and both kinds of key give the same bytes again. Whatever the device does answer is final here and becomes one
-// of package key's kinds of error. After 401 that passphrase is sent once a minute, by whichever request comes then,
-// until the device takes it; after 429 and 503 nothing is sent for a second. Every signature is verified with the public
-// key read when the key was opened, which also finds firmware 3.0: it wraps an RSA digest once more.
+// The client repeats a request that got no answer, at most twice. That is safe, because a signature changes nothing in
+// the device but its count, and both kinds of key give the same bytes again. If the device answers with a refusal, the
+// client returns one of the errors of package key.
+//
+// After status 401, the client lets only one request a minute use the refused passphrase, until the device accepts it.
+// After status 429 or 503, the client sends nothing for a second.
+//
+// The client verifies every signature with the public key that it read when it opened the key. This also detects
+// firmware 3.0, which wraps an RSA digest a second time.
 //
 // # Load
 //
-// The device computes on one core. Requests in flight are bounded by the configuration, connections are kept open (a
-// new one costs more than ten Ed25519 signatures) and dropped before a firewall forgets them.
+// The device computes on one core, so the configuration limits the number of requests in flight. The client keeps
+// connections open, because a new connection costs more than ten Ed25519 signatures. It closes an idle connection
+// before a firewall can forget it.
 //
 // [Device] is what the signer uses, with an Operator's credentials. [Admin] sets devices up.
 package nethsm
@@ -85,14 +90,14 @@ func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, erro
 		return nil, fmt.Errorf("opening key %q of the NetHSM at %s: %w", id, d.client.base.Host, err)
 	}
 	return key.NewSHA256Key(id, k.public, func(ctx context.Context, digest []byte) ([]byte, error) {
-		return k.ask(ctx, key.SHA256DigestInfo(digest))
+		return k.requestSignature(ctx, key.SHA256DigestInfo(digest))
 	})
 }
 
 // Signatures implements [key.Device] with the key's "operations". The device keeps that number in memory and writes it
 // from time to time, so a power failure may set it back a little.
 func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
-	about, err := d.client.describe(ctx, id)
+	about, err := d.client.describeKey(ctx, id)
 	if err != nil {
 		return 0, fmt.Errorf("counting the signatures of key %q of the NetHSM at %s: %w", id, d.client.base.Host, err)
 	}
@@ -100,7 +105,7 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 }
 
 func (d *Device) open(ctx context.Context, id string) (*hsmKey, error) {
-	about, err := d.client.describe(ctx, id)
+	about, err := d.client.describeKey(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +141,7 @@ type restrictions struct {
 	Tags []string `json:"tags"`
 }
 
-func (c *client) describe(ctx context.Context, id string) (*description, error) {
+func (c *client) describeKey(ctx context.Context, id string) (*description, error) {
 	if err := key.CheckID(id); err != nil {
 		return nil, err
 	}
@@ -144,7 +149,7 @@ func (c *client) describe(ctx context.Context, id string) (*description, error) 
 	if err != nil {
 		return nil, err
 	}
-	return decode[description](a)
+	return decodeAnswer[description](a)
 }
 
 func (c *client) publicKey(ctx context.Context, id string) (crypto.PublicKey, error) {
@@ -175,15 +180,16 @@ func (c *client) state(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("asking for the state of the NetHSM at %s: %w", c.base.Host, err)
 	}
-	h, err := decode[health](a)
+	h, err := decodeAnswer[health](a)
 	if err != nil {
 		return "", fmt.Errorf("asking for the state of the NetHSM at %s: %w", c.base.Host, err)
 	}
 	return h.State, nil
 }
 
-// decode parses an answer's JSON. An answer that is none means a device out of order, or something else in its place.
-func decode[T any](a *answer) (*T, error) {
+// decodeAnswer parses the JSON of an answer. If that fails, the device is out of order or another server has answered,
+// so the error is key.ErrUnavailable.
+func decodeAnswer[T any](a *answer) (*T, error) {
 	value := new(T)
 	if err := json.Unmarshal(a.body, value); err != nil {
 		return nil, fmt.Errorf("%w: parsing the device's answer: %w", key.ErrUnavailable, err)

@@ -23,7 +23,7 @@ type KeyInfo struct {
 
 // Key describes a key of the user's namespace. Operators may ask, also about keys that they cannot use.
 func (a *Admin) Key(ctx context.Context, id string) (KeyInfo, error) {
-	about, err := a.client.describe(ctx, id)
+	about, err := a.client.describeKey(ctx, id)
 	if err != nil {
 		return KeyInfo{}, fmt.Errorf("reading key %q: %w", id, err)
 	}
@@ -31,7 +31,8 @@ func (a *Admin) Key(ctx context.Context, id string) (KeyInfo, error) {
 	if info.Type.Mechanism() == "" {
 		return info, nil
 	}
-	if info.Public, err = a.client.publicKey(ctx, id); err != nil {
+	info.Public, err = a.client.publicKey(ctx, id)
+	if err != nil {
 		return KeyInfo{}, fmt.Errorf("reading key %q: %w", id, err)
 	}
 	return info, nil

@@ -46,7 +46,7 @@ func (m *metrics) observe(request string, a *answer, err error, took time.Durati
 	switch {
 	case a != nil:
 		status = strconv.Itoa(a.status)
-	case errors.As(err, &network) && network.unsent():
+	case errors.As(err, &network) && network.failedToConnect():
 		status = unsent
 	}
 	m.requests.WithLabelValues(request, status).Inc()

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// kind is what differs between the two types of key.
+// kind holds everything that differs between Ed25519 and RSA keys.
 type kind struct {
 	mode      string
 	mechanism string
@@ -30,7 +30,7 @@ var kinds = map[string]kind{
 	},
 	"RSA": {
 		mode: "PKCS1", mechanism: "RSA_Signature_PKCS1",
-		// The device pads whatever it is given: the DigestInfo of SHA-512 (RFC 8017, section 9.2) is the client's part.
+		// The device only pads the message, so the client must add the DigestInfo of SHA-512 (RFC 8017, section 9.2).
 		prefix: []byte{0x30, 0x51, 0x30, 0x0d, 0x06, 0x09, 0x60, 0x86, 0x48, 0x01, 0x65, 0x03, 0x04, 0x02, 0x03, 0x05, 0x00, 0x04, 0x40},
 		fits:   func(public crypto.PublicKey) bool { _, ok := public.(*rsa.PublicKey); return ok },
 	},
@@ -60,7 +60,7 @@ func (k *hsmKey) sign(ctx context.Context, digest []byte) ([]byte, error) {
 	if err := key.CheckDigest(digest); err != nil {
 		return nil, err
 	}
-	signature, err := k.ask(ctx, slices.Concat(k.kind.prefix, digest))
+	signature, err := k.requestSignature(ctx, slices.Concat(k.kind.prefix, digest))
 	if err != nil {
 		return nil, err
 	}
@@ -70,8 +70,8 @@ func (k *hsmKey) sign(ctx context.Context, digest []byte) ([]byte, error) {
 	return signature, nil
 }
 
-// ask returns the device's signature over a message. The caller verifies it.
-func (k *hsmKey) ask(ctx context.Context, message []byte) ([]byte, error) {
+// requestSignature returns the device's signature over a message. The caller verifies it.
+func (k *hsmKey) requestSignature(ctx context.Context, message []byte) ([]byte, error) {
 	body, err := json.Marshal(struct {
 		Mode    string `json:"mode"`
 		Message []byte `json:"message"`
@@ -90,13 +90,14 @@ func (k *hsmKey) ask(ctx context.Context, message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	made, err := decode[struct {
+	made, err := decodeAnswer[struct {
 		Signature string `json:"signature"`
 	}](a)
 	if err != nil {
 		return nil, err
 	}
-	// The device's base64 may set the unused bits that strict decoders refuse; what is decoded is verified next.
+	// The device's base64 may set unused bits, which a strict decoder would refuse. A lenient decoder is safe here,
+	// because the caller verifies the signature.
 	signature, err := base64.StdEncoding.DecodeString(made.Signature)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the answer is not base64", key.ErrWrongSignature)

@@ -36,16 +36,16 @@ var (
 	ErrProvisioned = errors.New("the device is provisioned already")
 )
 
-// maxMessageBytes bounds what is repeated of the device's own words.
+// maxMessageBytes limits how much of the device's message an error quotes.
 const maxMessageBytes = 200
 
-// statusError turns a refusal into the kind of error that says what to do; nil for success. The device's own words are
-// added unless the request was secret.
+// statusError returns nil for a successful answer, and otherwise an error that says what to do. The error quotes the
+// device's message, unless that message could contain a secret.
 func statusError(a *answer, secret bool) error {
 	if succeeded(a.status) {
 		return nil
 	}
-	advice, kind := meaning(a.status)
+	advice, kind := adviceForStatus(a.status)
 	words := deviceMessage(a.body)
 	if a.status == http.StatusBadRequest && strings.Contains(words, "ID may only contain alphanumeric characters.") {
 		return fmt.Errorf("%w: %w", kind, ErrOldFirmware)
@@ -64,27 +64,29 @@ func succeeded(status int) bool {
 	return status >= 200 && status < 300 || status == http.StatusNotModified
 }
 
-// elseState returns err, unless the device's state is a better reason for a request to fail. The state is public, so that
-// the device says it whatever it thinks of the credentials.
-func (c *client) elseState(ctx context.Context, err error) error {
+// explainByState asks the device for its state after a request has failed with err. If the device does not answer or is
+// not operational, it returns that as the better reason. Otherwise it returns err. Asking for the state needs no
+// credentials, so it also works if the device has refused them.
+func (c *client) explainByState(ctx context.Context, err error) error {
 	a, failed := c.exchange(ctx, stateRequest)
-	if network := (*networkError)(nil); errors.As(failed, &network) {
+	var network *networkError
+	if errors.As(failed, &network) {
 		return failed
 	}
 	if failed != nil {
 		return err
 	}
-	h, failed := decode[health](a)
+	h, failed := decodeAnswer[health](a)
 	if failed != nil || h.State == operational {
 		return err
 	}
-	return fmt.Errorf("%w: it is in state %.40q: %s", key.ErrLocked, h.State, mend(h.State))
+	return fmt.Errorf("%w: it is in state %.40q: %s", key.ErrLocked, h.State, adviceForState(h.State))
 }
 
 const operational = "Operational"
 
-// mend says what to do about a device that is in another state than operational.
-func mend(state string) string {
+// adviceForState says what to do about a device that is not operational.
+func adviceForState(state string) string {
 	switch state {
 	case "Locked":
 		return "it was restarted, or locked by an administrator: have it unlocked"
@@ -97,8 +99,8 @@ func mend(state string) string {
 	return "see its documentation"
 }
 
-// meaning is the table of reactions; no status is answered by repeating the request here.
-func meaning(status int) (advice string, kind error) {
+// adviceForStatus returns what an operator should do about an HTTP status, and the kind of error that it stands for.
+func adviceForStatus(status int) (advice string, kind error) {
 	switch status {
 	case http.StatusUnauthorized:
 		return "user name or passphrase is wrong, or the device cannot read its users: correct the credential, do not try others", key.ErrUnauthorized
@@ -122,8 +124,8 @@ func meaning(status int) (advice string, kind error) {
 	return "the device does not accept the request: check key type, mechanisms and firmware version", key.ErrMisconfigured
 }
 
-// deviceMessage returns the device's own words from an error body: JSON {"message"}, or text. They come from outside
-// and go into logs, hence short and printable.
+// deviceMessage returns the device's own words from an error body: JSON {"message"}, or text. They are untrusted and
+// go into logs, so deviceMessage shortens them and replaces unprintable characters.
 func deviceMessage(body []byte) string {
 	var decoded struct {
 		Message string `json:"message"`

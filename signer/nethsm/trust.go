@@ -53,7 +53,8 @@ func ParseTrust(text string) (Trust, error) {
 	for part := range strings.SplitSeq(text, ",") {
 		digits, ok := strings.CutPrefix(part, pinPrefix)
 		raw, err := hex.DecodeString(digits)
-		if !ok || err != nil || len(raw) != sha256.Size || strings.ToLower(digits) != digits {
+		isDigest := err == nil && len(raw) == sha256.Size
+		if !ok || !isDigest || strings.ToLower(digits) != digits {
 			return Trust{}, fmt.Errorf("%w: trust must be %q, %q or %s<64 lower-case hexadecimal digits>", key.ErrMisconfigured, systemWord, insecureWord, pinPrefix)
 		}
 		trust.pins = append(trust.pins, [sha256.Size]byte(raw))
@@ -98,13 +99,16 @@ func (t Trust) scheme() string {
 func (t Trust) tlsConfig() *tls.Config {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if t.kind == trustPins {
-		config.InsecureSkipVerify = true // the pin takes the place of names and authorities
+		// This turns off only the checks of the host name and the authority. crypto/tls still calls
+		// VerifyConnection, which compares the certificate with the pins.
+		config.InsecureSkipVerify = true
 		config.VerifyConnection = t.verifyPin
 	}
 	return config
 }
 
-// errPin travels through net/http, which wraps what VerifyConnection returns.
+// errPin says that the device's certificate matches no pin. net/http wraps the error of VerifyConnection, so
+// [client.roundTrip] can tell it from a network failure.
 var errPin = errors.New("the certificate is not the pinned one")
 
 func (t Trust) verifyPin(connection tls.ConnectionState) error {
