@@ -45,7 +45,7 @@ type loader struct {
 	lastLogged  string // the last error
 }
 
-// watch returns when ctx ends.
+// watch reads the settings and the certificates again after each pause, until ctx ends.
 func (l *loader) watch(ctx context.Context) error {
 	pauses := retry.Pauses{First: settingsPause, Longest: devicePause}
 	for {
@@ -55,26 +55,32 @@ func (l *loader) watch(ctx context.Context) error {
 		s, err := config.Load(l.from, Defaults())
 		if err == nil {
 			err = l.loadAll(ctx, s)
-		} else { // a mistake in the settings must not hold back a revocation
-			err = errors.Join(err, l.revoke(ctx))
+		} else {
+			// A mistake in the settings must not hold back a revocation.
+			err = errors.Join(err, l.applyRevocations(ctx))
 		}
-		if l.report(ctx, err); err == nil {
+		l.report(ctx, err)
+		if err == nil {
 			pauses.Reset()
 		}
 	}
 }
 
-// report logs an error once. If the device keeps all certificates from being loaded, as one with
-// another TLS key does, those who wait for signatures are told too.
+// report logs an error, unless it has just logged the same one. If no certificate could be loaded
+// because of the device, for example because its TLS key has changed, the signer also gives that
+// reason to everyone who asks for a signature.
 func (l *loader) report(ctx context.Context, err error) {
-	if len(l.loaded) == 0 && (isTemporary(err) || errors.Is(err, key.ErrMisconfigured)) {
+	causedByDevice := isTemporary(err) || errors.Is(err, key.ErrMisconfigured)
+	if len(l.loaded) == 0 && causedByDevice {
 		l.waiting.waitFor(err)
 	} else {
 		l.waiting.proceed()
 	}
 	if err == nil {
 		l.lastLogged = ""
-	} else if reason := err.Error(); reason != l.lastLogged && ctx.Err() == nil {
+		return
+	}
+	if reason := err.Error(); reason != l.lastLogged && ctx.Err() == nil {
 		l.log.WarnContext(ctx, "loading certificates failed", slog.Any("reason", err))
 		l.lastLogged = reason
 	}
@@ -87,16 +93,10 @@ func (l *loader) loadAll(ctx context.Context, s settings.Signer) error {
 		l.held = map[string]signingkey.Certificate{}
 	}
 	l.listed = keyUses(s).OpenPGP
-	// First, because loading a file can fail, or wait for the device.
-	errs := []error{l.revoke(ctx)}
+	// Revocations come first, because loading a file can fail, or wait for the device.
+	errs := []error{l.applyRevocations(ctx)}
 	for _, entry := range s.Certificates {
-		data, err := userfile.ReadFile(entry.File, openpgp.MaxPublishedFile)
-		if digest := sha256.Sum256(data); err == nil && digest != l.loaded[entry] {
-			if err = l.load(ctx, entry, data); err == nil {
-				l.loaded[entry] = digest
-			}
-		}
-		errs = append(errs, err)
+		errs = append(errs, l.loadIfChanged(ctx, entry))
 	}
 	for _, entry := range keyUses(s).SecureBoot {
 		errs = append(errs, l.loadSecureBoot(ctx, keyUses(s), entry))
@@ -104,8 +104,26 @@ func (l *loader) loadAll(ctx context.Context, s settings.Signer) error {
 	return errors.Join(errs...)
 }
 
-// revoke stops each held certificate that any of the signer's files revokes.
-func (l *loader) revoke(ctx context.Context) error {
+// loadIfChanged loads a certificate, unless its file is the same as when it was last loaded. After a
+// failure it does not store the file's digest, so that the next call tries again.
+func (l *loader) loadIfChanged(ctx context.Context, entry settings.Certificate) error {
+	data, err := userfile.ReadFile(entry.File, openpgp.MaxPublishedFile)
+	if err != nil {
+		return err
+	}
+	digest := sha256.Sum256(data)
+	if digest == l.loaded[entry] {
+		return nil
+	}
+	if err := l.loadCertificate(ctx, entry, data); err != nil {
+		return err
+	}
+	l.loaded[entry] = digest
+	return nil
+}
+
+// applyRevocations stops each held certificate that any of the signer's files revokes.
+func (l *loader) applyRevocations(ctx context.Context) error {
 	l.revocations = signingkey.Revocations(l.listed, l.state)
 	var errs []error
 	for fingerprint, before := range l.held {
@@ -113,7 +131,11 @@ func (l *loader) revoke(ctx context.Context) error {
 		if c == before {
 			continue
 		}
-		if err := errors.Join(l.replace(signer.Certificate{Certificate: c.Certificate(), Revoked: true}), l.state.Use(c)); err != nil {
+		// The signer must stop using the key even if the disk fails, and the revocation must be stored
+		// even if the signer refuses it. So neither step depends on the other.
+		errReplace := l.replace(signer.Certificate{Certificate: c.Certificate(), Revoked: true})
+		errStore := l.state.Use(c)
+		if err := errors.Join(errReplace, errStore); err != nil {
 			errs = append(errs, err)
 			continue
 		}
@@ -123,7 +145,7 @@ func (l *loader) revoke(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (l *loader) load(ctx context.Context, entry settings.Certificate, data []byte) error {
+func (l *loader) loadCertificate(ctx context.Context, entry settings.Certificate, data []byte) error {
 	c, err := signingkey.Parse(entry.File, data)
 	if err != nil {
 		return err
@@ -139,20 +161,25 @@ func (l *loader) load(ctx context.Context, entry settings.Certificate, data []by
 		l.log.ErrorContext(ctx, "certificate refused, using its earlier version", slog.String("reason", refusal))
 	}
 	l.held[c.Fingerprint()] = c
-	// Stored first, so that no restart goes back behind a version that has signed.
-	stored := l.state.Use(c)
-	return errors.Join(stored, l.hold(ctx, c, entry.Key))
+	// The loader stores the version before the signer gets it. Otherwise a restart could return to an
+	// older version than the one that has signed.
+	errStore := l.state.Use(c)
+	errHand := l.handToSigner(ctx, c, entry.Key)
+	return errors.Join(errStore, errHand)
 }
 
-func (l *loader) hold(ctx context.Context, c signingkey.Certificate, id string) error {
+// handToSigner opens the certificate's key in the device, and gives both to the signer.
+func (l *loader) handToSigner(ctx context.Context, c signingkey.Certificate, id string) error {
 	held := signer.Certificate{Certificate: c.Certificate(), Revoked: c.Revoked()}
-	if held.Revoked { // at once, even if the device is unavailable
+	// The signer must learn of a revocation at once, even if the device is unavailable.
+	if held.Revoked {
 		if err := l.replace(held); err != nil {
 			return err
 		}
 	}
 	k, err := l.device.Open(ctx, id)
-	if held.Revoked && errors.Is(err, key.ErrMisconfigured) { // its key was deleted
+	if held.Revoked && errors.Is(err, key.ErrMisconfigured) {
+		// The operator may delete the key of a revoked certificate.
 		return nil
 	}
 	if err != nil {

@@ -62,11 +62,12 @@ func openDevice(s settings.Signer, log *slog.Logger) (key.Device, error) {
 	}
 }
 
-// askDevice asks the device for a count, which makes no signature. One key is enough to tell how
-// the device is: the others may be retired and deleted.
+// askDevice asks the device for the count of a key, which makes no signature. Retired keys may have
+// been deleted, so it tries each key until the device gives another answer than ErrMisconfigured.
 func askDevice(ctx context.Context, device key.Device, list []settings.Certificate) (err error) {
 	for _, c := range list {
-		if _, err = device.Signatures(ctx, c.Key); !errors.Is(err, key.ErrMisconfigured) {
+		_, err = device.Signatures(ctx, c.Key)
+		if !errors.Is(err, key.ErrMisconfigured) {
 			break
 		}
 	}
@@ -76,7 +77,7 @@ func askDevice(ctx context.Context, device key.Device, list []settings.Certifica
 	return err
 }
 
-// checkDevice returns what is wrong with the device or the way to it.
+// checkDevice returns a health check that fails if the device is faulty or unreachable.
 func checkDevice(device key.Device, list []settings.Certificate) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if err := askDevice(ctx, device, list); !errors.Is(err, key.ErrNoCount) {

@@ -36,7 +36,7 @@ func (s netHSMDevice) config(log *slog.Logger) (nethsm.Config, error) {
 	return nethsm.Config{URL: s.URL, Trust: trust, User: s.User, Passphrase: s.readPassphrase, Workers: s.Workers, Logger: log}, nil
 }
 
-// errPassphraseFile marks an error about the file, with which the device has nothing to do.
+// errPassphraseFile marks an error in reading the passphrase's file, so that nobody blames the device.
 var errPassphraseFile = errors.New("passphrase of the device's operator")
 
 // readPassphrase is called each time the passphrase is needed, so that it can be replaced while
@@ -49,7 +49,8 @@ func (s netHSMDevice) readPassphrase() (string, error) {
 	return loginOf(data), nil
 }
 
-// loginOf returns what the client logs in with. If a file can be read in several ways, it tries two.
+// loginOf returns the passphrase in the content of a file. If the content can be read in several
+// ways, it returns the first two readings as [nethsm.Changing] does, so that the client tries both.
 func loginOf(saved []byte) string {
 	whole := string(secrettext.Whole(saved))
 	if _, next := nethsm.SplitChanging(whole); next != "" {

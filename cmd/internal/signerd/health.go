@@ -80,7 +80,7 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 	}
 	if now := time.Now(); err == nil && findings[0].Level == health.OK {
 		findings = slices.Concat(findings, health.OfPolicy(&newest.Policy, now), keyhealth.OfCertificates(&newest.Policy, held, now),
-			e.secureBoot(ctx, &newest.Policy, keyUses(configured), works), health.OfOwnKey("signer", e.key, newest.SignerKey))
+			e.examineSecureBoot(ctx, &newest.Policy, keyUses(configured), works), health.OfOwnKey("signer", e.key, newest.SignerKey))
 	}
 	unlogged := e.examineRevocations(ctx, keyUses(configured).OpenPGP)
 	return health.Merge(findings, unusable, unlogged, device, outdated)

@@ -38,8 +38,12 @@ func openCertified(ctx context.Context, device key.Device, uses signingkey.Uses,
 // loadSecureBoot loads a certificate once. It has no later versions: each change gives another fingerprint.
 func (l *loader) loadSecureBoot(ctx context.Context, uses signingkey.Uses, entry signingkey.Key) error {
 	c, err := signingkey.ReadX509(entry.File)
-	if err != nil || l.counts.keyOf(c.Fingerprint()) != "" {
+	if err != nil {
 		return err
+	}
+	alreadyLoaded := l.counts.keyOf(c.Fingerprint()) != ""
+	if alreadyLoaded {
+		return nil
 	}
 	k, err := openCertified(ctx, l.device, uses, entry.ID, c)
 	if err != nil {
@@ -53,9 +57,9 @@ func (l *loader) loadSecureBoot(ctx context.Context, uses signingkey.Uses, entry
 	return nil
 }
 
-// secureBoot reports on the certificates for Secure Boot. A device that fails as a whole says
-// nothing about single keys.
-func (e *examiner) secureBoot(ctx context.Context, p *policy.Policy, uses signingkey.Uses, deviceWorks bool) []health.Finding {
+// examineSecureBoot reports on the certificates for Secure Boot. If the whole device fails, it does
+// not open their keys, because the failure would say nothing about any one key.
+func (e *examiner) examineSecureBoot(ctx context.Context, p *policy.Policy, uses signingkey.Uses, deviceWorks bool) []health.Finding {
 	return keyhealth.OfSecureBoot(p, uses.SecureBoot, func(id string, c signingkey.X509) error {
 		if !deviceWorks {
 			return nil
@@ -79,9 +83,10 @@ func checkSecureBoot(ctx context.Context, device key.Device, uses signingkey.Use
 		return "", err
 	}
 	found := fmt.Sprintf("%s is key %q in the device, for Secure Boot", c.Fingerprint(), entry.ID)
-	// No error: the table of a removed certificate stays, so that monitors go on counting for a key
-	// that firmware still trusts.
-	if version != nil && !slices.ContainsFunc(version.Suites, func(s policy.Suite) bool { return slices.Contains(s.SecureBoot, c.Fingerprint()) }) {
+	// It is no error if the policy does not name the certificate. The table of a removed certificate
+	// stays in the settings, so that monitors go on counting for a key that firmware still trusts.
+	namesCertificate := func(s policy.Suite) bool { return slices.Contains(s.SecureBoot, c.Fingerprint()) }
+	if version != nil && !slices.ContainsFunc(version.Suites, namesCertificate) {
 		found += fmt.Sprintf("; policy %d does not name it, so it signs nothing", version.Serial)
 	}
 	return found, nil

@@ -36,7 +36,7 @@ func TestACertificateForSecureBootIsLoadedOnceAndCounted(t *testing.T) {
 	p := &policy.Policy{Suites: []policy.Suite{{Name: "stable", SecureBoot: []string{fingerprint}}}}
 	for id, want := range map[string]health.Level{"boot": health.OK, "deleted": health.Problem} {
 		uses := signingkey.Uses{SecureBoot: []signingkey.Key{{File: "boot.crt", ID: id}}}
-		if found := (&examiner{device: m.device}).secureBoot(t.Context(), p, uses, true); health.Worst(found) != want {
+		if found := (&examiner{device: m.device}).examineSecureBoot(t.Context(), p, uses, true); health.Worst(found) != want {
 			t.Errorf("key %s: got %v, want %v", id, found, want)
 		}
 	}

@@ -44,7 +44,8 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 	}
 	var linkKey attest.SigningKey
 	if s.LinkKey != "" {
-		if linkKey, err = config.LoadKey(s.LinkKey, s.Name); err != nil {
+		linkKey, err = config.LoadKey(s.LinkKey, s.Name)
+		if err != nil {
 			return err
 		}
 	}
@@ -102,7 +103,9 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		carrier.Prepare(ctx)
 		group, ctx := errgroup.WithContext(ctx)
 		group.Go(func() error { return carrier.Run(ctx) })
-		answer := sync.OnceFunc(func() {
+		// The signer starts to answer when it has loaded its certificates, or earlier if it must wait
+		// for the device. In that case waitingSigner tells each caller why nothing is signed.
+		startAnswering := sync.OnceFunc(func() {
 			p.Diagnose(examiner.Findings)
 			group.Go(func() error { return logCopy.Run(ctx) })
 			group.Go(func() error { return conn.WatchAbility(ctx, examiner.ability) })
@@ -115,13 +118,13 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		group.Go(func() error {
 			err := awaitDevice(ctx, device, s.Certificates[0].Key, p.Log, func(reason error) {
 				waiting.waitFor(reason)
-				answer()
+				startAnswering()
 			})
 			if err != nil {
 				return err
 			}
 			certificates.report(ctx, certificates.loadAll(ctx, s))
-			answer()
+			startAnswering()
 			p.Log.InfoContext(ctx, "signer ready", slog.Uint64("policy", trust.Newest().Serial), slog.Int("certificates", len(certificates.loaded)))
 			ready()
 			return certificates.watch(ctx)

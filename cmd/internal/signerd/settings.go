@@ -17,7 +17,7 @@ func Defaults() settings.Signer {
 	return settings.Signer{Log: settings.DefaultLog, NetHSM: settings.NetHSM{Workers: 2}}
 }
 
-// keyUses returns the tables of both kinds.
+// keyUses returns the keys that the settings list for OpenPGP and for Secure Boot.
 func keyUses(s settings.Signer) signingkey.Uses {
 	var u signingkey.Uses
 	for _, c := range s.Certificates {
@@ -29,7 +29,7 @@ func keyUses(s settings.Signer) signingkey.Uses {
 	return u
 }
 
-// readRevocations returns all that the signer's files have now.
+// readRevocations returns all revocations that are in the signer's files now.
 func readRevocations(s settings.Signer) openpgp.Revocations {
 	return signingkey.Revocations(keyUses(s).OpenPGP, signingkey.State(s.State))
 }
@@ -54,7 +54,8 @@ func (f settingsFile) deviceReplaced() bool {
 	return err == nil && s.NetHSM.URL != f.first.NetHSM.URL
 }
 
-// examine reports a result of [settingsFile.read] with which the next start would differ from the last.
+// examine takes the results of [settingsFile.read]. It warns if the signer could not start again with
+// these settings, or would then use another configuration of its device.
 func (f settingsFile) examine(now settings.Signer, unreadable error) []health.Finding {
 	finding := health.Finding{Level: health.Warning, Topic: health.Signer, Name: "settings"}
 	now.NetHSM.Tag = f.first.NetHSM.Tag // the signer does not use these two

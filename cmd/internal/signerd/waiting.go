@@ -18,8 +18,9 @@ func isTemporary(err error) bool {
 		errors.Is(err, key.ErrUnauthorized) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// awaitDevice waits for a device that is away, not operational or refuses the credentials. It asks for a key,
-// which need not exist, and calls onWait with each new reason. It returns an error only if ctx ends.
+// awaitDevice waits while the device is unreachable, is not operational or refuses the credentials. It
+// tests the device by opening a key, which need not exist. It calls onWait with each new reason, and
+// returns an error only if ctx ends.
 func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Logger, onWait func(reason error)) error {
 	lastLogged := ""
 	pauses := retry.Pauses{First: devicePause, Longest: devicePause}
@@ -39,9 +40,9 @@ func awaitDevice(ctx context.Context, device key.Device, id string, log *slog.Lo
 	}
 }
 
-// waitingSigner is a signer that may have started without its device. It then holds no certificate
-// yet, and would give that as the reason; so it refuses with the device's fault. It decides about
-// releases all the same, so that they do not miss their deadlines.
+// waitingSigner wraps a signer that may have started without its device. Such a signer holds no
+// certificate yet, and would give that as its reason to refuse. waitingSigner names the device's fault
+// instead. It still lets the signer decide about releases, so that they do not miss their deadlines.
 type waitingSigner struct {
 	bus.Signer
 
