@@ -30,7 +30,8 @@ func Read(file string) (Certificate, error) {
 // Parse is [Read] for the content of a file.
 func Parse(file string, data []byte) (Certificate, error) { return ParseKey(file, data, "") }
 
-// ParseKey is [Parse] for the certificate in which the key with a fingerprint signs, unless that is empty.
+// ParseKey is like [Parse], but the caller chooses the signing key by its fingerprint. If signing is
+// empty, ParseKey does the same as Parse.
 func ParseKey(file string, data []byte, signing string) (Certificate, error) {
 	if err := checkNotEmpty(file, data); err != nil {
 		return Certificate{}, err
@@ -84,18 +85,19 @@ func (c Certificate) expired(now time.Time) (end time.Time, expired bool) {
 	return end, ever && !now.Before(end)
 }
 
-// primary returns the fingerprint by which gpg knows the certificate.
-func (c Certificate) primary() string { return c.Certificate().PrimaryFingerprint() }
+// primaryFingerprint returns the fingerprint by which gpg knows the certificate.
+func (c Certificate) primaryFingerprint() string { return c.Certificate().PrimaryFingerprint() }
 
-// offline reports whether the device has only a subkey of the certificate.
-func (c Certificate) offline() bool { return c.Fingerprint() != c.primary() }
+// hasOfflinePrimary reports whether the device has only a subkey of the certificate.
+func (c Certificate) hasOfflinePrimary() bool { return c.Fingerprint() != c.primaryFingerprint() }
 
-// name returns the fingerprint that gpg and the errors use, and the policy's if that is another.
-func (c Certificate) name() string {
-	if c.offline() {
-		return fmt.Sprintf("%s (signing subkey %s)", c.primary(), c.Fingerprint())
+// displayName names the certificate for people, by the fingerprint that gpg shows. If a subkey signs,
+// it adds the subkey's fingerprint, because the policy names that key.
+func (c Certificate) displayName() string {
+	if c.hasOfflinePrimary() {
+		return fmt.Sprintf("%s (signing subkey %s)", c.primaryFingerprint(), c.Fingerprint())
 	}
-	return c.primary()
+	return c.primaryFingerprint()
 }
 
 // readAddition reads a file for [Certificate.merge]. It may be a pipe.
@@ -111,7 +113,7 @@ func readAddition(file string) ([]byte, error) {
 func (c Certificate) merge(file string, data []byte) (Certificate, error) {
 	merged, err := c.Merge(data)
 	if err != nil {
-		return Certificate{}, fmt.Errorf("%s: %w; expected what gpg --export %s writes, or a revocation certificate with no text before its BEGIN line", file, err, c.primary())
+		return Certificate{}, fmt.Errorf("%s: %w; expected what gpg --export %s writes, or a revocation certificate with no text before its BEGIN line", file, err, c.primaryFingerprint())
 	}
 	return Certificate{merged, c.File}, nil
 }
@@ -129,7 +131,8 @@ func (c Certificate) Validity() string {
 
 func date(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
-// Fingerprint returns what a policy names the certificate in a file by, which is OpenPGP or X.509.
+// Fingerprint reads an OpenPGP or X.509 certificate from a file, and returns the fingerprint by which
+// a policy names it.
 func Fingerprint(file string) (string, error) {
 	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil {

@@ -47,7 +47,7 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 	if err := write(extended.asFile(public)); err != nil {
 		return err
 	}
-	y.notef("%s: certificate %s is %s. Earlier signatures stay valid.", out, c.name(), extended.Validity())
+	y.notef("%s: certificate %s is %s. Earlier signatures stay valid.", out, c.displayName(), extended.Validity())
 	y.advisePublishing(extended)
 	return nil
 }
@@ -63,5 +63,5 @@ func (y Ceremony) extendOffline(c Certificate, until time.Time) error {
   %[2]s --quick-set-expire %[3]s %[5]s %[4]s
   gpg --armor --export %[3]s >extended.asc
 Then, here:
-  reprosign-signer key merge %[1]s extended.asc`, words.Shell(c.File), gpg, c.primary(), c.Fingerprint(), date(until))
+  reprosign-signer key merge %[1]s extended.asc`, words.Shell(c.File), gpg, c.primaryFingerprint(), c.Fingerprint(), date(until))
 }

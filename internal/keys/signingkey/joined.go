@@ -21,7 +21,7 @@ const JoinedEnding = ".all.asc"
 // They get a file beside the certificate's. That one must have only the key that signs: people give
 // it to apt or make it a tag key, and those accept every subkey in it.
 func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error) {
-	file := filepath.Join(filepath.Dir(c.File), c.primary()+JoinedEnding)
+	file := filepath.Join(filepath.Dir(c.File), c.primaryFingerprint()+JoinedEnding)
 	before, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("reading the other subkeys: %w", err)
@@ -29,7 +29,7 @@ func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error)
 	if err == nil {
 		merged, err := c.Merge(before)
 		if err != nil {
-			return "", fmt.Errorf("%s: %w; replace it by primary-keys/%s.asc of reprosign trust export", file, err, c.primary())
+			return "", fmt.Errorf("%s: %w; replace it by primary-keys/%s.asc of reprosign trust export", file, err, c.primaryFingerprint())
 		}
 		c.Published = merged
 	}

@@ -53,7 +53,7 @@ func (y Ceremony) Merge(m MergeOptions) error {
 			return err
 		}
 	}
-	y.notef("%s: certificate %s is %s.", merged.File, c.name(), merged.Validity())
+	y.notef("%s: certificate %s is %s.", merged.File, c.displayName(), merged.Validity())
 	kept, err := y.keepSubkeys(merged, additions)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (y Ceremony) checkMerged(merged, before Certificate) error {
 	if is, revoked := merged.Revocation(); revoked && is != was {
 		return nil
 	}
-	if end, expired := merged.expired(y.Now); expired && merged.offline() {
+	if end, expired := merged.expired(y.Now); expired && merged.hasOfflinePrimary() {
 		return fmt.Errorf("certificate %s expired on %s, also with the other files; extend both the primary key and the subkey: reprosign-signer key extend %s --until DATE says how",
 			merged.File, date(end), words.Shell(merged.File))
 	}
@@ -160,7 +160,7 @@ func (y Ceremony) reportAttestations(c Certificate, admins []openpgp.Certifier) 
 	if missing := len(admins)/2 + 1 - attested; missing > 0 {
 		fmt.Fprintf(y.Out, "no majority: %d of %d administrators have attested, %d more needed\n", attested, len(admins), missing)
 		y.notef("To attest, an administrator imports the certificate, compares its fingerprint, and runs:\n"+
-			"  gpg --quick-sign-key %[1]s\n  gpg --armor --export %[1]s >attested.asc", c.primary())
+			"  gpg --quick-sign-key %[1]s\n  gpg --armor --export %[1]s >attested.asc", c.primaryFingerprint())
 		return
 	}
 	fmt.Fprintf(y.Out, "majority: %d of %d administrators have attested\n", attested, len(admins))

@@ -59,7 +59,7 @@ func (s State) FinishRestore(counts map[string]uint64, now time.Time) error {
 }
 
 func (s State) recordRestore(r record) error {
-	if err := s.write(r); err != nil {
+	if err := s.appendRecord(r); err != nil {
 		return fmt.Errorf("recording the restore for the HSM's count: %w", err)
 	}
 	return nil
@@ -67,7 +67,7 @@ func (s State) recordRestore(r record) error {
 
 // Restore returns what is recorded about restores.
 func (s State) Restore() (Restore, error) {
-	records, err := s.records()
+	records, err := s.readRecords()
 	if err != nil {
 		return Restore{}, err
 	}

@@ -15,9 +15,10 @@ import (
 // its state directory, and a coordinator beside its pinned policy.
 const CarriedFile = "lost-revocations.pgp"
 
-// Revocations returns all that a signer knows: those in the files of its keys, in the joined
-// certificates beside them, in each version that it has used, and in [CarriedFile]. Several files may
-// have the same primary key, and a revocation in one holds for all.
+// Revocations returns all revocations that a signer knows. It reads them from the files of the signer's
+// keys, from the joined certificates beside these files, from each certificate that the signer has used,
+// and from [CarriedFile]. Several files may have the same primary key, and a revocation in one file
+// holds for all of them.
 //
 // A file that cannot be read is skipped, so that it does not hold back the others' revocations.
 func Revocations(keys []Key, state State) openpgp.Revocations {

@@ -53,7 +53,7 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	if err := y.listSigned(c.Fingerprint()); err != nil { // the revocation may be urgent
 		y.notef("warning: %v", err)
 	}
-	y.notef("%s: certificate %s is %s.\n%s", c.File, c.name(), c.Validity(), consequences(revocation.Reason))
+	y.notef("%s: certificate %s is %s.\n%s", c.File, c.displayName(), c.Validity(), consequences(revocation.Reason))
 	y.reportOthers(c, addition)
 	y.notef("Nothing has changed yet. Keep the file private until you revoke the key: a revocation cannot be undone.")
 	y.advisePublishing(c)
@@ -111,7 +111,7 @@ func (y Ceremony) findRevocation(c Certificate) (entry int64, logged bool) {
 	}
 	// A copy that cannot be read does not show the revocation, and the caller warns of that.
 	_ = y.Facts(func(f translog.Fact) error {
-		if r := f.Revocation; r != nil && (r.Certificate == c.Fingerprint() || r.Key == c.primary()) {
+		if r := f.Revocation; r != nil && (r.Certificate == c.Fingerprint() || r.Key == c.primaryFingerprint()) {
 			logged = true
 		}
 		if !logged {
@@ -160,12 +160,12 @@ func (y Ceremony) revocation(ctx context.Context, c Certificate, r RevokeOptions
 		}
 		return stored, err
 	}
-	if c.offline() {
+	if c.hasOfflinePrimary() {
 		return nil, fmt.Errorf(`certificate %[1]s can be revoked only by its primary key, which is not in the HSM. Where that key is, run:
   gpg --edit-key %[2]s 'key %[3]s' revkey save
   gpg --armor --export %[2]s >revocation.asc
 Then, here:
-  reprosign-signer key revoke %[1]s --revocation revocation.asc --out %[4]s`, words.Shell(c.File), c.primary(), c.Fingerprint(), words.Shell(r.Out))
+  reprosign-signer key revoke %[1]s --revocation revocation.asc --out %[4]s`, words.Shell(c.File), c.primaryFingerprint(), c.Fingerprint(), words.Shell(r.Out))
 	}
 	k, err := y.key(ctx, c)
 	if err != nil {

@@ -111,7 +111,7 @@ func prepareDirectory(dir string, files ...string) error {
 // certified returns the certificate of subject with the certification of the other key, if the
 // device can make it.
 func (y Ceremony) certified(subject, by party) (*openpgp.Published, error) {
-	if by.offline() || by.primary() == subject.primary() {
+	if by.hasOfflinePrimary() || by.primaryFingerprint() == subject.primaryFingerprint() {
 		return subject.Published, nil
 	}
 	return subject.AddCertification(by.Published.Certificate(), y.use(by.key, "certification"), y.Now)
@@ -135,16 +135,16 @@ func (y Ceremony) adviseRotation(old, next Certificate, announcement string) {
 		by := pair[0]
 		subject := pair[1]
 		switch {
-		case by.primary() == subject.primary():
-		case by.offline():
+		case by.primaryFingerprint() == subject.primaryFingerprint():
+		case by.hasOfflinePrimary():
 			y.notef(`The primary key %[1]s is not in the HSM, so it has not certified the other key yet. Where it is, run:
   gpg --import %[3]s
   gpg --local-user %[1]s --quick-sign-key %[2]s
   gpg --armor --export %[2]s >certified.asc
 Then, here:
-  reprosign-signer key merge %[3]s certified.asc`, by.primary(), subject.primary(), words.Shell(subject.File))
+  reprosign-signer key merge %[3]s certified.asc`, by.primaryFingerprint(), subject.primaryFingerprint(), words.Shell(subject.File))
 		default:
-			y.notef("Key %s has certified key %s.", by.primary(), subject.primary())
+			y.notef("Key %s has certified key %s.", by.primaryFingerprint(), subject.primaryFingerprint())
 		}
 	}
 	steps := rotationSteps

@@ -48,20 +48,20 @@ type record struct {
 // log, and returns when that is on disk (docs/design/invariants.md, 11). It returns [ErrNoState]
 // if the directory does not exist.
 func (s State) Record(id, purpose string, now time.Time) error {
-	if err := s.write(record{Time: now, Key: id, Purpose: purpose}); err != nil {
+	if err := s.appendRecord(record{Time: now, Key: id, Purpose: purpose}); err != nil {
 		return fmt.Errorf("recording the signature for the HSM's count: %w", err)
 	}
 	return nil
 }
 
-func (s State) write(r record) error {
+func (s State) appendRecord(r record) error {
 	if _, err := os.Stat(string(s)); errors.Is(err, fs.ErrNotExist) {
 		return ErrNoState
 	}
 	r.Time = r.Time.UTC().Truncate(time.Second)
 	line, err := json.Marshal(r, json.Deterministic(true))
 	if err == nil {
-		err = s.append(append(line, '\n'))
+		err = s.appendLine(append(line, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("%w; run this as root or as the signer's user", err)
@@ -69,8 +69,9 @@ func (s State) write(r record) error {
 	return nil
 }
 
-func (s State) append(line []byte) error {
-	// Root may write here, in a directory of the signer's user, who must be able to read the file.
+func (s State) appendLine(line []byte) error {
+	// Root may run this in a directory of the signer's user. It must not follow a link that this user has
+	// put there, and it must leave a file that this user can read.
 	f, err := os.OpenFile(s.path(RecordFile), os.O_RDWR|os.O_CREATE|os.O_APPEND|syscall.O_NOFOLLOW, public)
 	if err != nil {
 		return err
@@ -89,7 +90,8 @@ func (s State) append(line []byte) error {
 	if err != nil {
 		return err
 	}
-	if last[0] != '\n' { // a crash cut the last line short
+	if last[0] != '\n' {
+		// A crash has cut the last line short. The new record must not become a part of that line.
 		line = append([]byte{'\n'}, line...)
 	}
 	if _, err := f.Write(line); err != nil {
@@ -98,8 +100,8 @@ func (s State) append(line []byte) error {
 	return errors.Join(f.Sync(), durable.SyncDirectory(string(s)))
 }
 
-// records returns the lines of the record that are not damaged.
-func (s State) records() ([]record, error) {
+// readRecords returns the lines of the record that are not damaged.
+func (s State) readRecords() ([]record, error) {
 	data, err := userfile.ReadFile(s.path(RecordFile), maxRecord)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("reading the recorded signatures: %w", err)
@@ -116,7 +118,7 @@ func (s State) records() ([]record, error) {
 
 // Recorded returns the number of recorded signatures by key id. A damaged line counts for nothing.
 func (s State) Recorded() (map[string]int, error) {
-	records, err := s.records()
+	records, err := s.readRecords()
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +144,8 @@ func (s State) Used(fingerprint string) (Certificate, bool, error) {
 }
 
 // Choose returns the version of a certificate that the signer is to use. If c cannot replace the
-// one that it used last, that one stays, and refusal says why. A revocation is never refused.
+// version that the signer used last, Choose returns that earlier version, and refusal says why. Choose
+// never refuses a revoked certificate.
 func (s State) Choose(c Certificate) (chosen Certificate, refusal string, err error) {
 	used, known, err := s.Used(c.Fingerprint())
 	if err != nil || !known {
@@ -155,6 +158,7 @@ func (s State) Choose(c Certificate) (chosen Certificate, refusal string, err er
 	if !c.Revoked() {
 		return used, problem.Error(), nil
 	}
+	// The revocation must count although c lacks something. Merging keeps what the earlier version had.
 	if merged, err := used.Merge(c.Binary()); err == nil {
 		c.Published = merged
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Uses are the tables of a signer's settings. No key may be in both lists: firmware trusts a key
-// for many years, so nothing but an EFI program may lead to its use.
+// Uses lists the keys in a signer's settings by their purpose. No key may be in both lists: firmware
+// trusts a key for many years, so that key must sign nothing but EFI programs.
 //
 // Both checks compare ids, because a file may be missing, and public keys, because a device may
 // have several ids for one key. The public key may be nil.
@@ -16,7 +16,9 @@ type Uses struct{ OpenPGP, SecureBoot []Key }
 // CheckOpenPGP returns an error if a key is for Secure Boot.
 func (u Uses) CheckOpenPGP(id string, public crypto.PublicKey) error {
 	for _, k := range u.SecureBoot {
-		if c, err := ReadX509(k.File); k.ID == id || err == nil && c.HasKey(public) {
+		c, err := ReadX509(k.File)
+		hasSameKey := err == nil && c.HasKey(public)
+		if k.ID == id || hasSameKey {
 			return fmt.Errorf("key %q belongs to %s for Secure Boot, and signs nothing else; choose another key", id, k.File)
 		}
 	}
@@ -26,7 +28,9 @@ func (u Uses) CheckOpenPGP(id string, public crypto.PublicKey) error {
 // CheckSecureBoot returns an error if a key is for OpenPGP.
 func (u Uses) CheckSecureBoot(id string, public crypto.PublicKey) error {
 	for _, k := range u.OpenPGP {
-		if c, err := Read(k.File); k.ID == id || err == nil && samePublic(c.Certificate().SigningKey(), public) {
+		c, err := Read(k.File)
+		hasSameKey := err == nil && samePublic(c.Certificate().SigningKey(), public)
+		if k.ID == id || hasSameKey {
 			return fmt.Errorf("key %q belongs to the OpenPGP certificate %s; Secure Boot requires a key that signs nothing else", id, k.File)
 		}
 	}

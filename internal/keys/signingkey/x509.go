@@ -2,7 +2,6 @@ package signingkey
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto"
 	"crypto/rand"
@@ -63,9 +62,11 @@ func ParseX509(file string, data []byte) (X509, error) {
 
 // LooksLikeX509 tells the content of a file for [ParseX509] from OpenPGP.
 func LooksLikeX509(data []byte) bool {
-	const sequence = 0x30 // no OpenPGP packet begins so
+	const sequence = 0x30 // begins every certificate in DER, and no OpenPGP packet
 	block, _ := pem.Decode(data)
-	return block != nil && block.Type == certificateBlock || bytes.HasPrefix(data, []byte{sequence})
+	isPEM := block != nil && block.Type == certificateBlock
+	isDER := bytes.HasPrefix(data, []byte{sequence})
+	return isPEM || isDER
 }
 
 // PEM returns the certificate as text.
@@ -97,9 +98,11 @@ func FindX509(keys []Key, matches func(X509) bool) (Key, X509, bool) {
 // maxSubject is the length in characters of the longest common name (RFC 5280, appendix A).
 const maxSubject = 64
 
-// CheckSubject says why a text cannot be the common name of a certificate.
+// CheckSubject returns an error if a text cannot be the common name of a certificate.
 func CheckSubject(name string) error {
-	if strings.TrimSpace(name) == "" || !utf8.ValidString(name) || utf8.RuneCountInString(name) > maxSubject || strings.ContainsFunc(name, unicode.IsControl) {
+	lengthFits := strings.TrimSpace(name) != "" && utf8.RuneCountInString(name) <= maxSubject
+	printable := utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
+	if !lengthFits || !printable {
 		return fmt.Errorf("the certificate's name %q is not 1 to %d printable characters; pass a name with --subject, such as 'Example Secure Boot'", name, maxSubject)
 	}
 	return nil
@@ -143,7 +146,10 @@ type CertifyX509Options struct {
 
 // CertifyX509 has a key sign its certificate, whose fingerprint it prints, or a request for one.
 func (y Ceremony) CertifyX509(ctx context.Context, n CertifyX509Options) error {
-	if err := cmp.Or(CheckSubject(n.Subject), checkNew(n.Out)); err != nil {
+	if err := CheckSubject(n.Subject); err != nil {
+		return err
+	}
+	if err := checkNew(n.Out); err != nil {
 		return err
 	}
 	signer, err := y.OpenSecureBoot(ctx, n.ID)

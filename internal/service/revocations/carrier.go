@@ -26,7 +26,7 @@ const (
 
 // Ledger is a signer's copy of the log.
 type Ledger interface {
-	// Revocations returns those that the ledger has read, also while it has halted.
+	// Revocations returns the revocations that the ledger has read, even if it has halted.
 	Revocations(ctx context.Context) ([]translog.RevocationFact, error)
 	// Ready reports why the ledger has halted, if it has.
 	Ready(ctx context.Context) error
@@ -50,13 +50,13 @@ type Carrier struct {
 // Prepare gives the files the ledger's revocations. Call it before the ledger runs, because the
 // ledger may then change to a log that lacks them.
 func (c *Carrier) Prepare(ctx context.Context) {
-	c.report(ctx, c.keep(c.Keys(), c.logged(ctx)))
+	c.logIfNew(ctx, c.storeInFiles(c.Keys(), c.loggedRevocations(ctx)))
 }
 
 // Run calls [Carrier.Carry] until ctx ends.
 func (c *Carrier) Run(ctx context.Context) error {
 	for {
-		c.report(ctx, c.Carry(ctx))
+		c.logIfNew(ctx, c.Carry(ctx))
 		if err := retry.Sleep(ctx, pause); err != nil {
 			return err
 		}
@@ -66,8 +66,8 @@ func (c *Carrier) Run(ctx context.Context) error {
 // Carry compares the files with the log once, and gives each what it lacks.
 func (c *Carrier) Carry(ctx context.Context) error {
 	keys := c.Keys()
-	logged := c.logged(ctx)
-	errs := []error{c.keep(keys, logged)}
+	logged := c.loggedRevocations(ctx)
+	errs := []error{c.storeInFiles(keys, logged)}
 	if c.Ledger.Ready(ctx) != nil {
 		// A halted ledger may show a log that a restore has ended, while other signers follow the next log.
 		logged = nil
@@ -80,17 +80,18 @@ func (c *Carrier) Carry(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// logged returns the revocations in the log, or none while the ledger is busy. The carrier then
-// sends all that the files have, and coordinators ignore those that they know.
-func (c *Carrier) logged(ctx context.Context) []translog.RevocationFact {
+// loggedRevocations returns the revocations in the log, or none while the ledger is busy. The carrier
+// then sends every revocation in the files. That does no harm, because coordinators ignore a
+// revocation that they already know.
+func (c *Carrier) loggedRevocations(ctx context.Context) []translog.RevocationFact {
 	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
 	defer cancel()
 	logged, _ := c.Ledger.Revocations(ctx)
 	return logged
 }
 
-// keep stores the log's revocations that are about the signer's certificates.
-func (c *Carrier) keep(keys []signingkey.Key, logged []translog.RevocationFact) error {
+// storeInFiles stores the log's revocations that are about the signer's certificates.
+func (c *Carrier) storeInFiles(keys []signingkey.Key, logged []translog.RevocationFact) error {
 	var signatures openpgp.Revocations
 	for _, r := range logged {
 		signatures = append(signatures, r.Signature)
@@ -98,8 +99,8 @@ func (c *Carrier) keep(keys []signingkey.Key, logged []translog.RevocationFact) 
 	return signingkey.KeepRevocations(keys, c.State, signatures)
 }
 
-// report logs an error once.
-func (c *Carrier) report(ctx context.Context, err error) {
+// logIfNew logs an error, unless it has just logged the same one.
+func (c *Carrier) logIfNew(ctx context.Context, err error) {
 	if err == nil {
 		c.lastLogged = ""
 		return
