@@ -23,7 +23,7 @@ const (
 // bytes, so its own signature, its dates and its extensions are left to the firmware.
 type Certificate struct {
 	der             []byte
-	issuerAndSerial []byte // in DER, by which a signature names it
+	issuerAndSerial []byte // in DER; a signature names the certificate by these two values
 	subject         string
 	key             *rsa.PublicKey
 }
@@ -47,20 +47,28 @@ func ParseCertificate(der []byte) (*Certificate, error) {
 		return nil, malformed("X.509 certificate of %d bytes, at most %d allowed", len(der), MaxCertificate)
 	}
 	var start certificateStart
-	if rest, err := asn1.Unmarshal(der, &start); err != nil || len(rest) > 0 {
+	if !unmarshalWhole(der, &start) {
 		return nil, malformed("not one X.509 certificate in DER")
 	}
-	c, key := start.ToBeSigned, new(rsa.PublicKey)
+	c := start.ToBeSigned
 	if !bytes.Equal(c.Key.Algorithm.FullBytes, algorithmRSA) {
 		return nil, malformed("the X.509 certificate has no RSA key, which Secure Boot requires")
 	}
-	if rest, err := asn1.Unmarshal(c.Key.Bits.RightAlign(), key); err != nil || len(rest) > 0 || key.N.Sign() < 0 {
+	key := new(rsa.PublicKey)
+	decoded := unmarshalWhole(c.Key.Bits.RightAlign(), key)
+	if !decoded || key.N.Sign() < 0 {
 		return nil, malformed("the RSA key of the X.509 certificate is damaged")
 	}
 	if bits := key.N.BitLen(); bits < MinRSABits || bits > MaxRSABits {
 		return nil, malformed("the X.509 certificate has an RSA key of %d bits, %d to %d allowed", bits, MinRSABits, MaxRSABits)
 	}
 	return &Certificate{der: bytes.Clone(der), issuerAndSerial: sequence(c.Issuer.FullBytes, c.Serial.FullBytes), subject: c.Subject.String(), key: key}, nil
+}
+
+// unmarshalWhole decodes der into value, and reports whether der is exactly one valid element.
+func unmarshalWhole(der []byte, value any) bool {
+	rest, err := asn1.Unmarshal(der, value)
+	return err == nil && len(rest) == 0
 }
 
 // DER returns a copy of the certificate's bytes.

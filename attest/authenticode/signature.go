@@ -37,7 +37,7 @@ func Sign(c *Certificate, key crypto.Signer, digest attest.Digest, description s
 		return nil, err
 	}
 	s := Signature{c, digest, description}
-	value, err := key.Sign(nil, s.hash(), crypto.SHA256)
+	value, err := key.Sign(nil, s.signedDigest(), crypto.SHA256)
 	if err != nil {
 		return nil, fmt.Errorf("making an Authenticode signature: %w", err)
 	}
@@ -63,7 +63,8 @@ func Open(der []byte) (*Signature, error) {
 	s := &Signature{Description: descriptionIn(member(signerInfo, 3))}
 	copy(s.Digest[:], content(member(indirectData, 1, 1)))
 	var err error
-	if s.Certificate, err = ParseCertificate(certificate); err != nil {
+	s.Certificate, err = ParseCertificate(certificate)
+	if err != nil {
 		return nil, fmt.Errorf("PKCS #7 signature: %w", err)
 	}
 	if checkDescription(s.Description) != nil || !bytes.Equal(s.encode(value), der) {
@@ -82,7 +83,8 @@ func checkDescription(text string) error {
 	return nil
 }
 
-// descriptionIn searches the three attributes, since DER orders them by their length.
+// descriptionIn returns the description in the authenticated attributes, or "". It searches all
+// three attributes, because DER sorts them by their length, which depends on the description.
 func descriptionIn(attributes []byte) string {
 	for i := range 3 {
 		if bytes.Equal(member(attributes, i, 0), oidOpusInfo) {
@@ -93,21 +95,22 @@ func descriptionIn(attributes []byte) string {
 }
 
 func (s *Signature) verify(value []byte) error {
-	if rsa.VerifyPKCS1v15(s.Certificate.key, crypto.SHA256, s.hash(), value) != nil {
+	if rsa.VerifyPKCS1v15(s.Certificate.key, crypto.SHA256, s.signedDigest(), value) != nil {
 		return ErrBadSignature
 	}
 	return nil
 }
 
-// hash returns what the key signs.
-func (s *Signature) hash() []byte {
+// signedDigest returns the digest that the key signs.
+func (s *Signature) signedDigest() []byte {
 	sum := sha256.Sum256(s.attributes())
 	return sum[:]
 }
 
 // indirectData returns the SpcIndirectDataContent. Its flags and its file name are obsolete, and empty.
 func (s *Signature) indirectData() []byte {
-	flags, file := element(asn1.BIT_STRING, []byte{0}), tagged(0, tagged(2, element(asn1.Tag(0).ContextSpecific())))
+	flags := element(asn1.BIT_STRING, []byte{0})
+	file := tagged(0, tagged(2, element(asn1.Tag(0).ContextSpecific())))
 	return sequence(
 		sequence(oidPEImageData, sequence(flags, file)),
 		sequence(algorithmSHA256, element(asn1.OCTET_STRING, s.Digest[:])),

@@ -46,8 +46,8 @@ type digests struct {
 	SHA512 attest.Digest512 `json:"sha512"`
 }
 
-// message returns the bytes that are signed for a file.
-func message(a attest.Artifact) ([]byte, error) {
+// signedBytes returns the bytes that are signed for a file.
+func signedBytes(a attest.Artifact) ([]byte, error) {
 	// Valid names have none of the characters that in-toto escapes in its own way.
 	if err := attest.CheckArtifactName(a.Name); err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func message(a attest.Artifact) ([]byte, error) {
 
 // Sign returns the signature for the link of a file. The same key and file give the same bytes.
 func Sign(key attest.SigningKey, a attest.Artifact) ([]byte, error) {
-	signed, err := message(a)
+	signed, err := signedBytes(a)
 	if err != nil {
 		return nil, err
 	}
@@ -67,17 +67,18 @@ func Sign(key attest.SigningKey, a attest.Artifact) ([]byte, error) {
 // Encode returns the link of a file as JSON. The key must be Ed25519. The error wraps
 // [attest.ErrBadSignature] if sig is not what [Sign] returns for this key and file.
 func Encode(key attest.VerifierKey, a attest.Artifact, sig []byte) ([]byte, error) {
-	public, err := bare(key)
+	public, err := ed25519Bytes(key)
 	if err != nil {
 		return nil, err
 	}
-	signed, err := message(a)
+	signed, err := signedBytes(a)
 	if err != nil {
 		return nil, err
 	}
 	if err := key.Verify(signed, sig); err != nil {
 		return nil, fmt.Errorf("link of %s: %w", a.Name, err)
 	}
+	// in-toto identifies a key by the digest of this description, in canonical JSON.
 	id := attest.SHA256(fmt.Appendf(nil,
 		`{"keyid_hash_algorithms":["sha256","sha512"],"keytype":"ed25519","keyval":{"public":"%x"},"scheme":"ed25519"}`, public))
 	return json.Marshal(document{[]signature{{id, hex.EncodeToString(sig)}}, signed})
@@ -89,14 +90,15 @@ const keyPrefix = "\x30\x2c\x30\x07\x06\x03\x2b\x65\x70\x05\x00\x03\x21\x00"
 
 // PublicKey returns an Ed25519 key as PEM, in the form that rebuilderd's clients read.
 func PublicKey(key attest.VerifierKey) (string, error) {
-	public, err := bare(key)
+	public, err := ed25519Bytes(key)
 	if err != nil {
 		return "", err
 	}
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: append([]byte(keyPrefix), public...)})), nil
 }
 
-func bare(key attest.VerifierKey) ([]byte, error) {
+// ed25519Bytes returns the 32 bytes of an Ed25519 key, and refuses a key of any other algorithm.
+func ed25519Bytes(key attest.VerifierKey) ([]byte, error) {
 	public, ok := key.Public().(ed25519.PublicKey)
 	if !ok || key.Algorithm() != attest.Ed25519 {
 		return nil, fmt.Errorf("link key %q is %v, expected %v", key.Name(), key.Algorithm(), attest.Ed25519)
