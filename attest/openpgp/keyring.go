@@ -189,7 +189,8 @@ func splitMessage(message []byte) (text, signatures []byte, err error) {
 	for line := range bytes.Lines(rest[:end]) {
 		text = append(text, bytes.TrimPrefix(line, []byte("- "))...)
 	}
-	if signatures, err = decodeArmor(blockSignature, rest[end:], MaxKeyring); err != nil {
+	signatures, err = decodeArmor(blockSignature, rest[end:], MaxKeyring)
+	if err != nil {
 		return nil, nil, err
 	}
 	return text, signatures, nil

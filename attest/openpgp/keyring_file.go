@@ -82,7 +82,8 @@ func keyringPackets(data []byte) ([]packet, error) {
 				return all, nil
 			}
 			var err error
-			if binary, err = decodeArmor(blockCertificate, block, MaxKeyring); err != nil {
+			binary, err = decodeArmor(blockCertificate, block, MaxKeyring)
+			if err != nil {
 				return nil, err
 			}
 			data = rest

@@ -85,7 +85,8 @@ func parseSecretKeys(data []byte, now time.Time) ([]SecretKey, error) {
 			continue
 		}
 		k := SecretKey{Fingerprint: fmt.Sprintf("%X", part.key.Fingerprint), Public: public, packet: bytes.Clone(part.packet.raw)}
-		if k.Locked, k.Unfit = protection(part.secret); k.Unfit == nil {
+		k.Locked, k.Unfit = protection(part.secret)
+		if k.Unfit == nil {
 			k.Certificate, k.Unfit = certificateOf(public, k.Fingerprint)
 		}
 		if k.Unfit == nil {

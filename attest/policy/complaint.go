@@ -90,7 +90,8 @@ func underEither[S any](d Dispute, e *attest.Envelope, open func(*attest.Envelop
 		if v == nil {
 			continue
 		}
-		if opened, err = open(e, func(name string) (attest.VerifierKey, error) { return key(&v.Policy, name) }); err == nil {
+		opened, err = open(e, func(name string) (attest.VerifierKey, error) { return key(&v.Policy, name) })
+		if err == nil {
 			return opened, nil
 		}
 	}

@@ -117,7 +117,8 @@ func (d *suiteDocument) suite() (Suite, error) {
 		if a.Threshold == nil {
 			continue
 		}
-		if suite.Approvals[i].Threshold = *a.Threshold; *a.Threshold == 0 {
+		suite.Approvals[i].Threshold = *a.Threshold
+		if *a.Threshold == 0 {
 			return Suite{}, malformed("approvals: threshold 0; leave it out for the threshold of the admins")
 		}
 	}
@@ -129,7 +130,8 @@ func (d *suiteDocument) suite() (Suite, error) {
 		suite.Tags = append(suite.Tags, rule)
 	}
 	if age := d.MaxCheckpointAge; age != nil {
-		if suite.MaxCheckpointAge = Seconds(*age); *age == 0 {
+		suite.MaxCheckpointAge = Seconds(*age)
+		if *age == 0 {
 			return Suite{}, malformed("max_checkpoint_age 0s; leave it out for %v", Seconds(DefaultMaxCheckpointAge/time.Second))
 		}
 	}
@@ -207,7 +209,8 @@ func ParseDuration(text string) (time.Duration, error) {
 	if err != nil || more < 0 {
 		return 0, fmt.Errorf("duration %q is not written like 90s, 1h30m or 2d", clip(text))
 	}
-	if sum += more; sign {
+	sum += more
+	if sign {
 		sum = -sum
 	}
 	return sum, nil

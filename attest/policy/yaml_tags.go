@@ -39,7 +39,8 @@ func (d tagKeyDocument) key() (TagKey, error) {
 	key := TagKey{SSH: d.SSH}
 	if d.OpenPGP != nil {
 		var err error
-		if key.OpenPGP, err = base64.StdEncoding.DecodeString(strings.Join(d.OpenPGP, "")); err != nil {
+		key.OpenPGP, err = base64.StdEncoding.DecodeString(strings.Join(d.OpenPGP, ""))
+		if err != nil {
 			return TagKey{}, malformed("openpgp is not base64; add the key with reprosign policy edit --tag-key")
 		}
 	}

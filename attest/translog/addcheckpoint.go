@@ -69,7 +69,8 @@ func parseAddCheckpoint(data []byte) (AddCheckpoint, error) {
 	lines := strings.Split(old, "\n")
 	r := AddCheckpoint{Checkpoint: checkpoint}
 	var err error
-	if r.Old, err = strconv.ParseInt(lines[0], 10, 64); err != nil {
+	r.Old, err = strconv.ParseInt(lines[0], 10, 64)
+	if err != nil {
 		return AddCheckpoint{}, malformed("old size %.20q", lines[0])
 	}
 	for _, line := range lines[1:] {

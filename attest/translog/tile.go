@@ -60,18 +60,21 @@ func ParseTilePath(path string) (tlog.Tile, error) {
 	t := tlog.Tile{H: TileHeight, L: EntriesLevel, W: TileWidth}
 	var err error
 	if level != entriesLevel {
-		if t.L, err = strconv.Atoi(level); err != nil || t.L < 0 || t.L > maxTileLevel {
+		t.L, err = strconv.Atoi(level)
+		if err != nil || t.L < 0 || t.L > maxTileLevel {
 			return tlog.Tile{}, bad
 		}
 	}
 	number, width, isPartial := strings.Cut(rest, partial)
 	if isPartial {
-		if t.W, err = strconv.Atoi(width); err != nil || t.W < 1 || t.W >= TileWidth {
+		t.W, err = strconv.Atoi(width)
+		if err != nil || t.W < 1 || t.W >= TileWidth {
 			return tlog.Tile{}, bad
 		}
 	}
 	digits := strings.NewReplacer("/", "", "x", "").Replace(number)
-	if t.N, err = strconv.ParseInt(digits, 10, 64); err != nil || t.N < 0 || t.N > maxTileNumber {
+	t.N, err = strconv.ParseInt(digits, 10, 64)
+	if err != nil || t.N < 0 || t.N > maxTileNumber {
 		return tlog.Tile{}, bad
 	}
 	// Writing the path again settles leading zeros, signs and the grouping.

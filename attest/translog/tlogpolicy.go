@@ -209,7 +209,8 @@ func (r *tlogPolicyReader) group(name, threshold string, members []string) error
 		k = len(keys)
 	default:
 		var err error
-		if k, err = strconv.Atoi(threshold); err != nil || k < 1 || k > len(keys) || strconv.Itoa(k) != threshold {
+		k, err = strconv.Atoi(threshold)
+		if err != nil || k < 1 || k > len(keys) || strconv.Itoa(k) != threshold {
 			return malformed("threshold %.20q of group %.80q", threshold, name)
 		}
 	}

@@ -85,10 +85,12 @@ func FindMachine(certificate string, environ []string, stderr io.Writer) (*Machi
 // settingsIn returns the absolute path of the settings in a directory, if it has some. No directory
 // in the path is a link.
 func settingsIn(dir string) (file string, err error) {
-	if dir, err = filepath.Abs(dir); err != nil {
+	dir, err = filepath.Abs(dir)
+	if err != nil {
 		return "", err
 	}
-	if dir, err = filepath.EvalSymlinks(dir); err != nil {
+	dir, err = filepath.EvalSymlinks(dir)
+	if err != nil {
 		return "", err
 	}
 	file = filepath.Join(dir, "signer.toml")

@@ -81,7 +81,8 @@ func (y Ceremony) current(file string) (Certificate, error) {
 		return Certificate{}, err
 	}
 	for _, v := range versions {
-		if c, err = c.merge(v.File, v.Binary()); err != nil {
+		c, err = c.merge(v.File, v.Binary())
+		if err != nil {
 			return Certificate{}, err
 		}
 	}

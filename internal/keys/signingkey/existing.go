@@ -37,7 +37,8 @@ func ReadExisting(from ExistingSource) (*Existing, error) {
 		return nil, err
 	}
 	k := &Existing{source: from, all: all}
-	if k.chosen, err = choose(all, from.Fingerprint); err != nil {
+	k.chosen, err = choose(all, from.Fingerprint)
+	if err != nil {
 		k.Forget()
 		return nil, fmt.Errorf("%s: %w", from.File, err)
 	}
@@ -69,7 +70,8 @@ func (k *Existing) Use(ctx context.Context, use func(crypto.Signer) error) error
 	var passphrase []byte
 	if k.chosen.Locked {
 		var err error
-		if passphrase, err = k.source.Passphrase(ctx, "Passphrase of the secret key "+k.chosen.Fingerprint); err != nil {
+		passphrase, err = k.source.Passphrase(ctx, "Passphrase of the secret key "+k.chosen.Fingerprint)
+		if err != nil {
 			return err
 		}
 		defer clear(passphrase)

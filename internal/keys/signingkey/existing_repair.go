@@ -60,7 +60,8 @@ func (r repair) commands(keys []openpgp.ListedKey, wanted string) []string {
 	usable := slices.DeleteFunc(slices.Clone(keys), func(k openpgp.ListedKey) bool { return !k.Signs || !k.Supported || k.Revoked })
 	i := len(usable) - 1
 	if wanted != "" && len(usable) > 0 {
-		if i = slices.IndexFunc(usable, func(k openpgp.ListedKey) bool { return k.Fingerprint == wanted }); i < 0 {
+		i = slices.IndexFunc(usable, func(k openpgp.ListedKey) bool { return k.Fingerprint == wanted })
+		if i < 0 {
 			return nil
 		}
 	}

@@ -33,7 +33,8 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 	case err != nil:
 		return fmt.Errorf("certificate %s: %w", file, err)
 	}
-	if out, err = target(c, out); err != nil {
+	out, err = target(c, out)
+	if err != nil {
 		return err
 	}
 	k, err := y.key(ctx, c)
@@ -41,7 +42,8 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 		return err
 	}
 	extended := Certificate{File: out}
-	if extended.Published, err = c.Extend(y.use(k, "extension"), y.Now, until); err != nil {
+	extended.Published, err = c.Extend(y.use(k, "extension"), y.Now, until)
+	if err != nil {
 		return err
 	}
 	if err := write(extended.asFile(public)); err != nil {

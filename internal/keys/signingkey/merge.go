@@ -34,10 +34,12 @@ func (y Ceremony) Merge(m MergeOptions) error {
 	merged := c
 	additions := make([][]byte, len(m.Additions))
 	for i, file := range m.Additions {
-		if additions[i], err = readAddition(file); err != nil {
+		additions[i], err = readAddition(file)
+		if err != nil {
 			return err
 		}
-		if merged, err = merged.merge(file, additions[i]); err != nil {
+		merged, err = merged.merge(file, additions[i])
+		if err != nil {
 			return err
 		}
 	}
@@ -46,7 +48,8 @@ func (y Ceremony) Merge(m MergeOptions) error {
 	}
 	changed := m.Out != "" || !bytes.Equal(merged.Binary(), c.Binary())
 	if changed {
-		if merged.File, err = target(c, m.Out); err != nil {
+		merged.File, err = target(c, m.Out)
+		if err != nil {
 			return err
 		}
 		if err := write(merged.asFile(public)); err != nil {

@@ -39,7 +39,8 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 	if err != nil {
 		return err
 	}
-	if c, err = c.merge(cmp.Or(r.Stored, c.File), addition); err != nil {
+	c, err = c.merge(cmp.Or(r.Stored, c.File), addition)
+	if err != nil {
 		return err
 	}
 	revocation, revoked := c.Revocation()

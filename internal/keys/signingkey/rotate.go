@@ -67,13 +67,16 @@ func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) erro
 	if err := prepareDirectory(dir, text.Path, old.File, next.File); err != nil {
 		return err
 	}
-	if next.Published, err = y.certified(next, old); err != nil {
+	next.Published, err = y.certified(next, old)
+	if err != nil {
 		return err
 	}
-	if old.Published, err = y.certified(old, next); err != nil {
+	old.Published, err = y.certified(old, next)
+	if err != nil {
 		return err
 	}
-	if text.Data, err = y.announce(old, next); err != nil {
+	text.Data, err = y.announce(old, next)
+	if err != nil {
 		return err
 	}
 	if err := write(old.asFile(public), next.asFile(public), text); err != nil {
@@ -85,7 +88,8 @@ func (y Ceremony) Rotate(ctx context.Context, oldFile, newFile, dir string) erro
 }
 
 func (y Ceremony) party(ctx context.Context, file string) (p party, err error) {
-	if p.Certificate, err = y.current(file); err != nil {
+	p.Certificate, err = y.current(file)
+	if err != nil {
 		return p, err
 	}
 	if err := p.checkValid(y.Now); err != nil {
