@@ -31,6 +31,8 @@ type draft struct {
 	// needs become packages, if the archives can be read.
 	needs []apt.Need
 	notes []string // see [File.Notes]
+	// omissions are the notes about what the build leaves out. The file has them as comments.
+	omissions []string
 }
 
 // run adds lines to the command. Text from the tree must be quoted with [words.Shell].
@@ -40,6 +42,12 @@ func (d *draft) install(packages ...string) { d.packages = append(d.packages, pa
 
 func (d *draft) notef(format string, args ...any) {
 	d.notes = append(d.notes, fmt.Sprintf(format, args...))
+}
+
+// omitf adds a note about something that the build leaves out.
+func (d *draft) omitf(format string, args ...any) {
+	d.notef(format, args...)
+	d.omissions = append(d.omissions, fmt.Sprintf(format, args...))
 }
 
 func (d *draft) encode() []byte {
@@ -61,10 +69,8 @@ func (d *draft) encode() []byte {
 		b.WriteString(line + "\n")
 	}
 	// Those who review the file have not seen the notes.
-	for _, note := range d.notes {
-		if strings.HasPrefix(note, "left out") || strings.Contains(note, " is ignored") {
-			b.WriteString("# " + words.Plain(note) + "\n")
-		}
+	for _, note := range d.omissions {
+		b.WriteString("# " + words.Plain(note) + "\n")
 	}
 	return b.Bytes()
 }

@@ -53,7 +53,8 @@ func draftGo(t *tree) (*draft, error) {
 	}
 	d := &draft{
 		kind: "goreleaser", packages: r.Packages, locks: r.Locks, command: r.Script,
-		outputs: []string{goreleaser.Out + "/*"}, normalize: r.Normalize, checksums: r.Checksums, notes: r.Notes, copied: r.Copied,
+		outputs: []string{goreleaser.Out + "/*"}, normalize: r.Normalize, checksums: r.Checksums, copied: r.Copied,
+		notes: r.Notes, omissions: r.Omissions,
 	}
 	if r.Name != t.Name {
 		d.name = r.Name
@@ -62,7 +63,7 @@ func draftGo(t *tree) (*draft, error) {
 		d.more = append(d.more, "go: {toolchain: "+r.Toolchain+"}")
 	}
 	for _, other := range files[1:] {
-		d.notef("left out: %q; only %q was read", other, files[0])
+		d.omitf("left out: %q; only %q was read", other, files[0])
 	}
 	return d, nil
 }

@@ -112,7 +112,7 @@ func (d *draft) goLinkerFlags(script, module, name string) []string {
 		switch {
 		case seen[symbol]:
 		case value == "" || !goPlain.MatchString(symbol):
-			d.notef("left out: the linker flag %.200q, which cannot be evaluated", m[0])
+			d.omitf("left out: the linker flag %.200q, which cannot be evaluated", m[0])
 		default:
 			flags = append(flags, "-X "+symbol+"="+value)
 		}

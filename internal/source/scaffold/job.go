@@ -51,7 +51,7 @@ func (d *draft) noteReleaseJobs(t *tree) {
 			d.notef("not followed: %s:%d: %s", words.Plain(file), line, words.And(r.unfollowed[line]))
 		}
 		if len(r.unfollowed) > 0 {
-			d.notef("left out: parts of the release job in %s; if they change the released files, add them to command", words.Plain(file))
+			d.omitf("left out: parts of the release job in %s; if they change the released files, add them to command", words.Plain(file))
 		}
 	}
 	if t.err == nil {

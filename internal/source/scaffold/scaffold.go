@@ -131,7 +131,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 		d.follow(t.procedure)
 	}
 	if t.has("debian/control") {
-		d.notef("debian/ is ignored: Debian's packages are built from a source package; " +
+		d.omitf("debian/ is ignored: Debian's packages are built from a source package; " +
 			"make it with dpkg-source --build ., and check it with: reprosign build ../NAME_VERSION.dsc")
 	}
 	d.lookUpNeeds(ctx, o)
@@ -171,7 +171,7 @@ func choose(t *tree, only string) (*draft, error) {
 			}
 		}
 		if text := passedOverOthers(t); text != "" {
-			d.notef("%s", text)
+			d.omitf("%s", text)
 		}
 		if k.name != "go" && len(d.command) > 0 && t.has("go.mod") {
 			d.more = append(d.more, "go: false") // a command would get a toolchain

@@ -24,7 +24,7 @@ func (t *translator) planArchives(p *plan) {
 	for _, a := range cmp.Or(t.config.Get("archives", "archive"), &node{}).Items() {
 		programs := p.programsFor(a)
 		if a.Text("meta") == "true" {
-			t.notef("left out: the archive without programs in line %d", a.Line)
+			t.omitf("left out: the archive without programs in line %d", a.Line)
 			continue
 		}
 		if len(programs) == 0 {
@@ -39,7 +39,7 @@ func (t *translator) planArchives(p *plan) {
 			case slices.Contains(archiveFormats, format):
 				t.planArchive(p, a, programs, format)
 			default:
-				t.notef("left out: archives of the format %.40q", format)
+				t.omitf("left out: archives of the format %.40q", format)
 			}
 		}
 	}

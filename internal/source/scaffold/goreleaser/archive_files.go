@@ -78,7 +78,7 @@ func (t *translator) fileMode(info *node) string {
 	}
 	mode, err := strconv.ParseUint(info.Text("mode"), 0, 12)
 	if err != nil || mode != 0o644 && mode != 0o755 {
-		t.notef("left out: the mode %.20q in line %d; files of archives have the mode 644 or 755", info.Text("mode"), info.Get("mode").Line)
+		t.omitf("left out: the mode %.20q in line %d; files of archives have the mode 644 or 755", info.Text("mode"), info.Get("mode").Line)
 	}
 	switch {
 	case err != nil, mode == 0:
@@ -109,10 +109,10 @@ func (t *translator) shellPattern(from string) string {
 	switch {
 	case from == "":
 	case strings.Contains(pattern, "**"), strings.Contains(pattern, "{"), !fs.ValidPath(pattern):
-		t.notef("left out: the files %.100q of archives; add them in the command", t.show(from))
+		t.omitf("left out: the files %.100q of archives; add them in the command", t.show(from))
 	case noFiles.MatchString(pattern) && !t.matches(pattern):
 		if t.hasHooks {
-			t.notef("left out: %.100q, which matches nothing in the tree; if a hook makes it, add it in the command", pattern)
+			t.omitf("left out: %.100q, which matches nothing in the tree; if a hook makes it, add it in the command", pattern)
 		}
 	case t.mayExist(pattern):
 		return patternText.ReplaceAllStringFunc(pattern, t.quote)
@@ -146,6 +146,6 @@ func (t *translator) mayExist(name string) bool {
 		t.notef("%.100q is not in the tree; if no hook makes it, make it in the command", t.show(name))
 		return true
 	}
-	t.notef("left out: %.100q, which is not in the tree; make and add it in the command", t.show(name))
+	t.omitf("left out: %.100q, which is not in the tree; make and add it in the command", t.show(name))
 	return false
 }

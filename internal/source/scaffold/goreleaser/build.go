@@ -62,9 +62,9 @@ func (t *translator) builds(s scope) []*node {
 		switch {
 		case s.isTrue(b.Get("skip")):
 		case cmp.Or(b.Text("builder"), "go") != "go", cmp.Or(b.Text("tool", "gobinary"), "go") != "go", cmp.Or(b.Text("command"), "build") != "build":
-			t.notef("left out: the build in line %d, which does not run go build", b.Line)
+			t.omitf("left out: the build in line %d, which does not run go build", b.Line)
 		case strings.HasPrefix(b.Text("buildmode"), "c-"), strings.HasSuffix(b.Text("main"), "..."):
-			t.notef("left out: the build in line %d, which does not name one program", b.Line)
+			t.omitf("left out: the build in line %d, which does not name one program", b.Line)
 		default:
 			t.noteOthers(b, "builds", buildSettings)
 			all = append(all, b)
@@ -103,7 +103,7 @@ func (t *translator) planProgram(p *plan, build *node, platform []string) {
 	s, env := p.scope.withEnv(build.Get("env"), override.Get("env"))
 	if s.env["CGO_ENABLED"] == "1" || p.os == "ios" || p.os == "android" && p.arch != "arm64" {
 		if p.os != "linux" || p.arch != "amd64" || !slices.Contains([]string{"", "gcc", "x86_64-linux-gnu-gcc"}, s.env["CC"]) {
-			t.notef("left out: %s/%s of the build in line %d, which requires cgo and another C compiler", p.os, p.arch, build.Line)
+			t.omitf("left out: %s/%s of the build in line %d, which requires cgo and another C compiler", p.os, p.arch, build.Line)
 			return
 		}
 		t.notef("linux/amd64 is built with cgo; add the C libraries that it requires to packages")
@@ -195,7 +195,7 @@ func (s scope) linkerFlags(n *node) string {
 	var known []string
 	for _, flag := range linkerFlag.FindAllString(strings.Join(lines, " "), -1) {
 		if strings.Contains(flag, s.t.unknown()) {
-			s.t.notef("left out: the linker flag %.200q, whose value is not in the tree", s.t.show(strings.ReplaceAll(flag, s.t.unknown(), "…")))
+			s.t.omitf("left out: the linker flag %.200q, whose value is not in the tree", s.t.show(strings.ReplaceAll(flag, s.t.unknown(), "…")))
 		} else {
 			known = append(known, flag)
 		}

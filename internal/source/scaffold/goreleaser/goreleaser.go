@@ -44,6 +44,8 @@ type Release struct {
 	Copied []string
 	// Notes say what is left out or different, and what the maintainer has to do.
 	Notes []string
+	// Omissions are the notes that say what is left out.
+	Omissions []string
 }
 
 // node is a setting of the configuration or of a workflow.
@@ -124,11 +126,18 @@ func (t *translator) notef(format string, args ...any) {
 	}
 }
 
+// omitf is notef for something that the translation leaves out.
+func (t *translator) omitf(format string, args ...any) {
+	before := len(t.Notes)
+	t.notef(format, args...)
+	t.Omissions = append(t.Omissions, t.Notes[before:]...)
+}
+
 // noteOthers names the settings of n that are not among the known ones, which spaces separate.
 func (t *translator) noteOthers(n *node, section, known string) {
 	for _, key := range n.Keys() {
 		if !slices.Contains(strings.Fields(known), key) {
-			t.notef("left out: the setting %.40q of %s", key, section)
+			t.omitf("left out: the setting %.40q of %s", key, section)
 		}
 	}
 }
@@ -136,7 +145,7 @@ func (t *translator) noteOthers(n *node, section, known string) {
 // claim reports whether a file can be made under this name.
 func (t *translator) claim(name string) bool {
 	if t.made[name] || name == "" || name[0] == '.' || strings.Contains(name, "/") {
-		t.notef("left out: a file named %.100q, because that name is already used or is not a valid file name", t.show(name))
+		t.omitf("left out: a file named %.100q, because that name is already used or is not a valid file name", t.show(name))
 		return false
 	}
 	t.made[name] = true

@@ -42,7 +42,7 @@ func (t *translator) addHooks(b *block, outer scope, hooks *node, env ...string)
 			continue
 		}
 		if !isLocal(command) {
-			t.notef("left out: the hook %.100q, which requires the network or another program", source.Scalar)
+			t.omitf("left out: the hook %.100q, which requires the network or another program", source.Scalar)
 			continue
 		}
 		t.noteOthers(hook, "hooks", "cmd env dir output")

@@ -48,12 +48,12 @@ func (t *translator) planPackages(p *plan) {
 		name := p.scope.packageName(n)
 		switch {
 		case p.os == "aix":
-			t.notef("left out: packages for aix")
+			t.omitf("left out: packages for aix")
 		case p.os != "linux":
 		case n.Text("meta") == "true":
-			t.notef("left out: the package %.100q, which has no programs", name)
+			t.omitf("left out: the package %.100q, which has no programs", name)
 		case !belongsTo(name, t.Name):
-			t.notef("left out: the package %.100q; the packages of this source must be named %q or %q", name, t.Name, t.Name+"-…")
+			t.omitf("left out: the package %.100q; the packages of this source must be named %q or %q", name, t.Name, t.Name+"-…")
 		default:
 			s := p.scopeFor(n, programs[0]).with(fields{"PackageName": name, "Release": n.Text("release"), "Epoch": n.Text("epoch")})
 			t.planPackage(p, s, n, programs)
@@ -78,7 +78,7 @@ func (t *translator) planPackage(p *plan, s scope, n *node, programs []program) 
 		command := `"$out/.nfpm" package -f "$work/nfpm.yaml" -p ` + format + " -t"
 		switch {
 		case packageEndings[format] == "":
-			t.notef("left out: packages of the format %.40q", format)
+			t.omitf("left out: packages of the format %.40q", format)
 		case format != "archlinux":
 			b.add(command, t.out(s.packageFile(n, format, arch)))
 		case slices.Contains([]string{"amd64", "arm64", "386", "arm7"}, arch):

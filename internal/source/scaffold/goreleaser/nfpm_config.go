@@ -87,7 +87,7 @@ func (s scope) flow(n *node) string {
 	}
 	for _, key := range n.Keys() {
 		if slices.Contains([]string{"signature", "lintian_overrides", "buildhost"}, key) {
-			s.t.notef("left out: the setting %q of nfpms", key)
+			s.t.omitf("left out: the setting %q of nfpms", key)
 		} else if key != "mtime" && s.t.spend(len(key)) { // all files get the commit's time
 			parts = append(parts, yamlText(key)+": "+s.flow(n.Get(key)))
 		}

@@ -94,7 +94,7 @@ func (s scope) text(n *node) (string, bool) {
 }
 
 func (s scope) noteUnknown(n *node, what string) {
-	s.t.notef("left out: %.100q in line %d, which cannot be evaluated", what, n.Line)
+	s.t.omitf("left out: %.100q in line %d, which cannot be evaluated", what, n.Line)
 }
 
 // textOr evaluates a setting, or else goreleaser's default for it.

@@ -29,18 +29,18 @@ func (t *translator) noteSections() {
 		known = append(known, o.sections)
 		found := slices.DeleteFunc(strings.Fields(o.sections), func(key string) bool { return t.config.Get(key) == nil })
 		if len(found) > 0 {
-			t.notef("left out: %s (%s)", o.what, strings.Join(found, ", "))
+			t.omitf("left out: %s (%s)", o.what, strings.Join(found, ", "))
 		}
 	}
 	t.noteOthers(t.config, "goreleaser", strings.Join(known, " "))
 	if t.config.Get("release").Get("extra_files") != nil {
-		t.notef("left out: release.extra_files; if the tree contains these files, add them to outputs")
+		t.omitf("left out: release.extra_files; if the tree contains these files, add them to outputs")
 	}
 	if t.config.Get("release").Get("ids") != nil {
 		t.notef("release.ids is not applied, so there may be more files than you publish")
 	}
 	if t.config.Get("gomod").Text("proxy") == "true" {
-		t.notef("left out: gomod.proxy; the programs are built from the checkout")
+		t.omitf("left out: gomod.proxy; the programs are built from the checkout")
 	}
 }
 
@@ -50,7 +50,7 @@ func (t *translator) setChecksums(s scope) {
 		return
 	}
 	if cmp.Or(c.Text("algorithm"), "sha256") != "sha256" {
-		t.notef("left out: the checksums; the setting checksums has only SHA-256")
+		t.omitf("left out: the checksums; the setting checksums has only SHA-256")
 		return
 	}
 	t.noteOthers(c, "checksum", "disable algorithm split name_template")

@@ -115,9 +115,9 @@ func (t *translator) targetsOf(build *node) []target {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		switch m := targetName.FindStringSubmatch(name); {
 		case m == nil, ports[m[1]] == "", !IsPort(m[1], m[2]) && !IsPort("linux", m[2]):
-			t.notef("left out: %.40q, which is not a target", name)
+			t.omitf("left out: %.40q, which is not a target", name)
 		case m[1] == "windows" && m[2] == "arm":
-			t.notef("left out: windows/arm, which Go and goreleaser no longer support")
+			t.omitf("left out: windows/arm, which Go and goreleaser no longer support")
 		default:
 			all = append(all, newTarget(m[1], m[2], m[3]))
 		}
