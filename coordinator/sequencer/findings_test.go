@@ -37,6 +37,12 @@ func TestAnOldCopyIsFoundByTheWitnessesBeforeThereIsAnythingToSign(t *testing.T)
 		t.Errorf("drain: %v, want ErrForked", err)
 	}
 	wantFinding(t, next, health.Stopped, "log forked: witness")
+	if !next.Halted() {
+		t.Error("the sequencer that found the fork has not halted")
+	}
+	if q.Halted() {
+		t.Error("a sequencer whose last round succeeded has halted")
+	}
 }
 
 func TestOnlyACheckpointWithTheLogsSignatureThatDoesNotFitHaltsTheLog(t *testing.T) {

@@ -91,6 +91,7 @@ type Sequencer struct {
 	asking    sync.WaitGroup // exchanges with witnesses
 	proofs    tileCache
 	delay     atomic.Value                     // string, see Delay
+	forked    atomic.Bool                      // see Halted
 	findings  atomic.Pointer[[]health.Finding] // of the last round
 	disproof  atomic.Pointer[disproof]         // see Compare
 
@@ -279,7 +280,7 @@ func (s *Sequencer) Delay() string {
 const halted = "halted: log forked, the database does not continue what was signed"
 
 // Halted reports whether the last round has found the log forked.
-func (s *Sequencer) Halted() bool { return s.Delay() == halted }
+func (s *Sequencer) Halted() bool { return s.forked.Load() }
 
 // publish signs the committed tree and stores the checkpoint, unless a replica has already done so. It records
 // the reason for a delay, which the status of each decided release shows.
@@ -295,15 +296,18 @@ func (s *Sequencer) publish(ctx context.Context) error {
 	case err == nil:
 		s.failure = nil
 		s.delay.Store("")
+		s.forked.Store(false)
 		return nil
 	case errors.As(err, new(*missingError)), errors.As(err, new(*earlyError)):
 		s.delay.Store(err.Error())
+		s.forked.Store(false)
 		if storeErr := s.store.Await(ctx, "decided, "+err.Error()); storeErr != nil {
 			return storeErr
 		}
 		return err
 	case errors.Is(err, coordinator.ErrForked):
 		s.delay.Store(halted)
+		s.forked.Store(true)
 		err = errors.Join(err, s.store.Await(ctx, "decided, but the log is "+halted))
 	}
 	// The next connection may reach an older copy of the database, so the witnesses must confirm the size
