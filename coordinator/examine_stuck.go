@@ -34,6 +34,8 @@ type StuckRelease struct {
 
 	Why  string            // one sentence, without a full stop; it holds no digest
 	Code policy.ReasonCode // of Why
+
+	Absent bool // it waits for rebuilders that have no process online, and Why begins with their names
 }
 
 // StuckReader reads what [FindStuck] requires.
@@ -75,7 +77,7 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 		if len(absent) > 0 {
 			why = "no process of " + Absence(absent, work, now) + "; "
 		}
-		stuck.Releases = append(stuck.Releases, StuckRelease{Listed: release, Why: why})
+		stuck.Releases = append(stuck.Releases, StuckRelease{Listed: release, Why: why, Absent: len(absent) > 0})
 	}
 	return stuck, addReasons(ctx, r, stuck.Releases)
 }
@@ -138,7 +140,7 @@ func addReasons(ctx context.Context, r StuckReader, stuck []StuckRelease) error 
 	for _, v := range views {
 		s := &stuck[slices.Index(ids, v.Release)]
 		s.Code = v.Code
-		if s.Why != "" && s.Code.Kind != "" { // the absent rebuilders are the main reason
+		if s.Absent && s.Code.Kind != "" { // the absent rebuilders are the main reason
 			s.Code.Kind = policy.ReasonOther
 		}
 		s.Why += v.Reason

@@ -91,6 +91,9 @@ func TestAReleaseIsStuckIfTooFewOperatorsCanBeExpectedToBuildIt(t *testing.T) {
 		if err != nil || why != c.why {
 			t.Errorf("%s: stuck because of %q, %v; want %q", name, why, err, c.why)
 		}
+		if stuck.Count > 0 && stuck.Releases[0].Absent != (c.why == absent) {
+			t.Errorf("%s: Absent is %v", name, stuck.Releases[0].Absent)
+		}
 	}
 }
 

@@ -138,11 +138,11 @@ func attention(o *overview, c *concerns, findings []health.Finding, now attest.T
 func stuckNotices(stuck coordinator.Stuck) []Notice {
 	var notices []Notice
 	for _, r := range stuck.Releases {
-		why := reason.Short(r.Why, r.Code)
-		if strings.HasPrefix(why, "no process of ") { // the names that follow would be cut off
-			why = "too few rebuilders are running"
+		why := r.Why
+		if r.Absent { // Short keeps only the first clause, and would cut off the rebuilders' names
+			why = "too few rebuilders are running; " + why
 		}
-		text := fmt.Sprintf("%s %s (%s): %s", r.Source, r.Version, r.Architecture, why)
+		text := fmt.Sprintf("%s %s (%s): %s", r.Source, r.Version, r.Architecture, reason.Short(why, r.Code))
 		notices = append(notices, Notice{What: "Stuck", Text: text, Link: "/releases/" + r.Release.String()})
 	}
 	if more := stuck.Count - len(stuck.Releases); more > 0 {
