@@ -120,7 +120,7 @@ func (c *Coordinator) judgeApproval(ctx context.Context, e *attest.Envelope) (at
 	case errors.Is(err, attest.ErrMalformed):
 		err = bus.Errorf(bus.KindInvalid, "%v", err)
 	case err != nil:
-		err = bus.Errorf(bus.KindDenied, "%v", err)
+		err = denial(err)
 	}
 	return approved.Approval, err
 }

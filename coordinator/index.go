@@ -173,7 +173,7 @@ func (c *Coordinator) admitIndex(ctx context.Context, publisher string, q bus.In
 	}
 	_, rules, err := version.AdmitIndex(publisher, request.Suite, request.Index)
 	if err != nil {
-		return none, nil, bus.Errorf(bus.KindDenied, "%v", err)
+		return none, nil, denial(err)
 	}
 	if n := len(q.Files); n > bus.MaxRepositoryFiles {
 		return none, nil, bus.Errorf(bus.KindInvalid, "%d files belong to index %s of %s, at most %d allowed", n, request.Index, request.Suite, bus.MaxRepositoryFiles)

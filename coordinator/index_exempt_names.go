@@ -34,7 +34,7 @@ func (c *Coordinator) exemptNames(ctx context.Context, e *attest.Envelope, newes
 		return refuseApproval(err, newest)
 	}
 	if err := newest.AdmitNameExemption(x); err != nil {
-		return bus.Errorf(bus.KindDenied, "%v", err)
+		return denial(err)
 	}
 	if err := c.checkNotAhead(ctx, x.At); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 const (
@@ -49,6 +50,9 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 	none := attest.Digest{}
 	version := c.trust.Newest()
 	request, err := attest.OpenRequest(r.Request, version.PublisherKey)
+	if errors.Is(err, attest.ErrBadSignature) {
+		return none, 0, &bus.Error{Kind: bus.KindDenied, Message: err.Error(), Code: bus.CodeWrongKey}
+	}
 	if err != nil {
 		return none, 0, err
 	}
@@ -56,7 +60,7 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 		return none, 0, bus.Errorf(bus.KindDenied, "request of publisher %q came on the connection of %q", request.Publisher, publisher)
 	}
 	if err := version.Admit(request); err != nil {
-		return none, 0, bus.Errorf(bus.KindDenied, "%v", err)
+		return none, 0, denial(err)
 	}
 	now, err := c.store.Now(ctx)
 	if err != nil {
@@ -112,7 +116,7 @@ func (c *Coordinator) openAttempt(ctx context.Context, s Submission, attempt int
 			return attest.Digest{}, 0, err
 		}
 		if err := c.stillAdmits(s); err != nil {
-			return attest.Digest{}, 0, bus.Errorf(bus.KindDenied, "%v", err)
+			return attest.Digest{}, 0, denial(err)
 		}
 		return c.openAttempt(ctx, s, attempt)
 	}
@@ -286,7 +290,7 @@ func answer(err error) *bus.Error {
 	case errors.Is(err, attest.ErrMalformed), errors.Is(err, attest.ErrSignatureCount):
 		return bus.Errorf(bus.KindInvalid, "%v", err)
 	case errors.Is(err, attest.ErrBadSignature), errors.Is(err, policy.ErrUnknown):
-		return bus.Errorf(bus.KindDenied, "%v", err)
+		return denial(err)
 	case errors.Is(err, ErrQuota):
 		return bus.Errorf(bus.KindDenied, "%v; wait until some are signed or withdraw them", err)
 	case errors.Is(err, ErrNotFound):
@@ -297,4 +301,9 @@ func answer(err error) *bus.Error {
 		return bus.Errorf(bus.KindUnavailable, "the coordinator's database is unavailable; try again later")
 	}
 	return bus.Errorf(bus.KindInternal, "internal error at the coordinator; see its log")
+}
+
+// denial returns the answer to a request that the policy does not permit, with the code of the cause.
+func denial(cause error) *bus.Error {
+	return &bus.Error{Kind: bus.KindDenied, Message: cause.Error(), Code: reason.OfError(cause)}
 }

@@ -73,7 +73,7 @@ func (c *Coordinator) viewOf(r backlog.Request) *View {
 	version := c.trust.Newest()
 	v := &View{
 		Release: r.Digest, Request: r.Digest, Newest: r.Digest, Attempt: 1, Suite: r.Suite, Source: r.Source, Version: r.Version,
-		Architecture: r.Architecture, Publisher: r.Publisher, State: State(r.State()), Final: !r.Waits, Reason: r.Reason(),
+		Architecture: r.Architecture, Publisher: r.Publisher, State: State(r.State()), Final: !r.Waits, Reason: r.Reason(), Code: r.Code(),
 		PolicySerial: version.Serial, Policy: version.Digest, Opened: r.Stored, LogIndex: -1,
 	}
 	if suite, err := version.Suite(r.Suite); err == nil {

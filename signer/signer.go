@@ -194,6 +194,10 @@ func codeOf(err error) bus.Code {
 		return bus.CodeNoPolicy
 	case errors.Is(err, errExpired):
 		return bus.CodeExpired
+	case errors.Is(err, policy.ErrUnknownSuite):
+		return bus.CodeUnknownSuite
+	case errors.Is(err, policy.ErrTooFewOperators):
+		return bus.CodeTooFewOperators
 	}
 	return bus.CodeOther
 }

@@ -325,7 +325,7 @@ func TestSignerRefusesToDecide(t *testing.T) {
 			if result.Error.Kind != test.kind || !strings.Contains(result.Error.Message, test.reason) {
 				t.Errorf("got %s: %s\nwant %s: …%s…", result.Error.Kind, result.Error.Message, test.kind, test.reason)
 			}
-			if want := reason.OfError(errors.New(result.Error.Message)); result.Error.Code != want {
+			if want := reason.OfError(&bus.Error{Message: result.Error.Message}); result.Error.Code != want {
 				t.Errorf("got code %q, want %q", result.Error.Code, want)
 			}
 			if set := b.release.Decided().Set; strings.Contains(result.Error.Message, set.Short()) {

@@ -11,6 +11,16 @@ import (
 // ErrNotInForce says that nothing may be opened or decided under a policy at a time.
 var ErrNotInForce = errors.New("policy is not in force")
 
+// ErrTooFewOperators matches the error of [Policy.Admit] for an architecture that too few operators
+// rebuild to reach the threshold.
+var ErrTooFewOperators = errors.New("too few operators rebuild the architecture")
+
+// tooFewOperatorsError is [ErrTooFewOperators] with a text of its own.
+type tooFewOperatorsError struct{ error }
+
+// Is implements errors.Is.
+func (tooFewOperatorsError) Is(target error) bool { return target == ErrTooFewOperators }
+
 // InForce reports why nothing may be opened or decided under the policy at a
 // time: it expired, or it is of the future. An admin's clock may be ahead by [Grace].
 func (p *Policy) InForce(at attest.Time) error {
@@ -99,8 +109,9 @@ func (p *Policy) checkRequest(r *attest.Request) (*Suite, error) {
 // checkEnoughOperators refuses an architecture for which too few operators rebuild to reach the threshold.
 func (s *Suite) checkEnoughOperators(operators int, architecture string) error {
 	if operators < s.Threshold {
-		return fmt.Errorf("%s suite %q for architecture %q, %d needed to agree; rebuilders list their architectures in the policy",
+		err := fmt.Errorf("%s suite %q for architecture %q, %d needed to agree; rebuilders list their architectures in the policy",
 			plural(operators, "operator rebuilds", "operators rebuild"), s.Name, clip(architecture), s.Threshold)
+		return tooFewOperatorsError{err}
 	}
 	return nil
 }

@@ -52,8 +52,12 @@ func TestAConfirmedBuildHasNoFileThatTheClaimLacks(t *testing.T) {
 		k.Request.Claim = k.Claim.Digest()
 		k.Lists = map[attest.Digest]attest.Artifacts{digest("x"): c.built}
 		k.Votes = votes(built("alpha", "x"), built("beta", "x"))
-		if v := policy.Evaluate(k, opened+100); v.Outcome != c.want || !strings.Contains(v.Explanation, c.says) {
+		v := policy.Evaluate(k, opened+100)
+		if v.Outcome != c.want || !strings.Contains(v.Explanation, c.says) {
 			t.Errorf("%s: %s: %s", name, v.Outcome, v.Explanation)
+		}
+		if want := name == "and an unclaimed one"; v.ExplanationCode.Unclaimed != want {
+			t.Errorf("%s: the code is %+v", name, v.ExplanationCode)
 		}
 	}
 }

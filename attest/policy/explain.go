@@ -46,6 +46,7 @@ func (t *tally) explain(v *Verdict, all bool) (string, ReasonCode) {
 	}
 	failures, code := t.failures(all)
 	code.Kind = kind
+	code.Unclaimed = t.why == whyClaim && kind == ReasonSuiteRefuses
 	parts := []string{head}
 	add := func(names []string, one, many string) {
 		switch len(names) {

@@ -16,12 +16,17 @@ type ReasonCode struct {
 
 	// Abandoned says that the coordinator could not open the next attempt.
 	Abandoned bool `json:"abandoned,omitzero"`
+
+	// WithdrawnFile is the name that the build gave a file, if [ReasonFileBlocked] is due to that file's withdrawal.
+	WithdrawnFile string `json:"withdrawnFile,omitzero"`
+	// Unclaimed says that [ReasonSuiteRefuses] is due to built files that the publisher's claim lacks.
+	Unclaimed bool `json:"unclaimed,omitzero"`
 }
 
 // ReasonKind is the main reason for the state of a release.
 type ReasonKind string
 
-// The kinds of reasons. Only a coordinator gives the last three.
+// The kinds of reasons. Only a coordinator gives the last four.
 const (
 	ReasonOther            ReasonKind = "other"
 	ReasonEnoughAgree      ReasonKind = "enough-agree"
@@ -34,4 +39,5 @@ const (
 	ReasonSuiteRefuses     ReasonKind = "suite-refuses" // the agreed files
 	ReasonFileBlocked      ReasonKind = "file-blocked"  // its name is taken, or it was withdrawn
 	ReasonSignerRefuses    ReasonKind = "signer-refuses"
+	ReasonPaused           ReasonKind = "paused" // a restore has paused the queued request
 )

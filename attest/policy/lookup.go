@@ -11,6 +11,9 @@ import (
 // party or suite.
 var ErrUnknown = errors.New("not in the policy")
 
+// ErrUnknownSuite is [ErrUnknown] for a suite, and wraps it.
+var ErrUnknownSuite = fmt.Errorf("%w", ErrUnknown)
+
 func unknown(what, name string) error { return fmt.Errorf("%s %q: %w", what, clip(name), ErrUnknown) }
 
 // Suite returns the suite called name.
@@ -20,7 +23,7 @@ func (p *Policy) Suite(name string) (*Suite, error) {
 			return &p.Suites[i], nil
 		}
 	}
-	return nil, unknown("suite", name)
+	return nil, fmt.Errorf("suite %q: %w", clip(name), ErrUnknownSuite)
 }
 
 // Publisher returns the publisher called name.

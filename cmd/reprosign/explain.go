@@ -175,7 +175,7 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	if x.Differences != nil {
 		a.printDifferences(x.Differences)
 	}
-	if !d.Final && d.State == "building" && !strings.Contains(d.Reason, " until ") { // most reasons name the deadline
+	if !d.Final && d.State == "building" && !reason.NamesDeadline(d.Reason) {
 		a.Printf("  until %v; then the release expires", d.Deadline)
 	}
 	a.printWithdrawals(x.Withdrawals)

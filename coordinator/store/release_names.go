@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // wantedName is a file name that a closing release needs in its suite.
@@ -41,6 +42,8 @@ type problem struct {
 	bound  bool // for good; else an undecided release holds it
 	why    string
 	advice string // what to do if it is for good
+
+	withdrawn bool // the file was withdrawn; else its name is taken
 }
 
 // transition replaces a closing release's transition.
@@ -49,13 +52,22 @@ func (p problem) transition(now attest.Time) coordinator.Transition {
 		return coordinator.Transition{
 			State:      coordinator.Conflict,
 			Reason:     fmt.Sprintf("agreed, but %s%s", p.why, p.advice),
-			ReasonCode: policy.ReasonCode{Kind: policy.ReasonFileBlocked},
+			ReasonCode: p.code(),
 		}
 	}
 	return coordinator.Transition{
 		State: coordinator.Building, Due: now.Add(reservationPause),
 		Reason: fmt.Sprintf("agreed, waiting because %s", p.why),
 	}
+}
+
+// code is the code of a problem that is for good.
+func (p problem) code() policy.ReasonCode {
+	code := policy.ReasonCode{Kind: policy.ReasonFileBlocked}
+	if p.withdrawn {
+		code.WithdrawnFile = outputname.Short(p.name)
+	}
+	return code
 }
 
 // reserve takes the names and returns the releases that cannot have theirs, or whose

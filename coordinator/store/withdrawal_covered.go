@@ -19,6 +19,7 @@ type covered struct {
 }
 
 // String says what was withdrawn, by whom and why, the longest last: reasons are cut.
+// Released versions of reprosign withdraw lift search for the words up to "by", so these must stay.
 func (c covered) String() string {
 	if c.source == "" {
 		return fmt.Sprintf("the file %s was withdrawn by %s %s: %s", outputname.Short(c.name), c.role, c.author, c.why)
@@ -76,7 +77,9 @@ func endBlocked(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) 
 }
 
 // problem keeps a release from being decided for good.
-func (c covered) problem() problem { return problem{name: c.name, bound: true, why: c.String()} }
+func (c covered) problem() problem {
+	return problem{name: c.name, bound: true, withdrawn: true, why: c.String()}
+}
 
 // suspend takes back the signing jobs of a decided release with a withdrawn file. The
 // signer refuses them until the withdrawal is lifted; see [Writer.Lift].

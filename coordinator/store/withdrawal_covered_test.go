@@ -85,6 +85,9 @@ func TestAReleaseWithAWithdrawnFileEndsInConflict(t *testing.T) {
 			if v := w.view(second); v.Reason != want || !v.Final {
 				t.Errorf("final %v, reason %q\nwant %q", v.Final, v.Reason, want)
 			}
+			if got := w.view(second).Code.WithdrawnFile; got != "hello.deb" {
+				t.Errorf("the code names the withdrawn file %q", got)
+			}
 			testkit.Check(t, w.lift(1, withdrawal))
 			third := w.closed(test.publisher, "1.9", more)
 			if got := w.state(third); got != coordinator.Building {

@@ -12,9 +12,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/nats-io/nats.go/micro"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // fakeAPI is a coordinator that knows one release.
@@ -389,5 +393,25 @@ func TestCodesAreSentOnlyToThoseWhoAskForThem(t *testing.T) {
 	m, err := p.Raw().RequestWithContext(within(t), "api.v1.status", []byte(`{"release":"`+digestOf("x").String()+`"}`))
 	if err != nil || strings.Contains(string(m.Data), "causeCode") {
 		t.Errorf("without the header: got %+v, %v; want no code", m, err)
+	}
+}
+
+func TestAProgramThatKnowsOnlyTheFirstCodesGetsNoLaterMembers(t *testing.T) {
+	t.Parallel()
+	code := policy.ReasonCode{Kind: policy.ReasonFileBlocked, Differ: true, WithdrawnFile: "hello.deb", Unclaimed: true}
+	h := startHouse(t)
+	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
+		return bus.StatusReply{Release: &bus.ReleaseStatus{Code: code}}
+	}})
+	p := h.Connect(t, press)
+	reply := testkit.Must(p.Status(within(t), bus.StatusRequest{Release: digestOf("x")}))
+	if got := reply.Release.Code; got != code {
+		t.Errorf("this version got %+v, want %+v", got, code)
+	}
+	m := testkit.Must(p.Raw().RequestMsgWithContext(within(t), &nats.Msg{
+		Subject: "api.v1.status", Header: nats.Header{"Reprosign-Codes": {"1"}}, Data: []byte(`{"release":"` + digestOf("x").String() + `"}`),
+	}))
+	if want := `"code":{"kind":"file-blocked","differ":true},`; !strings.Contains(string(m.Data), want) {
+		t.Errorf("an earlier version got %s, want %s", m.Data, want)
 	}
 }

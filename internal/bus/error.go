@@ -101,17 +101,46 @@ func (e *localError) Unwrap() []error {
 // Codes are stored, so their values must not change.
 type Code string
 
-// The codes of a signer's refusals.
+// The codes of refusals by a signer or a coordinator.
 const (
 	CodeOther     Code = "other"
 	CodeLaterDate Code = "later-date" // the same packages in a later index can be signed
 	CodeNoPolicy  Code = "no-policy"  // nothing is signed until the admins sign a policy
 	CodeExpired   Code = "expired"    // the release has expired by the signer's clock
+
+	CodeUnknownSuite    Code = "unknown-suite"     // the policy has no such suite
+	CodeTooFewOperators Code = "too-few-operators" // too few operators rebuild the architecture
+	CodeWrongKey        Code = "wrong-key"         // the publisher's key in the policy did not sign the request
 )
 
 // codesHeader asks for the codes in a reply. Released programs refuse members that they do not
-// know, both in requests and in replies, but they ignore headers.
+// know, both in requests and in replies, but they ignore headers. So its value says which members of a
+// code the sender knows, and a further member requires a further value.
 const codesHeader = "Reprosign-Codes"
+
+// The values of codesHeader.
+const (
+	firstCodes = "1"
+	allCodes   = "2" // adds WithdrawnFile and Unclaimed to the code of a release
+)
+
+// codeOptions returns the options that leave out of a reply what the sender of a codesHeader would refuse.
+func codeOptions(asked string) []json.Options {
+	switch asked {
+	case "":
+		return []json.Options{withoutCodes}
+	case firstCodes:
+		return []json.Options{withFirstCodes}
+	}
+	return nil
+}
+
+// withFirstCodes leaves out the members that allCodes has added.
+var withFirstCodes = json.WithMarshalers(json.MarshalFunc(func(code policy.ReasonCode) ([]byte, error) {
+	code.WithdrawnFile = ""
+	code.Unclaimed = false
+	return json.Marshal(code)
+}))
 
 // withoutCodes encodes every code as null, so that omitempty leaves its member out.
 var withoutCodes = json.WithMarshalers(json.JoinMarshalers(

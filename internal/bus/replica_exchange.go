@@ -139,7 +139,7 @@ func (x *exchange) send(to string) error {
 		return errors.New("the request or its answer keeps getting lost; see the log of the NATS server")
 	}
 	x.attempt = attempt{number: x.attempt.number + 1, to: to}
-	header := nats.Header{codesHeader: {"1"}, requestHeader: {x.name}}
+	header := nats.Header{codesHeader: {allCodes}, requestHeader: {x.name}}
 	if to != "" {
 		header.Set(forHeader, to)
 	}

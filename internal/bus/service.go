@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 	"golang.org/x/sync/semaphore"
@@ -60,7 +59,7 @@ type service struct {
 type request struct {
 	subject, reply string
 	reconnects     uint64 // of the connection, when it was received
-	codes          bool   // the sender has asked for them
+	codes          string // the value of codesHeader
 }
 
 // begin runs do beside others, unless the service has ended.
@@ -94,7 +93,7 @@ func (s *service) receiver(e endpoint) func(subject, reply string, header nats.H
 		if !e.answerable(reply) {
 			return
 		}
-		r := request{subject, reply, s.conn.nc.Stats().Reconnects, header.Get(codesHeader) != ""}
+		r := request{subject, reply, s.conn.nc.Stats().Reconnects, header.Get(codesHeader)}
 		if state := s.conn.replica.screen(header); state != nil {
 			s.publish(r, state)
 			return
@@ -172,11 +171,7 @@ func (s *service) answer(e endpoint, r request, data []byte) {
 	ctx, cancel := context.WithTimeout(context.WithValue(s.ctx, replyKey{}, r.reply), e.time)
 	defer cancel()
 	value, problem := s.callRecovering(ctx, e, r.subject, data)
-	var options []json.Options
-	if !r.codes {
-		options = append(options, withoutCodes)
-	}
-	answer, err := encode(value, MaxMessage, options...)
+	answer, err := encode(value, MaxMessage, codeOptions(r.codes)...)
 	if err != nil {
 		problem = Errorf(KindInternal, "internal error in the service; see its log")
 		if len(answer) > MaxMessage {

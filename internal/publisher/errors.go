@@ -3,6 +3,7 @@ package publisher
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -49,4 +50,22 @@ func AdviseRetry(err error) error {
 		return err
 	}
 	return failure.Advise(err, "it is safe to run the command again; --timeout sets how long it retries")
+}
+
+var (
+	// ErrNoSuite says that a source was submitted without a suite.
+	ErrNoSuite = errors.New("--suite is required; the policy lists the suites")
+	// ErrOtherDirectory says that the submitted directory is no source.
+	ErrOtherDirectory = errors.New("a directory, but not the top of a Git checkout, and has no PKGBUILD")
+)
+
+// NotPackageError says that a file cannot be published, because its name does not end as a package's name does.
+type NotPackageError struct {
+	File    string
+	endings []string
+}
+
+// Error implements error.
+func (e *NotPackageError) Error() string {
+	return fmt.Sprintf("%s is not a package that can be published: its name must end in one of %s", e.File, strings.Join(e.endings, ", "))
 }

@@ -5,21 +5,18 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
-
-// undecided is how signers of all versions say that the suites of an index have no decision about a file name.
-const undecided = ": no decision in the log names it"
 
 // explainOtherSuites rewrites the lines of a verdict about files that another suite has decided. The signer
 // looks only at the suites that count for the index. The verdict is complete without this, so errors are ignored.
 func (q *indexRequest) explainOtherSuites(ctx context.Context, lines []string) {
 	byPath := map[string]*string{}
 	for i, line := range lines {
-		if file, _, found := strings.Cut(line, undecided); found {
+		if file, found := reason.UndecidedPackage(line); found {
 			byPath[file] = &lines[i]
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // maxExplained bounds the packages that are read for one list of a verdict.
@@ -21,7 +22,7 @@ const maxExplained = 10
 func (x *Index) explainRelations(lines []string) {
 	wanted := map[string]*string{} // by the path in the repository
 	for i, line := range lines {
-		if file, _, found := strings.Cut(line, ": "+coverage.OtherRelations); found && len(wanted) < maxExplained {
+		if file, _, found := reason.PackageWithOtherRelations(line); found && len(wanted) < maxExplained {
 			wanted[file] = &lines[i]
 		}
 	}
@@ -35,7 +36,8 @@ func (x *Index) explainRelations(lines []string) {
 		}
 		if own, err := x.relationsOf(e); err == nil && string(own) != e.Relations {
 			fields := strings.Join(differingFields(string(own), e.Relations), ", ")
-			*line = strings.Replace(*line, coverage.OtherRelations, fmt.Sprintf("%s (%s)", coverage.OtherRelations, fields), 1)
+			_, advice, _ := reason.PackageWithOtherRelations(*line)
+			*line = fmt.Sprintf("%s: %s (%s)%s", e.File, coverage.OtherRelations, fields, advice)
 			delete(wanted, e.File)
 		}
 		return nil

@@ -197,7 +197,7 @@ func (p Publication) format() (policy.IndexFormat, error) {
 			for _, f := range formats {
 				endings = append(endings, repository.Endings(f)...)
 			}
-			return "", failure.Usagef("%s is not a package that can be published: its name must end in one of %s", file, strings.Join(endings, ", "))
+			return "", failure.New(failure.Usage, &NotPackageError{File: file, endings: endings})
 		}
 		if own := formats[i].Name; format == "" {
 			format = own

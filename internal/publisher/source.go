@@ -70,7 +70,7 @@ func (p *Prepared) takesEnvironment() bool {
 // Prepare reads and checks all that needs no connection.
 func (c *Client) Prepare(s Source) (*Prepared, error) {
 	if s.Statement.Suite == "" {
-		return nil, failure.Usagef("--suite is required; the policy lists the suites")
+		return nil, failure.New(failure.Usage, ErrNoSuite)
 	}
 	s.Statement.Publisher = c.Name
 	p := &Prepared{source: s}
@@ -127,7 +127,7 @@ func (s Source) target() (*archive.Target, error) {
 func (c *Client) localRequest(s Source) (Request, error) {
 	r := Request{Statement: s.Statement, again: s.Again}
 	if info, err := os.Stat(s.Name); err == nil && info.IsDir() {
-		return r, failure.Usagef("%s is a directory, but not the top of a Git checkout, and has no PKGBUILD", s.Name)
+		return r, failure.Usagef("%s is %w", s.Name, ErrOtherDirectory)
 	}
 	if strings.Contains(s.Name, "://") {
 		return r, failure.Usagef("a plain URL cannot be submitted; name a tag of a repository as git+https://example.org/hello.git@v1.2")

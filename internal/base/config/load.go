@@ -12,6 +12,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/pflag"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
@@ -26,6 +27,13 @@ const (
 	maxFile = 1 << 20
 )
 
+var (
+	// ErrFile marks every error of [Load] that is about the configuration file.
+	ErrFile = errors.New("the configuration file cannot be used")
+	// ErrNoSuchSetting says that the configuration file has a setting that the program does not know.
+	ErrNoSuchSetting = errors.New("no such setting")
+)
+
 // Source says where to read settings.
 type Source struct {
 	File    string         // TOML; empty means none
@@ -38,7 +46,7 @@ func Load[T any](s Source, defaults T) (T, error) {
 	cfg := defaults
 	if s.File != "" {
 		if err := loadFile(s.File, &cfg); err != nil {
-			return defaults, err
+			return defaults, failure.Mark(err, ErrFile)
 		}
 	}
 	settings, err := settingsOf(&cfg)
@@ -106,7 +114,7 @@ func loadFile(path string, into any) error {
 		var all []error
 		for _, e := range unknown.Errors {
 			line, _ := e.Position()
-			all = append(all, fmt.Errorf("%s:%d: no such setting: %s", path, line, strings.Join(e.Key(), ".")))
+			all = append(all, fmt.Errorf("%s:%d: %w: %s", path, line, ErrNoSuchSetting, strings.Join(e.Key(), ".")))
 		}
 		return fmt.Errorf("reading the configuration: %w", errors.Join(all...))
 	case errors.As(err, &broken):

@@ -26,6 +26,9 @@ const (
 	notForOthers os.FileMode = 0o007 // bits that a systemd credential must not have
 )
 
+// ErrExposed says that the mode of a secret file lets other users read it.
+var ErrExposed = errors.New("others can read it")
+
 // ReadSecretFile returns the content of a file with a key, a seed or the like; see [secrettext.Clean].
 // Path is a file that only its owner can access, a pipe, "-" for standard input, or "credential:ID" for a credential that
 // systemd passed to this unit (LoadCredential= or LoadCredentialEncrypted=). The content
@@ -92,7 +95,7 @@ func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 	isExposed := mode&forbidden != 0
 	if isExposed && !isPublic(secrettext.Clean(data)) {
 		clear(data)
-		return nil, fmt.Errorf("reading a secret: %s has mode %04o, others can read it: replace the secret, or if you are sure that nobody has read it, run chmod 600 %s", path, mode, path)
+		return nil, fmt.Errorf("reading a secret: %s has mode %04o, %w: replace the secret, or if you are sure that nobody has read it, run chmod 600 %s", path, mode, ErrExposed, path)
 	}
 	if len(secrettext.Whole(data)) == 0 {
 		return nil, fmt.Errorf("reading a secret: %s %w", path, errEmpty)

@@ -72,6 +72,21 @@ type exitStatuser interface {
 	ExitStatus() int
 }
 
+type markedError struct {
+	error
+	kind error
+}
+
+// Unwrap implements errors.Unwrap.
+func (m *markedError) Unwrap() error { return m.error }
+
+// Is implements errors.Is.
+func (m *markedError) Is(target error) bool { return target == m.kind }
+
+// Mark makes [errors.Is] report that an error is of a kind, so that no caller has to read its text.
+// The error keeps its text, its status and its advice.
+func Mark(err, kind error) error { return &markedError{err, kind} }
+
 // advisor is an error with advice, which may be empty. Packages that cannot import this one
 // implement it themselves.
 type advisor interface {

@@ -15,7 +15,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/outsidetag"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/status/backlog"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -142,7 +141,7 @@ func (d *Release) Advice() string {
 		return strings.ReplaceAll(reason.AfterTheft, "`", "")
 	case d.Newest != d.Release:
 		return fmt.Sprintf("there is a newer attempt: reprosign status %v", d.Newest)
-	case d.State == bus.StateQueued && d.Reason == backlog.PausedReason:
+	case d.State == bus.StateQueued && reason.OfRelease(d.Reason, d.Code).Kind == policy.ReasonPaused:
 		return "an admin resumes the queue with reprosign restore --resume on the coordinator; until then, --urgent does not open it"
 	case d.State == bus.StateQueued:
 		return fmt.Sprintf("reprosign wait %v returns when it is signed; its publisher can move it to the front with reprosign retry %[1]v --urgent", d.Release)

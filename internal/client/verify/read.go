@@ -37,6 +37,9 @@ func ReadTrust(path string) (evidence.Trust, error) {
 	return trust, nil
 }
 
+// ErrNotBundle says that a file which was given as evidence has other content.
+var ErrNotBundle = errors.New("not an evidence bundle")
+
 // ReadBundle reads the evidence of a release, and does not verify it. A file with other
 // content is [failure.Unverified].
 func ReadBundle(path string) (*evidence.Bundle, error) {
@@ -70,7 +73,7 @@ func parseBundle(path string, data []byte) (*evidence.Bundle, error) {
 	}
 	b, err := evidence.Parse(data)
 	if err != nil {
-		return nil, invalid(path, err)
+		return nil, failure.Mark(invalid(path, err), ErrNotBundle)
 	}
 	return b, nil
 }
@@ -85,7 +88,7 @@ func errNoRelease(path string) error {
 func ReadEvidence(path string) ([]byte, error) {
 	data, err := userfile.ReadJSON(path, evidence.MaxBundle)
 	if errors.Is(err, attest.ErrMalformed) {
-		return nil, invalid("not an evidence bundle", err)
+		return nil, failure.Newf(failure.Unverified, "%w: %w", ErrNotBundle, err)
 	}
 	return data, err
 }

@@ -48,6 +48,9 @@ func (c Client) confirm(ctx context.Context, question string) error {
 	return nil
 }
 
+// ErrNotAdmin marks the error for a key that belongs to no admin of the policy.
+var ErrNotAdmin = errors.New("the key belongs to no admin")
+
 // loadKey reads the key of an admin or a publisher, and gives it the name that it has in a policy.
 func loadKey(file string, p *policy.Version, role attest.Role) (attest.SigningKey, error) {
 	private, err := config.LoadPrivateKey(file)
@@ -67,8 +70,12 @@ func nameKey(file string, private crypto.Signer, p *policy.Version, role attest.
 		}
 	}
 	key, err := policyedit.KeyOf(file, private, owners)
-	if errors.Is(err, policyedit.ErrUnknownKey) {
-		err = fmt.Errorf("the key in %s belongs to no %s of policy %d", file, role, p.Serial)
+	if !errors.Is(err, policyedit.ErrUnknownKey) {
+		return key, err
+	}
+	err = fmt.Errorf("the key in %s belongs to no %s of policy %d", file, role, p.Serial)
+	if role == attest.RoleAdmin {
+		err = failure.Mark(err, ErrNotAdmin)
 	}
 	return key, err
 }

@@ -253,7 +253,7 @@ func attemptsAtRequest(ctx context.Context, conn *bus.Conn, request attest.Diges
 // errNothingToLift says that no withdrawal covers a target. If the file has lost names, it says how to free them.
 func errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Target) error {
 	s, err := statusOf(ctx, conn, t.Digest)
-	if err == nil && isBlockedByWithdrawal(s) {
+	if err == nil && blockingFile(s) != "" {
 		return failure.Advise(fmt.Errorf("%s: the release has no decided files: %s", t.Given, words.Plain(s.Reason)),
 			"name that file or its withdrawn release; if the withdrawal is lifted already, use submit --again")
 	}

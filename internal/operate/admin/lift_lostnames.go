@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
@@ -13,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // addByLostNames adds what a digest stands for if no decision has it: a file with its derived values,
@@ -40,9 +40,10 @@ func (r *reach) addByLostNames(ctx context.Context, conn *bus.Conn, digest attes
 }
 
 // addBlockingFile adds the withdrawn file that has ended a release, if a restore has lost its decision.
-// The status of such a release shows no digests, but its reason names the file.
+// The status of such a release shows no digests, but the code of its reason names the file.
 func (r *reach) addBlockingFile(ctx context.Context, conn *bus.Conn, s *bus.ReleaseStatus) error {
-	if !isBlockedByWithdrawal(s) {
+	file := blockingFile(s)
+	if file == "" {
 		return nil
 	}
 	version, err := lostAbout(ctx, conn, lostnames.VersionKey(s.Suite, s.Source, s.Version))
@@ -50,15 +51,16 @@ func (r *reach) addBlockingFile(ctx context.Context, conn *bus.Conn, s *bus.Rele
 		return err
 	}
 	for _, n := range version.Names {
-		if strings.Contains(s.Reason, "the file "+outputname.Short(n.Name)+" was withdrawn") {
+		if outputname.Short(n.Name) == file {
 			return r.addNames(ctx, conn, namesOfSameFile(version.Names, n))
 		}
 	}
 	return nil
 }
 
-func isBlockedByWithdrawal(s *bus.ReleaseStatus) bool {
-	return s.State == "conflict" && strings.Contains(s.Reason, " was withdrawn by ")
+// blockingFile returns the name of the withdrawn file that has ended a release, or "" if there is none.
+func blockingFile(s *bus.ReleaseStatus) string {
+	return reason.OfRelease(s.Reason, s.Code).WithdrawnFile
 }
 
 // namesOfSameFile returns the names of a file and its derived values, given any of them. It leaves

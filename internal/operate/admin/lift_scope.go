@@ -19,6 +19,7 @@ import (
 // An approval can lift only whole withdrawals, and the withdrawal of a release covers all its files.
 // To free some of them, an admin first withdraws each of the others by itself. The end of the
 // approval's reason tells the later admins what was named, so that their programs do the same.
+// The admins sign these words, and released programs read them, so they are a format and must stay.
 const scopeFormat = "%s (frees only %v)"
 
 var scopePattern = regexp.MustCompile(` \(frees only ([0-9a-f]{64})(?: and ([0-9a-f]{64}))?\)\z`)

@@ -27,6 +27,7 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // Modes of files and directories.
@@ -147,9 +148,10 @@ func (b *writer) check() ([]age.Recipient, error) {
 // guardMove blocks an installation that moves, before anything is read: an interrupted command
 // must not leave both a backup that continues the log and an installation that does.
 func (b *writer) guardMove(ctx context.Context) error {
-	moved := movedReason + fmt.Sprintf(" (ticket %s) and does not start again; if the move failed, run %s", b.MoveTo, inPlaceCommand(b.in.Place))
-	if err := checkBlocked(b.in); err != nil && err.Error() != moved {
-		return err
+	blocked := checkBlocked(b.in)
+	repeatsMove := b.MoveTo != "" && reason.MoveTicket(blocked) == b.MoveTo
+	if blocked != nil && !repeatsMove {
+		return blocked
 	}
 	if b.MoveTo == "" {
 		return nil
@@ -157,7 +159,7 @@ func (b *writer) guardMove(ctx context.Context) error {
 	if err := checkStopped(ctx, b.in, b.database, "witness", "monitor", "bus"); err != nil {
 		return err
 	}
-	return b.in.Block(moved)
+	return b.in.Block(movedReason(b.MoveTo, b.in.Place))
 }
 
 func (b *writer) encrypt(ctx context.Context, file io.Writer, recipients []age.Recipient) error {

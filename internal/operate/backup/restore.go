@@ -22,6 +22,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
+// ErrNoIdentity says that a restore was given no key to decrypt the backup.
+var ErrNoIdentity = errors.New("the backup is encrypted: name the file with its age identity with --identity")
+
 // maxSettings is the largest size of all settings files and drop-ins of a machine, in bytes, with their names.
 const maxSettings = 16 << 20
 
@@ -229,7 +232,7 @@ func (r *restore) readIdentities(place setup.Place) (string, error) {
 		return ticket.Recipient().String(), nil
 	}
 	if len(r.identities) == 0 {
-		return "", failure.Advise(failure.Usagef("the backup is encrypted: name the file with its age identity with --identity"),
+		return "", failure.Advise(failure.New(failure.Usage, ErrNoIdentity),
 			"for a move, pass the same --dir as to reprosign restore --prepare")
 	}
 	return "", nil

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // locate returns the place of a whole machine, also for the directory of one of its further rebuilders.
@@ -28,13 +29,13 @@ func checkBlocked(in setup.Existing) error {
 	return cmp.Or(in.CheckBlocked(), config.CheckBlocked(in.Data.Coordinator))
 }
 
-// movedReason begins the reason why a machine that has moved is blocked.
-const movedReason = "this installation has moved"
-
-func hasMoved(in setup.Existing) bool {
-	err := checkBlocked(in)
-	return err != nil && strings.HasPrefix(err.Error(), movedReason)
+// movedReason says why a machine that has moved is blocked. Programs of all versions read the sentence
+// up to the ticket, as [reason.MoveTicket] does, so these words must stay.
+func movedReason(ticket string, place setup.Place) string {
+	return fmt.Sprintf("this installation has moved (ticket %s) and does not start again; if the move failed, run %s", ticket, inPlaceCommand(place))
 }
+
+func hasMoved(in setup.Existing) bool { return reason.MoveTicket(checkBlocked(in)) != "" }
 
 // checkStopped fails if this machine runs a coordinator, a signer, a rebuilder, or one of some
 // further processes. The locks on their data also show those that a person has started.

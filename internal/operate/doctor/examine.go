@@ -74,7 +74,7 @@ func examineOne(ctx context.Context, o Options) ([]health.Finding, error) {
 		return nil, err
 	}
 	if len(in.parts) == 0 {
-		return nil, failure.Usagef("%s contains no installation: it has no configuration file such as coordinator.toml or rebuilder.toml", o.Dir)
+		return nil, failure.Usagef("%s contains %w: it has no configuration file such as coordinator.toml or rebuilder.toml", o.Dir, setup.ErrNoInstallation)
 	}
 	return in.examine(ctx, o), nil
 }

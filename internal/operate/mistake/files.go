@@ -11,9 +11,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/operate/admin"
+	"github.com/reprosign/reprosign/internal/operate/backup"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // textArgument describes the first argument of a command, which is a text if it is a file.
@@ -65,7 +72,7 @@ func (c Command) explainTextArgument(err error) error {
 	}
 	file := c.Args[0]
 	otherText := want == policyArgument && strings.HasSuffix(file, ".toml") ||
-		want == evidenceArgument && says(err, "parsing evidence bundle") && !strings.HasSuffix(file, evidenceEnding)
+		want == evidenceArgument && errors.Is(err, verify.ErrNotBundle) && !strings.HasSuffix(file, evidenceEnding)
 	if !isDir(file) && !otherText {
 		return nil
 	}
@@ -96,12 +103,12 @@ func (c Command) explainKey(err error) error {
 	switch {
 	case c.Key == "":
 		return nil
-	case says(err, c.Key+" has mode") && startsWith(c.Key, "-----BEGIN PGP PUBLIC KEY"):
+	case errors.Is(err, config.ErrExposed) && startsWith(c.Key, "-----BEGIN PGP PUBLIC KEY"):
 		err = replace(err, "%s is an OpenPGP certificate, not your key", c.Key)
 		return failure.Advise(err, "pass --key with the .pem file that reprosign init, join or keygen created for you")
-	case says(err, "opening release request: signature does not verify"):
+	case reason.OfError(err) == bus.CodeWrongKey:
 		return failure.Advise(err, "%s is not this publisher's key in the policy; pass --key with the file private/publisher/publisher.pem of your installation", c.Key)
-	case says(err, "belongs to no admin"):
+	case errors.Is(err, admin.ErrNotAdmin):
 		return failure.Advise(err, "pass --key with an admin's key; reprosign init puts the first one into private/admin")
 	}
 	return nil
@@ -109,7 +116,7 @@ func (c Command) explainKey(err error) error {
 
 // explainSubmit recognizes the directory of a source package in place of its .dsc.
 func (c Command) explainSubmit(err error) error {
-	if c.Path != "reprosign submit" || len(c.Args) == 0 || !says(err, "is a directory, but") {
+	if c.Path != "reprosign submit" || len(c.Args) == 0 || !errors.Is(err, publisher.ErrOtherDirectory) {
 		return nil
 	}
 	sources, _ := filepath.Glob(filepath.Join(c.Args[0], "*.dsc")) // a name that is no pattern matches nothing
@@ -121,17 +128,14 @@ func (c Command) explainSubmit(err error) error {
 
 // explainPublish recognizes what is given in place of a package.
 func (c Command) explainPublish(err error) error {
-	if c.Path != "reprosign publish" || len(c.Args) == 0 {
+	given, ok := errors.AsType[*publisher.NotPackageError](err)
+	switch {
+	case !ok || !slices.Contains(c.Args, given.File): // a file that is to be removed need not exist
 		return nil
-	}
-	for _, file := range c.Args[1:] {
-		switch {
-		case !strings.HasPrefix(err.Error(), file+" is not a package"):
-		case isDir(file):
-			return failure.Advise(err, "name the packages in this directory, for example %s/*.deb", words.Shell(filepath.Clean(file)))
-		case !osfile.NameExists(file):
-			return failure.Advise(err, "no file has the name %s; check the name and the current directory", file)
-		}
+	case isDir(given.File):
+		return failure.Advise(err, "name the packages in this directory, for example %s/*.deb", words.Shell(filepath.Clean(given.File)))
+	case !osfile.NameExists(given.File):
+		return failure.Advise(err, "no file has the name %s; check the name and the current directory", given.File)
 	}
 	return nil
 }
@@ -141,10 +145,10 @@ func (c Command) explainVerify(err error) error {
 	switch {
 	case c.Path != "reprosign verify":
 		return nil
-	case len(c.Args) == 1 && isDir(c.Args[0]) && says(err, "name a file and its evidence"):
+	case len(c.Args) == 1 && isDir(c.Args[0]) && errors.Is(err, verify.ErrNoEvidence):
 		err = replace(err, "%s is a directory", c.Args[0])
 		return failure.Advise(err, "to verify all its files, run: reprosign verify --dir %s", words.Shell(c.Args[0]))
-	case len(c.Args) == 2 && strings.HasSuffix(c.Args[0], evidenceEnding) && says(err, "not an evidence bundle"):
+	case len(c.Args) == 2 && strings.HasSuffix(c.Args[0], evidenceEnding) && errors.Is(err, verify.ErrNotBundle):
 		err = replace(err, "nothing was verified: the file comes first, and then its evidence")
 		return failure.Advise(err, "run: reprosign verify %s %s", words.Shell(c.Args[1]), words.Shell(c.Args[0]))
 	}
@@ -153,7 +157,7 @@ func (c Command) explainVerify(err error) error {
 
 // explainRestore recognizes a file that is no backup, before its user looks for a key to it.
 func (c Command) explainRestore(err error) error {
-	if c.Path != "reprosign restore" || len(c.Args) == 0 || !says(err, "the backup is encrypted") {
+	if c.Path != "reprosign restore" || len(c.Args) == 0 || !errors.Is(err, backup.ErrNoIdentity) {
 		return nil
 	}
 	file := c.Args[0]

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -72,12 +73,12 @@ func StoppedInstallation(configFile string) string {
 // explainConfig recognizes an installation's directory, or the settings of one of its processes,
 // in place of its config.toml.
 func (c Command) explainConfig(err error) error {
-	if c.Config == "" || !says(err, "reading the configuration") {
+	if c.Config == "" || !errors.Is(err, config.ErrFile) {
 		return nil
 	}
 	dir := c.Config
 	if !isDir(dir) {
-		if !says(err, "no such setting") || setup.DirOfSettings(c.Config) == "" {
+		if !errors.Is(err, config.ErrNoSuchSetting) || setup.DirOfSettings(c.Config) == "" {
 			return nil
 		}
 		dir = filepath.Dir(dir)
@@ -94,7 +95,7 @@ func (c Command) explainDirectory(err error) error {
 	if c.Path != "reprosign run" && c.Path != "reprosign doctor" {
 		return nil
 	}
-	if !says(err, "contains no installation") && !says(err, "not a directory") {
+	if !errors.Is(err, setup.ErrNoInstallation) && !errors.Is(err, syscall.ENOTDIR) {
 		return nil
 	}
 	given := c.Flags["dir"]

@@ -1,19 +1,20 @@
 // Package mistake turns the ordinary mistakes of a command line into messages that name the cause
 // and the next step. It decides nothing: a command that works is not affected.
-//
-// Some causes are recognized by an error's text, because the error may come from a coordinator.
 package mistake
 
 import (
 	"cmp"
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // Command is what a person typed.
@@ -44,9 +45,6 @@ func (c Command) Explain(err error) error {
 	return err
 }
 
-// says reports whether an error contains a text.
-func says(err error, text string) bool { return strings.Contains(err.Error(), text) }
-
 // replace returns another error with the status of an error whose text would mislead.
 func replace(err error, format string, args ...any) error {
 	return failure.Newf(failure.StatusOf(err), format, args...)
@@ -55,8 +53,8 @@ func replace(err error, format string, args ...any) error {
 // explainSuite names the suites if --suite is unknown or missing.
 func (c Command) explainSuite(err error) error {
 	suite := c.Flags["suite"]
-	unknown := says(err, fmt.Sprintf("suite %q: %v", suite, policy.ErrUnknown))
-	if !unknown && !strings.HasPrefix(err.Error(), "--suite is required") {
+	unknown := suite != "" && reason.OfError(err) == bus.CodeUnknownSuite
+	if !unknown && !errors.Is(err, publisher.ErrNoSuite) {
 		return nil
 	}
 	serial, suites := c.Suites()
@@ -68,7 +66,7 @@ func (c Command) explainSuite(err error) error {
 
 // explainArchitecture names the architectures if no rebuilder has the value of --arch.
 func (c Command) explainArchitecture(err error) error {
-	if !says(err, fmt.Sprintf("for architecture %q", c.Flags["arch"])) {
+	if c.Flags["arch"] == "" || reason.OfError(err) != bus.CodeTooFewOperators {
 		return nil
 	}
 	p := c.policy()

@@ -1,13 +1,13 @@
 package mistake_test
 
 import (
-	"errors"
 	"io/fs"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/mistake"
 )
 
@@ -20,8 +20,8 @@ func TestAMistakeGetsANextStepAndKeepsItsStatus(t *testing.T) {
 		Downloaded: &policy.Policy{Serial: 1, Rebuilders: []policy.Rebuilder{{Architectures: []string{"arm64", "amd64"}}}},
 	}
 	for want, cause := range map[string]error{
-		"pass --arch as policy 1 spells it: amd64, arm64": errors.New(`0 operators rebuild suite "stable" for architecture "x86_64", 1 needed to agree`),
-		"admin.pem is not this publisher's key":           errors.New(`opening release request: signature does not verify under the key of "publisher"`),
+		"pass --arch as policy 1 spells it: amd64, arm64": &bus.Error{Message: "any words", Code: bus.CodeTooFewOperators},
+		"admin.pem is not this publisher's key":           &bus.Error{Message: "any words", Code: bus.CodeWrongKey},
 		"namei -l private/nats.seed":                      &fs.PathError{Op: "open", Path: "private/nats.seed", Err: fs.ErrPermission},
 	} {
 		err := c.Explain(failure.New(failure.Denied, cause))

@@ -110,7 +110,7 @@ func openMove(dir string) (m *move, err error) {
 		m.Answers, err = readAnswers(m.Place)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, failure.Advise(failure.Usagef("%s contains no installation of reprosign init", m.Public("")),
+		return nil, failure.Advise(failure.Usagef("%s contains %w of reprosign init", m.Public(""), ErrNoInstallation),
 			"name its directory with --dir; an operator who joined runs reprosign join with a new invitation instead")
 	}
 	if err != nil {

@@ -91,12 +91,15 @@ func (in Installation) HSMUser() string { return in.HSMNamespace() + "~signer" }
 // HSMNamespace returns the namespace of the signing keys.
 func (in Installation) HSMNamespace() string { return in.Operator() }
 
+// ErrNoInstallation says that a directory contains no installation.
+var ErrNoInstallation = errors.New("no installation")
+
 // ReadProcesses reads what belongs to the installation in a directory.
 func ReadProcesses(dir string) ([]Process, error) {
 	file := filepath.Join(dir, ProcessesFile)
 	data, err := os.ReadFile(file)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%s contains no installation: %s is missing; reprosign init --dir %s creates one", dir, ProcessesFile, dir)
+		return nil, fmt.Errorf("%s contains %w: %s is missing; reprosign init --dir %s creates one", dir, ErrNoInstallation, ProcessesFile, dir)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the installation: %w", err)

@@ -86,7 +86,7 @@ func ReadExisting(p Place) (Existing, error) {
 		}
 	}
 	if len(texts) == 0 {
-		return Existing{}, failure.Advise(failure.Usagef("%s contains no installation of reprosign", p.Public("")), "name its directory with --dir")
+		return Existing{}, failure.Advise(failure.Usagef("%s contains %w of reprosign", p.Public(""), ErrNoInstallation), "name its directory with --dir")
 	}
 	return describe(p, texts)
 }

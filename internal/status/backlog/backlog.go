@@ -28,7 +28,8 @@ const (
 	mostPerSlot  = 4
 )
 
-// PausedReason is the reason of a queued request that a restore has paused.
+// PausedReason is the reason of a queued request that a restore has paused. Released programs
+// compare the whole sentence, so it must stay as it is.
 const PausedReason = "after the restore it waits until an admin runs reprosign restore --resume on the coordinator"
 
 // Lane holds the requests of one publisher for one suite and architecture.
@@ -285,6 +286,14 @@ func (r Request) Reason() string {
 	}
 	return fmt.Sprintf("position %d of %d in the queue for %s; it is opened when the rebuilders and the publisher's quota have room",
 		r.Position, r.Length, r.Architecture)
+}
+
+// Code is the code of [Request.Reason]. It is zero unless the request is paused.
+func (r Request) Code() policy.ReasonCode {
+	if r.State() == bus.StateQueued && r.Paused {
+		return policy.ReasonCode{Kind: policy.ReasonPaused}
+	}
+	return policy.ReasonCode{}
 }
 
 // Filter selects requests that have no release. Empty fields select all.

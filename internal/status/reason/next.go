@@ -26,16 +26,16 @@ type Ended struct {
 // NextStep says what helps. It names reprosign retry only where the same request can end
 // differently. Commands are between backquotes, and there is no final period.
 func (e Ended) NextStep() string {
-	code := ofRelease(e.Reason, e.Code)
+	code := OfRelease(e.Reason, e.Code)
 	found := cmp.Or(e.Differences, &bus.Differences{})
 	switch {
 	case code.Kind == policy.ReasonNotAdmitted, code.Abandoned:
 		return "change the request, or have the admins change the policy, as the reason says; then submit it again"
 	case code.Kind == policy.ReasonSignerRefuses:
 		return "do what the reason says; if the source stays the same, then submit it with `--again`, or use " + e.retry()
-	case code.Kind == policy.ReasonFileBlocked && strings.Contains(e.Reason, " was withdrawn by "):
+	case code.WithdrawnFile != "":
 		return "build another file; or have the admins run `reprosign withdraw lift` with that file, and then submit it with `--again`"
-	case code.Kind == policy.ReasonSuiteRefuses && strings.Contains(e.Reason, "every built file must be claimed"):
+	case code.Unclaimed:
 		return "submit it again, and pass all files of your own build to `--claim`, including the files that the reason names"
 	case code.Kind == policy.ReasonSuiteRefuses, code.Kind == policy.ReasonFileBlocked:
 		return "these files cannot be signed in this suite; change what the reason names, and submit that"
@@ -65,7 +65,7 @@ func (e Ended) NextStep() string {
 
 // BuildFailed reports whether the release ended because its build failed, and nobody could build it.
 func (e Ended) BuildFailed() bool {
-	code := ofRelease(e.Reason, e.Code)
+	code := OfRelease(e.Reason, e.Code)
 	return code.Kind == policy.ReasonOutOfReach && code.Failure == attest.BuildFailed &&
 		(e.Differences == nil || !slices.ContainsFunc(e.Differences.Builds, built))
 }

@@ -1,10 +1,9 @@
 package reason
 
-// Released versions send and store sentences without codes. This file recognises those sentences,
-// so its words stay as they are when a message is reworded.
+// Released versions send and store sentences without codes. Only this file recognises those
+// sentences, so its words stay as they are when a message is reworded. prose_test.go has the sentences.
 
 import (
-	"errors"
 	"regexp"
 	"strings"
 
@@ -14,18 +13,27 @@ import (
 	"github.com/reprosign/reprosign/internal/format/diffoscope"
 )
 
-// OfError returns the code of a refusal, which must not be nil.
-func OfError(err error) bus.Code {
-	if e, ok := errors.AsType[*bus.Error](err); ok && e.Code != "" {
-		return e.Code
-	}
-	switch text := err.Error(); {
+// tooFewOperators matches the refusal of an architecture, and unknownSuite the refusal of a suite.
+var (
+	tooFewOperators = regexp.MustCompile(` suite "[^"]*" for architecture "[^"]*", \d+ needed to agree`)
+	unknownSuite    = regexp.MustCompile(`(^| )suite "[^"]*": not in the policy`)
+)
+
+// parseRefusal returns the code that a peer did not send with its refusal.
+func parseRefusal(text string) bus.Code {
+	switch {
 	case strings.HasSuffix(text, "write the index again, with a later Date"):
 		return bus.CodeLaterDate
 	case strings.Contains(text, "policy is not in force"), strings.Contains(text, "contradicting policies"):
 		return bus.CodeNoPolicy
 	case strings.HasPrefix(text, "expired"):
 		return bus.CodeExpired
+	case unknownSuite.MatchString(text):
+		return bus.CodeUnknownSuite
+	case tooFewOperators.MatchString(text):
+		return bus.CodeTooFewOperators
+	case strings.Contains(text, "opening release request: signature does not verify"):
+		return bus.CodeWrongKey
 	}
 	return bus.CodeOther
 }
@@ -77,6 +85,7 @@ var (
 		"the deadline of ":                       policy.ReasonDeadline,
 		"at most ":                               policy.ReasonOutOfReach,
 		"in this attempt ":                       policy.ReasonAttemptFailed,
+		"after the restore it waits until ":      policy.ReasonPaused,
 	}
 	outcomes = map[string]attest.Outcome{"failed to build": attest.BuildFailed, "timed out": attest.TimedOut, "could not build": attest.InfraError}
 
@@ -88,11 +97,8 @@ var (
 	agree = regexp.MustCompile(`^\d+ of \d+ operators? agrees?(?:$|;|, but)`)
 )
 
-// ofRelease returns the code of a release's reason.
-func ofRelease(text string, code policy.ReasonCode) policy.ReasonCode {
-	if code.Kind != "" {
-		return code
-	}
+// parseReason fills in the code of a release's reason that came without a kind.
+func parseReason(text string, code policy.ReasonCode) policy.ReasonCode {
 	for words, kind := range beginnings {
 		if strings.HasPrefix(text, words) {
 			code.Kind = kind
@@ -118,8 +124,59 @@ func ofRelease(text string, code policy.ReasonCode) policy.ReasonCode {
 	return code
 }
 
+// withdrawnFile matches the reason of a release that has built a withdrawn file.
+var withdrawnFile = regexp.MustCompile(`^agreed, but the file (\S+) was withdrawn by `)
+
+// parseWithdrawnFile returns the name of the withdrawn file that a reason names, or "".
+func parseWithdrawnFile(text string) string {
+	m := withdrawnFile.FindStringSubmatch(text)
+	if m == nil {
+		return ""
+	}
+	return m[1]
+}
+
+// saysUnclaimed reports whether a reason says that the publisher's claim lacks built files.
+func saysUnclaimed(text string) bool {
+	return strings.Contains(text, "every built file must be claimed")
+}
+
+// NamesDeadline reports whether a release's reason says until when the release waits, so that a
+// command need not repeat it.
+func NamesDeadline(text string) bool { return strings.Contains(text, " until ") }
+
 // isGone reports whether every server said that it does not have the file. These words are from a
 // signed report, which has no code for them in any version.
 func isGone(download string) bool {
 	return strings.HasSuffix(download, ": HTTP status 404") || strings.HasSuffix(download, ": HTTP status 410")
+}
+
+// UndecidedPackage returns the package's path from a line of a signer's verdict on an index, if the line
+// says that no decision names the package. The lines of a verdict have no codes in any version.
+func UndecidedPackage(line string) (path string, ok bool) {
+	path, _, ok = strings.Cut(line, ": no decision in the log names it")
+	return path, ok
+}
+
+// PackageWithOtherRelations is [UndecidedPackage] for a line that says that the index and the package
+// have different relations. It also returns what follows these words in the line.
+func PackageWithOtherRelations(line string) (path, rest string, ok bool) {
+	return strings.Cut(line, ": its relations in the index differ from those in the package")
+}
+
+// moved matches the beginning of the file that blocks an installation after its move. The file holds
+// only a sentence in all versions.
+var moved = regexp.MustCompile(`^this installation has moved \(ticket ([^)]*)\)`)
+
+// MoveTicket returns the ticket of a move, if that move is the reason why an installation is blocked.
+// It returns "" for any other error, and for nil.
+func MoveTicket(blocked error) string {
+	if blocked == nil {
+		return ""
+	}
+	m := moved.FindStringSubmatch(blocked.Error())
+	if m == nil {
+		return ""
+	}
+	return m[1]
 }

@@ -18,7 +18,7 @@ const MaxShort = 60
 
 // Short returns what matters most of a reason, as one line of at most [MaxShort] characters.
 func Short(text string, code policy.ReasonCode) string {
-	return cut(essence(text, ofRelease(text, code)), MaxShort)
+	return cut(essence(text, OfRelease(text, code)), MaxShort)
 }
 
 // cut returns at most n characters of a text. The last one is an ellipsis if some are missing.

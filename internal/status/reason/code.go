@@ -1,0 +1,45 @@
+package reason
+
+import (
+	"errors"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// OfError returns the code of a refusal, whether a peer has sent the refusal or it arose in this process.
+func OfError(err error) bus.Code {
+	answer, isAnswer := errors.AsType[*bus.Error](err)
+	switch {
+	case isAnswer && answer.Code != "":
+		return answer.Code
+	case errors.Is(err, indexformat.ErrLaterDate): // first, because it can wrap policy.ErrNotInForce
+		return bus.CodeLaterDate
+	case errors.Is(err, policy.ErrNotInForce):
+		return bus.CodeNoPolicy
+	case errors.Is(err, policy.ErrUnknownSuite):
+		return bus.CodeUnknownSuite
+	case errors.Is(err, policy.ErrTooFewOperators):
+		return bus.CodeTooFewOperators
+	case isAnswer:
+		return parseRefusal(err.Error())
+	}
+	return bus.CodeOther
+}
+
+// OfRelease returns the code of a release's reason. If an earlier version has sent or stored the
+// reason, the sentence supplies what the code lacks.
+func OfRelease(text string, code policy.ReasonCode) policy.ReasonCode {
+	if code.Kind == "" {
+		code = parseReason(text, code)
+	}
+	// The first versions that had codes did not have these two members.
+	if code.Kind == policy.ReasonFileBlocked && code.WithdrawnFile == "" {
+		code.WithdrawnFile = parseWithdrawnFile(text)
+	}
+	if code.Kind == policy.ReasonSuiteRefuses && !code.Unclaimed {
+		code.Unclaimed = saysUnclaimed(text)
+	}
+	return code
+}
