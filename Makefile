@@ -96,6 +96,8 @@ test-e2e: ## Test crashes, replicas, restores, the first guide and upgrades; RAC
 test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME
 	@.ci/setup long
 	@$(TEST) -timeout 4h -tags e2e,long -run '^TestLong' $$(.ci/packages TestLong)
+	@# With the tag long, these tests upgrade from every released version, not only from the oldest and the newest.
+	@$(TEST) -timeout 4h -tags e2e,long -run '^TestE2E' ./internal/test/upgrade
 	@GO="$(GO)" .ci/fuzz $(FUZZTIME)
 
 .PHONY: test-image

@@ -20,9 +20,6 @@ func TestE2EEveryCommandAndFlagOfAReleasedVersionIsAccepted(t *testing.T) {
 	for _, then := range allReleased(t) {
 		lines = slices.AppendSeq(lines, strings.Lines(string(then.read(t, "cli.txt"))))
 	}
-	if len(lines) == 0 {
-		t.Fatal("no released version")
-	}
 	slices.Sort(lines)
 	for _, line := range slices.Compact(lines) {
 		command, flag, _ := strings.Cut(strings.TrimSpace(line), " --")

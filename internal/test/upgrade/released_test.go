@@ -2,22 +2,40 @@
 package upgrade_test
 
 import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
+func TestReleasedVersionsAreSortedFromTheOldestToTheNewest(t *testing.T) {
+	t.Parallel()
+	var names []string
+	for _, then := range allReleased(t) {
+		names = append(names, filepath.Base(then.dir))
+	}
+	// The names of the third and the fourth version sort the other way round.
+	want := []string{"39ce7ac", "871aa3f", "c581744a", "c276df5c"}
+	if !slices.Equal(names[:len(want)], want) {
+		t.Errorf("the versions are %q, want %q first", names, want)
+	}
+}
+
 // released is what an installation of a released version stored: a directory
 // below testdata/released, whose README explains the files.
 type released struct {
-	dir      string
-	releases []storedRelease
+	dir       string
+	committed time.Time
+	releases  []storedRelease
 }
 
 // storedRelease is a line of releases.txt.
@@ -27,22 +45,22 @@ type storedRelease struct {
 	votes                  []string // as they are shown, by the rebuilder's name
 }
 
-// eachReleased runs a test on what each released version stored, in parallel.
+// eachReleased runs a test on what each released version of this tier stored, in parallel.
 func eachReleased(t *testing.T, test func(t *testing.T, then released)) {
 	t.Helper()
-	runOn(t, allReleased(t), test)
+	runOn(t, releasedOfTier(t), test)
 }
 
 // eachLaterReleased is [eachReleased] without the first version.
 func eachLaterReleased(t *testing.T, test func(t *testing.T, then released)) {
 	t.Helper()
-	runOn(t, slices.DeleteFunc(allReleased(t), released.first), test)
+	runOn(t, slices.DeleteFunc(releasedOfTier(t), released.first), test)
 }
 
 // eachWithSuites runs a test on the directory suites of the versions that have one.
 func eachWithSuites(t *testing.T, test func(t *testing.T, then released)) {
 	t.Helper()
-	runOn(t, slices.DeleteFunc(allReleased(t), released.early), func(t *testing.T, then released) {
+	runOn(t, slices.DeleteFunc(releasedOfTier(t), released.early), func(t *testing.T, then released) {
 		test(t, then.part("suites"))
 	})
 }
@@ -50,7 +68,7 @@ func eachWithSuites(t *testing.T, test func(t *testing.T, then released)) {
 // eachWithMachines runs a test on the directory machines of the versions that have one.
 func eachWithMachines(t *testing.T, test func(t *testing.T, then released)) {
 	t.Helper()
-	runOn(t, slices.DeleteFunc(allReleased(t), released.beforeMachines), func(t *testing.T, then released) {
+	runOn(t, slices.DeleteFunc(releasedOfTier(t), released.beforeMachines), func(t *testing.T, then released) {
 		test(t, then.part("machines"))
 	})
 }
@@ -83,12 +101,25 @@ func runOn(t *testing.T, versions []released, test func(t *testing.T, then relea
 	}
 }
 
+// releasedOfTier returns the versions that the running tier tests. Starting an installation is
+// slow, so make test-e2e takes the same time however many versions there are.
+func releasedOfTier(t *testing.T) []released {
+	t.Helper()
+	all := allReleased(t)
+	if onlyOldestAndNewest {
+		return []released{all[0], all[len(all)-1]}
+	}
+	return all
+}
+
+// allReleased returns all released versions, the oldest first.
 func allReleased(t *testing.T) (all []released) {
 	t.Helper()
 	lists, err := filepath.Glob("../testdata/released/*/releases.txt")
 	testkit.Check(t, err)
 	for _, list := range lists {
 		then := released{dir: filepath.Dir(list)}
+		then.committed = commitTime(t, then.read(t, "source.tar.gz"))
 		for line := range strings.Lines(string(then.read(t, "releases.txt"))) {
 			words := strings.Fields(line)
 			id, err := attest.ParseDigest(words[0])
@@ -97,7 +128,26 @@ func allReleased(t *testing.T) (all []released) {
 		}
 		all = append(all, then)
 	}
+	if len(all) == 0 {
+		t.Fatal("no released version")
+	}
+	slices.SortFunc(all, func(a, b released) int { return a.committed.Compare(b.committed) })
 	return all
+}
+
+// commitTime returns the time of the commit that git archive has packed. Git gives that time to every file.
+func commitTime(t *testing.T, archive []byte) time.Time {
+	t.Helper()
+	unzipped, err := gzip.NewReader(bytes.NewReader(archive))
+	testkit.Check(t, err)
+	files := tar.NewReader(unzipped)
+	for {
+		header, err := files.Next()
+		testkit.Check(t, err)
+		if header.Typeflag == tar.TypeReg {
+			return header.ModTime
+		}
+	}
 }
 
 func (r released) read(t *testing.T, name string) []byte {
