@@ -27,6 +27,10 @@ func TestE2ETheDashboardAnswersAsThatOfAReleasedVersion(t *testing.T) {
 		t.Parallel()
 		eachWithSuites(t, wantAnswers)
 	})
+	t.Run("queue", func(t *testing.T) {
+		t.Parallel()
+		eachWithQueue(t, wantAnswers)
+	})
 }
 
 // wantAnswers compares today's dashboard with http.txtar.

@@ -46,11 +46,17 @@ func TestIndexEvidenceOfAReleasedVersionVerifies(t *testing.T) {
 // indexReport verifies an index of the installation in dir with the evidence beside it.
 func indexReport(t *testing.T, dir, index string) *evidence.IndexReport {
 	t.Helper()
+	return verifyIndex(t, dir, index, trustOf(t, dir, "policy.json"))
+}
+
+// verifyIndex verifies an index below dir with the evidence beside it.
+func verifyIndex(t *testing.T, dir, index string, trust evidence.Trust) *evidence.IndexReport {
+	t.Helper()
 	bundle, err := evidence.ParseIndex(contentOf(t, dir, index+".evidence.json"))
 	if err != nil {
 		t.Fatalf("%s: %v", index, err)
 	}
-	report, err := evidence.VerifyIndex(bundle, trustOf(t, dir, "policy.json"))
+	report, err := evidence.VerifyIndex(bundle, trust)
 	if err != nil {
 		t.Fatalf("%s: %v", index, err)
 	}

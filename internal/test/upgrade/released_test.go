@@ -73,8 +73,20 @@ func eachWithMachines(t *testing.T, test func(t *testing.T, then released)) {
 	})
 }
 
+// eachWithQueue runs a test on the directory queue of the versions that have one.
+func eachWithQueue(t *testing.T, test func(t *testing.T, then released)) {
+	t.Helper()
+	runOn(t, slices.DeleteFunc(releasedOfTier(t), released.beforeQueue), func(t *testing.T, then released) {
+		test(t, then.part("queue"))
+	})
+}
+
 // part returns a further installation of the version.
 func (r released) part(name string) released { return released{dir: filepath.Join(r.dir, name)} }
+
+// beforeQueue reports whether this is one of the first four versions. They had no queue, no
+// exemptions by name, no confirmed builds and no signed backups.
+func (r released) beforeQueue() bool { return r.beforeMachines() || filepath.Base(r.dir) == "c276df5c" }
 
 // beforeMachines reports whether this is one of the first three versions. They had no signers
 // that join, no lock files, no evidence in repositories and no checks at install time.
