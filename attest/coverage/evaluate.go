@@ -83,7 +83,7 @@ func Judge(log History, q Question, now, before *Listing) Result {
 	for p, earlier := range now.pairs(q.MayStay) {
 		e.judge(p, earlier, downgrades[p])
 	}
-	e.leave(now)
+	e.recordDepartures(before, now)
 	return e.result
 }
 
@@ -109,6 +109,8 @@ type standing struct {
 	hint       string // ends a refusal
 }
 
+func (s standing) isCovered() bool { return s.why == "" }
+
 // judge counts or refuses a package. downgrade says why its version may not be listed, "" if
 // it may. earlier is the same file in the last signed index, or nil.
 func (e *evaluation) judge(p, earlier *listed, downgrade string) {
@@ -133,13 +135,8 @@ func (e *evaluation) judge(p, earlier *listed, downgrade string) {
 		e.refuse(p, downgrade+orExempt)
 	case why == otherSHA512:
 		e.refuse(p, why)
-	case s.why == "":
-		r.Counts.Covered++
-		if s.uncompared {
-			if r.Counts.Uncompared++; len(r.Uncompared) < MaxProblems {
-				r.Uncompared = append(r.Uncompared, p.path)
-			}
-		}
+	case s.isCovered():
+		e.countCovered(p, s)
 	case x.lasts, byName.lasts:
 		r.Counts.Exempt++
 	case x.ended:
@@ -149,6 +146,18 @@ func (e *evaluation) judge(p, earlier *listed, downgrade string) {
 		e.applyRule(p, s)
 	default:
 		e.applyRule(p, s)
+	}
+}
+
+func (e *evaluation) countCovered(p *listed, s standing) {
+	r := &e.result
+	r.Counts.Covered++
+	if !s.uncompared {
+		return
+	}
+	r.Counts.Uncompared++
+	if len(r.Uncompared) < MaxProblems {
+		r.Uncompared = append(r.Uncompared, p.path)
 	}
 }
 
@@ -179,9 +188,17 @@ func (e *evaluation) returns(p *listed, kept, mustGo bool) bool {
 }
 
 func (e *evaluation) refuse(p *listed, why string) {
-	if e.result.Refused++; len(e.result.Problems) < MaxProblems {
-		e.result.Problems = append(e.result.Problems, Problem{p.path, why})
+	r := &e.result
+	r.Refused++
+	if len(r.Problems) < MaxProblems {
+		r.Problems = append(r.Problems, Problem{p.path, why})
 	}
+}
+
+// isDecidedIn reports whether a suite has decided a package's bytes under the package's file name.
+func (e *evaluation) isDecidedIn(suite string, p *listed) bool {
+	sha256, decided := e.log.DecidedFile(suite, p.file())
+	return decided && sha256 == p.sha256
 }
 
 const otherSHA512 = "its SHA512 in the index differs from the one in the decision"

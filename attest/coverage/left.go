@@ -6,43 +6,43 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// leave notes what is listed no more: a file is barred if another version is listed, and else
-// removed.
-func (e *evaluation) leave(now *Listing) {
-	r := &e.result
+// recordDepartures notes in the result which files have left the index. A file is barred if another
+// version of its package is listed. Otherwise it is removed.
+func (e *evaluation) recordDepartures(before, now *Listing) {
 	var gone []*listed
-	stays := map[attest.Key]bool{} // whether the packages of those files are still listed
-	for p, q := range e.before.pairs(now) {
-		if q == nil {
+	isListed := map[attest.Key]bool{} // by the keys of the packages of the files that are gone
+	for p, stays := range before.pairs(now) {
+		if stays == nil {
 			gone = append(gone, p)
-			stays[p.id] = false
-			stays[p.instead] = false
+			isListed[p.id] = false
+			isListed[p.instead] = false
 		}
 	}
 	for pkg := range now.keys {
-		if _, asked := stays[pkg]; asked {
-			stays[pkg] = true
+		if _, asked := isListed[pkg]; asked {
+			isListed[pkg] = true
 		}
 	}
-	replaced := func(r attest.Removed) bool { return stays[r.Package] }
+
+	r := &e.result
 	for _, p := range gone {
-		file, left := attest.KeyOf(p.sha256), p.removed()
-		switch {
-		case slices.ContainsFunc(left[:], replaced):
-			if !e.log.Barred(e.q.Previous, file) {
-				r.Barred = append(r.Barred, file)
-			}
-		case !e.wasRemoved(p):
-			r.Removed = append(r.Removed, left[:]...)
+		hasSuccessor := isListed[p.id] || isListed[p.instead]
+		if hasSuccessor && !e.wasReplaced(p) {
+			r.Barred = append(r.Barred, p.key())
+		}
+		if !hasSuccessor && !e.wasRemoved(p) {
+			r.Removed = append(r.Removed, p.asRemoved()...)
 		}
 	}
-	r.Barred = append(r.Barred, e.replacedLater(now)...)
+	r.Barred = append(r.Barred, e.findReplacedLater(now)...)
+
 	attest.SortRemoved(r.Removed)
 	attest.SortKeys(r.Barred)
-	r.Removed, r.Barred = slices.Compact(r.Removed), slices.Compact(r.Barred)
+	r.Removed = slices.Compact(r.Removed)
+	r.Barred = slices.Compact(r.Barred)
 }
 
-// keys yields those under which the listed packages replace others, some of them more than once.
+// keys yields the keys under which the listed packages replace other files, some of them more than once.
 func (l *Listing) keys(yield func(attest.Key) bool) {
 	for _, p := range l.packages {
 		if !yield(p.id) || !yield(p.beside) {
@@ -51,11 +51,11 @@ func (l *Listing) keys(yield func(attest.Key) bool) {
 	}
 }
 
-// replacedLater returns the files that were removed earlier and are not back, although their
-// package is among those that are listed now.
-func (e *evaluation) replacedLater(now *Listing) (files []attest.Key) {
+// findReplacedLater returns the files that were removed earlier and are not back, although their
+// package is listed again.
+func (e *evaluation) findReplacedLater(now *Listing) []attest.Key {
 	removed := map[attest.Removed]struct{}{}
-	done := map[attest.Key]bool{} // many entries can have one key
+	done := map[attest.Key]bool{} // Many entries can have one key.
 	for pkg := range now.keys {
 		if done[pkg] {
 			continue
@@ -65,27 +65,42 @@ func (e *evaluation) replacedLater(now *Listing) (files []attest.Key) {
 			removed[attest.Removed{Package: pkg, File: file}] = struct{}{}
 		}
 	}
+	if len(removed) == 0 {
+		return nil
+	}
 	for _, p := range now.packages {
-		for _, r := range p.removed() {
+		for _, r := range p.asRemoved() {
 			delete(removed, r)
 		}
 	}
+	var files []attest.Key
 	for r := range removed {
 		files = append(files, r.File)
 	}
 	return files
 }
 
-// wasRemoved reports whether the log has a file as one that left without a successor.
+// wasRemoved reports whether the log says that a file has left the index without a successor.
 func (e *evaluation) wasRemoved(p *listed) bool {
-	return slices.Contains(e.log.Removed(e.q.Previous, p.id), attest.KeyOf(p.sha256))
+	return slices.Contains(e.log.Removed(e.q.Previous, p.id), p.key())
 }
+
+// wasReplaced reports whether the log says that another version has ever replaced a file in the index.
+func (e *evaluation) wasReplaced(p *listed) bool { return e.log.Barred(e.q.Previous, p.key()) }
 
 // Omitted reports whether a logged decision fails to list a file that left its index. r is the
 // result for that index.
 func (r Result) Omitted(log History, decision attest.Digest) bool {
-	return slices.ContainsFunc(r.Barred, func(file attest.Key) bool { return !log.Barred(decision, file) }) ||
-		slices.ContainsFunc(r.Removed, func(left attest.Removed) bool {
-			return !log.Barred(decision, left.File) && !slices.Contains(log.Removed(decision, left.Package), left.File)
-		})
+	for _, file := range r.Barred {
+		if !log.Barred(decision, file) {
+			return true
+		}
+	}
+	for _, left := range r.Removed {
+		isRemoved := slices.Contains(log.Removed(decision, left.Package), left.File)
+		if !isRemoved && !log.Barred(decision, left.File) {
+			return true
+		}
+	}
+	return false
 }

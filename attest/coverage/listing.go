@@ -48,15 +48,16 @@ type listed struct {
 	sha256    attest.Digest
 	sha512    *attest.Digest512 // nil if the index names none
 	id        attest.Key        // of the package in its architecture, whatever its version
-	// A package for all architectures takes the place of one for a single architecture,
-	// and the other way round: what is listed under beside replaces what left under instead.
+	// A package for all architectures takes the place of a package for a single architecture, and
+	// the other way round. So a file that is listed under the key beside replaces the files that
+	// have left under the key instead.
 	beside, instead attest.Key
 	// otherName says that the file does not have the name that usually follows from its entry.
 	otherName bool
 }
 
-// packageKey is what an entry says of a package: name, architecture, version, source and its
-// version. One string takes much less memory than five. No entry has a NUL.
+// packageKey is what an entry says of a package: name, architecture, version, source and the source's
+// version. One string takes much less memory than five. NUL separates them, because no entry has a NUL.
 type packageKey string
 
 func callAs(name, architecture, version, source, sourceVersion string) packageKey {
@@ -99,10 +100,12 @@ func keysOf(name, architecture string) (id, beside, instead attest.Key) {
 // file returns the file's name without its path.
 func (p *listed) file() string { return path.Base(p.path) }
 
-// removed returns what the log remembers of the file when it leaves the index.
-func (p *listed) removed() [2]attest.Removed {
-	file := attest.KeyOf(p.sha256)
-	return [2]attest.Removed{{Package: p.id, File: file}, {Package: p.instead, File: file}}
+// key returns the key by which decisions about indexes name the file.
+func (p *listed) key() attest.Key { return attest.KeyOf(p.sha256) }
+
+// asRemoved returns what a decision records if the file leaves the index without a successor.
+func (p *listed) asRemoved() []attest.Removed {
+	return []attest.Removed{{Package: p.id, File: p.key()}, {Package: p.instead, File: p.key()}}
 }
 
 const otherName = "in the index it has another name, version or architecture than in its file name"
@@ -163,15 +166,10 @@ func (p *listed) isAs(q *listed) bool {
 // pairs yields each package together with the same file in another listing, or with nil.
 func (l *Listing) pairs(other *Listing) iter.Seq2[*listed, *listed] {
 	return func(yield func(p, q *listed) bool) {
-		// Two versions of an index have nearly the same order, which saves most lookups.
 		next := uint32(0)
 		for _, p := range l.packages {
-			at, found := next, int(next) < len(other.packages) && other.packages[next].sha256 == p.sha256
-			if !found {
-				at, found = other.files[p.sha256]
-			}
 			var q *listed
-			if found {
+			if at, found := other.find(p, next); found {
 				q = other.packages[at]
 				next = at + 1
 			}
@@ -180,6 +178,16 @@ func (l *Listing) pairs(other *Listing) iter.Seq2[*listed, *listed] {
 			}
 		}
 	}
+}
+
+// find returns the place of a file. It tries the expected place first, because two versions of an
+// index have nearly the same order. That saves most lookups.
+func (l *Listing) find(p *listed, expected uint32) (at uint32, found bool) {
+	if int(expected) < len(l.packages) && l.packages[expected].sha256 == p.sha256 {
+		return expected, true
+	}
+	at, found = l.files[p.sha256]
+	return at, found
 }
 
 func same[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }

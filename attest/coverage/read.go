@@ -82,7 +82,8 @@ func read(ctx context.Context, format policy.IndexFormat, known byText, parse fu
 // byText holds packages by the text of their entries.
 type byText map[repoindex.TextID]*listed
 
-// byText leaves out irregular entries, whose names it may have in another spelling.
+// byText returns the packages that a reader may recall. It leaves out irregular entries, because the
+// listing may have their names in another spelling than their text has.
 func (l *Listing) byText() byText {
 	known := make(byText, len(l.packages))
 	for _, p := range l.packages {

@@ -19,13 +19,15 @@ type policyHistory interface {
 // compareRelations completes the standing of a package in an index that compares relations.
 func (e *evaluation) compareRelations(p, earlier *listed, s standing) standing {
 	changed := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
-	if s.why != "" {
+	if !s.isCovered() {
 		if s.kept && changed {
-			s.kept, s.why = false, s.why+", and its relations differ from those in the last signed index"
+			s.kept = false
+			s.why += ", and its relations differ from those in the last signed index"
 		}
 		return s
 	}
-	switch voted, excused := e.votedRelations(p); {
+	voted, excused := e.findVotedRelations(p)
+	switch {
 	case voted == p.relations:
 		return s
 	case !voted.IsZero():
@@ -34,24 +36,26 @@ func (e *evaluation) compareRelations(p, earlier *listed, s standing) standing {
 		return standing{why: "its release has no vote on its relations, which the policy required", advice: howToVote(p), kept: s.kept && !changed}
 	case changed:
 		return standing{why: "its relations were not voted on, and differ from those in the last signed index", advice: "restore its entry, or " + howToVote(p)}
-	case earlier == nil && (e.wasRemoved(p) || e.log.Barred(e.q.Previous, attest.KeyOf(p.sha256))):
-		// Otherwise two indexes could change them: one without the file, and one with it.
+	case earlier == nil && (e.wasRemoved(p) || e.wasReplaced(p)):
+		// Otherwise a publisher could change the relations in two steps: remove the file, and list it again.
 		return standing{why: "its relations were not voted on, and the last signed index no longer has them", advice: howToVote(p)}
 	}
 	s.uncompared = true
 	return s
 }
 
-// votedRelations returns the digest of a file's relations from the first suite that has one, in any
-// release. If it is zero, excused says that the file was decided before a policy asked for them.
-func (e *evaluation) votedRelations(p *listed) (voted attest.Digest, excused bool) {
+// findVotedRelations returns the digest of a file's relations from the first suite that has a vote on
+// them, in any release. If the digest is zero, excused says that the file was decided before a policy
+// asked for its relations.
+func (e *evaluation) findVotedRelations(p *listed) (voted attest.Digest, excused bool) {
 	file := p.file()
 	for _, suite := range e.suites {
 		decidedRelations, hasVote := e.log.DecidedFile(suite, attest.DeriveRelations.NameFor(file))
-		if decidedRelations == p.relations { // the text has the file's digest, so this is the same file
+		// The text of the relations contains the file's digest, so equal texts are about the same file.
+		if decidedRelations == p.relations {
 			return decidedRelations, false
 		}
-		if sha256, decided := e.log.DecidedFile(suite, file); !decided || sha256 != p.sha256 {
+		if !e.isDecidedIn(suite, p) {
 			continue
 		}
 		if hasVote {
@@ -66,7 +70,8 @@ func (e *evaluation) votedRelations(p *listed) (voted attest.Digest, excused boo
 
 // howToVote says how a decided file gets voted relations.
 func howToVote(p *listed) string {
-	if _, ending, pacman := strings.Cut(p.file(), ".pkg.tar"); pacman && ending != ".zst" {
+	_, compression, isPacman := strings.Cut(p.file(), ".pkg.tar")
+	if isPacman && compression != ".zst" {
 		return "build it as .pkg.tar.zst, the only form from which rebuilders read them"
 	}
 	return "submit or import its source again, so that rebuilders vote on them"

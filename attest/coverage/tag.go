@@ -22,7 +22,7 @@ func (e *evaluation) contradiction(p *listed, suite string) string {
 	named := !p.otherName
 	built := version == "" || source == entry.Source && version == entry.SourceVersion
 	if log, ok := e.log.(tagHistory); ok && log.DecidedFromTag(suite, file) {
-		named = isNameOfTag(file, entry, named)
+		named = fitsNameFromTag(file, entry, named)
 		built = entry.IsOfSource(source) && (version == entry.SourceVersion || entry.IsOfVersion(version))
 	}
 	switch {
@@ -34,13 +34,15 @@ func (e *evaluation) contradiction(p *listed, suite string) string {
 	return ""
 }
 
-// isNameOfTag reports whether the name of a tag's file confirms its entry. usual says that it does so
-// in the usual form.
-func isNameOfTag(file string, entry tagpackage.Package, usual bool) bool {
-	if entry.Version != entry.SourceVersion {
-		// Otherwise hello_v1.2_amd64.deb could be listed as version v1.2, which is higher than any number.
-		return usual && strings.IndexAny(entry.Version[strings.Index(entry.Version, ":")+1:], "0123456789") == 0
+// fitsNameFromTag reports whether the name of a file that was built from a Git tag confirms its entry.
+// fitsUsualName says whether the name does so in the form that distributions use.
+func fitsNameFromTag(file string, entry tagpackage.Package, fitsUsualName bool) bool {
+	if entry.Version == entry.SourceVersion {
+		_, hasVersion := entry.FitsName(file)
+		return fitsUsualName || hasVersion
 	}
-	_, hasVersion := entry.FitsName(file)
-	return usual || hasVersion
+	// Otherwise hello_v1.2_amd64.deb could be listed as version v1.2, which is higher than any number.
+	afterEpoch := entry.Version[strings.Index(entry.Version, ":")+1:]
+	beginsWithDigit := strings.IndexAny(afterEpoch, "0123456789") == 0
+	return fitsUsualName && beginsWithDigit
 }
