@@ -1,6 +1,7 @@
 package translog
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -13,7 +14,15 @@ type Exemption struct {
 	attest.Period
 
 	Approval attest.Digest // of its statement
+	// StolenUntil is the latest end that a stolen key has given to an exemption of the same file or
+	// name. It is zero if no stolen key has signed one.
+	StolenUntil attest.Time
 }
+
+// RestsOnTheft reports whether nothing may remain of the exemption after its end. A stolen key has
+// exempted the same file or name, and since the theft was declared, the admins have at most signed an
+// earlier end. That is how they end an exemption, so it does not say that they want the files.
+func (e Exemption) RestsOnTheft() bool { return e.Until < e.StolenUntil }
 
 // Exemption returns the exemption of a file, given by its SHA-256, even if it has ended. It
 // returns false if no approval names the file.
@@ -35,6 +44,18 @@ func (f *Follower) Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended b
 func (f *Follower) NameExemption(suite, name string) (Exemption, bool) {
 	e, known := f.index.exemptNames[suitePackage{suite, name}]
 	return e, known
+}
+
+// NamedByStolenAdmins returns the keys of the files that were exempted or withdrawn with an admin's key
+// which the policy in force declares stolen. Either statement can have allowed a lower version.
+func (f *Follower) NamedByStolenAdmins() []attest.Key {
+	files := slices.Collect(maps.Keys(f.index.filesWithdrawnBy(f.isByStolenAdmin)))
+	for file, e := range f.index.exempt {
+		if !e.StolenUntil.IsZero() {
+			files = append(files, attest.KeyOf(file))
+		}
+	}
+	return files
 }
 
 // suitePackage is the name of a package in a suite.
@@ -71,8 +92,8 @@ func (x *index) learnExemption(e exemption) {
 	}
 }
 
-// reviewExemptions ends the exemptions that rest on keys which a new policy declares stolen. A
-// later approval can exempt their files and names again.
+// reviewExemptions ends the exemption of every file and name that was exempted with keys which a new
+// policy declares stolen. An approval that is logged afterwards can exempt them again.
 func (x *index) reviewExemptions(newest *policy.Version) {
 	x.exemptions = slices.DeleteFunc(x.exemptions, func(e exemption) bool {
 		if !e.lacksAdmins(newest) {
@@ -88,13 +109,14 @@ func (x *index) reviewExemptions(newest *policy.Version) {
 	})
 }
 
-// voidExemption ends the exemption of a file or name, if this approval has set it.
-func voidExemption[K comparable](exempt map[K]Exemption, key K, record *RecordFact) {
-	approval := record.Bodies[0]
-	if exempt[key].Approval == approval {
-		// The exemption loses its end but keeps its time, so that no older approval counts again.
-		exempt[key] = Exemption{attest.Period{At: record.At}, approval}
-	}
+// voidExemption ends the exemption of a file or name that is in a thief's approval. Honest admins may
+// have shortened or renewed it since. But they did not know of the theft then, so their approval ends too.
+func voidExemption[K comparable](exempt map[K]Exemption, key K, stolen *RecordFact) {
+	e := exempt[key]
+	// The exemption loses its end but keeps its time, so that no older approval counts again.
+	e.Until = 0
+	e.StolenUntil = max(e.StolenUntil, stolen.Until)
+	exempt[key] = e
 }
 
 // applyExemption gives each file and name of an approval its period.
@@ -117,6 +139,6 @@ func setExemption[K comparable](exempt map[K]Exemption, key K, record *RecordFac
 		counts = period.Until > e.Until
 	}
 	if counts {
-		exempt[key] = Exemption{period, record.Bodies[0]}
+		exempt[key] = Exemption{Period: period, Approval: record.Bodies[0], StolenUntil: e.StolenUntil}
 	}
 }

@@ -17,7 +17,7 @@ func Differ(a, b *Follower) string {
 		return d
 	}
 	sameKey := cmp.Comparer(func(k, l attest.VerifierKey) bool { return k.Fingerprint() == l.Fingerprint() })
-	return cmp.Diff(a.index, b.index, sameKey, cmp.AllowUnexported(losses{}, lostKey{}, lostWithdrawal{}, spellings{}),
+	return cmp.Diff(a.index, b.index, sameKey, cmp.AllowUnexported(losses{}, lostKey{}, lostWithdrawal{}, spellings{}, decidedPackages{}, entryPackage{}),
 		cmp.AllowUnexported(approvals{}, exemption{}, suitePackage{}, index{}, turn{}, entryRelease{}, owner{}, withdrawal{}, history{}, removal{}, indexed{}), same)
 }
 

@@ -24,7 +24,7 @@ type index struct {
 	sha512s  []bytesKey                  // the SHA-512 of the same files
 	byID     map[attest.Digest]uint32    // the place of each release in releases
 	names    map[string]map[string]owner // by suite and file name
-	packages map[attest.Key]uint32       // the word for the version of each decided package file
+	packages decidedPackages
 	// first has the release that first decided some bytes. more has the releases that decided the same
 	// bytes later.
 	first map[bytesKey]uint32
@@ -105,7 +105,7 @@ func newIndex() index {
 		wordOf:          map[string]uint32{},
 		byID:            map[attest.Digest]uint32{},
 		names:           map[string]map[string]owner{},
-		packages:        map[attest.Key]uint32{},
+		packages:        newDecidedPackages(),
 		first:           map[bytesKey]uint32{},
 		more:            map[bytesKey][]uint32{},
 		signatures:      map[signedKey]int64{},
@@ -343,7 +343,7 @@ func (x *index) learnDecision(at int64, fact *Fact) error {
 		if !taken || !x.decisionCounts(&x.releases[o.release]) {
 			x.names[suite][a.Name] = owner{uint32(len(x.files) - 1), r.source, i}
 		}
-		x.learnPackage(r, a)
+		x.learnPackage(r, a.Name, uint32(len(x.files)-1))
 		key := keyOfBytes(a.SHA512)
 		if _, before := x.first[key]; before {
 			x.more[key] = append(x.more[key], i)

@@ -182,7 +182,7 @@ func (x *index) learnIndexDecision(at int64, fact *Fact) error {
 	}
 	before := x.listed[d.Previous]
 	repeats := before != nil && len(d.Removed)+len(d.Barred) == 0 && d.Counts.Packages == before.decision.Counts.Packages
-	h.add(fact.Statement, d.Removed, d.Barred)
+	h.add(fact.Statement, d)
 	// The history now holds both lists, so the index does not keep them a second time.
 	d.Removed = nil
 	d.Barred = nil

@@ -1,12 +1,8 @@
 package translog
 
 import (
-	"regexp"
-
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
 // DecidedFile returns the SHA-256 that the log has decided for a file name in a suite, or
@@ -59,45 +55,4 @@ func (f *Follower) DecidedPolicy(suite, name string) *policy.Version {
 		return nil
 	}
 	return x.versions[x.releases[o.release].version]
-}
-
-// DecidedVersion returns the version of a decided package for apt or pacman, or "" if no decision
-// has such a file. It is the version in the file's name. The name of a Debian package has no epoch,
-// so the version gets the epoch of the package's release. If the name of a tag's package has
-// another form, DecidedVersion returns the tag's version.
-func (f *Follower) DecidedVersion(file attest.Key) string {
-	word, known := f.index.packages[file]
-	if !known {
-		return ""
-	}
-	return f.index.words[word]
-}
-
-// usualVersion matches a package's version, which begins with a digit. It does not match what the names
-// hello_v1.2_amd64.deb and hello-1.2-linux-amd64.pkg.tar.zst have in the place of a version.
-var usualVersion = regexp.MustCompile(`\A[0-9]([^-]*|.*-[0-9][^-]*)\z`)
-
-// learnPackage notes the version of an artifact, if it is a package that an index can list.
-func (x *index) learnPackage(r *entryRelease, a NamedBytes) {
-	name, ok := packaging.ParseFileName(a.Name)
-	fromTag := x.words[r.tag] != ""
-	if fromTag && (!ok || !usualVersion.MatchString(name.Version)) {
-		name.Version = tagpackage.FromTag(name.Kind, x.words[r.sourceVersion])
-		ok = true
-	}
-	if _, known := x.packages[attest.KeyOf(a.SHA256)]; known {
-		return
-	}
-	if !ok {
-		return
-	}
-	if name.Kind != packaging.Deb && name.Kind != packaging.Pacman {
-		return
-	}
-	// The file name of a Debian package leaves out the epoch, so the package gets its release's epoch.
-	epoch, _, _ := packaging.SplitVersion(x.words[r.sourceVersion])
-	if epoch != "" && name.Kind == packaging.Deb {
-		name.Version = epoch + ":" + name.Version
-	}
-	x.packages[attest.KeyOf(a.SHA256)] = x.intern(name.Version)
 }

@@ -13,8 +13,10 @@ import (
 type history struct {
 	newest    attest.Digest // statement of the newest decision
 	decisions int
+	times     []attest.Time // when each decision was made, the first at place 0
 	removed   map[attest.Key][]removal             // by package
 	barred    map[attest.Key][]int                 // by file, the decisions that barred it
+	left      map[attest.Key][]int                 // by file, the decisions that removed or barred it
 	signed    map[attest.IndexFile][]attest.Digest // the decisions that were signed
 }
 
@@ -25,17 +27,25 @@ type removal struct {
 }
 
 func newHistory() *history {
-	return &history{removed: map[attest.Key][]removal{}, barred: map[attest.Key][]int{}, signed: map[attest.IndexFile][]attest.Digest{}}
+	return &history{
+		removed: map[attest.Key][]removal{},
+		barred:  map[attest.Key][]int{},
+		left:    map[attest.Key][]int{},
+		signed:  map[attest.IndexFile][]attest.Digest{},
+	}
 }
 
 // add records the next decision, with the files that it removes and bars.
-func (h *history) add(statement attest.Digest, removed []attest.Removed, barred []attest.Key) {
+func (h *history) add(statement attest.Digest, d attest.IndexDecision) {
 	h.newest = statement
 	h.decisions++
-	for _, r := range removed {
+	h.times = append(h.times, d.Decided)
+	for _, r := range d.Removed {
+		h.left[r.File] = append(h.left[r.File], h.decisions)
 		h.removed[r.Package] = append(h.removed[r.Package], removal{r.File, h.decisions})
 	}
-	for _, file := range barred {
+	for _, file := range d.Barred {
+		h.left[file] = append(h.left[file], h.decisions)
 		h.barred[file] = append(h.barred[file], h.decisions)
 	}
 }
@@ -65,6 +75,36 @@ func (f *Follower) Removed(decision attest.Digest, pkg attest.Key) []attest.Key 
 		return nil
 	}
 	return d.history.removedAfter(d.number, pkg)
+}
+
+// EverRemoved is [Follower.Removed], but also returns the files that were barred after their removal.
+func (f *Follower) EverRemoved(decision attest.Digest, pkg attest.Key) []attest.Key {
+	d := f.index.listed[decision]
+	if d == nil {
+		return nil
+	}
+	var files []attest.Key
+	for _, r := range d.history.removed[pkg] {
+		if r.decision <= d.number {
+			files = append(files, r.file)
+		}
+	}
+	return files
+}
+
+// LeftAt returns the time of the last decision that lists a file as removed or barred, up to and
+// including a decision about the index. It is zero if the file has never left the index.
+func (f *Follower) LeftAt(decision attest.Digest, file attest.Key) attest.Time {
+	d := f.index.listed[decision]
+	if d == nil {
+		return 0
+	}
+	for _, number := range slices.Backward(d.history.left[file]) {
+		if number <= d.number {
+			return d.history.times[number-1]
+		}
+	}
+	return 0
 }
 
 // Barred reports whether a decision about an index, or one before it, says that another version
@@ -117,9 +157,9 @@ func (f *Follower) Left(suite, index string) (removed map[attest.Removed]struct{
 	return removed, barred
 }
 
-// SignedIndex reports whether exactly this file was signed before for an index of a suite. The decision
-// with the digest but does not count.
-func (f *Follower) SignedIndex(suite, index string, file attest.IndexFile, but attest.Digest) bool {
+// SignedIndex reports whether exactly this file was signed before for an index of a suite. It ignores a
+// signature on the decision with the digest except.
+func (f *Follower) SignedIndex(suite, index string, file attest.IndexFile, except attest.Digest) bool {
 	h := f.index.indexes[indexName{suite, index}]
-	return h != nil && slices.ContainsFunc(h.signed[file], func(d attest.Digest) bool { return d != but })
+	return h != nil && slices.ContainsFunc(h.signed[file], func(d attest.Digest) bool { return d != except })
 }

@@ -57,14 +57,22 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 // withdrawn. Callers permit something on this ground. So it leaves out the withdrawals of former admins,
 // those by stolen keys, and those that a restore has lost.
 func (f *Follower) WithdrawnByAdmins() map[attest.Key]bool {
-	x := &f.index
-	counts := func(w withdrawal) bool {
-		if w.admin.IsZero() || !w.forbidsFiles() {
-			return false
-		}
-		_, stolen := f.InForce().StolenAt(w.admin, w.Index)
-		return !stolen
+	return f.index.filesWithdrawnBy(func(w withdrawal) bool {
+		return !w.admin.IsZero() && w.forbidsFiles() && !f.isByStolenAdmin(w)
+	})
+}
+
+// isByStolenAdmin reports whether an admin's key has signed a withdrawal after the key was stolen.
+func (f *Follower) isByStolenAdmin(w withdrawal) bool {
+	if w.admin.IsZero() {
+		return false
 	}
+	_, stolen := f.InForce().StolenAt(w.admin, w.Index)
+	return stolen
+}
+
+// filesWithdrawnBy returns the keys of the files that have a withdrawal which counts.
+func (x *index) filesWithdrawnBy(counts func(withdrawal) bool) map[attest.Key]bool {
 	files := map[attest.Key]bool{}
 	for request, withdrawals := range x.withdrawals {
 		if !slices.ContainsFunc(withdrawals, counts) {

@@ -16,12 +16,17 @@ func TestTheLogKnowsTheVersionOfATagsPackageUnderAnyName(t *testing.T) {
 		"hello-1.2.0-rc1-linux-amd64.pkg.tar.zst": "1.2.0rc1",
 		"hello_1.2.0-rc1_linux_amd64.tar.gz":      "",
 	} {
-		f := &Follower{index: index{wordOf: map[string]uint32{}, packages: map[attest.Key]uint32{}}}
+		f := &Follower{index: newIndex()}
 		x := &f.index
 		file := NamedBytes{Name: name, SHA256: attest.SHA256([]byte(name))}
-		x.learnPackage(&entryRelease{tag: x.intern("v1.2.0-rc1"), sourceVersion: x.intern("1.2.0-rc1")}, file)
-		if got := f.DecidedVersion(attest.KeyOf(file.SHA256)); got != want {
-			t.Errorf("%s: got %q, want %q", name, got, want)
+		x.files = append(x.files, file.SHA256)
+		x.learnPackage(&entryRelease{tag: x.intern("v1.2.0-rc1"), source: x.intern("hello"), sourceVersion: x.intern("1.2.0-rc1")}, name, 0)
+		got, isPackage := f.DecidedPackage(attest.KeyOf(file.SHA256))
+		if got.Version != want {
+			t.Errorf("%s: got version %q, want %q", name, got.Version, want)
+		}
+		if isPackage && got.Name != "hello" {
+			t.Errorf("%s: got name %q, want hello", name, got.Name)
 		}
 	}
 }

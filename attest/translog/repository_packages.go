@@ -1,0 +1,129 @@
+package translog
+
+import (
+	"regexp"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+)
+
+// Package is a decided file that an index for apt or pacman can list. Its name, version and
+// architecture come from the file's name, which the rebuilders have compared with the file.
+type Package struct {
+	SHA256 attest.Digest
+	Suite  string // in which it was decided
+	Kind   string // [packaging.Deb] or [packaging.Pacman]
+	Name   string
+	// Version has the epoch of the release if the file's name has none, as with Debian. If the name of a
+	// tag's package has an unusual form, Version is the tag's version.
+	Version string
+	// Architecture is empty for a tag's package, because its file name may use other words than an index.
+	Architecture string
+}
+
+// decidedPackages finds the decided packages by their bytes and by their names.
+type decidedPackages struct {
+	all    []entryPackage
+	byFile map[attest.Key]uint32 // the place in all of the first decision about these bytes
+	byName map[uint32][]uint32   // the places in all, by the word for the package's name
+}
+
+// entryPackage is a [Package] as the index holds it. file is a place in index.files, and the other
+// fields are places in index.words.
+type entryPackage struct{ file, suite, kind, name, version, architecture uint32 }
+
+func newDecidedPackages() decidedPackages {
+	return decidedPackages{byFile: map[attest.Key]uint32{}, byName: map[uint32][]uint32{}}
+}
+
+// DecidedPackage returns the package as which a file was first decided. It returns false if no decision
+// has the file as a package.
+func (f *Follower) DecidedPackage(file attest.Key) (Package, bool) {
+	place, known := f.index.packages.byFile[file]
+	if !known {
+		return Package{}, false
+	}
+	return f.index.packageAt(place), true
+}
+
+// DecidedPackages returns the decided files of the packages with a name, in all suites. A file that
+// was decided several times is returned as often.
+func (f *Follower) DecidedPackages(name string) []Package {
+	word, known := f.index.wordOf[name]
+	if !known {
+		return nil
+	}
+	var packages []Package
+	for _, place := range f.index.packages.byName[word] {
+		packages = append(packages, f.index.packageAt(place))
+	}
+	return packages
+}
+
+// DecidedVersion returns the version of [Follower.DecidedPackage], or "" if there is no such package.
+func (f *Follower) DecidedVersion(file attest.Key) string {
+	p, _ := f.DecidedPackage(file)
+	return p.Version
+}
+
+func (x *index) packageAt(place uint32) Package {
+	p := x.packages.all[place]
+	return Package{
+		SHA256: x.files[p.file], Suite: x.words[p.suite], Kind: x.words[p.kind],
+		Name: x.words[p.name], Version: x.words[p.version], Architecture: x.words[p.architecture],
+	}
+}
+
+// learnPackage notes a decided file if it is a package that an index can list. file is its place in x.files.
+func (x *index) learnPackage(r *entryRelease, fileName string, file uint32) {
+	p, isPackage := x.describePackage(r, fileName)
+	if !isPackage {
+		return
+	}
+	place := uint32(len(x.packages.all))
+	name := x.intern(p.Name)
+	x.packages.all = append(x.packages.all, entryPackage{
+		file: file, suite: r.suite, kind: x.intern(p.Kind),
+		name: name, version: x.intern(p.Version), architecture: x.intern(p.Architecture),
+	})
+	x.packages.byName[name] = append(x.packages.byName[name], place)
+	key := attest.KeyOf(x.files[file])
+	if _, known := x.packages.byFile[key]; !known {
+		x.packages.byFile[key] = place
+	}
+}
+
+// usualVersion matches a package's version, which begins with a digit. It does not match what the names
+// hello_v1.2_amd64.deb and hello-1.2-linux-amd64.pkg.tar.zst have in the place of a version.
+var usualVersion = regexp.MustCompile(`\A[0-9]([^-]*|.*-[0-9][^-]*)\z`)
+
+// describePackage reads the name of a file in a release. It returns false if the file is no package
+// for apt or pacman.
+func (x *index) describePackage(r *entryRelease, fileName string) (packaging.FileName, bool) {
+	p, hasUsualForm := packaging.ParseFileName(fileName)
+	if p.Kind != packaging.Deb && p.Kind != packaging.Pacman {
+		return p, false
+	}
+	sourceVersion := x.words[r.sourceVersion]
+	fromTag := x.words[r.tag] != ""
+	if !fromTag && !hasUsualForm {
+		return p, false
+	}
+	if fromTag {
+		p.Architecture = ""
+	}
+	if fromTag && (!hasUsualForm || !usualVersion.MatchString(p.Version)) {
+		p.Version = tagpackage.FromTag(p.Kind, sourceVersion)
+		p.Name = x.words[r.source]
+		if guessed, ok := tagpackage.Guess(fileName, p.Kind, sourceVersion); ok {
+			p.Name = guessed.Name
+		}
+	}
+	// The file name of a Debian package leaves out the epoch, so the package gets its release's epoch.
+	epoch, _, _ := packaging.SplitVersion(sourceVersion)
+	if epoch != "" && p.Kind == packaging.Deb {
+		p.Version = epoch + ":" + p.Version
+	}
+	return p, true
+}
