@@ -84,10 +84,10 @@ type IndexDecision struct {
 	Previous Digest
 	Counts   Counts
 	// Removed are files that were listed before, where the index lists no other version of
-	// the package now. They may return. Sorted by package, then by file.
+	// the package now, or only a lower version. Sorted by package, then by file.
 	Removed []Removed
 	// Barred are files that were listed before, where the index lists another version of
-	// the package now. They may never return. Sorted.
+	// the package now. They may return only as docs/spec/coverage.md allows. Sorted.
 	Barred []Key
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/status/stop"
 )
 
 const (
@@ -188,7 +189,7 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 	if !isBefore {
 		q.MayStay = now
 	}
-	result := coverage.Judge(then, q, now, before)
+	result := coverage.Judge(stop.History{Follower: then}, q, now, before)
 	switch {
 	case result.Counts.Packages != d.Counts.Packages:
 		return fmt.Errorf("%w: it lists %d packages, the decision at log entry %d says %d", errDiffers, result.Counts.Packages, entry, d.Counts.Packages)
@@ -200,10 +201,26 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 		return fmt.Errorf("%w: %d of its packages may not be listed, the first is %v", errDiffers, result.Refused, result.Problems[0])
 	case !isBefore:
 		return nil
-	case !slices.Equal(result.Removed, d.Removed) || !slices.Equal(result.Barred, d.Barred):
+	case !w.listsDepartures(fact.Statement, d, result):
 		return fmt.Errorf("%w: the removed packages differ from those in the decision at log entry %d, so an old version could return", errDiffers, entry)
 	}
 	return nil
+}
+
+// listsDepartures reports whether a decision lists the files that have left its index, and no others.
+// Older signers list a file that gave way to a lower version only as barred, and not as removed too.
+func (w *watch) listsDepartures(statement attest.Digest, d attest.IndexDecision, result coverage.Result) bool {
+	if !slices.Equal(result.Barred, d.Barred) {
+		return false
+	}
+	removed := map[attest.Removed]bool{}
+	for _, r := range result.Removed {
+		removed[r] = true
+	}
+	if slices.ContainsFunc(d.Removed, func(r attest.Removed) bool { return !removed[r] }) {
+		return false
+	}
+	return !result.Omitted(w.auditor.follower, statement)
 }
 
 // before returns what the log said before an entry, and what the entry says.

@@ -54,7 +54,7 @@ func TestAFileMayStayOnlyAsThePackageThatItWas(t *testing.T) {
 		change(&other)
 		b.wantRefused(t, b.archive.release(b.clock, other), "pool/", "have its release signed")
 		if other.SHA512 == "" {
-			b.wantRefused(t, b.archive.release(b.clock, hello1, other), "pool/", "have its release signed")
+			b.wantRefused(t, b.archive.release(b.clock, hello1, other), "pool/", "list each file as one package")
 		}
 	}
 	b.publishIndex(t, b.archive.release(b.clock, hello1))

@@ -25,16 +25,26 @@ type repository struct {
 	follower *translog.Follower
 	rules    *policy.Index
 	now      attest.Time
-	before   *coverage.Listing
+	before   *coverage.Listing // of the last decision
+	signed   *coverage.Listing // of the last signed index; nil if that is before
 }
+
+// nothingStopped is a log whose releases all count. It saves the tests from signing their releases.
+type nothingStopped struct{ *translog.Follower }
+
+func (nothingStopped) Stopped(_, _ string) error { return nil }
 
 func newRepository(t testing.TB, rule attest.IndexRule) *repository {
 	t.Helper()
 	certificate := evidencetest.Certify(t, "archive").Fingerprint()
+	// With a third admin, two honest admins remain if a key is stolen.
+	third := evidencetest.Ed25519Key(t, "third admin", "admin-3")
 	w := evidencetest.New(t, evidencetest.Options{Approvals: true, Change: func(p *policy.Policy) {
+		p.Admins.Keys = append(p.Admins.Keys, third.VerifierKey)
 		p.Suites[0].Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: rule, Publishers: []string{"publisher"}}}
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: certificate, Use: policy.UseIndex, Index: "main"})
 	}})
+	w.Admins = append(w.Admins, third)
 	chain, err := policy.Pin(w.Envelope)
 	if err != nil {
 		t.Fatal(err)
@@ -111,10 +121,16 @@ func listing(t testing.TB, packages ...evidencetest.Package) (release string, l 
 func (r *repository) publish(t *testing.T, packages ...evidencetest.Package) coverage.Result {
 	t.Helper()
 	text, now := listing(t, packages...)
+	return r.publishListing(t, text, now)
+}
+
+func (r *repository) publishListing(t *testing.T, text string, now *coverage.Listing) coverage.Result {
+	t.Helper()
 	r.now++
 	newest, _ := r.follower.Newest(evidencetest.Suite, "main")
-	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, Publisher: "publisher", At: r.now, Previous: newest.Statement}
-	result := coverage.Judge(r.follower, q, now, r.before)
+	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, Publisher: "publisher", At: r.now, Previous: newest.Statement, MayStay: r.signed}
+	log := nothingStopped{r.follower}
+	result := coverage.Judge(log, q, now, r.before)
 	if result.Refused > 0 {
 		return result
 	}
@@ -130,7 +146,7 @@ func (r *repository) publish(t *testing.T, packages ...evidencetest.Package) cov
 	r.Log.Append(t, e, r.Signer.VerifierKey)
 	r.follow(t)
 	// The signer judges again when the decision is in the log.
-	if again := coverage.Judge(r.follower, q, now, r.before); !reflect.DeepEqual(again, result) || result.Omitted(r.follower, e.Digest()) {
+	if again := coverage.Judge(log, q, now, r.before); !reflect.DeepEqual(again, result) || result.Omitted(r.follower, e.Digest()) {
 		t.Errorf("before its decision: %+v, after it: %+v", result, again)
 	}
 	r.before = now
@@ -270,15 +286,13 @@ func TestAnEndedExemptionIsNoReasonToKeepAFile(t *testing.T) {
 // exempt has the admins exempt a file for ten seconds.
 func (r *repository) exempt(t *testing.T, file evidencetest.Package) {
 	t.Helper()
-	e, err := attest.Approval{
-		Kind: attest.ApprovalListing, Digests: []attest.Digest{attest.SHA256([]byte(file.Content))}, Reason: "it comes as a binary", At: r.now, Until: r.now + 10,
-	}.Seal(r.Admins[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := e.AddSignature(r.Admins[1]); err != nil {
-		t.Fatal(err)
-	}
+	r.exemptUntil(t, file, r.now+10, r.Admins[0], r.Admins[1])
+}
+
+// exemptUntil has two admins exempt a file.
+func (r *repository) exemptUntil(t *testing.T, file evidencetest.Package, until attest.Time, first, second attest.SigningKey) {
+	t.Helper()
+	e := evidencetest.Exempt(t, []attest.SigningKey{first, second}, r.now, until, attest.SHA256([]byte(file.Content)))
 	r.Log.Record(t, attest.RecordApproval, r.Coordinator, e)
 	r.follow(t)
 }

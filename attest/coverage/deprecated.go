@@ -16,8 +16,9 @@ type Log interface {
 	Left(suite, index string) (removed map[attest.Removed]struct{}, barred map[attest.Key]struct{})
 }
 
-// Evaluate is [Judge] for the index that follows the newest decision in the log. Sources, epochs
-// and the versions of removed packages are compared only if log is a [translog.Follower].
+// Evaluate is [Judge] for the index that follows the newest decision in the log. Sources and epochs
+// are compared only if log is a [translog.Follower]. No other Log knows the versions of removed
+// packages, so such a package returns in another version only with an exemption.
 //
 // Deprecated: use [Judge].
 func Evaluate(log Log, q Question, now, before *Listing) Result {

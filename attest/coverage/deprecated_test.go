@@ -14,7 +14,6 @@ func TestEvaluateWorksWithAnyLogOfAReleasedProgram(t *testing.T) {
 	r.decide(t, hello("1"), hello("2"), hello("3"))
 	r.wantSigned(t, hello("1"))
 	r.wantSigned(t, hello("2"))
-	r.wantSigned(t)
 	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, At: r.now}
 	_, old := listing(t, hello("1"))
 	_, newer := listing(t, hello("3"))

@@ -7,25 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
-
-// History answers questions about files from the log. [translog.Follower] implements it and
-// documents the methods.
-type History interface {
-	DecidedFile(suite, name string) (sha256 attest.Digest, ok bool)
-	DecidedWith(suite, name string, sha512 attest.Digest512) bool
-	DecidedSource(suite, name string) (source, version string)
-	DecidedVersion(file attest.Key) string
-	Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended bool)
-	WithdrawnFiles(publisher string) map[attest.Digest]translog.Withdrawal
-	Removed(decision attest.Digest, pkg attest.Key) []attest.Key
-	Barred(decision attest.Digest, file attest.Key) bool
-}
-
-// stops is a [History] that also knows why a decided file is not covered any more. The signer's does.
-type stops interface {
-	Stopped(suite, name string) error
-}
 
 // Question says which index is evaluated, and when.
 type Question struct {
@@ -76,32 +59,39 @@ func Judge(log History, q Question, now, before *Listing) Result {
 		before = &Listing{}
 	}
 	q.MayStay = cmp.Or(q.MayStay, before)
-	e := &evaluation{log: log, q: q, before: before, withdrawn: log.WithdrawnFiles(q.Publisher)}
-	e.suites = append([]string{q.Suite}, q.Index.Also...)
-	e.versions = newVersions(e, now)
-	downgrades := e.versions.downgrades()
+	e := &evaluation{
+		q:         q,
+		suites:    append([]string{q.Suite}, q.Index.Also...),
+		format:    now.format,
+		withdrawn: log.WithdrawnFiles(q.Publisher),
+	}
+	e.useHistory(log)
+	ranks := e.compareVersions(now)
 	for p, earlier := range now.pairs(q.MayStay) {
-		e.judge(p, earlier, downgrades[p])
+		e.judge(p, earlier, ranks[p])
 	}
 	e.recordDepartures(before, now)
 	return e.result
 }
 
+// evaluation is the state of one call of [Judge].
 type evaluation struct {
-	log       History
+	log       fullHistory
+	isPartial bool // log is a [partialHistory]
+	stops     Stops
 	q         Question
-	suites    []string // whose decisions count
-	before    *Listing
+	suites    []string            // whose decisions count; the first is the suite of the index
+	format    *indexformat.Format // nil only if the index lists nothing
 	withdrawn map[attest.Digest]translog.Withdrawal
-	versions  *versions
 	result    Result
 }
 
+// orExempt ends a refusal that an exemption would prevent.
 const orExempt = ", or ask the admins to exempt this file"
 
 // standing is what the log and the last signed index say about a package.
 type standing struct {
-	why        string // no decision covers it; "" if one does
+	why        string // no decision covers it; "" if a decision does
 	advice     string // how it gets covered
 	kept       bool   // the last signed index lists it in the same way
 	uncompared bool   // it is covered, but nobody voted on its relations
@@ -111,42 +101,45 @@ type standing struct {
 
 func (s standing) isCovered() bool { return s.why == "" }
 
-// judge counts or refuses a package. downgrade says why its version may not be listed, "" if
-// it may. earlier is the same file in the last signed index, or nil.
-func (e *evaluation) judge(p, earlier *listed, downgrade string) {
-	r := &e.result
-	r.Counts.Packages++
+// judge counts or refuses a package. earlier is the same file in the last signed index, or nil.
+func (e *evaluation) judge(p, earlier *listed, r rank) {
+	e.result.Counts.Packages++
 	if w, withdrawn := e.withdrawn[p.sha256]; withdrawn {
 		e.refuse(p, fmt.Sprintf("it was withdrawn by %s (log entry %d); remove it from the repository", w.By, w.Index))
 		return
 	}
-	x := e.exemptionOf(p)
-	kept := p.isAs(earlier) && !e.mustGo(x)
-	why := e.uncovered(p)
-	s := standing{why: why, advice: "have its release signed first", kept: kept}
+	// The other checks see only the first entry of a file, but a client may believe any of them.
+	if p.hasAliases {
+		e.refuse(p, otherEntry+"; list each file as one package")
+		return
+	}
+	ofFile := e.exemptionOfFile(p)
+	if why := e.refusalOfVersion(p, earlier, r, ofFile); why != "" {
+		e.refuse(p, why)
+		return
+	}
+	why, hasOtherSHA512 := e.findDecision(p)
+	if hasOtherSHA512 {
+		e.refuse(p, why)
+		return
+	}
+
+	s := standing{why: why, advice: "have its release signed first", kept: e.mayStay(p, earlier, ofFile)}
 	if e.q.Index.Relations {
 		s = e.compareRelations(p, earlier, s)
 	}
-	byName, s := e.exemptionByName(p, earlier, s)
-	switch {
-	case !x.lasts && e.returns(p, kept, e.mustGo(x)):
-		e.refuse(p, "it was listed before and another version replaced it, so it cannot return; publish the old content as a new version"+orExempt+e.hintAtKeeping(x, p, earlier))
-	case !x.lasts && downgrade != "":
-		e.refuse(p, downgrade+orExempt)
-	case why == otherSHA512:
-		e.refuse(p, why)
-	case s.isCovered():
+	if s.isCovered() {
 		e.countCovered(p, s)
-	case x.lasts, byName.lasts:
-		r.Counts.Exempt++
-	case x.ended:
-		s.why += ", and its exemption has ended"
-		s.outlasts = s.outlasts || s.kept && e.wasListedBy(x, p)
-		s.hint = e.hintAtKeeping(x, p, earlier)
-		e.applyRule(p, s)
-	default:
-		e.applyRule(p, s)
+		return
 	}
+	ofName, s := e.exemptionOfName(p, earlier, r, s)
+	if ofFile.lasts || ofName.lasts {
+		e.result.Counts.Exempt++
+		return
+	}
+	s = e.applyEnd(ofName, "the exemption of its name", p, earlier, s)
+	s = e.applyEnd(ofFile, "its exemption", p, earlier, s)
+	e.applyRule(p, s)
 }
 
 func (e *evaluation) countCovered(p *listed, s standing) {
@@ -163,28 +156,35 @@ func (e *evaluation) countCovered(p *listed, s standing) {
 
 // applyRule counts or refuses a package that is neither covered nor exempt.
 func (e *evaluation) applyRule(p *listed, s standing) {
-	r, why := &e.result, s.why
+	r := &e.result
 	if s.kept {
 		r.Counts.Kept++
 	}
-	if rule := e.q.Index.Rule; rule == attest.IndexAll && !s.outlasts || rule == attest.IndexNew && !s.kept {
-		if rule == attest.IndexNew && e.wasRemoved(p) {
-			why += ", and it counts as new because it left the index"
+	if isAllowedBy(e.q.Index.Rule, s) {
+		if len(r.Uncovered) < MaxProblems {
+			r.Uncovered = append(r.Uncovered, Problem{p.path, s.why})
 		}
-		e.refuse(p, why+"; "+s.advice+orExempt+s.hint)
-	} else if len(r.Uncovered) < MaxProblems {
-		r.Uncovered = append(r.Uncovered, Problem{p.path, why})
+		return
 	}
+	why := s.why
+	if e.q.Index.Rule == attest.IndexNew && e.wasRemoved(p) {
+		why += ", and it counts as new because it left the index"
+	}
+	e.refuse(p, why+"; "+s.advice+orExempt+s.hint)
 }
 
-// returns reports whether a file that another version replaced is back without a good reason.
-// It has one if clients still get it, if it was the last version that they got, or if it is
-// higher than that. No reason counts for a file that must go, see [evaluation.mustGo].
-func (e *evaluation) returns(p *listed, kept, mustGo bool) bool {
-	if kept || !e.log.Barred(e.q.Previous, attest.KeyOf(p.sha256)) {
+// isAllowedBy reports whether a rule allows a package that is neither covered nor exempt.
+func isAllowedBy(rule attest.IndexRule, s standing) bool {
+	switch rule {
+	case attest.IndexReport:
+		return true
+	case attest.IndexNew:
+		return s.kept
+	case attest.IndexAll:
+		return s.kept && s.outlasts
+	default:
 		return false
 	}
-	return mustGo || !e.wasRemoved(p) && !e.versions.isUpgrade(p)
 }
 
 func (e *evaluation) refuse(p *listed, why string) {
@@ -193,49 +193,4 @@ func (e *evaluation) refuse(p *listed, why string) {
 	if len(r.Problems) < MaxProblems {
 		r.Problems = append(r.Problems, Problem{p.path, why})
 	}
-}
-
-// isDecidedIn reports whether a suite has decided a package's bytes under the package's file name.
-func (e *evaluation) isDecidedIn(suite string, p *listed) bool {
-	sha256, decided := e.log.DecidedFile(suite, p.file())
-	return decided && sha256 == p.sha256
-}
-
-const otherSHA512 = "its SHA512 in the index differs from the one in the decision"
-
-// uncovered returns why no decision covers a package, "" if one does.
-func (e *evaluation) uncovered(p *listed) string {
-	if p.irregular != "" {
-		return p.irregular
-	}
-	why, file := "no decision in the log names it", p.file()
-	if p.otherName {
-		why = otherName
-	}
-	for _, suite := range e.suites {
-		sha256, decided := e.log.DecidedFile(suite, file)
-		if !decided {
-			continue
-		}
-		switch {
-		case sha256 != p.sha256:
-			why = "its content differs from what was decided in suite " + suite
-		case p.sha512 != nil && !e.log.DecidedWith(suite, file, *p.sha512):
-			return otherSHA512
-		default:
-			if why = cmp.Or(e.contradiction(p, suite), e.stopped(suite, file)); why == "" {
-				return ""
-			}
-		}
-	}
-	return why
-}
-
-func (e *evaluation) stopped(suite, file string) string {
-	if log, ok := e.log.(stops); ok {
-		if err := log.Stopped(suite, file); err != nil {
-			return err.Error()
-		}
-	}
-	return ""
 }

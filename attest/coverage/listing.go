@@ -31,6 +31,7 @@ type Listing struct {
 	format        *indexformat.Format // nil in the zero value, which lists nothing
 	packages      []*listed
 	files         map[attest.Digest]uint32 // place in packages, by the files' SHA-256
+	lists         map[string][]uint32      // places in packages, by the name of each list of apt; pacman has one list
 	size          int                      // see [MaxListing]
 	architectures map[string]struct{}      // see [Listing.Architectures]
 	fileLists     bool
@@ -43,7 +44,6 @@ type listed struct {
 	called packageKey // by its first entry
 	// irregular says why no decision can cover the file as it is listed, "" if one can.
 	irregular string
-	aliases   *attest.Digest // of what other entries call it; nil if they agree with the first
 	relations attest.Digest  // of their text, whether or not the policy compares them
 	sha256    attest.Digest
 	sha512    *attest.Digest512 // nil if the index names none
@@ -54,6 +54,8 @@ type listed struct {
 	beside, instead attest.Key
 	// otherName says that the file does not have the name that usually follows from its entry.
 	otherName bool
+	// hasAliases says that another entry gives the file another name, version, architecture or source.
+	hasAliases bool
 }
 
 // packageKey is what an entry says of a package: name, architecture, version, source and the source's
@@ -108,59 +110,89 @@ func (p *listed) asRemoved() []attest.Removed {
 	return []attest.Removed{{Package: p.id, File: p.key()}, {Package: p.instead, File: p.key()}}
 }
 
-const otherName = "in the index it has another name, version or architecture than in its file name"
+const (
+	otherName  = "in the index it has another name, version or architecture than in its file name"
+	otherEntry = "another entry gives the same file another name, version or architecture"
+)
 
-// add takes in a package. Several lists may name one file, such as one for all architectures;
-// a client believes each of them.
-func (l *Listing) add(p *listed) error {
-	if i, known := l.files[p.sha256]; known {
-		merged := *l.packages[i]
-		err := merged.merge(p)
-		if merged != *l.packages[i] {
-			merged.text = repoindex.TextID{}
-			l.packages[i] = new(merged)
-		}
-		return err
+// add takes in a package of a list. Several lists may name one file, such as a file for all
+// architectures, and a client believes each of them.
+func (l *Listing) add(list string, p *listed) error {
+	if l.files == nil {
+		l.files = map[attest.Digest]uint32{}
+	}
+	if l.lists == nil {
+		l.lists = map[string][]uint32{}
+	}
+	i, known := l.files[p.sha256]
+	if known {
+		l.lists[list] = append(l.lists[list], i)
+		return l.mergeAt(i, p)
 	}
 	l.size += sizeOfListed + len(p.path) + len(p.called) + len(p.irregular)
 	if len(l.packages) == MaxPackages || l.size > MaxListing {
 		return fmt.Errorf("the index lists too many packages: the first %d take %d MiB, which is the limit; split it into several indexes", len(l.packages), l.size>>20)
 	}
-	if l.files == nil {
-		l.files = map[attest.Digest]uint32{}
-	}
-	l.files[p.sha256] = uint32(len(l.packages))
+	i = uint32(len(l.packages))
 	l.packages = append(l.packages, p)
+	l.files[p.sha256] = i
+	l.lists[list] = append(l.lists[list], i)
 	return nil
+}
+
+// mergeAt takes in another entry for the file at a place. Other listings may share the file, so it
+// changes a copy.
+func (l *Listing) mergeAt(i uint32, other *listed) error {
+	merged := *l.packages[i]
+	err := merged.merge(other)
+	if merged != *l.packages[i] {
+		merged.text = repoindex.TextID{}
+		l.packages[i] = new(merged)
+	}
+	return err
 }
 
 // merge takes in another entry for the same file.
 func (p *listed) merge(other *listed) error {
-	if other.called != p.called {
-		var earlier attest.Digest
-		if p.aliases != nil {
-			earlier = *p.aliases
-		}
-		p.aliases = new(attest.SHA256(append(earlier[:], other.called...)))
-	}
-	if other.relations != p.relations { // no text has the resulting digest
+	p.hasAliases = p.hasAliases || other.called != p.called
+	if other.relations != p.relations {
+		// No text has the resulting digest, so no vote can match it.
 		p.relations = attest.SHA256(slices.Concat(p.relations[:], other.relations[:]))
 	}
-	if p.irregular == "" && (other.called != p.called || other.file() != p.file() || other.otherName != p.otherName || other.irregular != "") {
-		p.irregular = "another entry gives the same file another name, version or architecture"
+	if p.irregular == "" && !p.agreesWith(other) {
+		p.irregular = otherEntry
 	}
 	if p.sha512 == nil {
 		p.sha512 = other.sha512
-	} else if other.sha512 != nil && *other.sha512 != *p.sha512 {
+	}
+	if other.sha512 != nil && *other.sha512 != *p.sha512 {
 		return fmt.Errorf("file %s is listed with two different SHA512 values", other.path)
 	}
 	return nil
 }
 
+// agreesWith reports whether a decision that covers this entry also covers another entry for the same file.
+func (p *listed) agreesWith(other *listed) bool {
+	if other.irregular != "" || other.called != p.called {
+		return false
+	}
+	return other.file() == p.file() && other.otherName == p.otherName
+}
+
 // isAs reports whether q, the same file in another listing or nil, is the same package there. Under
-// another name or a higher version, clients would install it in place of something else.
+// another name or a higher version, clients would install the file in place of something else.
 func (p *listed) isAs(q *listed) bool {
-	return q != nil && q.called == p.called && same(q.aliases, p.aliases) && (p.sha512 == nil || same(q.sha512, p.sha512))
+	if q == nil {
+		return false
+	}
+	if q.called != p.called || q.hasAliases != p.hasAliases {
+		return false
+	}
+	// An entry may lose its SHA-512. But a new or changed SHA-512 could stand for another file.
+	if p.sha512 == nil {
+		return true
+	}
+	return q.sha512 != nil && *q.sha512 == *p.sha512
 }
 
 // pairs yields each package together with the same file in another listing, or with nil.
@@ -189,8 +221,6 @@ func (l *Listing) find(p *listed, expected uint32) (at uint32, found bool) {
 	at, found = l.files[p.sha256]
 	return at, found
 }
-
-func same[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }
 
 // Len returns the number of package files.
 func (l *Listing) Len() int { return len(l.packages) }

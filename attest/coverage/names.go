@@ -5,85 +5,76 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// nameHistory is a [History] that knows exemptions by name. [translog.Follower] implements it. With
-// any other history, no package is exempt by name.
-type nameHistory interface {
-	NameExemption(suite, name string) (translog.Exemption, bool)
-	LostNames(n attest.LostName) []attest.LostName
-}
-
-// exemptionByName returns the exemption that a file without coverage has by the name of its package,
-// and completes the file's standing. The caller still refuses withdrawn and replaced files, and downgrades.
-func (e *evaluation) exemptionByName(p, earlier *listed, s standing) (exemption, standing) {
-	log, ok := e.log.(nameHistory)
-	if !ok || s.why == "" {
-		return exemption{}, s
-	}
-	newest, known := log.NameExemption(e.q.Suite, p.called.name())
+// exemptionOfName returns the exemption that an uncovered file has by the name of its package. If an
+// exemption of the name does not apply to the file, the standing that it returns says why.
+func (e *evaluation) exemptionOfName(p, earlier *listed, r rank, s standing) (exemption, standing) {
+	newest, known := e.log.NameExemption(e.q.Suite, p.called.name())
 	if !known {
 		return exemption{}, s
 	}
-	// What a thief's exemption has let in must go, even if the admins have switched exempt_names off since.
-	if !e.q.Index.ExemptNames && !newest.Until.IsZero() {
+	x := exemption{lasts: e.q.At < newest.Until, ended: e.q.At >= newest.Until, until: newest.Until, stolen: newest.RestsOnTheft()}
+	// What a thief's exemption may have let in must go, whatever the policy and the log have said since.
+	if x.stolen && x.ended {
+		return x, s
+	}
+	if !e.q.Index.ExemptNames && !x.stolen {
 		s.why += ", and an exemption of its name counts only after reprosign policy edit --exempt-names on"
 		return exemption{}, s
 	}
-	x := exemption{lasts: e.q.At < newest.Until, ended: e.q.At >= newest.Until, until: newest.Until}
-	if obstacle := e.obstacleToName(log, p, earlier); obstacle != "" {
-		if x.lasts {
-			s.why += ", and the exemption of its name does not apply, because " + obstacle
-		}
-		return exemption{}, s
+	if !e.q.Index.ExemptNames {
+		return exemption{ended: true, stolen: true}, s
 	}
-	if x.ended {
-		s.why += ", and the exemption of its name has ended"
-		s.kept = s.kept && !e.mustGo(x)
-		s.outlasts = s.kept && e.wasListedBy(x, p)
-		s.hint = e.hintAtKeeping(x, p, earlier)
+	obstacle := e.findObstacleToName(p, earlier, r)
+	if obstacle == "" {
+		return x, s
 	}
-	return x, s
+	if x.lasts {
+		s.why += ", and the exemption of its name does not apply, because " + obstacle
+	}
+	return exemption{}, s
 }
 
-// obstacleToName says why an exemption of a package's name does not extend to a file, "" if it does.
-func (e *evaluation) obstacleToName(log nameHistory, p, earlier *listed) string {
-	// The prefix alone would let the package linux in version lts-1-1 have the file of linux-lts.
-	file, ok := packaging.ParseFileName(p.file())
-	if p.irregular != "" || p.otherName || !ok || file.Name != p.called.name() {
+// findObstacleToName says why an exemption of a package's name does not extend to a file, "" if it does.
+func (e *evaluation) findObstacleToName(p, earlier *listed, r rank) string {
+	if !p.isPlainlyNamed() {
 		return "its entry and its file name do not plainly name that package"
 	}
+	isListed := p.isAs(earlier)
 	hasOtherContent := func(lost attest.LostName) bool { return lost.SHA256 != p.sha256 }
 	for _, suite := range e.suites {
-		if _, decided := e.log.DecidedFile(suite, p.file()); decided {
+		sha256, decided := e.log.DecidedFile(suite, p.file())
+		// Publishers keep submitting exempt packages, to learn when they reproduce. If the rebuilders then
+		// agree on other bytes, the file that clients already get under this name stays.
+		isRebuiltLater := isListed && sha256 != p.sha256
+		if decided && !isRebuiltLater {
 			return "the log has a decision about its file name"
 		}
-		if slices.ContainsFunc(log.LostNames(attest.LostName{Suite: suite, Name: p.file()}), hasOtherContent) {
+		if slices.ContainsFunc(e.log.LostNames(attest.LostName{Suite: suite, Name: p.file()}), hasOtherContent) {
 			return "its file name stood for another content before a restore"
 		}
 	}
-	if p.isAs(earlier) {
+	if isListed {
 		return ""
 	}
-	// Nothing vouches for the version in the entry, so a higher one is no reason for a return.
-	if e.log.Barred(e.q.Previous, attest.KeyOf(p.sha256)) {
+	// Nothing vouches for the version in the entry, so a higher version is no reason for a return.
+	if e.wasReplaced(p) {
 		return "the file was listed before, and another version replaced it"
 	}
-	// The check for downgrades looks only at the newest version, and apt lists others beside it.
-	floor := e.versions.floorFor(p.called.version(), p.slot())
-	if floor != nil && e.versions.format.CompareVersions(p.called.version(), floor.version) < 0 {
-		return "its version is lower than " + floor.version + ", which was listed before"
+	// Only a decided file may enter beside a newer version.
+	if r.lowerThan != "" {
+		return "its version is lower than " + r.lowerThan + ", which was listed before"
 	}
 	return ""
 }
 
-// wasExemptByName reports whether the admins have ever exempted a package of the index's suite by name.
-func (v *versions) wasExemptByName(name string) bool {
-	log, ok := v.log.(nameHistory)
-	if !ok {
+// isPlainlyNamed reports whether a file's name and its entry name the same package in the usual way.
+func (p *listed) isPlainlyNamed() bool {
+	if p.irregular != "" || p.otherName {
 		return false
 	}
-	_, known := log.NameExemption(v.suites[0], name)
-	return known
+	// The prefix alone would let the package linux in version lts-1-1 have the file of linux-lts.
+	file, isPackage := packaging.ParseFileName(p.file())
+	return isPackage && file.Name == p.called.name()
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // newNamingRepository returns a repository in which hello is exempt by name for 100 seconds.
@@ -17,9 +18,20 @@ func newNamingRepository(t *testing.T, rule attest.IndexRule, keepExempted bool)
 		p.Suites[0].Indexes[0].ExemptNames = true
 		p.Suites[0].Indexes[0].KeepExempted = keepExempted
 	})
-	r.Log.Record(t, attest.RecordApproval, r.Coordinator, r.ExemptNames(t, r.now, r.now+100, "hello", "linux"))
-	r.follow(t)
+	r.exemptNames(t, r.now+100, r.Admins[0], r.Admins[1])
 	return r
+}
+
+// exemptNames has two admins exempt the packages hello and linux.
+func (r *repository) exemptNames(t *testing.T, until attest.Time, first, second attest.SigningKey) {
+	t.Helper()
+	e, err := attest.NameExemption{
+		Log: r.Version.Log.Origin, Suite: evidencetest.Suite, Packages: []string{"hello", "linux"}, Reason: "not reproducible", Period: attest.Period{At: r.now, Until: until},
+	}.Seal(first)
+	testkit.Check(t, err)
+	testkit.Check(t, e.AddSignature(second))
+	r.Log.Record(t, attest.RecordApproval, r.Coordinator, e)
+	r.follow(t)
 }
 
 func TestEachVersionOfANamedPackageCountsAsExemptUnlessItIsCovered(t *testing.T) {
@@ -99,7 +111,7 @@ func TestAnExemptionByNameNeedsThatNameInTheFileNameToo(t *testing.T) {
 	r := newNamingRepository(t, attest.IndexAll, false)
 	r.wantRefused(t, "do not plainly name", evidencetest.Package{Name: "hello", Version: "1", Content: "sudo", File: "sudo_1_amd64.deb"})
 	r.wantRefused(t, "do not plainly name", evidencetest.Package{Name: "Hello", Version: "1", Content: "capitals"})
-	r.wantRefused(t, "do not plainly name", hello("1"), evidencetest.Package{Name: "sudo", Version: "1", Content: hello("1").Content})
+	r.wantRefused(t, "list each file as one package", hello("1"), evidencetest.Package{Name: "sudo", Version: "1", Content: hello("1").Content})
 }
 
 func TestAfterTheEndOfAnExemptionByNameOnlyTheListedFileMayStay(t *testing.T) {
@@ -144,5 +156,44 @@ func TestAnExemptionByNameCountsOnlyWhereThePolicyAllowsIt(t *testing.T) {
 	}
 	if !strings.Contains(facts[0].Problem, "allows no exemptions by name") {
 		t.Errorf("the entry has the problem %q", facts[0].Problem)
+	}
+}
+
+func TestAFileThatIsExemptByNameStaysIfItsSourceIsRebuiltIntoOtherBytes(t *testing.T) {
+	t.Parallel()
+	r := newNamingRepository(t, attest.IndexAll, true)
+	shipped := evidencetest.Package{Name: "hello", Version: "1", Content: "the publisher's build"}
+	r.wantSigned(t, shipped)
+	r.decide(t, hello("1"))
+	r.wantSigned(t, shipped)
+	r.now += 100
+	r.wantSigned(t, shipped)
+	r.wantSigned(t)
+	r.wantRefused(t, "its content differs", shipped)
+}
+
+func TestWhatStolenKeysHaveExemptedByNameMustGoWhateverFollowed(t *testing.T) {
+	t.Parallel()
+	thiefs := evidencetest.Package{Name: "hello", Version: "1", Content: "a back door"}
+	for name, follow := range map[string]func(*testing.T, *repository){
+		"an earlier end": func(t *testing.T, r *repository) {
+			t.Helper()
+			r.exemptNames(t, r.now+1, r.Admins[1], r.Admins[2])
+		},
+		"a decision about its file name": func(t *testing.T, r *repository) {
+			t.Helper()
+			r.decide(t, hello("1"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for _, rule := range []attest.IndexRule{attest.IndexNew, attest.IndexAll} {
+				r := newNamingRepository(t, rule, true)
+				r.wantSigned(t, thiefs)
+				follow(t, r)
+				r.stealFirstAdmin(t)
+				r.wantRefused(t, "because a stolen key signed it", thiefs)
+			}
+		})
 	}
 }

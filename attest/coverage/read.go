@@ -72,7 +72,7 @@ func read(ctx context.Context, format policy.IndexFormat, known byText, parse fu
 			return err
 		}
 		if p := known[e.Text]; p != nil {
-			return l.add(p)
+			return l.add(e.List, p)
 		}
 		return l.addEntry(e)
 	})
@@ -128,5 +128,5 @@ func (l *Listing) addEntry(e repoindex.Entry) error {
 		p.sha512 = new(e.SHA512)
 	}
 	p.otherName = !strings.HasPrefix(p.file(), filePrefix)
-	return l.add(p)
+	return l.add(e.List, p)
 }

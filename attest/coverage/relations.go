@@ -4,17 +4,10 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // OtherRelations begins the [Problem].Why of an entry that contradicts the votes on its package.
 const OtherRelations = "its relations in the index differ from those in the package"
-
-// policyHistory is a [History] that knows the policies of its decisions. With any other, only
-// packages with voted relations are covered in an index that compares them.
-type policyHistory interface {
-	DecidedPolicy(suite, name string) *policy.Version
-}
 
 // compareRelations completes the standing of a package in an index that compares relations.
 func (e *evaluation) compareRelations(p, earlier *listed, s standing) standing {
@@ -61,7 +54,8 @@ func (e *evaluation) findVotedRelations(p *listed) (voted attest.Digest, excused
 		if hasVote {
 			return decidedRelations, false
 		}
-		if log, ok := e.log.(policyHistory); ok && !log.DecidedPolicy(suite, file).ComparesRelations(suite) {
+		under := e.log.DecidedPolicy(suite, file)
+		if under != nil && !under.ComparesRelations(suite) {
 			excused = true
 		}
 	}

@@ -1,202 +1,203 @@
 package coverage
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// slot is a package in one architecture, or for all of them.
-type slot struct{ name, architecture string }
-
-func (p *listed) slot() slot { return slot{p.called.name(), p.called.architecture()} }
-
-// offer is a version of a package that clients can install, or could.
-type offer struct {
-	version   string
-	file      attest.Key
-	withdrawn bool
-	dropped   bool    // it is withdrawn, and holds no lower version back
-	listed    *listed // nil if only the log knows the file
+// rank says how a listed file compares with the floor of its package. The floor is the version below
+// which clients must not be taken; floor.go finds it. A file can be in several lists, and the rank
+// has its worst result.
+//
+// The zero rank is for the files of a package in which nothing has changed.
+type rank struct {
+	isChosen  bool   // some clients would choose the file, because no newer version is listed beside it
+	lowerThan string // a floor that the file is below, "" if there is none
+	notHigher bool   // the package has no floor, or the file is not above it
+	// downgrade says why clients may not be given the file as the newest version, "" if they may.
+	downgrade string
+	// displaces are the files of the last signed index that are higher than this file, and give way to it.
+	displaces []*listed
+	// uncovers is a file that clients would choose if this file took the place of a higher version.
+	uncovers *listed
 }
 
-// offers holds the best offer of each slot; see [versions.better].
-type offers map[slot]*offer
-
-// versions compares the versions of an index with those that clients got before. It looks only
-// at packages that changed.
-type versions struct {
-	log       History
-	previous  attest.Digest
-	format    *indexformat.Format // nil only if there are no packages to compare
-	withdrawn map[attest.Key]struct{}
-
-	mayDrop  bool                      // the policy lets an admin's withdrawal drop a version
-	dropped  map[attest.Key]bool       // see [dropped]
-	suites   []string                  // the first is the suite of the index
-	replaced map[string][]replacedFile // by package; nil until it is needed
-
-	now, signed, decided offers
-	floors               offers // those that were asked for
+// compareVersions ranks the files of all packages whose versions need a check.
+func (e *evaluation) compareVersions(now *Listing) map[*listed]rank {
+	// Nothing comes before the first index. A partial history may know earlier indexes without their digests.
+	isFirst := e.q.Previous.IsZero() && e.q.MayStay.Len() == 0
+	if isFirst && !e.isPartial {
+		return nil
+	}
+	floors := e.newFloors()
+	names := e.findNamesToCheck(now, floors.inDoubt)
+	signed := e.q.MayStay.offersOf(names)
+	ranks := map[*listed]rank{}
+	for name, offered := range now.offersOf(names) {
+		e.rankPackage(offered, floors.of(name, signed[name], offered), ranks)
+	}
+	return ranks
 }
 
-func newVersions(e *evaluation, now *Listing) *versions {
-	v := &versions{
-		log: e.log, previous: e.q.Previous, withdrawn: map[attest.Key]struct{}{}, floors: offers{},
-		format:  cmp.Or(now.format, e.q.MayStay.format, e.before.format),
-		mayDrop: e.q.Index.KeepExempted, dropped: dropped(e), suites: e.suites,
+// findNamesToCheck returns the packages that differ from the last signed index, and the packages
+// whose permission for a lower version may have ended.
+func (e *evaluation) findNamesToCheck(now *Listing, inDoubt map[string]bool) map[string]bool {
+	names := now.changedSince(e.q.MayStay)
+	for name := range inDoubt {
+		names[name] = true
 	}
-	for file := range e.withdrawn {
-		v.withdrawn[attest.KeyOf(file)] = struct{}{}
+	for _, p := range now.packages {
+		if e.mustGo(e.exemptionOfFile(p)) {
+			names[p.called.name()] = true
+		}
 	}
-	changed := map[string]struct{}{}
-	if !e.q.Previous.IsZero() || e.before.Len() > 0 { // nothing comes before the first index
-		now.namesNotIn(e.q.MayStay, changed)
-		e.q.MayStay.namesNotIn(now, changed)
-	}
-	v.now, v.signed = v.offersOf(now, changed), v.offersOf(e.q.MayStay, changed)
-	if v.decided = v.signed; e.before != e.q.MayStay {
-		v.decided = v.offersOf(e.before, changed)
-	}
-	return v
+	return names
 }
 
-// namesNotIn adds the names of the packages that another listing does not have.
-func (l *Listing) namesNotIn(other *Listing, names map[string]struct{}) {
-	for p, q := range l.pairs(other) {
-		if !p.isAs(q) {
-			names[p.called.name()] = struct{}{}
+// rankPackage compares each file of one package with the floors of the places where it is listed.
+func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks map[*listed]rank) {
+	var chosen []*listed
+	for _, at := range offered.places() {
+		newest := e.newestOf(offered[at])
+		for _, p := range offered[at] {
+			floor := floors.at(at, p)
+			r := ranks[p]
+			if f, isBelow := e.findHigher(floor, p); isBelow {
+				r.lowerThan = f.version
+			}
+			r.notHigher = r.notHigher || !e.isAbove(floor, p)
+			// Among equal versions, clients may choose any.
+			if e.format.CompareVersions(p.called.version(), newest.called.version()) == 0 {
+				if !r.isChosen {
+					chosen = append(chosen, p)
+				}
+				r = e.rankChosen(p, floor, r)
+			}
+			ranks[p] = r
+		}
+	}
+	for _, p := range chosen {
+		if r := ranks[p]; len(r.displaces) > 0 {
+			r.uncovers = e.findUncovered(p, r, chosen)
+			ranks[p] = r
 		}
 	}
 }
 
-func (v *versions) offersOf(l *Listing, names map[string]struct{}) offers {
-	all := offers{}
-	for _, p := range l.packages {
-		if _, wanted := names[p.called.name()]; wanted {
-			all[p.slot()] = v.better(all[p.slot()], v.offer(p.called.version(), attest.KeyOf(p.sha256), p))
-		}
+// rankChosen completes the rank of a file that the clients of one place would choose.
+func (e *evaluation) rankChosen(p *listed, floor floor, r rank) rank {
+	r.isChosen = true
+	if offered := floor.offered.file; offered != nil && e.compareWith(floor.offered, p) < 0 {
+		r.displaces = append(r.displaces, offered)
 	}
-	return all
+	if r.downgrade == "" {
+		r.downgrade = e.describeDowngrade(p, floor)
+	}
+	return r
 }
 
-func (v *versions) offer(version string, file attest.Key, p *listed) *offer {
-	_, withdrawn := v.withdrawn[file]
-	return &offer{version: version, file: file, withdrawn: withdrawn, dropped: v.dropped[file], listed: p}
-}
-
-// better returns the offer with the higher version. A withdrawn file counts only if there is no
-// other: it must leave, and what was listed beside it may stay. A dropped file comes last of all.
-// Both offers can be nil.
-func (v *versions) better(a, b *offer) *offer {
-	switch {
-	case a == nil || b == nil:
-		return cmp.Or(a, b)
-	case a.dropped && !b.dropped:
-		return b
-	case b.dropped && !a.dropped:
-		return a
-	case a.withdrawn && !b.withdrawn, a.withdrawn == b.withdrawn && v.format.CompareVersions(b.version, a.version) > 0:
-		return b
-	default:
-		return a
+// describeDowngrade says why a file may not be the newest version in a place, "" if it may.
+func (e *evaluation) describeDowngrade(p *listed, floor floor) string {
+	if higher, isBelow := e.findHigher(floor, p); isBelow {
+		return e.describeLowerVersion(p, higher, floor.inDoubt)
 	}
-}
-
-// seen returns what the clients of an architecture get: they also read the packages for all.
-func (v *versions) seen(o offers, s slot) *offer { return v.better(o[s], o[slot{s.name, every}]) }
-
-// floor returns the newest version in the last index that had the package, nil if none is known.
-// The last signed index comes first: no client saw one that was only decided.
-func (v *versions) floor(s slot) *offer {
-	floor, known := v.floors[s]
-	if !known {
-		if floor = cmp.Or(v.seen(v.signed, s), v.seen(v.decided, s)); floor == nil {
-			floor = v.floorOfAbsent(s)
-		}
-		v.floors[s] = floor
+	if floor.offered.file != nil && e.gainsEpoch(p, floor.offered.file) {
+		return fmt.Sprintf("the index gives it version %s, but it was decided as %s, with a lower epoch; build it again with the epoch in its source"+orExempt,
+			p.called.version(), e.log.DecidedVersion(p.key()))
 	}
-	return floor
-}
-
-// floorOfAbsent returns the floor of a package that the last index does not list. Under an exemption by
-// name, a publisher alone can replace a decided file with a file whose listed version the log does
-// not know, and then remove that file. So the replaced files count too, even after the exemption.
-func (v *versions) floorOfAbsent(s slot) *offer {
-	removed := v.lastRemoved(s)
-	if !v.wasExemptByName(s.name) {
-		return removed
-	}
-	isHigher := func(version string) bool {
-		return removed == nil || v.format.CompareVersions(version, removed.version) > 0
-	}
-	return cmp.Or(v.highestReplaced(s, isHigher), removed)
-}
-
-// lastRemoved returns the newest version of a package that left an earlier index without a
-// successor. The log knows it if the file was decided.
-func (v *versions) lastRemoved(s slot) (newest *offer) {
-	id, beside, _ := keysOf(s.name, s.architecture)
-	for _, file := range slices.Concat(v.log.Removed(v.previous, id), v.log.Removed(v.previous, beside)) {
-		if version := v.log.DecidedVersion(file); version != "" {
-			newest = v.better(newest, v.offer(version, file, nil))
-		}
-	}
-	return newest
-}
-
-// isUpgrade reports whether a package has a higher version than clients got last.
-func (v *versions) isUpgrade(p *listed) bool {
-	floor := v.floor(p.slot())
-	return floor != nil && v.format.CompareVersions(p.called.version(), floor.version) > 0
-}
-
-// downgrades returns the packages that some clients would get as the newest version although
-// they got a newer one before, each with the reason.
-func (v *versions) downgrades() map[*listed]string {
-	slots := maps.Clone(v.now)
-	maps.Copy(slots, v.signed) // a package for all can take the place of one for a single architecture
-	found := map[*listed]string{}
-	for s := range slots {
-		newest := v.seen(v.now, s)
-		if newest == nil {
-			continue
-		}
-		floor := v.floorFor(newest.version, s)
-		// Of several reasons the same one is given each time.
-		if why := v.downgrade(newest, floor); why > found[newest.listed] {
-			found[newest.listed] = why
-		}
-	}
-	return found
-}
-
-func (v *versions) downgrade(newest, floor *offer) string {
-	switch {
-	case floor == nil, floor.listed == nil && floor.file == newest.file: // it is new, or it is back
-		return ""
-	case v.format.CompareVersions(newest.version, floor.version) < 0:
-		return v.tooLow(newest, floor)
-	}
-	// An epoch that only the index gives can make any old file the newest one. Some packages do
-	// have another epoch than their source: they may keep it.
-	decided := v.log.DecidedVersion(newest.file)
-	if decided == "" || compareEpochs(newest.version, decided) <= 0 {
-		return ""
-	}
-	if compareEpochs(newest.version, floor.version) > 0 || compareEpochs(v.log.DecidedVersion(floor.file), decided) > 0 {
-		return fmt.Sprintf("the index gives it version %s, but it was decided as %s, with a lower epoch; build it again with the epoch in its source", newest.version, decided)
+	if floor.isUnknownFor(p) {
+		return "a file of its package has left the index without ever being rebuilt, so the signer cannot tell whether this version is lower; " +
+			"ask the admins to exempt this file once"
 	}
 	return ""
+}
+
+func (e *evaluation) describeLowerVersion(p *listed, higher level, inDoubt bool) string {
+	why := fmt.Sprintf("its version %s is lower than %s, which was listed before", e.versionFor(higher, p), higher.version)
+	switch {
+	case higher.withdrawn && e.q.Index.KeepExempted:
+		why += "; only an admin's withdrawal of " + higher.version + " allows lower versions"
+	case higher.withdrawn:
+		why += howToKeep + "an admin's withdrawal of " + higher.version + " allows lower versions"
+	case inDoubt:
+		why += "; what a stolen key has signed about this package allows no lower version"
+	}
+	return why + "; publish it with a higher version" + orExempt
+}
+
+// findHigher returns a level of a floor that a file is below.
+func (e *evaluation) findHigher(f floor, p *listed) (level, bool) {
+	for _, l := range f.levels() {
+		if e.compareWith(l, p) < 0 {
+			return l, true
+		}
+	}
+	return level{}, false
+}
+
+// isAbove reports whether there is a floor, and a file is above it.
+func (e *evaluation) isAbove(f floor, p *listed) bool {
+	levels := f.levels()
+	isNotBelowFile := func(l level) bool { return e.compareWith(l, p) <= 0 }
+	return len(levels) > 0 && !slices.ContainsFunc(levels, isNotBelowFile)
+}
+
+// compareWith returns a negative number if a file is below a level, and a positive number if it is above.
+func (e *evaluation) compareWith(l level, p *listed) int {
+	return e.format.CompareVersions(e.versionFor(l, p), l.version)
+}
+
+// versionFor returns the version of a file that is compared with a level. The log has the versions as
+// they were decided, so there an epoch that only the entry gives must not help.
+func (e *evaluation) versionFor(l level, p *listed) string {
+	version := p.called.version()
+	if l.file != nil {
+		return version
+	}
+	decided := e.log.DecidedVersion(p.key())
+	if decided != "" && e.format.CompareVersions(decided, version) < 0 {
+		return decided
+	}
+	return version
+}
+
+// gainsEpoch reports whether an epoch that only the index gives could make an old file the newest
+// version. Some packages have always had another epoch than their source, and they may keep it.
+func (e *evaluation) gainsEpoch(p, offered *listed) bool {
+	decided := e.log.DecidedVersion(p.key())
+	if decided == "" || compareEpochs(p.called.version(), decided) <= 0 {
+		return false
+	}
+	if compareEpochs(p.called.version(), offered.called.version()) > 0 {
+		return true
+	}
+	return compareEpochs(e.log.DecidedVersion(offered.key()), decided) > 0
 }
 
 func compareEpochs(a, b string) int {
 	epochA, _, _ := packaging.SplitVersion(a)
 	epochB, _, _ := packaging.SplitVersion(b)
 	return packaging.CompareVersions(epochA, epochB)
+}
+
+// newestOf returns the file with the highest version, or nil if there are no files.
+func (e *evaluation) newestOf(files []*listed) *listed {
+	var newest *listed
+	for _, p := range files {
+		newest = e.newer(newest, p)
+	}
+	return newest
+}
+
+// newer returns the file with the higher version. Either file may be nil.
+func (e *evaluation) newer(a, b *listed) *listed {
+	if a == nil {
+		return b
+	}
+	if b != nil && e.format.CompareVersions(b.called.version(), a.called.version()) > 0 {
+		return b
+	}
+	return a
 }

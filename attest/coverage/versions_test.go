@@ -1,9 +1,6 @@
 package coverage_test
 
 import (
-	"math/rand/v2"
-	"slices"
-	"strconv"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
@@ -76,7 +73,7 @@ func TestAnEpochRisesOnlyIfTheDecidedReleaseHasIt(t *testing.T) {
 		r.wantRefused(t, "lower epoch", as(hello("1.0"), "1:1.0"))
 		r.wantRefused(t, "lower epoch", hello("2.0"), as(hello("1.0"), "1:1.0"))
 		r.wantSigned(t)
-		r.wantRefused(t, "lower epoch", as(hello("1.0"), "1:1.0"))
+		r.wantRefused(t, "1.0 is lower than 2.0", as(hello("1.0"), "1:1.0"))
 		r.wantSigned(t, hello("1:0.5"))
 		r.wantRefused(t, "lower epoch", as(hello("1.0"), "1:1.0"))
 	}
@@ -89,37 +86,167 @@ func TestAnEpochRisesOnlyIfTheDecidedReleaseHasIt(t *testing.T) {
 	r.wantSigned(t, as(hello("2.0"), "1:2.0"))
 }
 
-// A model that remembers every index says what the log must say too, though the log has only a
-// few bytes of each package that left.
-func TestClientsNeverGetALowerVersionAndNothingElseIsRefused(t *testing.T) {
+// driverAsHello returns the entry with which a publisher calls an unrelated file a version of hello.
+func driverAsHello(version string) evidencetest.Package {
+	return evidencetest.Package{Name: "hello", Version: version, Content: firmware.Content}
+}
+
+func TestAnExemptFileLowersTheFloorOfNoOtherFile(t *testing.T) {
 	t.Parallel()
-	const versions = 12
-	for seed := range uint64(20) {
-		random := rand.New(rand.NewPCG(seed, 0))
-		r := newRepository(t, attest.IndexAll)
-		for v := range versions {
-			r.decide(t, hello(strconv.Itoa(v)))
+	for _, rule := range attest.IndexRules() {
+		for _, version := range []string{"0", "9"} {
+			r := newKeepingRepository(t, rule)
+			r.decide(t, hello("1"), hello("1.5"), hello("2"))
+			r.wantSigned(t, hello("1"))
+			r.wantSigned(t, hello("2"))
+			r.exempt(t, firmware)
+			r.wantSigned(t, driverAsHello(version))
+			r.wantRefused(t, "cannot return", hello("1"))
+			r.wantRefused(t, "1.5 is lower than", hello("1.5"))
+			r.wantSigned(t)
+			r.wantRefused(t, "cannot return", hello("1"))
+			r.wantRefused(t, "1.5 is lower than 2,", hello("1.5"))
 		}
-		last := []int{-1}          // the versions of the last index that had any
-		replaced := map[int]bool{} // were listed, and then others without them
-		for step := range 40 {
-			var next []int
-			var packages []evidencetest.Package
-			for v := range min(versions, 3+step/4) {
-				if random.IntN(3+step/4) == 0 {
-					next, packages = append(next, v), append(packages, hello(strconv.Itoa(v)))
-				}
-			}
-			lawful := len(next) == 0 || slices.Max(next) >= slices.Max(last) && !slices.ContainsFunc(next, func(v int) bool { return replaced[v] })
-			if got := r.publish(t, packages...); lawful != (got.Refused == 0) {
-				t.Fatalf("seed %d, step %d: %v after %v is lawful: %t, but got %v", seed, step, next, last, lawful, got.Problems)
-			}
-			if lawful && len(next) > 0 {
-				for _, v := range last {
-					replaced[v] = !slices.Contains(next, v)
-				}
-				last = next
-			}
-		}
+	}
+}
+
+func TestAnExemptFileWithAnEpochDoesNotMakeAnOldFileTheNewest(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexAll)
+	r.decide(t, hello("1"), hello("2"))
+	r.wantSigned(t, hello("2"))
+	r.exempt(t, firmware)
+	r.wantSigned(t, driverAsHello("1:0"))
+	old := hello("1")
+	old.Version = "1:1"
+	old.Source = "hello (1)"
+	r.wantRefused(t, "1 is lower than 2,", old)
+}
+
+func TestAFileThatIsKnownAsAnotherPackageMayNotGoBelowTheFloor(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexAll)
+	r.decide(t, hello("2"))
+	r.exempt(t, firmware)
+	r.wantSigned(t, hello("2"), firmware)
+	r.wantRefused(t, "it is a file of the package firmware", driverAsHello("0"))
+	r.wantRefused(t, "list each file as one package", firmware, driverAsHello("0"))
+	r.wantSigned(t, hello("2"))
+	r.decide(t, firmware)
+	r.wantRefused(t, "it is a file of the package firmware", driverAsHello("0"))
+}
+
+func TestARollbackToAFileThatWasNeverRebuiltNeedsOnlyItsExemption(t *testing.T) {
+	t.Parallel()
+	r := newKeepingRepository(t, attest.IndexNew)
+	_, r.before = listing(t, hello("1"))
+	r.decide(t, hello("2"), hello("3"))
+	r.wantSigned(t, hello("1"))
+	r.wantSigned(t, hello("2"))
+	r.exempt(t, hello("1"))
+	r.wantSigned(t, hello("1"))
+	r.now += 10
+	r.wantSigned(t, hello("1"))
+	r.wantSigned(t, hello("3"))
+}
+
+func TestAfterAnUnknownVersionHasLeftTheAdminsMustExemptTheNextFile(t *testing.T) {
+	t.Parallel()
+	for way, between := range map[string][]evidencetest.Package{"removed": nil, "displaced": {driverAsHello("0")}} {
+		t.Run(way, func(t *testing.T) {
+			t.Parallel()
+			r := newRepository(t, attest.IndexNew)
+			_, r.before = listing(t, hello("2"))
+			r.decide(t, hello("1"), hello("3"), hello("4"))
+			r.exempt(t, firmware)
+			r.wantSigned(t, hello("2"))
+			r.wantSigned(t, between...)
+			r.wantRefused(t, "exempt this file once", hello("1"))
+			r.wantRefused(t, "exempt this file once", hello("3"))
+			r.exempt(t, hello("3"))
+			r.wantSigned(t, hello("3"))
+			r.now += 10
+			r.wantSigned(t)
+			r.wantSigned(t, hello("4"))
+		})
+	}
+}
+
+func TestUnderTheRuleReportAPackageReturnsAfterAnUnknownVersion(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexReport)
+	r.wantSigned(t, hello("2"))
+	r.wantSigned(t)
+	r.wantSigned(t, hello("3"))
+}
+
+func TestADecidedFileMayReturnBesideANewerVersionUnlessItIsWithdrawn(t *testing.T) {
+	t.Parallel()
+	for _, rule := range attest.IndexRules() {
+		r := newRepository(t, rule)
+		old := r.decide(t, hello("2"), hello("1"))
+		r.wantSigned(t, hello("1"))
+		r.wantSigned(t, hello("2"))
+		r.wantSigned(t, hello("1"), hello("2"))
+		r.wantRefused(t, "1 is lower than 2", hello("1"))
+		r.wantSigned(t, hello("2"))
+		r.Withdraw(t, old.ID)
+		r.follow(t)
+		r.wantRefused(t, "withdrawn", hello("1"), hello("2"))
+	}
+}
+
+func TestAPublishersWithdrawalDoesNotMakeTheVersionBesideItTheNewest(t *testing.T) {
+	t.Parallel()
+	r := newKeepingRepository(t, attest.IndexAll)
+	newest := r.decide(t, hello("1"), hello("2"))
+	r.wantSigned(t, hello("1"), hello("2"))
+	r.LogWithdrawal(t, r.Publisher, attest.Withdrawal{Role: attest.RolePublisher, Release: newest.ID})
+	r.follow(t)
+	r.wantRefused(t, "only an admin's withdrawal of 2", hello("1"))
+	r.LogWithdrawal(t, r.Admins[0], attest.Withdrawal{Role: attest.RoleAdmin, File: attest.SHA256([]byte(hello("2").Content))})
+	r.follow(t)
+	r.wantSigned(t, hello("1"))
+}
+
+func TestAnAdminsWithdrawalGoesBackOnlyToThePrecedingVersion(t *testing.T) {
+	t.Parallel()
+	r := newKeepingRepository(t, attest.IndexAll)
+	bad := r.listWithdrawable(t)
+	r.wantSigned(t, hello("1"), hello("3"))
+	r.Withdraw(t, bad)
+	r.follow(t)
+	r.wantRefused(t, "1 is lower than 2,", hello("1"))
+}
+
+func TestWithoutKeepExemptedAVersionThatStayedBesideAWithdrawnOneMayLeaveAndReturn(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexAll)
+	bad := r.decide(t, hello("2"), hello("3"))
+	r.wantSigned(t, hello("2"), hello("3"))
+	r.Withdraw(t, bad.ID)
+	r.follow(t)
+	r.wantSigned(t, hello("2"))
+	r.wantSigned(t)
+	r.wantSigned(t, hello("2"))
+}
+
+func TestARollbackLowersNothingOnceTheHigherVersionIsBack(t *testing.T) {
+	t.Parallel()
+	for way, between := range map[string][]evidencetest.Package{"removed": nil, "displaced": {driverAsHello("0")}} {
+		t.Run(way, func(t *testing.T) {
+			t.Parallel()
+			r := newKeepingRepository(t, attest.IndexAll)
+			r.decide(t, hello("1"), hello("2"), hello("3"))
+			r.wantSigned(t, hello("3"))
+			r.exempt(t, hello("1"))
+			r.wantSigned(t, hello("1"))
+			r.wantSigned(t, hello("3"))
+			r.now += 10
+			r.exempt(t, firmware)
+			r.wantSigned(t, between...)
+			r.wantSigned(t, between...)
+			r.wantRefused(t, "2 is lower than 3", hello("2"))
+		})
 	}
 }

@@ -70,6 +70,9 @@ type model struct {
 	rule   attest.IndexRule
 	listed listing // by the last signed index
 	last   listing // by the last signed index that had the package
+	// obscure are the packages whose floor may be a version that the log does not know. The model does
+	// not know what may follow, so the operator adds no other file of these packages.
+	obscure map[string]bool
 }
 
 func (m *model) allows(f *packageFile) bool {
@@ -93,6 +96,12 @@ func (m *model) forbidden(l listing) []*packageFile {
 }
 
 func (m *model) signed(l listing) {
+	for name, before := range m.listed {
+		now := l[name]
+		isRemoved := now == nil && before.release.IsZero()
+		isLowered := now != nil && now.number < before.number && now.release.IsZero()
+		m.obscure[name] = m.obscure[name] || isRemoved || isLowered
+	}
 	m.listed = l
 	maps.Copy(m.last, l)
 }
@@ -179,6 +188,9 @@ func (l *life) repair() {
 // newFile builds a version of a package that is higher than all before.
 func (l *life) newFile() *packageFile {
 	f := &packageFile{name: pick(l, "alpha", "beta", "libgamma", "delta+x"), number: len(l.files) + 1}
+	for l.obscure[f.name] {
+		f.name += "x"
+	}
 	l.pack(f)
 	l.files = append(l.files, f)
 	return f
@@ -191,13 +203,12 @@ func (l *life) newRebuilt() *packageFile {
 }
 
 // earlier returns a file that is not listed: one that was replaced, removed or refused. It leaves
-// out two cases that the model does not know: the log has no version of a removed file that nobody
-// rebuilt, and a replaced file cannot return after its exemption.
+// out two cases that the model does not know: other files of an obscure package, and a replaced file
+// after its exemption.
 func (l *life) earlier() *packageFile {
 	files := slices.DeleteFunc(slices.Clone(l.files), func(f *packageFile) bool {
-		last := l.last[f.name]
-		forgotten := last != nil && last != f && l.listed[f.name] == nil && last.release.IsZero()
-		return l.listed[f.name] == f || forgotten || f.exemptionEnded
+		isObscure := l.obscure[f.name] && l.last[f.name] != f
+		return l.listed[f.name] == f || isObscure || f.exemptionEnded
 	})
 	if len(files) == 0 {
 		return l.newFile()

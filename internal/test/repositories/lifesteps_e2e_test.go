@@ -65,7 +65,7 @@ func (k *heldKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 func newLife(t *testing.T, tool lifeTool, programs string, changes ...func(*policy.Policy)) *life {
 	t.Helper()
 	certificate, device := harness.AnotherCertificate(t)
-	l := &life{t: t, tool: tool, key: &heldKey{Device: device}, model: model{attest.IndexAll, listing{}, listing{}}}
+	l := &life{t: t, tool: tool, key: &heldKey{Device: device}, model: model{attest.IndexAll, listing{}, listing{}, map[string]bool{}}}
 	certificate.Key = l.key
 	h := harness.Start(t, harness.Options{Also: []signer.Certificate{certificate}, Change: func(p *policy.Policy) {
 		harness.AddIndex(p, l.rule, certificate.Certificate)

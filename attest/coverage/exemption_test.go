@@ -249,3 +249,61 @@ func TestWithoutKeepExemptedAWithdrawnVersionHoldsLowerOnesBack(t *testing.T) {
 	r.follow(t)
 	r.wantRefused(t, "policy edit --keep-exempted on", hello("2.1"))
 }
+
+func TestAThiefsFileMustGoWhateverTheAdminsSignedBeforeTheyKnew(t *testing.T) {
+	t.Parallel()
+	for name, seconds := range map[string]attest.Time{"shortened": 1, "renewed": 1000} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newKeepingRepository(t, attest.IndexAll)
+			r.exempt(t, firmware)
+			r.wantSigned(t, firmware)
+			r.exemptUntil(t, firmware, r.now+seconds, r.Admins[1], r.Admins[2])
+			r.wantSigned(t, firmware)
+			r.stealFirstAdmin(t)
+			r.wantRefused(t, "because a stolen key signed it", firmware)
+		})
+	}
+}
+
+func TestAfterATheftOnlyAnExemptionThatDoesNotEndEarlierKeepsAFile(t *testing.T) {
+	t.Parallel()
+	r := newKeepingRepository(t, attest.IndexAll)
+	r.exempt(t, firmware)
+	r.wantSigned(t, firmware)
+	r.stealFirstAdmin(t)
+	r.exemptUntil(t, firmware, r.now+1, r.Admins[1], r.Admins[2])
+	r.wantRefused(t, "because a stolen key signed it", firmware)
+	r.exemptUntil(t, firmware, r.now+10, r.Admins[1], r.Admins[2])
+	r.wantSigned(t, firmware)
+	r.now += 10
+	r.wantSigned(t, firmware)
+}
+
+func TestALowerVersionThatAStolenKeyAllowedMustGo(t *testing.T) {
+	t.Parallel()
+	for name, allow := range map[string]func(*testing.T, *repository){
+		"by an exemption": func(t *testing.T, r *repository) {
+			t.Helper()
+			r.exempt(t, hello("2.1"))
+		},
+		"by a withdrawal": func(t *testing.T, r *repository) {
+			t.Helper()
+			r.LogWithdrawal(t, r.Admins[0], attest.Withdrawal{Role: attest.RoleAdmin, File: attest.SHA256([]byte(hello("3").Content))})
+			r.follow(t)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newKeepingRepository(t, attest.IndexAll)
+			r.listWithdrawable(t)
+			r.decide(t, hello("2.2"), hello("4"))
+			allow(t, r)
+			r.wantSigned(t, hello("2.1"))
+			r.wantSigned(t, hello("2.2"))
+			r.stealFirstAdmin(t)
+			r.wantRefused(t, "2.2 is lower than 3", hello("2.2"))
+			r.wantSigned(t, hello("4"))
+		})
+	}
+}

@@ -1,0 +1,182 @@
+package coverage
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// floor is what the newest version of a package in one place must reach.
+//
+// Usually that is the version which the last signed index offered there. Each index was compared with
+// the index before it, so that version stands for the whole history. Where it does not, the log says
+// which versions the index has ever listed.
+type floor struct {
+	offered level        // by the last signed index
+	left    level        // the highest version that has left the index; zero if the log was not asked
+	unknown []attest.Key // files that have left the index in a version that the log does not know
+	inDoubt bool         // a stolen key may have lowered the floor
+}
+
+// level is a version that clients were offered. The zero level says that there is no such version.
+type level struct {
+	version   string
+	file      *listed // nil if only the log knows the version
+	withdrawn bool
+}
+
+// levels returns the levels that a file must reach.
+func (f floor) levels() []level {
+	return slices.DeleteFunc([]level{f.offered, f.left}, func(l level) bool { return l.version == "" })
+}
+
+// isUnknownFor reports whether another file with an unknown version may be higher than a file.
+func (f floor) isUnknownFor(p *listed) bool {
+	return slices.ContainsFunc(f.unknown, func(file attest.Key) bool { return file != p.key() })
+}
+
+// floors holds what the floors of all packages in an index depend on.
+type floors struct {
+	*evaluation
+
+	withdrawnByAnybody map[attest.Key]bool
+	withdrawnByAdmins  map[attest.Key]bool
+	inDoubt            map[string]bool // the packages about which a stolen admin key has signed something
+}
+
+func (e *evaluation) newFloors() *floors {
+	f := &floors{evaluation: e, withdrawnByAnybody: map[attest.Key]bool{}, withdrawnByAdmins: e.log.WithdrawnByAdmins(), inDoubt: map[string]bool{}}
+	for file := range e.withdrawn {
+		f.withdrawnByAnybody[attest.KeyOf(file)] = true
+	}
+	for _, file := range e.log.NamedByStolenAdmins() {
+		if p, known := e.log.DecidedPackage(file); known {
+			f.inDoubt[p.Name] = true
+		}
+	}
+	return f
+}
+
+// dropsWithdrawn reports whether the files that an admin has withdrawn no longer count among the last
+// files that clients were offered. Without keep_exempted, one admin can take clients back only to a
+// version that was offered beside the withdrawn version.
+func (f *floors) dropsWithdrawn(last []attest.Key) bool {
+	isNotWithdrawn := func(file attest.Key) bool { return !f.withdrawnByAdmins[file] }
+	return f.q.Index.KeepExempted || slices.ContainsFunc(last, isNotWithdrawn)
+}
+
+// packageFloors finds the floors of one package.
+type packageFloors struct {
+	*floors
+
+	name string
+	// The last signed index offered these versions: in each place, in any place, and in the places
+	// that the package has left since.
+	offered        map[place]*listed
+	anywhere, lost newestByArchitecture
+
+	hasDropped     bool // an admin has withdrawn a file of the last signed index
+	hasUnconfirmed bool // the last signed index offers a file whose version only its exemption has let pass
+
+	past map[string]past // by architecture, see [packageFloors.pastOf]
+}
+
+// of compares the offers of a package in the last signed index with its offers now.
+func (f *floors) of(name string, signed, now offers) *packageFloors {
+	pf := &packageFloors{floors: f, name: name, offered: map[place]*listed{}, past: map[string]past{}}
+	for _, at := range signed.places() {
+		files := f.withoutDropped(signed[at])
+		pf.hasDropped = pf.hasDropped || len(files) < len(signed[at])
+		newest := f.newestOf(files)
+		if newest == nil {
+			continue
+		}
+		pf.hasUnconfirmed = pf.hasUnconfirmed || f.isUnconfirmed(newest)
+		pf.offered[at] = newest
+		pf.anywhere.add(f.evaluation, newest)
+		if now[at] == nil {
+			pf.lost.add(f.evaluation, newest)
+		}
+	}
+	return pf
+}
+
+// withoutDropped returns the files of one place that still hold lower versions back.
+func (f *floors) withoutDropped(files []*listed) []*listed {
+	var keys []attest.Key
+	for _, p := range files {
+		keys = append(keys, p.key())
+	}
+	if !f.dropsWithdrawn(keys) {
+		return files
+	}
+	return slices.DeleteFunc(slices.Clone(files), func(p *listed) bool { return f.withdrawnByAdmins[p.key()] })
+}
+
+// isUnconfirmed reports whether a listed file may be any package in any version.
+func (f *floors) isUnconfirmed(p *listed) bool {
+	x := f.exemptionOfFile(p)
+	wasExempt := x.lasts || x.ended
+	return wasExempt && !f.isDecidedAsListed(p)
+}
+
+// at returns the floor for a file in a place.
+func (pf *packageFloors) at(at place, p *listed) floor {
+	// The clients of a place may also have read a place that the package has left. If the package is
+	// new here, they may have read any other place.
+	offered, wasOffered := pf.offered[at]
+	others := pf.lost
+	if !wasOffered {
+		others = pf.anywhere
+	}
+	offered = pf.newer(offered, others.seenBy(pf.evaluation, at.architecture))
+
+	f := floor{inDoubt: pf.inDoubt[pf.name]}
+	if offered != nil {
+		f.offered = level{version: offered.called.version(), file: offered, withdrawn: pf.withdrawnByAnybody[offered.key()]}
+	}
+	if pf.needsPast(at.architecture, offered, p) {
+		past := pf.pastOf(at.architecture)
+		f.left = past.highest
+		f.unknown = past.unknown
+	}
+	return f
+}
+
+// needsPast reports whether the file that the last signed index offered may be lower than a version
+// that clients were offered before it.
+func (pf *packageFloors) needsPast(architecture string, offered, p *listed) bool {
+	if pf.inDoubt[pf.name] || pf.hasDropped {
+		return true
+	}
+	// Some of these clients were offered nothing, so the package may have been removed for them.
+	if pf.anywhere.of[architecture] == nil && pf.anywhere.of[every] == nil {
+		return true
+	}
+	// An exempt file keeps its own place, but vouches for no other file.
+	isUnchanged := offered.sha256 == p.sha256 && p.isAs(offered)
+	return pf.hasUnconfirmed && !isUnchanged
+}
+
+// newestByArchitecture holds the newest of some files for each architecture. The zero value has no files.
+type newestByArchitecture struct {
+	of      map[string]*listed
+	overall *listed
+}
+
+func (n *newestByArchitecture) add(e *evaluation, p *listed) {
+	if n.of == nil {
+		n.of = map[string]*listed{}
+	}
+	architecture := p.called.architecture()
+	n.of[architecture] = e.newer(n.of[architecture], p)
+	n.overall = e.newer(n.overall, p)
+}
+
+// seenBy returns the newest file that shares clients with a package for an architecture, or nil.
+func (n *newestByArchitecture) seenBy(e *evaluation, architecture string) *listed {
+	if architecture == every {
+		return n.overall
+	}
+	return e.newer(n.of[architecture], n.of[every])
+}

@@ -1,0 +1,149 @@
+package coverage
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+)
+
+// History answers questions about files from the log. [translog.Follower] implements it and
+// documents the methods.
+//
+// Pass a follower, or a type that embeds a follower. [Judge] needs more of its methods than this
+// interface has, and refuses whatever it cannot check without them. Any other History must also
+// leave stopped decisions out of DecidedFile, unless it implements [Stops].
+type History interface {
+	DecidedFile(suite, name string) (sha256 attest.Digest, ok bool)
+	DecidedWith(suite, name string, sha512 attest.Digest512) bool
+	DecidedSource(suite, name string) (source, version string)
+	DecidedVersion(file attest.Key) string
+	Exempt(sha256 attest.Digest, at attest.Time) (exempt, ended bool)
+	WithdrawnFiles(publisher string) map[attest.Digest]translog.Withdrawal
+	Removed(decision attest.Digest, pkg attest.Key) []attest.Key
+	Barred(decision attest.Digest, file attest.Key) bool
+}
+
+// Stops is implemented by a [History] that knows exactly which decisions the admins have stopped.
+// Without it, [Judge] counts no decision that might be stopped.
+type Stops interface {
+	// Stopped returns an error if no decision about a file of a suite counts any more.
+	Stopped(suite, name string) error
+}
+
+// fullHistory is everything that an evaluation asks of the log.
+type fullHistory interface {
+	History
+
+	InForce() *policy.Version
+	Deciding(suite, name string) (releases []translog.Release, signed bool)
+	DecidedFromTag(suite, name string) bool
+	DecidedPolicy(suite, name string) *policy.Version
+	DecidedPackage(file attest.Key) (translog.Package, bool)
+	DecidedPackages(name string) []translog.Package
+	LostNames(n attest.LostName) []attest.LostName
+
+	Exemption(sha256 attest.Digest) (translog.Exemption, bool)
+	NameExemption(suite, name string) (translog.Exemption, bool)
+	WithdrawnByAdmins() map[attest.Key]bool
+	NamedByStolenAdmins() []attest.Key
+
+	EverRemoved(decision attest.Digest, pkg attest.Key) []attest.Key
+	LeftAt(decision attest.Digest, file attest.Key) attest.Time
+	ReportedAt(decision attest.Digest) attest.Time
+}
+
+var _ fullHistory = (*translog.Follower)(nil)
+
+// useHistory has the evaluation ask a History, and supplies the methods that the History lacks. This is
+// the only place where the package asks at run time what a History can do.
+func (e *evaluation) useHistory(log History) {
+	full, isFull := log.(fullHistory)
+	if !isFull {
+		full = partialHistory{log}
+	}
+	stops, knowsStops := log.(Stops)
+	if !knowsStops {
+		stops = possibleStops{full}
+	}
+	e.log = full
+	e.isPartial = !isFull
+	e.stops = stops
+}
+
+// possibleStops stops every decision that the signer might stop.
+type possibleStops struct{ log fullHistory }
+
+func (p possibleStops) Stopped(suite, name string) error {
+	releases, signed := p.log.Deciding(suite, name)
+	var err error
+	for _, r := range releases {
+		err = checkSurelyNotStopped(p.log.InForce(), r, signed)
+		if err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+func checkSurelyNotStopped(newest *policy.Version, r translog.Release, signed bool) error {
+	for _, s := range newest.Stolen {
+		_, knownThen := r.Policy.StolenAt(s.Key, math.MaxInt64)
+		if !knownThen && s.Since <= r.Decision.Index {
+			return fmt.Errorf("its decision at log entry %d may depend on the stolen key of %s", r.Decision.Index, s.Key.Name())
+		}
+	}
+	// Until a release is signed, the withdrawal of its tag or a newer tag rule can stop it too.
+	if !signed && (r.Tag != "" || hasOtherTagRules(newest, r)) {
+		return fmt.Errorf("its decision at log entry %d is not signed, and may be stopped", r.Decision.Index)
+	}
+	return nil
+}
+
+// hasOtherTagRules reports whether the tag rules of a release's suite have changed since it was opened.
+func hasOtherTagRules(newest *policy.Version, r translog.Release) bool {
+	then, err := r.Policy.Suite(r.Suite)
+	if err != nil {
+		return true
+	}
+	now, err := newest.Suite(r.Suite)
+	if err != nil {
+		return true
+	}
+	return then.SignedTagsOnly != now.SignedTagsOnly || !reflect.DeepEqual(then.Tags, now.Tags)
+}
+
+// partialHistory answers for a [History] that is no follower. Each answer is chosen so that it
+// permits nothing: no admin has lowered a floor or exempted a name, no exemption has run out, and
+// the version of every file that has left the index is unknown.
+type partialHistory struct{ History }
+
+func (partialHistory) InForce() *policy.Version                        { return nil }
+func (partialHistory) Deciding(_, _ string) ([]translog.Release, bool) { return nil, false }
+func (partialHistory) DecidedFromTag(_, _ string) bool                 { return false }
+func (partialHistory) DecidedPolicy(_, _ string) *policy.Version       { return nil }
+func (partialHistory) DecidedPackages(string) []translog.Package       { return nil }
+func (partialHistory) LostNames(attest.LostName) []attest.LostName     { return nil }
+func (partialHistory) WithdrawnByAdmins() map[attest.Key]bool          { return nil }
+func (partialHistory) NamedByStolenAdmins() []attest.Key               { return nil }
+func (partialHistory) LeftAt(attest.Digest, attest.Key) attest.Time    { return 0 }
+func (partialHistory) ReportedAt(attest.Digest) attest.Time            { return 0 }
+
+func (partialHistory) DecidedPackage(attest.Key) (translog.Package, bool) {
+	return translog.Package{}, false
+}
+
+func (partialHistory) Exemption(attest.Digest) (translog.Exemption, bool) {
+	return translog.Exemption{}, false
+}
+
+func (partialHistory) NameExemption(_, _ string) (translog.Exemption, bool) {
+	return translog.Exemption{}, false
+}
+
+func (h partialHistory) EverRemoved(decision attest.Digest, pkg attest.Key) []attest.Key {
+	return h.Removed(decision, pkg)
+}

@@ -1,0 +1,107 @@
+package coverage
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// place is where clients find versions of a package: in one list, for one architecture or for all.
+// Each client reads only some of the lists, so a newer version in another place may not reach it.
+type place struct{ list, architecture string }
+
+// offers are the files of one package in an index.
+type offers map[place][]*listed
+
+// places returns the places in a fixed order, so that the same index always gets the same reasons.
+func (o offers) places() []place {
+	return slices.SortedFunc(maps.Keys(o), func(a, b place) int {
+		return cmp.Or(cmp.Compare(a.list, b.list), cmp.Compare(a.architecture, b.architecture))
+	})
+}
+
+// shareClients reports whether some machines can install packages of both architectures.
+func shareClients(a, b string) bool { return a == b || a == every || b == every }
+
+// offersOf returns the files of some packages, by the names of the packages.
+func (l *Listing) offersOf(names map[string]bool) map[string]offers {
+	all := map[string]offers{}
+	for list, entries := range l.lists {
+		for _, i := range entries {
+			p := l.packages[i]
+			name := p.called.name()
+			if !names[name] {
+				continue
+			}
+			if all[name] == nil {
+				all[name] = offers{}
+			}
+			at := place{list, p.called.architecture()}
+			all[name][at] = append(all[name][at], p)
+		}
+	}
+	return all
+}
+
+// changedSince returns the names of the packages that an earlier index offers in another way. It may
+// return more names than that.
+func (l *Listing) changedSince(earlier *Listing) map[string]bool {
+	names := map[string]bool{}
+	l.addNamesNotIn(earlier, names)
+	earlier.addNamesNotIn(l, names)
+
+	// The other packages have the same files, but a file may have moved between lists.
+	var moved []*listed
+	for list := range l.lists {
+		moved = append(moved, findDifferences(l.entriesOf(list, names), earlier.entriesOf(list, names))...)
+	}
+	for list := range earlier.lists {
+		if _, stays := l.lists[list]; !stays {
+			moved = append(moved, earlier.entriesOf(list, names)...)
+		}
+	}
+	for _, p := range moved {
+		names[p.called.name()] = true
+	}
+	return names
+}
+
+// addNamesNotIn adds the names of the packages with a file that another listing does not have in the same way.
+func (l *Listing) addNamesNotIn(other *Listing, names map[string]bool) {
+	for p, q := range l.pairs(other) {
+		if !p.isAs(q) {
+			names[p.called.name()] = true
+		}
+	}
+}
+
+// entriesOf returns the files in a list, without the files of some packages.
+func (l *Listing) entriesOf(list string, except map[string]bool) []*listed {
+	entries := make([]*listed, 0, len(l.lists[list]))
+	for _, i := range l.lists[list] {
+		if p := l.packages[i]; !except[p.called.name()] {
+			entries = append(entries, p)
+		}
+	}
+	return entries
+}
+
+// findDifferences returns the files that are in only one of two lists.
+func findDifferences(a, b []*listed) []*listed {
+	// Most tools keep the order of a list.
+	if slices.EqualFunc(a, b, func(p, q *listed) bool { return p.sha256 == q.sha256 }) {
+		return nil
+	}
+	return slices.Concat(missingFrom(a, b), missingFrom(b, a))
+}
+
+// missingFrom returns the files of others that a list lacks.
+func missingFrom(list, others []*listed) []*listed {
+	has := make(map[attest.Digest]bool, len(list))
+	for _, p := range list {
+		has[p.sha256] = true
+	}
+	return slices.DeleteFunc(slices.Clone(others), func(p *listed) bool { return has[p.sha256] })
+}

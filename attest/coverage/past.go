@@ -1,0 +1,136 @@
+package coverage
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+)
+
+// past is what the log knows about the versions of a package that have left the index.
+type past struct {
+	highest level
+	unknown []attest.Key // files that were removed, and were never decided as this package
+}
+
+// rollback is the admins' exemption of a decided file. It lowers to the file's version every version
+// of the package that has left the index before the exemption ended.
+type rollback struct {
+	version string
+	until   attest.Time
+}
+
+// pastOf returns the versions that the clients of an architecture were offered before the last signed
+// index, as far as the admins have not lowered them.
+func (pf *packageFloors) pastOf(architecture string) past {
+	p, known := pf.past[architecture]
+	if !known {
+		p = pf.readPast(architecture)
+		pf.past[architecture] = p
+	}
+	return p
+}
+
+func (pf *packageFloors) readPast(architecture string) past {
+	id, beside, _ := keysOf(pf.name, architecture)
+	decided := pf.decidedFilesFor(architecture)
+	rollbacks := pf.findRollbacks(decided)
+	last := slices.Concat(pf.log.Removed(pf.q.Previous, id), pf.log.Removed(pf.q.Previous, beside))
+	dropsLast := pf.dropsWithdrawn(last)
+
+	// The version is empty if the log does not know it.
+	versions := map[attest.Key]string{}
+	for _, file := range slices.Concat(pf.log.EverRemoved(pf.q.Previous, id), pf.log.EverRemoved(pf.q.Previous, beside)) {
+		versions[file] = ""
+	}
+	for _, d := range decided {
+		file := attest.KeyOf(d.SHA256)
+		if !pf.log.LeftAt(pf.q.Previous, file).IsZero() {
+			versions[file] = d.Version
+		}
+	}
+
+	var p past
+	for _, file := range sortedKeys(versions) {
+		isLast := slices.Contains(last, file)
+		if pf.withdrawnByAdmins[file] && (dropsLast || !isLast) {
+			continue
+		}
+		// No rollback has followed the files that were offered last.
+		version := versions[file]
+		if !isLast {
+			version = pf.lower(version, pf.log.LeftAt(pf.q.Previous, file), rollbacks)
+		}
+		if version == "" {
+			p.unknown = append(p.unknown, file)
+			continue
+		}
+		if p.highest.version == "" || pf.format.CompareVersions(version, p.highest.version) > 0 {
+			p.highest = level{version: version, withdrawn: version == versions[file] && pf.withdrawnByAnybody[file]}
+		}
+	}
+	// A partial history cannot say which decided files an exempt file has replaced.
+	if pf.isPartial && pf.hasUnconfirmed {
+		p.unknown = append(p.unknown, attest.Key{})
+	}
+	if !pf.isPartial && pf.publisherChoosesFiles() {
+		p.unknown = nil
+	}
+	return p
+}
+
+// decidedFilesFor returns the decided files of the package that the clients of an architecture can install.
+func (pf *packageFloors) decidedFilesFor(architecture string) []translog.Package {
+	return slices.DeleteFunc(pf.log.DecidedPackages(pf.name), func(d translog.Package) bool {
+		if d.Kind != pf.format.PackageKind {
+			return true
+		}
+		isForAll := d.Architecture == "" || d.Architecture == pf.format.AnyArchitecture
+		return !isForAll && !shareClients(d.Architecture, architecture)
+	})
+}
+
+// findRollbacks returns the exemptions with which the admins have let this index go back to a decided file.
+func (pf *packageFloors) findRollbacks(decided []translog.Package) []rollback {
+	var rollbacks []rollback
+	for _, d := range decided {
+		x, known := pf.log.Exemption(d.SHA256)
+		if known && !x.RestsOnTheft() && slices.Contains(pf.suites, d.Suite) {
+			rollbacks = append(rollbacks, rollback{version: d.Version, until: x.Until})
+		}
+	}
+	return rollbacks
+}
+
+// lower returns the version to which rollbacks have lowered a version that left the index at some time.
+// An empty version is unknown, and so may be higher than any other version.
+func (pf *packageFloors) lower(version string, left attest.Time, rollbacks []rollback) string {
+	for _, r := range rollbacks {
+		if left >= r.until {
+			continue
+		}
+		if version == "" || pf.format.CompareVersions(r.version, version) < 0 {
+			version = r.version
+		}
+	}
+	return version
+}
+
+// publisherChoosesFiles reports whether the admins have let a publisher list any file as this package.
+// Such a publisher can put old content under a high version anyway. So refusing every version after an
+// unknown version would only block honest updates.
+func (pf *packageFloors) publisherChoosesFiles() bool {
+	if pf.q.Index.Rule == attest.IndexReport {
+		return true
+	}
+	x, known := pf.log.NameExemption(pf.q.Suite, pf.name)
+	return known && !x.RestsOnTheft()
+}
+
+// sortedKeys returns the files in a fixed order, so that the same index always gets the same reasons.
+func sortedKeys(versions map[attest.Key]string) []attest.Key {
+	files := slices.Collect(maps.Keys(versions))
+	attest.SortKeys(files)
+	return files
+}
