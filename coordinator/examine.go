@@ -207,6 +207,11 @@ type examined struct {
 	examiner *Examiner
 }
 
+var (
+	_ bus.HealthAPI = examined{}
+	_ bus.ReportAPI = examined{}
+)
+
 // Health implements [bus.HealthAPI].
 func (x examined) Health(ctx context.Context, q bus.HealthRequest) bus.Health {
 	x.examiner.compare(ctx, "a rebuilder", q.Checkpoint)

@@ -59,9 +59,18 @@ import (
 
 // Bus is what an agent needs of the message bus.
 type Bus interface {
+	bus.Explainer
+
 	// Tasks hands out tasks, at most slots at a time, until ctx ends, and
 	// returns when the handlers have.
 	Tasks(ctx context.Context, rebuilder string, slots int, handle func(context.Context, bus.TaskMessage)) error
+	// TakeTask returns a task that waits, or nil if there is none.
+	TakeTask(ctx context.Context, rebuilder string) (*bus.TaskMessage, error)
+	Backlog(ctx context.Context, rebuilder string) (bus.Backlog, error)
+	// Deposit keeps the agents of one rebuilder from making two final statements about a release. Each
+	// agent deposits its statement with the coordinator before it publishes anything, and all agents use
+	// the statement that was deposited first.
+	Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, error)
 	PublishVote(ctx context.Context, rebuilder string, votes ...bus.EncodedVote) error
 	// Receipts hands out receipts and rejections until ctx ends.
 	Receipts(ctx context.Context, rebuilder string, handle func(*attest.Envelope) error) error
@@ -69,6 +78,13 @@ type Bus interface {
 	Policies(ctx context.Context, r bus.PolicyRequest) (bus.PolicyReply, error)
 	ReadLog(ctx context.Context, q bus.LogRequest) (bus.LogReply, error)
 	Complain(ctx context.Context, rebuilder string, q bus.ComplainRequest) (bus.ComplainReply, error)
+	Status(ctx context.Context, q bus.StatusRequest) (bus.StatusReply, error)
+	// RequestedReleases returns the releases whose outputs a publisher waits for.
+	RequestedReleases(ctx context.Context) ([]attest.Digest, error)
+	// Schedule tells the coordinator when a scheduled agent will run again.
+	Schedule(ctx context.Context, rebuilder string, next time.Duration) error
+	// Health also shows a checkpoint to the coordinator.
+	Health(ctx context.Context, q bus.HealthRequest) (bus.Health, error)
 }
 
 var _ Bus = (*bus.Conn)(nil)

@@ -13,14 +13,18 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
+// withoutRetries makes the first attempt the last. Otherwise a build goes on into the next attempt.
+func withoutRetries(p *policy.Policy) { p.Suites[0].Retries = 0 }
+
 func TestE2EABuildIsCutOffBeforeItsReleasesDeadline(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newHouse(t, withoutRetries)
 	p := h.party(t)
 	begun, open := p.quick.gate()
 	p.start(t)
@@ -119,7 +123,7 @@ func TestE2EEveryEndOfABuildIsRecordedAndSignedBesideOthers(t *testing.T) {
 
 func TestE2EABuildThatHasBarelyBegunAtTheDeadlineIsNotReported(t *testing.T) {
 	t.Parallel()
-	h := newHouse(t, nil)
+	h := newHouse(t, withoutRetries)
 	p := h.party(t)
 	late := h.order(t, func(o *order) { o.opening.Opened, o.opening.Deadline = o.opening.Opened-100, o.opening.Opened+8 })
 	p.quick.during = func(ctx context.Context, job backend.Job, _ *backend.Site) error {

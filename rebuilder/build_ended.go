@@ -28,24 +28,13 @@ var (
 	errOutlived = errors.New("the release has expired, and the result is kept for its next attempt")
 )
 
-// statusBus is a [Bus] that tells the states of releases.
-type statusBus interface {
-	Status(ctx context.Context, q bus.StatusRequest) (bus.StatusReply, error)
-}
-
-var _ statusBus = (*bus.Conn)(nil)
-
 // ask asks for the status of a release. The reply has that status unless there is an error.
 //
 // The answer is not signed. A coordinator that lies gains nothing: it could also withhold the task.
 func (a *Agent) ask(ctx context.Context, q bus.StatusRequest) (bus.StatusReply, error) {
-	conn, ok := a.Bus.(statusBus)
-	if !ok {
-		return bus.StatusReply{}, errors.New("the bus does not report the states of releases")
-	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	reply, err := conn.Status(ctx, q)
+	reply, err := a.Bus.Status(ctx, q)
 	if err != nil {
 		return bus.StatusReply{}, err
 	}
@@ -118,9 +107,6 @@ type course struct {
 
 // lastMoment returns when a build for a job is cut off. The build may go on in further attempts.
 func (a *Agent) lastMoment(j *job) time.Time {
-	if _, follows := a.Bus.(statusBus); !follows {
-		return buildDeadline(j.opening)
-	}
 	further := max(j.suite.Retries+1-j.opening.Attempt, 0)
 	return buildDeadline(j.opening).Add(time.Duration(further) * j.suite.Deadline.Duration())
 }

@@ -25,27 +25,14 @@ const (
 	offerPause = 500 * time.Millisecond
 )
 
-// deliveryBus is a [Bus] over which agreed outputs reach publishers.
-type deliveryBus interface {
-	bus.Explainer
-
-	RequestedReleases(ctx context.Context) ([]attest.Digest, error)
-}
-
-var _ deliveryBus = (*bus.Conn)(nil)
-
 // deliverOutputs uploads the outputs that publishers wait for, until ctx ends.
 func (a *Agent) deliverOutputs(ctx context.Context) error {
-	conn, ok := a.Bus.(deliveryBus)
-	if !ok {
-		return nil
-	}
 	var running sync.Map // of releases
 	var uploads errgroup.Group
 	uploads.SetLimit(deliveriesAtOnce)
 	pauses := retry.Pauses{First: offerPause, Longest: 4 * time.Second}
 	for ctx.Err() == nil {
-		releases, err := conn.RequestedReleases(ctx)
+		releases, err := a.Bus.RequestedReleases(ctx)
 		if err != nil {
 			a.Log.DebugContext(ctx, "asking for requested releases failed; older coordinators do not answer it", slog.Any("reason", err))
 			_ = pauses.Wait(ctx) // the loop ends with ctx
@@ -56,7 +43,7 @@ func (a *Agent) deliverOutputs(ctx context.Context) error {
 			if _, busy := running.LoadOrStore(release, nil); !busy {
 				uploads.Go(func() error {
 					defer running.Delete(release)
-					a.deliverRelease(ctx, conn, release)
+					a.deliverRelease(ctx, release)
 					return nil
 				})
 			}
@@ -69,10 +56,10 @@ func (a *Agent) deliverOutputs(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (a *Agent) deliverRelease(ctx context.Context, conn bus.Explainer, release attest.Digest) {
+func (a *Agent) deliverRelease(ctx context.Context, release attest.Digest) {
 	voted, err := a.Spool.has(release, voteFile)
 	if voted { // also without outputs: the publisher need not wait for what is gone
-		err = a.offer(ctx, conn, bus.Offer{Release: release})
+		err = a.offer(ctx, bus.Offer{Release: release})
 	}
 	if err != nil && ctx.Err() == nil {
 		a.metrics.failures.WithLabelValues("deliver").Inc()
@@ -84,16 +71,12 @@ func (a *Agent) deliverRelease(ctx context.Context, conn bus.Explainer, release 
 // handOver uploads the outputs that the coordinators accept from an agent that will not be there
 // when a publisher asks. The statements must have their receipts.
 func (a *Agent) handOver(ctx context.Context) error {
-	conn, ok := a.Bus.(deliveryBus)
-	if !ok {
-		return nil
-	}
 	return a.Spool.each(func(release attest.Digest) error {
 		built, err := a.Spool.has(release, outputsDir)
 		if err != nil || !built {
 			return err
 		}
-		err = a.offer(ctx, conn, bus.Offer{Release: release, Leaving: true})
+		err = a.offer(ctx, bus.Offer{Release: release, Leaving: true})
 		// A refusal, as for a quota, would come again in every run, and the vote stands anyway.
 		if errors.Is(err, errNoDelivery) || bus.KindOf(err) == bus.KindDenied {
 			a.Log.WarnContext(ctx, "outputs are not uploaded; publishers cannot download them from this rebuilder", slog.Any("release", release), slog.Any("reason", err))
@@ -107,8 +90,8 @@ func (a *Agent) handOver(ctx context.Context) error {
 var errNoDelivery = errors.New("the coordinators or their NATS configuration are too old to accept outputs")
 
 // offer uploads outputs of a release, as long as the coordinators ask for one.
-func (a *Agent) offer(ctx context.Context, conn bus.Explainer, o bus.Offer) error {
-	client := bus.ExplainClient{Conn: conn, Rebuilder: a.Name}
+func (a *Agent) offer(ctx context.Context, o bus.Offer) error {
+	client := bus.ExplainClient{Conn: a.Bus, Rebuilder: a.Name}
 	for range 2 * attest.MaxArtifacts { // a coordinator cannot keep the agent here for ever
 		next, err := client.OfferArtifacts(ctx, o)
 		if kind := bus.KindOf(err); kind == bus.KindInvalid || kind == bus.KindDenied && !bus.Answered(err) {

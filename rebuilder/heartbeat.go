@@ -45,11 +45,9 @@ func (a *Agent) agentName(ctx context.Context) string {
 // heartbeats lets people see that the agent runs, and what it builds, until stop is called. They go
 // on after ctx has ended, as builds do. No decision depends on them.
 func (a *Agent) heartbeats(ctx context.Context, name string) (stop func()) {
-	conn, ok := a.Bus.(bus.Explainer)
+	var conn bus.Explainer = a.Bus
 	if a.Explainer != nil {
 		conn = a.Explainer
-	} else if !ok {
-		return func() {}
 	}
 	a.Log.InfoContext(ctx, "sending heartbeats", slog.String("agent", name))
 	// A heartbeat that is under way is not cancelled by stop, or it could arrive after the last one.

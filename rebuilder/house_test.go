@@ -57,6 +57,8 @@ type house struct {
 	mute     int // how many of the next ones get no policy
 	serial   int // for versions
 
+	deposits map[attest.Digest][]byte // the first one for each release
+
 	complaints []bus.ComplainRequest // taken
 	deaf       *bus.Error            // the answer to complaints, if not nil
 
@@ -77,7 +79,7 @@ var (
 
 func newHouse(t *testing.T, change func(*policy.Policy)) *house {
 	t.Helper()
-	h := &house{answers: map[attest.Digest]*attest.Envelope{}, grown: make(chan struct{})}
+	h := &house{answers: map[attest.Digest]*attest.Envelope{}, deposits: map[attest.Digest][]byte{}, grown: make(chan struct{})}
 	now := attest.At(time.Now())
 	h.World = evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
 		p.Issued, p.Expires = now-3600, now+30*24*3600
@@ -292,6 +294,26 @@ func (h *house) push(t *testing.T, e *attest.Envelope) {
 // Withdraw hides the World's method of this name.
 func (h *house) Withdraw(ctx context.Context, q bus.WithdrawRequest) bus.WithdrawReply {
 	return h.unanswered.Withdraw(ctx, q)
+}
+
+func (h *house) Deposit(_ context.Context, _ string, d bus.Deposit) (bus.Deposited, *bus.Error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.deposits[d.Release] == nil {
+		h.deposits[d.Release] = d.Sealed
+	}
+	return bus.Deposited{Sealed: h.deposits[d.Release]}, nil
+}
+
+// Status knows no release. A test that needs states uses [party.withStates].
+func (*house) Status(context.Context, bus.StatusRequest) bus.StatusReply {
+	return bus.StatusReply{Error: bus.Errorf(bus.KindNotFound, "no such release")}
+}
+
+// RequestedReleases waits in vain, because no publisher asks for outputs.
+func (*house) RequestedReleases(ctx context.Context, _ int) ([]attest.Digest, *bus.Error) {
+	<-ctx.Done()
+	return nil, nil
 }
 
 func (h *house) Complain(_ context.Context, rebuilder string, q bus.ComplainRequest) bus.ComplainReply {

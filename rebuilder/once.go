@@ -17,19 +17,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// onceBus is what [Agent.Once] needs of the bus beside [Bus].
-type onceBus interface {
-	deliveryBus
-	depositBus
-	statusBus
-
-	Backlog(ctx context.Context, rebuilder string) (bus.Backlog, error)
-	TakeTask(ctx context.Context, rebuilder string) (*bus.TaskMessage, error)
-	Schedule(ctx context.Context, rebuilder string, next time.Duration) error
-}
-
-var _ onceBus = (*bus.Conn)(nil)
-
 // embargoWait is how long a run waits for its releases to end. Only then do the coordinators
 // want build logs, and the disk may be gone after the run.
 const embargoWait = 3 * time.Second
@@ -56,8 +43,6 @@ type Summary struct {
 type run struct {
 	*Agent
 
-	bus onceBus
-
 	mu      sync.Mutex
 	tell    func(string)
 	summary Summary
@@ -75,11 +60,7 @@ type run struct {
 // Open releases come before decided ones. Each task is tried once. After a fault of the machine it is left to the next run, and counted
 // in the summary. An error means that the run as a whole could not finish.
 func (a *Agent) Once(ctx context.Context, o OnceOptions) (Summary, error) {
-	b, ok := a.Bus.(onceBus)
-	if !ok {
-		return Summary{}, errors.New("the bus has no deposits, which a single run requires")
-	}
-	r := &run{Agent: a, bus: b, tell: o.Report}
+	r := &run{Agent: a, tell: o.Report}
 	if err := r.prepare(ctx, o.Every); err != nil {
 		return Summary{}, err
 	}
@@ -109,7 +90,7 @@ func (r *run) prepare(ctx context.Context, every time.Duration) error {
 	if err := r.Ready(ctx); err != nil {
 		return err
 	}
-	err := r.bus.Schedule(ctx, r.Name, every)
+	err := r.Bus.Schedule(ctx, r.Name, every)
 	if bus.KindOf(err) == bus.KindInvalid {
 		return fmt.Errorf("the coordinator is too old for `once`; ask the admins to upgrade it, or run the permanent rebuilder: %w", err)
 	}
@@ -192,7 +173,7 @@ func (r *run) uploadWanted(ctx context.Context) error {
 		if seconds < 1 {
 			break
 		}
-		if _, err := r.bus.Status(ctx, bus.StatusRequest{Release: release, WaitFor: "logged", WaitSeconds: seconds}); err != nil {
+		if _, err := r.Bus.Status(ctx, bus.StatusRequest{Release: release, WaitFor: "logged", WaitSeconds: seconds}); err != nil {
 			return fmt.Errorf("asking for the state of release %s: %w", release.Short(), err)
 		}
 	}

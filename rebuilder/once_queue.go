@@ -64,14 +64,14 @@ func (q *queue) next(ctx context.Context) (*heldTask, error) {
 // nextUnsorted returns a task that is not known to be of a decided release, or nil if there is none now.
 func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
 	for idle := time.Now(); ctx.Err() == nil; {
-		backlog, err := q.bus.Backlog(ctx, q.Name)
+		backlog, err := q.Bus.Backlog(ctx, q.Name)
 		if err != nil {
 			return nil, err
 		}
 		if q.others = max(backlog.Delivered-int(q.held.Load()), 0); backlog.New+q.others == 0 {
 			return takeAny(&q.tried), nil
 		}
-		m, err := q.bus.TakeTask(ctx, q.Name)
+		m, err := q.Bus.TakeTask(ctx, q.Name)
 		if err != nil {
 			return nil, err
 		}

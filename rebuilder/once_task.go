@@ -54,7 +54,7 @@ func (r *run) answer(ctx context.Context, task bus.Task) (ended bool, err error)
 	}
 	// The job may be killed during its next build. The end of the run tries again, and reports errors.
 	if built, _ := r.Spool.has(j.id, outputsDir); built && ended {
-		if err := r.offer(ctx, r.bus, bus.Offer{Release: j.id, Leaving: true}); err != nil {
+		if err := r.offer(ctx, bus.Offer{Release: j.id, Leaving: true}); err != nil {
 			r.Log.WarnContext(ctx, "uploading outputs failed, retrying at the end of the run", slog.Any("release", j.id), slog.Any("reason", err))
 		}
 	}
@@ -75,7 +75,7 @@ func (r *run) conclude(builds context.Context, j *job) (ended bool, err error) {
 	if r.ended(ctx, j.id) {
 		return false, errEnded
 	}
-	deposit := func(d bus.Deposit) (bus.Deposited, error) { return r.bus.Deposit(ctx, r.Name, d) }
+	deposit := func(d bus.Deposit) (bus.Deposited, error) { return r.Bus.Deposit(ctx, r.Name, d) }
 	stored, err := deposit(bus.Deposit{Release: j.id})
 	if err != nil {
 		return false, fmt.Errorf("asking for an earlier statement: %w", err)

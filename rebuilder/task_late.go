@@ -22,13 +22,6 @@ import (
 // They do not wait on the bus, which would deliver thousands of them again and again.
 const lateDir = "late"
 
-// takingBus is a [Bus] that can tell at once whether a task waits.
-type takingBus interface {
-	TakeTask(ctx context.Context, rebuilder string) (*bus.TaskMessage, error)
-}
-
-var _ takingBus = (*bus.Conn)(nil)
-
 // lateTask is a task in lateDir that no slot works on.
 type lateTask struct {
 	release attest.Digest
@@ -92,9 +85,6 @@ func (a *Agent) takeTasks(ctx, builds context.Context) error {
 // deferTask moves the task of a decided release from the bus to the spool. If it returns false, the
 // task is built at once.
 func (a *Agent) deferTask(ctx context.Context, j *job) bool {
-	if _, ok := a.Bus.(takingBus); !ok {
-		return false
-	}
 	if err := a.Spool.putLate(j); err != nil {
 		a.Log.WarnContext(ctx, "storing the task of a decided release failed", slog.Any("release", j.id), slog.Any("reason", err))
 		return false
@@ -107,9 +97,8 @@ func (a *Agent) deferTask(ctx context.Context, j *job) bool {
 // catchUp uses a slot for decided releases until none is left. Before each of them it takes all
 // tasks that wait on the bus.
 func (a *Agent) catchUp(ctx, builds context.Context) {
-	conn, ok := a.Bus.(takingBus)
-	for ok && ctx.Err() == nil && !a.late.isEmpty() {
-		m, err := conn.TakeTask(ctx, a.Name)
+	for ctx.Err() == nil && !a.late.isEmpty() {
+		m, err := a.Bus.TakeTask(ctx, a.Name)
 		if err != nil {
 			a.Log.DebugContext(ctx, "asking for a task failed", slog.Any("reason", err))
 		}

@@ -48,13 +48,9 @@ func (u *urgency) fresh(waiting []attest.Digest) (fresh []attest.Digest) {
 //
 // The answer is not signed. A coordinator that lies gains nothing: it could also withhold the task.
 func (a *Agent) yieldsToUrgent(ctx context.Context, release attest.Digest) bool {
-	conn, ok := a.Bus.(statusBus)
-	if !ok {
-		return false
-	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	reply, err := conn.Status(ctx, bus.StatusRequest{UrgentFor: a.Name})
+	reply, err := a.Bus.Status(ctx, bus.StatusRequest{UrgentFor: a.Name})
 	if err != nil || slices.Contains(reply.Urgent, release) {
 		return false
 	}

@@ -15,15 +15,6 @@ import (
 // depositTimeout limits how long a permanent agent waits for the answer to a deposit.
 const depositTimeout = 10 * time.Second
 
-// depositBus is a [Bus] that supports deposits. A rebuilder can run several agents, but must make only one
-// final statement about a release. So each agent deposits its statement with the coordinator before it
-// publishes anything, and all agents use the statement that was deposited first.
-type depositBus interface {
-	Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, error)
-}
-
-var _ depositBus = (*bus.Conn)(nil)
-
 // depositFunc makes a deposit, and returns the first deposit for the release. If d has no statement, it only
 // looks up the first deposit.
 type depositFunc func(d bus.Deposit) (bus.Deposited, error)
@@ -44,14 +35,10 @@ func (e *faultError) Error() string { return e.report.Err.Error() }
 // that does not know the release answers the vote with a signed rejection.
 func (a *Agent) depositor(ctx context.Context, timeout time.Duration) depositFunc {
 	return func(d bus.Deposit) (bus.Deposited, error) {
-		conn, ok := a.Bus.(depositBus)
-		if !ok {
-			return bus.Deposited{Sealed: d.Sealed}, nil
-		}
 		// An agent that is stopping must still deliver its result.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 		defer cancel()
-		stored, err := conn.Deposit(ctx, a.Name, d)
+		stored, err := a.Bus.Deposit(ctx, a.Name, d)
 		if kind := bus.KindOf(err); kind == bus.KindInvalid || kind == bus.KindNotFound {
 			a.Log.DebugContext(ctx, "the coordinator stores no deposit for this release", slog.Any("release", d.Release), slog.Any("reason", err))
 			return bus.Deposited{Sealed: d.Sealed}, nil

@@ -21,25 +21,19 @@ func (s *Spool) putCheckpoint(note []byte) error {
 	return nil
 }
 
-// healthAsker is a [Bus] that can show a checkpoint to the coordinator.
-type healthAsker interface {
-	Health(ctx context.Context, q bus.HealthRequest) (bus.Health, error)
-}
-
 // showCheckpoint shows the coordinator the newest checkpoint that the agent has verified. If the
 // whole installation was replaced by an old copy, only those outside it can tell. It retries in
 // the background while no coordinator answers, until stop is called.
 func (a *Agent) showCheckpoint(ctx context.Context) (stop func()) {
-	coordinator, ok := a.Bus.(healthAsker)
 	note, err := os.ReadFile(filepath.Join(a.Spool.dir, checkpointFile))
-	if !ok || err != nil { // nothing else depends on the file
+	if err != nil { // nothing else depends on the file
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var showing sync.WaitGroup
 	showing.Go(func() {
 		for pauses := a.resubscribe; ; {
-			_, err := coordinator.Health(ctx, bus.HealthRequest{Checkpoint: note})
+			_, err := a.Bus.Health(ctx, bus.HealthRequest{Checkpoint: note})
 			if bus.KindOf(err) != bus.KindUnavailable || pauses.Wait(ctx) != nil {
 				return
 			}

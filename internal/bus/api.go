@@ -31,6 +31,9 @@ type API interface {
 	SubmitAPI
 	StatusAPI
 	WithdrawAPI
+	ExplainAPI
+	OnceAPI
+	RevocationAPI
 
 	Policies(ctx context.Context, q PolicyRequest) PolicyReply
 	Receipts(ctx context.Context, rebuilder string, q ReceiptsRequest) ReceiptsReply
@@ -41,21 +44,11 @@ type API interface {
 // The program wraps this interface, so it does not serve a function that is missing here.
 type Coordinator interface {
 	API
-	ApprovedAPI
-	ExplainAPI
-	DeliveryAPI
 	LogAPI
-	OnceAPI
-	ListedAPI
-	LostAPI
-	SearchAPI
-	RevocationAPI
-	LastIndexAPI
-	RebuiltAPI
 }
 
-// ServeAPI answers requests until ctx ends; coordinators share them. If api is an [ExplainAPI]
-// too, that is served as well. A handler that panics answers with KindInternal.
+// ServeAPI answers requests until ctx ends; coordinators share them. Unless api is also a [HealthAPI]
+// and a [ReportAPI], their requests are refused. A handler that panics answers with KindInternal.
 func (c *Conn) ServeAPI(ctx context.Context, api API) error {
 	serve := func(name, subject string, atOnce int, handle handler) endpoint {
 		return endpoint{
@@ -87,13 +80,11 @@ func (c *Conn) ServeAPI(ctx context.Context, api API) error {
 				func(r WithdrawReply) *Error { return r.Error })),
 		serve("complain", complainSubject("*"), maxRequests,
 			respond(MaxRequest, api.Complain, func(r ComplainReply) *Error { return r.Error })),
-	}
-	if explain, ok := api.(ExplainAPI); ok {
-		endpoints = append(endpoints, serve("explain", explainSubject("*"), maxRequests,
+		serve("explain", explainSubject("*"), maxRequests,
 			respond(MaxRequest, func(ctx context.Context, rebuilder string, q ExplainRequest) ExplainReply {
-				return q.Dispatch(ctx, explain, rebuilder)
+				return q.Dispatch(ctx, api, rebuilder)
 			},
-				func(r ExplainReply) *Error { return r.Error })))
+				func(r ExplainReply) *Error { return r.Error })),
 	}
 	return c.serveMicro(ctx, micro.Config{
 		Name: apiName, Version: apiVersion, Description: "release requests, their status, and receipts",

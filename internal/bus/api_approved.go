@@ -55,29 +55,17 @@ type ApprovedAPI interface {
 	ApprovedEvidence(ctx context.Context, approval attest.Digest) ([]byte, *Error)
 }
 
-func errNoApprovedAPI() *Error {
-	return Errorf(KindInvalid, "this coordinator does not sign by approval")
-}
-
-func (q *ApprovedSubmission) dispatch(ctx context.Context, api WithdrawAPI) *Error {
-	approved, ok := api.(ApprovedAPI)
-	switch {
-	case !ok:
-		return errNoApprovedAPI()
-	case q.Approval == nil:
+func (q *ApprovedSubmission) dispatch(ctx context.Context, api ApprovedAPI) *Error {
+	if q.Approval == nil {
 		return Errorf(KindInvalid, "approval missing")
 	}
-	return approved.SubmitApproved(ctx, *q)
+	return api.SubmitApproved(ctx, *q)
 }
 
-func (q StatusRequest) dispatchApproved(ctx context.Context, api StatusAPI) (r StatusReply) {
-	approved, ok := api.(ApprovedAPI)
-	if !ok {
-		return StatusReply{Error: errNoApprovedAPI()}
-	}
-	r.Approved, r.Error = approved.ApprovedStatus(ctx, q.Approved, q.WaitSeconds)
+func (q StatusRequest) dispatchApproved(ctx context.Context, api ApprovedAPI) (r StatusReply) {
+	r.Approved, r.Error = api.ApprovedStatus(ctx, q.Approved, q.WaitSeconds)
 	if r.Error == nil && q.Evidence && r.Approved.State == ApprovedSigned {
-		r.Evidence, r.Error = approved.ApprovedEvidence(ctx, q.Approved)
+		r.Evidence, r.Error = api.ApprovedEvidence(ctx, q.Approved)
 	}
 	return r
 }

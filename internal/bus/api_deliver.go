@@ -58,15 +58,6 @@ type DeliveryAPI interface {
 	OfferArtifacts(ctx context.Context, rebuilder string, o Offer) (*ArtifactPiece, *Error)
 }
 
-// callDelivery calls a function of a [DeliveryAPI], if api is one.
-func callDelivery[R any](api any, call func(DeliveryAPI) (R, *Error)) (none R, _ *Error) {
-	d, ok := api.(DeliveryAPI)
-	if !ok {
-		return none, Errorf(KindInvalid, "this coordinator does not deliver artifacts")
-	}
-	return call(d)
-}
-
 func (q *DeliveryRequest) check() *Error {
 	if len(q.Names) > attest.MaxArtifacts {
 		return Errorf(KindInvalid, "request names %d artifacts, at most %d allowed", len(q.Names), attest.MaxArtifacts)

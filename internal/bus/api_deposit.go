@@ -72,25 +72,22 @@ func answerReceipts(api API) handler {
 }
 
 func (q receiptsQuestion) dispatch(ctx context.Context, api API, rebuilder string) (r receiptsAnswer) {
-	once, ok := api.(OnceAPI)
 	switch {
 	case countTrue(q.Statements != nil, q.Deposit != nil, q.Schedule != nil) > 1:
 		r.Error = Errorf(KindInvalid, "request has more than one of statements, deposit and schedule")
 	case q.Deposit == nil && q.Schedule == nil:
 		r.ReceiptsReply = api.Receipts(ctx, rebuilder, ReceiptsRequest{Statements: q.Statements})
-	case !ok:
-		r.Error = Errorf(KindInvalid, "this coordinator does not serve scheduled rebuilders")
 	case q.Schedule != nil:
 		if most := int64(MaxScheduleInterval / time.Second); q.Schedule.Seconds < 1 || q.Schedule.Seconds > most {
 			r.Error = Errorf(KindInvalid, "next run in %d seconds, 1 to %d allowed", q.Schedule.Seconds, most)
 			break
 		}
-		r.Error = once.Schedule(ctx, rebuilder, time.Duration(q.Schedule.Seconds)*time.Second)
+		r.Error = api.Schedule(ctx, rebuilder, time.Duration(q.Schedule.Seconds)*time.Second)
 	case len(q.Deposit.Sealed) > MaxDeposit:
 		r.Error = Errorf(KindInvalid, "deposit of %d bytes, at most %d allowed", len(q.Deposit.Sealed), MaxDeposit)
 	default:
 		var d Deposited
-		if d, r.Error = once.Deposit(ctx, rebuilder, *q.Deposit); r.Error == nil {
+		if d, r.Error = api.Deposit(ctx, rebuilder, *q.Deposit); r.Error == nil {
 			r.Deposited = &d
 		}
 	}

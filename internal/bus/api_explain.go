@@ -178,6 +178,8 @@ type ExplainReply struct {
 // Coordinators that do not know this subject yet look like none: calls fail with
 // [KindUnavailable] or [KindDenied].
 type ExplainAPI interface {
+	DeliveryAPI
+
 	WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest, allKinds bool) ([]BuildFile, *Error)
 	// UploadBuildPiece is called for each piece of [ExplainClient.UploadBuildFile].
 	UploadBuildPiece(ctx context.Context, rebuilder string, p BuildPiece) *Error
@@ -202,7 +204,7 @@ func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder 
 	case q.Working != nil:
 		r.Error = api.Heartbeat(ctx, rebuilder, *q.Working)
 	case q.Offer != nil:
-		r.Upload, r.Error = callDelivery(api, func(d DeliveryAPI) (*ArtifactPiece, *Error) { return d.OfferArtifacts(ctx, rebuilder, *q.Offer) })
+		r.Upload, r.Error = api.OfferArtifacts(ctx, rebuilder, *q.Offer)
 	default:
 		r.Wanted, r.Error = api.WantedFiles(ctx, rebuilder, q.Releases, q.AllKinds)
 	}

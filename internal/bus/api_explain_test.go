@@ -12,7 +12,6 @@ import (
 // explainingAPI is a coordinator that takes what explains builds.
 type explainingAPI struct {
 	fakeAPI
-	bus.ExplainAPI
 
 	pieces []bus.BuildPiece
 }
@@ -70,13 +69,14 @@ func TestFilesOfBuildsArriveInPiecesWithinTheirLimits(t *testing.T) {
 	}
 }
 
-func TestACoordinatorOfAnEarlierVersionTakesNoFilesAndAnswersTheRest(t *testing.T) {
+// A coordinator of an earlier version does not serve the subject of explanations.
+func TestASubjectThatNobodyServesIsUnavailableAndTheConnectionGoesOn(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	serveAPI(t, h, one, &fakeAPI{})
 	a := h.Connect(t, alpha)
 	_, err := a.Explain(within(t), "alpha", bus.ExplainRequest{Compare: true})
 	wantKind(t, err, bus.KindUnavailable)
+	serveAPI(t, h, one, &fakeAPI{})
 	if _, err := a.Policies(within(t), bus.PolicyRequest{}); err != nil {
 		t.Errorf("a question after it: %v", err)
 	}

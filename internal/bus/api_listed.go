@@ -67,7 +67,7 @@ type Notice struct {
 	Decisions  []*attest.Envelope `json:"decisions,omitempty"`
 }
 
-// ListedAPI is what a [StatusAPI] implements to answer the methods of [Conn] with the same names.
+// ListedAPI is the part of a [StatusAPI] that answers the methods of [Conn] with the same names.
 // Older coordinators refuse them, and the error is then [ErrNoListedAPI].
 type ListedAPI interface {
 	FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]FileDecision, *Error)
@@ -75,20 +75,18 @@ type ListedAPI interface {
 	Notices(ctx context.Context, suites []string, after int64) ([]Notice, *Error)
 }
 
-func (q ListedRequest) dispatch(ctx context.Context, api StatusAPI) (r ListedReply, err *Error) {
-	switch listed, ok := api.(ListedAPI); {
-	case !ok:
-		err = Errorf(KindInvalid, "this coordinator cannot look up the files of a repository")
+func (q ListedRequest) dispatch(ctx context.Context, api ListedAPI) (r ListedReply, err *Error) {
+	switch {
 	case len(q.Suites) == 0 || countTrue(len(q.Files) > 0, q.ChangedSince != nil, q.NoticesAfter != nil) != 1:
 		err = Errorf(KindInvalid, "expected suites, and one of files, changedSince and noticesAfter")
 	case len(q.Files) > MaxListed:
 		err = Errorf(KindInvalid, "%d files, at most %d allowed", len(q.Files), MaxListed)
 	case q.ChangedSince != nil:
-		r.Changes, err = listed.ChangedFiles(ctx, q.Suites, *q.ChangedSince)
+		r.Changes, err = api.ChangedFiles(ctx, q.Suites, *q.ChangedSince)
 	case q.NoticesAfter != nil:
-		r.Notices, err = listed.Notices(ctx, q.Suites, *q.NoticesAfter)
+		r.Notices, err = api.Notices(ctx, q.Suites, *q.NoticesAfter)
 	default:
-		r.Decisions, err = listed.FileDecisions(ctx, q.Suites, q.Files)
+		r.Decisions, err = api.FileDecisions(ctx, q.Suites, q.Files)
 	}
 	return r, err
 }

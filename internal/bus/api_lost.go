@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// LostAPI is what an [API] implements to log what a restore has lost. The methods of [Conn] with the
+// LostAPI is the part of an [API] that logs what a restore has lost. The methods of [Conn] with the
 // same names call it. Older coordinators refuse both calls with [KindInvalid].
 type LostAPI interface {
 	// ReportLost gets well-formed items from a signer.
@@ -22,25 +22,15 @@ type LostAPI interface {
 // maxLostAbout bounds the items that [Conn.LostAbout] collects.
 const maxLostAbout = 1 << 16
 
-const noLostAPI = "this coordinator does not log what a restore has lost"
-
-func reportLost(ctx context.Context, api API, signer string, lost attest.Lost) *Error {
-	logging, ok := api.(LostAPI)
-	if !ok {
-		return Errorf(KindInvalid, noLostAPI)
-	}
+func reportLost(ctx context.Context, api LostAPI, signer string, lost attest.Lost) *Error {
 	if err := lost.Check(); err != nil {
 		return Errorf(KindInvalid, "%v", err)
 	}
-	return logging.ReportLost(ctx, signer, lost)
+	return api.ReportLost(ctx, signer, lost)
 }
 
-func lostAbout(ctx context.Context, api WithdrawAPI, about, after attest.Digest) (*attest.Lost, *Error) {
-	logging, ok := api.(LostAPI)
-	if !ok {
-		return nil, Errorf(KindInvalid, noLostAPI)
-	}
-	lost, err := logging.LostAbout(ctx, about, after)
+func lostAbout(ctx context.Context, api LostAPI, about, after attest.Digest) (*attest.Lost, *Error) {
+	lost, err := api.LostAbout(ctx, about, after)
 	return &lost, err
 }
 

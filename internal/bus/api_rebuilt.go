@@ -29,17 +29,14 @@ type RebuiltAPI interface {
 	DownloadRebuilt(ctx context.Context, publisher string, release attest.Digest, p PieceOf) ([]byte, *Error)
 }
 
-func (q *RebuiltRequest) dispatch(ctx context.Context, api SubmitAPI, publisher string) (r SubmitReply) {
-	rebuilt, ok := api.(RebuiltAPI)
+func (q *RebuiltRequest) dispatch(ctx context.Context, api RebuiltAPI, publisher string) (r SubmitReply) {
 	switch {
-	case !ok:
-		r.Error = Errorf(KindInvalid, "this coordinator does not hand out rebuilt files")
 	case q.Piece == nil:
-		r.Rebuilt, r.Error = rebuilt.RebuiltFiles(ctx, publisher, q.Release)
+		r.Rebuilt, r.Error = api.RebuiltFiles(ctx, publisher, q.Release)
 	case q.Piece.File.Size > MaxOutput || q.Piece.length() == 0:
 		r.Error = Errorf(KindInvalid, "a rebuilt file of %d bytes has no piece %d that can be downloaded", q.Piece.File.Size, q.Piece.Number)
 	default:
-		r.Data, r.Error = rebuilt.DownloadRebuilt(ctx, publisher, q.Release, *q.Piece)
+		r.Data, r.Error = api.DownloadRebuilt(ctx, publisher, q.Release, *q.Piece)
 	}
 	return r
 }

@@ -90,7 +90,7 @@ func (q PolicyRequest) dispatch(ctx context.Context, api API) (r PolicyReply) {
 	case !isSigner:
 		r.Error = Errorf(KindDenied, "only a signer may send report, health, revocation or lost on %s", subjectPolicy)
 	case q.Revocation != nil:
-		r.Error = q.Revocation.dispatch(ctx, api)
+		r.Error = api.LogRevocation(ctx, *q.Revocation)
 	case q.Lost != nil:
 		r.Error = reportLost(ctx, api, signer.Name, *q.Lost)
 	case q.Report != nil:

@@ -9,17 +9,9 @@ type Revocation struct {
 	Signature   []byte `json:"signature"`
 }
 
-// RevocationAPI is what an [API] implements to answer [Conn.LogRevocation].
+// RevocationAPI is the part of an [API] that answers [Conn.LogRevocation].
 type RevocationAPI interface {
 	LogRevocation(ctx context.Context, r Revocation) *Error
-}
-
-func (r Revocation) dispatch(ctx context.Context, api API) *Error {
-	logging, ok := api.(RevocationAPI)
-	if !ok {
-		return Errorf(KindInvalid, "this coordinator logs no revocations")
-	}
-	return logging.LogRevocation(ctx, r)
 }
 
 // LogRevocation asks a coordinator once to add a revocation to the log. It is no error if the log

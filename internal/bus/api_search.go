@@ -46,17 +46,13 @@ type Match struct {
 	Doubtful     bool          `json:"doubtful,omitzero"` // a part of the package URL could not be checked
 }
 
-// SearchAPI is what a [StatusAPI] implements to answer [Conn.Search].
+// SearchAPI is the part of a [StatusAPI] that answers [Conn.Search].
 type SearchAPI interface {
 	Search(ctx context.Context, text string) (Found, *Error)
 }
 
-func dispatchSearch(ctx context.Context, api StatusAPI, text string) (*Found, *Error) {
-	searching, ok := api.(SearchAPI)
-	if !ok {
-		return nil, Errorf(KindInvalid, "this coordinator cannot search")
-	}
-	found, err := searching.Search(ctx, text)
+func dispatchSearch(ctx context.Context, api SearchAPI, text string) (*Found, *Error) {
+	found, err := api.Search(ctx, text)
 	if err != nil {
 		return nil, err
 	}

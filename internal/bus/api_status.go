@@ -19,6 +19,12 @@ const (
 // StatusAPI is what a coordinator answers on api.v1.status. The methods of [Conn] with the same
 // names call it.
 type StatusAPI interface {
+	ApprovedAPI
+	DeliveryAPI
+	LastIndexAPI
+	ListedAPI
+	SearchAPI
+
 	// Status gets a request about one release, a proof or items. It answers at once, or waits as the request
 	// asks, at most [MaxWait] seconds.
 	Status(ctx context.Context, q StatusRequest) StatusReply
@@ -35,13 +41,13 @@ func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusRep
 	case q.Health != nil:
 		r.Health, r.Error = q.Health.dispatch(ctx, api)
 	case q.Requested:
-		r.Requested, r.Error = callDelivery(api, func(d DeliveryAPI) ([]attest.Digest, *Error) { return d.RequestedReleases(ctx, q.WaitSeconds) })
+		r.Requested, r.Error = api.RequestedReleases(ctx, q.WaitSeconds)
 	case q.Search != "":
 		r.Found, r.Error = dispatchSearch(ctx, api, q.Search)
 	case q.Listed != nil:
 		r.Listed, r.Error = q.Listed.dispatch(ctx, api)
 	case q.LastIndex != nil:
-		r.Index, r.Error = dispatchLastIndex(ctx, api, *q.LastIndex)
+		r.Index, r.Error = api.LastIndex(ctx, *q.LastIndex)
 	case q.List != nil:
 		r.List, r.Error = api.ListReleases(ctx, *q.List)
 	case !q.Approved.IsZero():
@@ -123,14 +129,6 @@ func (c *Conn) IndexStatus(ctx context.Context, request attest.Digest, waitSecon
 // LastIndexAPI is the part of a [StatusAPI] that older coordinators lack.
 type LastIndexAPI interface {
 	LastIndex(ctx context.Context, name IndexName) (*IndexStatus, *Error)
-}
-
-func dispatchLastIndex(ctx context.Context, api StatusAPI, name IndexName) (*IndexStatus, *Error) {
-	last, ok := api.(LastIndexAPI)
-	if !ok {
-		return nil, Errorf(KindInvalid, "this coordinator does not tell which index was signed last")
-	}
-	return last.LastIndex(ctx, name)
 }
 
 // LastIndex returns the last signed version of an index, or nil if none was signed.

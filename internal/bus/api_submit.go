@@ -13,6 +13,9 @@ const checkTimeout = MaxAPITime - 5*time.Second
 // SubmitAPI is what a coordinator answers on api.v1.submit.<publisher>. The methods of [Conn]
 // with the same names call it.
 type SubmitAPI interface {
+	DeliveryAPI
+	RebuiltAPI
+
 	// Submit gets a request that has Request, and perhaps Claim and Files.
 	Submit(ctx context.Context, publisher string, q SubmitRequest) SubmitReply
 	SubmitPolicy(ctx context.Context, publisher string, policy *attest.Envelope) (attest.Digest, *Error)
@@ -35,9 +38,9 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 	case q.Piece != nil:
 		r.Error = api.UploadPiece(ctx, publisher, *q.Piece)
 	case q.Deliver != nil:
-		r.Delivery, r.Error = callDelivery(api, func(d DeliveryAPI) (*Delivery, *Error) { return d.RequestArtifacts(ctx, *q.Deliver) })
+		r.Delivery, r.Error = api.RequestArtifacts(ctx, *q.Deliver)
 	case q.Download != nil:
-		r.Data, r.Error = callDelivery(api, func(d DeliveryAPI) ([]byte, *Error) { return d.DownloadArtifact(ctx, *q.Download) })
+		r.Data, r.Error = api.DownloadArtifact(ctx, *q.Download)
 	case q.Rebuilt != nil:
 		r = q.Rebuilt.dispatch(ctx, api, publisher)
 	default:

@@ -34,6 +34,9 @@ type Holder struct {
 // WithdrawAPI is what a coordinator answers on api.v1.withdraw. The methods of [Conn] with the
 // same names call it.
 type WithdrawAPI interface {
+	ApprovedAPI
+	LostAPI
+
 	// Withdraw gets a request that has none of Approval, Approved and About. Withdrawal may be nil.
 	Withdraw(ctx context.Context, q WithdrawRequest) WithdrawReply
 	SubmitApproval(ctx context.Context, approval *attest.Envelope) *Error

@@ -538,13 +538,24 @@ func TestE2EOnceTrustsNoDepositButItsOwnAndPrefersItsSpool(t *testing.T) {
 	s.wantStatements(t, 1)
 }
 
+// beforeDeposits refuses the requests of scheduled agents, as an older coordinator does.
+type beforeDeposits struct{ bus.API }
+
+func (beforeDeposits) Deposit(context.Context, string, bus.Deposit) (bus.Deposited, *bus.Error) {
+	return bus.Deposited{}, bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
+func (beforeDeposits) Schedule(context.Context, string, time.Duration) *bus.Error {
+	return bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
 func TestE2EOnceBuildsNothingForAnOlderCoordinator(t *testing.T) {
 	t.Parallel()
 	s := newScheduled(t, harness.Options{})
 	s.open(t, "1.0")
 	s.StopCoordinator()
 	c, _, conn := s.NewCoordinator(t)
-	testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, struct{ bus.API }{c.API()}) })
+	testkit.Background(t, func(ctx context.Context) error { return conn.ServeAPI(ctx, beforeDeposits{c.API()}) })
 	if r := s.run(t); r.err == nil || !strings.Contains(r.err.Error(), "too old") || s.backlog(t).New != 1 {
 		t.Errorf("run ended with %v, and left %+v", r.err, s.backlog(t))
 	}
