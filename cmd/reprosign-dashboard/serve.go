@@ -19,6 +19,15 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
+// A board looks for these interfaces at run time, and would leave out pages without them.
+var (
+	_ dashboard.EvidenceReader   = (*store.Reader)(nil)
+	_ dashboard.ExplainReader    = (*store.Reader)(nil)
+	_ dashboard.IndexReader      = (*store.Reader)(nil)
+	_ dashboard.ListReader       = (*store.Reader)(nil)
+	_ dashboard.WithdrawalReader = (*store.Reader)(nil)
+)
+
 // Bounds of the public HTTP server.
 const (
 	readTimeout  = 10 * time.Second

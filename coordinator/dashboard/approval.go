@@ -13,14 +13,6 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
-// approvedReader is a [Reader] that also reads what is signed by approval. Only the pages about
-// approvals and the search use it, so that nothing which counts rebuilds can find an approved file.
-type approvedReader interface {
-	Approved(ctx context.Context, f coordinator.ApprovedFilter, limit int) ([]coordinator.ApprovedView, error)
-	ApprovedSignature(ctx context.Context, approval attest.Digest) ([]byte, error)
-	ApprovedEvidence(ctx context.Context, approval attest.Digest) ([]byte, error)
-}
-
 // The states of an approval that pages treat differently.
 const (
 	approvalSigned    = "signed"

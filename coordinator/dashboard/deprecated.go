@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/internal/optional"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -151,7 +152,7 @@ func (r withoutStandings) LastTryCounts(ctx context.Context) (map[string]map[coo
 
 // withoutRates stands in for a Reader that was written before single builds were told apart. Its
 // releases have no comparison, and its packages are rated by their result.
-type withoutRates struct{ standingReader }
+type withoutRates struct{ optional.StandingReader }
 
 func (withoutRates) Reproductions(context.Context, []attest.Digest) (map[attest.Digest]standing.Compared, error) {
 	return map[attest.Digest]standing.Compared{}, nil

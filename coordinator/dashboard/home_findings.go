@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprosign/reprosign/coordinator/internal/optional"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -16,9 +17,7 @@ const findingsFresh = 2 * time.Second
 
 // findingsOf returns what reads the coordinators' findings. Not every [Reader] can.
 func findingsOf(r Reader) func(context.Context) ([]health.Finding, error) {
-	if reader, ok := r.(interface {
-		Findings(ctx context.Context) ([]health.Finding, error)
-	}); ok {
+	if reader, ok := r.(optional.FindingsReader); ok {
 		return reader.Findings
 	}
 	return func(context.Context) ([]health.Finding, error) { return nil, nil }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 )
 
@@ -15,12 +14,6 @@ const (
 	// changesFresh is how long these lists are remembered.
 	changesFresh = time.Minute
 )
-
-// changeReader is a [Reader] that knows which packages have begun or ceased to reproduce.
-type changeReader interface {
-	ExemptButReproduced(ctx context.Context, p *policy.Policy, limit int) (coordinator.ChangedPackages, error)
-	NoLongerReproduced(ctx context.Context, limit int) (coordinator.ChangedPackages, error)
-}
 
 // packageChanges are the two lists that admins read before they renew an exemption.
 type packageChanges struct{ reproduced, regressed coordinator.ChangedPackages }

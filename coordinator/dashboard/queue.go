@@ -10,12 +10,6 @@ import (
 	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
-// queueReader is a [Reader] that also reads the queue.
-type queueReader interface {
-	Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error)
-	NewestOf(ctx context.Context, request attest.Digest) (attest.Digest, error)
-}
-
 // withoutQueue is the queue of a [Reader] that knows none.
 type withoutQueue struct{}
 

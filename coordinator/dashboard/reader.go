@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/internal/optional"
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
@@ -124,51 +125,46 @@ type WithdrawalReader interface {
 	FileWithdrawals(ctx context.Context, only attest.Digest, limit int) ([]coordinator.FileWithdrawal, error)
 }
 
-// nameExemptionReader lists the packages that are exempt by name at present.
-type nameExemptionReader interface {
-	NameExemptions(ctx context.Context) ([]coordinator.NameExemption, error)
-}
-
 // readers is a [Reader] with the further interfaces that it may implement.
 type readers struct {
 	reader      ListReader
 	withdrawals WithdrawalReader
-	standings   standingReader
-	rates       rateReader
-	approved    approvedReader
-	names       nameExemptionReader
-	backlog     queueReader
+	standings   optional.StandingReader
+	rates       optional.RateReader
+	approved    optional.ApprovedReader
+	names       optional.NameExemptionReader
+	backlog     optional.QueueReader
 
 	// These are nil if it does not.
 	proofs       EvidenceReader
-	revocations  revocationReader
+	revocations  optional.RevocationReader
 	explanations ExplainReader
 	buildFiles   coordinator.BuildFileReader
 	searchIndex  search.Index
-	bySHA512     sha512Reader
-	changeReader changeReader
+	bySHA512     optional.SHA512Reader
+	changeReader optional.ChangeReader
 }
 
 func readersOf(r Reader) readers {
 	indexes := as[IndexReader](r, withoutIndexes{r})
 	lists := as[ListReader](r, withoutLists{indexes})
-	standings := as[standingReader](r, withoutStandings{lists})
+	standings := as[optional.StandingReader](r, withoutStandings{lists})
 	return readers{
 		reader:      lists,
 		withdrawals: as[WithdrawalReader](r, withoutWithdrawals{r}),
 		standings:   standings,
-		rates:       as[rateReader](r, withoutRates{standings}),
-		approved:    as[approvedReader](r, withoutApprovals{}),
-		names:       as[nameExemptionReader](r, withoutNameExemptions{}),
-		backlog:     as[queueReader](r, withoutQueue{}),
+		rates:       as[optional.RateReader](r, withoutRates{standings}),
+		approved:    as[optional.ApprovedReader](r, withoutApprovals{}),
+		names:       as[optional.NameExemptionReader](r, withoutNameExemptions{}),
+		backlog:     as[optional.QueueReader](r, withoutQueue{}),
 		proofs:      as[EvidenceReader](r, nil),
-		revocations: as[revocationReader](r, nil),
+		revocations: as[optional.RevocationReader](r, nil),
 		// These are used only if r is a ListReader too.
 		explanations: as[ExplainReader](lists, nil),
 		buildFiles:   as[coordinator.BuildFileReader](lists, nil),
 		searchIndex:  as[search.Index](lists, nil),
-		bySHA512:     as[sha512Reader](lists, nil),
-		changeReader: as[changeReader](lists, nil),
+		bySHA512:     as[optional.SHA512Reader](lists, nil),
+		changeReader: as[optional.ChangeReader](lists, nil),
 	}
 }
 

@@ -2,19 +2,11 @@ package dashboard
 
 import (
 	"context"
-	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
-
-// rateReader is a [Reader] that also reads whether two builds agree, and the rates that follow.
-type rateReader interface {
-	Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error)
-	RatedCounts(ctx context.Context, since time.Time) ([]standing.Count, error)
-	RateHistory(ctx context.Context, steps int) ([]standing.Rate, error)
-}
 
 // compareFiles returns the comparison of each file, in the same order.
 func (b *Board) compareFiles(ctx context.Context, files []coordinator.PackageView) ([]standing.Comparison, error) {

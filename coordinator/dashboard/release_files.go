@@ -88,11 +88,6 @@ func signatureFile(signature []byte, name string, armored bool, cache string) re
 	return response.File{Data: signature, ContentType: response.TypeBinary, Cache: cache, Name: name + endBinary}
 }
 
-// revocationReader is a [Reader] that has the OpenPGP revocations which signers have reported.
-type revocationReader interface {
-	Revocations(ctx context.Context) ([][]byte, error)
-}
-
 // certificate serves an OpenPGP certificate with its revocations, or one for Secure Boot.
 func (b *Board) certificate(r *http.Request) (any, error) {
 	if fingerprint, ok := strings.CutSuffix(r.PathValue("file"), ".der"); ok && attest.IsX509(fingerprint) {

@@ -1,19 +1,12 @@
 package dashboard
 
 import (
-	"context"
 	"net/http"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 )
-
-// sha512Reader finds files by the digest that an OpenPGP signature covers. If the Reader of a board
-// does not implement it, the route does not exist.
-type sha512Reader interface {
-	ReleasesWith(ctx context.Context, file attest.Digest512, suite string, limit int) ([]*coordinator.View, error)
-}
 
 // FileReleases are the decided releases that have a file, newest first.
 type FileReleases struct {

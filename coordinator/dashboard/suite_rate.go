@@ -6,18 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
-
-// standingReader is a [Reader] that also reads what became of packages, and their tries.
-type standingReader interface {
-	StandingCounts(ctx context.Context, since time.Time) ([]coordinator.StandingCount, error)
-	Standings(ctx context.Context, f coordinator.Filter, limit int) ([]coordinator.Standing, error)
-	Tries(ctx context.Context, releases []attest.Digest) (map[attest.Digest][]attest.Digest, error)
-	LastTryCounts(ctx context.Context) (map[string]map[coordinator.State]int, error)
-}
 
 // results lists the results that a [coordinator.Standing] can have. Only the JSON shows them.
 var results = []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultFailed, coordinator.ResultWaiting}

@@ -8,6 +8,14 @@ type livePage interface {
 	topic() string
 }
 
+var (
+	_ livePage = Home{}
+	_ livePage = List{}
+	_ livePage = PackagePage{}
+	_ livePage = Release{}
+	_ livePage = Suite{}
+)
+
 // Topics of updates. A release's id or a suite's name follows the prefix.
 const (
 	topicAll     = "all"

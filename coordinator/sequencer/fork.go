@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/internal/optional"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -130,16 +131,11 @@ type disproof struct {
 	*fork
 }
 
-// disproofStore is a [Store] that remembers a disproof over restarts.
-type disproofStore interface {
-	KeepDisproof(ctx context.Context, who string, note []byte) error
-	Disproof(ctx context.Context) (who string, note []byte, err error)
-}
-
 // Compare compares the database with a checkpoint that somebody has seen; who names that party in
 // messages. If the checkpoint has the signature of the log's present key and the database does
 // not continue it, the log is forked, and nothing is signed until that changes. Any other note
-// is ignored, so the party need not be trusted. An error says that the database is unavailable.
+// is ignored, so the party need not be trusted. An error says that the database is unavailable. If
+// it wraps [coordinator.ErrForked], the log is forked, and the store cannot remember that over a restart.
 func (s *Sequencer) Compare(ctx context.Context, who string, note []byte) error {
 	if s.trust == nil {
 		return nil
@@ -150,15 +146,16 @@ func (s *Sequencer) Compare(ctx context.Context, who string, note []byte) error 
 		return err
 	}
 	s.disproof.CompareAndSwap(nil, &disproof{who, f})
-	if store, ok := s.store.(disproofStore); ok {
-		return store.KeepDisproof(ctx, who, note)
+	store, ok := s.store.(optional.DisproofStore)
+	if !ok {
+		return fmt.Errorf("%w; this store cannot remember that, so restart the sequencer only with the newest copy of the database", err)
 	}
-	return nil
+	return store.KeepDisproof(ctx, who, note)
 }
 
 // recallDisproof repeats, once, the comparison that failed before this process started.
 func (s *Sequencer) recallDisproof(ctx context.Context) error {
-	store, ok := s.store.(disproofStore)
+	store, ok := s.store.(optional.DisproofStore)
 	if !ok || s.recalled {
 		return nil
 	}

@@ -28,7 +28,7 @@ func TestACheckpointOfTheKeyBeforeIsReplacedByOneOfTheNewKey(t *testing.T) {
 	w.trust, err = policy.Pin(pinned)
 	testkit.Check(t, err)
 	writer := w.writer
-	p := &policies{Store: writer, all: []*attest.Envelope{pinned}}
+	p := &policies{Writer: writer, all: []*attest.Envelope{pinned}}
 	q, err := sequencer.Open(sequencer.Config{
 		Store: p, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints,
 		KeyOf: func(attest.VerifierKey) (attest.SigningKey, error) { return next, nil },

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/internal/optional"
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
@@ -22,13 +23,6 @@ const (
 	// Another one, which may reach the witnesses, then gets the next round.
 	headStart = time.Second
 )
-
-// paceStore is a [Store] through which all replicas together keep to the witnesses' limits.
-type paceStore interface {
-	BeginWitnessRound(ctx context.Context, interval time.Duration) (wait time.Duration, err error)
-	PauseWitness(ctx context.Context, key string, pause time.Duration) error
-	WitnessPauses(ctx context.Context) (map[string]time.Duration, error)
-}
 
 // earlyError says that the policy's interval between checkpoints has not passed. It is no fault.
 type earlyError struct{ interval, wait time.Duration }
@@ -59,7 +53,7 @@ func limitOf(resp *http.Response) error {
 // shareLimit tells the other replicas if an exchange has ended with a [limitedError].
 func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
 	limit, limited := errors.AsType[*limitedError](result)
-	store, shared := s.store.(paceStore)
+	store, shared := s.store.(optional.PaceStore)
 	if !limited || !shared {
 		return
 	}
@@ -70,7 +64,7 @@ func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
 
 // willing returns how many witnesses have not asked any replica for a pause.
 func (s *Sequencer) willing(ctx context.Context, all []*witness) (int, error) {
-	store, shared := s.store.(paceStore)
+	store, shared := s.store.(optional.PaceStore)
 	if !shared {
 		return len(all), nil
 	}
@@ -99,7 +93,7 @@ func (s *Sequencer) takeTurn(ctx context.Context, r rule) error {
 	if err := s.recentFailure(r); err != nil || r.interval == 0 {
 		return err
 	}
-	store, shared := s.store.(paceStore)
+	store, shared := s.store.(optional.PaceStore)
 	if !shared {
 		return errors.New("the policy has a checkpoint_interval, which this store cannot keep")
 	}

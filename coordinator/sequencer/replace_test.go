@@ -28,7 +28,7 @@ func (j *judging) PublishSeen(ctx context.Context, tree coordinator.Tree, note [
 func TestAReplacedWitnessBlocksNeitherTheLogNorWhatWasDecidedUnderIt(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, 2)
-	s := &judging{policies: policies{Store: w.writer, all: []*attest.Envelope{w.Envelope}}}
+	s := &judging{policies: policies{Writer: w.writer, all: []*attest.Envelope{w.Envelope}}}
 	q := w.open(t, s)
 	w.servers[0].fault(goneAway)
 	add(t, connect(t, w.dsn), "waiting", 2)

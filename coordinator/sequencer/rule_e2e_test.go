@@ -30,7 +30,7 @@ func TestE2EANewPolicyChangesTheLogsKeyItsOriginAndItsWitnesses(t *testing.T) {
 			key := evidencetest.WitnessKey(t, "late.example.net")
 			late := w.serve(t, key, next)
 			writer := w.writer
-			p := &policies{Store: writer, all: []*attest.Envelope{w.Envelope}}
+			p := &policies{Writer: writer, all: []*attest.Envelope{w.Envelope}}
 			q, err := sequencer.Open(sequencer.Config{
 				Store: p, Key: w.Log.Key, Trust: w.trust, Witnesses: w.endpoints,
 				KeyOf: func(want attest.VerifierKey) (attest.SigningKey, error) {

@@ -16,13 +16,13 @@ import (
 
 // older is a store whose newest note is of another time.
 type older struct {
-	sequencer.Store
+	*store.Writer
 
 	note func([]byte) []byte
 }
 
 func (o older) Checkpoint(ctx context.Context) (coordinator.Tree, []byte, error) {
-	tree, note, err := o.Store.Checkpoint(ctx)
+	tree, note, err := o.Writer.Checkpoint(ctx)
 	if err == nil {
 		note = o.note(note)
 	}
@@ -86,7 +86,7 @@ func logLine(note []byte) []byte {
 
 // policies is a store that knows policies, as the coordinator would have stored them.
 type policies struct {
-	sequencer.Store
+	*store.Writer
 
 	all []*attest.Envelope // by serial
 }
