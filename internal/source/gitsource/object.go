@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash"
 	"regexp"
@@ -56,9 +57,12 @@ func (f format) hash() hash.Hash {
 
 // sumID returns the id of the object that was written to h.
 func sumID(h hash.Hash) (string, error) {
+	if h.Size() != sha1cd.Size {
+		return hex.EncodeToString(h.Sum(nil)), nil
+	}
 	detecting, ok := h.(sha1cd.CollisionResistantHash)
 	if !ok {
-		return hex.EncodeToString(h.Sum(nil)), nil
+		return "", errors.New("this program was built with a SHA-1 that cannot detect collisions; build it with the modules that its go.mod names")
 	}
 	sum, collision := detecting.CollisionResistantSum(nil)
 	if collision {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha512"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash"
 	"io"
@@ -69,13 +70,25 @@ func (d digest) verify(content *os.File) error {
 	if _, err := io.Copy(h, content); err != nil {
 		return err
 	}
-	if detecting, ok := h.(sha1cd.CollisionResistantHash); ok {
-		if _, collides := detecting.CollisionResistantSum(nil); collides {
-			return fmt.Errorf("%w: it was made for a SHA-1 collision", fetch.ErrMismatch)
+	if d.algorithm == "sha1" {
+		if err := checkNoCollision(h); err != nil {
+			return err
 		}
 	}
 	if got := (digest{d.algorithm, string(h.Sum(nil))}); got != d {
 		return fmt.Errorf("%w: it has the digest %v", fetch.ErrMismatch, got)
+	}
+	return nil
+}
+
+// checkNoCollision refuses content that was made for a collision of SHA-1.
+func checkNoCollision(h hash.Hash) error {
+	detecting, ok := h.(sha1cd.CollisionResistantHash)
+	if !ok {
+		return errors.New("this program was built with a SHA-1 that cannot detect collisions; build it with the modules that its go.mod names")
+	}
+	if _, collides := detecting.CollisionResistantSum(nil); collides {
+		return fmt.Errorf("%w: it was made for a SHA-1 collision", fetch.ErrMismatch)
 	}
 	return nil
 }
