@@ -49,6 +49,8 @@ type Device struct{ client *client }
 
 var _ key.SHA256Device = (*Device)(nil)
 
+var _ key.SHA256Device = (*Device)(nil)
+
 // Open prepares access to a device; nothing is sent yet. The error is key.ErrMisconfigured.
 func Open(config Config) (*Device, error) {
 	if err := config.checkUser(); err != nil {

@@ -64,6 +64,8 @@ type Device struct {
 
 var _ key.SHA256Device = (*Device)(nil)
 
+var _ key.SHA256Device = (*Device)(nil)
+
 // Open checks that the module and [Program] are installed. It does not yet ask the token, which may
 // be absent. The error is [key.ErrMisconfigured].
 func Open(c Config) (*Device, error) {

@@ -39,6 +39,8 @@ type Device struct {
 
 var _ key.SHA256Device = (*Device)(nil)
 
+var _ key.SHA256Device = (*Device)(nil)
+
 // Open opens the directory. Keys are read when [Device.Open] first asks for them. The error is key.ErrMisconfigured.
 func Open(config Config) (*Device, error) {
 	if !config.Insecure {

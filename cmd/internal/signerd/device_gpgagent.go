@@ -4,10 +4,13 @@ import (
 	"log/slog"
 
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/gpgagent"
 	"github.com/reprosign/reprosign/signer/key"
 )
+
+var _ program.Measured = (*gpgagent.Device)(nil)
 
 // gpgAgentDevice is an agent, with the directory in which the signer records a refused PIN.
 type gpgAgentDevice struct {

@@ -7,10 +7,13 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
+
+var _ program.Measured = (*nethsm.Device)(nil)
 
 type netHSMDevice settings.NetHSM
 

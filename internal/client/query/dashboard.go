@@ -91,6 +91,9 @@ func clean(texts ...*string) {
 	}
 }
 
+// Items implements [Searcher]. A dashboard lists no items.
+func (Dashboard) Items(context.Context, bus.ItemsRequest) (bus.Items, error) { return bus.Items{}, nil }
+
 // Search implements [Searcher].
 func (d Dashboard) Search(ctx context.Context, text string) (bus.Found, error) {
 	var found bus.Found

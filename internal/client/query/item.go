@@ -16,13 +16,7 @@ import (
 // Items returns the items that a text names, see [bus.ItemsRequest]. A dashboard and an older
 // coordinator know none.
 func Items(ctx context.Context, s Searcher, text string) ([]bus.Item, error) {
-	coordinator, ok := s.(interface {
-		Items(context.Context, bus.ItemsRequest) (bus.Items, error)
-	})
-	if !ok {
-		return nil, nil
-	}
-	found, err := coordinator.Items(ctx, bus.ItemsRequest{Named: text})
+	found, err := s.Items(ctx, bus.ItemsRequest{Named: text})
 	if bus.KindOf(err) == bus.KindInvalid {
 		return nil, nil
 	}

@@ -75,9 +75,10 @@ const (
 	ToChange
 )
 
-// Searcher finds releases. [bus.Conn] implements it.
+// Searcher finds releases and other items. [bus.Conn] implements it.
 type Searcher interface {
 	Search(ctx context.Context, text string) (bus.Found, error)
+	Items(ctx context.Context, q bus.ItemsRequest) (bus.Items, error)
 }
 
 // Resolve is [Target.Identify] for a command that requires a release. For other items it returns a [*NoReleaseError].

@@ -20,6 +20,8 @@ type answer struct {
 
 func (a answer) Search(context.Context, string) (bus.Found, error) { return a.found, a.err }
 
+func (answer) Items(context.Context, bus.ItemsRequest) (bus.Items, error) { return bus.Items{}, nil }
+
 func finds(matches ...bus.Match) answer { return answer{found: bus.Found{Matches: matches}} }
 
 // try is a release of hello 1.0 with a request of its own.
