@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 )
@@ -13,6 +14,8 @@ import (
 // History is the log by which the signer judges the packages of an index. apt checks only the signature
 // of the index, so a release that is stopped must not cover a package.
 type History struct{ *translog.Follower }
+
+var _ coverage.Stops = History{}
 
 // Stopped returns an error if every release that decided a file of a suite is stopped.
 //
