@@ -307,3 +307,26 @@ func TestALowerVersionThatAStolenKeyAllowedMustGo(t *testing.T) {
 		})
 	}
 }
+
+func TestEndingAThiefsRollbackAfterTheTheftLowersNoFloor(t *testing.T) {
+	t.Parallel()
+	r := newKeepingRepository(t, attest.IndexAll)
+	r.listWithdrawable(t)
+	r.exempt(t, hello("2.1"))
+	r.wantSigned(t, hello("2.1"))
+	r.stealFirstAdmin(t)
+	r.exemptUntil(t, hello("2.1"), r.now+1, r.Admins[1], r.Admins[2])
+	r.wantRefused(t, "2.1 is lower than 3", hello("2.1"))
+}
+
+func TestWithoutKeepExemptedARollbackEndsUnlessANewerVersionIsBesideIt(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexAll)
+	r.listWithdrawable(t)
+	r.exempt(t, hello("2"))
+	r.wantSigned(t, hello("2"))
+	r.now += 10
+	r.wantRefused(t, "cannot return", hello("2"))
+	r.wantSigned(t, hello("2"), hello("3"))
+	r.wantSigned(t, hello("2"), hello("3"))
+}

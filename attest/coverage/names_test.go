@@ -197,3 +197,16 @@ func TestWhatStolenKeysHaveExemptedByNameMustGoWhateverFollowed(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAnHonestExemptionOfItsNameLetsAPackageFollowAnUnknownVersion(t *testing.T) {
+	t.Parallel()
+	r := newNamingRepository(t, attest.IndexAll, true)
+	r.decide(t, hello("3"))
+	r.wantSigned(t, hello("2"))
+	r.wantSigned(t)
+	if got := r.judgeWith(t, nothingStopped{r.follower}, hello("3")); got.Refused != 0 {
+		t.Errorf("before the theft: %v", got.Problems)
+	}
+	r.stealFirstAdmin(t)
+	r.wantRefused(t, "exempt this file once", hello("3"))
+}

@@ -250,3 +250,11 @@ func TestARollbackLowersNothingOnceTheHigherVersionIsBack(t *testing.T) {
 		})
 	}
 }
+
+func TestAReplacedFileThatWasNeverDecidedDoesNotReturnBesideANewerVersion(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexReport)
+	r.wantSigned(t, hello("1"))
+	r.wantSigned(t, hello("2"))
+	r.wantRefused(t, "cannot return", hello("1"), hello("2"))
+}
