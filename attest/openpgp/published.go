@@ -122,6 +122,9 @@ func cutWhole(data []byte) (whole, error) {
 		switch {
 		case p.tag == tagSecretKey || p.tag == tagSecretSubkey:
 			return whole{}, errSecretKey
+		case p.tag == tagSignature && ofType(typeKeyRevocation)(p):
+			// An operator may have appended the revocation to the file, behind a part that is not read.
+			w.primary.signatures = append(w.primary.signatures, p)
 		case p.tag == tagSignature:
 			current.signatures = append(current.signatures, p)
 		case p.tag == tagPublicKey && place == 0:

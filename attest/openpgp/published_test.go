@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -140,5 +141,30 @@ func TestAnRSAKeyOfGPGWithSeveralUserIDsIsExtendedForAllOfThem(t *testing.T) {
 	mustGPG(t, home, "--import", write(t, filepath.Join(home, "extended.asc"), p.Armor()))
 	if listed := mustGPG(t, home, "--list-keys"); !strings.Contains(listed, "[SC] [expires: "+until.Format("2006")) {
 		t.Errorf("gpg lists:\n%s", listed)
+	}
+}
+
+func TestARevocationCountsAtTheEndOfABinaryCertificate(t *testing.T) {
+	key := ed25519Key(t)
+	c := certify(t, key)
+	armored, err := openpgp.Revoke(c, key, openpgp.Revocation{Created: c.Renewed()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	revocation, err := openpgp.SplitKeyring(armored)
+	if err != nil {
+		t.Fatal(err)
+	}
+	photo := []byte{0xC0 | 17, 2, 1, 1} // a packet of the type user attribute
+	for name, last := range map[string][]byte{"its user id": nil, "a photo": photo} {
+		file := slices.Concat(c.Binary(), last, revocation[0])
+		var found openpgp.Revocations
+		found.Collect(file)
+		if len(found) != 1 {
+			t.Errorf("after %s, %d revocations are collected, want 1", name, len(found))
+		}
+		if _, revoked := publish(t, file).Revocation(); !revoked {
+			t.Errorf("after %s, the certificate is not revoked", name)
+		}
 	}
 }
