@@ -25,7 +25,7 @@ type level struct {
 	withdrawn bool
 }
 
-// levels returns the levels that a file must reach.
+// levels returns the levels that a file must reach, the more recent level first.
 func (f floor) levels() []level {
 	return slices.DeleteFunc([]level{f.offered, f.left}, func(l level) bool { return l.version == "" })
 }

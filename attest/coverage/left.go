@@ -12,7 +12,8 @@ func (e *evaluation) recordDepartures(before, now *Listing) {
 	var gone []*listed
 	isListed := map[attest.Key]bool{} // by the keys of the packages of the files that are gone
 	for p, stays := range before.pairs(now) {
-		if stays == nil {
+		// A file that is now listed as another package has left its former package.
+		if stays == nil || stays.id != p.id {
 			gone = append(gone, p)
 			isListed[p.id] = false
 			isListed[p.instead] = false

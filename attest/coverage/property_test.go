@@ -128,9 +128,12 @@ func (l *life) randomEntry() entry {
 	return e
 }
 
-// randomIndex keeps some entries of the last signed index, and adds some.
+// randomIndex keeps some entries of the last signed index, may give one of them another name, and adds some.
 func (l *life) randomIndex() []entry {
 	entries := slices.DeleteFunc(slices.Clone(l.listed), func(entry) bool { return l.random.IntN(2) == 0 })
+	if len(entries) > 0 && l.random.IntN(4) == 0 {
+		entries[0].name = "renamed"
+	}
 	for range l.random.IntN(3) {
 		entries = append(entries, l.randomEntry())
 	}
@@ -265,7 +268,7 @@ func (l *life) choices(c client) (newest []entry) {
 	for _, e := range l.listed {
 		isForMachine := e.architecture == c.architecture || e.architecture == "all"
 		switch {
-		case !isForMachine || !strings.Contains(c.lists, e.list):
+		case e.name != "lib" || !isForMachine || !strings.Contains(c.lists, e.list):
 		case newest == nil || e.version > newest[0].version:
 			newest = []entry{e}
 		case e.version == newest[0].version:

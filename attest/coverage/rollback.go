@@ -34,7 +34,7 @@ func (e *evaluation) returnsWithoutReason(p, earlier *listed, r rank, x exemptio
 		return true
 	}
 	// The file may return as the last version that clients got, or as an upgrade.
-	return !e.wasRemoved(p) && r.notHigher
+	return !e.wasRemoved(p) && r.noUpgrade
 }
 
 // refusalOfRollback says why the exemption of a file does not permit its version, "" if it does.

@@ -2,7 +2,6 @@ package coverage
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/reprosign/reprosign/attest/packaging"
 )
@@ -15,7 +14,7 @@ import (
 type rank struct {
 	isChosen  bool   // some clients would choose the file, because no newer version is listed beside it
 	lowerThan string // a floor that the file is below, "" if there is none
-	notHigher bool   // the package has no floor, or the file is not above it
+	noUpgrade bool   // the file is not known to be higher than the version that clients were offered last
 	// downgrade says why clients may not be given the file as the newest version, "" if they may.
 	downgrade string
 	// displaces are the files of the last signed index that are higher than this file, and give way to it.
@@ -67,7 +66,7 @@ func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks ma
 			if f, isBelow := e.findHigher(floor, p); isBelow {
 				r.lowerThan = f.version
 			}
-			r.notHigher = r.notHigher || !e.isAbove(floor, p)
+			r.noUpgrade = r.noUpgrade || !e.isUpgrade(floor, p)
 			// Among equal versions, clients may choose any.
 			if e.format.CompareVersions(p.called.version(), newest.called.version()) == 0 {
 				if !r.isChosen {
@@ -137,11 +136,11 @@ func (e *evaluation) findHigher(f floor, p *listed) (level, bool) {
 	return level{}, false
 }
 
-// isAbove reports whether there is a floor, and a file is above it.
-func (e *evaluation) isAbove(f floor, p *listed) bool {
+// isUpgrade reports whether a file is higher than the version that clients were offered last. It
+// returns false if no such version is known.
+func (e *evaluation) isUpgrade(f floor, p *listed) bool {
 	levels := f.levels()
-	isNotBelowFile := func(l level) bool { return e.compareWith(l, p) <= 0 }
-	return len(levels) > 0 && !slices.ContainsFunc(levels, isNotBelowFile)
+	return len(levels) > 0 && e.compareWith(levels[0], p) > 0
 }
 
 // compareWith returns a negative number if a file is below a level, and a positive number if it is above.

@@ -101,7 +101,7 @@ func TestAnExemptFileLowersTheFloorOfNoOtherFile(t *testing.T) {
 			r.wantSigned(t, hello("2"))
 			r.exempt(t, firmware)
 			r.wantSigned(t, driverAsHello(version))
-			r.wantRefused(t, "cannot return", hello("1"))
+			r.wantRefused(t, "exempt this file", hello("1"))
 			r.wantRefused(t, "1.5 is lower than", hello("1.5"))
 			r.wantSigned(t)
 			r.wantRefused(t, "cannot return", hello("1"))
@@ -257,4 +257,26 @@ func TestAReplacedFileThatWasNeverDecidedDoesNotReturnBesideANewerVersion(t *tes
 	r.wantSigned(t, hello("1"))
 	r.wantSigned(t, hello("2"))
 	r.wantRefused(t, "cannot return", hello("1"), hello("2"))
+}
+
+func TestTheVersionThatAnExemptFileDisplacedMayReturn(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexAll)
+	r.decide(t, hello("2"))
+	r.wantSigned(t, hello("2"))
+	r.exempt(t, hello("1"))
+	r.wantSigned(t, hello("1"))
+	r.wantSigned(t, hello("2"))
+}
+
+func TestAFileThatIsRenamedLeavesItsFloorBehind(t *testing.T) {
+	t.Parallel()
+	for _, rule := range attest.IndexRules() {
+		r := newRepository(t, rule)
+		r.decide(t, hello("1"), hello("2"))
+		r.exempt(t, hello("2"))
+		r.wantSigned(t, hello("2"))
+		r.wantSigned(t, evidencetest.Package{Name: "other", Version: "2", Content: hello("2").Content})
+		r.wantRefused(t, "1 is lower than 2", hello("1"))
+	}
 }
