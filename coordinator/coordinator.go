@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -97,6 +98,7 @@ type Coordinator struct {
 	checks        *semaphore.Weighted // indexes that are to be checked
 	checking      *semaphore.Weighted // the one of them that the signer has
 	reading       *semaphore.Weighted // answers about the log
+	noting        singleflight.Group  // see [Coordinator.noteListedFiles]
 	parties       parties
 	deliveries    deliveries
 	dashboard     string       // its URL

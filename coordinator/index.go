@@ -76,6 +76,8 @@ type SignedIndex struct {
 
 // IndexStore is the memory of repository indexes. It is part of a [Store].
 type IndexStore interface {
+	undecidedStore
+
 	// StorePiece keeps a piece of a file, which may be there already, and compares the
 	// file with its digest once it is whole. If it is wrong, it goes. ErrQuota if the
 	// publisher has too many files here, or too many that no request names.

@@ -35,11 +35,21 @@ var errNoVerdict = errors.New("signer answered without a verdict on the index")
 // signIndexes has the signer decide about requested indexes and, when the log shows
 // the decision, sign them.
 func (c *Coordinator) signIndexes(ctx context.Context) error {
-	err := workOff(ctx, c.indexes, c.store.ClaimIndexes, func(j IndexJob) { c.runLeased(ctx, c.indexes, c.indexJob(j)) })
+	err := workOff(ctx, c.indexes, c.store.ClaimIndexes, func(j IndexJob) { c.runIndexJob(ctx, j) })
 	if err != nil {
 		return err
 	}
 	return c.store.DropFiles(ctx)
+}
+
+func (c *Coordinator) runIndexJob(ctx context.Context, j IndexJob) {
+	c.runLeased(ctx, c.indexes, c.indexJob(j))
+	if j.Decision == nil {
+		return
+	}
+	if err := c.noteLastSigned(ctx, j); err != nil && ctx.Err() == nil {
+		c.log.WarnContext(ctx, "files of a signed index not noted, retrying before the next signature", slog.Any("reason", err))
+	}
 }
 
 func (c *Coordinator) indexJob(j IndexJob) job {
@@ -160,6 +170,9 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 		return err
 	}
 	if err := c.checkNotStolen(ctx, j.Envelope); err != nil {
+		return err
+	}
+	if err := c.noteLastSigned(ctx, j); err != nil {
 		return err
 	}
 	reply, err := c.askIndex(ctx, j.Envelope, func(ctx context.Context, request *attest.Envelope) (bus.SignReply, error) {

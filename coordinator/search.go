@@ -54,6 +54,9 @@ func (c *Coordinator) storedPolicy(ctx context.Context, digest attest.Digest) (*
 // items answers [bus.Conn.Items]. It asks the store, because the reader does not see the
 // approvals and indexes that wait for their decision.
 func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items, error) {
+	if q.BroughtBy != nil {
+		return c.filesBroughtIn(ctx, *q.BroughtBy, q.After)
+	}
 	if q.Keys == nil {
 		named, err := search.Parse(q.Named)
 		if err != nil {

@@ -3149,6 +3149,20 @@ CREATE VIEW reprosign.next_notices AS
   WHERE (ready_notices.dissenter IS NULL);
 GRANT SELECT ON TABLE reprosign.next_notices TO reprosign_coordinator;
 
+CREATE TABLE reprosign.read_indexes (
+    leaf bigint NOT NULL,
+    after_leaf bigint NOT NULL,
+    suite text NOT NULL,
+    index text NOT NULL,
+    CONSTRAINT read_indexes_check CHECK ((after_leaf < leaf))
+);
+ALTER TABLE ONLY reprosign.read_indexes
+    ADD CONSTRAINT read_indexes_pkey PRIMARY KEY (leaf);
+ALTER TABLE ONLY reprosign.read_indexes
+    ADD CONSTRAINT read_indexes_suite_index_leaf_key UNIQUE (suite, index, leaf);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.read_indexes FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.read_indexes TO reprosign_coordinator;
+
 CREATE VIEW reprosign.ready_approvals AS
  SELECT p.approval,
     p.claimable_at
@@ -3266,6 +3280,20 @@ WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000');
 ALTER TABLE ONLY reprosign.uncatalogued
     ADD CONSTRAINT uncatalogued_pkey PRIMARY KEY (release);
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.uncatalogued TO reprosign_coordinator;
+
+CREATE TABLE reprosign.undecided_files (
+    sha256 reprosign.sha256_digest NOT NULL,
+    leaf bigint NOT NULL,
+    name text NOT NULL,
+    package text NOT NULL,
+    listed boolean DEFAULT true NOT NULL
+);
+ALTER TABLE ONLY reprosign.undecided_files
+    ADD CONSTRAINT undecided_files_pkey PRIMARY KEY (sha256, leaf);
+CREATE INDEX undecided_files_by_index ON reprosign.undecided_files USING btree (leaf);
+CREATE INDEX undecided_files_by_package ON reprosign.undecided_files USING btree (package);
+GRANT SELECT,INSERT ON TABLE reprosign.undecided_files TO reprosign_coordinator;
+GRANT UPDATE(listed) ON TABLE reprosign.undecided_files TO reprosign_coordinator;
 
 CREATE TABLE reprosign.unranked (
     release reprosign.sha256_digest NOT NULL
@@ -3531,6 +3559,9 @@ ALTER TABLE ONLY reprosign.queue
 ALTER TABLE ONLY reprosign.queue
     ADD CONSTRAINT queue_suite_architecture_publisher_fkey FOREIGN KEY (suite, architecture, publisher) REFERENCES reprosign.queue_lanes(suite, architecture, publisher);
 
+ALTER TABLE ONLY reprosign.read_indexes
+    ADD CONSTRAINT read_indexes_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.index_decisions(leaf);
+
 ALTER TABLE ONLY reprosign.releases
     ADD CONSTRAINT releases_id_fkey FOREIGN KEY (id) REFERENCES reprosign.openings(id);
 
@@ -3560,6 +3591,9 @@ ALTER TABLE ONLY reprosign.standings
 
 ALTER TABLE ONLY reprosign.uncatalogued
     ADD CONSTRAINT uncatalogued_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);
+
+ALTER TABLE ONLY reprosign.undecided_files
+    ADD CONSTRAINT undecided_files_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.read_indexes(leaf);
 
 ALTER TABLE ONLY reprosign.webhook_notices
     ADD CONSTRAINT webhook_notices_approval_fkey FOREIGN KEY (approval) REFERENCES reprosign.signing_approvals(digest);

@@ -44,7 +44,9 @@ in which they will be opened.
 
 Use --rests-on KEY to find everything that depends on a key, for example after the key was stolen. It lists
 releases, approved files and tags, indexes, exempt files and lifted withdrawals, whether they are signed or still
-waiting. It leaves out items that have enough other votes or approvers, and items that an admin has withdrawn.
+waiting. It also lists the files without a decision that came into an index at the request of a publisher, or under
+an admin's exemption by name. It leaves out items that have enough other votes or approvers, and items that an admin
+has withdrawn.
 
 KEY is the NAME, ROLE:NAME or verifier key of a party, or the file or fingerprint of a certificate or a tag key.
 With --rests-on, --since also accepts the number of a log entry. The command then always asks the coordinator, and
@@ -229,7 +231,7 @@ func (a *app) printItems(items []bus.Item, output string) error {
 		case withdrawable:
 			a.Printf("%v", id)
 		case item.Kind == bus.ItemExemption:
-			a.Warnf("left out: the exemption by name %s; it ends when the policy declares its keys stolen, and reprosign index check then names its files", id.Short())
+			a.Warnf("left out: the exemption by name %s, which cannot be withdrawn; it ends when the policy declares its keys stolen, and the list has its files", id.Short())
 		default:
 			indexes++
 		}

@@ -91,6 +91,7 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 	bus.ItemExemption: allowedFiles(`f.title`,
 		`(SELECT approval, sha256::bytea, leaf, stored_at, 'exempt file' AS title FROM index_exemptions
 		  UNION ALL SELECT DISTINCT approval, NULL::bytea, leaf, stored_at, 'exemption by name in suite ' || suite FROM exempt_names)`),
+	bus.ItemFile: undecidedFiles,
 	bus.ItemLift: allowedFiles(`'file whose withdrawal was lifted'`,
 		`(SELECT DISTINCT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_withdrawals l JOIN withdrawn_files w USING (withdrawal)
 		  UNION SELECT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_lost_items l JOIN withdrawn_files w ON w.withdrawal = l.id)`),

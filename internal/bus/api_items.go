@@ -16,9 +16,12 @@ const (
 	ItemIndex     ItemKind = "index"
 	ItemExemption ItemKind = "exemption" // of one file, or by name and then without a file
 	ItemLift      ItemKind = "lift"      // of the withdrawal of one file
+	// ItemFile is a file that a signed index has listed without a decision. Its id is its SHA-256.
+	ItemFile ItemKind = "file"
 )
 
-// ItemKinds returns all kinds. Approvals come first, since releases can rest on approved tags.
+// ItemKinds returns the kinds in which a key can take part directly. Approvals come first, since releases can
+// rest on approved tags.
 func ItemKinds() []ItemKind {
 	return []ItemKind{ItemApproval, ItemRelease, ItemIndex, ItemExemption, ItemLift}
 }
@@ -43,7 +46,7 @@ type Item struct {
 	Holds bool `json:"holds,omitzero"`
 }
 
-// ItemsRequest has either Named, or Keys and Kind.
+// ItemsRequest has either Named, or Keys and Kind, or BroughtBy.
 type ItemsRequest struct {
 	// Named is 8 to 64 digits of an id or of a file's SHA-256, or SOURCE=TAG. Releases are not found by their files.
 	Named string `json:"named,omitzero"`
@@ -51,6 +54,16 @@ type ItemsRequest struct {
 	Keys  *ItemKeys `json:"keys,omitzero"`
 	Kind  ItemKind  `json:"kind,omitzero"`
 	After []byte    `json:"after,omitempty"` // Next of the last reply
+
+	// BroughtBy asks for items of the kind [ItemFile]. Older coordinators refuse it, as [KindInvalid].
+	BroughtBy *BroughtBy `json:"broughtBy,omitzero"`
+}
+
+// BroughtBy selects the files without a decision that some items have brought into an index.
+type BroughtBy struct {
+	IDs []attest.Digest `json:"ids"` // of at most [MaxListed] indexes and exemptions by name
+	// UntilPolicy is the serial of the policy from which on the exemptions have let nothing in, or 0.
+	UntilPolicy uint64 `json:"untilPolicy,omitzero"`
 }
 
 // ItemKeys selects the items in which one of these took part.

@@ -19,21 +19,36 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
+// foundKeys are the keys that a [Reliance] names.
+type foundKeys struct {
+	all        bus.ItemKeys
+	publishers []string // the verifier keys of the publishers among them
+	// adminsStolenIn is the serial of the first policy that declares all admins among them stolen, or 0.
+	adminsStolenIn uint64
+}
+
 // findKeys looks up keys of any role in all policies. An unknown key is an error, since an empty
 // list would say that nothing rests on it.
-func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (*bus.ItemKeys, error) {
+func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (foundKeys, error) {
 	known, err := allPolicies(ctx, conn)
 	if err != nil {
-		return nil, err
+		return foundKeys{}, err
 	}
 	inPolicies := fingerprintsIn(known)
-	keys := &bus.ItemKeys{}
+	var keys foundKeys
+	var admins []attest.VerifierKey
 	for _, name := range names {
 		role, key, err := policyedit.FindKey(name, known)
 		if err == nil {
 			c.Hint("%s is the %s key %v", name, role, key)
 			c.noteSignedPolicies(key, known)
-			keys.Parties = append(keys.Parties, key.String())
+			keys.all.Parties = append(keys.all.Parties, key.String())
+			switch role {
+			case string(attest.RolePublisher):
+				keys.publishers = append(keys.publishers, key.String())
+			case string(attest.RoleAdmin):
+				admins = append(admins, key)
+			}
 			continue
 		}
 		fingerprints := []string{name, strings.ToUpper(strings.NewReplacer(" ", "", ":", "").Replace(name))}
@@ -43,10 +58,11 @@ func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (*
 		}
 		fingerprints = slices.DeleteFunc(fingerprints, func(f string) bool { return !inPolicies[f] })
 		if len(fingerprints) == 0 {
-			return nil, err
+			return foundKeys{}, err
 		}
-		keys.Fingerprints = append(keys.Fingerprints, fingerprints...)
+		keys.all.Fingerprints = append(keys.all.Fingerprints, fingerprints...)
 	}
+	keys.adminsStolenIn = firstDeclaringStolen(known, admins)
 	return keys, nil
 }
 

@@ -42,10 +42,45 @@ func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 	if err != nil {
 		return nil, err
 	}
+	items, err := itemsWith(ctx, conn, keys.all, q)
+	if err != nil {
+		return nil, err
+	}
+	files, err := filesWith(ctx, conn, keys, q, items)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if err != nil { // the admin is in a hurry, and can already withdraw the rest
+		c.Warn("the list is incomplete: it lacks the files without a decision that these keys brought into an index: %v; "+
+			"upgrade the coordinator if it is older than this program, and run the command again", err)
+	}
+
 	var resting []bus.Item
 	holding := 0
+	for _, item := range slices.Concat(items, files) {
+		switch {
+		case !q.selects(item):
+		case item.Holds:
+			holding++
+		default:
+			resting = append(resting, item)
+		}
+	}
+	if holding > 0 {
+		c.Hint("not listed: %s with enough other votes or approvers", words.Count(holding, "decision"))
+	}
+	slices.SortStableFunc(resting, func(a, b bus.Item) int { return cmp.Compare(b.At, a.At) })
+	return resting, nil
+}
+
+// itemsWith returns the items in which the keys took part since the time that q asks for.
+func itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys, q Reliance) ([]bus.Item, error) {
+	var found []bus.Item
 	for _, kind := range bus.ItemKinds() {
-		items, err := itemsWith(ctx, conn, keys, kind)
+		items, err := allPages(ctx, conn, bus.ItemsRequest{Keys: &keys, Kind: kind})
+		if bus.KindOf(err) == bus.KindInvalid {
+			return nil, failure.Advise(err, "a coordinator that is older than this program cannot list what depends on a key; upgrade it")
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -57,29 +92,16 @@ func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 			if kind == bus.ItemApproval && item.Commit != "" && item.LogIndex != nil && !item.Holds {
 				keys.Commits = append(keys.Commits, item.Commit)
 			}
-			switch {
-			case !q.selects(item):
-			case item.Holds:
-				holding++
-			default:
-				resting = append(resting, item)
-			}
+			found = append(found, item)
 		}
 	}
-	if holding > 0 {
-		c.Hint("not listed: %s with enough other votes or approvers", words.Count(holding, "decision"))
-	}
-	slices.SortStableFunc(resting, func(a, b bus.Item) int { return cmp.Compare(b.At, a.At) })
-	return resting, nil
+	return found, nil
 }
 
-func itemsWith(ctx context.Context, conn *bus.Conn, keys *bus.ItemKeys, kind bus.ItemKind) (all []bus.Item, _ error) {
-	q := bus.ItemsRequest{Keys: keys, Kind: kind}
+func allPages(ctx context.Context, conn *bus.Conn, q bus.ItemsRequest) ([]bus.Item, error) {
+	var all []bus.Item
 	for {
 		page, err := conn.Items(ctx, q)
-		if bus.KindOf(err) == bus.KindInvalid {
-			return nil, failure.Advise(err, "a coordinator that is older than this program cannot list what depends on a key; upgrade it")
-		}
 		if err != nil {
 			return nil, err
 		}

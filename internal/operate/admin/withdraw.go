@@ -257,7 +257,7 @@ func (d *withdrawalDraft) result() *Withdrawn {
 		if item.Kind == bus.ItemApproval {
 			r.Approved = words.Plain(item.Title)
 		}
-		if item.Kind == bus.ItemApproval || item.Kind == bus.ItemRelease {
+		if item.Kind == bus.ItemApproval || item.Kind == bus.ItemRelease || item.Kind == bus.ItemFile {
 			r.Stopped = append(r.Stopped, fmt.Sprintf("%s, which was %s", query.Title(item), words.Plain(item.State)))
 		}
 	}

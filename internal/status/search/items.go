@@ -21,6 +21,13 @@ type ItemRow struct {
 	Certificates []string // that have signed or are to sign, if that is settled
 }
 
+// ListedFile is a file that a repository index lists.
+type ListedFile struct {
+	SHA256  attest.Digest
+	Name    string // without its path
+	Package string
+}
+
 // ItemIndex looks up items of one kind, at most limit.
 type ItemIndex interface {
 	// ItemsWithDigest returns those with an id, a request, a decision or a file from first to last.
@@ -51,7 +58,7 @@ func (q Query) itemRows(ctx context.Context, x ItemIndex) (all []ItemRow, _ erro
 	case q.Prefix == "":
 		return x.ApprovedTags(ctx, q.Name, q.Version, MaxMatches)
 	}
-	for _, kind := range bus.ItemKinds() {
+	for _, kind := range append(bus.ItemKinds(), bus.ItemFile) {
 		rows, err := x.ItemsWithDigest(ctx, kind, padded(q.Prefix, "0"), padded(q.Prefix, "f"), MaxMatches)
 		if err != nil {
 			return nil, err

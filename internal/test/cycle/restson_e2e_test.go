@@ -222,7 +222,8 @@ func TestE2EAnIndexIsListedAndNeverReportedAsWithdrawn(t *testing.T) {
 	testkit.Check(t, err)
 	b, err := evidence.ParseIndex(data)
 	testkit.Check(t, err)
-	for _, key := range []string{a.Publisher.Name(), a.Signer.Name(), saved(t, b.Certificate)} {
+	c.wantResting(t, a.Publisher.Name(), 0, id, attest.SHA256([]byte(harness.PackageNamed("hello").Content)))
+	for _, key := range []string{a.Signer.Name(), saved(t, b.Certificate)} {
 		c.wantResting(t, key, 0, id)
 	}
 	inRelease, err := openpgp.EncodeCleartext([]byte(x.Release), b.Packets(attest.Cleartext))

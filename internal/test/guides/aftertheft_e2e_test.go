@@ -92,3 +92,45 @@ cp revoked.asc reprosign/certificates/stable.asc`)
 	p.Run(t, submitTheSample+"--again --wait --out dist")
 	harness.Expect(t, p.Run(t, "reprosign status dist/*.deb"), "(stable): signed", "release   "+p.newestRelease(t))
 }
+
+// beforeThePublishersTheft builds three versions of the package kern, exempts its name, and publishes 1.0.
+// The editor puts in the publisher's new key.
+const beforeThePublishersTheft = `mkdir -p kern/DEBIAN
+for version in 1.0 1.1 2.0; do
+	printf 'Package: kern\nVersion: %s\nArchitecture: all\nMaintainer: Example <packages@example.org>\nDescription: a kernel\n' $version >kern/DEBIAN/control
+	dpkg-deb --root-owner-group --build kern .
+done
+cat >editor <<'END'
+#!/bin/sh
+sed -i "s|key: .\?publisher+.*|key: $(cat publisher.pub)|" "$1"
+END
+chmod +x editor
+reprosign policy edit --exempt-names on --suite stable --key alice.pem
+reprosign index exempt --suite stable --package kern --until "$(date -I -d '30 days')" --reason differs --key alice.pem
+reprosign publish ./apt kern_1.0_all.deb`
+
+func TestE2ETheStepsForAStolenPublisherKeyRemoveTheThiefsFileUnderAnExemptName(t *testing.T) {
+	t.Parallel()
+	p := startOneMachine(t)
+	p.Guide.Machines["one"] = p.Machine
+	p.Run(t, beforeThePublishersTheft)
+	last := p.Run(t, "reprosign list --rests-on publisher:publisher 2>/dev/null | awk 'NR == 1 { print $3 + 1 }'")
+	p.Env = append(p.Env, "SINCE="+strings.TrimSpace(last), "VISUAL=/home/editor")
+	p.Run(t, "reprosign publish ./apt kern_2.0_all.deb\nrm kern_2.0_all.deb")
+
+	const versions = `cd apt/dists/stable; awk '/Packages$/ { print $3 }' InRelease | xargs cat | grep ^Version:`
+	_, printed := p.Guide.Follow(t, "operate/stolen-key.md#a-publisher", func(_ *harness.Machine, text string) {
+		switch {
+		case strings.Contains(text, "xargs"):
+			// An index by the new key still lists the thief's file.
+			p.Run(t, "reprosign publish ./apt")
+			p.says(t, versions, "2.0")
+		case strings.Contains(text, "index exempt"):
+			p.says(t, versions, "!2.0")
+		}
+	})
+	harness.Expect(t, printed, "listed     file kern_2.0_all.deb of index apt (stable)", "stopped: file kern_2.0_all.deb")
+	p.says(t, "reprosign list --rests-on publisher:publisher --since $SINCE", "!kern")
+	p.says(t, versions, "1.0", "!2.0")
+	p.Run(t, "reprosign publish ./apt kern_1.1_all.deb")
+}

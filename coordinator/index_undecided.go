@@ -1,0 +1,140 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/search"
+)
+
+// undecidedStore is the part of a [Store] that remembers which index brought in a file without a decision.
+// After the theft of a key, the admins need that to find the thief's files.
+type undecidedStore interface {
+	// UnreadIndexes returns the decision about the last signed version of each index, unless
+	// NoteListedFiles was called for that decision.
+	UnreadIndexes(ctx context.Context) ([]*attest.Envelope, error)
+	// NoteListedFiles notes the files of a signed index that none of the suites has decided.
+	NoteListedFiles(ctx context.Context, decision attest.Digest, suites []string, files []search.ListedFile) error
+	// FilesBroughtIn returns at most limit items of the kind [bus.ItemFile], in the order of their digests
+	// and after the given digest.
+	FilesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte, limit int) ([]search.ItemRow, error)
+}
+
+// filesAtOnce bounds one page of [Coordinator.filesBroughtIn].
+const filesAtOnce = 2000
+
+// filesBroughtIn returns a page of the files that some indexes or exemptions have brought in.
+func (c *Coordinator) filesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte) (*bus.Items, error) {
+	if len(by.IDs) > bus.MaxListed {
+		return nil, bus.Errorf(bus.KindInvalid, "%d indexes and exemptions, at most %d allowed", len(by.IDs), bus.MaxListed)
+	}
+	unread, err := c.store.UnreadIndexes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, decision := range unread {
+		if err := c.noteListedFiles(ctx, decision); err != nil {
+			return nil, err
+		}
+	}
+	rows, err := c.store.FilesBroughtIn(ctx, by, after, filesAtOnce)
+	if err != nil {
+		return nil, err
+	}
+	page := &bus.Items{}
+	for i := range rows {
+		page.List = append(page.List, rows[i].Item)
+	}
+	if len(rows) == filesAtOnce {
+		page.Next = rows[len(rows)-1].Position
+	}
+	return page, nil
+}
+
+// noteLastSigned notes the files of the last signed version of a requested index, unless that is done.
+//
+// The coordinator must do this before the next version is signed, because the store then deletes the
+// lists. It also does it right after each signature, so that the next publisher rarely has to wait.
+func (c *Coordinator) noteLastSigned(ctx context.Context, j IndexJob) error {
+	request, err := attest.ParseIndexRequest(j.Envelope.Payload)
+	if err != nil {
+		return err
+	}
+	unread, err := c.store.UnreadIndexes(ctx)
+	if err != nil {
+		return err
+	}
+	for _, decision := range unread {
+		d, err := attest.ParseIndexDecision(decision.Payload)
+		if err != nil {
+			return err
+		}
+		if d.Suite != request.Suite || d.Index != request.Index {
+			continue
+		}
+		err = c.noteListedFiles(ctx, decision)
+		if errors.Is(err, ErrNotFound) || bus.KindOf(err) == bus.KindDenied {
+			// An unreadable index must not block the repository. The files that stay listed are noted
+			// with the next index, and then count for both.
+			c.log.WarnContext(ctx, "files of a signed index not noted", slog.Any("reason", err))
+			return nil
+		}
+		return err
+	}
+	return nil
+}
+
+// noteListedFiles reads a signed index and notes its files. Concurrent calls share one reading.
+func (c *Coordinator) noteListedFiles(ctx context.Context, decision *attest.Envelope) error {
+	d, err := attest.ParseIndexDecision(decision.Payload)
+	if err != nil {
+		return err
+	}
+	_, err, _ = c.noting.Do(decision.Digest().String(), func() (any, error) {
+		suites, files, err := c.readListedFiles(ctx, d)
+		if err != nil {
+			return nil, err
+		}
+		return nil, c.store.NoteListedFiles(ctx, decision.Digest(), suites, files)
+	})
+	if err != nil {
+		return fmt.Errorf("noting the files of the last signed index %s of %s: %w", d.Index, d.Suite, err)
+	}
+	return nil
+}
+
+// readListedFiles returns the files of a decided index, and the suites whose decisions count for it.
+// It returns no files if the signer found all of them covered.
+func (c *Coordinator) readListedFiles(ctx context.Context, d attest.IndexDecision) (suites []string, files []search.ListedFile, err error) {
+	if d.Counts.Covered == d.Counts.Packages {
+		return nil, nil, nil
+	}
+	decidedUnder, err := c.storedPolicy(ctx, d.Policy)
+	if err != nil {
+		return nil, nil, err
+	}
+	suite, err := decidedUnder.Suite(d.Suite)
+	if err != nil {
+		return nil, nil, err
+	}
+	rules, err := suite.Index(d.Index)
+	if err != nil {
+		return nil, nil, err
+	}
+	seen := map[attest.Digest]bool{} // several lists can name one file
+	err = c.readPackages(ctx, rules, d.File, func(e repoindex.Entry) error {
+		if !seen[e.SHA256] {
+			seen[e.SHA256] = true
+			// An irregular entry can hold any text, including bytes that the database refuses.
+			files = append(files, search.ListedFile{SHA256: e.SHA256, Name: attest.CleanReason(path.Base(e.File)), Package: attest.CleanReason(e.Name)})
+		}
+		return ctx.Err()
+	})
+	return append([]string{d.Suite}, rules.Also...), files, err
+}

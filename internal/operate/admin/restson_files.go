@@ -1,0 +1,73 @@
+package admin
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// filesWith returns the files without a decision that came into an index with the help of the keys. A
+// publisher's key brings such files in by requesting an index, and an admin's key by exempting a name.
+// items are the other items in which the keys took part.
+//
+// The keys of signers, logs and certificates also take part in indexes, but they choose no file.
+func filesWith(ctx context.Context, conn *bus.Conn, keys foundKeys, q Reliance, items []bus.Item) ([]bus.Item, error) {
+	var ids []attest.Digest
+	for _, item := range items {
+		if isExemptionByName(item) {
+			ids = append(ids, item.ID)
+		}
+	}
+	if len(keys.publishers) > 0 {
+		indexes, err := allPages(ctx, conn, bus.ItemsRequest{Keys: &bus.ItemKeys{Parties: keys.publishers}, Kind: bus.ItemIndex})
+		if err != nil {
+			return nil, err
+		}
+		for _, index := range indexes {
+			if q.inTime(index) {
+				ids = append(ids, index.ID)
+			}
+		}
+	}
+
+	// A file that is exempt by its digest is an item already.
+	known := map[attest.Digest]bool{}
+	for _, item := range items {
+		if item.Kind == bus.ItemExemption && q.selects(item) {
+			known[item.File] = true
+		}
+	}
+	var files []bus.Item
+	for some := range slices.Chunk(ids, bus.MaxListed) {
+		found, err := allPages(ctx, conn, bus.ItemsRequest{BroughtBy: &bus.BroughtBy{IDs: some, UntilPolicy: keys.adminsStolenIn}})
+		if err != nil {
+			return nil, err
+		}
+		for _, file := range found {
+			if !known[file.File] {
+				known[file.File] = true
+				files = append(files, file)
+			}
+		}
+	}
+	return files, nil
+}
+
+// firstDeclaringStolen returns the serial of the first policy that declares all of the keys stolen, or 0.
+// The policies are in the order of their serials.
+func firstDeclaringStolen(policies []*policy.Version, keys []attest.VerifierKey) uint64 {
+	for _, v := range policies {
+		isTrusted := func(key attest.VerifierKey) bool {
+			_, stolen := v.StolenAt(key, math.MaxInt64)
+			return !stolen
+		}
+		if len(keys) > 0 && !slices.ContainsFunc(keys, isTrusted) {
+			return v.Serial
+		}
+	}
+	return 0
+}
