@@ -101,6 +101,10 @@ type IndexStore interface {
 	// IndexEvidence returns the evidence bundle of a signed index.
 	IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, error)
 
+	// VotesOf returns the decision at each of some entries of the published log, with the votes that it
+	// names. The signer needs them for an index after the theft of a key.
+	VotesOf(ctx context.Context, entries []int64) ([]bus.DecidedVotes, error)
+
 	// UnpublishedPolicy returns the serial of the newest policy if no published checkpoint
 	// covers it yet, else 0.
 	UnpublishedPolicy(ctx context.Context) (uint64, error)

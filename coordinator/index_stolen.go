@@ -6,13 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -28,7 +25,8 @@ type theftReader interface {
 }
 
 // askIndexUnlessStolen is [Coordinator.askIndex] for an index that lists no package whose quorum
-// needed a stolen key. The log does not say who voted, so the signer would accept such a package.
+// needed a stolen key. The signer refuses such a package too, but an older signer does not, and the
+// signer does not recognize the bytes under another name.
 // If the index lists one, the signer is asked only for its verdict, to which the package is added.
 func (c *Coordinator) askIndexUnlessStolen(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
 	stolen, err := c.stolenPackages(ctx, request)
@@ -45,43 +43,23 @@ func (c *Coordinator) askIndexUnlessStolen(ctx context.Context, request *attest.
 	if reply.Index == nil {
 		return bus.SignReply{}, errNoVerdict
 	}
-	return bus.SignReply{Index: &bus.IndexAnswer{Verdict: refusing(reply.Index.Verdict, stolen)}}, nil
+	return bus.SignReply{Index: &bus.IndexAnswer{Verdict: stolen.RefuseIn(reply.Index.Verdict)}}, nil
 }
 
 // checkNotStolen refuses a decided index if a key was declared stolen since, which one of its packages needed.
 func (c *Coordinator) checkNotStolen(ctx context.Context, request *attest.Envelope) error {
 	stolen, err := c.stolenPackages(ctx, request)
-	if err != nil || len(stolen) == 0 {
+	if err != nil {
 		return err
 	}
-	first := slices.Min(slices.Collect(maps.Keys(stolen)))
-	return bus.Errorf(bus.KindDenied, "since the index was decided, %d packages may not be listed any more, the first is %s: %s", len(stolen), first, stolen[first].Refusal())
-}
-
-// refusing returns a verdict that also refuses some packages.
-func refusing(v bus.IndexVerdict, stolen map[string]theft.Cause) bus.IndexVerdict {
-	for _, path := range slices.Sorted(maps.Keys(stolen)) {
-		isAbout := func(line string) bool { return strings.HasPrefix(line, path+": ") }
-		problem := attest.CleanReason(path + ": " + stolen[path].Refusal())
-		if i := slices.IndexFunc(v.Problems, isAbout); i >= 0 {
-			v.Problems[i] = problem // the signer may advise an exemption, which would not help
-			continue
-		}
-		if slices.ContainsFunc(v.Uncovered, isAbout) {
-			v.Uncovered = slices.DeleteFunc(v.Uncovered, isAbout)
-		} else {
-			v.Covered = max(0, v.Covered-1)
-		}
-		v.Refused = min(v.Refused+1, v.Packages)
-		if len(v.Problems) < coverage.MaxProblems {
-			v.Problems = append(v.Problems, problem)
-		}
+	if err := stolen.CheckDecided(); err != nil {
+		return bus.Errorf(bus.KindDenied, "%v", err)
 	}
-	return v
+	return nil
 }
 
 // stolenPackages returns, by their paths, the packages of a requested index whose quorum needed a stolen key.
-func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelope) (map[string]theft.Cause, error) {
+func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelope) (theft.Packages, error) {
 	if err := c.checkSignerIsInformed(ctx); err != nil { // until then, a decision before the newest policy may not be logged
 		return nil, err
 	}
@@ -105,7 +83,7 @@ func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelop
 			causes[f.SHA256] = f.Cause
 		}
 	}
-	stolen := map[string]theft.Cause{}
+	stolen := theft.Packages{}
 	err = c.readPackages(ctx, rules, request.File, func(e repoindex.Entry) error {
 		if cause, is := causes[e.SHA256]; is {
 			stolen[e.File] = cause

@@ -20,6 +20,10 @@ func (c api) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 		reply.Error = answer(err)
 		return reply
 	}
+	if len(q.VotesOf) > 0 {
+		votes, err := c.votesOf(ctx, q.VotesOf)
+		return bus.LogReply{Votes: votes, Error: answer(err)}
+	}
 	timer := time.NewTimer(time.Duration(q.WaitSeconds) * time.Second)
 	defer timer.Stop()
 	for over := q.WaitSeconds == 0; ; {
@@ -53,6 +57,26 @@ func (c *Coordinator) logEntries(ctx context.Context, from int64, limit int) (no
 	}
 	defer c.reading.Release(1)
 	return c.store.LogEntries(ctx, from, limit, bus.MaxLogBytes)
+}
+
+// votesOf returns the votes of as many of the decisions at some entries as fit into a message.
+func (c *Coordinator) votesOf(ctx context.Context, entries []int64) ([]bus.DecidedVotes, error) {
+	if err := c.reading.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer c.reading.Release(1)
+	found, err := c.store.VotesOf(ctx, entries)
+	if err != nil {
+		return nil, err
+	}
+	size := func(d bus.DecidedVotes) int {
+		bytes := len(d.Decision)
+		for _, vote := range d.Votes {
+			bytes += len(vote)
+		}
+		return bytes
+	}
+	return found[:countFitting(found, size, bus.MaxLogBytes)], nil
 }
 
 // newestEntry gives the newest entry with the right edge of the tree before it.

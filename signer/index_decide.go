@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/status/theft"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -31,11 +32,15 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	if err := c.checkHeader(requested, earlier); err != nil {
 		return nil, err
 	}
+	if err := s.readDoubtfulVotes(ctx, c, requested); err != nil {
+		return nil, err
+	}
 
 	// The download can take seconds, so the packages are judged by a new view of the log.
 	var result coverage.Result
+	var stolen theft.Packages
 	previous := c.newest.Statement
-	c, err = s.openIndexCase(ctx, request, nil, func(c *indexCase, v ledger.View) error {
+	c, err = s.openIndexCase(ctx, request, nil, func(c *indexCase, v ledger.View) (err error) {
 		if c.newest.Statement != previous {
 			return refusal(bus.KindNotReady, "index %s of %s got another decision in the meantime; retry", c.rules.Name, c.suite.Name)
 		}
@@ -43,13 +48,14 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 			return err
 		}
 		result = c.evaluate(v, requested, earlier)
-		return nil
+		stolen, err = s.stolenPackages(v, c, requested)
+		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	out := &bus.IndexAnswer{Verdict: verdictOf(c.rules.Rule, result)}
-	if result.Refused > 0 {
+	out := &bus.IndexAnswer{Verdict: stolen.RefuseIn(verdictOf(c.rules.Rule, result))}
+	if result.Refused > 0 || len(stolen) > 0 {
 		return out, nil
 	}
 	if err := s.checkCanSign(c, requested.index.Format); err != nil {

@@ -13,12 +13,15 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Files gives the files of repositories, which the coordinators store. The signer does not trust
-// them: it compares a whole file with its digest before it decompresses or parses any of it.
+// Files gives what the signer needs to judge an index, and what the coordinators store: the files of
+// repositories, and the votes of earlier releases. The signer does not trust them: it compares a whole
+// file or vote with its digest before it decompresses or parses any of it.
 type Files interface {
 	// Piece returns a piece of a file; its error is a [bus.KindNotFound] if the file
 	// is not there.
 	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
+	// VotesOf returns the votes of the decisions at the first one or more of some log entries.
+	VotesOf(ctx context.Context, entries []int64) ([]bus.DecidedVotes, error)
 }
 
 // maxKeptBytes limits how much of one list the signer holds in memory between comparing its digest

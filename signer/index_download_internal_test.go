@@ -15,6 +15,8 @@ import (
 
 // servedList is a coordinator that has one file.
 type servedList struct {
+	Files // nil, because nobody asks for votes
+
 	content []byte
 	err     error // if set, every download fails with it
 }

@@ -90,6 +90,9 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	if err != nil {
 		return nil, err
 	}
+	if err := s.readDoubtfulVotes(ctx, c, requested); err != nil {
+		return nil, err
+	}
 	named, err := c.certificatesOfBothPolicies(w.Policy)
 	if err != nil {
 		return nil, err
@@ -114,6 +117,13 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 		}
 		if _, err := c.findDecision(v, decision); err != nil {
 			return err
+		}
+		stolen, err := s.stolenPackages(v, c, requested)
+		if err != nil {
+			return err
+		}
+		if err := stolen.CheckDecided(); err != nil {
+			return refusal(bus.KindDenied, "%w", err)
 		}
 		return c.checkDecisionMatchesIndex(v, requested, earlier)
 	}

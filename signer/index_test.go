@@ -36,6 +36,11 @@ func (a archive) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
 	return file[at:min(len(file), at+bus.MaxPiece)], nil
 }
 
+// VotesOf answers as a coordinator that is too old. See [ballotBox] for one that has votes.
+func (archive) VotesOf(context.Context, []int64) ([]bus.DecidedVotes, error) {
+	return nil, bus.Errorf(bus.KindInvalid, "message is malformed")
+}
+
 func (a archive) put(content string) { a[attest.SHA256([]byte(content))] = []byte(content) }
 
 // release stores a small repository and returns its Release file.

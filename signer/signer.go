@@ -87,6 +87,7 @@ type Signer struct {
 	cache       *signatureCache
 	files       Files
 	listings    listingCache
+	agreements  agreements
 	// signedIndexes maps an [indexName] to the decision that this process has signed last. A publisher can
 	// request the next index before the published log reports that signature.
 	signedIndexes sync.Map

@@ -59,7 +59,7 @@ func TestASignatureThatIsStoppedWhileTheDeviceHangsDoesNotLeaveTheSigner(t *test
 }
 
 func TestAReleaseThatMayBeStoppedCoversNoPackageUntilItIsSigned(t *testing.T) {
-	b := newIndexBench(t, attest.IndexAll)
+	b := newVotingBench(t, attest.IndexAll)
 	p := evidencetest.Package{Name: "hello-0000", Source: evidencetest.Source, Version: evidencetest.Version, Content: string(b.release.Files[0])}
 	b.Use(t, b.next(t, func(p *policy.Policy) {
 		stealRebuilders(t, 0)(p)
@@ -91,11 +91,11 @@ func TestANameThatIsReservedLaterLosesItsCoverUnlessItIsSigned(t *testing.T) {
 }
 
 func TestASignedReleaseThatNeededAStolenKeyCoversNoPackageUntilItIsDecidedAgain(t *testing.T) {
-	b := newIndexBench(t, attest.IndexAll)
+	b := newVotingBench(t, attest.IndexAll)
 	p := evidencetest.Package{Name: "hello-0000", Source: evidencetest.Source, Version: evidencetest.Version, Content: string(b.release.Files[0])}
 	b.Log.Append(t, b.signer.Sign(t.Context(), b.signRequest(t)).Made, b.Signer.VerifierKey)
 	b.Use(t, b.next(t, stealRebuilders(t, 0)))
-	b.wantRefused(t, b.archive.release(b.clock, p), p.FileName(), "which policy 2 declares stolen")
+	b.wantRefused(t, b.archive.release(b.clock, p), p.FileName(), "which is declared stolen")
 	b.Open(t, evidencetest.Suite, evidencetest.Source, 1).Decide(t, b.World, b.release.Artifacts...)
 	b.publish(t)
 	b.publishIndex(t, b.archive.release(b.clock, p))

@@ -225,6 +225,17 @@ func (l *Listing) find(p *listed, expected uint32) (at uint32, found bool) {
 // Len returns the number of package files.
 func (l *Listing) Len() int { return len(l.packages) }
 
+// Files yields the path and the SHA-256 of each package file.
+func (l *Listing) Files() iter.Seq2[string, attest.Digest] {
+	return func(yield func(string, attest.Digest) bool) {
+		for _, p := range l.packages {
+			if !yield(p.path, p.sha256) {
+				return
+			}
+		}
+	}
+}
+
 // SamePackages reports whether two indexes list the same files, under the same paths, names
 // and versions. The order does not matter.
 func (l *Listing) SamePackages(other *Listing) bool {

@@ -18,6 +18,8 @@ const (
 	// MaxLogWait is the longest that a question for entries waits at the
 	// coordinator, in seconds.
 	MaxLogWait = 20
+	// MaxVotesOf bounds the decisions in one question for votes.
+	MaxVotesOf = 50
 
 	// maxLogReads limits how many questions from signers a coordinator handles at one time. maxLogGuests is the
 	// same limit for rebuilders' agents. Nearly all of these questions are waiting.
@@ -38,6 +40,14 @@ type LogRequest struct {
 	Newest bool `json:"newest,omitzero"`
 	// Piece asks for a piece of a repository's file instead; the rest is zero then.
 	Piece *PieceOf `json:"piece,omitzero"`
+	// VotesOf asks for the votes of the decisions at these entries instead; the rest is zero then.
+	VotesOf []int64 `json:"votesOf,omitempty"`
+}
+
+// DecidedVotes holds the payloads of a decision about a release, and of the votes and reports that it names.
+type DecidedVotes struct {
+	Decision []byte   `json:"decision,omitempty"`
+	Votes    [][]byte `json:"votes,omitempty"`
 }
 
 // LogReply holds the newest published checkpoint, a signed note, or nothing if
@@ -51,6 +61,7 @@ type LogReply struct {
 	Edge  []attest.Digest `json:"edge,omitempty"`
 	Error *Error          `json:"error,omitzero"`
 	Piece []byte          `json:"piece,omitempty"` // if it was asked for
+	Votes []DecidedVotes  `json:"votes,omitempty"` // likewise
 }
 
 // LogAPI is what a coordinator answers on log.v1.read. The methods of [Conn] with the same names
@@ -98,7 +109,18 @@ func (q LogRequest) check() *Error {
 	if (q.Newest || q.Piece != nil) && (q.From != 0 || q.WaitSeconds != 0) {
 		return Errorf(KindInvalid, "a request for the newest log entry, or for a piece of a file, must not have from or waitSeconds")
 	}
+	if len(q.VotesOf) > MaxVotesOf {
+		return Errorf(KindInvalid, "request for the votes of %d decisions, at most %d allowed", len(q.VotesOf), MaxVotesOf)
+	}
 	return nil
+}
+
+// VotesOf returns the votes of the decisions at 1 to [MaxVotesOf] log entries, unverified. The answer
+// has the order of the entries, and ends early if it would be too large. Older coordinators refuse
+// with [KindInvalid].
+func (c *Conn) VotesOf(ctx context.Context, entries []int64) ([]DecidedVotes, error) {
+	r, err := c.ReadLog(ctx, LogRequest{VotesOf: entries})
+	return r.Votes, err
 }
 
 // ReadLog asks for entries of the log. An answer without entries says that

@@ -75,8 +75,8 @@ var kinds = []kind{
 	kindOf[bus.ComplainReply](),
 	kindOf[bus.ExplainRequest]("offer", "allKinds", "missing", "working.state", "working.state.frequent"),
 	kindOf[bus.ExplainReply]("upload"),
-	kindOf[bus.LogRequest]("piece"),
-	kindOf[bus.LogReply]("piece"),
+	kindOf[bus.LogRequest]("piece", "votesOf"),
+	kindOf[bus.LogReply]("piece", "votes"),
 	kindOf[bus.Report](),
 	kindOf[bus.ReportReply](),
 }

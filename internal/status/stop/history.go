@@ -20,7 +20,8 @@ var _ coverage.Stops = History{}
 // Stopped returns an error if every release that decided a file of a suite is stopped.
 //
 // The log does not say who voted for a release. So any doubt stops an unsigned file, until the signer
-// has judged its votes again. A signed file is stopped only if it surely rests on a stolen key.
+// has judged its votes again. A signed file is stopped here only if it surely rests on a stolen key.
+// [History.StolenVote] judges the remaining files by their votes.
 func (h History) Stopped(suite, name string) (err error) {
 	// Nearly every package of a large index takes this short way.
 	if h.InForce().Stolen == nil && h.DecidedAndSigned(suite, name) {

@@ -1,7 +1,7 @@
 // Package theft says whether a decided release rests on a key that the admins have declared stolen.
 //
-// The log does not say who voted, so the signer cannot always tell. Coordinators, dashboards and
-// publishers can, because they have the votes. Nothing here permits a signature.
+// The log does not say who voted, so the caller must have the votes. Coordinators, dashboards and
+// publishers have them, and the signer downloads them for the packages of an index.
 package theft
 
 import (

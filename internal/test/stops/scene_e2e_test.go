@@ -155,6 +155,9 @@ func (s *scene) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
 	return s.files[p.File.SHA256], nil
 }
 
+// VotesOf is never called, because the index lists only an exempted package.
+func (s *scene) VotesOf(context.Context, []int64) ([]bus.DecidedVotes, error) { return nil, nil }
+
 func (s *scene) Get(_ context.Context, path string, _ int64) ([]byte, error) {
 	if data := s.served.File(path); data != nil {
 		return data, nil

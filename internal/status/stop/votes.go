@@ -1,0 +1,127 @@
+package stop
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/status/theft"
+)
+
+// Agreement says whose votes made the quorum of a logged decision.
+type Agreement struct {
+	Threshold  int
+	Rebuilders []string // those whose votes for the decided files counted
+}
+
+// ReadAgreement finds out who agreed on a decided release. decision and votes are payloads of
+// statements, and may come from an attacker.
+//
+// The log has the digest of the decision, and the decision has the digest of each vote. So digests are
+// enough to refuse a forged, added or withheld vote. The signer verified the signatures when it decided.
+func ReadAgreement(r translog.Release, decision []byte, votes [][]byte) (Agreement, error) {
+	if attest.SHA256(decision) != r.Decision.Statement {
+		return Agreement{}, errors.New("the decision differs from the one in the log")
+	}
+	d, err := attest.ParseDecision(decision)
+	if err != nil {
+		return Agreement{}, err
+	}
+	digests := make([]attest.Digest, len(votes))
+	for i, vote := range votes {
+		digests[i] = attest.SHA256(vote)
+	}
+	attest.SortDigests(digests)
+	if !slices.Equal(digests, d.Votes) {
+		return Agreement{}, fmt.Errorf("the %d votes differ from the %d votes that the decision names", len(votes), len(d.Votes))
+	}
+
+	var agreeing []*policy.Rebuilder
+	dissenting := map[string]bool{} // by operator
+	for _, payload := range votes {
+		vote, err := attest.ParseRebuild(payload)
+		if err != nil {
+			return Agreement{}, err
+		}
+		rebuilder, err := r.Policy.Rebuilder(vote.Rebuilder)
+		if err != nil {
+			return Agreement{}, err
+		}
+		switch {
+		case vote.Outcome != attest.Built:
+			// This is a report of a failed build, and no vote.
+		case vote.Set != d.Set:
+			dissenting[rebuilder.Operator] = true
+		case d.Decided < rebuilder.ValidUntil:
+			agreeing = append(agreeing, rebuilder)
+		}
+	}
+	a := Agreement{Threshold: d.Threshold}
+	for _, rebuilder := range agreeing {
+		// An operator who voted for two sets did not count.
+		if !dissenting[rebuilder.Operator] {
+			a.Rebuilders = append(a.Rebuilders, rebuilder.Key.Name())
+		}
+	}
+	return a, nil
+}
+
+// StolenVote returns the stolen key of a rebuilder without which the log would have no decision about
+// a file in the given suites. It returns nil if no release needed such a key, or if a release that needed
+// no stolen key has confirmed the file.
+//
+// agreements has the results of [ReadAgreement] by the digest of the decision. If the answer depends on
+// releases that are missing there, StolenVote returns these releases as unread, and no key.
+func (h History) StolenVote(suites []string, name string, sha256 attest.Digest, agreements map[attest.Digest]Agreement) (stolen *theft.Cause, unread []translog.Release) {
+	newest := h.InForce()
+	for _, r := range h.decidingIn(suites, name, sha256) {
+		agreement, known := agreements[r.Decision.Statement]
+		if !known && hasStolenRebuilder(newest, r) {
+			unread = append(unread, r)
+			continue
+		}
+		cause := theft.Decision{
+			Policy: &r.Policy.Policy, Entry: r.Decision.Index, Publisher: r.Publisher, Signer: r.Decision.Signer,
+			Threshold: agreement.Threshold, Agreeing: agreement.Rebuilders,
+		}.NeededKey(&newest.Policy)
+		if cause == nil && !r.Withdrawn {
+			return nil, nil
+		}
+		if cause != nil && cause.BreaksQuorum() {
+			stolen = cause
+		}
+	}
+	if len(unread) > 0 {
+		return nil, unread
+	}
+	return stolen, nil
+}
+
+// decidingIn returns the releases of some suites that have decided a file.
+func (h History) decidingIn(suites []string, name string, sha256 attest.Digest) []translog.Release {
+	var all []translog.Release
+	for _, suite := range suites {
+		decided, ok := h.DecidedFile(suite, name)
+		if ok && decided == sha256 {
+			releases, _ := h.Deciding(suite, name)
+			all = append(all, releases...)
+		}
+	}
+	return all
+}
+
+// hasStolenRebuilder reports whether a rebuilder of a release's suite had a key that was already stolen
+// at the release's decision.
+func hasStolenRebuilder(newest *policy.Version, r translog.Release) bool {
+	suite, err := r.Policy.Suite(r.Suite)
+	if err != nil {
+		return true // The votes will tell.
+	}
+	return slices.ContainsFunc(r.Policy.Rebuilders, func(rebuilder policy.Rebuilder) bool {
+		_, stolen := newest.StolenAt(rebuilder.Key, r.Decision.Index)
+		return stolen && slices.Contains(suite.Rebuilders, rebuilder.Key.Name())
+	})
+}

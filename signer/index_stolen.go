@@ -1,0 +1,119 @@
+package signer
+
+import (
+	"context"
+	"maps"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/stop"
+	"github.com/reprosign/reprosign/internal/status/theft"
+	"github.com/reprosign/reprosign/signer/ledger"
+)
+
+// readVotesTime limits how long one request about an index downloads votes. After the theft of a key, a
+// large index can need the votes of many thousand releases. The next request continues where this one ended.
+const readVotesTime = 20 * time.Second
+
+// agreements remembers who agreed on the releases whose votes the signer has read. A logged decision
+// never changes, so the signer reads its votes once after each start.
+type agreements struct {
+	mu         sync.Mutex
+	byDecision map[attest.Digest]stop.Agreement
+}
+
+func (a *agreements) add(decision attest.Digest, agreement stop.Agreement) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.byDecision == nil {
+		a.byDecision = map[attest.Digest]stop.Agreement{}
+	}
+	a.byDecision[decision] = agreement
+}
+
+// findStolenPackages returns the packages of an index whose quorum needed a stolen key. For some
+// packages, only votes that the signer has not read can tell. Their releases are in unread, by the log
+// entry of the decision.
+func (s *Signer) findStolenPackages(v ledger.View, c *indexCase, requested *repository) (stolen theft.Packages, unread map[int64]translog.Release) {
+	if v.InForce().Stolen == nil {
+		return nil, nil
+	}
+	s.agreements.mu.Lock()
+	defer s.agreements.mu.Unlock()
+	history := stop.History{Follower: v.Follower}
+	suites := append([]string{c.suite.Name}, c.rules.Also...)
+	stolen = theft.Packages{}
+	unread = map[int64]translog.Release{}
+	for file, sha256 := range requested.listing.Files() {
+		cause, releases := history.StolenVote(suites, path.Base(file), sha256, s.agreements.byDecision)
+		if cause != nil {
+			stolen[file] = *cause
+		}
+		for _, r := range releases {
+			unread[r.Decision.Index] = r
+		}
+	}
+	return stolen, unread
+}
+
+// stolenPackages is [Signer.findStolenPackages] after [Signer.readDoubtfulVotes]. It refuses the index if
+// the log has changed since, so that further votes matter.
+func (s *Signer) stolenPackages(v ledger.View, c *indexCase, requested *repository) (theft.Packages, error) {
+	stolen, unread := s.findStolenPackages(v, c, requested)
+	if len(unread) > 0 {
+		return nil, refusal(bus.KindNotReady, "%d releases of the index may depend on a stolen key, and the signer has not yet read their votes; retry", len(unread))
+	}
+	return stolen, nil
+}
+
+// readDoubtfulVotes downloads the votes of each release that decided a package of an index and that may
+// have needed a stolen key. The log names votes only by their digests, and the coordinators store them.
+// A coordinator that withholds a vote gets no index signed.
+func (s *Signer) readDoubtfulVotes(ctx context.Context, c *indexCase, requested *repository) error {
+	if c.version.Stolen == nil {
+		return nil
+	}
+	var unread map[int64]translog.Release
+	err := s.readLog(ctx, nil, func(v ledger.View) { _, unread = s.findStolenPackages(v, c, requested) })
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, readVotesTime)
+	defer cancel()
+	entries := slices.Sorted(maps.Keys(unread))
+	for len(entries) > 0 {
+		asked := entries[:min(len(entries), bus.MaxVotesOf)]
+		answers, err := s.files.VotesOf(ctx, asked)
+		if err != nil {
+			return refuseWithoutVotes(len(entries), err)
+		}
+		if len(answers) == 0 || len(answers) > len(asked) {
+			return refusal(bus.KindDenied, "the coordinator sent the votes of %d releases, and was asked about %d", len(answers), len(asked))
+		}
+		for i, answer := range answers {
+			r := unread[asked[i]]
+			agreement, err := stop.ReadAgreement(r, answer.Decision, answer.Votes)
+			if err != nil {
+				return refusal(bus.KindDenied, "release %s of %s may depend on a stolen key, and the coordinator did not send its votes: %w; "+
+					"have other keys confirm it with reprosign submit --again, or remove it from the repository", r.Decision.Release.Short(), r.Source, err)
+			}
+			s.agreements.add(r.Decision.Statement, agreement)
+		}
+		entries = entries[len(answers):]
+	}
+	return nil
+}
+
+// refuseWithoutVotes makes an index wait after a download of votes has failed.
+func refuseWithoutVotes(releases int, err error) error {
+	const waits = "%d releases of the index may depend on a stolen key, and the signer must first read their votes"
+	if bus.KindOf(err) == bus.KindInvalid {
+		return refusal(bus.KindUnavailable, waits+"; upgrade the coordinators, because an older coordinator cannot send votes", releases)
+	}
+	return refusal(bus.KindUnavailable, waits+": %w", releases, err)
+}
