@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
@@ -87,43 +86,57 @@ func checkNotSurelyStolen(newest *policy.Version, r translog.Release) error {
 		return err
 	}
 	d := Decision{Policy: r.Policy, Entry: r.Decision.Index}
-	var cause error // names the last stolen key that isSafe has found
-	isSafe := func(role string, key attest.VerifierKey) bool {
-		err := d.checkKeyNotStolen(newest, role, key)
-		if err != nil {
-			cause = err
-		}
-		return err == nil
+	if err := d.checkQuorumPossible(newest, suite); err != nil {
+		return adviseAgain(err)
 	}
-	refusal := func() error {
-		if cause == nil {
-			return nil // No stolen key is to blame.
-		}
-		return fmt.Errorf("%w, so it needs reprosign submit --again", cause)
+	if err := d.checkKeyNotStolen(newest, "publisher", publisher); err != nil {
+		return adviseAgain(err)
 	}
+	if err := d.checkKeyNotStolen(newest, "log", r.Policy.Log.Key); err != nil {
+		return adviseAgain(err)
+	}
+	if err := d.checkKeyNotStolen(newest, "signer", signer); err != nil {
+		return adviseAgain(err)
+	}
+	if err := d.checkSomeCoordinatorNotStolen(newest); err != nil {
+		return adviseAgain(err)
+	}
+	return nil
+}
+
+func adviseAgain(cause error) error {
+	return fmt.Errorf("%w, so it needs reprosign submit --again", cause)
+}
+
+// checkQuorumPossible refuses a decision if stolen keys leave its suite with too few operators for a quorum.
+func (d Decision) checkQuorumPossible(newest *policy.Version, suite *policy.Suite) error {
+	var cause error // names the last stolen key
 	operators := map[string]bool{}
-	for _, rebuilder := range r.Policy.Rebuilders {
-		if slices.Contains(suite.Rebuilders, rebuilder.Key.Name()) && isSafe("rebuilder", rebuilder.Key) {
-			operators[rebuilder.Operator] = true
+	for _, rebuilder := range d.Policy.Rebuilders {
+		if !slices.Contains(suite.Rebuilders, rebuilder.Key.Name()) {
+			continue
 		}
+		if err := d.checkKeyNotStolen(newest, "rebuilder", rebuilder.Key); err != nil {
+			cause = err
+			continue
+		}
+		operators[rebuilder.Operator] = true
 	}
-	if len(operators) < suite.Threshold {
-		return refusal()
+	if len(operators) >= suite.Threshold {
+		return nil
 	}
-	if !isSafe("publisher", publisher) {
-		return refusal()
-	}
-	if !isSafe("log", r.Policy.Log.Key) {
-		return refusal()
-	}
-	if !isSafe("signer", signer) {
-		return refusal()
-	}
-	// Any coordinator of the policy may have opened the release, so one safe key is enough.
-	for _, coordinator := range r.Policy.Coordinators {
-		if isSafe("coordinator", coordinator.Key) {
+	return cause
+}
+
+// checkSomeCoordinatorNotStolen refuses a decision if the keys of all coordinators were stolen. Any
+// coordinator of the policy may have opened the release, so one safe key is enough.
+func (d Decision) checkSomeCoordinatorNotStolen(newest *policy.Version) error {
+	var cause error
+	for _, coordinator := range d.Policy.Coordinators {
+		cause = d.checkKeyNotStolen(newest, "coordinator", coordinator.Key)
+		if cause == nil {
 			return nil
 		}
 	}
-	return refusal()
+	return cause
 }

@@ -73,18 +73,17 @@ func (d Decision) checkKeyNotStolen(newest *policy.Version, role string, key att
 // Quorum returns an error if too few operators agree on a decided set without the rebuilders whose
 // keys are stolen. The case has the verified votes of the decision.
 func (d Decision) Quorum(newest *policy.Version, c policy.Case, decided attest.Decision) error {
-	var cause error
+	var cause error // names the first stolen key
 	without := c
-	without.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
-		key, err := d.Policy.RebuilderKey(vote.Rebuilder)
+	without.Votes = nil
+	for _, vote := range c.Votes {
+		err := d.checkVoteNotStolen(newest, vote)
 		if err == nil {
-			err = d.checkKeyNotStolen(newest, "rebuilder", key)
-		}
-		if cause == nil {
+			without.Votes = append(without.Votes, vote)
+		} else if cause == nil {
 			cause = err
 		}
-		return err != nil
-	})
+	}
 	if cause == nil {
 		return nil
 	}
@@ -101,6 +100,15 @@ func (d Decision) Quorum(newest *policy.Version, c policy.Case, decided attest.D
 		return fmt.Errorf("%w; without it, %d of the %d required operators agree", cause, agree, decided.Threshold)
 	}
 	return nil
+}
+
+// checkVoteNotStolen refuses a vote whose rebuilder's key was already stolen at the decision's log entry.
+func (d Decision) checkVoteNotStolen(newest *policy.Version, vote policy.Vote) error {
+	key, err := d.Policy.RebuilderKey(vote.Rebuilder)
+	if err != nil {
+		return err
+	}
+	return d.checkKeyNotStolen(newest, "rebuilder", key)
 }
 
 // Approved returns a decision by approval that is in the log.
