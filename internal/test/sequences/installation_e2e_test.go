@@ -54,12 +54,14 @@ type installation struct {
 	stopCoordinator func()
 	signers         map[int]*signerMachine
 
-	policies     []*attest.Envelope
-	adminKeys    []string // files
-	certificates map[policy.Use]certificate
-	requests     map[int]attest.Digest // the first attempt of each of the model's releases
-	evidence     string                // a directory with the evidence of all signed releases
-	signatures   signatures
+	policies      []*attest.Envelope
+	adminKeys     []string // files
+	certificates  map[policy.Use]certificate
+	requests      map[int]bus.SubmitRequest // by the numbers of the model's releases
+	evidence      string                    // a directory with the evidence of all signed releases
+	signatures    signatures
+	clock         clock
+	lastExemption attest.Time
 }
 
 // certificate is a certificate with its key in the device that both signers use.
@@ -93,7 +95,7 @@ func install(t *testing.T) *installation {
 	h := &harness.Installation{Bus: bustest.Bus{ConnLogger: harness.Logger(t)}, Agents: map[string]*bus.Conn{}}
 	in := &installation{
 		Repository: &harness.Repository{Installation: h}, t: t, began: attest.At(time.Now()), dir: newMachine(t), evidence: t.TempDir(),
-		certificates: map[policy.Use]certificate{}, requests: map[int]attest.Digest{},
+		certificates: map[policy.Use]certificate{}, requests: map[int]bus.SubmitRequest{},
 	}
 	for _, use := range uses {
 		in.certificates[use] = in.newCertificate()
@@ -102,12 +104,9 @@ func install(t *testing.T) *installation {
 	h.World = evidencetest.New(t, evidencetest.Options{
 		Rebuilders: operators, Threshold: quorum, Approvals: true, Epoch: evidencetest.Recently(time.Now()), Change: in.firstPolicy,
 	})
+	in.setUpAdmins()
 	in.policies = []*attest.Envelope{h.Envelope}
 	in.logKey = h.Log.Key
-	for _, key := range h.Admins {
-		der := testkit.Must(x509.MarshalPKCS8PrivateKey(evidencetest.Ed25519("admin " + key.Name())))
-		in.adminKeys = append(in.adminKeys, in.write(t.TempDir(), "admin.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})))
-	}
 
 	h.DSN = boxtest.Database(t, harness.Migrate)
 	in.write(in.dir, "coordinator.toml", fmt.Appendf(nil, "policy = %q\n\n[database]\ndsn = %q\n", in.writeTrust(in.dir), h.DSN))
@@ -130,12 +129,37 @@ func (in *installation) firstPolicy(p *policy.Policy) {
 	for i, r := range p.Rebuilders {
 		p.Rebuilders[i].NATS = in.Enrol(in.t, bus.RoleRebuilder, r.Key.Name())
 	}
+	p.Publishers[0].Quota = quota
 	suite := &p.Suites[0]
 	suite.Backends = []string{"command", "git"}
-	suite.Retries = policy.MaxRetries // each new policy begins another attempt
-	suite.Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: attest.IndexAll, Publishers: []string{p.Publishers[0].Key.Name()}}}
+	suite.Retries = policy.MaxRetries
+	suite.Indexes = []policy.Index{{
+		Name: "main", Format: policy.IndexApt, Rule: attest.IndexAll, Publishers: []string{p.Publishers[0].Key.Name()},
+		ExemptNames: true, KeepExempted: true,
+	}}
 	in.listSigners(p)
 	in.listCertificates(p)
+}
+
+// setUpAdmins signs the first policy again with more admins than it requires, so that the others can replace a stolen key.
+func (in *installation) setUpAdmins() {
+	first := in.Policy
+	first.Admins = policy.Admins{Threshold: quorum}
+	in.Admins = nil
+	for number := range admins {
+		key, file := in.newAdminKey("admin", fmt.Sprint("admin-", number))
+		in.Admins = append(in.Admins, key)
+		in.adminKeys = append(in.adminKeys, file)
+		first.Admins.Keys = append(first.Admins.Keys, key.VerifierKey)
+	}
+	in.Use(in.t, in.Seal(in.t, first))
+}
+
+// newAdminKey returns the key that follows from a word and a name, and a file with that key.
+func (in *installation) newAdminKey(word, name string) (key attest.SigningKey, file string) {
+	der := testkit.Must(x509.MarshalPKCS8PrivateKey(evidencetest.Ed25519(word + " " + name)))
+	file = in.write(in.t.TempDir(), "admin.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	return evidencetest.Ed25519Key(in.t, word, name), file
 }
 
 func (in *installation) listSigners(p *policy.Policy) {
@@ -222,7 +246,9 @@ func (in *installation) startCoordinator() {
 	testkit.Check(t, conn.EnsureStreams(ctx, bus.StreamOptions{Replicas: 1}))
 	seq, err := sequencer.Open(sequencer.Config{Store: writer, Key: in.logKey, Trust: trust, Log: log})
 	testkit.Check(t, err)
-	c, err := coordinator.New(coordinator.Config{Store: writer, Reader: reader, Bus: conn, Prover: seq, Trust: trust, Key: in.Coordinator, Log: log})
+	c, err := coordinator.New(coordinator.Config{
+		Store: clockedStore{writer, &in.clock}, Reader: reader, Bus: conn, Prover: seq, Trust: trust, Key: in.Coordinator, Log: log,
+	})
 	testkit.Check(t, err)
 	testkit.Check(t, c.Prepare(ctx))
 	for _, r := range testkit.Must(revoked.ReadCarried(in.dir)) {
@@ -264,7 +290,7 @@ func (in *installation) startSigner(m *signerMachine) {
 		Directory: m.state(), Trust: trust, NextLog: settings.ConfirmedLog(), Reader: signerledger.OverBus(conn), Log: log,
 	})
 	testkit.Check(t, err)
-	service, err := signer.New(signer.Config{Trust: trust, Ledger: logCopy, Promises: book, State: m.state(), Files: conn, Key: m.key, Now: time.Now, Log: log})
+	service, err := signer.New(signer.Config{Trust: trust, Ledger: logCopy, Promises: book, State: m.state(), Files: conn, Key: m.key, Now: in.clock.now, Log: log})
 	testkit.Check(t, err)
 	logCopy.Observe(service)
 	m.service = service

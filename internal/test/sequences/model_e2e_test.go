@@ -17,10 +17,15 @@ type model struct {
 
 	backup *ledger // nil if the present log has no backup
 
-	// No restore undoes these facts.
+	// No restore undoes the newest policy.
+	rebuilderKeys   [operators]key
+	adminKeys       [admins]key
+	publisherKey    key
+	stolen          map[key]bool
+	confirmedBuilds bool
+
+	// No restore undoes these facts either.
 	names   map[string]file       // the content that each name was signed with
-	stolen  map[voter]bool        // keys of rebuilders
-	keys    [operators]voter      // that the policy has now
 	revoked map[policy.Use]bool   // the certificates that the policy has now
 	signed  map[policy.Use][]file // by those certificates
 	// A release whose certificate is revoked may get a decision, but no signature. Its names are then
@@ -30,11 +35,26 @@ type model struct {
 
 // ledger is what the coordinator's database knows. A restore puts it back to an earlier state.
 type ledger struct {
-	releases map[int]release // by the number of the step that submitted them
-	files    map[file]standing
+	releases   map[int]release // by the number of the step that submitted them
+	files      map[file]standing
+	ballots    []ballot
+	exemptions []exemption // the oldest comes first
+	repository repository
+
+	lostWithdrawals []file // files whose withdrawal may be missing from the log after a restore
 }
 
-func (l ledger) clone() ledger { return ledger{maps.Clone(l.releases), maps.Clone(l.files)} }
+func (l ledger) clone() ledger {
+	return ledger{
+		releases:   maps.Clone(l.releases),
+		files:      maps.Clone(l.files),
+		ballots:    slices.Clone(l.ballots),
+		exemptions: slices.Clone(l.exemptions),
+		repository: l.repository.clone(),
+
+		lostWithdrawals: slices.Clone(l.lostWithdrawals),
+	}
+}
 
 // file stands for a content. All spellings of a name are one name to the model.
 type file struct {
@@ -44,7 +64,7 @@ type file struct {
 
 func (f file) String() string { return f.name + "/" + f.variant }
 
-// standing says whether a file is withdrawn.
+// standing says whether a file is withdrawn. In these tests, only admins withdraw.
 type standing int
 
 const (
@@ -56,196 +76,159 @@ const (
 	uncertain
 )
 
-type release struct {
-	version   int
-	files     []file
-	qualified bool // the names have the spelling of the Git back-end's rules 2
-
-	votes     []voter
-	signed    bool
-	withdrawn bool
-	paused    bool
-
-	// The backup had the release open, and only the signers knew of its withdrawal. The planner has rebuilders vote for it.
-	isWithdrawnOnlyInLostLog bool
-}
-
-// isOpen reports whether the release may still be signed, at the latest after it is resumed.
-func (r release) isOpen() bool { return !r.signed && !r.withdrawn }
-
-// The suite requires the votes of two of its three operators.
+// The suite requires the votes of two of its three operators, and tolerates no dissent.
+// Two of three admins must sign a policy or an exemption, and two of three approvers an approval.
 const (
 	operators = 3
+	admins    = 3
 	quorum    = 2
 )
 
-// voter is one of the keys that an operator's rebuilder has had.
-type voter struct{ operator, generation int }
+// key is one of the keys that a party has had.
+type key struct {
+	role       string
+	party      int
+	generation int
+}
 
 // verdict is what must follow from a request.
 type verdict string
 
 const (
-	sign    verdict = "is signed"
-	refuse  verdict = "is refused"
-	wait    verdict = "waits for more votes"
-	unknown verdict = "has no promised result" // no plan has such a step
+	sign   verdict = "is signed"
+	refuse verdict = "is refused"
+	wait   verdict = "waits"
+	// The test takes such a step only if it requests an index. The model then follows the product.
+	unknown verdict = "has no promised result"
 )
+
+// judgement is a verdict with its reason.
+type judgement struct {
+	verdict verdict
+	why     string
+}
+
+var (
+	allowed     = judgement{verdict: sign}
+	notPromised = judgement{verdict: unknown}
+)
+
+func refusal(format string, args ...any) judgement {
+	return judgement{refuse, fmt.Sprintf(format, args...)}
+}
+
+// strictest combines the judgements on the parts of one request.
+func strictest(parts ...judgement) judgement {
+	result := allowed
+	for _, part := range parts {
+		if part.verdict == refuse {
+			return part
+		}
+		if part.verdict == unknown {
+			result = part
+		}
+	}
+	return result
+}
 
 func newModel() *model {
 	m := &model{
-		ledger: ledger{releases: map[int]release{}, files: map[file]standing{}},
-		names:  map[string]file{}, stolen: map[voter]bool{}, revoked: map[policy.Use]bool{}, signed: map[policy.Use][]file{},
+		ledger: ledger{releases: map[int]release{}, files: map[file]standing{}, repository: newRepository()},
+		names:  map[string]file{}, stolen: map[key]bool{}, revoked: map[policy.Use]bool{}, signed: map[policy.Use][]file{},
 		perhapsDecided: map[file]bool{},
 	}
-	for operator := range m.keys {
-		m.keys[operator] = voter{operator: operator}
+	for operator := range m.rebuilderKeys {
+		m.rebuilderKeys[operator] = key{role: "rebuilder", party: operator}
+	}
+	for admin := range m.adminKeys {
+		m.adminKeys[admin] = key{role: "admin", party: admin}
 	}
 	return m
 }
 
-// judge returns the verdict on a step that requests a signature, with the reason for a refusal.
-// For other steps the verdict is empty.
-func (m *model) judge(s step) (verdict, string) {
+// judge returns the judgement on a step that can be refused or can lead to a signature.
+// For other steps the judgement is empty.
+func (m *model) judge(s step) judgement {
 	switch s.kind {
-	case vote:
-		return m.judgeRelease(m.releases[s.release], len(s.operators))
+	case submit:
+		return m.judgeRequest(s.request)
+	case vote, voteAgain, dissent:
+		return m.judgeVotes(m.releases[s.release].withVotes(s))
+	case passDeadline:
+		return m.judgeAtDeadline(m.releases[s.release])
 	case index:
-		return m.judgeIndex(s.files)
+		return m.judgeIndex(s.entries)
 	case approve:
-		return m.judgeApproval(s.files[0], s.approvers)
+		return m.judgeApproval(s.file, s.approvers)
 	default:
-		return "", ""
+		return judgement{}
 	}
 }
 
-func (m *model) judgeRelease(r release, newVotes int) (verdict, string) {
-	if r.withdrawn {
-		return refuse, "the release is withdrawn"
-	}
-	if r.paused {
-		return refuse, "a restore has paused the release"
-	}
-	if len(r.votes)+newVotes < quorum {
-		return wait, ""
-	}
-	for _, f := range r.files {
-		if first, taken := m.names[f.name]; taken && first != f {
-			return refuse, fmt.Sprintf("the name was signed as %v", first)
-		}
-	}
-	v, why := m.judgeFiles(r.files, policy.UseArtifacts)
-	if v == sign && slices.ContainsFunc(r.files, m.isNamePerhapsTaken) {
-		return unknown, ""
-	}
-	return v, why
-}
-
-func (m *model) isNamePerhapsTaken(f file) bool {
-	for other := range m.perhapsDecided {
-		if other.name == f.name && other != f && m.names[f.name] != f {
-			return true
-		}
-	}
-	return false
-}
-
-// judgeIndex applies the rule "all".
-func (m *model) judgeIndex(packages []file) (verdict, string) {
-	isCertain := true
-	for _, f := range packages {
-		var decided, confirmed, confirmedByLiveRelease bool
-		for _, r := range m.releases {
-			if !r.signed || !slices.Contains(r.files, f) {
-				continue
-			}
-			decided = true
-			if !slices.ContainsFunc(r.votes, func(v voter) bool { return m.stolen[v] }) {
-				confirmed = true
-				confirmedByLiveRelease = confirmedByLiveRelease || !r.withdrawn
-			}
-		}
-		if !confirmed && m.perhapsDecided[f] {
-			return unknown, ""
-		}
-		if !decided {
-			return refuse, fmt.Sprintf("the log has no decision about %v", f)
-		}
-		if !confirmed {
-			return refuse, fmt.Sprintf("the quorum for %v needed a stolen key", f)
-		}
-		// The manual does not say whether a withdrawn release confirms a file in place of a stolen key.
-		if !confirmedByLiveRelease && len(m.stolen) > 0 {
-			isCertain = false
-		}
-	}
-	v, why := m.judgeFiles(packages, policy.UseIndex)
-	if v == sign && !isCertain {
-		return unknown, ""
-	}
-	return v, why
-}
-
-func (m *model) judgeApproval(image file, approvers int) (verdict, string) {
+func (m *model) judgeApproval(image file, approvers int) judgement {
 	if approvers < quorum {
-		return refuse, "too few approvers agree"
+		return refusal("too few approvers agree")
 	}
 	return m.judgeFiles([]file{image}, policy.UseApproved)
 }
 
 // judgeFiles has the rules that hold for every kind of signature.
-func (m *model) judgeFiles(files []file, use policy.Use) (verdict, string) {
+func (m *model) judgeFiles(files []file, use policy.Use) judgement {
 	// Such a request needs no new signature. It may get the stored signatures, or wait for the next certificate.
 	isNew := func(f file) bool { return !slices.Contains(m.signed[use], f) }
 	if m.revoked[use] && !slices.ContainsFunc(files, isNew) {
-		return unknown, ""
+		return notPromised
 	}
 	if m.revoked[use] {
-		return refuse, "the certificate is revoked"
+		return refusal("the certificate is revoked")
 	}
-	result := sign
+	result := allowed
 	for _, f := range files {
 		if m.files[f] == withdrawn {
-			return refuse, fmt.Sprintf("%v is withdrawn", f)
+			return refusal("%v is withdrawn", f)
 		}
 		if m.files[f] == uncertain {
-			result = unknown
+			result = notPromised
 		}
 	}
-	return result, ""
+	return result
 }
 
-// apply changes the model by a step.
-func (m *model) apply(s step) {
-	v, _ := m.judge(s)
+// apply changes the model by a step and its result.
+func (m *model) apply(s step, result verdict) {
 	switch s.kind {
 	case submit:
-		m.releases[s.release] = release{version: s.version, files: s.files, qualified: s.qualified}
-	case vote:
-		m.vote(s, v)
+		m.submit(s, result)
+	case submitAgain:
+		m.submitAgain(s.release)
+	case vote, voteAgain, dissent:
+		m.vote(s, result)
+	case voteLate, dissentLate:
+		m.voteLate(s)
+	case passDeadline:
+		m.passDeadline(s.release, result)
+	case index:
+		if result == sign {
+			m.publish(s.entries)
+		}
+	case exempt, endExemption:
+		m.exempt(s)
+	case passTime:
+		m.endShortExemptions()
 	case approve:
-		if v == sign {
-			m.signed[policy.UseApproved] = append(m.signed[policy.UseApproved], s.files...)
+		if result == sign {
+			m.signed[policy.UseApproved] = append(m.signed[policy.UseApproved], s.file)
 		}
 	case withdrawRelease:
 		m.withdrawRelease(s.release)
 	case withdrawFile:
-		m.files[s.files[0]] = withdrawn
+		m.files[s.file] = withdrawn
 	case lift:
-		m.files[s.files[0]] = lifted // and no other file
-	case declareStolen:
-		operator := s.operators[0]
-		m.stolen[m.keys[operator]] = true
-		m.keys[operator].generation++
-		m.reopen()
+		m.files[s.file] = lifted // and no other file
 	case revoke:
 		m.revoked[s.use] = true
-	case rotate:
-		m.revoked[s.use] = false
-		m.signed[s.use] = nil
-		m.reopen()
-	case editPolicy, addSigner:
-		m.reopen()
+	case editPolicy, addSigner, rotate, stealRebuilderKey, stealAdminKey, replacePublisherKey, switchConfirmedBuilds:
+		m.changePolicy(s)
 	case backUp:
 		backup := m.clone()
 		m.backup = &backup
@@ -253,60 +236,33 @@ func (m *model) apply(s step) {
 		m.restore(s.kind == restore)
 	case resume:
 		m.changeReleases(func(r *release) { r.paused = false })
-	case index, stopSigner, startSigner:
+	case stopSigner, startSigner:
 	}
+	m.admitReleases()
 }
 
-func (m *model) vote(s step, v verdict) {
-	r := m.releases[s.release]
-	if r.withdrawn || r.paused {
-		return
+func (m *model) changePolicy(s step) {
+	switch s.kind {
+	case rotate:
+		m.revoked[s.use] = false
+		m.signed[s.use] = nil
+	case stealAdminKey:
+		m.declareStolen(&m.adminKeys[s.admin])
+	case stealRebuilderKey:
+		m.declareStolen(&m.rebuilderKeys[s.operators[0]])
+	case replacePublisherKey:
+		m.publisherKey.generation++
+	case switchConfirmedBuilds:
+		m.confirmedBuilds = !m.confirmedBuilds
+	default:
 	}
-	r.votes = slices.Clone(r.votes) // the backup shares the list
-	for _, operator := range s.operators {
-		r.votes = append(r.votes, m.keys[operator])
-	}
-	r.signed = v == sign
-	r.withdrawn = v == refuse // its publisher gives up
-	m.releases[s.release] = r
-	for _, f := range r.files {
-		if r.signed {
-			m.names[f.name] = f
-			m.signed[policy.UseArtifacts] = append(m.signed[policy.UseArtifacts], f)
-		}
-		if v == refuse && m.revoked[policy.UseArtifacts] {
-			m.perhapsDecided[f] = true
-		}
-	}
+	m.changeReleases(m.endAttempt)
 }
 
-// withdrawRelease also withdraws the files, if the release has a decision about them.
-func (m *model) withdrawRelease(number int) {
-	r := m.releases[number]
-	r.withdrawn = true
-	m.releases[number] = r
-	if !r.signed {
-		return
-	}
-	for _, f := range r.files {
-		m.files[f] = withdrawn
-	}
-}
-
-// reopen is the effect of every new policy: unfinished releases are built again.
-func (m *model) reopen() {
-	m.changeReleases(func(r *release) {
-		if !r.signed {
-			r.votes = nil
-		}
-	})
-}
-
-func (m *model) changeReleases(change func(*release)) {
-	for number, r := range m.releases {
-		change(&r)
-		m.releases[number] = r
-	}
+// declareStolen gives a party a new key. The old key has never counted.
+func (m *model) declareStolen(k *key) {
+	m.stolen[*k] = true
+	k.generation++
 }
 
 // restore puts back the backup. The names stay taken, because the operator gives the evidence or the
@@ -315,17 +271,19 @@ func (m *model) restore(signersSurvive bool) {
 	lost := m.ledger
 	m.ledger = *m.backup
 	m.backup = nil
-	m.reopen()
+	m.keepExemptionsEnded(lost.exemptions)
+	m.changeReleases(m.endAttempt)
 	m.changeReleases(func(r *release) { r.paused = r.isOpen() })
 	if !signersSurvive {
 		return
 	}
 	for number, r := range m.releases {
-		r.isWithdrawnOnlyInLostLog = !r.signed && !r.withdrawn && lost.releases[number].withdrawn
+		r.isWithdrawnOnlyInLostLog = r.isOpen() && lost.releases[number].withdrawn
 		r.withdrawn = lost.releases[number].withdrawn
 		m.releases[number] = r
 	}
 	for f, last := range lost.files {
+		m.lostWithdrawals = append(m.lostWithdrawals, f)
 		if last == withdrawn {
 			m.files[f] = withdrawn
 		} else if m.files[f] != withdrawn {

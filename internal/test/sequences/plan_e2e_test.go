@@ -4,100 +4,88 @@ package sequences_test
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"pgregory.net/rapid"
 
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// kind is what happens in a step.
-type kind string
-
-const (
-	submit                kind = "submit"
-	vote                  kind = "vote"
-	index                 kind = "index"
-	approve               kind = "approve"
-	withdrawRelease       kind = "withdraw a release"
-	withdrawFile          kind = "withdraw a file"
-	lift                  kind = "lift"
-	declareStolen         kind = "declare stolen"
-	revoke                kind = "revoke"
-	rotate                kind = "rotate"
-	editPolicy            kind = "edit the policy"
-	backUp                kind = "back up"
-	restore               kind = "restore"
-	restoreWithoutSigners kind = "restore with evidence, and without the signers' state"
-	resume                kind = "resume"
-	stopSigner            kind = "stop a signer"
-	startSigner           kind = "start the stopped signer"
-	addSigner             kind = "add a signer in place of the stopped signer"
-)
-
 // weights say how often a kind is tried.
 var weights = map[kind]int{
-	submit: 16, vote: 24, index: 12, approve: 4, withdrawRelease: 6, withdrawFile: 2, lift: 8, declareStolen: 2, revoke: 2, rotate: 4,
-	editPolicy: 1, backUp: 6, restore: 3, restoreWithoutSigners: 2, resume: 6, stopSigner: 2, startSigner: 2, addSigner: 2,
+	submit: 16, submitAgain: 6, vote: 20, voteAgain: 4, dissent: 3, voteLate: 3, dissentLate: 3, passDeadline: 2,
+	index: 24, exempt: 8, endExemption: 4, passTime: 2, approve: 3,
+	withdrawRelease: 4, withdrawFile: 2, lift: 8, stealRebuilderKey: 2, stealAdminKey: 1, revoke: 2, rotate: 8,
+	editPolicy: 1, replacePublisherKey: 3, switchConfirmedBuilds: 2,
+	backUp: 6, restore: 3, restoreWithoutSigners: 2, resume: 10, stopSigner: 2, startSigner: 4, addSigner: 4,
 }
 
-// step has the members that its kind needs.
-type step struct {
-	kind      kind
-	release   int
-	version   int
-	files     []file
-	qualified bool
-	operators []int
-	approvers int
-	use       policy.Use
-	signer    int // 1 or 2
-}
-
-func (s step) String() string {
-	words := []string{string(s.kind)}
-	add := func(isSet bool, format string, value any) {
-		if isSet {
-			words = append(words, fmt.Sprintf(format, value))
+// sequels returns the kinds that mostly follow a step. Most faults need a history of several related
+// steps, and the weights alone would hardly ever give one.
+func (p *planner) sequels(last step) []kind {
+	switch last.kind {
+	case submit:
+		if slices.ContainsFunc(last.request.files, p.differsFromListed) {
+			return []kind{vote}
 		}
+		return nil
+	case vote, voteAgain:
+		if p.releases[last.release].isHeld() {
+			return []kind{editPolicy, editPolicy, passDeadline}
+		}
+		if p.releases[last.release].signed {
+			return []kind{index, index, submit}
+		}
+		return []kind{vote, vote, passDeadline, editPolicy}
+	case dissent:
+		return []kind{vote}
+	case editPolicy, passDeadline:
+		return []kind{voteAgain}
+	case replacePublisherKey:
+		return []kind{submitAgain}
+	case exempt, stealAdminKey, stealRebuilderKey:
+		return []kind{index}
+	case endExemption:
+		return []kind{passTime}
+	case passTime:
+		return []kind{stealAdminKey, index}
+	case index:
+		if slices.ContainsFunc(last.entries, isMisnamed) {
+			return []kind{index}
+		}
+		if p.hasOlderVersion() && !p.isExempt(subject{file: driver.file}) {
+			return []kind{exempt, exempt, index, endExemption}
+		}
+		return []kind{index, index, index, endExemption, submit}
+	default:
+		return nil
 	}
-	add(s.release > 0, "release %d", s.release)
-	add(s.files != nil, "%v", s.files)
-	add(s.qualified, "%s", "under its qualified name")
-	add(s.operators != nil, "operators %v", s.operators)
-	add(s.approvers > 0, "%d approvers", s.approvers)
-	add(s.use != "", "certificate for %s", s.use)
-	add(s.signer > 0, "signer %d", s.signer)
-	return strings.Join(words, ", ")
 }
 
-// toolName is the name that a release from Git has in two spellings.
-const toolName = "tool.bin"
+// maxShortSteps is how many steps a short exemption lasts at most. So the real time never reaches its end.
+const maxShortSteps = 8
 
 // There are few files, so that the steps often meet at one of them.
 var (
-	license  = file{"LICENSE", "a"}
+	packages = []string{"lib", "kern"}
 	versions = []int{1, 2, 3}
-	variants = []string{"a", "a", "b"}
+	variants = []string{"a", "a", "a", "b"}
+	license  = file{"LICENSE", "a"}
 	images   = []file{{"image-1.iso", "a"}, {"image-2.iso", "a"}}
 	uses     = []policy.Use{policy.UseArtifacts, policy.UseIndex, policy.UseApproved}
 )
-
-func packageFile(version int, variant string) file {
-	return file{fmt.Sprintf("package%[1]d_%[1]d.0_amd64.deb", version), variant}
-}
 
 // planner draws steps that are possible in the model's state. No result of the product influences a
 // plan, so a seed always gives the same steps.
 type planner struct {
 	*model
 
-	t       *rapid.T
-	steps   []step
-	stopped int // the signer that does not run, or 0
+	t          *rapid.T
+	steps      []step
+	taken      map[kind]bool
+	stopped    int // the signer that does not run, or 0
+	timePasses int // the number of steps after which time must pass, or 0
 }
 
 // plans generates at least so many steps.
@@ -107,15 +95,36 @@ func plans(length int) *rapid.Generator[[]step] {
 		kinds = append(kinds, slices.Repeat([]kind{k}, weights[k])...)
 	}
 	return rapid.Custom(func(t *rapid.T) []step {
-		p := &planner{model: newModel(), t: t}
+		p := &planner{model: newModel(), t: t, taken: map[kind]bool{}}
 		for len(p.steps) < length {
-			if s, isPossible := p.draw(pick(p, kinds)); isPossible {
+			if s, isPossible := p.draw(p.drawKind(kinds)); isPossible {
 				p.add(s)
 			}
 		}
 		p.finish()
 		return p.steps
 	})
+}
+
+func (p *planner) drawKind(kinds []kind) kind {
+	if p.timePasses > 0 && len(p.steps) >= p.timePasses {
+		return passTime
+	}
+	sequels := p.sequels(p.lastStep())
+	if len(sequels) > 0 && !p.onceIn(4) {
+		return pick(p, sequels)
+	}
+	if p.onceIn(3) { // so that every plan has most of the rare kinds
+		return prefer(p, kinds, func(k kind) bool { return !p.taken[k] })
+	}
+	return pick(p, kinds)
+}
+
+func (p *planner) lastStep() (last step) {
+	if len(p.steps) == 0 {
+		return last
+	}
+	return p.steps[len(p.steps)-1]
 }
 
 // pick returns any element, or the zero value if there is none. rapid.SampledFrom would prefer the first.
@@ -133,18 +142,38 @@ func pick[E any](p *planner, list []E) (chosen E) {
 	return list[number%len(list)]
 }
 
+// prefer mostly returns an element that is wanted, if the list has one.
+func prefer[E any](p *planner, list []E, isWanted func(E) bool) E {
+	wanted := slices.DeleteFunc(slices.Clone(list), func(e E) bool { return !isWanted(e) })
+	if len(wanted) > 0 && !p.onceIn(5) {
+		return pick(p, wanted)
+	}
+	return pick(p, list)
+}
+
 func (p *planner) coin() bool { return rapid.Bool().Draw(p.t, "coin") }
 
 func (p *planner) onceIn(times int) bool { return pick(p, append(make([]bool, times-1), true)) }
 
-// add leaves out a step whose result the manual does not promise.
+// add leaves out a step whose result the manual does not promise, unless it requests an index. The planner
+// assumes that such an index is signed. If it is not, only the verdicts on later indexes change.
 func (p *planner) add(s step) {
-	if v, _ := p.judge(s); v == unknown {
+	result := p.judge(s).verdict
+	if result == unknown && s.kind != index {
 		return
 	}
-	p.apply(s)
+	if result == unknown {
+		result = sign
+	}
+	p.apply(s, result)
 	p.steps = append(p.steps, s)
+	p.taken[s.kind] = true
+	if s.isShort && p.timePasses == 0 {
+		p.timePasses = len(p.steps) + maxShortSteps
+	}
 	switch s.kind {
+	case passTime:
+		p.timePasses = 0
 	case stopSigner:
 		p.stopped = s.signer
 	case startSigner, addSigner, restore, restoreWithoutSigners:
@@ -159,8 +188,13 @@ func (p *planner) finish() {
 	if p.revoked[policy.UseArtifacts] {
 		p.add(step{kind: rotate, use: policy.UseArtifacts})
 	}
+	if p.anyRelease(func(r release) bool { return r.isOpen() && r.count(differs) > 0 }) {
+		p.add(step{kind: editPolicy})
+	}
 	for _, number := range p.releasesThat(release.isOpen) {
-		p.add(step{kind: vote, release: number, operators: p.missingVotes(number)})
+		if p.releases[number].takesVotes() {
+			p.add(p.withEnoughVotes(vote, number, p.silentOperators(number)))
+		}
 	}
 }
 
@@ -170,41 +204,66 @@ func (p *planner) draw(k kind) (step, bool) {
 	switch k {
 	case submit:
 		return p.drawSubmit(), true
+	case submitAgain:
+		return p.drawSubmitAgain()
 	case vote:
 		return p.drawVote()
+	case voteAgain:
+		return p.drawVoteAgain()
+	case dissent:
+		return p.drawDissent()
+	case voteLate, dissentLate:
+		return p.drawLateVote(k)
+	case passDeadline:
+		s.release = p.drawRelease(release.takesVotes)
+		return s, s.release > 0
 	case index:
-		s.files = p.drawPackages()
-		return s, len(s.files) > 0
+		s.entries = p.drawEntries()
+		return s, len(s.entries) > 0
+	case exempt:
+		return p.drawExemption(), true
+	case endExemption:
+		return p.drawEnd()
+	case passTime:
+		return s, p.timePasses > 0
 	case approve:
-		s.files = []file{pick(p, images)}
+		s.file = pick(p, images)
 		s.approvers = pick(p, []int{1, 2, 2, 2, 2})
 		return s, true
 	case withdrawRelease:
-		s.release = pick(p, p.releasesThat(func(r release) bool { return !r.withdrawn }))
+		s.release = pick(p, p.releasesThat(func(r release) bool { return r.signed && !r.withdrawn || r.isOpen() && p.admits(r) }))
 		return s, s.release > 0
 	case withdrawFile:
-		s.files = []file{pick(p, append([]file{license, packageFile(pick(p, versions), "a")}, images...))}
-		return s, true
+		s.file = pick(p, append([]file{license, p.drawPackage().file, pick(p, p.repository.entries()).file}, images...))
+		return s, s.file != file{}
 	case lift:
 		candidates := p.liftable()
-		s.files = []file{pick(p, candidates)}
+		s.file = pick(p, candidates)
 		return s, len(candidates) > 0
-	case declareStolen:
-		s.operators = []int{pick(p, p.keys[:]).operator}
+	case stealRebuilderKey:
+		s.operators = []int{pick(p, p.rebuilderKeys[:]).party}
 		return s, true
+	case stealAdminKey:
+		s.admin = prefer(p, p.adminKeys[1:], p.hasLetInListedFile).party
+		return s, len(p.exemptions) > 0
+	case replacePublisherKey:
+		return s, p.anyRelease(release.isQueued) || p.onceIn(6)
+	case switchConfirmedBuilds:
+		// This policy ends some releases and begins others anew. The manual does not say which the queue sees first.
+		return s, !p.anyRelease(release.isQueued) && !p.anyRelease(release.isPaused)
 	case revoke:
 		s.use = pick(p, slices.Concat(uses, []policy.Use{policy.UseArtifacts}))
 		s.signer = p.drawRunningSigner()
 		return s, !p.revoked[s.use]
 	case rotate:
-		s.use = pick(p, uses)
-		return s, p.revoked[s.use] || p.onceIn(4)
+		s.use = prefer(p, uses, func(use policy.Use) bool { return p.revoked[use] })
+		return s, p.revoked[s.use] || p.onceIn(8)
 	case backUp:
 		return s, p.backup == nil
 	case restore, restoreWithoutSigners:
 		return s, p.backup != nil
 	case resume:
-		return s, len(p.releasesThat(func(r release) bool { return r.paused })) > 0
+		return s, p.anyRelease(release.isPaused)
 	case stopSigner:
 		s.signer = p.drawRunningSigner()
 		return s, p.stopped == 0
@@ -216,68 +275,8 @@ func (p *planner) draw(k kind) (step, bool) {
 	}
 }
 
-// drawSubmit returns a package, with or without a file that all versions share, or a tool.
-func (p *planner) drawSubmit() step {
-	s := step{kind: submit, release: len(p.steps) + 1, version: pick(p, versions)}
-	variant := pick(p, variants)
-	switch pick(p, []string{"package", "package with license", "tool"}) {
-	case "package":
-		s.files = []file{packageFile(s.version, variant)}
-	case "package with license":
-		s.files = []file{license, packageFile(s.version, variant)}
-	default:
-		s.version = versions[0]
-		s.files = []file{{toolName, variant}}
-		s.qualified = p.coin()
-	}
-	return s
-}
-
-// drawVote also chooses releases that a restore has paused, or whose withdrawal it has lost: rebuilders build
-// whatever the coordinator opens.
-func (p *planner) drawVote() (step, bool) {
-	s := step{kind: vote, release: pick(p, p.releasesThat(func(r release) bool { return r.isOpen() && !r.paused }))}
-	if p.onceIn(3) {
-		s.release = pick(p, p.releasesThat(func(r release) bool { return r.paused || r.isWithdrawnOnlyInLostLog }))
-	}
-	if s.release == 0 {
-		return s, false
-	}
-	s.operators = p.missingVotes(s.release)
-	if r := p.releases[s.release]; r.isOpen() && !r.paused && p.onceIn(4) {
-		s.operators = s.operators[:1]
-	}
-	return s, true
-}
-
-// missingVotes returns operators whose votes complete the quorum of a release.
-func (p *planner) missingVotes(number int) []int {
-	r := p.releases[number]
-	if r.withdrawn {
-		r.votes = nil
-	}
-	var missing []int
-	for len(r.votes)+len(missing) < quorum {
-		key := pick(p, p.keys[:])
-		if !slices.Contains(r.votes, key) && !slices.Contains(missing, key.operator) {
-			missing = append(missing, key.operator)
-		}
-	}
-	return missing
-}
-
-// drawPackages mostly returns packages that were signed at some time.
-func (p *planner) drawPackages() (packages []file) {
-	for _, version := range versions {
-		f := packageFile(version, pick(p, variants))
-		signed, isSigned := p.names[f.name]
-		if isSigned && p.coin() {
-			packages = append(packages, signed)
-		} else if p.onceIn(30) {
-			packages = append(packages, f)
-		}
-	}
-	return packages
+func (p *planner) drawPackage() entry {
+	return packageEntry(pick(p, packages), pick(p, versions), pick(p, variants))
 }
 
 func (p *planner) drawRunningSigner() int {
@@ -285,11 +284,14 @@ func (p *planner) drawRunningSigner() int {
 }
 
 func (p *planner) liftable() []file {
-	byName := func(a, b file) int { return cmp.Compare(a.String(), b.String()) }
 	isFree := func(f file) bool { return p.files[f] == lifted }
-	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(p.files), byName), isFree)
+	return slices.DeleteFunc(sortedKeys(p.files), isFree)
 }
 
-func (p *planner) releasesThat(holds func(release) bool) []int {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.releases)), func(number int) bool { return !holds(p.releases[number]) })
+// sortedKeys keeps the order of a map from changing a plan.
+func sortedKeys[K interface {
+	comparable
+	String() string
+}, V any](m map[K]V) []K {
+	return slices.SortedFunc(maps.Keys(m), func(a, b K) int { return cmp.Compare(a.String(), b.String()) })
 }

@@ -17,9 +17,9 @@ import (
 // length is the number of steps after which a plan ends its open releases.
 const length = 100
 
-// The steps of this seed include requests that are forbidden by a lost withdrawal, a lost name, a
-// revocation, a narrow lift, another spelling of a name, and a stolen key.
-const defaultSeed = 482
+// This seed has every kind of step. Its steps also try to roll a package back through a misnamed file, to
+// outrun a dissent with a new attempt, and to keep a thief's file by ending its exemption early.
+const defaultSeed = 2078
 
 var seed = flag.Int("sequences.seed", defaultSeed, "the seed of the short test's steps")
 
@@ -41,7 +41,7 @@ func TestE2EARevocationSurvivesARestore(t *testing.T) {
 				{kind: revoke, use: policy.UseApproved, signer: 1},
 				{kind: k},
 				{kind: stopSigner, signer: 1},
-				{kind: approve, files: images[:1], approvers: 2},
+				{kind: approve, file: images[0], approvers: 2},
 			})
 		})
 	}
@@ -70,23 +70,27 @@ func playSteps(t *testing.T, steps []step) {
 	m := newModel()
 	in := install(t)
 	for i, s := range steps {
-		want, why := m.judge(s)
-		t.Log(describe(i+1, s, want, why))
-		in.take(s, m, want)
+		want := m.judge(s)
+		t.Log(describe(i+1, s, want))
+		result := in.take(s, m, want.verdict)
+		if result != want.verdict {
+			t.Logf("     It %s.", result)
+		}
+		m.apply(s, result)
+		in.awaitReleases(m)
 		in.signatures.check(t)
-		m.apply(s)
 	}
 	in.stopAll()
 	in.signatures.check(t)
 }
 
-func describe(number int, s step, want verdict, why string) string {
+func describe(number int, s step, want judgement) string {
 	line := fmt.Sprintf("%3d. %v", number, s)
-	if want != "" {
-		line += ": " + string(want)
+	if want.verdict != "" {
+		line += ": " + string(want.verdict)
 	}
-	if why != "" {
-		line += ", because " + why
+	if want.why != "" {
+		line += ", because " + want.why
 	}
 	return line
 }

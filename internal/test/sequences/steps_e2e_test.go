@@ -13,33 +13,48 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/test/bustest"
-	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// take takes a step, and returns when the step has its result. The model is in its state before the step.
-func (in *installation) take(s step, m *model, want verdict) {
+// take takes a step, and returns the step's result as soon as it has one. The result is the wanted
+// verdict, unless that is unknown. The model is in its state before the step.
+func (in *installation) take(s step, m *model, want verdict) verdict {
 	switch s.kind {
 	case submit:
-		in.submit(s)
-	case vote:
+		in.submit(s, want)
+	case submitAgain:
+		in.submitAgain(s.release)
+	case vote, voteAgain, dissent:
 		in.vote(s, m.releases[s.release], want)
+	case voteLate, dissentLate:
+		in.voteLate(s, m.releases[s.release])
+	case passDeadline:
+		in.passDeadline(s.release, want)
 	case index:
-		in.index(s.files, want)
+		return in.index(s.entries, want)
+	case exempt, endExemption:
+		in.exempt(s)
+	case passTime:
+		in.clock.skipToShortEnd()
 	case approve:
-		in.approve(s.files[0], s.approvers, want)
+		in.approve(s.file, s.approvers, want)
 	case withdrawRelease:
 		in.withdraw(in.newestAttempt(s.release).Release, admin.Withdrawal{})
 	case withdrawFile:
-		in.withdraw(s.files[0].sha256(), admin.Withdrawal{OnlyFile: true})
+		in.withdraw(s.file.sha256(), admin.Withdrawal{OnlyFile: true})
 	case lift:
-		in.lift(s.files[0], m)
-	case declareStolen:
-		in.declareStolen(s.operators[0])
+		in.lift(s.file, m)
+	case stealRebuilderKey:
+		in.stealRebuilderKey(s.operators[0])
+	case stealAdminKey:
+		in.stealAdminKey(s.admin)
+	case replacePublisherKey:
+		in.replacePublisherKey()
+	case switchConfirmedBuilds:
+		in.editPolicy(func(p *policy.Policy) { p.Suites[0].ConfirmedBuilds = !m.confirmedBuilds })
 	case revoke:
 		in.revoke(s.use, in.signers[s.signer])
 	case rotate:
@@ -59,6 +74,7 @@ func (in *installation) take(s step, m *model, want verdict) {
 	case addSigner:
 		in.addSigner(s.signer)
 	}
+	return want
 }
 
 func (f file) content() string { return "the content of " + f.String() }
@@ -73,139 +89,17 @@ func (in *installation) hash(f file, name, kind string) (attest.Artifact, attest
 
 func versionText(version int) string { return fmt.Sprintf("%d.0", version) }
 
-func (in *installation) submit(s step) {
-	q := in.Request(in.t, versionText(s.version), nil)
-	r := testkit.Must(attest.ParseRequest(q.Request.Payload))
-	if s.files[0].name == toolName {
-		from := evidencetest.Git()
-		from.Image = ""
-		r.Recipe = evidencetest.GitRecipe(from)
-		r.Recipe.Sources[0].URLs = []string{"file:///hello.pack"}
-		r.Recipe.Parameters["rules"] = "1"
-		if s.qualified {
-			r.Recipe.Parameters["rules"] = "2"
-		}
-	}
-	r.Recipe.Parameters["comment"] = in.unique("request")
-	q.Request = testkit.Must(r.Seal(in.Publisher))
-	in.requests[s.release] = in.Submit(in.t, q)
-}
-
-func (in *installation) build(r release) (b harness.Built) {
-	for _, f := range r.files {
-		name := f.name
-		if r.qualified {
-			name = strings.Join([]string{evidencetest.Source, versionText(r.version), evidencetest.Architecture, name}, "@")
-		}
-		artifact, state := in.hash(f, name, "deb")
-		b.Artifacts = append(b.Artifacts, artifact)
-		b.States = append(b.States, state)
-	}
-	return b
-}
-
-func (in *installation) status(release attest.Digest) *harness.Status {
-	return in.Await(in.t, release, "to be known", func(*harness.Status) bool { return true })
-}
-
-func (in *installation) newestAttempt(number int) *harness.Status {
-	return in.status(in.status(in.requests[number]).Newest)
-}
-
-func (in *installation) takesVotes(s *harness.Status) bool {
-	return s.State == string(coordinator.Building) && s.PolicySerial == in.Policy.Serial
-}
-
-// awaitAttempt waits until the coordinator has opened a release under the newest policy.
-func (in *installation) awaitAttempt(number int) (attempt *harness.Status) {
-	testkit.Await(in.t, fmt.Sprintf("an attempt at release %d under the newest policy", number), func() error {
-		attempt = in.newestAttempt(number)
-		if in.takesVotes(attempt) {
-			return nil
-		}
-		if attempt.Final && attempt.Newest == attempt.Release {
-			in.t.Fatalf("the model has release %d open, but it is %s: %s", number, attempt.State, attempt.Reason)
-		}
-		return fmt.Errorf("it is %s: %s", attempt.State, attempt.Reason)
-	})
-	return attempt
-}
-
-func (in *installation) vote(s step, r release, want verdict) {
-	attempt := in.newestAttempt(s.release)
-	if r.isOpen() && !r.paused {
-		attempt = in.awaitAttempt(s.release)
-	}
-	if !in.takesVotes(attempt) {
-		return
-	}
-	id := attempt.Release
-	if want == sign {
-		in.signatures.allow(id)
-	}
-	var last bus.Vote
-	var rebuilder string
-	for _, operator := range s.operators {
-		rebuilder = in.Rebuilders[operator].Name()
-		last = in.Statement(in.t, id, in.Rebuilders[operator], in.build(r))
-		in.Publish(in.t, rebuilder, last)
-	}
-	if want == wait {
-		in.AwaitCounted(in.t, rebuilder, last)
-		return
-	}
-
-	// The coordinator asks a signer that refuses again, for most of a minute. One refusal is enough here.
-	result := in.Await(in.t, id, "to be signed or refused", func(s *harness.Status) bool {
-		hasEnded := s.Final || s.State == string(coordinator.Expired)
-		return hasEnded || want == refuse && in.signatures.isRefused(id)
-	})
-	in.compare(want, result.State == string(coordinator.Signed), result.Reason)
-	if want == sign {
-		in.keepEvidence(id)
-	} else if result.State != string(coordinator.Withdrawn) {
-		// Otherwise a later step could let the release be signed at a moment that the model cannot know.
-		in.withdraw(id, admin.Withdrawal{OnlyRelease: true})
-	}
-}
-
 func (in *installation) compare(want verdict, isSigned bool, reason string) {
 	in.signatures.check(in.t)
+	if want == unknown {
+		return
+	}
 	if isSigned && want != sign {
 		in.t.Fatalf("the model forbids the last step's signature, but the coordinator says: %s", reason)
 	}
 	if !isSigned && want == sign {
 		in.t.Fatalf("the model allows the last step's signature, but the coordinator says: %s", reason)
 	}
-}
-
-func (in *installation) keepEvidence(release attest.Digest) {
-	testkit.Eventually(in.t, "the evidence of a signed release", func() bool {
-		reply, err := in.PublisherConn.Status(in.t.Context(), bus.StatusRequest{Release: release, Evidence: true})
-		testkit.Check(in.t, err)
-		in.write(in.evidence, release.String()+".evidence.json", reply.Evidence)
-		return len(reply.Evidence) > 0
-	})
-}
-
-func (in *installation) index(files []file, want verdict) {
-	var packages []evidencetest.Package
-	for _, f := range files {
-		parts := strings.Split(f.name, "_")
-		packages = append(packages, evidencetest.Package{Name: parts[0], Version: parts[1], Source: evidencetest.Source, Content: f.content()})
-	}
-	in.made++
-	date := in.began - 1000 + attest.Time(in.made) // each index must be newer than the index before
-	text, list := evidencetest.Repository(date, packages...)
-	x := harness.Index{Release: text, List: list}
-	if want == sign {
-		in.signatures.allow(in.Submission(in.t, x).Request.Digest())
-	}
-	ctx, cancel := context.WithTimeout(in.t.Context(), testkit.Patience)
-	defer cancel()
-	result, err := in.PublisherConn.AwaitIndex(ctx, in.RequestIndex(in.t, x))
-	testkit.Check(in.t, err)
-	in.compare(want, result.State == bus.IndexSigned, result.Reason)
 }
 
 func (in *installation) approve(image file, approvers int, want verdict) {
@@ -277,14 +171,29 @@ func (in *installation) usePolicy(e *attest.Envelope) {
 	in.Use(in.t, e)
 }
 
-// declareStolen gives the operator's rebuilder a new key. The old key has never counted.
-func (in *installation) declareStolen(operator int) {
+// stealRebuilderKey gives an operator's rebuilder a new key, and declares that the old key has never counted.
+func (in *installation) stealRebuilderKey(operator int) {
 	old := in.Rebuilders[operator]
 	in.Rebuilders[operator] = evidencetest.Ed25519Key(in.t, in.unique("rebuilder"), old.Name())
 	in.editPolicy(func(p *policy.Policy) {
 		p.Rebuilders[operator].Key = in.Rebuilders[operator].VerifierKey
 		p.Stolen = append(p.Stolen, policy.Stolen{Key: old.VerifierKey})
 	})
+}
+
+// stealAdminKey does the same for an admin.
+func (in *installation) stealAdminKey(number int) {
+	old := in.Admins[number]
+	in.Admins[number], in.adminKeys[number] = in.newAdminKey(in.unique("admin"), old.Name())
+	in.editPolicy(func(p *policy.Policy) {
+		p.Admins.Keys[number] = in.Admins[number].VerifierKey
+		p.Stolen = append(p.Stolen, policy.Stolen{Key: old.VerifierKey})
+	})
+}
+
+func (in *installation) replacePublisherKey() {
+	in.Publisher = evidencetest.Ed25519Key(in.t, in.unique("publisher"), in.Publisher.Name())
+	in.editPolicy(func(p *policy.Policy) { p.Publishers[0].Key = in.Publisher.VerifierKey })
 }
 
 // revoke gives one signer the revoked certificate, and publishes that certificate beside the evidence.

@@ -1,0 +1,61 @@
+//go:build e2e
+
+package sequences_test
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/signer"
+)
+
+// shortTime is how long a short exemption lasts. The signers' clock skips to its end, and must then
+// still be close enough to the database's clock, which a test cannot set.
+const shortTime = signer.MaxClockSkew - time.Minute
+
+// clock lets time pass for the two decisions that depend on it: the signers judge the end of an
+// exemption, and the coordinator judges the deadline of an attempt.
+type clock struct {
+	skippedTo atomic.Int64 // in Unix time
+	shortEnd  attest.Time  // of all short exemptions that last now
+	overdue   sync.Map     // of releases
+}
+
+// now is the signers' time. After a skip it stands still until the real time has caught up.
+func (c *clock) now() time.Time {
+	return max(attest.At(time.Now()), attest.Time(c.skippedTo.Load())).Time()
+}
+
+// endOfShortExemption returns the time to which the clock will skip next.
+func (c *clock) endOfShortExemption() attest.Time {
+	if c.shortEnd == 0 {
+		c.shortEnd = max(attest.At(time.Now().Add(shortTime)), attest.At(c.now())+1)
+	}
+	return c.shortEnd
+}
+
+func (c *clock) skipToShortEnd() {
+	c.skippedTo.Store(int64(c.endOfShortExemption()))
+	c.shortEnd = 0
+}
+
+// clockedStore has the coordinator judge an overdue release as if its deadline had just passed.
+type clockedStore struct {
+	*store.Writer
+
+	clock *clock
+}
+
+func (s clockedStore) EvaluateDue(ctx context.Context, limit int, judge func(coordinator.Case, attest.Time) coordinator.Transition) (int, error) {
+	return s.Writer.EvaluateDue(ctx, limit, func(k coordinator.Case, now attest.Time) coordinator.Transition {
+		if _, isOverdue := s.clock.overdue.Load(k.Release); isOverdue {
+			now = k.Opening.Deadline.Add(coordinator.ReportTime + time.Second)
+		}
+		return judge(k, now)
+	})
+}

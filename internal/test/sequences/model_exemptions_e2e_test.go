@@ -1,0 +1,115 @@
+//go:build e2e
+
+package sequences_test
+
+import (
+	"fmt"
+	"slices"
+)
+
+// This part of the model follows "Exemptions" in docs/guides/repositories.md, and its details in
+// docs/reference/repositories.md. The index has exempt_names and keep_exempted.
+
+// subject is what an exemption names: either a file, or a package with all its versions.
+type subject struct {
+	file file
+	name string
+}
+
+func (s subject) String() string {
+	if s.name != "" {
+		return "the name " + s.name
+	}
+	return fmt.Sprint("the file ", s.file)
+}
+
+// exemption is signed by the first admin, whose key is never stolen, and by one other admin.
+type exemption struct {
+	subject   subject
+	secondKey key
+	adminKeys [admins]key // that the policy had then
+	isShort   bool        // it runs out when time passes; a long exemption outlasts the test
+	hasRunOut bool
+}
+
+func (m *model) exempt(s step) {
+	x := exemption{subject: s.subject, secondKey: m.adminKeys[s.admin], adminKeys: m.adminKeys, isShort: s.isShort}
+	m.exemptions = append(m.exemptions, x)
+}
+
+func (m *model) endShortExemptions() {
+	for i, x := range m.exemptions {
+		m.exemptions[i].hasRunOut = x.isShort
+	}
+}
+
+// keepExemptionsEnded keeps the exemptions of a restored backup from lasting again, because no restore turns back the clock.
+func (m *model) keepExemptionsEnded(beforeRestore []exemption) {
+	for i := range m.exemptions {
+		m.exemptions[i].hasRunOut = beforeRestore[i].hasRunOut
+	}
+}
+
+// isVoid reports whether a stolen key has exempted the same subject, and was declared stolen only after
+// this exemption. That includes the thief's own exemption, and an exemption that shortens or renews it.
+func (m *model) isVoid(x exemption) bool {
+	return slices.ContainsFunc(m.exemptions, func(thiefs exemption) bool {
+		k := thiefs.secondKey
+		return thiefs.subject == x.subject && m.stolen[k] && x.adminKeys[k.party].generation <= k.generation
+	})
+}
+
+// lastingExemption returns the number of the exemption that lasts for a subject now. Only the newest exemption counts.
+func (m *model) lastingExemption(s subject) (number int, isExempt bool) {
+	for number, x := range slices.Backward(m.exemptions) {
+		if x.subject == s {
+			return number, !x.hasRunOut && !m.isVoid(x)
+		}
+	}
+	return 0, false
+}
+
+func (m *model) isExempt(s subject) bool {
+	_, isExempt := m.lastingExemption(s)
+	return isExempt
+}
+
+func (m *model) wasEverExempt(s subject) bool {
+	return slices.ContainsFunc(m.exemptions, func(x exemption) bool { return x.subject == s })
+}
+
+// oldestExemptionFor returns the number of the oldest exemption that can let an entry in, now or later.
+func (m *model) oldestExemptionFor(e entry) int {
+	oldest := len(m.exemptions)
+	for _, s := range e.subjects() {
+		if number, isExempt := m.lastingExemption(s); isExempt {
+			oldest = min(oldest, number)
+		}
+	}
+	return oldest
+}
+
+// exemptionsOf returns the exemptions that a listed entry has had since it entered the index.
+func (m *model) exemptionsOf(e entry) []exemption {
+	since := slices.Clone(m.exemptions[m.repository.listed[e]:])
+	return slices.DeleteFunc(since, func(x exemption) bool { return !slices.Contains(e.subjects(), x.subject) })
+}
+
+// judgeKeeping says whether an entry may stay in the index without an exemption that lasts.
+func (m *model) judgeKeeping(e entry) judgement {
+	if !m.repository.lists(e) {
+		return refusal("%v is neither covered nor exempt, and the last index did not list it", e)
+	}
+	exemptions := m.exemptionsOf(e)
+	if len(exemptions) == 0 { // a decision that was never signed has let it in
+		return notPromised
+	}
+	if !slices.ContainsFunc(exemptions, func(x exemption) bool { return !m.isVoid(x) }) {
+		return refusal("a stolen key has exempted %v", e)
+	}
+	// The log does not show which of several exemptions a file has needed.
+	if slices.ContainsFunc(m.exemptions, func(x exemption) bool { return slices.Contains(e.subjects(), x.subject) && m.isVoid(x) }) {
+		return notPromised
+	}
+	return allowed
+}
