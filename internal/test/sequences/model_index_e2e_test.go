@@ -44,18 +44,19 @@ func (e entry) subjects() []subject {
 // repository is what the signed indexes have listed. It does not matter whether anybody has served them.
 type repository struct {
 	// listed is the last signed index. Each entry has the number of the oldest exemption that can have let it in.
-	listed     map[entry]int
-	everListed map[entry]bool
-	replaced   map[entry]bool // the entry has left, and another file of its package was listed then or later
-	marks      map[entry]mark
+	listed      map[entry]int
+	everListed  map[entry]bool
+	replaced    map[entry]bool  // the entry has left, and another file of its package was listed then or later
+	lostVersion map[string]bool // a file of the package was removed or gave way to a lower version, and was never rebuilt
+	marks       map[entry]mark
 }
 
 func newRepository() repository {
-	return repository{map[entry]int{}, map[entry]bool{}, map[entry]bool{}, map[entry]mark{}}
+	return repository{map[entry]int{}, map[entry]bool{}, map[entry]bool{}, map[string]bool{}, map[entry]mark{}}
 }
 
 func (r repository) clone() repository {
-	return repository{maps.Clone(r.listed), maps.Clone(r.everListed), maps.Clone(r.replaced), maps.Clone(r.marks)}
+	return repository{maps.Clone(r.listed), maps.Clone(r.everListed), maps.Clone(r.replaced), maps.Clone(r.lostVersion), maps.Clone(r.marks)}
 }
 
 func (r repository) entries() []entry { return sortedKeys(r.listed) }
@@ -70,6 +71,12 @@ func (r repository) lists(e entry) bool {
 
 func (m *model) publish(entries []entry) {
 	m.moveMarks(entries)
+	for e := range m.repository.listed {
+		successor, isListed := newestOf(e.name, entries)
+		if !m.isCovered(e) && (!isListed || successor.version < e.version) {
+			m.repository.lostVersion[e.name] = true
+		}
+	}
 	listed := map[entry]int{}
 	for _, e := range entries {
 		listed[e] = m.oldestExemptionFor(e)

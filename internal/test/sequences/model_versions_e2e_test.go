@@ -92,7 +92,12 @@ func (m *model) judgeVersion(e entry, entries []entry) judgement {
 func (m *model) judgeMisnamed(e entry) judgement {
 	isOtherEntry := func(other entry) bool { return other.file == e.file && other.name != e.name }
 	isKnown := slices.ContainsFunc(m.repository.entries(), isOtherEntry) || m.isDecided(e.file) && !isFileOf(e.name, e.file)
-	if isKnown && e.version < m.floor(e.name) && !m.repository.lists(e) {
+	// The floor may come from this very file, which an earlier index has listed in a higher version.
+	isOwnMark := func(other entry) bool {
+		return other.file == e.file && other.name == e.name && other.version > e.version
+	}
+	hasOwnMark := slices.ContainsFunc(sortedKeys(m.repository.marks), isOwnMark)
+	if isKnown && e.version < m.floor(e.name) && !m.repository.lists(e) && !hasOwnMark {
 		return refusal("%v is known as another package", e.file)
 	}
 	return notPromised
@@ -117,7 +122,7 @@ func (m *model) judgeGoingDown(e entry) judgement {
 	if e.version >= floor && !returnsToReplaced {
 		return allowed
 	}
-	if e == last && m.hasHonestExemption(e.file) {
+	if e == last && m.hasHonestExemption(subject{file: e.file}) {
 		return allowed // the admins have rolled back to it
 	}
 	isBelowLast := e.version < last.version && m.isCovered(last) && !m.isPerhapsDropped(last)
@@ -130,34 +135,34 @@ func (m *model) judgeGoingDown(e entry) judgement {
 	return refusal("%v is below version %d", e, floor)
 }
 
-func (m *model) hasHonestExemption(f file) bool {
-	return slices.ContainsFunc(m.exemptions, func(x exemption) bool { return x.subject.file == f && !m.isVoid(x) })
+func (m *model) hasHonestExemption(s subject) bool {
+	return slices.ContainsFunc(m.exemptions, func(x exemption) bool { return x.subject == s && !m.isVoid(x) })
 }
 
 // isPerhapsRolledBack reports whether honest admins have exempted a rebuilt file of the entry's package that is
 // not above the entry. That lowers older marks, even if no index has listed the file during its exemption.
 func (m *model) isPerhapsRolledBack(e entry) bool {
 	return slices.ContainsFunc(rebuiltEntries(), func(lower entry) bool {
-		return lower.name == e.name && lower.version <= e.version && m.isPerhapsCovered(lower) && m.hasHonestExemption(lower.file)
+		return lower.name == e.name && lower.version <= e.version && m.isPerhapsCovered(lower) && m.hasHonestExemption(subject{file: lower.file})
 	})
 }
 
 // judgeGoingUp says whether the manual promises that an entry can be the newest version. It refuses nothing.
 func (m *model) judgeGoingUp(e entry) judgement {
 	last, isListed := newestOf(e.name, m.repository.entries())
-	if e == last {
+	// The last index may rest on a thief's rollback, so it no longer vouches for a version.
+	isLastTrusted := isListed && !m.wasExemptedByThief(e.name)
+	if e == last && isLastTrusted {
 		return allowed
 	}
-	if m.hasUnknownVersion(e) {
+	if e == last || m.hasUnknownVersion(e) {
 		return notPromised
 	}
-	for other := range m.repository.marks {
-		if other.name == e.name && m.hasUnknownVersion(other) && !m.wasEverExempt(subject{name: e.name}) {
-			return notPromised
-		}
-	}
-	if isListed && m.isCovered(last) && m.files[last.file] == neverWithdrawn && e.version > last.version && !m.wasExemptedByThief(e.name) {
+	if isLastTrusted && m.isCovered(last) && m.files[last.file] == neverWithdrawn && e.version > last.version {
 		return allowed
+	}
+	if m.repository.lostVersion[e.name] && !m.hasHonestExemption(subject{name: e.name}) {
+		return notPromised
 	}
 	// A rebuilt version that gave way to a lower exempt file may return.
 	isDisplaced := isListed && !m.isPerhapsCovered(last) && m.files[last.file] == neverWithdrawn && last.version < e.version
@@ -181,7 +186,7 @@ func (m *model) isPerhapsInTheWay(other, e entry) bool {
 	return other.version > e.version && !isDropped
 }
 
-// wasExemptedByThief reports whether the last index may rest on a thief's rollback of a package.
+// wasExemptedByThief reports whether a stolen key has exempted any file of a package.
 func (m *model) wasExemptedByThief(name string) bool {
 	return slices.ContainsFunc(m.exemptions, func(x exemption) bool { return isFileOf(name, x.subject.file) && m.isVoid(x) })
 }

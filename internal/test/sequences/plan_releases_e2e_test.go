@@ -103,7 +103,7 @@ func (p *planner) withEnoughVotes(k kind, number int, candidates []int) step {
 	s := step{kind: k, release: number}
 	for _, operator := range candidates {
 		s.operators = append(s.operators, operator)
-		if v := p.judge(s).verdict; v == sign || v == refuse {
+		if v := p.judge(s).verdict; v != wait {
 			break
 		}
 	}
