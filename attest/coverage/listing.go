@@ -44,7 +44,7 @@ type listed struct {
 	called packageKey // by its first entry
 	// irregular says why no decision can cover the file as it is listed, "" if one can.
 	irregular string
-	relations attest.Digest  // of their text, whether or not the policy compares them
+	relations attest.Digest // of their text, whether or not the policy compares them
 	sha256    attest.Digest
 	sha512    *attest.Digest512 // nil if the index names none
 	id        attest.Key        // of the package in its architecture, whatever its version

@@ -42,9 +42,9 @@ type life struct {
 	random *rand.Rand
 	steps  []string
 
-	listed     []entry // by the last signed index
+	listed     []entry               // by the last signed index
 	releases   map[int]attest.Digest // by the version of lib
-	gone       map[int]bool // the versions of which anybody has withdrawn a file
+	gone       map[int]bool          // the versions of which anybody has withdrawn a file
 	firstSeen  map[label]attest.Time // when each file was first in a decided index
 	offers     []offer
 	statements []statement
@@ -158,7 +158,9 @@ func (l *life) rebuild(version int) {
 	l.releases[version] = release.ID
 }
 
-func (l *life) isDecided(file label) bool { return file.name == "lib" && !l.releases[file.version].IsZero() }
+func (l *life) isDecided(file label) bool {
+	return file.name == "lib" && !l.releases[file.version].IsZero()
+}
 
 func (l *life) rebuildLate() {
 	if file := l.randomFile(); !l.isDecided(file) {

@@ -13,7 +13,7 @@ import (
 type history struct {
 	newest    attest.Digest // statement of the newest decision
 	decisions int
-	times     []attest.Time // when each decision was made, the first at place 0
+	times     []attest.Time                        // when each decision was made, the first at place 0
 	removed   map[attest.Key][]removal             // by package
 	barred    map[attest.Key][]int                 // by file, the decisions that barred it
 	left      map[attest.Key][]int                 // by file, the decisions that removed or barred it
