@@ -23,7 +23,7 @@ func BenchmarkJudge63000Packages(b *testing.B) {
 	judge := func(covered int) {
 		b.Run(fmt.Sprint(covered, " covered"), func(b *testing.B) {
 			for b.Loop() {
-				if got := coverage.Judge(r.follower, coverage.Question{Suite: evidencetest.Suite, Index: r.rules}, now, before); got.Counts.Covered != covered {
+				if got := coverage.Judge(nothingStopped{r.follower}, coverage.Question{Suite: evidencetest.Suite, Index: r.rules}, now, before); got.Counts.Covered != covered {
 					b.Fatalf("got %+v: %v", got.Counts, got.Uncovered[:1])
 				}
 			}

@@ -221,7 +221,7 @@ func (c *Client) change(ctx context.Context, r *repository.Repository, p Publica
 		}
 	}
 	for _, d := range r.Downgrades() {
-		c.Progress.Warnf("%s has a lower version than %s, which it replaces; such a rollback is signed only if the admins have exempted the file, or the higher version is withdrawn", d.Lower, d.Higher)
+		c.Progress.Warnf("%s has a lower version than %s, which it replaces; the signer accepts that only if the admins have allowed the rollback (docs/guides/repositories.md#roll-back)", d.Lower, d.Higher)
 	}
 	for _, file := range p.Remove {
 		if err := r.Remove(file); err != nil {

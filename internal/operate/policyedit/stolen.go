@@ -32,8 +32,8 @@ func (t Theft) Review(releases []*bus.ReleaseStatus, warn func(string, ...any)) 
 		}
 	}
 	if last >= 0 && t.Since > last+1 {
-		warn("the last release was decided at entry %d of the log, so with --since %d all releases stay valid, including the thief's releases; "+
-			"if you do not mean that, run the command with an earlier entry", last, t.Since)
+		warn("the last release was decided at entry %d of the log, so with --since %d all releases stay valid; "+
+			"if the thief may have had a release signed, and not only an index or an exemption, run the command with an earlier entry", last, t.Since)
 	}
 }
 
@@ -220,7 +220,7 @@ func FindKey(name string, known []*policy.Version) (role string, key attest.Veri
 	case 1:
 		return found[0].role, found[0].key, nil
 	}
-	err = failure.Usagef("%d keys have had the name %s; pass ROLE:NAME, or the key itself", len(found), name)
+	err = failure.Usagef("%d keys have had the name %s; pass one of the following keys instead of the name", len(found), name)
 	for _, h := range found {
 		err = failure.Advise(err, "%s in policy %d is %v", h.label(), h.serial, h.key)
 	}
