@@ -132,7 +132,7 @@ func (e *evaluation) judge(p, earlier *listed, r rank) {
 		e.countCovered(p, s)
 		return
 	}
-	ofName, s := e.exemptionOfName(p, earlier, r, s)
+	ofName, s := e.exemptionOfName(p, earlier, r, ofFile, s)
 	if ofFile.lasts || ofName.lasts {
 		e.result.Counts.Exempt++
 		return

@@ -2,6 +2,7 @@ package coverage
 
 import (
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
 )
 
 // howToKeep ends a refusal that KeepExempted would have prevented.
@@ -15,15 +16,34 @@ type exemption struct {
 	stolen       bool        // see [translog.Exemption.RestsOnTheft]
 }
 
+// exemptionByThief is an exemption that has ended because a stolen key signed it.
+var exemptionByThief = exemption{ended: true, stolen: true}
+
+func (x exemption) exists() bool { return x.lasts || x.ended }
+
 func (e *evaluation) exemptionOfFile(p *listed) exemption {
 	var x exemption
 	x.lasts, x.ended = e.log.Exempt(p.sha256, e.q.At)
-	if x.ended {
-		newest, _ := e.log.Exemption(p.sha256)
-		x.until = newest.Until
-		x.stolen = newest.RestsOnTheft()
+	if !x.exists() {
+		return x
 	}
+	newest, _ := e.log.Exemption(p.sha256)
+	if e.mayOweItsPlaceToThief(p, newest) {
+		return exemptionByThief
+	}
+	x.until = newest.Until
+	x.stolen = newest.RestsOnTheft()
 	return x
+}
+
+// mayOweItsPlaceToThief reports whether a thief's exemption of a package's name may have let a file in,
+// and the admins exempted the file itself before they knew of the theft.
+func (e *evaluation) mayOweItsPlaceToThief(p *listed, ofFile translog.Exemption) bool {
+	ofName, _ := e.log.NameExemption(e.q.Suite, p.called.name())
+	if !ofName.RestsOnTheft() || ofFile.Entry > ofName.DeclaredEntry {
+		return false
+	}
+	return !e.isDecidedAsListed(p)
 }
 
 // ranOut reports whether the exemption has reached an end that honest admins gave it.
@@ -49,7 +69,7 @@ func (e *evaluation) applyEnd(x exemption, what string, p, earlier *listed, s st
 	}
 	s.why += ", and " + what + " has ended"
 	if x.stolen {
-		s.why += " because a stolen key signed it"
+		s.why += " because a stolen key exempted the file or its name"
 	}
 	s.kept = s.kept && !e.mustGo(x)
 	s.outlasts = s.outlasts || e.wasListedBy(x, p)

@@ -261,7 +261,7 @@ func TestAThiefsFileMustGoWhateverTheAdminsSignedBeforeTheyKnew(t *testing.T) {
 			r.exemptUntil(t, firmware, r.now+seconds, r.Admins[1], r.Admins[2])
 			r.wantSigned(t, firmware)
 			r.stealFirstAdmin(t)
-			r.wantRefused(t, "because a stolen key signed it", firmware)
+			r.wantRefused(t, "because a stolen key exempted", firmware)
 		})
 	}
 }
@@ -273,7 +273,7 @@ func TestAfterATheftOnlyAnExemptionThatDoesNotEndEarlierKeepsAFile(t *testing.T)
 	r.wantSigned(t, firmware)
 	r.stealFirstAdmin(t)
 	r.exemptUntil(t, firmware, r.now+1, r.Admins[1], r.Admins[2])
-	r.wantRefused(t, "because a stolen key signed it", firmware)
+	r.wantRefused(t, "because a stolen key exempted", firmware)
 	r.exemptUntil(t, firmware, r.now+10, r.Admins[1], r.Admins[2])
 	r.wantSigned(t, firmware)
 	r.now += 10

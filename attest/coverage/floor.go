@@ -115,9 +115,7 @@ func (f *floors) withoutDropped(files []*listed) []*listed {
 
 // isUnconfirmed reports whether a listed file may be any package in any version.
 func (f *floors) isUnconfirmed(p *listed) bool {
-	x := f.exemptionOfFile(p)
-	wasExempt := x.lasts || x.ended
-	return wasExempt && !f.isDecidedAsListed(p)
+	return f.exemptionOfFile(p).exists() && !f.isDecidedAsListed(p)
 }
 
 // at returns the floor for a file in a place.

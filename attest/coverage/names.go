@@ -9,22 +9,23 @@ import (
 
 // exemptionOfName returns the exemption that an uncovered file has by the name of its package. If an
 // exemption of the name does not apply to the file, the standing that it returns says why.
-func (e *evaluation) exemptionOfName(p, earlier *listed, r rank, s standing) (exemption, standing) {
+func (e *evaluation) exemptionOfName(p, earlier *listed, r rank, ofFile exemption, s standing) (exemption, standing) {
 	newest, known := e.log.NameExemption(e.q.Suite, p.called.name())
 	if !known {
 		return exemption{}, s
 	}
 	x := exemption{lasts: e.q.At < newest.Until, ended: e.q.At >= newest.Until, until: newest.Until, stolen: newest.RestsOnTheft()}
-	// What a thief's exemption may have let in must go, whatever the policy and the log have said since.
-	if x.stolen && x.ended {
-		return x, s
-	}
-	if !e.q.Index.ExemptNames && !x.stolen {
-		s.why += ", and an exemption of its name counts only after reprosign policy edit --exempt-names on"
+	// If a thief has exempted the file or the name, only an exemption of the very bytes can keep the file.
+	if ofFile.stolen || x.stolen && ofFile.exists() {
 		return exemption{}, s
 	}
+	// What a thief's exemption may have let in must go, whatever the policy and the log have said since.
+	if x.stolen && (x.ended || !e.q.Index.ExemptNames) {
+		return exemptionByThief, s
+	}
 	if !e.q.Index.ExemptNames {
-		return exemption{ended: true, stolen: true}, s
+		s.why += ", and an exemption of its name counts only after reprosign policy edit --exempt-names on"
+		return exemption{}, s
 	}
 	obstacle := e.findObstacleToName(p, earlier, r)
 	if obstacle == "" {

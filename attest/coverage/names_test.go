@@ -192,7 +192,7 @@ func TestWhatStolenKeysHaveExemptedByNameMustGoWhateverFollowed(t *testing.T) {
 				r.wantSigned(t, thiefs)
 				follow(t, r)
 				r.stealFirstAdmin(t)
-				r.wantRefused(t, "because a stolen key signed it", thiefs)
+				r.wantRefused(t, "because a stolen key exempted", thiefs)
 			}
 		})
 	}
@@ -209,4 +209,28 @@ func TestOnlyAnHonestExemptionOfItsNameLetsAPackageFollowAnUnknownVersion(t *tes
 	}
 	r.stealFirstAdmin(t)
 	r.wantRefused(t, "exempt this file once", hello("3"))
+}
+
+func TestAnHonestExemptionOfItsNameDoesNotKeepAFileThatAThiefExempted(t *testing.T) {
+	t.Parallel()
+	r := newNamingRepository(t, attest.IndexAll, true)
+	r.exempt(t, hello("1"))
+	r.wantSigned(t, hello("1"))
+	r.stealFirstAdmin(t)
+	r.exemptNames(t, r.now+1000, r.Admins[1], r.Admins[2])
+	r.wantRefused(t, "because a stolen key exempted", hello("1"))
+	r.wantSigned(t, hello("2"))
+}
+
+func TestAFileUnderAThiefsNameStaysOnlyIfItIsExemptedAfterTheTheftIsKnown(t *testing.T) {
+	t.Parallel()
+	r := newNamingRepository(t, attest.IndexAll, true)
+	r.wantSigned(t, hello("1"))
+	r.exemptUntil(t, hello("1"), r.now+1000, r.Admins[1], r.Admins[2])
+	r.stealFirstAdmin(t)
+	r.wantRefused(t, "because a stolen key exempted", hello("1"))
+	r.exemptUntil(t, hello("1"), r.now+10, r.Admins[1], r.Admins[2])
+	r.wantSigned(t, hello("1"))
+	r.now += 10
+	r.wantSigned(t, hello("1"))
 }

@@ -62,7 +62,9 @@ func (e *evaluation) refusalOfRollback(p, earlier *listed, r rank) string {
 // has another name. Otherwise it returns "".
 func (e *evaluation) findOtherName(p, earlier *listed) string {
 	name := p.called.name()
-	if decided, known := e.log.DecidedPackage(p.key()); known {
+	decided, known := e.log.DecidedPackage(p.key())
+	// The log has no architecture for a tag's package, and may only have guessed its name.
+	if known && decided.Architecture != "" {
 		name = decided.Name
 	} else if earlier != nil {
 		name = earlier.called.name()

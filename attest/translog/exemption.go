@@ -14,9 +14,12 @@ type Exemption struct {
 	attest.Period
 
 	Approval attest.Digest // of its statement
+	Entry    int64         // the number of the approval's log entry
 	// StolenUntil is the latest end that a stolen key has given to an exemption of the same file or
-	// name. It is zero if no stolen key has signed one.
-	StolenUntil attest.Time
+	// name. DeclaredEntry is the log entry of the policy that declared the last such key stolen. Both
+	// are zero if no stolen key has signed such an exemption.
+	StolenUntil   attest.Time
+	DeclaredEntry int64
 }
 
 // RestsOnTheft reports whether nothing may remain of the exemption after its end. A stolen key has
@@ -88,22 +91,22 @@ func (e *exemption) lacksAdmins(newest *policy.Version) bool {
 func (x *index) learnExemption(e exemption) {
 	if len(e.record.Exempts) > 0 || len(e.record.Packages) > 0 {
 		x.exemptions = append(x.exemptions, e)
-		x.applyExemption(e.record)
+		x.applyExemption(e)
 	}
 }
 
 // reviewExemptions ends the exemption of every file and name that was exempted with keys which a new
 // policy declares stolen. An approval that is logged afterwards can exempt them again.
-func (x *index) reviewExemptions(newest *policy.Version) {
+func (x *index) reviewExemptions(at int64, newest *policy.Version) {
 	x.exemptions = slices.DeleteFunc(x.exemptions, func(e exemption) bool {
 		if !e.lacksAdmins(newest) {
 			return false
 		}
 		for _, file := range e.record.Exempts {
-			voidExemption(x.exempt, file, e.record)
+			voidExemption(x.exempt, file, e.record, at)
 		}
 		for _, name := range e.record.Packages {
-			voidExemption(x.exemptNames, suitePackage{e.record.Suite, name}, e.record)
+			voidExemption(x.exemptNames, suitePackage{e.record.Suite, name}, e.record, at)
 		}
 		return true
 	})
@@ -111,27 +114,28 @@ func (x *index) reviewExemptions(newest *policy.Version) {
 
 // voidExemption ends the exemption of a file or name that is in a thief's approval. Honest admins may
 // have shortened or renewed it since. But they did not know of the theft then, so their approval ends too.
-func voidExemption[K comparable](exempt map[K]Exemption, key K, stolen *RecordFact) {
+func voidExemption[K comparable](exempt map[K]Exemption, key K, stolen *RecordFact, declared int64) {
 	e := exempt[key]
 	// The exemption loses its end but keeps its time, so that no older approval counts again.
 	e.Until = 0
 	e.StolenUntil = max(e.StolenUntil, stolen.Until)
+	e.DeclaredEntry = declared
 	exempt[key] = e
 }
 
 // applyExemption gives each file and name of an approval its period.
-func (x *index) applyExemption(record *RecordFact) {
-	for _, file := range record.Exempts {
-		setExemption(x.exempt, file, record)
+func (x *index) applyExemption(approval exemption) {
+	for _, file := range approval.record.Exempts {
+		setExemption(x.exempt, file, approval)
 	}
-	for _, name := range record.Packages {
-		setExemption(x.exemptNames, suitePackage{record.Suite, name}, record)
+	for _, name := range approval.record.Packages {
+		setExemption(x.exemptNames, suitePackage{approval.record.Suite, name}, approval)
 	}
 }
 
 // setExemption gives a file or name the period of an approval, unless a newer approval has it too.
-func setExemption[K comparable](exempt map[K]Exemption, key K, record *RecordFact) {
-	period := attest.Period{At: record.At, Until: record.Until}
+func setExemption[K comparable](exempt map[K]Exemption, key K, approval exemption) {
+	period := attest.Period{At: approval.record.At, Until: approval.record.Until}
 	e, known := exempt[key]
 	counts := !known || period.Supersedes(e.Period)
 	// Older programs stored no time of signing, and let the approval with the latest end count.
@@ -139,6 +143,9 @@ func setExemption[K comparable](exempt map[K]Exemption, key K, record *RecordFac
 		counts = period.Until > e.Until
 	}
 	if counts {
-		exempt[key] = Exemption{Period: period, Approval: record.Bodies[0], StolenUntil: e.StolenUntil}
+		e.Period = period
+		e.Approval = approval.record.Bodies[0]
+		e.Entry = approval.entry
+		exempt[key] = e
 	}
 }

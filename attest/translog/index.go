@@ -204,7 +204,7 @@ func (x *index) learnRecord(p *policies, at int64, kind Kind, record *RecordFact
 		if changed {
 			// With a newer policy the admins have settled which of two contradicting policies counts.
 			x.contradicted = ""
-			x.reviewExemptions(p.inForce())
+			x.reviewExemptions(at, p.inForce())
 		}
 		return err
 	}
