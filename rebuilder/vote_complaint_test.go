@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -283,7 +284,7 @@ func TestAnAgentBeginsAtTheNewestEntryAndGoesOnWhereItStopped(t *testing.T) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	// The question of the agent that had stopped by then was answered too.
-	for i, q := range slices.Compact(h.reads) {
+	for i, q := range slices.CompactFunc(h.reads, func(a, b bus.LogRequest) bool { return reflect.DeepEqual(a, b) }) {
 		if want := int64(299 + i); q.From != want || q.Newest != (i == 0) {
 			t.Errorf("question %d: %+v, want from %d on", i, q, want)
 		}
