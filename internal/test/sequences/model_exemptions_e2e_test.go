@@ -52,11 +52,36 @@ func (m *model) keepExemptionsEnded(beforeRestore []exemption) {
 
 // isVoid reports whether a stolen key has exempted the same subject, and was declared stolen only after
 // this exemption. That includes the thief's own exemption, and an exemption that shortens or renews it.
-func (m *model) isVoid(x exemption) bool {
+func (m *model) isVoid(x exemption) bool { return m.precedesTheftOf(x.subject, x) }
+
+// precedesTheftOf reports whether a stolen key has exempted a subject, and was declared stolen only after an exemption.
+func (m *model) precedesTheftOf(s subject, x exemption) bool {
 	return slices.ContainsFunc(m.exemptions, func(thiefs exemption) bool {
 		k := thiefs.secondKey
-		return thiefs.subject == x.subject && m.stolen[k] && x.adminKeys[k.party].generation <= k.generation
+		return thiefs.subject == s && m.stolen[k] && x.adminKeys[k.party].generation <= k.generation
 	})
+}
+
+// judgeMixedExemptions judges an entry whose file and name have both been exempted. If a thief has
+// exempted either of them, the other exemption must not keep the file.
+func (m *model) judgeMixedExemptions(e entry) judgement {
+	name := subject{name: e.name}
+	number, lasts := m.lastingExemption(subject{file: e.file})
+	if m.isCovered(e) || !m.wasEverExempt(subject{file: e.file}) {
+		return allowed
+	}
+	ofFile := m.exemptions[number]
+	hasThiefsName := m.precedesTheftOf(name, ofFile)
+	hasThiefsFile := slices.ContainsFunc(m.exemptions, func(x exemption) bool { return x.subject == ofFile.subject && m.isVoid(x) })
+	if !hasThiefsName && (lasts || !hasThiefsFile) {
+		return allowed
+	}
+	isNameExemptedAgain := slices.ContainsFunc(m.exemptions, func(x exemption) bool { return x.subject == name && !m.isVoid(x) })
+	mustLeave := m.isVoid(ofFile) || hasThiefsName && !isNameExemptedAgain
+	if mustLeave && !m.perhapsDecided[e.file] {
+		return refusal("a stolen key has exempted %v or its name", e)
+	}
+	return notPromised
 }
 
 // lastingExemption returns the number of the exemption that lasts for a subject now. Only the newest exemption counts.

@@ -100,6 +100,7 @@ func (m *model) judgeIndex(entries []entry) judgement {
 	var parts []judgement
 	for _, e := range entries {
 		parts = append(parts, m.judgeFiles([]file{e.file}, policy.UseIndex), m.judgeQuorum(e.file), m.judgeEntry(e), m.judgeVersion(e, entries))
+		parts = append(parts, m.judgeMixedExemptions(e))
 	}
 	return strictest(parts...)
 }
