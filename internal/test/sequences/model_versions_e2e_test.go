@@ -165,7 +165,7 @@ func (m *model) judgeGoingUp(e entry) judgement {
 		return notPromised
 	}
 	// A rebuilt version that gave way to a lower exempt file may return.
-	isDisplaced := isListed && !m.isPerhapsCovered(last) && m.files[last.file] == neverWithdrawn && last.version < e.version
+	isDisplaced := isLastTrusted && !m.isPerhapsCovered(last) && m.files[last.file] == neverWithdrawn && last.version < e.version
 	if m.repository.replaced[e] && !isDisplaced {
 		return notPromised
 	}
