@@ -16,6 +16,7 @@ type floor struct {
 	left    level        // the highest version that has left the index; zero if the log was not asked
 	unknown []attest.Key // files that have left the index in a version that the log does not know
 	inDoubt bool         // a stolen key may have lowered the floor
+	last    *listed      // the newest file that the last signed index offered, even if an admin has withdrawn it
 }
 
 // level is a version that clients were offered. The zero level says that there is no such version.
@@ -25,7 +26,7 @@ type level struct {
 	withdrawn bool
 }
 
-// levels returns the levels that a file must reach, the more recent level first.
+// levels returns the levels that a file must reach.
 func (f floor) levels() []level {
 	return slices.DeleteFunc([]level{f.offered, f.left}, func(l level) bool { return l.version == "" })
 }
@@ -70,6 +71,7 @@ type packageFloors struct {
 	*floors
 
 	name string
+	last map[place]*listed // the newest files of the last signed index, including withdrawn files
 	// The last signed index offered these versions: in each place, in any place, and in the places
 	// that the package has left since.
 	offered        map[place]*listed
@@ -83,8 +85,9 @@ type packageFloors struct {
 
 // of compares the offers of a package in the last signed index with its offers now.
 func (f *floors) of(name string, signed, now offers) *packageFloors {
-	pf := &packageFloors{floors: f, name: name, offered: map[place]*listed{}, past: map[string]past{}}
+	pf := &packageFloors{floors: f, name: name, last: map[place]*listed{}, offered: map[place]*listed{}, past: map[string]past{}}
 	for _, at := range signed.places() {
+		pf.last[at] = f.newestOf(signed[at])
 		files := f.withoutDropped(signed[at])
 		pf.hasDropped = pf.hasDropped || len(files) < len(signed[at])
 		newest := f.newestOf(files)
@@ -129,7 +132,7 @@ func (pf *packageFloors) at(at place, p *listed) floor {
 	}
 	offered = pf.newer(offered, others.seenBy(pf.evaluation, at.architecture))
 
-	f := floor{inDoubt: pf.inDoubt[pf.name]}
+	f := floor{inDoubt: pf.inDoubt[pf.name], last: pf.newer(offered, pf.last[at])}
 	if offered != nil {
 		f.offered = level{version: offered.called.version(), file: offered, withdrawn: pf.withdrawnByAnybody[offered.key()]}
 	}

@@ -139,8 +139,10 @@ func (e *evaluation) findHigher(f floor, p *listed) (level, bool) {
 // isUpgrade reports whether a file is higher than the version that clients were offered last. It
 // returns false if no such version is known.
 func (e *evaluation) isUpgrade(f floor, p *listed) bool {
-	levels := f.levels()
-	return len(levels) > 0 && e.compareWith(levels[0], p) > 0
+	if f.last != nil {
+		return e.format.CompareVersions(p.called.version(), f.last.called.version()) > 0
+	}
+	return f.left.version != "" && e.compareWith(f.left, p) > 0
 }
 
 // compareWith returns a negative number if a file is below a level, and a positive number if it is above.

@@ -280,3 +280,15 @@ func TestAFileThatIsRenamedLeavesItsFloorBehind(t *testing.T) {
 		r.wantRefused(t, "1 is lower than 2", hello("1"))
 	}
 }
+
+func TestIfARollbackIsWithdrawnTheHigherVersionMayReturn(t *testing.T) {
+	t.Parallel()
+	r := newKeepingRepository(t, attest.IndexAll)
+	r.decide(t, hello("2"))
+	r.wantSigned(t, hello("2"))
+	r.exempt(t, hello("1"))
+	r.wantSigned(t, hello("1"))
+	r.LogWithdrawal(t, r.Admins[0], attest.Withdrawal{Role: attest.RoleAdmin, File: attest.SHA256([]byte(hello("1").Content))})
+	r.follow(t)
+	r.wantSigned(t, hello("2"))
+}
