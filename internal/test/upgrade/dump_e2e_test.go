@@ -38,7 +38,7 @@ func (r released) restore(t *testing.T, postgres *box.Postgres) (dsn string) {
 // Conditions on tables, for [rows].
 const (
 	allTables    = `true`
-	signedTables = `EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname = 'append_only')`
+	signedTables = `EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname IN ('append_only', 'signed_anew'))`
 )
 
 // row is a row of a table, by column.
