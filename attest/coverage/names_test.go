@@ -209,6 +209,8 @@ func TestOnlyAnHonestExemptionOfItsNameLetsAPackageFollowAnUnknownVersion(t *tes
 	}
 	r.stealFirstAdmin(t)
 	r.wantRefused(t, "exempt this file once", hello("3"))
+	r.exemptNames(t, r.now+10, r.Admins[1], r.Admins[2])
+	r.wantSigned(t, hello("3"))
 }
 
 func TestAnHonestExemptionOfItsNameDoesNotKeepAFileThatAThiefExempted(t *testing.T) {

@@ -125,7 +125,8 @@ func (pf *packageFloors) publisherChoosesFiles() bool {
 		return true
 	}
 	x, known := pf.log.NameExemption(pf.q.Suite, pf.name)
-	return known && !x.RestsOnTheft()
+	lasts := pf.q.At < x.Until
+	return known && (lasts || !x.RestsOnTheft())
 }
 
 // sortedKeys returns the files in a fixed order, so that the same index always gets the same reasons.
