@@ -1,0 +1,124 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+var (
+	sameSeed  = flag.Uint64("same.seed", 1, "seed of the machines that are compared with and without the check")
+	sameCases = flag.Int("same.cases", 0, "number of machines to compare; 0 leaves it to the test")
+	sameCase  = flag.Int("same.case", -1, "the one machine to compare")
+)
+
+// twins are two copies of one machine, of which only one has the check. As long as all repositories are
+// honest, the check must make no difference.
+type twins struct {
+	dice
+
+	t              *testing.T
+	plain, checked userMachine
+	listInstalled  string          // a script that prints what a copy has installed
+	story          strings.Builder // what has happened, for the report of a failure
+}
+
+// compareTwins runs some cases. Their dice follow from the seed and their number. The function play
+// gives the twins their machines, enables the check, and runs commands.
+func compareTwins(t *testing.T, cases int, play func(*twins)) {
+	t.Helper()
+	if *sameCases > 0 {
+		cases = *sameCases
+	}
+	first := 0
+	if *sameCase >= 0 {
+		first, cases = *sameCase, 1
+	}
+	repeat := words.Shell("go", "test", "-tags", "e2e,long", "./internal/test/repositories", "-run", t.Name())
+	for number := first; number < first+cases; number++ {
+		t.Run(strconv.Itoa(number), func(t *testing.T) {
+			t.Parallel()
+			w := &twins{t: t, dice: dice{rand.New(rand.NewPCG(*sameSeed, uint64(number)))}}
+			defer func() {
+				if t.Failed() || *sameCase >= 0 {
+					t.Logf("\n%s\nTo repeat this case: %s -same.seed %d -same.case %d", &w.story, repeat, *sameSeed, number)
+				}
+			}()
+			play(w)
+			w.runChecked(w.checked.verifier("status"))
+		})
+	}
+}
+
+func (w *twins) note(format string, args ...any) { fmt.Fprintf(&w.story, format+"\n", args...) }
+
+// runBoth runs a script on both copies. It may fail, but both must end with the same status and the
+// same packages. runBoth returns that status.
+func (w *twins) runBoth(script string) int {
+	w.t.Helper()
+	want := w.tell("without the check", w.plain, script)
+	got := w.tell("with the check", w.checked, script)
+	if got != want {
+		w.t.Fatalf("%s: exit status %d with the check, and %d without it", script, got, want)
+	}
+	if diff := cmp.Diff(w.installedOn(w.plain), w.installedOn(w.checked)); diff != "" {
+		w.t.Fatalf("%s: the installed packages differ (-without the check +with it):\n%s", script, diff)
+	}
+	return want
+}
+
+// runChecked runs a script only on the copy with the check. It must succeed.
+func (w *twins) runChecked(script string) {
+	w.t.Helper()
+	if status := w.tell("with the check", w.checked, script); status != 0 {
+		w.t.Fatalf("%s: exit status %d", script, status)
+	}
+}
+
+// tell runs a script, adds it to the story, and returns its exit status. No script may raise an alarm.
+func (w *twins) tell(which string, m userMachine, script string) int {
+	w.t.Helper()
+	printed, status := w.execute(m, script)
+	w.note("\n%s $ %s\n%s[exit status %d]", which, script, printed, status)
+	if strings.Contains(printed, "stolen") {
+		w.t.Fatalf("%s: the check raises an alarm about an honest repository", script)
+	}
+	return status
+}
+
+func (w *twins) installedOn(m userMachine) string {
+	w.t.Helper()
+	printed, status := w.execute(m, w.listInstalled)
+	if status != 0 {
+		w.t.Fatalf("%s: exit status %d:\n%s", w.listInstalled, status, printed)
+	}
+	return printed
+}
+
+// execute runs a script, and ends the case if the script hangs.
+func (w *twins) execute(m userMachine, script string) (printed string, status int) {
+	w.t.Helper()
+	var out bytes.Buffer
+	cmd := m.shell(script)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	testkit.Check(w.t, cmd.Start())
+	// The machine's other processes end with this one.
+	deadline := time.AfterFunc(testkit.Patience, func() { _ = cmd.Process.Kill() })
+	_ = cmd.Wait() // the caller judges the exit status
+	if !deadline.Stop() {
+		w.t.Fatalf("%s: still running after %v:\n%s", script, testkit.Patience, &out)
+	}
+	return out.String(), cmd.ProcessState.ExitCode()
+}
