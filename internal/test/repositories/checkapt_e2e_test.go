@@ -27,7 +27,6 @@ var hostApt = packageManager{policy.IndexApt, startHostApt}
 const hostAptConfig = `Dir "%[1]s/";
 Dir::State::status "%[1]s/var/lib/dpkg/status";
 APT::Architecture "amd64";
-APT::Architectures { "amd64"; };
 APT::Sandbox::User "root";
 APT::Update::Error-Mode "any";
 Acquire::Languages "none";
@@ -49,6 +48,9 @@ func startHostApt(t *testing.T, s machineSetup) userMachine {
 	w.Write(t, "apt.conf", fmt.Sprintf(hostAptConfig, w.Dir, force))
 	w.Write(t, "var/lib/dpkg/status", "")
 	configureApt(t, w, w.Dir, s)
+	if s.foreignArchitecture {
+		w.Run(t, 0, "dpkg", "--root="+w.Dir, "--add-architecture", "i386")
+	}
 	w.Run(t, 0, append([]string{"dpkg", "--root=" + w.Dir, "--log=dpkg.log", force, "--install"}, s.installed...)...)
 	return userMachine{
 		shell: func(script string) *exec.Cmd {
@@ -86,22 +88,16 @@ func configureApt(t *testing.T, w *harness.Workspace, root string, s machineSetu
 	if s.compressedLists {
 		w.Write(t, "etc/apt/apt.conf.d/compressed", `Acquire::GzipIndexes "true";`)
 	}
-	if s.foreignArchitecture {
-		w.Write(t, "etc/apt/apt.conf.d/foreign", `APT::Architectures { "amd64"; "i386"; };`)
-		w.Write(t, "var/lib/dpkg/arch", "amd64\ni386\n")
+	for name, text := range s.files {
+		w.Write(t, name, text)
 	}
 	for i, from := range s.sources {
-		var options []field
-		key := from.key.Fingerprint() + ".asc"
-		if s.globalKeys {
-			key = "etc/apt/trusted.gpg.d/" + key
-		} else {
-			key = "etc/apt/keyrings/" + key
-			options = append(options, field{"Signed-By", filepath.Join(root, key)})
-		}
-		w.Write(t, key, string(from.key.Armor()))
+		options := installKey(t, w, root, s, from.key)
 		if from.signed == signedNothing {
 			options = append(options, field{"Trusted", "yes"})
+		}
+		if from.snapshot != "" {
+			options = append(options, field{"Snapshot", from.snapshot})
 		}
 		name := fmt.Sprintf("etc/apt/sources.list.d/%d", i)
 		if s.deb822 {
@@ -109,6 +105,25 @@ func configureApt(t *testing.T, w *harness.Workspace, root string, s machineSetu
 		} else {
 			w.Write(t, name+".list", oneLineSource(from, options))
 		}
+	}
+}
+
+// installKey puts a key where the machine keeps its keys, and returns the options with which a source finds it.
+func installKey(t *testing.T, w *harness.Workspace, root string, s machineSetup, key repositoryKey) []field {
+	t.Helper()
+	armored := string(key.Armor())
+	name := key.Fingerprint() + ".asc"
+	switch {
+	case s.globalKeys:
+		w.Write(t, "etc/apt/trusted.gpg.d/"+name, armored)
+		return nil
+	case s.embeddedKeys:
+		// In the value of a field, each line is indented, and a dot stands for an empty line.
+		lines := strings.ReplaceAll(strings.TrimSpace(armored), "\n\n", "\n.\n")
+		return []field{{"Signed-By", strings.ReplaceAll("\n"+lines, "\n", "\n ")}}
+	default:
+		w.Write(t, "etc/apt/keyrings/"+name, armored)
+		return []field{{"Signed-By", filepath.Join(root, "etc/apt/keyrings", name)}}
 	}
 }
 

@@ -27,8 +27,11 @@ type machineSetup struct {
 	// Only apt has these.
 	deb822              bool // the sources are not in the one-line format
 	globalKeys          bool // the keys are in trusted.gpg.d, and so count for all sources
+	embeddedKeys        bool // the keys are in the sources themselves, which requires deb822
 	compressedLists     bool
-	foreignArchitecture bool
+	foreignArchitecture bool              // dpkg also accepts i386
+	files               map[string]string // further configuration, by paths below the root directory
+	environment         []string          // lines that the shell of a Debian system runs before each script
 }
 
 // source is a repository. Its name is the suite for apt, with the component main.
@@ -36,6 +39,7 @@ type source struct {
 	name, url string
 	key       repositoryKey
 	signed    signedPart
+	snapshot  string // apt's option of that name, or empty
 }
 
 // signedPart is what a package manager requires a signature on.

@@ -56,7 +56,7 @@ func (l *life) startClient() {
 		l.Write(l.t, "client/sources.list", fmt.Sprintf("deb [signed-by=%s] %s stable main\n", l.in("certificate.asc"), l.server))
 		l.Write(l.t, "client/apt.conf", fmt.Sprintf(`Dir "%[1]s/root"; Dir::Etc "%[1]s/none"; Dir::Etc::parts "%[1]s/none"; Dir::Etc::sourceparts "%[1]s/none";
 Dir::Etc::preferencesparts "%[1]s/none"; Dir::Etc::sourcelist "%[1]s/sources.list"; Dir::State::lists "%[1]s/lists"; Dir::State::status "%[1]s/root/var/lib/dpkg/status";
-APT::Architecture "amd64"; APT::Architectures { "amd64"; }; APT::Sandbox::User "root"; APT::Update::Error-Mode "any"; Acquire::Languages "none";
+APT::Architecture "amd64"; APT::Sandbox::User "root"; APT::Update::Error-Mode "any"; Acquire::Languages "none";
 Acquire::http::Proxy "DIRECT"; DPkg::Use-Pty "false";
 DPkg::Options { "--root=%[1]s/root"; "--log=%[1]s/dpkg.log"; "--force-not-root,architecture,unsafe-io,bad-path"; };
 `, l.in("client")))
