@@ -1,4 +1,5 @@
-// Package issuer tells which keys an OpenPGP signature names as its makers. It verifies nothing.
+// Package issuer tells which keys an OpenPGP signature names as its makers, and which keys a keyring
+// has. It verifies nothing.
 //
 // gpg and Sequoia verify a signature only with a key that the signature names. So if a package manager
 // has accepted a signature that does not name a key, the holder of that key has not made it. Package
@@ -74,11 +75,12 @@ const (
 )
 
 // armoredBlock is stricter than the readers of gpg and go-crypto. Those pass over different kinds of
-// stray text, in which one of them could find a signature that the other does not see.
-var armoredBlock = regexp.MustCompile(`\A` + beginSignature + `\r?\n` +
-	`(?:[A-Za-z-]+: [^\n]*\n)*\r?\n` +
-	`((?:[A-Za-z0-9+/][A-Za-z0-9+/=]*\r?\n|==?\r?\n)+)` +
-	`(?:=[A-Za-z0-9+/]{4}\r?\n)?` +
+// stray text, in which one of them could find a signature that the other does not see. White space hides nothing,
+// so any line may end in it, and empty lines may follow any line of data.
+var armoredBlock = regexp.MustCompile(`\A` + beginSignature + `[ \t\r]*\n` +
+	`(?:[A-Za-z-]+:[^\n]*\n)*[ \t\r]*\n\s*` +
+	`((?:(?:[A-Za-z0-9+/][A-Za-z0-9+/=]*|==?)\s*\n)+)` +
+	`(?:=[A-Za-z0-9+/]{4}\s*\n)?` +
 	`-----END PGP SIGNATURE-----\s*`)
 
 // signaturesIn returns the packets of the signatures in a file.
@@ -100,7 +102,7 @@ func signaturesIn(file []byte) ([]byte, error) {
 			return nil, errors.New("its armor has an unusual form")
 		}
 		var err error
-		binary, err = base64.StdEncoding.AppendDecode(binary, block[1])
+		binary, err = base64.StdEncoding.AppendDecode(binary, bytes.Join(bytes.Fields(block[1]), nil))
 		if err != nil {
 			return nil, fmt.Errorf("its armor is damaged: %w", err)
 		}

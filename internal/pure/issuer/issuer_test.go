@@ -45,6 +45,7 @@ func TestEveryKeyThatAVerifierMayTryIsNamed(t *testing.T) {
 		"two blocks":      slices.Concat(openpgp.Armor(one), openpgp.Armor(other)),
 		"version 3":       slices.Concat(one, testkit.Must(hex.DecodeString("880f030500"+"00000000"+second))),
 		"version 6":       slices.Concat(one, testkit.Must(hex.DecodeString("c22f06001b08"+"00000023"+"222106"+second+strings.Repeat("00", 24)+"00000000"))),
+		"white space":     bytes.ReplaceAll(openpgp.Armor(slices.Concat(one, other)), []byte("\n"), []byte(" \n\n")),
 		"Windows endings": bytes.ReplaceAll(openpgp.Armor(slices.Concat(one, other)), []byte("\n"), []byte("\r\n")),
 	} {
 		got, err := issuer.KeyIDs(file)
@@ -76,16 +77,22 @@ func TestWhatCouldHideASignatureIsRefused(t *testing.T) {
 	}
 }
 
-func TestSignaturesOfGPGNameTheirKey(t *testing.T) {
-	t.Parallel()
+// newGPG returns a function that runs gpg with a new keyring and a short text as its input.
+func newGPG(t *testing.T) func(args ...string) []byte {
+	t.Helper()
 	home := t.TempDir()
 	testkit.Check(t, os.WriteFile(filepath.Join(home, "gpg.conf"), []byte("disable-dirmngr\n"), 0o600))
 	t.Cleanup(func() { _ = exec.Command("gpgconf", "--homedir", home, "--kill", "all").Run() })
-	gpg := func(args ...string) []byte {
+	return func(args ...string) []byte {
 		cmd := exec.CommandContext(t.Context(), "gpg", append([]string{"--homedir", home, "--batch", "--passphrase="}, args...)...)
 		cmd.Stdin = strings.NewReader("Suite: stable\n-----BEGIN PGP SIGNATURE-----\n")
 		return testkit.Must(cmd.Output())
 	}
+}
+
+func TestSignaturesOfGPGNameTheirKey(t *testing.T) {
+	t.Parallel()
+	gpg := newGPG(t)
 	gpg("--quick-generate-key", "Example", "ed25519", "sign", "never")
 	_, rest, _ := strings.Cut(string(gpg("--with-colons", "--list-keys")), "fpr:::::::::")
 	want := issuer.KeyIDOf(rest[:40])
