@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"strings"
 	"sync"
 
 	"github.com/go-json-experiment/json"
@@ -29,6 +30,9 @@ type Console struct {
 	Above func(write func())
 	// RewordHint, if set, fits each hint to the program.
 	RewordHint func(string) string
+	// Program, if set, begins each message that does not already begin with it. A hook needs that, because its
+	// messages appear among the messages of another program.
+	Program string
 
 	writing sync.Mutex // held for each message: several goroutines report
 }
@@ -86,9 +90,13 @@ func (c *Console) writeLine(w io.Writer, word, text string) {
 	if c.ShortIDs && IsTerminal(w) {
 		text = releaseID.ReplaceAllString(text, "$1$2")
 	}
+	label := c.Paint(w, word)
+	if c.Program != "" && word != c.Program && !strings.HasPrefix(text, c.Program) {
+		label = c.Program + ": " + label
+	}
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	write := func() { fmt.Fprintf(w, "%s %s\n", c.Paint(w, word), words.Plain(text)) }
+	write := func() { fmt.Fprintf(w, "%s %s\n", label, words.Plain(text)) }
 	if c.Above != nil {
 		c.Above(write)
 	} else {
