@@ -29,6 +29,7 @@ func (a *app) hookCommand() *cobra.Command {
 		ValidArgs: []string{string(policy.IndexApt), string(policy.IndexPacman), aptDownload},
 		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
+		a.Program = installcheck.OwnPackage
 		if args[0] == aptDownload {
 			return a.refreshAfterDownload(ctx, m)
 		}
@@ -48,7 +49,7 @@ func (a *app) checkTransaction(ctx context.Context, m *installcheck.Machine, man
 	debug.SetGCPercent(400) // the heap is small, so the default collects after every few packages
 	verdicts, err := m.Check(ctx, manager, a.stdin)
 	if errors.Is(err, installcheck.ErrOnlyWarn) {
-		a.Warnf("%s: %v", installcheck.OwnPackage, err)
+		a.Warnf("%v", err)
 		return nil
 	}
 	if indexes, ok := errors.AsType[installcheck.RefusedIndexes](err); ok {
@@ -59,7 +60,7 @@ func (a *app) checkTransaction(ctx context.Context, m *installcheck.Machine, man
 		return failure.Advise(err, "to continue without that index, repeat only this step, such as apt upgrade or pacman -Su; an update of the package lists would fetch the index again")
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", installcheck.OwnPackage, err)
+		return err
 	}
 	if refused := a.printExceptions(verdicts); refused > 0 {
 		return failure.Newf(failure.Unverified, "%s refused %s, so nothing is installed", installcheck.OwnPackage, words.Count(refused, "package"))

@@ -155,6 +155,7 @@ apt update runs this command, and so does apt-get --download-only. pacman runs n
 run this command yourself after pacman -Syw.`,
 		Args: takes(),
 	}, func(ctx context.Context, m *installcheck.Machine, _ []string) error {
+		a.Program = installcheck.OwnPackage // apt update runs this command
 		return a.ReportButWorst(m.Refresh(ctx), failure.StatusOf)
 	})
 }
@@ -163,7 +164,7 @@ func (a *app) disableCommand() *cobra.Command {
 	return a.onMachine(&cobra.Command{
 		Use:   "disable NAME",
 		Short: "Stop verifying a repository's packages",
-		Long:  "Stop verifying a repository's packages, and forget its trust file and withdrawals. Disabling the last repository removes the hook.",
+		Long:  "Stop verifying a repository's packages, and forget its trust file, withdrawals and keys. Disabling the last repository removes the hook.",
 		Args:  takes("NAME"),
 	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
 		if err := m.Disable(ctx, args[0]); err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +15,7 @@ import (
 type statusDocument struct {
 	Schema       string                 `json:"schema"`
 	Repositories []*installcheck.Status `json:"repositories"`
+	LastRefusal  *installcheck.Refusal  `json:"lastRefusal,omitzero"`
 }
 
 func (a *app) statusCommand() *cobra.Command {
@@ -21,8 +23,9 @@ func (a *app) statusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show which repositories are verified",
-		Long: `Show each enabled repository with its settings and its newest policy. The exit status is 1 if there is a problem,
-such as a missing hook. It requires neither root nor a network.`,
+		Long: `Show each enabled repository with its settings and its newest policy, and the last transaction that the check
+has refused. The exit status is 1 if there is a problem, such as a hook that does not run or a refused index. It
+requires neither root nor a network.`,
 		Args: takes(),
 	}
 	console.OutputFlag(cmd, &output, "text", "json")
@@ -31,16 +34,18 @@ such as a missing hook. It requires neither root nor a network.`,
 		if err != nil {
 			return err
 		}
+		refusal, err := m.LastRefusal()
+		if err != nil {
+			return err
+		}
+		document := statusDocument{"reprosign/verify-status/v1", all, refusal}
 		if output == "json" {
-			err = a.PrintJSON(statusDocument{"reprosign/verify-status/v1", all})
-		} else if len(all) == 0 {
-			a.Printf("no repository is enabled")
+			err = a.PrintJSON(document)
+		} else {
+			a.printStatusDocument(document)
 		}
 		problems := 0
 		for _, s := range all {
-			if output != "json" {
-				a.printStatus(s)
-			}
 			problems += len(s.Problems)
 		}
 		if problems > 0 {
@@ -48,6 +53,28 @@ such as a missing hook. It requires neither root nor a network.`,
 		}
 		return err
 	})
+}
+
+func (a *app) printStatusDocument(d statusDocument) {
+	if len(d.Repositories) == 0 {
+		a.Printf("no repository is enabled")
+	}
+	for _, s := range d.Repositories {
+		a.printStatus(s)
+	}
+	if d.LastRefusal != nil {
+		a.printRefusal(d.LastRefusal)
+	}
+}
+
+func (a *app) printRefusal(r *installcheck.Refusal) {
+	a.Printf("the last refused transaction of %s was at %v: %s", r.Manager, r.At, r.Reason)
+	for _, p := range r.Packages {
+		a.Printf("  %s: %s", strings.TrimSpace(p.Name+" "+p.Version), p.Reason)
+	}
+	if r.NextPassed != 0 {
+		a.Printf("  a later transaction passed at %v", r.NextPassed)
+	}
 }
 
 func (a *app) printStatus(s *installcheck.Status) {

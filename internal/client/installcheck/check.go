@@ -56,6 +56,12 @@ var errNotJudged = errors.New("it was not checked")
 // returns no verdict on the user's own files, or on packages from other sources. The caller must stop the
 // transaction if a package is refused, or if Check returns an error that does not wrap [ErrOnlyWarn].
 func (m *Machine) Check(ctx context.Context, manager policy.IndexFormat, input io.Reader) ([]Verdict, error) {
+	verdicts, err := m.checkIfEnabled(ctx, manager, input)
+	m.recordOutcome(manager, verdicts, err)
+	return verdicts, err
+}
+
+func (m *Machine) checkIfEnabled(ctx context.Context, manager policy.IndexFormat, input io.Reader) ([]Verdict, error) {
 	all, err := m.repositories()
 	if err != nil {
 		return nil, err
@@ -72,7 +78,7 @@ func (m *Machine) Check(ctx context.Context, manager policy.IndexFormat, input i
 }
 
 func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Reader) ([]Verdict, error) {
-	t, err := m.Managers[enabled[0].Manager].Begin(ctx, input)
+	t, err := m.begin(ctx, enabled[0].Manager, input)
 	if err != nil {
 		return nil, err
 	}
@@ -90,19 +96,32 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 
 	// All indexes must verify, because a forged index can influence a transaction that takes no file from it.
 	s := newSurvey(t, enabled)
+	defer s.saveKeys()
 	refusals := s.verifyIndexes(ctx)
 	if len(refusals) > 0 {
 		return nil, RefusedIndexes(refusals)
 	}
 	sources := s.sources()
-	packages, err := t.Packages(ctx, sources)
+	packages, err := s.packages(ctx, t, sources)
 	if err != nil {
 		return nil, err
 	}
 	verdicts := s.judge(ctx, packages)
-	verdicts = dropOtherSources(ctx, t, sources, verdicts)
+	verdicts = s.dropOtherSources(ctx, t, sources, verdicts)
 	s.prepareNewIndexes(ctx)
 	return verdicts, nil
+}
+
+func (m *Machine) begin(ctx context.Context, manager policy.IndexFormat, input io.Reader) (Transaction, error) {
+	ctx, done := m.waitForManager(ctx, manager)
+	defer done()
+	return m.Managers[manager].Begin(ctx, input)
+}
+
+func (s *survey) packages(ctx context.Context, t Transaction, sources Sources) ([]*Package, error) {
+	ctx, done := s.waitForManager(ctx)
+	defer done()
+	return t.Packages(ctx, sources)
 }
 
 // errNoSettings returns the error for a hook that finds no enabled repository. The hook fails in that case,
@@ -212,7 +231,7 @@ func (v *Verdict) severity() int {
 
 // dropOtherSources removes the verdicts on packages that do not verify, but turn out to come from a source
 // that is not checked.
-func dropOtherSources(ctx context.Context, t Transaction, sources Sources, verdicts []Verdict) []Verdict {
+func (s *survey) dropOtherSources(ctx context.Context, t Transaction, sources Sources, verdicts []Verdict) []Verdict {
 	reasons := map[*Package]error{}
 	for _, v := range verdicts {
 		if v.Err != nil && !v.final {
@@ -222,6 +241,8 @@ func dropOtherSources(ctx context.Context, t Transaction, sources Sources, verdi
 	if len(reasons) == 0 {
 		return verdicts
 	}
+	ctx, done := s.waitForManager(ctx)
+	defer done()
 	t.Reconsider(ctx, sources, reasons)
 	var remaining []Verdict
 	for _, v := range verdicts {

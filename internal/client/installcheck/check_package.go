@@ -154,6 +154,7 @@ func (x *source) verifyPackageEvidence(file attest.Digest, data []byte) (*eviden
 	if err != nil {
 		return nil, err
 	}
+	r.keys.addPolicy(report.Policy)
 	// The hook does not check the file's OpenPGP signature, because that proves nothing if the key is stolen.
 	if decidedName(report, file) == "" {
 		return nil, fmt.Errorf("its evidence is about another file, of %s %s", report.Request.Source, report.Request.Version)

@@ -38,6 +38,11 @@ func (m *Machine) Disable(ctx context.Context, name string) error {
 			}
 		}
 	}
+	if len(others) == 0 {
+		if err := m.forgetRefusal(); err != nil {
+			return err
+		}
+	}
 	r := m.newRepository(name)
 	if err := os.Remove(r.path(settingsFile)); err != nil {
 		return err

@@ -10,9 +10,6 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// slowDownload is how long a download may take before the user is told what the hook is waiting for.
-const slowDownload = 10 * time.Second
-
 // maxDownload limits the size of a downloaded file, in bytes. Each parser also has its own limit.
 const maxDownload = max(evidence.MaxBundle, evidence.MaxTrust, repoevidence.MaxNotices)
 
@@ -44,7 +41,7 @@ func (r *repository) fetch(ctx context.Context, mirror Mirror, paths []string, e
 	if len(paths) == 0 {
 		return
 	}
-	slow := time.AfterFunc(slowDownload, func() { r.machine.Waiting("downloading evidence from " + r.Location) })
+	slow := time.AfterFunc(longWait, func() { r.machine.Waiting("downloading evidence from " + r.Location) })
 	defer slow.Stop()
 	mirror.Fetch(ctx, paths, maxDownload, each)
 }

@@ -19,7 +19,7 @@ import (
 // the settings only warn. The settings may omit the suite if only one suite fits.
 //
 // If the name is already enabled, Enable replaces its settings, including the allowed files. The machine keeps
-// the policies and notices that it has, so passing an older trust file does not roll them back.
+// the policies, notices and keys that it has, so passing an older trust file does not roll them back.
 func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evidence.Trust) (*Status, error) {
 	if attest.CheckName(name) != nil {
 		return nil, failure.Usagef("%.80q cannot name a repository; choose a short name of lower-case letters, digits and hyphens", name)
@@ -44,7 +44,7 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 	if err := r.initTrust(all, trust); err != nil {
 		return nil, err
 	}
-	store, err := m.Managers[r.Manager].Open(ctx)
+	store, err := m.open(ctx, r.Manager)
 	if err != nil {
 		return nil, err
 	}
@@ -55,8 +55,8 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 	if err := r.installSettingsAndHooks(ctx); err != nil {
 		return nil, err
 	}
-	r.clearAlarm()
-	warnings = append(warnings, r.keepStoredIndexes(ctx, store)...)
+	r.clearAllAlarms()
+	warnings = append(warnings, r.keepStoredIndexes(ctx, store, ofManager(all, r.Manager))...)
 	status := r.status(ctx, all)
 	status.Warnings = append(warnings, status.Warnings...)
 	return status, nil
@@ -74,7 +74,7 @@ func (r *repository) completeSettings(ctx context.Context, trust evidence.Trust)
 	if err := attest.CheckName(r.Suite); err != nil {
 		return failure.Usagef("the suite: %w", err)
 	}
-	r.Location, err = r.machine.Managers[r.Manager].Locate(ctx, r.Location)
+	r.Location, err = r.locate(ctx)
 	return err
 }
 
@@ -107,18 +107,26 @@ func suitesWithIndex(p *policy.Version, manager policy.IndexFormat) (suites []st
 // keepStoredIndexes verifies and copies the indexes that the package manager already has from the repository,
 // so that the hook has a version to roll back to. A failure is only a warning and raises no alarm, because
 // these indexes may be from before the repository used reprosign.
-func (r *repository) keepStoredIndexes(ctx context.Context, store Store) (warnings []string) {
+func (r *repository) keepStoredIndexes(ctx context.Context, store Store, others []*repository) (warnings []string) {
 	s := newSurvey(store, []*repository{r})
+	defer s.saveKeys()
 	for _, x := range s.checked {
-		if !x.IsAt(r.Location) {
-			continue
-		}
-		if err := s.verifyIndex(ctx, x); err != nil {
-			warnings = append(warnings, fmt.Sprintf("the stored index of %s does not verify: %v; update the package lists", x.Title, err))
+		// Another enabled repository may verify an index that fails here.
+		isShared := slices.ContainsFunc(others, func(other *repository) bool { return other.name != r.name && x.IsAt(other.Location) })
+		err := s.verifyIndex(ctx, x)
+		if err != nil && !isShared {
+			warnings = append(warnings, x.warnBeforeRefusal(err))
 		}
 	}
 	s.prepareNewIndexes(ctx)
 	return warnings
+}
+
+// warnBeforeRefusal describes a stored index that the hook is going to refuse.
+func (x *source) warnBeforeRefusal(reason error) string {
+	err := fmt.Errorf("the stored index of %s does not verify: %v", x.Title, reason.Error())
+	err = x.adviseOnHarmlessCauses(err, reason)
+	return failure.InlineAdvice(failure.Advise(err, "update the package lists")).Error()
 }
 
 // initTrust sets the repository's trust from the user's trust file. If the name is already enabled, it keeps
@@ -142,9 +150,6 @@ func (r *repository) initTrust(enabled []*repository, given evidence.Trust) erro
 	}
 	if err := r.load(); err != nil {
 		return err
-	}
-	if before.Suite != r.Suite {
-		r.seen.Serial = 0 // each suite serves its own trust file
 	}
 	r.trust.Witnesses = given.Witnesses
 	if err := r.advanceTrust(given); err != nil {
@@ -217,8 +222,4 @@ func (r *repository) installSettingsAndHooks(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func (m *Machine) hooks(ctx context.Context, manager policy.IndexFormat) ([]Hook, error) {
-	return m.Managers[manager].Hooks(ctx, append([]string{m.Program}, m.stateFlag()...))
 }

@@ -89,7 +89,7 @@ func TestTheHookGoesWithTheLastRepository(t *testing.T) {
 func TestDamagedStateRefusesUntilTheRepositoryIsEnabledAgain(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
-	for _, file := range []string{"settings.json", "trust.json", "seen.json"} {
+	for _, file := range []string{"settings.json", "trust.json", "seen.json", "keys.json"} {
 		testkit.Check(t, f.enable(f.Envelope), os.WriteFile(filepath.Join(f.machine.State, name, file), []byte(`{"later":1}`), 0o644))
 		if verdicts, err := f.machine.Check(t.Context(), policy.IndexApt, nil); err == nil && !verdicts[0].Refused() {
 			t.Errorf("with a damaged %s, the package passes", file)

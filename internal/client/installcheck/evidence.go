@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 
@@ -71,9 +72,27 @@ func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attes
 	return failures
 }
 
-// downloadEvidence downloads the evidence of some files from the source of an index, and stores what
-// verifies. It returns the reason for each other file.
+// downloadEvidence downloads the evidence of some files of an index, and stores what verifies. It returns the
+// reason for each other file. It asks the source of the index first. Many programs that make mirrors copy no
+// evidence, so it asks the enabled location for what is missing there.
 func (r *repository) downloadEvidence(ctx context.Context, x *Index, files []attest.Digest, verify evidenceCheck) map[attest.Digest]error {
+	failures := r.downloadEvidenceFrom(ctx, x, files, verify)
+	if r.home == nil || x.IsAt(r.Location) {
+		return failures
+	}
+	var missing []attest.Digest
+	for file, reason := range failures {
+		if errors.Is(reason, ErrMissing) {
+			missing = append(missing, file)
+			delete(failures, file)
+		}
+	}
+	maps.Copy(failures, r.downloadEvidenceFrom(ctx, r.home, missing, verify))
+	return failures
+}
+
+// downloadEvidenceFrom is [repository.downloadEvidence] with only the source of one index.
+func (r *repository) downloadEvidenceFrom(ctx context.Context, x *Index, files []attest.Digest, verify evidenceCheck) map[attest.Digest]error {
 	failures := map[attest.Digest]error{}
 	// The user must not wait twice for a server that does not answer.
 	if r.unresponsive[x.Location] {

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -46,11 +45,13 @@ type fixture struct {
 	entry   repoindex.Entry       // the only entry of index
 	pending installcheck.Package
 
+	keyrings map[string][]installcheck.Keyring // by location; those of other locations are unknown
+
 	// These are faults.
 	broken     error  // of the package manager
 	malformed  error  // of the lists
 	unreached  error  // of the server
-	forbidden  string // the path of a file that the server refuses
+	failing    string // the path of a file for which the server fails
 	isUnlisted bool   // no index lists the pending package
 
 	warnings []error
@@ -65,6 +66,7 @@ func newFixture(t *testing.T, change func(*policy.Policy)) *fixture {
 		t:        t,
 		settings: installcheck.Settings{Manager: policy.IndexApt, Location: "https://repo.example.org/", Suite: suite},
 		served:   map[string][]byte{},
+		keyrings: map[string][]installcheck.Keyring{},
 		hook:     filepath.Join(dir, "hook"),
 	}
 	f.machine = &installcheck.Machine{
@@ -107,7 +109,8 @@ func (f *fixture) serveIndex(x *evidencetest.Index) {
 func (f *fixture) newSource(location string) *installcheck.Index {
 	return &installcheck.Index{
 		Title: location, Location: location, IsAt: func(other string) bool { return other == location }, Mirror: f,
-		Dir: f.t.TempDir(), ID: filepath.Base(location), Main: "Release",
+		Keyrings: func() ([]installcheck.Keyring, bool) { return f.keyrings[location], f.keyrings[location] != nil },
+		Dir:      f.t.TempDir(), ID: filepath.Base(location), Main: "Release",
 	}
 }
 
@@ -228,15 +231,24 @@ func (f *fixture) Hooks(_ context.Context, command []string) ([]installcheck.Hoo
 	return []installcheck.Hook{{Path: f.hook, Content: content}, {Path: f.hook + "-optional", Content: content, Optional: true}}, nil
 }
 
+func (*fixture) CheckHooks(context.Context, []string) error { return nil }
+
 func (f *fixture) Open(context.Context) (installcheck.Store, error) { return f, nil }
 
 func (f *fixture) Begin(context.Context, io.Reader) (installcheck.Transaction, error) {
 	return f, f.broken
 }
 
-func (f *fixture) Indexes() []*installcheck.Index {
-	isGone := func(x *installcheck.Index) bool { return !osfile.Exists(filepath.Join(x.Dir, x.Main)) }
-	return slices.DeleteFunc(append([]*installcheck.Index{f.index}, f.others...), isGone)
+func (f *fixture) Indexes() (indexes []*installcheck.Index) {
+	for _, x := range append([]*installcheck.Index{f.index}, f.others...) {
+		stored := *x
+		if !osfile.Exists(filepath.Join(x.Dir, x.Main)) {
+			stored.Main = ""
+			stored.Lists = nil
+		}
+		indexes = append(indexes, &stored)
+	}
+	return indexes
 }
 
 func (f *fixture) Read(_ *installcheck.Index, _ func(string) bool, each func(repoindex.Entry) error) error {
@@ -270,8 +282,8 @@ func (f *fixture) Fetch(_ context.Context, paths []string, _ int64, each func(st
 		switch {
 		case f.unreached != nil:
 			each(path, nil, f.unreached)
-		case path == f.forbidden:
-			each(path, nil, errors.New("403 Forbidden"))
+		case path == f.failing:
+			each(path, nil, errors.New("500 Internal Server Error"))
 		case served:
 			each(path, data, nil)
 		default:

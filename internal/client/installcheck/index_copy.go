@@ -23,8 +23,8 @@ const (
 
 var errChanged = failure.Newf(failure.Unavailable, "the package manager replaced it during the check")
 
-// files returns the names of the files that the check reads, and that the package manager needs.
-func (x *Index) files() []string {
+// Files returns the names of the files that the check reads, and that the package manager needs.
+func (x *Index) Files() []string {
 	names := []string{x.Main, x.Signature}
 	for _, l := range x.Lists {
 		names = append(names, l.File)
@@ -73,7 +73,7 @@ func copyIndex(x *Index, to string) error {
 	if err := durable.InstallDirectory(to, 0o755); err != nil {
 		return err
 	}
-	return copyFiles(x.Dir, to, x.files())
+	return copyFiles(x.Dir, to, x.Files())
 }
 
 func copyFiles(from, to string, names []string) error {
@@ -111,7 +111,7 @@ func copyFile(from, to string) error {
 // sameFiles reports whether a copy has all files of an index. It compares their content, because the
 // server chooses their sizes and times.
 func sameFiles(x, copied *Index) bool {
-	for _, name := range x.files() {
+	for _, name := range x.Files() {
 		if !sameContent(filepath.Join(x.Dir, name), filepath.Join(copied.Dir, name)) {
 			return false
 		}
@@ -155,7 +155,7 @@ func (s *survey) rollBackIndex(x *source) (restored bool, err error) {
 		return false, err
 	}
 	err = s.store.ChangeIndexes(func() error {
-		for _, name := range append(x.files(), x.Extras...) {
+		for _, name := range append(x.Files(), x.Extras...) {
 			if err := osfile.IgnoreMissing(os.Remove(filepath.Join(x.Dir, name))); err != nil {
 				return err
 			}

@@ -4,18 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"slices"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 )
-
-// alarmFile says why the last index of a repository was refused, until a later index verifies. The
-// status shows it, because nobody reads what an unattended update prints.
-const alarmFile = "alarm.txt"
 
 // verifyIndexes verifies every index that may belong to an enabled repository. It rolls back each index that
 // fails, and returns an error for it. If the user wants only warnings for an index, it warns and leaves the
@@ -25,7 +19,7 @@ func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
 	for _, x := range s.checked {
 		reasons[x] = s.verifyIndex(ctx, x)
 		if x.isNew {
-			x.owner.clearAlarm()
+			s.clearAlarm(x)
 		}
 	}
 	if ctx.Err() != nil {
@@ -55,7 +49,7 @@ func (s *survey) refuseIndex(x *source, reason error) error {
 	refusal := x.describeFailure(reason)
 	r.raiseAlarm(x, reason)
 	if isSuspicious(reason) {
-		refusal = failure.New(failure.Unverified, x.adviseOnSuspicion(refusal))
+		refusal = failure.New(failure.Unverified, r.adviseOfTheft(x.adviseOnHarmlessCauses(refusal, reason)))
 	}
 	restored, err := s.rollBackIndex(x)
 	switch {
@@ -71,22 +65,38 @@ func (s *survey) refuseIndex(x *source, reason error) error {
 
 // isSuspicious reports whether a reason to refuse an index can mean that somebody has misused the key.
 func isSuspicious(reason error) bool {
-	return failure.StatusOf(reason) != failure.Unavailable && !errors.Is(reason, policy.ErrUnreadable)
+	return failure.StatusOf(reason) != failure.Unavailable && !errors.Is(reason, policy.ErrUnreadable) && !errors.Is(reason, errOtherSuite)
 }
 
-// adviseOnSuspicion adds advice to the refusal of an index. The user sees the worst possible cause first, a
-// stolen key, and then the harmless causes.
-func (x *source) adviseOnSuspicion(refusal error) error {
+// adviseOnHarmlessCauses adds advice to the refusal of an index, for each cause other than a stolen key that
+// fits the reason.
+func (x *source) adviseOnHarmlessCauses(refusal, reason error) error {
 	r := x.candidates[0]
-	missing := errors.Is(refusal, ErrMissing)
-	hasOtherSuites := len(suitesWithIndex(r.chain.Newest(), r.Manager)) > 1
-	if !x.IsAt(r.Location) || missing && hasOtherSuites {
+	missing := errors.Is(reason, ErrMissing)
+	isElsewhere := !x.IsAt(r.Location)
+	switch {
+	case x.unreadable != nil && r.Manager == policy.IndexApt:
+		return failure.Advise(refusal, "if this source is somebody else's, set its Signed-By to a keyring that has none of the keys of %s", r.name)
+	case isElsewhere && !x.isSignedByKeyOfPolicy():
+		refusal = failure.Advise(refusal, "if this source is somebody else's, its key has shared a keyring file with the keys of %s; "+
+			"give each its own file, run %s, and enable the repository again", r.name, r.machine.Command("disable", r.name))
+	}
+	if isElsewhere || missing {
 		refusal = failure.Advise(refusal, "if you added this source for another suite of the same admins, enable that suite too")
 	}
 	if missing {
 		refusal = failure.Advise(refusal, "a mirror that is being updated can cause this too; a later update then gets an index that verifies")
 	}
-	return r.adviseOfTheft(refusal)
+	return refusal
+}
+
+// isSignedByKeyOfPolicy reports whether the trust file names a key that has signed the index. Otherwise the machine
+// may know that key only from a keyring.
+func (x *source) isSignedByKeyOfPolicy() bool {
+	named := keySet{}
+	named.addChain(x.candidates[0].chain)
+	signers, _ := x.readSigners() // an unreadable signature names no key
+	return slices.ContainsFunc(signers, named.has)
 }
 
 // adviseOfTheft adds the advice to tell the admins that the key may be stolen. Their names come from the trust
@@ -95,36 +105,4 @@ func (r *repository) adviseOfTheft(err error) error {
 	newest := r.chain.Newest()
 	return failure.Advise(err, "the signing key may be stolen; tell the admins of %s (%s), and do not rely on the repository's server to reach them",
 		newest.Log.Origin, words.Names(newest.Admins.Keys))
-}
-
-// raiseAlarm writes the reason for refusing an index to the alarm file. It does so even if the evidence was
-// only unavailable, because a thief can cause that too.
-func (r *repository) raiseAlarm(x *source, reason error) {
-	alarm := fmt.Errorf("at %v, the index of %s did not verify: %v", attest.At(r.machine.Now()), x.Title, reason.Error())
-	switch {
-	case isSuspicious(reason):
-		alarm = failure.InlineAdvice(r.adviseOfTheft(alarm))
-	case osfile.Exists(r.path(alarmFile)):
-		return // keep the earlier alarm, which may be more serious
-	}
-	text := []byte(alarm.Error())
-	if err := installFile(r.path(alarmFile), text); err != nil {
-		r.machine.Warning(err)
-	}
-}
-
-func (r *repository) clearAlarm() {
-	if err := osfile.IgnoreMissing(os.Remove(r.path(alarmFile))); err != nil {
-		r.machine.Warning(err)
-	}
-}
-
-// checkAlarm returns the reason for which the last index was refused, or nil.
-func (r *repository) checkAlarm() error {
-	text, err := os.ReadFile(r.path(alarmFile))
-	if err != nil {
-		return osfile.IgnoreMissing(err)
-	}
-	return failure.Advise(errors.New(string(text)), "this is cleared when you run enable again, or when a later index verifies: update the package lists, and run %s",
-		r.machine.Command("refresh"))
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/sha512"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
@@ -153,7 +151,7 @@ func TestUnavailableWithdrawalsDoNotBlockANewIndex(t *testing.T) {
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
 	f.publishNext()
-	f.forbidden = repoevidence.NoticesPath(suite)
+	f.failing = repoevidence.NoticesPath(suite)
 	f.wantRebuilt()
 }
 
@@ -170,73 +168,4 @@ func TestAForgedIndexStaysIfTheUserWantsOnlyWarnings(t *testing.T) {
 	if got := f.storedIndex(); got != forgedIndex {
 		t.Errorf("the package manager has the index %q", got)
 	}
-}
-
-// addSource gives the machine a source that is not enabled, whose index the key of a holder has signed.
-func (f *fixture) addSource(holder, content string) *installcheck.Index {
-	options := openpgp.Options{Created: evidencetest.Opened.Time()}
-	signature := testkit.Must(openpgp.SignBytes(f.Certify(f.t, holder), evidencetest.Ed25519("openpgp "+holder), []byte(content), options))
-	x := f.newSource("https://elsewhere.example.org/")
-	x.Signature = "Release.gpg"
-	f.store(x, x.Main, content)
-	f.store(x, x.Signature, string(openpgp.Armor(signature)))
-	f.others = append(f.others, x)
-	return x
-}
-
-func TestASourceIsCheckedIfTheKeyHasSignedIt(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, nil)
-	testkit.Check(t, f.enable(f.Envelope))
-	f.addSource(evidencetest.IndexName, forgedIndex)
-	f.wantIndexRefused("elsewhere.example.org")
-}
-
-func TestASecondMirrorNeedsNoEnabling(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, nil)
-	testkit.Check(t, f.enable(f.Envelope))
-	f.addSource(evidencetest.IndexName, f.storedIndex())
-	testkit.Check(t, os.RemoveAll(f.index.Dir))
-	f.wantRebuilt()
-}
-
-// mirrorOf serves other files than the fixture.
-func (f *fixture) mirrorOf(served map[string][]byte) *fixture { return &fixture{served: served} }
-
-func TestASecondMirrorMayLagBehind(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, nil)
-	testkit.Check(t, f.enable(f.Envelope))
-	f.addSource(evidencetest.IndexName, f.storedIndex()).Mirror = f.mirrorOf(maps.Clone(f.served))
-	f.serveTrust(f.Envelope, f.successor(2))
-	f.wantRebuilt()
-}
-
-func TestASecondMirrorStandsInForAnUnavailableMirror(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, nil)
-	f.addSource(evidencetest.IndexName, f.storedIndex()).Mirror = f.mirrorOf(f.served)
-	testkit.Check(t, f.enable(f.Envelope))
-	testkit.Check(t, f.machine.Refresh(t.Context())...)
-	testkit.Check(t, os.Remove(filepath.Join(f.machine.State, name, "evidence", f.pending.SHA256.String()+".json")))
-	f.unreached = errors.New("no route")
-	f.wantRebuilt()
-}
-
-func TestASourceOfAnotherKeyIsLeftAlone(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, nil)
-	testkit.Check(t, f.enable(f.Envelope))
-	f.addSource("another vendor", forgedIndex)
-	f.wantRebuilt()
-}
-
-func TestASourceWithAnUnreadableSignatureIsRefused(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, nil)
-	testkit.Check(t, f.enable(f.Envelope))
-	x := f.addSource("another vendor", forgedIndex)
-	f.store(x, x.Signature, "something that only gpg reads")
-	f.wantIndexRefused("unknown which key")
 }

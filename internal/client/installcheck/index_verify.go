@@ -117,6 +117,13 @@ func (x *source) findOwner(ctx context.Context, signed *signedIndex) (*repositor
 			reason = err
 		}
 	}
+	if !errors.Is(reason, ErrMissing) {
+		return nil, nil, reason
+	}
+	otherSuite := x.candidates[0].checkOtherSuites(ctx, x.Index, signed)
+	if otherSuite != nil {
+		return nil, nil, otherSuite
+	}
 	return nil, nil, reason
 }
 
@@ -125,7 +132,7 @@ func (r *repository) verifyStoredIndexEvidence(signed *signedIndex) (*policy.Ind
 	if err != nil {
 		return nil, err
 	}
-	return r.verifyIndexEvidence(data, signed)
+	return r.verifyIndexEvidence(data, signed, r.Suite)
 }
 
 func (r *repository) downloadIndexEvidence(ctx context.Context, x *Index, signed *signedIndex) (*policy.Index, error) {
@@ -133,7 +140,7 @@ func (r *repository) downloadIndexEvidence(ctx context.Context, x *Index, signed
 	conflict := r.update(ctx, x.Location, x.Mirror)
 	var rules *policy.Index
 	failures := r.downloadEvidence(ctx, x, []attest.Digest{signed.digest}, func(_ attest.Digest, data []byte) (err error) {
-		rules, err = r.verifyIndexEvidence(data, signed)
+		rules, err = r.verifyIndexEvidence(data, signed, r.Suite)
 		return err
 	})
 	err := failures[signed.digest]
@@ -143,8 +150,9 @@ func (r *repository) downloadIndexEvidence(ctx context.Context, x *Index, signed
 	return rules, err
 }
 
-// verifyIndexEvidence returns what the newest policy says about an index, if the evidence verifies.
-func (r *repository) verifyIndexEvidence(data []byte, signed *signedIndex) (*policy.Index, error) {
+// verifyIndexEvidence returns what the newest policy says about an index, if the evidence verifies for a
+// suite.
+func (r *repository) verifyIndexEvidence(data []byte, signed *signedIndex, suiteName string) (*policy.Index, error) {
 	bundle, err := evidence.ParseIndex(data)
 	if err != nil {
 		return nil, fmt.Errorf("its evidence is damaged: %w", err)
@@ -153,14 +161,15 @@ func (r *repository) verifyIndexEvidence(data []byte, signed *signedIndex) (*pol
 	if err != nil {
 		return nil, err
 	}
+	r.keys.addPolicy(report.Policy)
 	if _, err := report.CheckFile(signed.name, bytes.NewReader(signed.stored)); err != nil {
 		return nil, err
 	}
-	want := verify.Expected{Suite: r.Suite, Witnessed: r.Witnessed}
+	want := verify.Expected{Suite: suiteName, Witnessed: r.Witnessed}
 	if err := want.CheckIndex(report); err != nil {
 		return nil, err
 	}
-	suite, err := newerPolicy(report.Pinned, report.Policy).Suite(r.Suite)
+	suite, err := newerPolicy(report.Pinned, report.Policy).Suite(suiteName)
 	if err != nil {
 		return nil, err
 	}

@@ -36,6 +36,9 @@ func (m *Machine) Command(args ...string) string {
 	return words.Shell(slices.Concat([]string{OwnPackage}, args, m.stateFlag())...)
 }
 
+// hookCommand returns the command that the hooks run, see [Manager].
+func (m *Machine) hookCommand() []string { return append([]string{m.Program}, m.stateFlag()...) }
+
 func (m *Machine) stateFlag() []string {
 	if m.State == DefaultState {
 		return nil
@@ -46,7 +49,13 @@ func (m *Machine) stateFlag() []string {
 // lock keeps other processes from changing the state. Only its owner can open the file, so that
 // other users cannot hold up the package manager.
 func (m *Machine) lock(ctx context.Context) (*durable.Locked, error) {
-	locked, err := durable.Lock(ctx, filepath.Join(m.State, ".lock"), 0o600, func() { m.Waiting("waiting for another " + OwnPackage) })
+	const holder = "another " + OwnPackage
+	ctx, done := m.waitFor(ctx, holder)
+	defer done()
+	locked, err := durable.Lock(ctx, filepath.Join(m.State, ".lock"), 0o600, func() { m.Waiting("waiting for " + holder) })
+	if errors.Is(err, durable.ErrInUse) {
+		return nil, context.Cause(ctx)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, errNothingEnabled
 	}

@@ -15,8 +15,9 @@ const OwnPackage = "reprosign-verify"
 // Errors of a [Manager] or [Mirror] that their callers act on.
 var (
 	ErrNotConfigured = errors.New("the package manager does not use this repository")
-	ErrMissing       = errors.New("missing from the repository")
 	ErrTooLarge      = errors.New("the file is larger than allowed")
+	// ErrMissing has two causes, because servers such as Amazon S3 answer 403 for a missing file.
+	ErrMissing = errors.New("missing from the repository, or the server denies access to it")
 )
 
 // Manager is a package manager. A location names one of its repositories: a URL for apt, the name
@@ -30,6 +31,9 @@ type Manager interface {
 	// The command is an absolute path, and flags. The hooks add "hook NAME" or "refresh" to it, and do
 	// nothing if the program is gone.
 	Hooks(ctx context.Context, command []string) ([]Hook, error)
+	// CheckHooks returns an error if the package manager's configuration keeps it from running the hooks of a
+	// command, although their files are in place.
+	CheckHooks(ctx context.Context, command []string) error
 	// Open returns what the package manager has downloaded, outside a transaction.
 	Open(ctx context.Context) (Store, error)
 	// Begin reads the input of the hook. It returns nil if there is nothing to check. An error stops
@@ -57,7 +61,7 @@ type Mirror interface {
 type Store interface {
 	// Mirror returns the mirror that downloads files from a location. The error wraps [ErrNotConfigured].
 	Mirror(location string) (Mirror, error)
-	// Indexes returns the stored index of every source, whether it is enabled or not.
+	// Indexes returns the index of every source, whether it is enabled or not, and even if nothing of it is stored.
 	Indexes() []*Index
 	// Read calls each for the entries of an index whose name is wanted. It compares the digests of the
 	// lists, and reads them as the signer does. With a nil wanted, it checks every field of every entry.
@@ -80,17 +84,22 @@ type Index struct {
 	// IsAt reports whether a location is another spelling of Location.
 	IsAt   func(location string) bool
 	Mirror Mirror
+	// Keyrings returns the keys that the package manager accepts for this source. If complete is false, it may
+	// accept further keys.
+	Keyrings func() (keyrings []Keyring, complete bool)
 
 	Dir string
 	// ID is a file name that stays the same when the source publishes its next index.
 	ID string
-	// Main is the InRelease file, the Release file, or the database. It is empty if a source has only lists.
+	// Main is the InRelease file, the Release file, or the database. It is empty if that file is not stored.
 	Main string
 	// Signature has the signatures over Main, and may be the same file. It is empty if there are none.
 	Signature string
 	Lists     []List
-	Extras    []string // other files that Main vouches for, such as translations
+	Extras    []string // all other stored files of the source, such as translations
 }
+
+func (x *Index) isStored() bool { return x.Main != "" || len(x.Lists) > 0 }
 
 // List is a list of packages that belongs to a Release file.
 type List struct {

@@ -80,6 +80,8 @@ func (s *survey) likelyFiles(ctx context.Context, x *Index) ([]attest.Digest, er
 
 func (s *survey) upcomingFiles(ctx context.Context, x *Index) ([]attest.Digest, error) {
 	if s.upcoming == nil {
+		ctx, done := s.waitForManager(ctx)
+		defer done()
 		s.upcoming = map[string][]string{}
 		for _, v := range s.store.Upcoming(ctx) {
 			s.upcoming[v.Name] = append(s.upcoming[v.Name], v.Version)

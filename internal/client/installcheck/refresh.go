@@ -40,7 +40,7 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 	if err := loadAll(enabled); err != nil {
 		return []error{err}
 	}
-	store, err := m.Managers[manager].Open(ctx)
+	store, err := m.open(ctx, manager)
 	if err != nil {
 		return []error{err}
 	}
@@ -53,6 +53,10 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 		}
 	}
 	s := newSurvey(store, enabled)
+	defer s.saveKeys()
+	if store.IsUsual() {
+		s.clearAlarmsOfRemovedSources()
+	}
 	refusals := s.verifyIndexes(ctx)
 	failures = append(failures, refusals...)
 	for _, x := range s.checked {
@@ -81,8 +85,8 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 // indexes would look as if nothing were wrong.
 func (m *Machine) warnOfAlarms(enabled []*repository) {
 	for _, r := range enabled {
-		if err := r.checkAlarm(); err != nil {
-			m.Warning(fmt.Errorf("%s: %w", r.name, err))
+		for _, alarm := range r.alarms() {
+			m.Warning(fmt.Errorf("%s: %w", r.name, alarm))
 		}
 	}
 }

@@ -43,12 +43,10 @@ func (s *Settings) allows(file attest.Digest) bool {
 	return !file.IsZero() && slices.Contains(s.Allowed, file)
 }
 
-// seen records what a repository has served, so that it cannot later return to an older policy or drop a
-// notice.
+// seen records what a repository has served, so that it cannot later drop a notice.
 type seen struct {
-	// Serial is the serial of the newest policy that the repository has served. The user may have given a
-	// newer policy.
-	Serial  uint64             `json:"serial"`
+	// Serial is not used. Earlier versions of this program have stored it.
+	Serial  uint64             `json:"serial,omitzero"`
 	Notices repoevidence.Known `json:"notices"`
 }
 
@@ -64,17 +62,18 @@ type repository struct {
 	chain *policy.Chain   // of trust
 	batch *evidence.Batch // verifies with trust
 	seen  seen
+	keys  keySet // see keysFile
 
 	// These last for one command.
 	updated      map[string]error // the result of update for each location that was asked
 	unresponsive map[string]bool  // the locations that were unavailable after update had waited long for them
-	aliases      map[string]bool  // other spellings of Location that the package manager uses
+	home         *Index           // an index at Location, if the package manager has such a source
 	needed       map[string]bool  // names of the evidence files that were looked for
 	warned       bool             // the user knows that the trust file may be old
 }
 
 func (m *Machine) newRepository(name string) *repository {
-	return &repository{machine: m, name: name, updated: map[string]error{}, unresponsive: map[string]bool{}, aliases: map[string]bool{}, needed: map[string]bool{}}
+	return &repository{machine: m, name: name, keys: keySet{}, updated: map[string]error{}, unresponsive: map[string]bool{}, needed: map[string]bool{}}
 }
 
 // repository reads the settings of an enabled repository.
@@ -89,18 +88,13 @@ func (m *Machine) repository(name string) (*repository, error) {
 	return r, nil
 }
 
-// isOwn reports whether a location is the enabled location, and not a further mirror.
-func (r *repository) isOwn(location string) bool {
-	return location == r.Location || r.aliases[location]
-}
-
 func (r *repository) path(file string) string { return filepath.Join(r.machine.State, r.name, file) }
 
 func (r *repository) adviseReenable(err error) error {
 	return failure.Advise(err, "run %s, and enable the repository again", r.machine.Command("disable", r.name))
 }
 
-// load reads the stored trust file and notices.
+// load reads the stored trust file, notices and keys.
 func (r *repository) load() error {
 	trust, err := verify.ReadTrust(r.path(trustFile))
 	if err != nil {
@@ -112,7 +106,7 @@ func (r *repository) load() error {
 	if err := r.read(seenFile, &r.seen); err != nil {
 		return r.adviseReenable(err)
 	}
-	return nil
+	return r.adviseReenable(r.loadKeys())
 }
 
 func (r *repository) setTrust(trust evidence.Trust) error {
@@ -123,13 +117,18 @@ func (r *repository) setTrust(trust evidence.Trust) error {
 	r.trust = trust
 	r.chain = chain
 	r.batch = evidence.NewBatch(trust)
+	r.keys.addChain(chain)
 	return nil
 }
 
-// save stores the trust file and the notices.
+// save stores the keys, the trust file and the notices. The keys come first, because the new trust file may lack
+// the policies that have named them.
 func (r *repository) save() error {
 	trust, err := r.trust.Encode()
 	if err != nil {
+		return err
+	}
+	if err := r.saveKeys(); err != nil {
 		return err
 	}
 	if err := installFile(r.path(trustFile), trust); err != nil {
@@ -138,10 +137,14 @@ func (r *repository) save() error {
 	return r.write(seenFile, r.seen)
 }
 
-// read parses one of the repository's JSON files. It refuses unknown fields, because they may be requirements
-// that a newer version has stored.
-func (r *repository) read(file string, v any) error {
-	f, err := os.Open(r.path(file))
+func (r *repository) read(file string, v any) error { return readJSON(r.path(file), v) }
+
+func (r *repository) write(file string, v any) error { return writeJSON(r.path(file), v) }
+
+// readJSON parses a file of the state. It refuses unknown fields, because they may be requirements that a newer
+// version has stored.
+func readJSON(path string, v any) error {
+	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
@@ -152,12 +155,12 @@ func (r *repository) read(file string, v any) error {
 	return nil
 }
 
-func (r *repository) write(file string, v any) error {
+func writeJSON(path string, v any) error {
 	data, err := json.Marshal(v, json.Deterministic(true), jsontext.WithIndent("  "))
 	if err != nil {
 		return err
 	}
-	return installFile(r.path(file), append(data, '\n'))
+	return installFile(path, append(data, '\n'))
 }
 
 // installFile writes a file that everybody may read. It does nothing if the file already has this content.

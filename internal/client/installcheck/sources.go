@@ -18,8 +18,9 @@ type survey struct {
 	store   Store
 	enabled []*repository // of this package manager
 
-	checked []*source
-	others  []*Index
+	checked    []*source
+	others     []*Index
+	configured map[string]bool // the IDs of the indexes of all sources
 
 	upcoming map[string][]string // the versions of each name in [Store.Upcoming], once that was asked
 }
@@ -43,25 +44,26 @@ type source struct {
 	isNew    bool          // the copy was made just now
 }
 
-// newSurvey sorts the indexes of a store into the indexes that the hook must check, and the others. The
-// repositories must be loaded.
+// newSurvey sorts the stored indexes into the indexes that the hook must check, and the others. The repositories
+// must be loaded.
 //
 // The location alone does not show who can write to a source: a second mirror has another URL, and apt and
 // pacman may accept one key for many sources. So the hook also checks an index if a key of an enabled
 // repository has signed it.
 func newSurvey(store Store, enabled []*repository) *survey {
-	s := &survey{store: store, enabled: enabled}
-	for _, index := range store.Indexes() {
+	s := &survey{store: store, enabled: enabled, configured: map[string]bool{}}
+	indexes := store.Indexes()
+	for _, r := range enabled {
+		r.learnKeyrings(indexes)
+		r.findHome(indexes)
+	}
+	for _, index := range indexes {
+		s.configured[index.ID] = true
+		if !index.isStored() {
+			continue
+		}
 		x := &source{Index: index}
-		for _, r := range enabled {
-			if index.IsAt(r.Location) {
-				x.candidates = append(x.candidates, r)
-				r.aliases[index.Location] = true
-			}
-		}
-		if len(x.candidates) == 0 && index.Signature != "" {
-			x.candidates, x.unreadable = s.signersOfIndex(index)
-		}
+		x.candidates, x.unreadable = s.candidatesOf(index)
 		if len(x.candidates) == 0 {
 			s.others = append(s.others, index)
 		} else {
@@ -71,54 +73,63 @@ func newSurvey(store Store, enabled []*repository) *survey {
 	return s
 }
 
-func (s *survey) signersOfIndex(x *Index) ([]*repository, error) {
+func (r *repository) findHome(indexes []*Index) {
+	for _, x := range indexes {
+		if x.IsAt(r.Location) {
+			r.home = x
+			return
+		}
+	}
+}
+
+// candidatesOf returns the enabled repositories that an index may belong to. If its signature is unreadable, they
+// are the repositories whose keys the package manager accepts for the index, and the error says why.
+func (s *survey) candidatesOf(x *Index) ([]*repository, error) {
+	atLocation := s.enabledWhere(func(r *repository) bool { return x.IsAt(r.Location) })
+	if len(atLocation) > 0 || x.Signature == "" {
+		return atLocation, nil
+	}
+	signers, err := x.readSigners()
+	if err != nil {
+		return s.enabledWhere(func(r *repository) bool { return r.canSign(x) }), err
+	}
+	return s.ownersOf(signers), nil
+}
+
+// readSigners returns the keys that the signatures of an index name.
+func (x *Index) readSigners() ([]issuer.KeyID, error) {
 	signature, err := userfile.ReadFile(filepath.Join(x.Dir, x.Signature), attest.MaxIndex)
 	if err != nil {
-		return s.enabled, err
+		return nil, err
 	}
-	return s.signersOf(signature)
+	return issuer.KeyIDs(signature)
 }
 
-// signersOf returns the enabled repositories whose keys may have made a signature. If it cannot tell,
-// it returns all of them, with the reason.
-func (s *survey) signersOf(signature []byte) ([]*repository, error) {
-	named, err := issuer.KeyIDs(signature)
-	if err != nil {
-		return s.enabled, err
-	}
-	var signers []*repository
+// ownersOf returns the enabled repositories that have any of some keys.
+func (s *survey) ownersOf(keys []issuer.KeyID) []*repository {
+	return s.enabledWhere(func(r *repository) bool { return slices.ContainsFunc(keys, r.keys.has) })
+}
+
+func (s *survey) enabledWhere(matches func(*repository) bool) (matching []*repository) {
 	for _, r := range s.enabled {
-		if slices.ContainsFunc(named, r.hasKey) {
-			signers = append(signers, r)
+		if matches(r) {
+			matching = append(matching, r)
 		}
 	}
-	return signers, nil
-}
-
-// hasKey reports whether any of the repository's policies names a key, for any suite and any use. All of them
-// count, because the signer's host has all these keys, and the package manager may still accept a retired key.
-func (r *repository) hasKey(id issuer.KeyID) bool {
-	isKey := func(c policy.Certificate) bool { return issuer.KeyIDOf(c.Fingerprint) == id }
-	for _, version := range r.chain.Since(0) {
-		for _, suite := range version.Suites {
-			if slices.ContainsFunc(suite.Certificates, isKey) {
-				return true
-			}
-		}
-	}
-	return false
+	return matching
 }
 
 // checkForeign implements [Sources].CheckForeign.
 func (s *survey) checkForeign(signature []byte) error {
-	signers, err := s.signersOf(signature)
+	signers, err := issuer.KeyIDs(signature)
 	if err != nil {
 		return fmt.Errorf("it is unknown which key has signed it: %w", err)
 	}
-	if len(signers) == 0 {
+	owners := s.ownersOf(signers)
+	if len(owners) == 0 {
 		return nil
 	}
-	r := signers[0]
+	r := owners[0]
 	err = errors.New("it is signed with a key of " + r.name + ", but comes from a source that is not enabled")
 	return r.adviseOfTheft(failure.Advise(err, "if that source belongs to the same admins, enable it too"))
 }

@@ -46,10 +46,11 @@ func (m *Machine) Status(ctx context.Context) ([]*Status, error) {
 func (r *repository) status(ctx context.Context, enabled []*repository) *Status {
 	newest := r.chain.Newest()
 	s := &Status{Settings: r.Settings, Name: r.name, Policy: newest.Serial, Log: newest.Log.Origin}
-	_, locateErr := r.machine.Managers[r.Manager].Locate(ctx, r.Location)
+	_, locateErr := r.locate(ctx)
 	checksum, checksumErr := verify.TrustChecksum(r.trust)
 	s.Checksum = checksum
-	for _, err := range []error{checksumErr, adviseIfMoved(locateErr), r.checkHooks(ctx), r.checkPolicy(), r.checkAlarm()} {
+	problems := []error{checksumErr, adviseIfMoved(locateErr), r.checkHooks(ctx), r.checkPolicy()}
+	for _, err := range append(problems, r.alarms()...) {
 		if err != nil {
 			s.Problems = append(s.Problems, failure.InlineAdvice(err).Error())
 		}
@@ -109,7 +110,8 @@ func (s *Status) warnf(format string, args ...any) {
 	s.Warnings = append(s.Warnings, fmt.Sprintf(format, args...))
 }
 
-// checkHooks returns an error if a required hook is missing or was changed.
+// checkHooks returns an error if a required hook is missing or was changed, or if the package manager does not
+// run it.
 func (r *repository) checkHooks(ctx context.Context) error {
 	hooks, err := r.machine.hooks(ctx, r.Manager)
 	if err != nil {
@@ -120,5 +122,7 @@ func (r *repository) checkHooks(ctx context.Context) error {
 			return fmt.Errorf("the hook %s is missing or changed, so packages may not be checked; run enable again", h.Path)
 		}
 	}
-	return nil
+	ctx, done := r.machine.waitForManager(ctx, r.Manager)
+	defer done()
+	return r.machine.Managers[r.Manager].CheckHooks(ctx, r.machine.hookCommand())
 }

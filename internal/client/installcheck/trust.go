@@ -41,7 +41,7 @@ func (r *repository) update(ctx context.Context, location string, mirror Mirror)
 	}
 	began := time.Now()
 	fetchErr := r.fetchTrustAndNotices(ctx, location, mirror)
-	r.unresponsive[location] = failure.StatusOf(fetchErr) == failure.Unavailable && time.Since(began) > slowDownload
+	r.unresponsive[location] = failure.StatusOf(fetchErr) == failure.Unavailable && time.Since(began) > longWait
 	// The state is saved even after an error, so that a new policy applies even if the notices are unavailable.
 	saveErr := r.save()
 	if fetchErr != nil {
@@ -71,7 +71,7 @@ func (r *repository) adviseIfMissing(err error) error {
 	if !errors.Is(err, ErrMissing) {
 		return err
 	}
-	return failure.Advise(err, "ask the repository's admins to serve %s/: reprosign publish and the repository hooks write it, and mirrors must copy it",
+	return failure.Advise(err, "ask the repository's admins to serve %s/: reprosign publish and the repository hooks write it, mirrors must copy it, and proxies must let it pass",
 		repoevidence.Directory(r.Suite))
 }
 
@@ -88,8 +88,7 @@ func (r *repository) applyNotices(file *download) error {
 }
 
 // applyTrust moves the machine's trust to the policy of a downloaded trust file. It returns a [conflictError]
-// if that policy does not follow from the machine's, or if the enabled location serves an older policy than
-// before.
+// if that policy does not follow from the machine's.
 func (r *repository) applyTrust(file *download, location string) error {
 	if file.err != nil {
 		return file.err
@@ -102,20 +101,14 @@ func (r *repository) applyTrust(file *download, location string) error {
 	if err != nil {
 		return err
 	}
-	if err := r.advanceTrust(served); err != nil {
-		err = failure.Newf(failure.Unverified, "the trust file of %s does not follow from this machine's: %w", location, err)
-		return conflictError{failure.Advise(err, "it belongs to another installation, or is forged; ask the repository's admins, and do not use a trust file from that server")}
-	}
-	if !r.isOwn(location) {
-		// Another mirror may be behind or ahead of the enabled location, so its serial is not compared.
+	// A mirror that lags behind serves an older policy. The machine may have no history that links it to its own.
+	isOlder := head.Serial < r.chain.Newest().Serial
+	err = r.advanceTrust(served)
+	if err == nil || isOlder {
 		return nil
 	}
-	if head.Serial < r.seen.Serial {
-		err = failure.Newf(failure.Unverified, "the repository's trust file is older than before: it has policy %d, and had policy %d", head.Serial, r.seen.Serial)
-		return conflictError{failure.Advise(err, "the mirror is out of date, or somebody has put old files back; retry later, or use another mirror")}
-	}
-	r.seen.Serial = head.Serial
-	return nil
+	err = failure.Newf(failure.Unverified, "the trust file of %s does not follow from this machine's: %w", location, err)
+	return conflictError{failure.Advise(err, "it belongs to another installation, or is forged; ask the repository's admins, and do not use a trust file from that server")}
 }
 
 // explainInvalidTrust returns the error for a trust file that does not parse. It distinguishes a damaged file

@@ -22,7 +22,10 @@ func TestTrustNeverGoesBack(t *testing.T) {
 	f.wantRebuilt() // it sees the policy, although the withdrawals are missing
 	f.serveNotices(repoevidence.Notices{})
 	f.serveTrust(f.Envelope)
-	f.wantRefused("older than before")
+	f.wantRebuilt()
+	if got := f.status().Policy; got != 2 {
+		t.Errorf("after an older trust file was served, the policy is %d", got)
+	}
 
 	f.settings.Warn = true
 	testkit.Check(t, f.enable(f.Envelope))
@@ -38,6 +41,17 @@ func TestTheUserMayHaveANewerPolicyThanTheRepository(t *testing.T) {
 	f.wantRebuilt()
 }
 
+func TestAnOlderTrustFileIsIgnoredEvenIfNoHistoryLinksIt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.successor(3)))
+	for _, older := range []*attest.Envelope{f.successor(2), f.foreign(2)} {
+		f.serveTrust(older)
+		testkit.Check(t, f.machine.Refresh(t.Context())...)
+		f.wantRebuilt()
+	}
+}
+
 func TestAMachineFollowsARestoreThatLostItsPolicy(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
@@ -50,13 +64,15 @@ func TestAMachineFollowsARestoreThatLostItsPolicy(t *testing.T) {
 	}
 }
 
-func TestAPolicyOfOtherAdminsIsRefusedWhateverItsSerial(t *testing.T) {
+func TestAPolicyOfOtherAdminsIsRefused(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.successor(2)))
-	for _, serial := range []uint64{1, 2, 3, 1000} {
+	for _, serial := range []uint64{2, 3, 1000} {
 		f.serveTrust(f.foreign(serial))
 		f.wantRefused("does not follow")
+	}
+	for _, serial := range []uint64{1, 2, 3, 1000} {
 		if err := f.enable(f.foreign(serial)); failure.StatusOf(err) != failure.Unverified {
 			t.Errorf("enable with a foreign policy %d: %v", serial, err)
 		}

@@ -61,9 +61,16 @@ func TestE2EAClientOfAReleasedVersionRefusesAPackageWithoutEvidence(t *testing.T
 func TestE2EAClientOfAReleasedVersionRemembersTheNewestPolicy(t *testing.T) {
 	t.Parallel()
 	eachManager(t, func(t *testing.T, c client, m manager) {
+		c.Run(t, 0, "reprosign-verify", "refresh")
+		before := enabledIn(t, []byte(c.Run(t, 0, "reprosign-verify", "status", "--output", "json")))
 		first := contentOf(t, c.Dir, "root/trust/trust.json") // the user gave it to enable
 		testkit.Check(t, os.WriteFile(c.served(m, "trust.json"), first, 0o644))
-		c.wantRefused(t, m, "trust file is older")
+		c.Run(t, 0, "reprosign-verify", "refresh")
+		after := enabledIn(t, []byte(c.Run(t, 0, "reprosign-verify", "status", "--output", "json")))
+		if diff := cmp.Diff(before, after); diff != "" {
+			t.Errorf("enabled repositories (-before +after):\n%s", diff)
+		}
+		c.wantUpgraded(t, m, "1.2")
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
 // caller is the program whose hook has started this process. apt tells its hooks little or nothing about
@@ -36,7 +37,8 @@ func findCaller() caller {
 	if parent := parentOf(id); slices.Equal(commandOf(parent), command) {
 		id = parent
 	}
-	dir, _ := os.Readlink(filepath.Join("/proc", id, "cwd")) // after an error, the hook uses its own directory
+	// If the directory was deleted, the hook uses its own directory.
+	dir, _ := filepath.EvalSymlinks(filepath.Join("/proc", id, "cwd"))
 	return caller{program: filepath.Base(command[0]), args: command[1:], dir: dir}
 }
 
@@ -86,19 +88,34 @@ func (c caller) options() (options []string) {
 
 func (c caller) isApt() bool { return c.program == "apt" || c.program == "apt-get" }
 
-// settings returns the caller's configuration if the caller is apt or apt-get and was given -o or -c.
-// Otherwise it returns nil.
+// settings returns the configuration of the caller.
 func (c caller) settings(ctx context.Context) ([]setting, error) {
-	options := c.options()
-	if !c.isApt() || len(options) == 0 {
-		return nil, nil
-	}
-	dump := process.Tool{Program: aptConfig, Args: append(options, "dump", "--no-empty", "--format", "%F=%V%n"), Dir: c.dir, Detached: true}
-	out, complaint, err := dump.Output(ctx)
+	out, err := c.askConfig(ctx, "dump", "--no-empty", "--format", "%F=%V%n")
 	if err != nil {
-		return nil, fmt.Errorf("reading the options of %s: %w: %s", c.program, err, sanitize(complaint))
+		return nil, err
 	}
 	return readSettings(strings.TrimSuffix(out, "\n")), nil
+}
+
+// askConfig runs apt-config with the caller's options and under the caller's name. apt chooses the settings
+// below Binary:: by that name.
+func (c caller) askConfig(ctx context.Context, args ...string) (string, error) {
+	dir, err := installcheck.MakeScratchDir()
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // it has only the link
+	link := filepath.Join(dir, c.program)
+	err = os.Symlink(aptConfig, link)
+	if err != nil {
+		return "", err
+	}
+	tool := process.Tool{Program: link, Args: append(c.options(), args...), Dir: c.dir, Detached: true}
+	out, complaint, err := tool.Output(ctx)
+	if err != nil {
+		return "", fmt.Errorf("reading the settings of %s: %w: %s", c.program, err, sanitize(complaint))
+	}
+	return out, nil
 }
 
 // mayChangeDirectories reports whether the caller can have other sources, lists or caches than the machine.
@@ -107,5 +124,5 @@ func (c caller) mayChangeDirectories() bool {
 		tree, _, _ := strings.Cut(strings.ToLower(option), "=")
 		return option == "-c" || tree == "rootdir" || tree == "dir" || strings.HasPrefix(tree, "dir::")
 	}
-	return c.isApt() && slices.ContainsFunc(c.options(), isAboutFiles)
+	return slices.ContainsFunc(c.options(), isAboutFiles)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
 // The paths are absolute, because a service may run the hook without PATH.
@@ -22,30 +23,50 @@ const (
 // setting is one value of apt's configuration. A name that ends in :: adds to a list.
 type setting struct{ name, value string }
 
+func (s setting) equals(other setting) bool {
+	return strings.EqualFold(s.name, other.name) && s.value == other.value
+}
+
 // config is the configuration with which apt's programs run.
 type config struct {
 	// inherited has the settings of the apt that runs the hook, including the settings from its command line.
 	// If it is nil, the machine's configuration files apply.
 	inherited []setting
+	// dir is the working directory of that apt. If it is empty, the hook has the same directory.
+	dir string
 
-	partsDir, listsDir, cacheDir string
-	parsedLists                  []string // files in which apt keeps the lists in its own form
-	authFile                     string
-	sandboxUser                  string
+	partsDir, mainFile      string // of the configuration
+	listsDir, cacheDir      string
+	parsedLists             []string // files in which apt keeps the lists in its own form
+	trustedDir, trustedFile string   // keyrings for the sources without Signed-By
+	authFile                string
+	sandboxUser             string
 }
 
-// inheritedTrees are the parts of the configuration that say where files are and how to get them.
-var inheritedTrees = []string{"acquire", "apt", "dir", "rootdir"}
+// inheritedTrees are the parts of the configuration that say where files are, how to get them, and how to ask
+// dpkg for the architectures.
+var inheritedTrees = []string{"acquire", "apt", "dir", "dpkg", "rootdir"}
+
+// neverInherited are the settings that only the calling apt may have, even if they are in the machine's files.
+var neverInherited = []string{
+	"AptCli",                          // its hooks would start this program again, which would then wait for itself
+	"APT::Status-Fd", "APT::Keep-Fds", // these name file descriptors of the calling apt
+	"APT::Sources::With",     // these files are the user's own, and belong to no source
+	"DPkg::Chroot-Directory", // the hook already runs in that directory
+}
 
 // readConfig asks apt for the values that this package uses itself.
-func readConfig(ctx context.Context, inherited []setting) (*config, error) {
-	c := &config{inherited: inherited}
+func readConfig(ctx context.Context, inherited []setting, dir string) (*config, error) {
+	c := &config{inherited: inherited, dir: dir}
 	out, err := c.run(ctx, aptConfig, "shell",
 		"parts", "Dir::Etc::parts/d",
+		"main", "Dir::Etc::main/f",
 		"lists", "Dir::State::lists/d",
 		"cache", "Dir::Cache::archives/d",
 		"parsed", "Dir::Cache::pkgcache/f",
 		"parsedSources", "Dir::Cache::srcpkgcache/f",
+		"trustedParts", "Dir::Etc::trustedparts/d",
+		"trusted", "Dir::Etc::trusted/f",
 		"auth", "Dir::Etc::netrc/f",
 		"user", "APT::Sandbox::User")
 	if err != nil {
@@ -56,13 +77,27 @@ func readConfig(ctx context.Context, inherited []setting) (*config, error) {
 		name, value, _ := strings.Cut(line, "='")
 		values[name] = strings.ReplaceAll(value, `'\''`, "'")
 	}
-	c.partsDir = values["parts"]
-	c.listsDir = values["lists"]
-	c.cacheDir = values["cache"]
-	c.parsedLists = []string{values["parsed"], values["parsedSources"]}
-	c.authFile = values["auth"]
+	path := func(name string) string { return c.absolute(values[name]) }
+	c.partsDir = path("parts")
+	c.mainFile = path("main")
+	c.listsDir = path("lists")
+	c.cacheDir = path("cache")
+	c.parsedLists = []string{path("parsed"), path("parsedSources")}
+	c.trustedDir = path("trustedParts")
+	c.trustedFile = path("trusted")
+	c.authFile = path("auth")
 	c.sandboxUser = values["user"]
 	return c, nil
+}
+
+// absolute resolves a path as the calling apt does. An empty path stays empty.
+func (c *config) absolute(path string) string {
+	if path == "" || filepath.IsAbs(path) {
+		return path
+	}
+	// Abs fails only if the working directory was deleted, and then the path names no file.
+	absolute, _ := filepath.Abs(filepath.Join(c.dir, path))
+	return absolute
 }
 
 // run runs one of apt's programs, and returns its output even after an error.
@@ -73,7 +108,7 @@ func (c *config) run(ctx context.Context, program string, args ...string) (strin
 // runWrapped is like [config.run], but starts the program through the command wrapper.
 func (c *config) runWrapped(ctx context.Context, wrapper []string, program string, args ...string) (string, error) {
 	// The settings go into a file, because a proxy's password may be among them.
-	dir, err := os.MkdirTemp("", "reprosign-verify-")
+	dir, err := installcheck.MakeScratchDir()
 	if err != nil {
 		return "", err
 	}
@@ -83,7 +118,8 @@ func (c *config) runWrapped(ctx context.Context, wrapper []string, program strin
 		return "", err
 	}
 	command := slices.Concat(wrapper, []string{program, "--config-file", file}, args)
-	tool := process.Tool{Program: command[0], Args: command[1:], Env: append(os.Environ(), "LC_ALL=C"), Detached: true}
+	// The hook reads apt's messages, so they must be in English.
+	tool := process.Tool{Program: command[0], Args: command[1:], Dir: c.dir, Env: append(os.Environ(), "LC_ALL=C"), Detached: true}
 	out, stderr, err := tool.Output(ctx)
 	if err != nil && stderr != "" {
 		err = fmt.Errorf("%w: %s", err, sanitize(stderr))
@@ -92,15 +128,11 @@ func (c *config) runWrapped(ctx context.Context, wrapper []string, program strin
 }
 
 // text returns a configuration file that replaces the machine's settings with the inherited settings.
-func (c *config) text() []byte {
-	if c.inherited == nil {
-		return nil
-	}
+func (c *config) text() (text []byte) {
 	// apt does not pass empty values to the hook. The trees are cleared first, so that a value that the caller
 	// has emptied does not fall back to the machine's value.
-	var text []byte
-	for _, tree := range inheritedTrees {
-		text = fmt.Appendf(text, "#clear %s;\n", tree)
+	if c.inherited != nil {
+		text = appendClear(text, inheritedTrees)
 	}
 	for _, s := range c.inherited {
 		tree, _, _ := strings.Cut(strings.ToLower(s.name), "::")
@@ -108,8 +140,14 @@ func (c *config) text() []byte {
 			text = fmt.Appendf(text, "%s %s;\n", escape(s.name), escape(s.value))
 		}
 	}
-	// These two settings name file descriptors of the calling apt, which the new process does not have.
-	return append(text, "#clear APT::Status-Fd;\n#clear APT::Keep-Fds;\n"...)
+	return appendClear(text, neverInherited)
+}
+
+func appendClear(text []byte, names []string) []byte {
+	for _, name := range names {
+		text = fmt.Appendf(text, "#clear %s;\n", name)
+	}
+	return text
 }
 
 // escape makes any text one word of apt's configuration. Quotes could not hold every value.

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -48,9 +47,11 @@ func (c caller) onlyDownloads(ctx context.Context) (bool, error) {
 	if slices.ContainsFunc(c.args, downloadOnly.MatchString) {
 		return true, nil
 	}
-	settings, err := c.settings(ctx)
-	isDownloadOnly := func(s setting) bool { return strings.EqualFold(s.name, "APT::Get::Download-Only") }
-	return slices.ContainsFunc(settings, isDownloadOnly), err
+	if !c.isApt() {
+		return false, nil
+	}
+	answer, err := c.askConfig(ctx, "shell", "value", "APT::Get::Download-Only/b")
+	return answer == "value='true'\n", err
 }
 
 // readNotifications reads until apt closes the connection, and reports whether apt has finished its work.

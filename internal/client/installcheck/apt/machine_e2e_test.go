@@ -117,6 +117,9 @@ func (m *machine) begin(args ...string) installcheck.Transaction {
 // sourcesOf takes the indexes at a location for verified.
 func sourcesOf(s installcheck.Store, location string) (sources installcheck.Sources) {
 	for _, x := range s.Indexes() {
+		if x.Main == "" {
+			continue
+		}
 		if x.IsAt(location) {
 			sources.Verified = append(sources.Verified, x)
 		} else {

@@ -76,7 +76,7 @@ func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each fun
 
 // fetchGroup runs apt-helper once. It either calls each for all paths, or returns an error.
 func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) error {
-	dir, err := os.MkdirTemp("", "reprosign-verify-")
+	dir, err := installcheck.MakeScratchDir()
 	if err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func (m mirror) writeCredentials(path string) error {
 
 var (
 	failureLines  = regexp.MustCompile(`(?m)^Err:\d+ (.+)\n +(.*)`)
-	missingReason = regexp.MustCompile(`^(404|410|File not found)\b|^Failed to stat .*\(2: `)
+	missingReason = regexp.MustCompile(`^(403|404|410|File not found)\b|^Failed to stat .*\(2: `)
 )
 
 // readFailures returns the errors in apt's progress output, by URL. apt's final messages are not usable for

@@ -71,6 +71,8 @@ func TestE2EBadAnswersDoNotHideGoodOnes(t *testing.T) {
 			fmt.Fprint(w, name)
 		case "endless", "endless-too":
 			writeForEver(w)
+		case "failing":
+			w.WriteHeader(http.StatusInternalServerError)
 		case "forbidden":
 			w.WriteHeader(http.StatusForbidden)
 		case "missing":
@@ -83,9 +85,9 @@ func TestE2EBadAnswersDoNotHideGoodOnes(t *testing.T) {
 	})
 	m.use(url)
 	wantFiles(t, m.mirror(url), limit, map[string]error{
-		"a": nil, "big": nil, "z": nil, "cut": errUnavailable, "forbidden": errUnavailable,
+		"a": nil, "big": nil, "z": nil, "cut": errUnavailable, "failing": errUnavailable,
 		"endless": installcheck.ErrTooLarge, "endless-too": errSkipped,
-		"missing": installcheck.ErrMissing, "moved": installcheck.ErrMissing,
+		"missing": installcheck.ErrMissing, "forbidden": installcheck.ErrMissing, "moved": installcheck.ErrMissing,
 	})
 }
 

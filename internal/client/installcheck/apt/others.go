@@ -119,19 +119,13 @@ func sha512Of(path string) (string, error) {
 // sources must stay installable, even if the strict parser refuses their list. If apt fails, the files stay
 // refused.
 func (s *search) askApt(ctx context.Context, c *config, lists []string) {
-	dir, err := os.MkdirTemp("", "reprosign-verify-")
+	view, err := c.newView(lists)
 	if err != nil {
 		return
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // nobody else can read it
-	for _, list := range lists {
-		// Two sources can share a list. Any other failure leaves the list out.
-		_ = os.Symlink(list, filepath.Join(dir, filepath.Base(list)))
-	}
-	args := []string{
-		"download", "--print-uris", "-o", "Acquire::ForceHash=", "-o", "Dir::State::status=/dev/null", "-o", "Dir::State::lists=" + dir,
-		"-o", "Dir::Cache::pkgcache=" + filepath.Join(dir, "parsed"), "-o", "Dir::Cache::srcpkgcache=", "--",
-	}
+	defer view.remove()
+	// apt fails if the default release is in none of its lists.
+	args := append(view.options(), "download", "--print-uris", "-o", "Acquire::ForceHash=", "-o", "APT::Default-Release=", "--")
 	var ids []identity
 	for _, files := range s.wanted {
 		for _, f := range files {

@@ -21,7 +21,7 @@ const maxListings = 64
 var (
 	errUnlisted = failure.Advise(errors.New("no index lists this file's SHA-256 under this name, version and architecture, and the command line does not name the file"),
 		"if it is left from an earlier download, run apt clean and retry; if it is your own file, install it with apt install ./FILE")
-	errAmbiguous = failure.Advise(errors.New("the repository also lists another file under this name and version"), "tell the repository's admins")
+	errAmbiguous = failure.Advise(errors.New("the index also lists another file under this name and version"), "tell the repository's admins")
 	errRemoval   = errors.New("apt would remove it, which ends these checks; if you want that, run apt remove " + installcheck.OwnPackage)
 )
 
@@ -42,7 +42,7 @@ func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transac
 	if len(p.installs) == 0 && len(p.removals) == 0 && p.parseErr == nil {
 		return nil, nil
 	}
-	s, err := openStore(ctx, p.settings)
+	s, err := openStore(ctx, p.settings, "")
 	if err != nil {
 		return nil, err
 	}
@@ -127,16 +127,17 @@ func (t *transaction) findListings(indexes []*installcheck.Index) (map[identity]
 // listingsOfFile receives the entries that have a package's name, version and architecture, and returns the
 // entries that also have its digest. refusal is set if the package must be refused even with valid evidence.
 func listingsOfFile(p *installcheck.Package, entries []installcheck.Listing) (own []installcheck.Listing, refusal error) {
-	var ofOtherFiles []string // locations
+	var withOtherFiles []*installcheck.Index
 	for _, l := range entries {
 		if l.Entry.SHA256 == p.SHA256 {
 			own = append(own, l)
 		} else {
-			ofOtherFiles = append(ofOtherFiles, l.Index.Location)
+			withOtherFiles = append(withOtherFiles, l.Index)
 		}
 	}
-	// apt may have followed the relations of the entry for the other file.
-	isAmbiguous := func(l installcheck.Listing) bool { return slices.Contains(ofOtherFiles, l.Index.Location) }
+	// apt may have followed the relations of the entry for the other file. Only an index that contradicts itself
+	// is suspect, because two suites may each have their own build of a version.
+	isAmbiguous := func(l installcheck.Listing) bool { return slices.Contains(withOtherFiles, l.Index) }
 	switch {
 	case len(entries) > maxListings:
 		return own, fmt.Errorf("it is listed more than %d times", maxListings)

@@ -52,6 +52,9 @@ func (Manager) Hooks(_ context.Context, command []string) ([]installcheck.Hook, 
 	return []installcheck.Hook{{Path: hookPath, Content: content}}, nil
 }
 
+// CheckHooks implements [installcheck.Manager].
+func (Manager) CheckHooks(context.Context, []string) error { return nil }
+
 // isolatesHooks reports whether the libalpm in a directory denies network access to hooks that do not ask for
 // it, as the libalpm of CachyOS does. The version number does not show this, and other builds refuse every
 // transaction if a hook asks. So the function searches the library for the option's name.

@@ -130,7 +130,7 @@ func (m *mirror) askServer(ctx context.Context, server string, paths []string, l
 	if faults := m.faults[server]; len(faults) >= maxFaults {
 		return fmt.Errorf("not tried, because other files failed, such as: %s", faults[0].Error())
 	}
-	dir, err := os.MkdirTemp("", "reprosign-verify-")
+	dir, err := installcheck.MakeScratchDir()
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
@@ -40,22 +41,23 @@ func (s *store) Mirror(location string) (installcheck.Mirror, error) {
 
 // Indexes implements [installcheck.Store].
 func (s *store) Indexes() (indexes []*installcheck.Index) {
+	keyrings := sync.OnceValues(readKeyrings)
 	for _, name := range s.names {
 		database := s.database(name)
-		if !osfile.Exists(database) {
-			continue
-		}
 		x := &installcheck.Index{
 			Title:    "[" + name + "]",
 			Location: name,
 			IsAt:     func(location string) bool { return location == name },
 			Mirror:   s.mirror(name),
+			Keyrings: keyrings,
 			Dir:      filepath.Dir(database),
 			ID:       filepath.Base(database),
-			Main:     filepath.Base(database),
+		}
+		if osfile.Exists(database) {
+			x.Main = x.ID
 		}
 		if osfile.Exists(database + ".sig") {
-			x.Signature = x.Main + ".sig"
+			x.Signature = x.ID + ".sig"
 		}
 		indexes = append(indexes, x)
 	}

@@ -1,0 +1,112 @@
+package apt
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+	"github.com/reprosign/reprosign/internal/pure/issuer"
+)
+
+// aptKeyFile is the name of the file into which apt-key puts the keys of all vendors. Many users have copied
+// that file to trusted.gpg.d.
+const aptKeyFile = "trusted.gpg"
+
+// keyringReader finds the keys that apt accepts for its sources. It reads each file only once.
+type keyringReader struct {
+	*config
+
+	files map[string]keyringFile // by path
+}
+
+type keyringFile struct {
+	certificates []issuer.Certificate
+	err          error
+}
+
+// keyringsOf returns the keyrings of some entries of apt's sources, as in [installcheck.Index].
+func (r *keyringReader) keyringsOf(entries []sourcesEntry) (all []installcheck.Keyring, complete bool) {
+	complete = true
+	for _, entry := range entries {
+		keyrings, err := r.readEntry(entry)
+		all = append(all, keyrings...)
+		complete = complete && err == nil
+	}
+	return all, complete
+}
+
+// readEntry returns the keyrings of one entry. After an error, it still returns the keyrings that it could read.
+func (r *keyringReader) readEntry(entry sourcesEntry) ([]installcheck.Keyring, error) {
+	signedBy, err := readSignedBy(r.absolute(entry.file), entry.number)
+	if err != nil {
+		return nil, err
+	}
+	if signedBy.embedded != "" {
+		certificates, err := issuer.Certificates([]byte(signedBy.embedded))
+		return []installcheck.Keyring{{Certificates: certificates, Chosen: true}}, err
+	}
+	paths := signedBy.paths
+	var failures error
+	if len(paths) == 0 {
+		paths, failures = r.pathsForAllSources()
+	}
+	var keyrings []installcheck.Keyring
+	for _, path := range paths {
+		file := r.readFile(path)
+		failures = errors.Join(failures, file.err)
+		keyrings = append(keyrings, groupByOwner(path, file.certificates, signedBy)...)
+	}
+	return keyrings, failures
+}
+
+// pathsForAllSources returns the files that apt uses for a source without Signed-By.
+func (r *keyringReader) pathsForAllSources() ([]string, error) {
+	var paths []string
+	if r.trustedFile != "" {
+		paths = append(paths, r.trustedFile)
+	}
+	files, err := os.ReadDir(r.trustedDir)
+	for _, file := range files {
+		if slices.Contains([]string{".gpg", ".asc"}, filepath.Ext(file.Name())) {
+			paths = append(paths, filepath.Join(r.trustedDir, file.Name()))
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return paths, nil
+	}
+	return paths, err
+}
+
+// readFile reads a keyring. Like apt, it takes a missing file for an empty keyring.
+func (r *keyringReader) readFile(path string) keyringFile {
+	file, known := r.files[path]
+	if known {
+		return file
+	}
+	file.certificates, file.err = installcheck.ReadCertificates(path)
+	if errors.Is(file.err, fs.ErrNotExist) {
+		file.err = nil
+	}
+	r.files[path] = file
+	return file
+}
+
+// groupByOwner turns the certificates of a file into keyrings. A file usually has one owner. But apt-key's file
+// has many, and a source that names fingerprints accepts only these certificates.
+func groupByOwner(path string, certificates []issuer.Certificate, signedBy signedBy) []installcheck.Keyring {
+	hasFingerprints := len(signedBy.keys) > 0
+	if !hasFingerprints && filepath.Base(path) != aptKeyFile {
+		return []installcheck.Keyring{{Certificates: certificates, Chosen: len(signedBy.paths) > 0}}
+	}
+	isNamed := func(id issuer.KeyID) bool { return slices.Contains(signedBy.keys, id) }
+	var keyrings []installcheck.Keyring
+	for _, c := range certificates {
+		if !hasFingerprints || slices.ContainsFunc(c, isNamed) {
+			keyrings = append(keyrings, installcheck.Keyring{Certificates: []issuer.Certificate{c}, Chosen: hasFingerprints})
+		}
+	}
+	return keyrings
+}

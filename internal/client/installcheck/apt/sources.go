@@ -1,0 +1,122 @@
+package apt
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
+)
+
+// target is a file that apt downloads for a source, such as a list of packages. apt may not have it yet.
+type target struct {
+	source  address
+	release string // the suite, as the source has it
+	name    string // as in the Release file
+	file    string // name of apt's copy, without the ending of a compression
+	isList  bool   // of packages
+	entry   sourcesEntry
+}
+
+// prefix returns the prefix of the file names that apt gives its copies of all files of one Release file.
+func (t target) prefix() string {
+	// In the name of a copy, an underscore stands for each slash of the URL, and for nothing else.
+	prefix := t.file
+	for range strings.SplitSeq(t.name, "/") {
+		prefix = prefix[:max(0, strings.LastIndexByte(prefix, '_'))]
+	}
+	return prefix + "_"
+}
+
+// readTargets asks apt which files it has for its sources.
+func (c *config) readTargets(ctx context.Context) ([]target, error) {
+	view, err := c.newView(nil)
+	if err != nil {
+		return nil, err
+	}
+	defer view.remove()
+	const format = "$(REPO_URI)\t$(RELEASE)\t$(METAKEY)\t$(FILENAME)\t$(CREATED_BY)\t$(SOURCESENTRY)"
+	out, err := c.run(ctx, aptGet, append(view.options(), "indextargets", "--no-release-info", "--format", format)...)
+	if err != nil {
+		return nil, err
+	}
+	var targets []target
+	for line := range strings.Lines(out) {
+		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		if len(fields) != 6 {
+			return nil, fmt.Errorf("unexpected line %q", sanitize(line))
+		}
+		targets = append(targets, target{
+			source:  parseAddress(fields[0]),
+			release: fields[1],
+			name:    fields[2],
+			file:    filepath.Base(fields[3]),
+			isList:  fields[4] == "Packages",
+			entry:   parseSourcesEntry(fields[5]),
+		})
+	}
+	return targets, nil
+}
+
+// view is a directory of lists with which apt has its usual sources, but fewer packages. It links to all Release
+// files, because apt's sources depend on them: they name the servers of snapshots. It leaves out the lists that
+// a question does not need, because apt would parse all of them on a machine that keeps no cache, such as a
+// Docker container.
+type view struct{ dir string }
+
+// newView returns a view with the lists at some paths. The caller must remove it.
+func (c *config) newView(lists []string) (view, error) {
+	stored, err := c.storedFiles()
+	if err != nil {
+		return view{}, err
+	}
+	paths := slices.Clone(lists)
+	for _, name := range stored {
+		if strings.HasSuffix(name, "Release") || strings.HasSuffix(name, "Release.gpg") {
+			paths = append(paths, filepath.Join(c.listsDir, name))
+		}
+	}
+	dir, err := installcheck.MakeScratchDir()
+	if err != nil {
+		return view{}, err
+	}
+	v := view{dir}
+	slices.Sort(paths)
+	for _, path := range slices.Compact(paths) { // two sources can share a list
+		err := os.Symlink(path, filepath.Join(dir, filepath.Base(path)))
+		if err != nil {
+			v.remove()
+			return view{}, err
+		}
+	}
+	return v, nil
+}
+
+// options returns the options with which apt uses the view, and keeps its cache of parsed lists there. They
+// leave dpkg's status file as it is, because apt 3 looks beside that file for the machine's architectures.
+func (v view) options() []string {
+	return []string{
+		"-o", "Dir::State::lists=" + v.dir,
+		"-o", "Dir::Cache::pkgcache=" + filepath.Join(v.dir, "parsed"),
+		"-o", "Dir::Cache::srcpkgcache=",
+		"-o", "pkgCacheFile::Generate=true",
+	}
+}
+
+func (v view) remove() { _ = os.RemoveAll(v.dir) } // nobody else can read it
+
+// storedFiles returns the names of the files in apt's directory of lists.
+func (c *config) storedFiles() ([]string, error) {
+	entries, err := os.ReadDir(c.listsDir)
+	var names []string
+	for _, e := range entries {
+		if !e.IsDir() {
+			names = append(names, e.Name())
+		}
+	}
+	return names, osfile.IgnoreMissing(err)
+}

@@ -1,0 +1,99 @@
+package installcheck
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// An alarm says why the last index of a source was refused, until a later index of that source verifies. The
+// status shows the alarms, because nobody reads what an unattended update prints.
+const (
+	alarmsDir = "alarms" // has a file for each source, named by the ID of its index
+	// oldAlarmFile is where earlier versions of this program kept one alarm for all sources.
+	oldAlarmFile = "alarm.txt"
+)
+
+func (r *repository) alarmPath(id string) string { return r.path(filepath.Join(alarmsDir, id)) }
+
+// raiseAlarm stores the reason for refusing an index. It does so even if the evidence was only unavailable,
+// because a thief can cause that too.
+func (r *repository) raiseAlarm(x *source, reason error) {
+	alarm := fmt.Errorf("at %v, the index of %s did not verify: %v", attest.At(r.machine.Now()), x.Title, reason.Error())
+	switch {
+	case isSuspicious(reason):
+		alarm = failure.InlineAdvice(r.adviseOfTheft(alarm))
+	case osfile.Exists(r.alarmPath(x.ID)):
+		return // keep the earlier alarm, which may be more serious
+	}
+	err := installFile(r.alarmPath(x.ID), []byte(alarm.Error()))
+	if err != nil {
+		r.machine.Warning(err)
+	}
+}
+
+// clearAlarm ends the alarm of a source. Any enabled repository may have it, because a source can move from one
+// suite to another.
+func (s *survey) clearAlarm(x *source) {
+	for _, r := range s.enabled {
+		r.removeAlarms(r.alarmPath(x.ID))
+	}
+	for _, r := range x.candidates {
+		r.removeAlarms(r.path(oldAlarmFile))
+	}
+}
+
+// clearAlarmsOfRemovedSources ends the alarms of the sources that the package manager no longer has. No later
+// index would ever end them.
+func (s *survey) clearAlarmsOfRemovedSources() {
+	for _, r := range s.enabled {
+		err := deleteAllBut(r.path(alarmsDir), s.configured)
+		if err != nil {
+			r.machine.Warning(err)
+		}
+	}
+}
+
+func (r *repository) clearAllAlarms() { r.removeAlarms(r.path(alarmsDir), r.path(oldAlarmFile)) }
+
+func (r *repository) removeAlarms(paths ...string) {
+	for _, path := range paths {
+		err := os.RemoveAll(path)
+		if err != nil {
+			r.machine.Warning(err)
+		}
+	}
+}
+
+// alarms returns one error for each source whose last index was refused.
+func (r *repository) alarms() (alarms []error) {
+	ids, err := namesIn(r.path(alarmsDir))
+	if err != nil {
+		return []error{err}
+	}
+	paths := []string{r.path(oldAlarmFile)}
+	for _, id := range ids {
+		paths = append(paths, r.alarmPath(id))
+	}
+	for _, path := range paths {
+		alarm := r.readAlarm(path)
+		if alarm != nil {
+			alarms = append(alarms, alarm)
+		}
+	}
+	return alarms
+}
+
+func (r *repository) readAlarm(path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return osfile.IgnoreMissing(err)
+	}
+	return failure.Advise(errors.New(string(text)), "this is cleared when you run enable again, or when a later index verifies: update the package lists, and run %s",
+		r.machine.Command("refresh"))
+}

@@ -1,0 +1,62 @@
+package installcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+// errOtherSuite marks the refusal of a genuine index, whose suite the user has not enabled.
+var errOtherSuite = errors.New("which is not enabled")
+
+// checkOtherSuites looks for the evidence of an index in the other suites of the policy. It returns an error
+// that names the suite if it finds valid evidence there, and otherwise nil. The index is refused either way, but
+// a user who has moved to the next suite must not be told of a stolen key.
+func (r *repository) checkOtherSuites(ctx context.Context, x *Index, signed *signedIndex) error {
+	suites := map[*download]string{}
+	var files []*download
+	for _, suite := range suitesWithIndex(r.chain.Newest(), r.Manager) {
+		if suite != r.Suite {
+			file := &download{path: repoevidence.EvidencePath(suite, signed.digest)}
+			suites[file] = suite
+			files = append(files, file)
+		}
+	}
+	r.download(ctx, x.Mirror, files...)
+	for _, file := range files {
+		_, err := r.verifyIndexEvidence(file.data, signed, suites[file])
+		if err == nil {
+			return r.explainOtherSuite(x, suites[file])
+		}
+	}
+	return nil
+}
+
+func (r *repository) explainOtherSuite(x *Index, suite string) error {
+	err := fmt.Errorf("it belongs to suite %s, %w", suite, errOtherSuite)
+	err = failure.Advise(err, "to use both suites, run that command with another name in place of %s; if you have not changed your sources, tell the repository's admins", r.name)
+	return failure.Advise(err, "to move from %s to %s, run this command, and update the package lists: %s", r.Suite, suite, r.enableCommand(x.Location, suite))
+}
+
+// enableCommand returns the command that gives the repository another location and suite, and keeps the user's
+// requirements.
+func (r *repository) enableCommand(location, suite string) string {
+	args := []string{"enable", r.name, "--" + string(r.Manager), location, "--suite", suite, "--trust", r.path(trustFile)}
+	if r.Operators > 0 {
+		args = append(args, "--operators", strconv.Itoa(r.Operators))
+	}
+	if r.Witnessed {
+		args = append(args, "--witnessed")
+	}
+	if r.RefuseExempt != "" {
+		args = append(args, "--refuse-exempt", string(r.RefuseExempt))
+	}
+	if r.Warn {
+		args = append(args, "--warn")
+	}
+	return r.machine.Command(args...)
+}

@@ -1,0 +1,114 @@
+package installcheck
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/pure/issuer"
+)
+
+// keysFile lists every OpenPGP key that the machine has ever seen of a repository. The trust file cannot serve
+// as that list, because the server chooses which policies the machine gets.
+const keysFile = "keys.json"
+
+// Keyring is a group of keys that a package manager accepts and that have one owner, such as the keys in one
+// file.
+type Keyring struct {
+	Certificates []issuer.Certificate
+	// Chosen says that the configuration of a source names this keyring, as apt's Signed-By does.
+	Chosen bool
+}
+
+// ReadCertificates returns the certificates in a keyring file.
+func ReadCertificates(path string) ([]issuer.Certificate, error) {
+	keyring, err := userfile.ReadFile(path, issuer.MaxKeyring)
+	if err != nil {
+		return nil, err
+	}
+	return issuer.Certificates(keyring)
+}
+
+// keySet is a set of OpenPGP keys. Keys are only ever added to it.
+type keySet map[issuer.KeyID]bool
+
+func (s keySet) has(id issuer.KeyID) bool { return s[id] }
+
+func (s keySet) add(ids ...issuer.KeyID) {
+	for _, id := range ids {
+		s[id] = true
+	}
+}
+
+// addPolicy adds the keys that a policy names, for any suite and any use. All of them count, because the
+// signer's host has all these keys.
+func (s keySet) addPolicy(p *policy.Version) {
+	for _, suite := range p.Suites {
+		for _, c := range suite.Certificates {
+			s.add(issuer.KeyIDOf(c.Fingerprint))
+		}
+	}
+}
+
+func (s keySet) addChain(chain *policy.Chain) {
+	for _, p := range chain.Since(0) {
+		s.addPolicy(p)
+	}
+}
+
+func (s keySet) addKeyring(k Keyring) { s.add(slices.Concat(k.Certificates...)...) }
+
+// overlaps reports whether a keyring has any key of the set.
+func (s keySet) overlaps(k Keyring) bool {
+	return slices.ContainsFunc(slices.Concat(k.Certificates...), s.has)
+}
+
+// learnKeyrings adds the keys that the package manager accepts for the repository, and the keys that share a
+// keyring with the repository's keys. So the machine also knows retired and future keys whose policies the
+// server withholds.
+func (r *repository) learnKeyrings(indexes []*Index) {
+	var all []Keyring
+	for _, x := range indexes {
+		keyrings, _ := x.Keyrings() // even an incomplete list adds keys
+		for _, k := range keyrings {
+			if k.Chosen && x.IsAt(r.Location) {
+				r.keys.addKeyring(k)
+			}
+		}
+		all = append(all, keyrings...)
+	}
+	for _, k := range all {
+		if r.keys.overlaps(k) {
+			r.keys.addKeyring(k)
+		}
+	}
+}
+
+// canSign reports whether the package manager may accept one of the repository's keys for an index.
+func (r *repository) canSign(x *Index) bool {
+	keyrings, complete := x.Keyrings()
+	return !complete || slices.ContainsFunc(keyrings, r.keys.overlaps)
+}
+
+// loadKeys reads the stored keys. Earlier versions of this program stored none.
+func (r *repository) loadKeys() error {
+	var stored []issuer.KeyID
+	err := r.read(keysFile, &stored)
+	r.keys.add(stored...)
+	return osfile.IgnoreMissing(err)
+}
+
+func (r *repository) saveKeys() error { return r.write(keysFile, slices.Sorted(maps.Keys(r.keys))) }
+
+// saveKeys stores the keys that a command has learned. A full disk must not stop the installation that would
+// free it, so a failure is only a warning.
+func (s *survey) saveKeys() {
+	for _, r := range s.enabled {
+		err := r.saveKeys()
+		if err != nil {
+			r.machine.Warning(err)
+		}
+	}
+}

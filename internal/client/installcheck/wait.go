@@ -1,0 +1,57 @@
+package installcheck
+
+import (
+	"context"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// The package manager waits for its hooks without a limit, so each wait of a hook has its own limit. The
+// mirrors limit their downloads themselves.
+const (
+	// longWait is how long a step may take before the user is told what the hook is waiting for.
+	longWait = 10 * time.Second
+	// maxWait limits the wait for the programs of a package manager, and the wait for the lock.
+	maxWait = 5 * time.Minute
+)
+
+// waitFor returns the context for a step that waits for another program. The caller calls done after the step.
+func (m *Machine) waitFor(ctx context.Context, program string) (_ context.Context, done func()) {
+	timeout := failure.Newf(failure.Unavailable, "%s has not finished within %v", program, maxWait)
+	ctx, cancel := context.WithTimeoutCause(ctx, maxWait, failure.Advise(timeout, "end that process if it hangs, and retry"))
+	announcement := time.AfterFunc(longWait, func() { m.Waiting("still waiting for " + program) })
+	return ctx, func() {
+		announcement.Stop()
+		cancel()
+	}
+}
+
+// waitForManager is [Machine.waitFor] for a step that runs programs of a package manager.
+func (m *Machine) waitForManager(ctx context.Context, manager policy.IndexFormat) (_ context.Context, done func()) {
+	return m.waitFor(ctx, "a program of "+string(manager))
+}
+
+func (s *survey) waitForManager(ctx context.Context) (_ context.Context, done func()) {
+	r := s.enabled[0]
+	return r.machine.waitForManager(ctx, r.Manager)
+}
+
+func (m *Machine) open(ctx context.Context, manager policy.IndexFormat) (Store, error) {
+	ctx, done := m.waitForManager(ctx, manager)
+	defer done()
+	return m.Managers[manager].Open(ctx)
+}
+
+func (r *repository) locate(ctx context.Context) (string, error) {
+	ctx, done := r.machine.waitForManager(ctx, r.Manager)
+	defer done()
+	return r.machine.Managers[r.Manager].Locate(ctx, r.Location)
+}
+
+func (m *Machine) hooks(ctx context.Context, manager policy.IndexFormat) ([]Hook, error) {
+	ctx, done := m.waitForManager(ctx, manager)
+	defer done()
+	return m.Managers[manager].Hooks(ctx, m.hookCommand())
+}
