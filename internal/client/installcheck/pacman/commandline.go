@@ -12,8 +12,12 @@ import (
 type commandLine struct {
 	known bool // false if the command line could not be read; the program may then have any settings
 
+	dir            string // in which the user ran pacman; empty if it is unknown
 	config, dbPath string
 	caches         []string
+	architectures  []string
+	sysroot        bool
+	patient        bool // --disable-download-timeout
 	files          bool // -U: the targets are files or URLs
 	sysupgrade     bool
 	targets        []string
@@ -27,7 +31,36 @@ func parentCommandLine() commandLine {
 	if err != nil || !seesSameFiles(parent) {
 		return commandLine{}
 	}
-	return parseCommandLine(strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00"))
+	c := parseCommandLine(strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00"))
+	// With --sysroot, pacman 7 resolves relative paths in that directory instead.
+	if c.known && !c.sysroot {
+		c.dir = workingDirectory(parent)
+		c.config = c.resolve(c.config)
+	}
+	return c
+}
+
+// workingDirectory returns the directory in which the user ran pacman, or "" if it cannot tell. pacman changes
+// to / before it runs a hook, but keeps the earlier directory open in order to return there.
+func workingDirectory(process string) string {
+	links, _ := filepath.Glob(filepath.Join(process, "fd", "*")) // the pattern is valid
+	links = slices.DeleteFunc(links, func(link string) bool { return !isDirectory(link) })
+	if len(links) != 1 {
+		return ""
+	}
+	dir, err := filepath.EvalSymlinks(links[0]) // this fails if the directory has been deleted
+	if err != nil {
+		return ""
+	}
+	return dir
+}
+
+// resolve makes a path absolute, if pacman's working directory is known. An empty path stays empty.
+func (c *commandLine) resolve(path string) string {
+	if path == "" || c.dir == "" || filepath.IsAbs(path) {
+		return path
+	}
+	return inDirectory(c.dir, path)
 }
 
 // seesSameFiles reports whether a process has the same mounts as this process. Comparing the root directories
@@ -93,6 +126,12 @@ func (c *commandLine) longOption(arg string, next func() string) {
 		c.dbPath = value
 	case is("cachedir"):
 		c.caches = append(c.caches, value)
+	case is("arch"):
+		c.architectures = append(c.architectures, value)
+	case is("sysroot"):
+		c.sysroot = true
+	case is("disable-download-timeout"):
+		c.patient = true
 	case is("upgrade"):
 		c.files = true
 	case is("sysupgrade"):

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
@@ -19,31 +18,38 @@ type config struct {
 	dbPath      string
 	caches      []string
 	xferCommand string
+	patient     bool // DisableDownloadTimeout
 
-	repositories   []string            // in the order of their priority
-	servers, usage map[string][]string // of each repository
+	repositories []string           // in the order of their priority
+	sections     map[string]section // of each repository
 }
 
-// readConfig asks pacman-conf, which knows the defaults, and resolves Include, $repo and $arch.
+// section has the values of each setting in a section of the configuration.
+type section map[string][]string
+
+// readConfig asks pacman-conf, which knows the defaults, and resolves Include, $repo and $arch. It then applies
+// the command line.
 func readConfig(ctx context.Context, line commandLine) (*config, error) {
-	tool := process.Tool{Program: "pacman-conf"}
+	byHand := []string{"pacman-conf"}
 	if line.config != "" {
 		// The configuration must be a regular file. pacman has already read a pipe, so the hook would find no
 		// repository to check in it.
 		if !filepath.IsAbs(line.config) || !isRegular(line.config) {
 			return nil, errNotFindable(line.config)
 		}
-		tool.Args = []string{"--config", line.config}
+		byHand = append(byHand, "--config", line.config)
 	}
-	out, _, err := tool.Output(ctx) // its messages quote Server lines, with their passwords
+	out, err := line.query(ctx, "pacman-conf")
 	if err != nil {
-		return nil, failure.Advise(fmt.Errorf("reading pacman's configuration: %w", err),
-			"to see why, run %s", words.Shell(append([]string{tool.Program}, tool.Args...)...))
+		return nil, failure.Advise(fmt.Errorf("reading pacman's configuration: %w", err), "to see why, run %s", words.Shell(byHand...))
 	}
 	c := parseConfig(out)
-	c.dbPath = cmp.Or(line.dbPath, c.dbPath)
-	// pacman downloads into /tmp if it can write to no cache.
-	c.caches = slices.Concat(line.caches, c.caches, []string{"/tmp"})
+	c.patient = c.patient || line.patient
+	c.dbPath = line.resolve(cmp.Or(line.dbPath, c.dbPath))
+	c.caches = slices.Concat(line.caches, c.caches, temporaryDirectories())
+	for i, cache := range c.caches {
+		c.caches[i] = line.resolve(cache)
+	}
 	for _, path := range append([]string{c.dbPath}, c.caches...) {
 		if !filepath.IsAbs(path) {
 			return nil, errNotFindable(path)
@@ -52,8 +58,16 @@ func readConfig(ctx context.Context, line commandLine) (*config, error) {
 	return c, nil
 }
 
-// errNotFindable returns the error for a path that the hook cannot use, such as a relative path. A hook always
-// runs in /.
+// temporaryDirectories returns where pacman may download packages if it can write to no cache.
+func temporaryDirectories() []string {
+	if dir := os.TempDir(); dir != "/tmp" && filepath.IsAbs(dir) {
+		return []string{dir, "/tmp"}
+	}
+	return []string{"/tmp"}
+}
+
+// errNotFindable returns the error for a path that the hook cannot use, such as a relative path if
+// pacman's working directory is unknown.
 func errNotFindable(path string) error {
 	return failure.Advise(fmt.Errorf("pacman uses %q, which a hook cannot find", path), "pass pacman the absolute path of a file or directory")
 }
@@ -63,29 +77,60 @@ func isRegular(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// inDirectory joins two paths. filepath.Join would also remove .. from them. After a symbolic link, that gives
+// another directory than the one that pacman uses.
+func inDirectory(dir, path string) string { return strings.TrimSuffix(dir, "/") + "/" + path }
+
+// parseConfig reads the output of pacman-conf, which begins with [options].
 func parseConfig(text string) *config {
-	c := &config{servers: map[string][]string{}, usage: map[string][]string{}}
-	var section string
+	c := &config{sections: map[string]section{}}
+	options := section{}
+	current := options
 	for line := range strings.SplitSeq(text, "\n") {
 		if name, ok := strings.CutPrefix(line, "["); ok && line != "[options]" {
-			section = strings.TrimSuffix(name, "]")
-			c.repositories = append(c.repositories, section)
+			current = section{}
+			c.addRepository(strings.TrimSuffix(name, "]"), current)
+			continue
 		}
 		key, value, _ := strings.Cut(line, " = ")
-		switch key {
-		case "DBPath":
-			c.dbPath = value
-		case "CacheDir":
-			c.caches = append(c.caches, value)
-		case "XferCommand":
-			c.xferCommand = value
-		case "Server":
-			c.servers[section] = append(c.servers[section], value)
-		case "Usage":
-			c.usage[section] = append(c.usage[section], value)
+		current[key] = append(current[key], value)
+	}
+	c.dbPath = options.value("DBPath")
+	c.caches = options["CacheDir"]
+	c.xferCommand = options.value("XferCommand")
+	c.patient = options["DisableDownloadTimeout"] != nil
+	for _, s := range c.sections {
+		if s["SigLevel"] == nil {
+			s["SigLevel"] = options["SigLevel"]
 		}
 	}
 	return c
+}
+
+// addRepository ignores a second section of the same name, as pacman does.
+func (c *config) addRepository(name string, s section) {
+	if c.sections[name] == nil {
+		c.repositories = append(c.repositories, name)
+		c.sections[name] = s
+	}
+}
+
+// value returns a setting that has only one value, or "".
+func (s section) value(key string) string {
+	if len(s[key]) == 0 {
+		return ""
+	}
+	return s[key][0]
+}
+
+// hasAny reports whether a setting has any of some values.
+func (s section) hasAny(key string, values ...string) bool {
+	return slices.ContainsFunc(s[key], func(value string) bool { return slices.Contains(values, value) })
 }
 
 func (c *config) database(repository string) string {
@@ -110,15 +155,31 @@ func (c *config) lockFile() string { return filepath.Join(c.dbPath, "db.lck") }
 
 // installsFrom reports whether pacman looks in a repository for a target that names none.
 func (c *config) installsFrom(repository string) bool {
-	return slices.Contains(c.usage[repository], "All") || slices.Contains(c.usage[repository], "Install")
+	return c.sections[repository].hasAny("Usage", "All", "Install")
+}
+
+// ignoresDatabaseSignature reports whether pacman neither downloads nor verifies the signature of a repository's
+// database. A signature file may still be left from earlier settings.
+func (c *config) ignoresDatabaseSignature(repository string) bool {
+	return c.sections[repository].hasAny("SigLevel", "DatabaseNever")
+}
+
+// acceptsUnsignedPackages reports whether pacman installs a repository's packages without any signature.
+func (c *config) acceptsUnsignedPackages(repository string) bool {
+	return c.sections[repository].hasAny("SigLevel", "PackageNever", "PackageOptional")
+}
+
+// forgetSigLevels makes the hook assume that every signature counts.
+func (c *config) forgetSigLevels() {
+	for _, s := range c.sections {
+		delete(s, "SigLevel")
+	}
 }
 
 // cachedPaths returns the paths of a file in all caches that have it.
 func (c *config) cachedPaths(file string) (paths []string) {
 	for _, dir := range c.caches {
-		// filepath.Join would remove .. from the path. After a symbolic link, that gives another directory
-		// than the one that pacman uses.
-		if path := strings.TrimSuffix(dir, "/") + "/" + file; isRegular(path) {
+		if path := inDirectory(dir, file); isRegular(path) {
 			paths = append(paths, path)
 		}
 	}
@@ -126,5 +187,12 @@ func (c *config) cachedPaths(file string) (paths []string) {
 }
 
 func (c *config) mirror(repository string) *mirror {
-	return newMirror(c.servers[repository], c.xferCommand)
+	return newMirror(c.sections[repository]["Server"], c.downloader())
+}
+
+func (c *config) downloader() downloader {
+	if command := splitWords(c.xferCommand); len(command) > 0 {
+		return withXferCommand(command)
+	}
+	return withCurl(c.patient)
 }

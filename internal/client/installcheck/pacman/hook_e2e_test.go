@@ -4,7 +4,9 @@ package pacman
 
 import (
 	"encoding/base64"
+	"encoding/pem"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"testing"
 )
@@ -75,30 +77,46 @@ var hookCases = map[string]func(m *machine){
 			m.refuses("pacman -S tool", reason)
 		}
 	},
+	// These cases use frontend, for which the hook assumes that every repository requires signatures.
 	"a package of another repository that our key has signed": func(m *machine) {
 		const besideFile = "printf '" + ourSignature + "' >/var/cache/pacman/pkg/tool.first.pkg.tar.sig; "
 		m.serve("first", tool)
-		m.refuses("pacman -Sw tool; "+besideFile+"pacman -S tool", "signed "+ourSignature)
+		m.refuses("frontend -Sw tool; "+besideFile+"frontend -S tool", "signed "+ourSignature)
 
 		// The entry's signature hides the signature beside the file from pacman.
 		signedBy := func(who string) pkg {
 			return pkg{name: "tool", forge: []string{"%ARCH%", "%PGPSIG%\n" + base64.StdEncoding.EncodeToString([]byte(who)) + "\n\n%ARCH%"}}
 		}
 		m.serve("first", signedBy("by another key"))
-		m.installs("pacman -S tool", "first")
+		m.installs("frontend -S tool", "first")
 		m.serve("first", signedBy(ourSignature))
-		m.refuses("rm /var/cache/pacman/pkg/*.sig; pacman -S tool", "signed "+ourSignature)
+		m.refuses("rm /var/cache/pacman/pkg/*.sig; frontend -S tool", "signed "+ourSignature)
 
 		// The same file in the checked repository helps only if it has evidence.
 		m.serve("checked", pkg{name: "tool", origin: "first"})
-		m.refuses("pacman -S tool", "signed "+ourSignature)
+		m.refuses("frontend -S tool", "signed "+ourSignature)
 		m.serve("checked", pkg{name: "tool", origin: "first", built: true})
-		m.installs("pacman -S tool", "first", "verified tool")
+		m.installs("frontend -S tool", "first", "verified tool")
 	},
 	"an unsigned database of another repository that only pacman accepts": func(m *machine) {
 		m.serve("first", pkg{name: "tool", forge: []string{"%FILENAME%", "%FILENAME%\ndecoy\n\n%FILENAME%"}})
-		m.refuses("pacman -S tool", "cannot be read")
-		m.sh(0, "pacman -S only-in-last")
+		m.refuses("frontend -S tool", "cannot be read")
+		m.sh(0, "frontend -S only-in-last")
+	},
+	"a file with our signature that another repository lists with other content": func(m *machine) {
+		m.serve("checked", pkg{name: "tool", version: "2-1", built: true})
+		m.serve("last", pkg{name: "tool", file: "old"})
+		m.Write(m.t, "var/cache/pacman/pkg/old", pkg{name: "tool", origin: "checked"}.archive())
+		m.Write(m.t, "var/cache/pacman/pkg/old.sig", ourSignature)
+		m.installs("frontend -Su tool", "checked", "verified tool")
+	},
+	"a pipe in place of a signature": func(m *machine) {
+		m.serve("first", tool)
+		m.refuses("pacman -Sw tool; mkfifo /var/cache/pacman/pkg/tool.first.pkg.tar.sig; frontend -S tool", "not a regular file")
+	},
+	"another repository that requires no signatures": func(m *machine) {
+		m.serve("first", pkg{name: "tool", forge: []string{"%SHA256SUM%", "%DESC%"}})
+		m.installs("pacman -S tool", "first")
 	},
 	"a package whose own name differs, which pacman refuses": func(m *machine) {
 		m.serve("checked", pkg{name: "tool", forge: []string{"tool-1-1", "decoy-1-1"}})
@@ -114,7 +132,9 @@ var hookCases = map[string]func(m *machine){
 	"other caches": func(m *machine) {
 		m.serve("checked", tool)
 		m.refuses("pacman -S tool --cache /one", "refused /one/")
-		m.refuses("cd /var; pacman -S tool --cachedir=../one", "absolute path")
+		m.refuses("cd /var; pacman -S tool --cachedir=../one", "refused /var/../one/")
+		m.refuses("cd /var; pacman -S tool --cachedir=../one 9</root", "absolute path")
+		m.refuses("cd /var; pacman -S tool --cachedir=one --sysroot /", "absolute path")
 		m.configure("CacheDir = /root /one", "file:///srv/checked")
 		m.refuses("pacman -S tool", "refused /one/")
 		m.configure("CacheDir = /usr/lib", "file:///srv/checked") // read-only
@@ -128,6 +148,34 @@ var hookCases = map[string]func(m *machine){
 		m.refuses("mv /var/lib/pacman /db; pacman -Sb /db tool", refusedTool)
 		m.refuses("frontend -Sb /db tool", "not those in /var/lib/pacman")
 		m.refuses("sed '1a DBPath = /db' /etc/pacman.conf >/conf; pacman -S tool --config /conf", refusedTool)
+	},
+	"relative paths": func(m *machine) {
+		m.Write(m.t, "root/conf", "[options]\nInclude = included\n")
+		m.sh(0, "cp /etc/pacman.conf /root/included")
+		const install = "cd /root; pacman -S tool --config conf --dbpath ../var/lib/pacman --cachedir cache"
+		m.serve("checked", tool)
+		m.refuses(install, "refused /root/cache/")
+		m.serve("checked", builtTool)
+		m.installs(install, "checked", "verified tool")
+	},
+	"an architecture on the command line": func(m *machine) {
+		m.serve("checked", builtTool)
+		m.configure("", "file:///srv/$arch")
+		m.installs("mv /srv/checked /srv/i686; pacman -S tool --arch i686", "checked", "verified tool")
+	},
+	"an environment that does not disturb pacman": func(m *machine) {
+		m.serve("checked", builtTool)
+		m.installs("env -i /usr/bin/pacman --noconfirm -S tool", "checked", "verified tool")
+		m.installs("TMPDIR=/gone pacman -S tool", "checked", "verified tool")
+		m.installs("for name in curl pacman-conf; do ln -s /usr/bin/false /usr/local/bin/$name; done; pacman -S tool", "checked", "verified tool")
+	},
+	"certificate authorities": func(m *machine) {
+		m.serve("checked", builtTool)
+		server := httptest.NewTLSServer(http.FileServer(http.Dir(filepath.Join(m.Dir, "srv/checked"))))
+		m.t.Cleanup(server.Close)
+		m.Write(m.t, "etc/ssl/certs/ca-certificates.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+		m.configure("", server.URL)
+		m.installs("CURL_CA_BUNDLE=/gone SSL_CERT_FILE=/gone SSL_CERT_DIR=/gone pacman -S tool", "checked", "verified tool")
 	},
 	"other root directories": func(m *machine) {
 		m.serve("checked", tool)

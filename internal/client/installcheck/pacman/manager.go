@@ -11,7 +11,7 @@
 // The hook assumes that pacman installs every file that meets these conditions, unless it can show that pacman
 // takes the package from another repository. If no verified database lists a name, the package is from another
 // repository or is the user's own file. pacman accepts every key for every repository, so the hook also checks
-// that the enabled repository's key has not signed such a package.
+// that the enabled repository's key has not signed such a package, if its repository requires a signature.
 package pacman
 
 import (

@@ -25,10 +25,9 @@ const (
 )
 
 var (
-	errTimeout  = fmt.Errorf("the download took more than %v", roundTimeout)
+	errTimeout  = fmt.Errorf("the download did not finish within %v", roundTimeout)
 	errNoServer = errors.New("pacman.conf has no Server for this repository")
-	// errRefused means that the download of one file failed, but the server works. For example, Amazon S3
-	// answers a request for a missing file with a refusal.
+	// errRefused means that the download of one file failed, but the server may deliver other files.
 	errRefused = errors.New("download failed")
 )
 
@@ -51,12 +50,8 @@ type mirror struct {
 	faults   map[string][]error // of each server
 }
 
-func newMirror(servers []string, xferCommand string) *mirror {
-	m := &mirror{servers: servers, download: withCurl, faults: map[string][]error{}}
-	if command := splitWords(xferCommand); len(command) > 0 {
-		m.download = withXferCommand(command)
-	}
-	return m
+func newMirror(servers []string, download downloader) *mirror {
+	return &mirror{servers: servers, download: download, faults: map[string][]error{}}
 }
 
 // Fetch implements [installcheck.Mirror].

@@ -14,20 +14,29 @@ import (
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
-// curlConfig has the options that pacman sets in libcurl. It also gives up on a server that sends very slowly.
+// curlConfig has the options that pacman sets in libcurl.
 const curlConfig = `netrc-optional
 anyauth
 location
 max-redirs = 10
 connect-timeout = 10
-speed-limit = 1000
-speed-time = 10
 fail
 globoff
 silent
 parallel
 write-out = "%{urlnum} %{exitcode} %{response_code} %{errormsg}\n"
 `
+
+// curlStallConfig gives up on a server that has stopped sending, as pacman does without DisableDownloadTimeout.
+const curlStallConfig = `speed-limit = 1
+speed-time = 10
+`
+
+// curlOnlyVariables replace the certificate authorities of the program curl. pacman ignores them.
+var curlOnlyVariables = []string{"CURL_CA_BUNDLE", "SSL_CERT_DIR", "SSL_CERT_FILE"}
+
+// missingStatuses are the HTTP statuses of a missing file. Amazon S3 answers with 403.
+var missingStatuses = []string{"403", "404", "410"}
 
 // Exit codes of curl.
 const (
@@ -40,14 +49,24 @@ const (
 
 var curlEscape = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace
 
-// withCurl is the [downloader] without an XferCommand. pacman uses curl's library, so proxies,
+// withCurl returns the [downloader] without an XferCommand. pacman uses curl's library, so proxies,
 // .netrc, certificate authorities and protocols are the same.
-func withCurl(ctx context.Context, transfers []*transfer, limit int64) {
-	tool := withFileSizeLimit(limit, "curl", "--disable", "--config", "-")
+func withCurl(patient bool) downloader {
+	options := curlConfig
+	if !patient {
+		options += curlStallConfig
+	}
+	return func(ctx context.Context, transfers []*transfer, limit int64) { runCurl(ctx, options, transfers, limit) }
+}
+
+func runCurl(ctx context.Context, options string, transfers []*transfer, limit int64) {
+	curl := systemProgram("curl")
+	tool := withFileSizeLimit(limit, curl, "--disable", "--config", "-")
+	tool.Env = slices.DeleteFunc(os.Environ(), isCurlOnly)
 	// The URLs may contain passwords, and other users can read arguments. So curl gets them as its input.
-	tool.Stdin = strings.NewReader(curlInput(transfers))
+	tool.Stdin = strings.NewReader(options + curlInput(transfers))
 	out, _, err := tool.Output(ctx)
-	if process.Find("curl") == "" {
+	if process.Find(curl) == "" {
 		err = errors.New("not found; install it, or set an XferCommand")
 	}
 	if err == nil {
@@ -69,9 +88,13 @@ func withCurl(ctx context.Context, transfers []*transfer, limit int64) {
 	}
 }
 
+func isCurlOnly(variable string) bool {
+	name, _, _ := strings.Cut(variable, "=")
+	return slices.Contains(curlOnlyVariables, name)
+}
+
 func curlInput(transfers []*transfer) string {
 	var input strings.Builder
-	input.WriteString(curlConfig)
 	set := func(name, value string) { fmt.Fprintf(&input, "%s = \"%s\"\n", name, curlEscape(value)) }
 	set("parallel-max", strconv.Itoa(parallel))
 	set("user-agent", cmp.Or(os.Getenv("HTTP_USER_AGENT"), "pacman")) // pacman sets this variable
@@ -89,7 +112,7 @@ func curlError(code, status, message string) error {
 	switch {
 	case code == curlOK:
 		return nil
-	case slices.Contains([]string{curlNoDirectory, curlNoLocalFile, curlNoFile}, code), status == "404", status == "410":
+	case slices.Contains([]string{curlNoDirectory, curlNoLocalFile, curlNoFile}, code), slices.Contains(missingStatuses, status):
 		return installcheck.ErrMissing
 	case code == curlHTTPError:
 		return fmt.Errorf("%w: HTTP status %s", errRefused, status)

@@ -48,6 +48,10 @@ func isolate(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 }
 
+func mirrorOf(servers []string, xferCommand string) *mirror {
+	return newMirror(servers, (&config{xferCommand: xferCommand}).downloader())
+}
+
 // fetch gets the files 0, 1, …, which begin with their paths, and returns the errors.
 func fetch(t *testing.T, m *mirror, files int) error {
 	t.Helper()
@@ -93,9 +97,35 @@ func TestFilesComeInParallelFromTheFirstServerThatHasThem(t *testing.T) {
 	} {
 		servers = append(servers, "http://"+listen(t, handler))
 	}
-	testkit.Check(t, fetch(t, newMirror(servers, ""), 20))
-	if err := fetch(t, newMirror(servers[:2], ""), 1); !errors.Is(err, installcheck.ErrMissing) {
+	testkit.Check(t, fetch(t, mirrorOf(servers, ""), 20))
+	if err := fetch(t, mirrorOf(servers[:2], ""), 1); !errors.Is(err, installcheck.ErrMissing) {
 		t.Errorf("with a server that is down, and one without the file: %v", err)
+	}
+}
+
+func TestAForbiddenFileCountsAsMissing(t *testing.T) {
+	isolate(t)
+	for status, wantMissing := range map[int]bool{http.StatusForbidden: true, http.StatusServiceUnavailable: false} {
+		host := listen(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
+		if err := fetch(t, mirrorOf([]string{"http://" + host}, ""), 1); errors.Is(err, installcheck.ErrMissing) != wantMissing {
+			t.Errorf("status %d: %v", status, err)
+		}
+	}
+}
+
+func TestAnEndedDownloadNamesItsServerAndProgram(t *testing.T) {
+	isolate(t)
+	for program, xferCommand := range map[string]string{"curl": "", "XferCommand": `sh -c 'curl $0; exit' %u`} {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		host := listen(t, func(_ http.ResponseWriter, r *http.Request) {
+			cancel(errTimeout)
+			<-r.Context().Done()
+		})
+		var got error
+		mirrorOf([]string{"http://" + host}, xferCommand).Fetch(ctx, []string{"file"}, smallFile, func(_ string, _ []byte, err error) { got = err })
+		if want := fmt.Sprintf("%s: %s: %v", host, program, errTimeout); fmt.Sprint(got) != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
 	}
 }
 
@@ -108,8 +138,8 @@ func TestLargeFilesArriveAndEndlessOnesEnd(t *testing.T) {
 		<-r.Context().Done()
 	})
 	for _, xferCommand := range []string{"", "curl -fO %u"} {
-		testkit.Check(t, fetch(t, newMirror([]string{"http://" + large}, xferCommand), maxFaults+1))
-		err := fetch(t, newMirror([]string{"http://" + endless}, xferCommand), maxFaults+1)
+		testkit.Check(t, fetch(t, mirrorOf([]string{"http://" + large}, xferCommand), maxFaults+1))
+		err := fetch(t, mirrorOf([]string{"http://" + endless}, xferCommand), maxFaults+1)
 		if !errors.Is(err, installcheck.ErrTooLarge) || !strings.Contains(err.Error(), "not tried") {
 			t.Errorf("XferCommand %q: %v", xferCommand, err)
 		}
@@ -118,7 +148,7 @@ func TestLargeFilesArriveAndEndlessOnesEnd(t *testing.T) {
 
 func TestASilentServerIsNotAwaitedForEachFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMirror([]string{"file:///"}, "")
+		m := mirrorOf([]string{"file:///"}, "")
 		m.download = func(ctx context.Context, transfers []*transfer, _ int64) {
 			<-ctx.Done()
 			for _, failed := range transfers {
@@ -136,14 +166,14 @@ func TestErrorsShowNoSecret(t *testing.T) {
 	isolate(t)
 	for _, host := range []string{listen(t, hangUp), listen(t, http.NotFound), listen(t, guarded("Token", nil)), "127.0.0.1:port"} {
 		for _, xferCommand := range []string{"", `sh -c 'echo $0 >&2; exit 1' %u secret`} {
-			err := fetch(t, newMirror([]string{"http://secret:secret@" + host + "/secret"}, xferCommand), 1)
+			err := fetch(t, mirrorOf([]string{"http://secret:secret@" + host + "/secret"}, xferCommand), 1)
 			if err == nil || strings.Contains(err.Error(), "secret") {
 				t.Errorf("XferCommand %q: %v", xferCommand, err)
 			}
 		}
 	}
 	t.Setenv("http_proxy", "http://user:secret@127.0.0.1:port")
-	if err := fetch(t, newMirror([]string{"http://" + listen(t, echoPath)}, ""), 1); err == nil || strings.Contains(err.Error(), "secret") {
+	if err := fetch(t, mirrorOf([]string{"http://" + listen(t, echoPath)}, ""), 1); err == nil || strings.Contains(err.Error(), "secret") {
 		t.Errorf("with a malformed proxy: %v", err)
 	}
 }

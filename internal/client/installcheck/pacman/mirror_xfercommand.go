@@ -34,8 +34,11 @@ func runXferCommand(ctx context.Context, command []string, t *transfer, limit in
 	tool := withFileSizeLimit(limit, args...)
 	tool.Dir = filepath.Dir(t.file) // for a command without %o
 	err := tool.Run(ctx)
-	if err == nil || ctx.Err() != nil {
-		return err
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("XferCommand: %w", err)
 	}
 	// The programs have no common exit status for "not found", so the message names both causes.
 	return fmt.Errorf("%w, or the file is missing: XferCommand: %w", errRefused, err)

@@ -15,7 +15,6 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
@@ -24,8 +23,9 @@ import (
 type store struct {
 	*config
 
-	names  []string // the repositories whose databases pacman may use
-	locked bool     // the pacman that runs the hook has locked the databases
+	line   commandLine // of the pacman that runs the hook; the zero value outside a transaction
+	names  []string    // the repositories whose databases pacman may use
+	locked bool        // the pacman that runs the hook has locked the databases
 }
 
 // Mirror implements [installcheck.Store].
@@ -56,7 +56,7 @@ func (s *store) Indexes() (indexes []*installcheck.Index) {
 		if osfile.Exists(database) {
 			x.Main = x.ID
 		}
-		if osfile.Exists(database + ".sig") {
+		if osfile.Exists(database+".sig") && !s.ignoresDatabaseSignature(name) {
 			x.Signature = x.ID + ".sig"
 		}
 		indexes = append(indexes, x)
@@ -111,8 +111,7 @@ func (s *store) Upcoming(ctx context.Context) []installcheck.Version {
 
 // upgrades returns what pacman -Su would install. If pacman finds no way to upgrade, it downloads nothing either.
 func (s *store) upgrades(ctx context.Context) (versions []installcheck.Version) {
-	tool := process.Tool{Program: "pacman", Args: []string{"-Su", "--noconfirm", "--print-format", "%n %v", "--dbpath", s.dbPath}, Detached: true}
-	out, _, _ := tool.Output(ctx)
+	out, _ := s.line.query(ctx, "pacman", "-Su", "--noconfirm", "--print-format", "%n %v", "--dbpath", s.dbPath)
 	for line := range strings.Lines(out) {
 		if fields := strings.Fields(line); len(fields) == 2 {
 			versions = append(versions, installcheck.Version{Name: fields[0], Version: fields[1]})

@@ -26,7 +26,6 @@ var errNotCached = errors.New("its file is not in any CacheDir of pacman.conf")
 type transaction struct {
 	*store
 
-	line    commandLine
 	targets map[string]bool                  // the names that pacman is about to install
 	entries map[string]map[string]entry      // what targetEntries has read, by the path of the database
 	origins map[*installcheck.Package]string // the repository of each package that Packages has returned
@@ -41,7 +40,7 @@ type entry struct {
 
 // Begin implements [installcheck.Manager].
 func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transaction, error) {
-	names, err := readNames(input)
+	names, err := awaitNames(ctx, input)
 	if err != nil {
 		return nil, err
 	}
@@ -53,6 +52,23 @@ func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transac
 		return nil, err
 	}
 	return t, nil
+}
+
+// awaitNames is [readNames], but returns when ctx ends. The input stays open if somebody runs the hook by hand.
+func awaitNames(ctx context.Context, input io.Reader) (map[string]bool, error) {
+	var names map[string]bool
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		names, err = readNames(input)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return names, err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("reading the names of the packages: %w", context.Cause(ctx))
+	}
 }
 
 // readNames reads the names of the packages from the hook's input. A line with a slash is the path of this
@@ -94,11 +110,13 @@ func newTransaction(ctx context.Context, line commandLine, names map[string]bool
 	if file, ok := packaging.ParseFileName(path.Base(line.onlyTarget())); ok && line.files {
 		delete(names, file.Name)
 	}
-	s := &store{config: c, names: c.repositories, locked: true}
+	s := &store{config: c, line: line, names: c.repositories, locked: true}
 	if !line.known {
-		s.names = c.allDatabases() // the program may have other sections than pacman.conf
+		// The program may have other sections than pacman.conf, and other settings in them.
+		s.names = c.allDatabases()
+		c.forgetSigLevels()
 	}
-	return &transaction{s, line, names, map[string]map[string]entry{}, map[*installcheck.Package]string{}}, nil
+	return &transaction{s, names, map[string]map[string]entry{}, map[*installcheck.Package]string{}}, nil
 }
 
 // Packages implements [installcheck.Transaction].
@@ -110,6 +128,9 @@ func (t *transaction) Packages(ctx context.Context, sources installcheck.Sources
 			return nil, fmt.Errorf("reading the database of %s: %w", x.Title, err)
 		}
 		for _, name := range slices.Sorted(maps.Keys(entries)) {
+			if ctx.Err() != nil {
+				return nil, context.Cause(ctx)
+			}
 			if p, possible := t.findCachedFile(installcheck.Listing{Entry: entries[name].Entry, Index: x}); possible {
 				t.origins[p] = x.Location
 				packages = append(packages, p)
@@ -117,7 +138,11 @@ func (t *transaction) Packages(ctx context.Context, sources installcheck.Sources
 		}
 	}
 	for _, x := range sources.Others {
-		for _, p := range t.signedWithOurKey(ctx, x, sources) {
+		signed := t.signedWithOurKey(ctx, x, sources)
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		for _, p := range signed {
 			t.origins[p] = x.Location
 			packages = append(packages, p)
 		}

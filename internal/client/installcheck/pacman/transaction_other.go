@@ -15,7 +15,7 @@ import (
 )
 
 // Reconsider implements [installcheck.Transaction].
-func (t *transaction) Reconsider(_ context.Context, _ installcheck.Sources, refused map[*installcheck.Package]error) {
+func (t *transaction) Reconsider(ctx context.Context, _ installcheck.Sources, refused map[*installcheck.Package]error) {
 	passed := map[attest.Digest]bool{}
 	for p := range t.origins {
 		if refused[p] == nil {
@@ -23,6 +23,9 @@ func (t *transaction) Reconsider(_ context.Context, _ installcheck.Sources, refu
 		}
 	}
 	for p, refusal := range refused {
+		if ctx.Err() != nil {
+			return // the remaining packages stay refused
+		}
 		// Another repository may carry a copy of a file that has evidence, with the signature of our key.
 		if len(p.Listings) == 0 && passed[p.SHA256] {
 			delete(refused, p)

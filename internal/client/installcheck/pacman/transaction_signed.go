@@ -3,6 +3,7 @@ package pacman
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,6 +26,9 @@ func (t *transaction) signedWithOurKey(ctx context.Context, x *installcheck.Inde
 	if x.Signature != "" {
 		return nil // another key vouches for the whole database
 	}
+	if t.acceptsUnsignedPackages(x.Location) {
+		return nil // a thief of the key can do no more there than anybody else
+	}
 	entries, err := t.targetEntries(databasePath(x))
 	if err != nil {
 		return t.refuseAllOf(ctx, x, err)
@@ -37,7 +41,10 @@ func (t *transaction) signedWithOurKey(ctx context.Context, x *installcheck.Inde
 			if refusal == nil {
 				continue
 			}
-			digest, _, _ := osfile.Digest(path) // an unreadable file is refused without its digest
+			digest, _, err := osfile.Digest(path) // an unreadable file is refused without its digest
+			if err == nil && !e.HasSignature && digest != e.SHA256 {
+				continue // the file is from another repository that uses the same file name
+			}
 			packages = append(packages, &installcheck.Package{Name: e.Name, Version: e.Version, Path: path, SHA256: digest, Err: refusal})
 		}
 	}
@@ -52,10 +59,12 @@ func checkSignatures(e entry, path string, sources installcheck.Sources) error {
 	switch {
 	case e.signature != "":
 		signature, err = base64.StdEncoding.DecodeString(e.signature)
-	case osfile.NameExists(path + ".sig"):
+	case isRegular(path + ".sig"):
 		signature, err = userfile.ReadFile(path+".sig", issuer.MaxSignatures)
+	case osfile.NameExists(path + ".sig"):
+		err = errors.New("it is not a regular file") // reading a pipe might never end
 	default:
-		return nil // pacman.conf requires no key for this repository
+		return nil // pacman has accepted the file without a key, or has not chosen it
 	}
 	if err != nil {
 		return fmt.Errorf("reading its signature: %w", err)
@@ -67,23 +76,27 @@ func checkSignatures(e entry, path string, sources installcheck.Sources) error {
 // other repositories can then still be installed.
 func (t *transaction) refuseAllOf(ctx context.Context, x *installcheck.Index, unreadable error) (packages []*installcheck.Package) {
 	err := fmt.Errorf("it is unknown which key has signed it, because the database of %s cannot be read: %w", x.Title, unreadable)
+	names, listErr := t.listedForPacman(ctx, x.Location)
+	if listErr != nil {
+		err = fmt.Errorf("%w, and asking pacman for its packages failed: %w", err, listErr)
+	}
 	err = failure.Advise(err, "run pacman -Syy; if that does not help, use another mirror, or tell that repository's admins")
-	for _, name := range t.listedForPacman(ctx, x.Location) {
+	for _, name := range names {
 		packages = append(packages, &installcheck.Package{Name: name, Err: err})
 	}
 	return packages
 }
 
 // listedForPacman returns the names of the transaction that pacman finds in a repository. If pacman does
-// not say, it returns all.
-func (t *transaction) listedForPacman(ctx context.Context, repository string) []string {
+// not say, it returns all names with the reason.
+func (t *transaction) listedForPacman(ctx context.Context, repository string) ([]string, error) {
 	names := slices.Sorted(maps.Keys(t.targets))
 	tool := process.Tool{Program: "pacman", Args: []string{"-Slq", "--config", "/dev/stdin", "--dbpath", t.dbPath}}
 	tool.Stdin = strings.NewReader("[" + repository + "]\nSigLevel = Never\n")
-	out, _, err := tool.Output(ctx)
+	out, err := outputWithin(ctx, queryTimeout, tool)
 	if err != nil {
-		return names
+		return names, err
 	}
 	listed := strings.Split(out, "\n")
-	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(listed, name) })
+	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(listed, name) }), nil
 }
