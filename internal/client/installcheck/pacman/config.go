@@ -15,7 +15,9 @@ import (
 
 // config is pacman's configuration.
 type config struct {
+	root        string
 	dbPath      string
+	hookDirs    []string
 	caches      []string
 	xferCommand string
 	patient     bool // DisableDownloadTimeout
@@ -100,6 +102,8 @@ func parseConfig(text string) *config {
 		key, value, _ := strings.Cut(line, " = ")
 		current[key] = append(current[key], value)
 	}
+	c.root = options.value("RootDir")
+	c.hookDirs = options["HookDir"]
 	c.dbPath = options.value("DBPath")
 	c.caches = options["CacheDir"]
 	c.xferCommand = options.value("XferCommand")

@@ -3,12 +3,15 @@ package pacman
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
@@ -53,7 +56,46 @@ func (Manager) Hooks(_ context.Context, command []string) ([]installcheck.Hook, 
 }
 
 // CheckHooks implements [installcheck.Manager].
-func (Manager) CheckHooks(context.Context, []string) error { return nil }
+func (Manager) CheckHooks(ctx context.Context, _ []string) error {
+	c, err := readConfig(ctx, commandLine{})
+	if err != nil {
+		return err
+	}
+	if filepath.Clean(c.root) != "/" {
+		return failure.Advise(fmt.Errorf("pacman installs into %s and runs the hooks of that system, so packages are not checked", c.root),
+			"remove RootDir from %s", defaultConfig)
+	}
+	path, err := c.effectiveHook()
+	if err != nil {
+		return failure.Advise(fmt.Errorf("looking for a file that overrides the hook: %w", err), "run this command as root")
+	}
+	if path == hookPath || isSameFile(path, hookPath) {
+		return nil
+	}
+	return failure.Advise(fmt.Errorf("%s overrides the hook %s, so packages may not be checked", path, hookPath), "run %s", words.Shell("rm", path))
+}
+
+// effectiveHook returns the file that pacman reads under the hook's name. The last HookDir that has this name
+// wins, even with a link to /dev/null, which is the usual way to turn a hook off.
+func (c *config) effectiveHook() (string, error) {
+	for _, dir := range slices.Backward(c.hookDirs) {
+		path := inDirectory(dir, filepath.Base(hookPath))
+		info, err := os.Stat(path)
+		if errors.Is(err, fs.ErrPermission) {
+			return "", err
+		}
+		if err == nil && !info.IsDir() {
+			return path, nil
+		}
+	}
+	return hookPath, nil
+}
+
+func isSameFile(pathA, pathB string) bool {
+	a, errA := os.Stat(pathA)
+	b, errB := os.Stat(pathB)
+	return errA == nil && errB == nil && os.SameFile(a, b)
+}
 
 // isolatesHooks reports whether the libalpm in a directory denies network access to hooks that do not ask for
 // it, as the libalpm of CachyOS does. The version number does not show this, and other builds refuse every

@@ -8,7 +8,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
 func TestE2EHookFindsWhatPacmanInstalls(t *testing.T) {
@@ -148,6 +151,21 @@ var hookCases = map[string]func(m *machine){
 		m.refuses("mv /var/lib/pacman /db; pacman -Sb /db tool", refusedTool)
 		m.refuses("frontend -Sb /db tool", "not those in /var/lib/pacman")
 		m.refuses("sed '1a DBPath = /db' /etc/pacman.conf >/conf; pacman -S tool --config /conf", refusedTool)
+	},
+	"a file that overrides the hook": func(m *machine) {
+		m.serve("checked", tool)
+		for dir, options := range map[string]string{"/etc/pacman.d/hooks": "", "/hooks": "HookDir = /usr/share/libalpm/hooks/ /hooks /missing"} {
+			m.configure(options, "file:///srv/checked")
+			m.installs("mkdir -p "+dir+"; ln -s /dev/null "+dir+"/"+filepath.Base(hookPath)+"; pacman -S tool", "checked")
+			_, nextStep, _ := strings.Cut(m.sh(1, "reprosign-verify status"), "; run ")
+			m.sh(0, nextStep+"reprosign-verify status")
+			m.refuses("pacman -S tool", refusedTool)
+		}
+	},
+	"a RootDir in which pacman finds no hook": func(m *machine) {
+		m.configure("RootDir = /new", "file:///srv/checked")
+		harness.Expect(m.t, m.sh(1, "reprosign-verify status"), "remove RootDir from /etc/pacman.conf")
+		m.sh(0, "sed -i /RootDir/d /etc/pacman.conf; reprosign-verify status")
 	},
 	"relative paths": func(m *machine) {
 		m.Write(m.t, "root/conf", "[options]\nInclude = included\n")

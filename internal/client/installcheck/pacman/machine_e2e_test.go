@@ -28,12 +28,18 @@ import (
 // oddState needs quotes in the hook.
 const oddState = `/it's a "state" #1`
 
-// TestMain lets the test stand in for the program of the hook.
+// TestMain lets the test stand in for the program of the hook, and for its command status.
 func TestMain(m *testing.M) {
-	if strings.Join(os.Args[1:], "|") != "--state|"+oddState+"|hook|pacman" {
+	var err error
+	switch strings.Join(os.Args[1:], "|") {
+	case "--state|" + oddState + "|hook|pacman":
+		err = hook(context.Background())
+	case "status":
+		err = Manager{}.CheckHooks(context.Background(), nil)
+	default:
 		os.Exit(m.Run())
 	}
-	if err := hook(context.Background()); err != nil {
+	if err != nil {
 		fmt.Println(failure.InlineAdvice(err))
 		os.Exit(1)
 	}
