@@ -3,19 +3,41 @@
 package repositories_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // optionScenarios give apt options on its command line, which apt does not pass to all hooks.
 var optionScenarios = []scenario{
 	{name: "an update verifies through the proxy of its command line", only: policy.IndexApt, run: func(c *trial) {
-		c.run(`eval "$(apt-config shell parts Dir::Etc::parts/d)"; echo 'Acquire::http::Proxy::127.0.0.1 "http://127.0.0.1:1";' >"$parts/proxy"`)
+		c.configureApt(`Acquire::http::Proxy::127.0.0.1 "http://127.0.0.1:1";`)
 		const direct = "apt-get -o Acquire::http::Proxy::127.0.0.1=DIRECT "
 		c.run(direct + "update")
 		c.wantUnpacked(c.run(direct+"--yes upgrade"), c.hello)
+	}},
+	{name: "an update verifies through a proxy that only its program has", only: policy.IndexApt, run: func(c *trial) {
+		c.configureApt(`Acquire::http::Proxy::127.0.0.1 "http://127.0.0.1:1"; Binary::apt::Acquire::http::Proxy::127.0.0.1 "DIRECT";`)
+		c.run("apt update")
+		c.wantUnpacked(c.run("apt --yes upgrade"), c.hello)
+	}},
+	{name: "an update verifies sources that it names by a relative path", only: policy.IndexApt, run: func(c *trial) {
+		c.listByHand(truthful(c.unbuilt))
+		c.wantAlarm(c.run(`eval "$(apt-config shell etc Dir::Etc/d)"; cd "$etc"; mv sources.list.d moved; apt-get update -o Dir::Etc::sourceparts=./moved`))
+	}},
+	{name: "an update of a large index ends with the setting Download-Only", only: policy.IndexApt, run: func(c *trial) {
+		for _, value := range []string{"false", "true"} {
+			c.listAmongMany(c.hello)
+			c.configureApt(`APT::Get::Download-Only "` + value + `";`)
+			printed := c.run(c.update + "; " + c.upgrade)
+			if strings.Contains(printed, "waiting for another") {
+				c.t.Errorf("the check waited for itself:\n%s", printed)
+			}
+		}
 	}},
 	{name: "an update of other sources alone keeps the stored evidence", only: policy.IndexApt, run: func(c *trial) {
 		c.run(c.update)
@@ -34,4 +56,9 @@ var optionScenarios = []scenario{
 		c.run(install + " -o APT::Get::Download-Only=true")
 		c.wantOffline(install, c.newcomer)
 	}},
+}
+
+// configureApt replaces the settings in a file that apt reads last.
+func (c *trial) configureApt(settings string) {
+	testkit.Check(c.t, os.WriteFile(filepath.Join(c.root, "etc/apt/apt.conf.d/99local"), []byte(settings+"\n"), 0o644))
 }

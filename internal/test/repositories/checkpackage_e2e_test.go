@@ -83,7 +83,7 @@ var forgedPackages = []struct {
 		c.serve(builtAlone)
 		return truthful(c.solo)
 	}},
-	{name: "an older trust file", reason: "trust file is older", forge: func(c *trial) entry {
+	{name: "votes under an older trust file", reason: "too few operators agree: 0", forge: func(c *trial) entry {
 		e := c.offer(c.unbuilt)
 		c.usePolicies(c.Pinned)
 		c.decide(c.unbuilt, evidencetest.Suite, c.retiredKeys...)

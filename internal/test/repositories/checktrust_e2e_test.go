@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -19,11 +20,16 @@ var (
 	noticesPath = repoevidence.NoticesPath(evidencetest.Suite)
 )
 
-// trustScenarios have a trust file or a list of withdrawals that the machine cannot read.
+// trustScenarios have a trust file or a list of withdrawals that the machine cannot use.
 var trustScenarios = []scenario{
 	{name: "only warns of a missing trust file", run: func(c *trial) {
 		testkit.Check(c.t, os.Remove(c.served(trustPath)))
 		harness.Expect(c.t, c.wantUpgrade(c.hello), "warning", "the trust file is missing")
+	}},
+	{name: "ignores an older trust file", run: func(c *trial) {
+		c.put(trustPath, evidence.Trust{Policy: c.Pinned})
+		c.wantUpgrade(c.hello)
+		harness.Expect(c.t, c.run(c.verifier("status")), "policy 2")
 	}},
 	{name: "only warns of a damaged trust file", run: func(c *trial) {
 		c.www.Write(c.t, trustPath, "<html>")

@@ -100,3 +100,27 @@ func TestOnlyTheEndOfAptsWorkCountsAsFinished(t *testing.T) {
 		}
 	}
 }
+
+func TestEachStoredFileBelongsToTheSourceWithTheLongestPrefix(t *testing.T) {
+	t.Parallel()
+	prefixes := []string{"host_dists_stable_", "host_dists_stable_updates_"}
+	got := groupByPrefix([]string{"host_dists_stable_updates_InRelease", "host_dists_stable_InRelease", "lock"}, prefixes)
+	for _, prefix := range prefixes {
+		if !slices.Equal(got[prefix], []string{prefix + "InRelease"}) {
+			t.Errorf("%s has the files %q", prefix, got[prefix])
+		}
+	}
+}
+
+func FuzzEachPathOfSignedByIsAbsolute(f *testing.F) {
+	f.Add("deb [arch=amd64 signed-by=\"/a.gpg,ABCD!\"] http://example.org stable main\n", false, 1)
+	f.Add("# comment\n\nTypes: deb\nSigned-By:\n /a.gpg /b.asc\n", true, 1)
+	f.Fuzz(func(t *testing.T, text string, isDeb822 bool, number int) {
+		found, _ := findSignedBy(text, isDeb822, number)
+		for _, path := range found.paths {
+			if !strings.HasPrefix(path, "/") {
+				t.Errorf("got the path %q", path)
+			}
+		}
+	})
+}

@@ -1,0 +1,127 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// bothSuites is the stage in which the repository also has otherSuite.
+const bothSuites stage = "both-suites"
+
+var enableCommand = regexp.MustCompile(`reprosign-verify enable [^\r\n]*`)
+
+// publishOtherSuite adds otherSuite to the stage released. That suite has its own build of hello, with the same
+// version, and a newcomer.
+func (h *history) publishOtherSuite() {
+	packer := &life{t: h.t, tool: h.tool, Workspace: &harness.Workspace{Dir: h.in(otherSuite)}}
+	packer.Write(h.t, "tree/"+otherSuite, "")
+	hello := &packageFile{name: h.hello.name, number: h.hello.number}
+	packer.packTree(hello)
+	h.must(os.Rename(packer.in(hello.path), h.in(hello.path)))
+
+	h.Run(h.t, 0, "cp", "-R", string(released), string(bothSuites))
+	publish := []string{"reprosign", "publish", string(bothSuites), "--suite", otherSuite}
+	for _, f := range []*packageFile{hello, h.newcomer} {
+		request, built := h.build(f)
+		request.Suite = otherSuite
+		release := h.Submit(h.t, bus.SubmitRequest{Request: testkit.Must(request.Seal(h.Publisher))})
+		for _, key := range h.quorum() {
+			h.Publish(h.t, key.Name(), h.Statement(h.t, release, key, built))
+		}
+		h.AwaitState(h.t, release, coordinator.Signed)
+		publish = append(publish, f.path)
+	}
+	h.Run(h.t, 0, publish...)
+}
+
+func TestE2EAMachineMovesToTheNextSuiteOrUsesBoth(t *testing.T) {
+	t.Parallel()
+	h := newHistory(t, policy.IndexApt)
+	h.publishOtherSuite()
+	for name, run := range map[string]func(*trial){
+		"moves as the manual says":             moveAsTheManualSays,
+		"moves as the refusal says":            moveAsTheRefusalSays,
+		"moves under a new name":               moveUnderANewName,
+		"installs either build of one version": installEitherBuild,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := h.newTrial(t, hostApt, "--operators", "2")
+			c.serve(bothSuites)
+			c.run(c.update)
+			run(c)
+			c.wantNoTheft(c.run(c.verifier("status")))
+		})
+	}
+}
+
+func moveAsTheManualSays(c *trial) {
+	c.changeSuiteInSources()
+	c.enableOtherSuite(checkName)
+	c.wantNoTheft(c.run(c.update))
+	c.wantNewcomer()
+}
+
+func moveAsTheRefusalSays(c *trial) {
+	c.changeSuiteInSources()
+	printed := c.run(c.update)
+	c.wantNoTheft(printed)
+	harness.Expect(c.t, c.wantNoChange(c.verifier("status")), "it belongs to suite "+otherSuite)
+
+	c.run(enableCommand.FindString(printed))
+	c.run(c.update)
+	c.wantNewcomer()
+	harness.Expect(c.t, c.run(c.verifier("status", "--output", "json")), `"operators": 2`)
+}
+
+func moveUnderANewName(c *trial) {
+	c.changeSuiteInSources()
+	c.run(c.update)
+	c.enableOtherSuite("next")
+	c.run(c.update)
+	c.wantNewcomer()
+}
+
+func installEitherBuild(c *trial) {
+	next := c.thief.source
+	next.name = otherSuite
+	key := field{"Signed-By", filepath.Join(c.root, "etc/apt/keyrings", next.key.Fingerprint()+".asc")}
+	testkit.Check(c.t, os.WriteFile(filepath.Join(c.root, "etc/apt/sources.list.d/next.list"), []byte(oneLineSource(next, []field{key})), 0o644))
+	c.enableOtherSuite("next")
+	c.run(c.update)
+	harness.Expect(c.t, c.run(c.install+" hello/"+evidencetest.Suite), "1 package from "+checkName)
+	c.run("apt-get --yes remove hello")
+	harness.Expect(c.t, c.run(c.install+" hello/"+otherSuite), "1 package from next")
+}
+
+func (c *trial) changeSuiteInSources() {
+	replaceInFile(c.t, filepath.Join(c.root, "etc/apt/sources.list.d/0.list"), " "+evidencetest.Suite+" ", " "+otherSuite+" ")
+}
+
+func (c *trial) enableOtherSuite(name string) {
+	c.wantNoTheft(c.run(c.verifier("enable", name, "--apt", c.thief.source.url, "--suite", otherSuite, "--trust", c.in("trust.json"))))
+}
+
+func (c *trial) wantNewcomer() {
+	c.t.Helper()
+	c.wantUnpacked(c.run(c.install+" "+c.newcomer.name), c.newcomer)
+}
+
+func (c *trial) wantNoTheft(printed string) {
+	c.t.Helper()
+	if strings.Contains(printed, "stolen") {
+		c.t.Errorf("a false alarm:\n%s", printed)
+	}
+}
