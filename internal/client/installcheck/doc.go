@@ -6,7 +6,7 @@
 // gave. The hook takes three steps, see [Machine.Check]:
 //
 //  1. It sorts the stored indexes into two kinds: indexes that the holder of the key may have written,
-//     and all others.
+//     and all others. For that it relies only on keys that are on the machine, see [repository.learnKeyrings].
 //  2. It verifies each index of the first kind. If an index fails, the transaction stops, and the last
 //     index that verified takes its place.
 //  3. It passes a file only if the file has valid evidence, if the user named it, or if it comes from

@@ -56,7 +56,7 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 		return nil, err
 	}
 	r.clearAllAlarms()
-	warnings = append(warnings, r.keepStoredIndexes(ctx, store, ofManager(all, r.Manager))...)
+	warnings = append(warnings, r.keepStoredIndexes(ctx, store, all)...)
 	status := r.status(ctx, all)
 	status.Warnings = append(warnings, status.Warnings...)
 	return status, nil
@@ -107,19 +107,36 @@ func suitesWithIndex(p *policy.Version, manager policy.IndexFormat) (suites []st
 // keepStoredIndexes verifies and copies the indexes that the package manager already has from the repository,
 // so that the hook has a version to roll back to. A failure is only a warning and raises no alarm, because
 // these indexes may be from before the repository used reprosign.
-func (r *repository) keepStoredIndexes(ctx context.Context, store Store, others []*repository) (warnings []string) {
-	s := newSurvey(store, []*repository{r})
+func (r *repository) keepStoredIndexes(ctx context.Context, store Store, enabled []*repository) (warnings []string) {
+	s := newSurvey(store, r.withNeighbours(enabled))
 	defer s.saveKeys()
 	for _, x := range s.checked {
-		// Another enabled repository may verify an index that fails here.
-		isShared := slices.ContainsFunc(others, func(other *repository) bool { return other.name != r.name && x.IsAt(other.Location) })
+		if !slices.Contains(x.candidates, r) {
+			continue
+		}
 		err := s.verifyIndex(ctx, x)
-		if err != nil && !isShared {
+		if err != nil {
 			warnings = append(warnings, x.warnBeforeRefusal(err))
 		}
 	}
 	s.prepareNewIndexes(ctx)
 	return warnings
+}
+
+// withNeighbours returns the repository, followed by the other repositories of its package manager. They can have
+// the same keys, and so account for some indexes. A damaged repository is left out.
+func (r *repository) withNeighbours(enabled []*repository) []*repository {
+	all := []*repository{r}
+	for _, other := range ofManager(enabled, r.Manager) {
+		if other.name == r.name {
+			continue
+		}
+		err := other.load()
+		if err == nil {
+			all = append(all, other)
+		}
+	}
+	return all
 }
 
 // warnBeforeRefusal describes a stored index that the hook is going to refuse.

@@ -49,10 +49,10 @@ func (m *Machine) stateFlag() []string {
 // lock keeps other processes from changing the state. Only its owner can open the file, so that
 // other users cannot hold up the package manager.
 func (m *Machine) lock(ctx context.Context) (*durable.Locked, error) {
-	const holder = "another " + OwnPackage
-	ctx, done := m.waitFor(ctx, holder)
+	const activity = "waiting for another " + OwnPackage
+	ctx, done := m.limit(ctx, activity)
 	defer done()
-	locked, err := durable.Lock(ctx, filepath.Join(m.State, ".lock"), 0o600, func() { m.Waiting("waiting for " + holder) })
+	locked, err := durable.Lock(ctx, filepath.Join(m.State, ".lock"), 0o600, func() { m.Waiting(activity) })
 	if errors.Is(err, durable.ErrInUse) {
 		return nil, context.Cause(ctx)
 	}

@@ -17,20 +17,20 @@ const (
 	maxWait = 5 * time.Minute
 )
 
-// waitFor returns the context for a step that waits for another program. The caller calls done after the step.
-func (m *Machine) waitFor(ctx context.Context, program string) (_ context.Context, done func()) {
-	timeout := failure.Newf(failure.Unavailable, "%s has not finished within %v", program, maxWait)
-	ctx, cancel := context.WithTimeoutCause(ctx, maxWait, failure.Advise(timeout, "end that process if it hangs, and retry"))
-	announcement := time.AfterFunc(longWait, func() { m.Waiting("still waiting for " + program) })
+// limit returns the context for a step that depends on another program. The caller calls done after the step.
+func (m *Machine) limit(ctx context.Context, activity string) (_ context.Context, done func()) {
+	timeout := failure.Newf(failure.Unavailable, "gave up after %v of %s", maxWait, activity)
+	ctx, cancel := context.WithTimeoutCause(ctx, maxWait, failure.Advise(timeout, "run ps -ef to find the process that hangs, end it, and retry"))
+	announcement := time.AfterFunc(longWait, func() { m.Waiting("still " + activity) })
 	return ctx, func() {
 		announcement.Stop()
 		cancel()
 	}
 }
 
-// waitForManager is [Machine.waitFor] for a step that runs programs of a package manager.
+// waitForManager is [Machine.limit] for a step that runs programs of a package manager.
 func (m *Machine) waitForManager(ctx context.Context, manager policy.IndexFormat) (_ context.Context, done func()) {
-	return m.waitFor(ctx, "a program of "+string(manager))
+	return m.limit(ctx, "reading the settings and files of "+string(manager))
 }
 
 func (s *survey) waitForManager(ctx context.Context) (_ context.Context, done func()) {

@@ -24,13 +24,13 @@ func (hungManager) Begin(ctx context.Context, _ io.Reader) (installcheck.Transac
 }
 
 // wantWaitToEnd wants the hook to say what it waits for, and to give up. The clock is fake.
-func (f *fixture) wantWaitToEnd(program string) {
+func (f *fixture) wantWaitToEnd(activity string) {
 	synctest.Test(f.t, func(t *testing.T) {
 		said := make(chan string, 2)
 		f.machine.Waiting = func(why string) { said <- why }
 		_, err := f.machine.Check(t.Context(), policy.IndexApt, nil)
-		wantText(t, fmt.Sprint(failure.InlineAdvice(err)), program+" has not finished within 5m", "retry")
-		wantText(t, <-said, "waiting for "+program)
+		wantText(t, fmt.Sprint(failure.InlineAdvice(err)), "gave up after 5m0s of "+activity, "retry")
+		wantText(t, <-said, activity)
 	})
 }
 
@@ -39,7 +39,7 @@ func TestTheWaitForAnotherProcessEnds(t *testing.T) {
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
 	held := testkit.Must(durable.TryLock(filepath.Join(f.machine.State, ".lock"), 0o600))
-	f.wantWaitToEnd("another reprosign-verify")
+	f.wantWaitToEnd("waiting for another reprosign-verify")
 	testkit.Check(t, held.Close())
 	f.wantRebuilt()
 }
@@ -49,5 +49,5 @@ func TestTheWaitForThePackageManagerEnds(t *testing.T) {
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
 	f.machine.Managers[policy.IndexApt] = hungManager{f}
-	f.wantWaitToEnd("a program of apt")
+	f.wantWaitToEnd("reading the settings and files of apt")
 }
