@@ -24,11 +24,12 @@ const (
 // german is a locale that the systems of [debianSystem] have. With it, apt also downloads Translation-de.
 const german = "de_DE.UTF-8"
 
-// debianSystem returns the root directory of a minimal Debian system, which all tests share.
-func debianSystem(t *testing.T, release string) string {
+// debianSystem returns the root directory of a minimal Debian system with some more packages, which all tests share.
+func debianSystem(t *testing.T, release string, packages ...string) string {
 	t.Helper()
 	addLocale := `chroot "$1" localedef --inputfile=de_DE --charmap=UTF-8 ` + german
-	return harness.SharedDebian(t, release, "--include=locales", "--customize-hook="+addLocale)
+	include := strings.Join(append([]string{"locales"}, packages...), ",")
+	return harness.SharedDebian(t, release, "--include="+include, "--customize-hook="+addLocale)
 }
 
 // enterDebian runs the script $2 in the system $0, which sees the directory $1. The system stays as it is:
@@ -41,6 +42,15 @@ mkdir -p "root$1"
 mount --bind "$1" "root$1"
 exec chroot root env -i PATH=/usr/sbin:/usr/bin HOME=/root sh -ec "$2"`
 
+// enterMachine returns the command that runs some lines in a system. The machine keeps its changes below dir.
+func enterMachine(t *testing.T, system, dir string, lines ...string) *exec.Cmd {
+	t.Helper()
+	script := strings.Join(lines, "\n")
+	cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--pid", "--kill-child", "sh", "-ec", enterDebian, system, os.TempDir(), script)
+	cmd.Dir = dir
+	return cmd
+}
+
 // debianApt is the apt of a Debian system, with its usual directories and users. The program is apt or apt-get.
 func debianApt(system, program string) packageManager {
 	return packageManager{policy.IndexApt, func(t *testing.T, s machineSetup) userMachine {
@@ -49,12 +59,7 @@ func debianApt(system, program string) packageManager {
 		changes := &harness.Workspace{Dir: filepath.Join(dir, "changes")}
 		changes.Write(t, "etc/apt/sources.list", "") // the machine knows only the test's repositories
 		configureApt(t, changes, "/", s)
-		enter := func(lines ...string) *exec.Cmd {
-			script := strings.Join(lines, "\n")
-			cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--pid", "--kill-child", "sh", "-ec", enterDebian, system, os.TempDir(), script)
-			cmd.Dir = dir
-			return cmd
-		}
+		enter := func(lines ...string) *exec.Cmd { return enterMachine(t, system, dir, lines...) }
 		if out, err := enter(firstCommands(s)...).CombinedOutput(); err != nil {
 			t.Fatalf("setting up the machine: %v\n%s", err, out)
 		}
