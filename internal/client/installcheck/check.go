@@ -98,6 +98,7 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 	s := newSurvey(t, enabled)
 	defer s.saveKeys()
 	refusals := s.verifyIndexes(ctx)
+	refusals = append(refusals, s.strays...)
 	if len(refusals) > 0 {
 		return nil, RefusedIndexes(refusals)
 	}

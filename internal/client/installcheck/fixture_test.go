@@ -258,6 +258,8 @@ func (f *fixture) Read(_ *installcheck.Index, _ func(string) bool, each func(rep
 	return each(f.entry)
 }
 
+func (*fixture) StrayLists(*installcheck.Index) []installcheck.List { return nil }
+
 func (*fixture) ChangeIndexes(change func() error) error { return change() }
 
 func (*fixture) IsUsual() bool { return true }

@@ -13,11 +13,12 @@ import (
 
 // verifyIndexes verifies every index that may belong to an enabled repository. It rolls back each index that
 // fails, and returns an error for it. If the user wants only warnings for an index, it warns and leaves the
-// index in place.
+// index in place. It also removes stray lists, and records them in s.strays.
 func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
+	s.removeStrayListsOfOthers()
 	reasons := map[*source]error{}
 	for _, x := range s.checked {
-		reasons[x] = s.verifyIndex(ctx, x)
+		reasons[x] = s.verifyWithoutStrayLists(ctx, x)
 		if x.isNew {
 			s.clearAlarm(x)
 		}

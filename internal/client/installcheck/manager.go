@@ -66,6 +66,8 @@ type Store interface {
 	// Read calls each for the entries of an index whose name is wanted. It compares the digests of the
 	// lists, and reads them as the signer does. With a nil wanted, it checks every field of every entry.
 	Read(x *Index, wanted func(name string) bool, each func(repoindex.Entry) error) error
+	// StrayLists returns the lists of an index whose digests are not in the signed text of its Release file.
+	StrayLists(x *Index) []List
 	// ChangeIndexes calls change, which replaces or deletes files of indexes. It ensures that the package
 	// manager does not continue to use their old content.
 	ChangeIndexes(change func() error) error

@@ -59,6 +59,9 @@ func (m *Machine) refresh(ctx context.Context, manager policy.IndexFormat, enabl
 	}
 	refusals := s.verifyIndexes(ctx)
 	failures = append(failures, refusals...)
+	for _, stray := range s.strays {
+		m.Warning(stray)
+	}
 	for _, x := range s.checked {
 		if x.verified == nil {
 			continue

@@ -22,6 +22,7 @@ type survey struct {
 	others     []*Index
 	configured map[string]bool // the IDs of the indexes of all sources
 
+	strays   []error             // one for each stray list that was found
 	upcoming map[string][]string // the versions of each name in [Store.Upcoming], once that was asked
 }
 

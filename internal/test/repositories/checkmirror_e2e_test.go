@@ -35,7 +35,7 @@ var mirrorScenarios = []scenario{
 		c.second.offer(c.hello)
 		c.run(c.update)
 		c.second.writeIndex([]entry{truthful(c.unbuilt)})
-		c.wantAlarm(c.wantNoChange(c.upgrade))
+		harness.Expect(c.t, c.wantNoChange(c.upgrade), strayList)
 		c.wantUnpacked(c.run(c.upgrade), c.hello, c.libc)
 	}},
 	{name: "follows the repository to another URL", only: policy.IndexApt, run: func(c *trial) {

@@ -80,6 +80,9 @@ func readDatabase(path string, wanted func(string) bool, each func(e repoindex.E
 	return repoindex.SearchPacmanSigned(database, wanted, each)
 }
 
+// StrayLists implements [installcheck.Store]. A database has no separate lists.
+func (*store) StrayLists(*installcheck.Index) []installcheck.List { return nil }
+
 // ChangeIndexes implements [installcheck.Store]. It takes pacman's lock. Otherwise a pacman that has read
 // a forged database could run the hook just after that database has gone.
 func (s *store) ChangeIndexes(change func() error) error {

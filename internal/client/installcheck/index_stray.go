@@ -1,0 +1,58 @@
+package installcheck
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// A stray list is a stored list that the stored Release file does not vouch for. apt leaves such a list behind
+// when a repository drops an architecture, and keeps using it.
+//
+// A thief can exploit that. It gets a forged list stored during an update that ends before the hook runs, and
+// then serves another vendor's genuine Release file. The list would then pass as that vendor's.
+
+// removeStrayListsOfOthers removes the stray lists of each other source that accepts an enabled repository's key.
+// It has to hash their lists, so it skips the sources that have their own keyring.
+func (s *survey) removeStrayListsOfOthers() {
+	for _, x := range s.others {
+		atRisk := s.enabledWhere(func(r *repository) bool { return r.canSign(x) })
+		if x.Signature != "" && !onlyWarn(atRisk) {
+			s.removeStrayLists(x)
+		}
+	}
+}
+
+// removeStrayLists deletes the stray lists of an index, and reports whether it has found any. It adds an error
+// to s.strays in that case, because the package manager may have planned its transaction with them.
+func (s *survey) removeStrayLists(x *Index) (found bool) {
+	strays := s.store.StrayLists(x)
+	for _, l := range strays {
+		err := s.store.ChangeIndexes(func() error { return os.Remove(filepath.Join(x.Dir, l.File)) })
+		outcome := "it has been removed"
+		if err != nil {
+			outcome = "removing it failed: " + err.Error()
+		}
+		stray := failure.Newf(failure.Unverified, "the stored list %s of %s does not belong to its Release file; %s", l.Name, x.Title, outcome)
+		s.strays = append(s.strays, failure.Advise(stray, "if you now miss packages, update the package lists"))
+	}
+	x.Lists = slices.DeleteFunc(x.Lists, func(l List) bool { return slices.Contains(strays, l) })
+	return len(strays) > 0
+}
+
+// verifyWithoutStrayLists is [survey.verifyIndex], but does not blame a genuine Release file for stray lists.
+func (s *survey) verifyWithoutStrayLists(ctx context.Context, x *source) error {
+	err := s.verifyIndex(ctx, x)
+	hasEvidence := x.signed != nil
+	if err == nil || !hasEvidence || !isSuspicious(err) || onlyWarn(x.candidates) {
+		return err
+	}
+	found := s.removeStrayLists(x.Index)
+	if !found {
+		return err
+	}
+	return s.verifyIndex(ctx, x)
+}
