@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
@@ -18,18 +19,18 @@ const (
 	RefuseAll   RefuseExempt = "all"
 )
 
-// exemptionOf returns the exemption for a listing's file, or else the exemption for the name in its entry. For
+// exemptionOf returns the exemption for the file of an entry, or else the exemption for the entry's name. For
 // an exemption by name, the caller must still compare the entry with the package.
-func (x *source) exemptionOf(c *listingVerdict) (repoevidence.Exemption, error) {
-	ofFile, fileErr := x.exemption(c.Package.SHA256)
+func (x *source) exemptionOf(e repoindex.Entry) (repoevidence.Exemption, error) {
+	ofFile, fileErr := x.exemption(e.SHA256)
 	if fileErr == nil {
 		return ofFile, nil
 	}
-	if !x.rules.ExemptNames || c.Entry.Irregular != "" {
+	if !x.rules.ExemptNames || e.Irregular != "" {
 		return ofFile, fileErr
 	}
 	r := x.owner
-	ofName, err := r.seen.Notices.ExemptNames(r.Suite, r.chain).Exemption(c.Entry.Name, attest.At(r.machine.Now()))
+	ofName, err := r.seen.Notices.ExemptNames(r.Suite, r.chain).Exemption(e.Name, attest.At(r.machine.Now()))
 	if errors.Is(err, repoevidence.ErrNotExempt) {
 		return ofFile, fileErr
 	}

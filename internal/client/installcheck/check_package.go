@@ -236,7 +236,7 @@ func (x *source) judgeUnverified(c *listingVerdict, unverified error) (*repoevid
 	if err := r.checkNotWithdrawn(file, ""); err != nil {
 		return nil, err
 	}
-	e, err := x.exemptionOf(c)
+	e, err := x.exemptionOf(c.Entry)
 	if errors.Is(err, repoevidence.ErrNotExempt) {
 		return nil, x.adviseOnPackage(file, unverified)
 	}

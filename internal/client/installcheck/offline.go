@@ -39,10 +39,11 @@ func (s *survey) prepareOffline(ctx context.Context, x *source) error {
 	// If the index is from an additional mirror, that mirror has not been asked yet. A failure is reported
 	// only when the hook needs the mirror.
 	answered := x.owner.update(ctx, x.Location, x.Mirror) == nil
-	files, err := s.likelyFiles(ctx, x.verified)
+	entries, err := s.likelyEntries(ctx, x.verified)
 	if err != nil {
 		return err
 	}
+	files := slices.Collect(maps.Keys(entries))
 	failures := x.owner.obtainEvidence(ctx, x.Index, files, func(file attest.Digest, data []byte) error {
 		_, err := x.verifyPackageEvidence(file, data)
 		return err
@@ -50,35 +51,42 @@ func (s *survey) prepareOffline(ctx context.Context, x *source) error {
 	if !answered {
 		return nil
 	}
-	for _, reason := range failures {
-		if failure.StatusOf(reason) == failure.Unavailable {
+	for file, reason := range failures {
+		// Some downloaders cannot tell a missing file from an unavailable server.
+		if failure.StatusOf(reason) == failure.Unavailable && x.mustHaveEvidence(entries[file]) {
 			return fmt.Errorf("a package of %s cannot be installed offline: %w", x.Title, reason)
 		}
 	}
 	return nil
 }
 
+// mustHaveEvidence reports whether an honest repository serves evidence for an entry.
+func (x *source) mustHaveEvidence(e repoindex.Entry) bool {
+	_, err := x.exemptionOf(e)
+	return x.rules.Rule == attest.IndexAll && err != nil
+}
+
 // errLargeIndex ends the reading of an index that has more than smallIndex entries.
 var errLargeIndex = errors.New("the index is large")
 
-// likelyFiles returns all files of a small index. Of a large index, it returns the files that are in the
-// package manager's cache, or that an upgrade would download.
-func (s *survey) likelyFiles(ctx context.Context, x *Index) ([]attest.Digest, error) {
-	files := map[attest.Digest]bool{}
+// likelyEntries returns all entries of a small index, by their files. Of a large index, it returns the entries
+// whose files are in the package manager's cache, or that an upgrade would download.
+func (s *survey) likelyEntries(ctx context.Context, x *Index) (map[attest.Digest]repoindex.Entry, error) {
+	entries := map[attest.Digest]repoindex.Entry{}
 	err := s.store.Read(x, nil, func(e repoindex.Entry) error {
-		files[e.SHA256] = true
-		if len(files) > smallIndex {
+		entries[e.SHA256] = e
+		if len(entries) > smallIndex {
 			return errLargeIndex
 		}
 		return nil
 	})
 	if errors.Is(err, errLargeIndex) {
-		return s.upcomingFiles(ctx, x)
+		return s.upcomingEntries(ctx, x)
 	}
-	return slices.Collect(maps.Keys(files)), err
+	return entries, err
 }
 
-func (s *survey) upcomingFiles(ctx context.Context, x *Index) ([]attest.Digest, error) {
+func (s *survey) upcomingEntries(ctx context.Context, x *Index) (map[attest.Digest]repoindex.Entry, error) {
 	if s.upcoming == nil {
 		ctx, done := s.waitForManager(ctx)
 		defer done()
@@ -90,13 +98,13 @@ func (s *survey) upcomingFiles(ctx context.Context, x *Index) ([]attest.Digest, 
 	if len(s.upcoming) == 0 {
 		return nil, nil
 	}
-	files := map[attest.Digest]bool{}
+	entries := map[attest.Digest]repoindex.Entry{}
 	isUpcoming := func(name string) bool { return s.upcoming[name] != nil }
 	err := s.store.Read(x, isUpcoming, func(e repoindex.Entry) error {
-		if slices.Contains(s.upcoming[e.Name], e.Version) && len(files) < maxUpcoming {
-			files[e.SHA256] = true
+		if slices.Contains(s.upcoming[e.Name], e.Version) && len(entries) < maxUpcoming {
+			entries[e.SHA256] = e
 		}
 		return nil
 	})
-	return slices.Collect(maps.Keys(files)), err
+	return entries, err
 }

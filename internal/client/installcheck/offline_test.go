@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -62,4 +63,15 @@ func TestRefreshDeletesEvidenceThatNoIndexNeeds(t *testing.T) {
 	if stored := testkit.Must(os.ReadDir(filepath.Join(f.machine.State, name, "evidence"))); len(stored) != 2 {
 		t.Errorf("the machine has %v, want the evidence of one index and one package", stored)
 	}
+}
+
+func TestRefreshReportsUnavailableEvidenceOnlyIfThePackageNeedsIt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexAll })
+	f.failing = repoevidence.EvidencePath(suite, f.pending.SHA256)
+	testkit.Check(t, f.enable(f.Envelope))
+	wantText(t, fmt.Sprint(f.machine.Refresh(t.Context())), "cannot be installed offline")
+
+	f.serveApproval(evidencetest.Exempt(t, f.Admins, evidencetest.Issued, evidencetest.Opened+10, f.pending.SHA256))
+	testkit.Check(t, f.machine.Refresh(t.Context())...)
 }
