@@ -128,7 +128,7 @@ func installKey(t *testing.T, w *harness.Workspace, root string, s machineSetup,
 }
 
 func deb822Source(from source, options []field) string {
-	return paragraph(append(options, field{"Types", "deb"}, field{"URIs", from.url}, field{"Suites", from.name}, field{"Components", "main"}))
+	return paragraph(append(options, field{"Types", "deb"}, field{"URIs", from.url}, field{"Suites", from.name}, field{"Components", from.component()}))
 }
 
 func oneLineSource(from source, options []field) string {
@@ -136,8 +136,18 @@ func oneLineSource(from source, options []field) string {
 	for _, option := range options {
 		line = append(line, strings.ToLower(option.name)+"="+option.value)
 	}
-	line = append(line, "]", from.url, from.name, "main\n")
-	return strings.Join(line, " ")
+	line = append(line, "]", from.url, from.name, from.component())
+	return strings.Join(line, " ") + "\n"
+}
+
+// flatSuite takes the place of the suite if a repository has all its files in one directory.
+const flatSuite = "./"
+
+func (s source) component() string {
+	if s.name == flatSuite {
+		return ""
+	}
+	return "main"
 }
 
 // field is a part of a source, or of an entry in an index.

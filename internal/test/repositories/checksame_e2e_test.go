@@ -70,45 +70,57 @@ func (w *twins) runBoth(script string) int {
 	w.t.Helper()
 	want := w.tell("without the check", w.plain, script)
 	got := w.tell("with the check", w.checked, script)
-	if got != want {
-		w.t.Fatalf("%s: exit status %d with the check, and %d without it", script, got, want)
+	if got.status != want.status {
+		w.t.Fatalf("%s: exit status %d with the check, and %d without it", script, got.status, want.status)
+	}
+	// An update succeeds even if its hook fails.
+	if got.mentions("error:") && !want.mentions("error:") && want.status == 0 {
+		w.t.Fatalf("%s: the check reports an error", script)
 	}
 	if diff := cmp.Diff(w.installedOn(w.plain), w.installedOn(w.checked)); diff != "" {
 		w.t.Fatalf("%s: the installed packages differ (-without the check +with it):\n%s", script, diff)
 	}
-	return want
+	return want.status
 }
 
 // runChecked runs a script only on the copy with the check. It must succeed.
 func (w *twins) runChecked(script string) {
 	w.t.Helper()
-	if status := w.tell("with the check", w.checked, script); status != 0 {
-		w.t.Fatalf("%s: exit status %d", script, status)
+	if got := w.tell("with the check", w.checked, script); got.status != 0 {
+		w.t.Fatalf("%s: exit status %d", script, got.status)
 	}
 }
 
-// tell runs a script, adds it to the story, and returns its exit status. No script may raise an alarm.
-func (w *twins) tell(which string, m userMachine, script string) int {
+// tell runs a script, and adds it to the story. No script may raise an alarm.
+func (w *twins) tell(which string, m userMachine, script string) scriptResult {
 	w.t.Helper()
-	printed, status := w.execute(m, script)
-	w.note("\n%s $ %s\n%s[exit status %d]", which, script, printed, status)
-	if strings.Contains(printed, "stolen") {
+	got := w.execute(m, script)
+	w.note("\n%s $ %s\n%s[exit status %d]", which, script, got.printed, got.status)
+	if got.mentions("stolen") {
 		w.t.Fatalf("%s: the check raises an alarm about an honest repository", script)
 	}
-	return status
+	return got
 }
 
 func (w *twins) installedOn(m userMachine) string {
 	w.t.Helper()
-	printed, status := w.execute(m, w.listInstalled)
-	if status != 0 {
-		w.t.Fatalf("%s: exit status %d:\n%s", w.listInstalled, status, printed)
+	got := w.execute(m, w.listInstalled)
+	if got.status != 0 {
+		w.t.Fatalf("%s: exit status %d:\n%s", w.listInstalled, got.status, got.printed)
 	}
-	return printed
+	return got.printed
 }
 
+// scriptResult is how a script has ended.
+type scriptResult struct {
+	printed string
+	status  int
+}
+
+func (r scriptResult) mentions(text string) bool { return strings.Contains(r.printed, text) }
+
 // execute runs a script, and ends the case if the script hangs.
-func (w *twins) execute(m userMachine, script string) (printed string, status int) {
+func (w *twins) execute(m userMachine, script string) scriptResult {
 	w.t.Helper()
 	var out bytes.Buffer
 	cmd := m.shell(script)
@@ -120,5 +132,5 @@ func (w *twins) execute(m userMachine, script string) (printed string, status in
 	if !deadline.Stop() {
 		w.t.Fatalf("%s: still running after %v:\n%s", script, testkit.Patience, &out)
 	}
-	return out.String(), cmd.ProcessState.ExitCode()
+	return scriptResult{out.String(), cmd.ProcessState.ExitCode()}
 }

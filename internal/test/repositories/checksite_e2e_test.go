@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,8 @@ type site struct {
 	*httptest.Server
 
 	dir string
+	// hidesMissing makes it answer 403 for a missing file, as S3 does.
+	hidesMissing atomic.Bool
 }
 
 func newSite(t *testing.T) *site {
@@ -33,6 +36,10 @@ func newSite(t *testing.T) *site {
 
 func (s *site) serveFile(w http.ResponseWriter, r *http.Request) {
 	f, err := http.Dir(s.dir).Open(r.URL.Path)
+	if err != nil && s.hidesMissing.Load() {
+		w.WriteHeader(http.StatusForbidden)
+		return
+	}
 	if err != nil {
 		http.NotFound(w, r)
 		return

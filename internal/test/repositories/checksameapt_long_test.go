@@ -1,0 +1,7 @@
+//go:build long
+
+package repositories_test
+
+import "testing"
+
+func TestLongAptDoesTheSameWithAndWithoutTheCheck(t *testing.T) { compareAptMachines(t, 200) }
