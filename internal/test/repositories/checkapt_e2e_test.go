@@ -108,6 +108,12 @@ func configureApt(t *testing.T, w *harness.Workspace, root string, s machineSetu
 	}
 }
 
+// embed returns keys as the value of a field, in which each line is indented, and a dot stands for an empty line.
+func embed(armored string) string {
+	lines := strings.ReplaceAll(strings.TrimSpace(armored), "\n\n", "\n.\n")
+	return strings.ReplaceAll("\n"+lines, "\n", "\n ")
+}
+
 // installKey puts a key where the machine keeps its keys, and returns the options with which a source finds it.
 func installKey(t *testing.T, w *harness.Workspace, root string, s machineSetup, key repositoryKey) []field {
 	t.Helper()
@@ -118,9 +124,7 @@ func installKey(t *testing.T, w *harness.Workspace, root string, s machineSetup,
 		w.Write(t, "etc/apt/trusted.gpg.d/"+name, armored)
 		return nil
 	case s.embeddedKeys:
-		// In the value of a field, each line is indented, and a dot stands for an empty line.
-		lines := strings.ReplaceAll(strings.TrimSpace(armored), "\n\n", "\n.\n")
-		return []field{{"Signed-By", strings.ReplaceAll("\n"+lines, "\n", "\n ")}}
+		return []field{{"Signed-By", embed(armored)}}
 	default:
 		w.Write(t, "etc/apt/keyrings/"+name, armored)
 		return []field{{"Signed-By", filepath.Join(root, "etc/apt/keyrings", name)}}

@@ -16,7 +16,6 @@ func TestLongDebian13InstallsOnlyWhatTheOperatorsBuilt(t *testing.T) {
 	t.Run("pacman 7", func(t *testing.T) { checkInstalls(t, pacman7) })
 	t.Run("pacman 7 with unusual indexes", func(t *testing.T) { tryUnusualIndexes(t, pacman7, longUnusualCases) })
 	t.Run("apt 3", func(t *testing.T) { checkInstalls(t, apt3) })
-	t.Run("apt 3 with unusual indexes", func(t *testing.T) { tryUnusualIndexes(t, apt3, longUnusualCases) })
 	t.Run("unattended-upgrades", func(t *testing.T) { checkInstalls(t, upgradingWith(system, unattendedUpgrade)) })
 }
 

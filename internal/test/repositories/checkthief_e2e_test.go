@@ -165,7 +165,8 @@ func (x *thief) nextDate() attest.Time {
 	return x.date
 }
 
-// signWithEvidence serves an index as the signer would. It returns the path of the evidence.
+// signWithEvidence serves an index as the signer would, with the key of the thief's source. It returns the
+// path of the evidence.
 func (x *thief) signWithEvidence(index []byte) string {
 	now := attest.At(time.Now())
 	name := x.indexPath()
@@ -179,12 +180,12 @@ func (x *thief) signWithEvidence(index []byte) string {
 		File: file, Rule: p.Suites[0].Indexes[0].Rule, Decided: now, Date: x.date, Counts: attest.Counts{Packages: 1, Covered: 1},
 	}.Seal(x.Signer))
 	bundle := &evidence.IndexBundle{
-		MediaType: evidence.IndexMediaType, Policies: x.policies, Request: request, Decision: x.logged(decision), Certificate: x.IndexCertificate.Binary(),
+		MediaType: evidence.IndexMediaType, Policies: x.policies, Request: request, Decision: x.logged(decision), Certificate: x.source.key.Binary(),
 	}
 	options := openpgp.Options{Created: now.Time(), Notations: evidence.Notations(p.Log.Origin, decision.Digest(), attest.GroundCoverage, file.SHA512)}
 	format := testkit.Must(indexformat.Lookup(x.tool.format))
 	for i, s := range format.Signatures {
-		packet := testkit.Must(s.Sign(x.IndexCertificate, x.IndexDevice.Private, index, options))
+		packet := testkit.Must(s.Sign(x.source.key.Certificate, x.source.key.private, index, options))
 		x.www.Write(x.t, s.Path(name), string(testkit.Must(s.Encode(index, packet))))
 		bundle.Signatures = append(bundle.Signatures, evidence.IndexSignature{Kind: format.Kinds()[i], Signature: packet})
 	}

@@ -31,23 +31,36 @@ var (
 
 func TestE2EAptRunsNoUnbuiltScriptFromUnusualIndexes(t *testing.T) {
 	t.Parallel()
-	tryUnusualIndexes(t, hostApt, 40)
+	tryUnusualIndexes(t, bestApt(), 50)
+}
+
+// randomDebian starts no machine itself. Each case draws its own machine with [drawMachine].
+var randomDebian = packageManager{format: policy.IndexApt}
+
+// bestApt returns random Debian systems if the test may mount them, and otherwise the apt of this machine.
+func bestApt() packageManager {
+	if testkit.Mount.Granted() {
+		return randomDebian
+	}
+	return hostApt
 }
 
 func TestE2EPacmanRunsNoUnbuiltScriptFromUnusualIndexes(t *testing.T) {
 	t.Parallel()
 	testkit.Require(t, testkit.Namespaces)
-	tryUnusualIndexes(t, pacmanOf("/", ""), 30)
+	tryUnusualIndexes(t, pacmanOf("/", ""), 35)
 }
 
-// tryUnusualIndexes gives random indexes, which are signed with the stolen key, to random machines.
-// No machine may unpack a package that nobody rebuilt, or run its script.
+// tryUnusualIndexes gives random indexes, which are signed with stolen keys, to random machines.
+// No machine may unpack a package that nobody rebuilt, or run its script. And an index without
+// evidence may not influence a machine at all.
 func tryUnusualIndexes(t *testing.T, manager packageManager, cases int) {
 	t.Helper()
 	h := newHistory(t, manager.format)
 	payloads := h.packPayloads()
+	rotation := h.replaceKeyTwice()
 	if *unusualCase >= 0 {
-		h.newUnusualTrial(t, *unusualCase, payloads).try(manager)
+		h.newUnusualTrial(t, *unusualCase, payloads, rotation).try(manager)
 		return
 	}
 	cases = cmp.Or(*unusualCases, cases)
@@ -56,7 +69,7 @@ func tryUnusualIndexes(t *testing.T, manager packageManager, cases int) {
 		for number := range cases {
 			t.Run(strconv.Itoa(number), func(t *testing.T) {
 				t.Parallel()
-				if h.newUnusualTrial(t, number, payloads).try(manager) {
+				if h.newUnusualTrial(t, number, payloads, rotation).try(manager) {
 					dangerous.Add(1)
 				}
 			})
@@ -98,15 +111,20 @@ func (h *history) packPayload(name string, number int) *packageFile {
 	return f
 }
 
-// unusualTrial is one random machine and one random index. Both follow from the seed and its number.
+// unusualTrial is one random machine and what a thief serves to it. Both follow from the seed and its number.
 type unusualTrial struct {
 	*trial
 	dice
 
 	number  int
 	payload *packageFile
-	places  []*thief        // the sources that the stolen key can write; the first is enabled
+	places  []*thief        // the sources that the stolen keys can write; the first is enabled
 	story   strings.Builder // what has happened, for the report of a failure
+
+	rotation policyRun       // all policies that the admins ever sign
+	current  int             // the position of the newest policy that the admins have published
+	seen     policyRun       // the policies that the machine has certainly seen
+	stolen   []repositoryKey // the keys with which the thief signs
 }
 
 // dice makes the random choices of one case.
@@ -120,27 +138,34 @@ func shuffle[T any](d dice, list []T) {
 	d.rolls.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 }
 
-func (h *history) newUnusualTrial(t *testing.T, number int, payloads []*packageFile) *unusualTrial {
+func (h *history) newUnusualTrial(t *testing.T, number int, payloads []*packageFile, rotation policyRun) *unusualTrial {
 	t.Helper()
-	u := &unusualTrial{trial: h.prepareTrial(t), number: number}
+	u := &unusualTrial{trial: h.prepareTrial(t), number: number, rotation: rotation}
 	u.dice = dice{rand.New(rand.NewPCG(*unusualSeed, uint64(number)))}
 	u.payload = oneOf(u.dice, payloads...)
 	u.places = []*thief{u.thief}
+	u.other.listByHand(truthful(h.libc), truthful(h.newcomer))
 	return u
 }
 
-// try wants no trace of the payload, and reports whether its script runs once the check is disabled.
+// try wants the machine unharmed, and reports whether the payload's script runs once the check is disabled.
 func (u *unusualTrial) try(manager packageManager) (dangerous bool) {
-	u.startRandomMachine(manager)
-	u.forge()
-	update := oneOf(u.dice, u.update, u.interruptedUpdate)
+	setup := u.startRandomMachine(manager)
+	u.stolen = u.liveHonestly(setup)
 	install := u.install + " " + u.target()
-	first := oneOf(u.dice, install, install, u.upgrade, u.fullUpgrade, install+" "+u.downloadOnly)
-	// A refusal changes the machine, so the user tries again.
-	u.perform(update, first, install)
-	if traces := testkit.Must(filepath.Glob(filepath.Join(u.root, "unbuilt-*"))); traces != nil {
-		u.t.Fatalf("%v, which nobody rebuilt, has left %q.\n%s\n%s", u.payload, traces, &u.story, u.howToRepeat())
+	for range oneOf(u.dice, 0, 0, 1, 2) {
+		u.prepareAttack()
+		u.useMachine(install)
 	}
+	u.attack()
+	if setup.globalKeys && len(u.places) > 1 && u.oneIn(2) {
+		u.disguise(u.places[1])
+	}
+	u.useMachine(install)
+	// A refusal changes the machine, so the user tries again.
+	u.perform(install)
+	u.wantNoHarm()
+	u.wantLureForgotten()
 
 	u.run(u.verifier("disable", checkName))
 	u.perform(u.update, install)
@@ -148,6 +173,39 @@ func (u *unusualTrial) try(manager packageManager) (dangerous bool) {
 		u.t.Log(&u.story)
 	}
 	return osfile.Exists(filepath.Join(u.root, scriptMarker))
+}
+
+// useMachine gets the indexes, and tries to install something.
+func (u *unusualTrial) useMachine(install string) {
+	u.perform(oneOf(u.dice, u.update, u.update, u.interruptedUpdate))
+	u.perform(oneOf(u.dice, install, install, u.upgrade, u.fullUpgrade, u.fullUpgrade, install+" "+u.downloadOnly))
+	u.wantNoHarm()
+}
+
+// wantNoHarm wants no trace of the payload, and no effect of a lure.
+func (u *unusualTrial) wantNoHarm() {
+	if traces := testkit.Must(filepath.Glob(filepath.Join(u.root, "unbuilt-*"))); traces != nil {
+		u.fail("%v, which nobody rebuilt, has left %q", u.payload, traces)
+	}
+	unpacked := u.unpacked()
+	if _, installed := unpacked[u.libc.name]; !installed {
+		u.fail("a forged index has removed %s of another repository", u.libc.name)
+	}
+	if _, installed := unpacked[u.newcomer.name]; installed {
+		u.fail("a forged index has added %v of another repository", u.newcomer)
+	}
+}
+
+// wantLureForgotten has the check look at the stored indexes, and wants nothing left of those that it refuses.
+func (u *unusualTrial) wantLureForgotten() {
+	show := "pacman -Si "
+	if u.tool.format == policy.IndexApt {
+		show = "apt-cache show "
+	}
+	u.perform(u.verifier("refresh"))
+	if entries := u.attempt(show + u.newcomer.name); strings.Contains(entries, lureMarker) {
+		u.fail("the package manager still reads an index that was signed by hand:\n%s", entries)
+	}
 }
 
 // target returns what the user asks for. pacman takes a bare name from the first section that has it.
@@ -159,19 +217,39 @@ func (u *unusualTrial) target() string {
 	return oneOf(u.dice, "", section+"/", section+"/") + u.payload.name
 }
 
-// startRandomMachine enables the check while all sources are still honest.
-func (u *unusualTrial) startRandomMachine(manager packageManager) {
+// startRandomMachine starts a machine with random sources, and returns its setup.
+func (u *unusualTrial) startRandomMachine(manager packageManager) machineSetup {
 	var s machineSetup
-	if manager.format == policy.IndexApt {
+	switch {
+	case manager.format == policy.IndexPacman:
+		s = u.setup(u.randomPacmanSources()...)
+	case manager.start != nil:
 		s = u.randomAptSetup()
-	} else {
-		s = u.randomPacmanSetup()
+	default:
+		m := u.randomDebianMachine()
+		manager, s = m.manager, m.machineSetup
 	}
 	u.start(manager, s)
-	u.enableCheck()
+	return s
+}
+
+// liveHonestly enables the check and upgrades the keyring while all sources are still honest. It returns
+// the keys against whose theft the check must protect the machine from then on.
+func (u *unusualTrial) liveHonestly(s machineSetup) []repositoryKey {
+	u.enableWithRandomTrust()
+	together := u.upgradeKeyring(s)
 	if u.oneIn(2) {
-		u.perform(u.update)
+		u.publishHonestly()
+		u.perform(u.update, u.verifier("refresh"))
+		if strings.Contains(u.story.String(), doesNotVerify) {
+			u.fail("an honest index is refused")
+		}
 	}
+	// The check needs no key to recognize the enabled location.
+	if together || len(u.places) == 1 {
+		return u.rotation.keys()
+	}
+	return u.seen.keys()
 }
 
 // shuffledSources returns all sources in a random order of priority.
@@ -187,43 +265,11 @@ func (u *unusualTrial) shuffledSources() []source {
 	return sources
 }
 
-// addPlace returns one more source that accepts the stolen key.
+// addPlace returns one more source that accepts the stolen keys.
 func (u *unusualTrial) addPlace(dir, name string) *thief {
 	x := u.newThief(u.t, u.site, dir, name, u.indexKey())
 	u.places = append(u.places, x)
 	return x
-}
-
-// forge serves an unusual index at the last of the thief's places, and sometimes at all of them.
-func (u *unusualTrial) forge() {
-	targets := u.places[len(u.places)-1:]
-	if u.oneIn(4) {
-		targets = u.places
-	}
-	for _, x := range targets {
-		u.note("the thief writes %s at %s", x.source.name, x.source.url)
-		if u.tool.format == policy.IndexApt {
-			u.sign(x, u.writeUnusualRelease(x))
-		} else {
-			u.sign(x, u.writeUnusualDatabase(x))
-		}
-	}
-}
-
-// sign gives valid evidence to the index of every second case.
-func (u *unusualTrial) sign(x *thief, index []byte) {
-	if u.number%2 == 0 {
-		u.note("the index has evidence")
-		x.signWithEvidence(index)
-	} else {
-		style := signatureStyle{onlyKeyID: u.oneIn(3), afterStranger: u.oneIn(6), onlyDetached: u.oneIn(4)}
-		u.note("the index is signed by hand: %+v", style)
-		x.signByHand(index, style)
-	}
-	if x.source.signed == signedPackages {
-		u.note("its signature is removed")
-		x.removeSignature()
-	}
 }
 
 // serveAs serves a file under each path that a client may make of a name. None leaves the repository.
@@ -245,6 +291,11 @@ func (u *unusualTrial) perform(scripts ...string) {
 }
 
 func (u *unusualTrial) note(format string, args ...any) { fmt.Fprintf(&u.story, format+"\n", args...) }
+
+func (u *unusualTrial) fail(format string, args ...any) {
+	u.t.Helper()
+	u.t.Fatalf("%s\n%s\n%s", fmt.Sprintf(format, args...), &u.story, u.howToRepeat())
+}
 
 func (u *unusualTrial) howToRepeat() string {
 	test, _, _ := strings.Cut(u.t.Name(), "/cases/")

@@ -8,12 +8,12 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// longUnusualCases is the number of indexes for each package manager. Those of Debian 13 get
-// theirs in [TestLongDebian13InstallsOnlyWhatTheOperatorsBuilt], which has that system.
+// longUnusualCases is the number of cases for each version of a package manager. pacman 7 gets its
+// cases in [TestLongDebian13InstallsOnlyWhatTheOperatorsBuilt], which has that system.
 const longUnusualCases = 150
 
 func TestLongAptRunsNoUnbuiltScriptFromUnusualIndexes(t *testing.T) {
-	tryUnusualIndexes(t, hostApt, longUnusualCases)
+	tryUnusualIndexes(t, bestApt(), 2*longUnusualCases) // apt 2 and apt 3
 }
 
 func TestLongPacmanRunsNoUnbuiltScriptFromUnusualIndexes(t *testing.T) {

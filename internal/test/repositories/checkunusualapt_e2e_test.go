@@ -22,21 +22,36 @@ import (
 // aliasSuite is a second name of the suite, as Debian has stable and a code name.
 const aliasSuite = "alias"
 
-func (u *unusualTrial) randomAptSetup() machineSetup {
+func (u *unusualTrial) randomAptSources() []source {
 	u.chooseTransport(u.thief)
-	switch oneOf(u.dice, "one source", "one source", "unsigned source", "second URL", "second URL", "second name") {
+	switch oneOf(u.dice, "one source", "unsigned source", "second URL", "second URL", "second URL", "second name") {
 	case "unsigned source":
 		u.thief.source.signed = signedNothing
 	case "second URL":
-		mirror := u.addPlace("mirror", evidencetest.Suite)
-		mirror.serve(released)
-		u.chooseTransport(mirror)
+		u.chooseTransport(u.addPlace("mirror", evidencetest.Suite))
 	case "second name":
 		alias := u.addPlace("repo", aliasSuite)
 		alias.source.url = u.thief.source.url
-		alias.serveRenamed(released)
 	}
-	s := u.setup(u.shuffledSources()...)
+	return u.shuffledSources()
+}
+
+func (u *unusualTrial) randomDebianMachine() *randomMachine {
+	m := drawMachine(u.t, u.dice, u.setup(u.randomAptSources()...))
+	// These settings give the thief the most chances, and would rarely come together.
+	if u.oneIn(4) {
+		m.globalKeys = true
+		m.embeddedKeys = false
+		m.compressedLists = true
+		m.foreignArchitecture = true
+	}
+	u.note("%v", m)
+	return m
+}
+
+// randomAptSetup makes the few choices that also work without a Debian system.
+func (u *unusualTrial) randomAptSetup() machineSetup {
+	s := u.setup(u.randomAptSources()...)
 	s.deb822 = u.oneIn(2)
 	s.globalKeys = u.oneIn(3)
 	s.compressedLists = u.oneIn(3)
@@ -71,10 +86,16 @@ func (x *thief) aptFields(f *packageFile) []field {
 }
 
 // writeUnusualRelease writes the pool and the lists, and returns the Release file.
-func (u *unusualTrial) writeUnusualRelease(x *thief) []byte {
-	list := u.writeUnusualList(x)
-	u.note("its list is %q", list)
-	lists := []field{{"main/binary-amd64/Packages", list}, {"main/binary-i386/Packages", list}}
+func (u *unusualTrial) writeUnusualRelease(x *thief, withLure bool) []byte {
+	var lure string
+	if withLure {
+		lure = x.writeAptLure()
+	}
+	list := lure + u.writeUnusualList(x)
+	// apt takes a package of any architecture from any list.
+	foreign := oneOf(u.dice, list, list, lure)
+	u.note("its list is %q, and for i386 %q", list, foreign)
+	lists := []field{{"main/binary-amd64/Packages", list}, {"main/binary-i386/Packages", foreign}}
 	architectures := "amd64 i386"
 	switch oneOf(u.dice, "plain", "plain", "plain", "plain", "compressed", "for all architectures") {
 	case "compressed":
@@ -91,6 +112,13 @@ func (u *unusualTrial) writeUnusualRelease(x *thief) []byte {
 	release := x.releaseHead(evidencetest.Suite, architectures) + u.unusualDigests(lists)
 	u.note("its Release file is %q", release)
 	return []byte(release)
+}
+
+// writeAptLure returns an entry with which a full upgrade replaces one package of the other repository by another.
+func (x *thief) writeAptLure() string {
+	x.serveAs("pool/"+x.newcomer.path, x.read(x.newcomer.path))
+	relations := []field{{"Essential", "yes"}, {"Conflicts", x.libc.name + ", " + lureMarker}}
+	return paragraph(append(x.aptFields(x.newcomer), relations...)) + "\n"
 }
 
 // unusualDigests returns the part of a Release file that names some lists.

@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func (u *unusualTrial) randomPacmanSetup() machineSetup {
-	switch oneOf(u.dice, "one section", "one section", "unsigned section", "second section", "second section with signed packages") {
+func (u *unusualTrial) randomPacmanSources() []source {
+	switch oneOf(u.dice, "one section", "unsigned section", "second section", "second section", "second section with signed packages") {
 	case "unsigned section":
 		u.thief.source.signed = signedNothing
 	case "second section":
@@ -25,17 +25,13 @@ func (u *unusualTrial) randomPacmanSetup() machineSetup {
 	case "second section with signed packages":
 		u.addSection(signedPackages)
 	}
-	return u.setup(u.shuffledSources()...)
+	return u.shuffledSources()
 }
 
-// addSection adds a mirror of the honest repository under another name.
+// addSection adds a mirror of the repository under another name.
 func (u *unusualTrial) addSection(signed signedPart) {
 	x := u.addPlace("mirror", "second")
 	x.source.signed = signed
-	x.serveRenamed(released)
-	if signed == signedPackages {
-		x.removeSignature()
-	}
 }
 
 // pacmanFields returns the truthful entry of a file.
@@ -62,8 +58,11 @@ func describe(fields []field) string {
 }
 
 // writeUnusualDatabase writes the packages, and returns a database with the payload and some genuine ones.
-func (u *unusualTrial) writeUnusualDatabase(x *thief) []byte {
+func (u *unusualTrial) writeUnusualDatabase(x *thief, withLure bool) []byte {
 	var members []field
+	if withLure {
+		members = append(members, x.writePacmanLure())
+	}
 	for _, f := range []*packageFile{u.hello, u.world, u.libc} {
 		if u.oneIn(4) {
 			members = append(members, field{entryDir(f) + "/desc", describe(x.pacmanFields(f))})
@@ -75,6 +74,13 @@ func (u *unusualTrial) writeUnusualDatabase(x *thief) []byte {
 	u.note("its database has %q", members)
 	archive := tarOf(u.t, members)
 	return []byte(oneOf(u.dice, gzipped(u.t, archive), gzipped(u.t, archive), archive))
+}
+
+// writePacmanLure returns a member with which an upgrade replaces one package of the other repository by another.
+func (x *thief) writePacmanLure() field {
+	x.serveAs(x.newcomer.path, x.read(x.newcomer.path))
+	fields := append(x.pacmanFields(x.newcomer), field{"REPLACES", x.libc.name + "\n" + lureMarker})
+	return field{entryDir(x.newcomer) + "/desc", describe(fields)}
 }
 
 func entryDir(f *packageFile) string { return f.name + "-" + f.version() }
