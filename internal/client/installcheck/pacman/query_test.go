@@ -10,6 +10,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/process"
@@ -48,6 +49,18 @@ SigLevel = Never
 		}
 		if got := c.acceptsUnsignedPackages(name); got != (name == "packages") {
 			t.Errorf("[%s] accepts unsigned packages: %t", name, got)
+		}
+	}
+}
+
+func TestASignatureThatPacmanIgnoresIsNoPartOfTheIndex(t *testing.T) {
+	for level, want := range map[string]string{"DatabaseNever": "", "DatabaseOptional": "core.db.sig"} {
+		dir := t.TempDir()
+		testkit.Check(t, os.CopyFS(dir, fstest.MapFS{"sync/core.db": {}, "sync/core.db.sig": {Data: []byte("<html>")}}))
+		c := parseConfig("[options]\nDBPath = " + dir + "\n[core]\nSigLevel = " + level + "\n")
+		s := &store{config: c, names: c.repositories}
+		if got := s.Indexes()[0].Signature; got != want {
+			t.Errorf("with %s, the signature is %q, want %q", level, got, want)
 		}
 	}
 }

@@ -1,0 +1,7 @@
+//go:build long
+
+package repositories_test
+
+import "testing"
+
+func TestLongPacmanDoesTheSameWithAndWithoutTheCheck(t *testing.T) { comparePacmanMachines(t, 80) }
