@@ -104,7 +104,11 @@ allow.`,
 			return err
 		}
 		a.printStatus(status)
-		return a.printChecksum(trust)
+		err = a.printChecksum(trust)
+		if err != nil {
+			return err
+		}
+		return checkProblems(status)
 	})
 }
 

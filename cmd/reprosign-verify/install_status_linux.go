@@ -25,7 +25,7 @@ func (a *app) statusCommand() *cobra.Command {
 		Short: "Show which repositories are verified",
 		Long: `Show each enabled repository with its settings and its newest policy, and the last transaction that the check
 has refused. The exit status is 1 if there is a problem, such as a hook that does not run or a refused index. It
-requires neither root nor a network.`,
+requires no network, and no root unless the package manager's configuration is secret.`,
 		Args: takes(),
 	}
 	console.OutputFlag(cmd, &output, "text", "json")
@@ -44,15 +44,23 @@ requires neither root nor a network.`,
 		} else {
 			a.printStatusDocument(document)
 		}
-		problems := 0
-		for _, s := range all {
-			problems += len(s.Problems)
+		if err != nil {
+			return err
 		}
-		if problems > 0 {
-			return failure.Newf(failure.Failed, "found %s", words.Count(problems, "problem"))
-		}
-		return err
+		return checkProblems(all...)
 	})
+}
+
+// checkProblems returns an error if any status has a problem.
+func checkProblems(all ...*installcheck.Status) error {
+	problems := 0
+	for _, s := range all {
+		problems += len(s.Problems)
+	}
+	if problems > 0 {
+		return failure.Newf(failure.Failed, "found %s", words.Count(problems, "problem"))
+	}
+	return nil
 }
 
 func (a *app) printStatusDocument(d statusDocument) {

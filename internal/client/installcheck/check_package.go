@@ -100,13 +100,20 @@ func (x *source) updateTrust(ctx context.Context, files []attest.Digest) error {
 		defer cancel()
 	}
 	err := r.update(updateCtx, x.Location, x.Mirror)
+	if errors.Is(err, ErrMissing) && r.home != nil {
+		err = r.update(updateCtx, r.home.Location, r.home.Mirror) // this mirror has not copied the evidence
+	}
 	if isConflict(err) {
 		return err
 	}
 	if err != nil {
 		r.warnOfStaleTrust(err)
 	}
-	return x.verifyAgain(ctx)
+	err = x.verifyAgain(ctx)
+	if err != nil {
+		return failure.Advise(fmt.Errorf("the index that lists it no longer verifies: %w", err), "update the package lists, and retry")
+	}
+	return nil
 }
 
 // needsServer reports whether the machine has stored neither evidence nor an exemption for a file.
@@ -154,7 +161,7 @@ func (x *source) verifyPackageEvidence(file attest.Digest, data []byte) (*eviden
 	if err != nil {
 		return nil, err
 	}
-	r.keys.addPolicy(report.Policy)
+	r.policyKeys.addPolicy(report.Policy)
 	// The hook does not check the file's OpenPGP signature, because that proves nothing if the key is stolen.
 	if decidedName(report, file) == "" {
 		return nil, fmt.Errorf("its evidence is about another file, of %s %s", report.Request.Source, report.Request.Version)

@@ -55,8 +55,12 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 	if err := r.installSettingsAndHooks(ctx); err != nil {
 		return nil, err
 	}
-	r.clearAllAlarms()
-	warnings = append(warnings, r.keepStoredIndexes(ctx, store, all)...)
+	survey := newSurvey(store, r.withNeighbours(all))
+	defer survey.saveKeys()
+	if survey.clearAlarmsOf(r) {
+		warnings = append(warnings, "an index was refused earlier; update the package lists, so that it is checked with these settings")
+	}
+	warnings = append(warnings, survey.keepStoredIndexes(ctx, r)...)
 	status := r.status(ctx, all)
 	status.Warnings = append(warnings, status.Warnings...)
 	return status, nil
@@ -107,9 +111,7 @@ func suitesWithIndex(p *policy.Version, manager policy.IndexFormat) (suites []st
 // keepStoredIndexes verifies and copies the indexes that the package manager already has from the repository,
 // so that the hook has a version to roll back to. A failure is only a warning and raises no alarm, because
 // these indexes may be from before the repository used reprosign.
-func (r *repository) keepStoredIndexes(ctx context.Context, store Store, enabled []*repository) (warnings []string) {
-	s := newSurvey(store, r.withNeighbours(enabled))
-	defer s.saveKeys()
+func (s *survey) keepStoredIndexes(ctx context.Context, r *repository) (warnings []string) {
 	for _, x := range s.checked {
 		if !slices.Contains(x.candidates, r) {
 			continue
@@ -141,8 +143,10 @@ func (r *repository) withNeighbours(enabled []*repository) []*repository {
 
 // warnBeforeRefusal describes a stored index that the hook is going to refuse.
 func (x *source) warnBeforeRefusal(reason error) string {
-	err := fmt.Errorf("the stored index of %s does not verify: %v", x.Title, reason.Error())
-	err = x.adviseOnHarmlessCauses(err, reason)
+	err := fmt.Errorf("the stored index of %s does not verify: %w", x.Title, reason)
+	if isSuspicious(reason) {
+		err = x.adviseOnHarmlessCauses(err, reason)
+	}
 	return failure.InlineAdvice(failure.Advise(err, "update the package lists")).Error()
 }
 

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -73,21 +74,15 @@ func (r *repository) obtainEvidence(ctx context.Context, x *Index, files []attes
 }
 
 // downloadEvidence downloads the evidence of some files of an index, and stores what verifies. It returns the
-// reason for each other file. It asks the source of the index first. Many programs that make mirrors copy no
-// evidence, so it asks the enabled location for what is missing there.
+// reason for each other file. It asks the source of the index first. A mirror may have no evidence or
+// outdated evidence, so it then asks the enabled location for the rest.
 func (r *repository) downloadEvidence(ctx context.Context, x *Index, files []attest.Digest, verify evidenceCheck) map[attest.Digest]error {
 	failures := r.downloadEvidenceFrom(ctx, x, files, verify)
 	if r.home == nil || x.IsAt(r.Location) {
 		return failures
 	}
-	var missing []attest.Digest
-	for file, reason := range failures {
-		if errors.Is(reason, ErrMissing) {
-			missing = append(missing, file)
-			delete(failures, file)
-		}
-	}
-	maps.Copy(failures, r.downloadEvidenceFrom(ctx, r.home, missing, verify))
+	atHome := r.downloadEvidenceFrom(ctx, r.home, slices.Collect(maps.Keys(failures)), verify)
+	maps.DeleteFunc(failures, func(file attest.Digest, _ error) bool { return atHome[file] == nil })
 	return failures
 }
 

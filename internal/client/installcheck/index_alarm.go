@@ -24,14 +24,14 @@ func (r *repository) alarmPath(id string) string { return r.path(filepath.Join(a
 // raiseAlarm stores the reason for refusing an index. It does so even if the evidence was only unavailable,
 // because a thief can cause that too.
 func (r *repository) raiseAlarm(x *source, reason error) {
-	alarm := fmt.Errorf("at %v, the index of %s did not verify: %v", attest.At(r.machine.Now()), x.Title, reason.Error())
+	alarm := fmt.Errorf("at %v, the index of %s did not verify: %w", attest.At(r.machine.Now()), x.Title, reason)
 	switch {
 	case isSuspicious(reason):
-		alarm = failure.InlineAdvice(r.adviseOfTheft(alarm))
+		alarm = r.adviseOfTheft(alarm)
 	case osfile.Exists(r.alarmPath(x.ID)):
 		return // keep the earlier alarm, which may be more serious
 	}
-	err := installFile(r.alarmPath(x.ID), []byte(alarm.Error()))
+	err := installFile(r.alarmPath(x.ID), []byte(failure.InlineAdvice(alarm).Error()))
 	if err != nil {
 		r.machine.Warning(err)
 	}
@@ -39,27 +39,49 @@ func (r *repository) raiseAlarm(x *source, reason error) {
 
 // clearAlarm ends the alarm of a source. Any enabled repository may have it, because a source can move from one
 // suite to another.
-func (s *survey) clearAlarm(x *source) {
+func (s *survey) clearAlarm(x *Index) {
 	for _, r := range s.enabled {
 		r.removeAlarms(r.alarmPath(x.ID))
-	}
-	for _, r := range x.candidates {
-		r.removeAlarms(r.path(oldAlarmFile))
+		if x.IsAt(r.Location) {
+			r.removeAlarms(r.path(oldAlarmFile))
+		}
 	}
 }
 
 // clearAlarmsOfRemovedSources ends the alarms of the sources that the package manager no longer has. No later
 // index would ever end them.
 func (s *survey) clearAlarmsOfRemovedSources() {
+	configured := map[string]bool{}
+	for _, x := range s.configured {
+		configured[x.ID] = true
+	}
 	for _, r := range s.enabled {
-		err := deleteAllBut(r.path(alarmsDir), s.configured)
+		err := deleteAllBut(r.path(alarmsDir), configured)
 		if err != nil {
 			r.machine.Warning(err)
 		}
 	}
 }
 
-func (r *repository) clearAllAlarms() { r.removeAlarms(r.path(alarmsDir), r.path(oldAlarmFile)) }
+// clearAlarmsOf ends all alarms of a repository that the user has just enabled, and the alarms that other
+// repositories have for its location. It reports whether there were any.
+func (s *survey) clearAlarmsOf(r *repository) (found bool) {
+	before := s.countAlarms()
+	r.removeAlarms(r.path(alarmsDir), r.path(oldAlarmFile))
+	for _, x := range s.configured {
+		if x.IsAt(r.Location) {
+			s.clearAlarm(x)
+		}
+	}
+	return s.countAlarms() < before
+}
+
+func (s *survey) countAlarms() (count int) {
+	for _, r := range s.enabled {
+		count += len(r.alarms())
+	}
+	return count
+}
 
 func (r *repository) removeAlarms(paths ...string) {
 	for _, path := range paths {
@@ -94,6 +116,6 @@ func (r *repository) readAlarm(path string) error {
 	if err != nil {
 		return osfile.IgnoreMissing(err)
 	}
-	return failure.Advise(errors.New(string(text)), "this is cleared when you run enable again, or when a later index verifies: update the package lists, and run %s",
+	return failure.Advise(errors.New(string(text)), "this is cleared when a later index of that source verifies: update the package lists, and run %s",
 		r.machine.Command("refresh"))
 }

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/pure/issuer"
 )
 
 // verifyIndexes verifies every index that may belong to an enabled repository. It rolls back each index that
@@ -19,8 +21,18 @@ func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
 	reasons := map[*source]error{}
 	for _, x := range s.checked {
 		reasons[x] = s.verifyWithoutStrayLists(ctx, x)
+	}
+	for _, x := range s.checked {
+		// A later source may have brought a newer policy.
+		if reasons[x] == nil {
+			reasons[x] = x.verifyAgain(ctx)
+		}
+		if reasons[x] != nil {
+			x.verified = nil
+			x.isNew = false
+		}
 		if x.isNew {
-			s.clearAlarm(x)
+			s.clearAlarm(x.Index)
 		}
 	}
 	if ctx.Err() != nil {
@@ -64,9 +76,11 @@ func (s *survey) refuseIndex(x *source, reason error) error {
 	return fmt.Errorf("%w\n%s does not use this source until it has an index that verifies", refusal, r.Manager)
 }
 
-// isSuspicious reports whether a reason to refuse an index can mean that somebody has misused the key.
+// isSuspicious reports whether a reason to refuse an index points to a misuse of the key.
 func isSuspicious(reason error) bool {
-	return failure.StatusOf(reason) != failure.Unavailable && !errors.Is(reason, policy.ErrUnreadable) && !errors.Is(reason, errOtherSuite)
+	harmless := []error{policy.ErrUnreadable, errOtherSuite, evidence.ErrNeedsProof}
+	isReason := func(err error) bool { return errors.Is(reason, err) }
+	return failure.StatusOf(reason) != failure.Unavailable && !slices.ContainsFunc(harmless, isReason)
 }
 
 // adviseOnHarmlessCauses adds advice to the refusal of an index, for each cause other than a stolen key that
@@ -78,9 +92,11 @@ func (x *source) adviseOnHarmlessCauses(refusal, reason error) error {
 	switch {
 	case x.unreadable != nil && r.Manager == policy.IndexApt:
 		return failure.Advise(refusal, "if this source is somebody else's, set its Signed-By to a keyring that has none of the keys of %s", r.name)
-	case isElsewhere && !x.isSignedByKeyOfPolicy():
-		refusal = failure.Advise(refusal, "if this source is somebody else's, its key has shared a keyring file with the keys of %s; "+
-			"give each its own file, run %s, and enable the repository again", r.name, r.machine.Command("disable", r.name))
+	case x.isSignedOnlyByKeysOfKeyrings() && isElsewhere:
+		refusal = failure.Advise(refusal, "no policy names its key, but a keyring of %s has had that key; only if this source is somebody else's, "+
+			"remove its key from that keyring, and run %s", r.name, words.Shell("rm", r.path(keyringKeysFile)))
+	case x.isSignedOnlyByKeysOfKeyrings():
+		refusal = failure.Advise(refusal, "no policy names its key; every source at the enabled location is checked, so if this source does not use reprosign, remove it")
 	}
 	if isElsewhere || missing {
 		refusal = failure.Advise(refusal, "if you added this source for another suite of the same admins, enable that suite too")
@@ -91,13 +107,11 @@ func (x *source) adviseOnHarmlessCauses(refusal, reason error) error {
 	return refusal
 }
 
-// isSignedByKeyOfPolicy reports whether the trust file names a key that has signed the index. Otherwise the machine
-// may know that key only from a keyring.
-func (x *source) isSignedByKeyOfPolicy() bool {
-	named := keySet{}
-	named.addChain(x.candidates[0].chain)
-	signers, _ := x.readSigners() // an unreadable signature names no key
-	return slices.ContainsFunc(signers, named.has)
+// isSignedOnlyByKeysOfKeyrings reports whether the index is signed, but with no key that a policy has named.
+func (x *source) isSignedOnlyByKeysOfKeyrings() bool {
+	signers, err := x.readSigners()
+	isInPolicy := func(id issuer.KeyID) bool { return x.candidates[0].policyKeys[id] }
+	return err == nil && !slices.ContainsFunc(signers, isInPolicy)
 }
 
 // adviseOfTheft adds the advice to tell the admins that the key may be stolen. Their names come from the trust

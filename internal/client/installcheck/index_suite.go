@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
@@ -19,7 +21,7 @@ var errOtherSuite = errors.New("which is not enabled")
 func (r *repository) checkOtherSuites(ctx context.Context, x *Index, signed *signedIndex) error {
 	suites := map[*download]string{}
 	var files []*download
-	for _, suite := range suitesWithIndex(r.chain.Newest(), r.Manager) {
+	for _, suite := range r.likelySuites(x) {
 		if suite != r.Suite {
 			file := &download{path: repoevidence.EvidencePath(suite, signed.digest)}
 			suites[file] = suite
@@ -36,16 +38,35 @@ func (r *repository) checkOtherSuites(ctx context.Context, x *Index, signed *sig
 	return nil
 }
 
+// likelySuites returns the suites that an index may belong to. The machine's policy may be older than the suite,
+// so they include the name under which the package manager knows the index.
+func (r *repository) likelySuites(x *Index) []string {
+	suites := suitesWithIndex(r.chain.Newest(), r.Manager)
+	if attest.CheckName(x.Name) == nil && !slices.Contains(suites, x.Name) {
+		suites = append(suites, x.Name)
+	}
+	return suites
+}
+
 func (r *repository) explainOtherSuite(x *Index, suite string) error {
+	location := x.Location
+	if r.home != nil && r.home.Name == x.Name {
+		location = r.Location // the index is from a further mirror
+	}
 	err := fmt.Errorf("it belongs to suite %s, %w", suite, errOtherSuite)
 	err = failure.Advise(err, "to use both suites, run that command with another name in place of %s; if you have not changed your sources, tell the repository's admins", r.name)
-	return failure.Advise(err, "to move from %s to %s, run this command, and update the package lists: %s", r.Suite, suite, r.enableCommand(x.Location, suite))
+	return failure.Advise(err, "to move from %s to %s, run this command, and update the package lists: %s", r.Suite, suite, r.enableCommand(location, suite))
 }
 
 // enableCommand returns the command that gives the repository another location and suite, and keeps the user's
 // requirements.
 func (r *repository) enableCommand(location, suite string) string {
 	args := []string{"enable", r.name, "--" + string(r.Manager), location, "--suite", suite, "--trust", r.path(trustFile)}
+	return r.machine.Command(append(args, r.requirementFlags()...)...)
+}
+
+// requirementFlags returns the flags of enable with which the user has chosen what packages must meet.
+func (r *repository) requirementFlags() (args []string) {
 	if r.Operators > 0 {
 		args = append(args, "--operators", strconv.Itoa(r.Operators))
 	}
@@ -58,5 +79,5 @@ func (r *repository) enableCommand(location, suite string) string {
 	if r.Warn {
 		args = append(args, "--warn")
 	}
-	return r.machine.Command(args...)
+	return args
 }

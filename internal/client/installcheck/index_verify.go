@@ -67,7 +67,7 @@ func (x *source) verifyAgain(ctx context.Context) error {
 		rules, err = x.owner.downloadIndexEvidence(ctx, x.Index, x.signed)
 	}
 	if err != nil {
-		return failure.Advise(fmt.Errorf("the index that lists it no longer verifies: %w", err), "update the package lists, and retry")
+		return err
 	}
 	x.pinned = pinned
 	x.rules = rules
@@ -158,10 +158,14 @@ func (r *repository) verifyIndexEvidence(data []byte, signed *signedIndex, suite
 		return nil, fmt.Errorf("its evidence is damaged: %w", err)
 	}
 	report, err := evidence.VerifyIndex(bundle, r.trust)
+	if errors.Is(err, evidence.ErrNeedsProof) {
+		return nil, failure.Advise(err, "this index is from before the admins changed their keys or rules, so its source probably lags behind; "+
+			"update again later, and tell the admins if that does not help")
+	}
 	if err != nil {
 		return nil, err
 	}
-	r.keys.addPolicy(report.Policy)
+	r.policyKeys.addPolicy(report.Policy)
 	if _, err := report.CheckFile(signed.name, bytes.NewReader(signed.stored)); err != nil {
 		return nil, err
 	}

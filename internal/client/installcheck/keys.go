@@ -10,9 +10,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 )
 
-// keysFile lists every OpenPGP key that the machine has ever seen of a repository. The trust file cannot serve
+// These files list every OpenPGP key that the machine has ever seen of a repository. The trust file cannot serve
 // as that list, because the server chooses which policies the machine gets.
-const keysFile = "keys.json"
+const (
+	policyKeysFile = "keys.json"
+	// keyringKeysFile has the keys that were found in keyrings. A user deletes it if a keyring had another vendor's key.
+	keyringKeysFile = "keyring-keys.json"
+)
 
 // Keyring is a group of keys that a package manager accepts and that have one owner, such as the keys in one
 // file.
@@ -34,8 +38,6 @@ func ReadCertificates(path string) ([]issuer.Certificate, error) {
 // keySet is a set of OpenPGP keys. Keys are only ever added to it.
 type keySet map[issuer.KeyID]bool
 
-func (s keySet) has(id issuer.KeyID) bool { return s[id] }
-
 func (s keySet) add(ids ...issuer.KeyID) {
 	for _, id := range ids {
 		s[id] = true
@@ -52,17 +54,14 @@ func (s keySet) addPolicy(p *policy.Version) {
 	}
 }
 
-func (s keySet) addChain(chain *policy.Chain) {
-	for _, p := range chain.Since(0) {
-		s.addPolicy(p)
-	}
-}
-
 func (s keySet) addKeyring(k Keyring) { s.add(slices.Concat(k.Certificates...)...) }
 
-// overlaps reports whether a keyring has any key of the set.
-func (s keySet) overlaps(k Keyring) bool {
-	return slices.ContainsFunc(slices.Concat(k.Certificates...), s.has)
+// hasKey reports whether a key is the repository's.
+func (r *repository) hasKey(id issuer.KeyID) bool { return r.policyKeys[id] || r.keyringKeys[id] }
+
+// hasKeyIn reports whether a keyring has any of the repository's keys.
+func (r *repository) hasKeyIn(k Keyring) bool {
+	return slices.ContainsFunc(slices.Concat(k.Certificates...), r.hasKey)
 }
 
 // learnKeyrings adds the keys that the package manager accepts for the repository, and the keys that share a
@@ -74,14 +73,14 @@ func (r *repository) learnKeyrings(indexes []*Index) {
 		keyrings, _ := x.Keyrings() // even an incomplete list adds keys
 		for _, k := range keyrings {
 			if k.Chosen && x.IsAt(r.Location) {
-				r.keys.addKeyring(k)
+				r.keyringKeys.addKeyring(k)
 			}
 		}
 		all = append(all, keyrings...)
 	}
 	for _, k := range all {
-		if r.keys.overlaps(k) {
-			r.keys.addKeyring(k)
+		if r.hasKeyIn(k) {
+			r.keyringKeys.addKeyring(k)
 		}
 	}
 }
@@ -89,18 +88,36 @@ func (r *repository) learnKeyrings(indexes []*Index) {
 // canSign reports whether the package manager may accept one of the repository's keys for an index.
 func (r *repository) canSign(x *Index) bool {
 	keyrings, complete := x.Keyrings()
-	return !complete || slices.ContainsFunc(keyrings, r.keys.overlaps)
+	return !complete || slices.ContainsFunc(keyrings, r.hasKeyIn)
+}
+
+// keyFiles returns the sets of keys by the names of their files.
+func (r *repository) keyFiles() map[string]keySet {
+	return map[string]keySet{policyKeysFile: r.policyKeys, keyringKeysFile: r.keyringKeys}
 }
 
 // loadKeys reads the stored keys. Earlier versions of this program stored none.
 func (r *repository) loadKeys() error {
-	var stored []issuer.KeyID
-	err := r.read(keysFile, &stored)
-	r.keys.add(stored...)
-	return osfile.IgnoreMissing(err)
+	for file, keys := range r.keyFiles() {
+		var stored []issuer.KeyID
+		err := osfile.IgnoreMissing(r.read(file, &stored))
+		if err != nil {
+			return err
+		}
+		keys.add(stored...)
+	}
+	return nil
 }
 
-func (r *repository) saveKeys() error { return r.write(keysFile, slices.Sorted(maps.Keys(r.keys))) }
+func (r *repository) saveKeys() error {
+	for file, keys := range r.keyFiles() {
+		err := r.write(file, slices.Sorted(maps.Keys(keys)))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // saveKeys stores the keys that a command has learned. A full disk must not stop the installation that would
 // free it, so a failure is only a warning.

@@ -83,6 +83,7 @@ type Store interface {
 type Index struct {
 	Title    string // for messages
 	Location string
+	Name     string // the suite in apt's sources, or the section of pacman.conf
 	// IsAt reports whether a location is another spelling of Location.
 	IsAt   func(location string) bool
 	Mirror Mirror

@@ -100,5 +100,5 @@ func describeRefusal(verdicts []Verdict, checkErr error) *Refusal {
 
 // shorten makes a text fit for JSON and for a status line. A server may have written parts of the text.
 func shorten(text string) string {
-	return fmt.Sprintf("%.1000s", words.Plain(strings.Join(strings.Fields(text), " ")))
+	return fmt.Sprintf("%.1000s", words.Plain(strings.ReplaceAll(text, "\n", "; ")))
 }

@@ -32,7 +32,7 @@ func TestTheLastRefusalIsKeptUntilTheCheckIsDisabled(t *testing.T) {
 	want := &installcheck.Refusal{
 		At: evidencetest.Opened, Manager: policy.IndexApt, Reason: "1 package did not verify",
 		Packages: []installcheck.RefusedPackage{{
-			Name: f.pending.Name, Version: f.pending.Version, SHA256: f.pending.SHA256, Repository: name, Reason: "a reason of two lines",
+			Name: f.pending.Name, Version: f.pending.Version, SHA256: f.pending.SHA256, Repository: name, Reason: "a reason; of two lines",
 		}},
 	}
 	f.wantLastRefusal(want)

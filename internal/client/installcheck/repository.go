@@ -62,7 +62,8 @@ type repository struct {
 	chain *policy.Chain   // of trust
 	batch *evidence.Batch // verifies with trust
 	seen  seen
-	keys  keySet // see keysFile
+
+	policyKeys, keyringKeys keySet // see policyKeysFile
 
 	// These last for one command.
 	updated      map[string]error // the result of update for each location that was asked
@@ -73,7 +74,10 @@ type repository struct {
 }
 
 func (m *Machine) newRepository(name string) *repository {
-	return &repository{machine: m, name: name, keys: keySet{}, updated: map[string]error{}, unresponsive: map[string]bool{}, needed: map[string]bool{}}
+	return &repository{
+		machine: m, name: name, policyKeys: keySet{}, keyringKeys: keySet{},
+		updated: map[string]error{}, unresponsive: map[string]bool{}, needed: map[string]bool{},
+	}
 }
 
 // repository reads the settings of an enabled repository.
@@ -117,7 +121,9 @@ func (r *repository) setTrust(trust evidence.Trust) error {
 	r.trust = trust
 	r.chain = chain
 	r.batch = evidence.NewBatch(trust)
-	r.keys.addChain(chain)
+	for _, version := range chain.Since(0) {
+		r.policyKeys.addPolicy(version)
+	}
 	return nil
 }
 

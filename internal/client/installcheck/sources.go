@@ -20,7 +20,7 @@ type survey struct {
 
 	checked    []*source
 	others     []*Index
-	configured map[string]bool // the IDs of the indexes of all sources
+	configured []*Index // of all sources, even if nothing is stored
 
 	strays   []error             // one for each stray list that was found
 	upcoming map[string][]string // the versions of each name in [Store.Upcoming], once that was asked
@@ -52,14 +52,12 @@ type source struct {
 // pacman may accept one key for many sources. So the hook also checks an index if a key of an enabled
 // repository has signed it.
 func newSurvey(store Store, enabled []*repository) *survey {
-	s := &survey{store: store, enabled: enabled, configured: map[string]bool{}}
-	indexes := store.Indexes()
+	s := &survey{store: store, enabled: enabled, configured: store.Indexes()}
 	for _, r := range enabled {
-		r.learnKeyrings(indexes)
-		r.findHome(indexes)
+		r.learnKeyrings(s.configured)
+		r.findHome(s.configured)
 	}
-	for _, index := range indexes {
-		s.configured[index.ID] = true
+	for _, index := range s.configured {
 		if !index.isStored() {
 			continue
 		}
@@ -108,7 +106,7 @@ func (x *Index) readSigners() ([]issuer.KeyID, error) {
 
 // ownersOf returns the enabled repositories that have any of some keys.
 func (s *survey) ownersOf(keys []issuer.KeyID) []*repository {
-	return s.enabledWhere(func(r *repository) bool { return slices.ContainsFunc(keys, r.keys.has) })
+	return s.enabledWhere(func(r *repository) bool { return slices.ContainsFunc(keys, r.hasKey) })
 }
 
 func (s *survey) enabledWhere(matches func(*repository) bool) (matching []*repository) {

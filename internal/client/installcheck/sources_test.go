@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -131,7 +132,10 @@ func TestARetiredKeyIsRememberedAlthoughTheServerWithholdsItsPolicy(t *testing.T
 	}
 
 	f.addSource(evidencetest.IndexName, forgedIndex)
-	f.wantIndexRefused(elsewhere)
+	refusal := f.wantIndexRefused(elsewhere)
+	if strings.Contains(refusal, "somebody else's") {
+		t.Errorf("the refusal suggests to forget the key: %s", refusal)
+	}
 }
 
 func TestAKeyThatNoPolicyNamesIsKnownFromAKeyringAndNeverForgotten(t *testing.T) {
@@ -176,23 +180,13 @@ func TestAKeyringFileOfTwoVendorsIsReportedAndCanBeSplit(t *testing.T) {
 	f := newFixture(t, nil)
 	f.keyrings[f.settings.Location] = []installcheck.Keyring{f.keyringOf(evidencetest.IndexName, "another vendor")}
 	f.addSource("another vendor", forgedIndex)
+	keyringKeys := filepath.Join(f.machine.State, name, "keyring-keys.json")
 	status := testkit.Must(f.machine.Enable(t.Context(), name, f.settings, trustIn(f.Envelope)))
-	wantText(t, fmt.Sprint(status.Warnings), elsewhere, "give each its own file", "disable "+name)
+	wantText(t, fmt.Sprint(status.Warnings), elsewhere, "remove its key from that keyring", "rm "+keyringKeys)
 
 	f.keyrings[f.settings.Location] = []installcheck.Keyring{f.keyringOf(evidencetest.IndexName)}
-	testkit.Check(t, f.machine.Disable(t.Context(), name), f.enable(f.Envelope))
+	testkit.Check(t, os.Remove(keyringKeys))
 	f.wantRebuilt()
-}
-
-func TestAKeyOfThePolicyIsNotTakenForAnotherVendors(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, nil)
-	testkit.Check(t, f.enable(f.Envelope))
-	f.addSource(evidencetest.IndexName, forgedIndex)
-	refusal := f.wantIndexRefused(elsewhere)
-	if strings.Contains(refusal, "disable") {
-		t.Errorf("the refusal is: %s", refusal)
-	}
 }
 
 func TestAMirrorWithoutEvidenceGetsItFromTheEnabledLocation(t *testing.T) {
@@ -203,6 +197,9 @@ func TestAMirrorWithoutEvidenceGetsItFromTheEnabledLocation(t *testing.T) {
 	testkit.Check(t, f.enable(f.Envelope))
 	f.forgetEvidence()
 	f.wantRebuilt()
+	if f.warnings != nil {
+		t.Errorf("the hook warns: %v", f.warnings)
+	}
 }
 
 func TestTheAlarmOfAMirrorLastsUntilThatMirrorIsRemoved(t *testing.T) {
@@ -234,5 +231,40 @@ func TestTheAlarmOfAnEarlierVersionLastsUntilALaterIndexVerifies(t *testing.T) {
 	testkit.Check(t, f.machine.Refresh(t.Context())...)
 	if problems := f.status().Problems; problems != nil {
 		t.Errorf("the status still has %q", problems)
+	}
+}
+
+func TestEnablingARefusedSourceEndsItsAlarm(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.Envelope))
+	f.addSource(evidencetest.IndexName, forgedIndex)
+	f.wantIndexRefused(elsewhere)
+
+	f.settings.Location = elsewhere
+	f.settings.Warn = true
+	second := testkit.Must(f.machine.Enable(t.Context(), "second", f.settings, trustIn(f.Envelope)))
+	wantText(t, fmt.Sprint(second.Warnings), "update the package lists")
+	if problems := f.status().Problems; problems != nil {
+		t.Errorf("the status still has %q", problems)
+	}
+}
+
+func TestAnIndexIsVerifiedAgainIfAnotherMirrorBringsANewerPolicy(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	testkit.Check(t, f.enable(f.Envelope))
+	next := f.Policy
+	next.Serial = 2
+	next.Previous = f.Version.Digest
+	next.Signers = []policy.Party{{Key: evidencetest.P256Key(t, "later", f.Signer.Name()).VerifierKey, NATS: next.Signers[0].NATS}}
+	ahead := f.mirrorOf(maps.Clone(f.served))
+	ahead.serveTrust(f.Envelope, f.Seal(t, next))
+	f.addSource(evidencetest.IndexName, forgedIndex).Mirror = ahead
+
+	refusal := failure.InlineAdvice(f.machine.Refresh(t.Context())[0]).Error()
+	wantText(t, refusal, f.index.Title, "lags behind")
+	if strings.Contains(refusal, "stolen") {
+		t.Errorf("the refusal is: %s", refusal)
 	}
 }

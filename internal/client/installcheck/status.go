@@ -3,6 +3,7 @@ package installcheck
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -62,8 +63,8 @@ func (r *repository) status(ctx context.Context, enabled []*repository) *Status 
 		s.warnf("policy %d expired at %v, and the repository has served no later one; the mirror may be holding back updates", newest.Serial, newest.Expires)
 	}
 	for _, other := range enabled {
-		if other.name != r.name && other.sameLocation(r) {
-			s.warnf("%s has the same location: a package passes if it meets the settings of either, and --warn counts only if both have it", other.name)
+		if other.name != r.name && other.sameLocation(r) && !slices.Equal(other.requirementFlags(), r.requirementFlags()) {
+			s.warnf("%s has the same location but other options, and the server chooses which suite it offers; --warn counts only if both have it", other.name)
 		}
 	}
 	if suite, err := newest.Suite(r.Suite); err == nil {

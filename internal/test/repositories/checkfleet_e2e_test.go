@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"testing"
 
 	"github.com/go-json-experiment/json"
 	"github.com/google/go-cmp/cmp"
@@ -44,12 +45,14 @@ var fleetScenarios = []scenario{
 	{name: "the status fails if apt does not run a hook", only: policy.IndexApt, run: func(c *trial) {
 		for _, line := range []string{
 			"#clear DPkg::Pre-Install-Pkgs;",
+			"#clear DPkg::Tools;",
 			"#clear APT::Update;",
 			`Binary::apt::DPkg::Pre-Install-Pkgs::reprosign-verify "true";`,
 		} {
 			c.configureApt(line)
 			printed := c.wantNoChange(c.verifier("status"))
 			harness.Expect(c.t, printed, "apt does not run the check")
+			harness.Expect(c.t, c.wantNoChange(c.enableScript()), "apt does not run the check")
 			harness.Expect(c.t, c.attempt(grepCommand.FindString(printed)), "99local:1:")
 		}
 		c.configureApt("")
@@ -82,4 +85,20 @@ var fleetScenarios = []scenario{
 			c.t.Errorf("apt's lists (-before +after):\n%s", diff)
 		}
 	}},
+}
+
+func TestE2EStatusSaysSoIfItMayNotReadAptsConfiguration(t *testing.T) {
+	t.Parallel()
+	h := newHistory(t, policy.IndexApt)
+	c := h.newTrial(t, debianApt(debianSystem(t, debian12), "apt-get"))
+	c.run(`cp --remove-destination "$(readlink /usr/bin/reprosign-verify)" /usr/bin`) // other users cannot enter the test's directory
+	c.enableCheck()
+	const asNobody = "setpriv --reuid=nobody reprosign-verify status"
+	c.configureApt("")
+	c.run(asNobody)
+	for _, file := range []string{"/etc/apt/apt.conf.d/99local", "/etc/apt/sources.list.d/0.list"} {
+		c.run("chmod 600 " + file)
+		harness.Expect(t, c.wantNoChange(asNobody), "may not read "+file, "as root")
+		c.run("reprosign-verify status")
+	}
 }

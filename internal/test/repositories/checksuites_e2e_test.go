@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,25 +18,34 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// bothSuites is the stage in which the repository also has otherSuite.
+// nextSuite is added by a policy that only this suite serves, so machines do not know it yet.
+const nextSuite = "next"
+
+// bothSuites is the stage in which the repository also has nextSuite.
 const bothSuites stage = "both-suites"
 
 var enableCommand = regexp.MustCompile(`reprosign-verify enable [^\r\n]*`)
 
-// publishOtherSuite adds otherSuite to the stage released. That suite has its own build of hello, with the same
+// publishNextSuite adds nextSuite to the stage released. That suite has its own build of hello, with the same
 // version, and a newcomer.
-func (h *history) publishOtherSuite() {
-	packer := &life{t: h.t, tool: h.tool, Workspace: &harness.Workspace{Dir: h.in(otherSuite)}}
-	packer.Write(h.t, "tree/"+otherSuite, "")
+func (h *history) publishNextSuite() {
+	h.succeed(func(p *policy.Policy) {
+		next := p.Suites[0]
+		next.Name = nextSuite
+		p.Suites = slices.Insert(p.Suites, 0, next) // suites are sorted by name
+		p.Publishers[0].Suites = slices.Insert(p.Publishers[0].Suites, 0, nextSuite)
+	})
+	packer := &life{t: h.t, tool: h.tool, Workspace: &harness.Workspace{Dir: h.in(nextSuite)}}
+	packer.Write(h.t, "tree/"+nextSuite, "")
 	hello := &packageFile{name: h.hello.name, number: h.hello.number}
 	packer.packTree(hello)
 	h.must(os.Rename(packer.in(hello.path), h.in(hello.path)))
 
 	h.Run(h.t, 0, "cp", "-R", string(released), string(bothSuites))
-	publish := []string{"reprosign", "publish", string(bothSuites), "--suite", otherSuite}
+	publish := []string{"reprosign", "publish", string(bothSuites), "--suite", nextSuite}
 	for _, f := range []*packageFile{hello, h.newcomer} {
 		request, built := h.build(f)
-		request.Suite = otherSuite
+		request.Suite = nextSuite
 		release := h.Submit(h.t, bus.SubmitRequest{Request: testkit.Must(request.Seal(h.Publisher))})
 		for _, key := range h.quorum() {
 			h.Publish(h.t, key.Name(), h.Statement(h.t, release, key, built))
@@ -49,7 +59,7 @@ func (h *history) publishOtherSuite() {
 func TestE2EAMachineMovesToTheNextSuiteOrUsesBoth(t *testing.T) {
 	t.Parallel()
 	h := newHistory(t, policy.IndexApt)
-	h.publishOtherSuite()
+	h.publishNextSuite()
 	for name, run := range map[string]func(*trial){
 		"moves as the manual says":             moveAsTheManualSays,
 		"moves as the refusal says":            moveAsTheRefusalSays,
@@ -69,7 +79,7 @@ func TestE2EAMachineMovesToTheNextSuiteOrUsesBoth(t *testing.T) {
 
 func moveAsTheManualSays(c *trial) {
 	c.changeSuiteInSources()
-	c.enableOtherSuite(checkName)
+	c.enableNextSuite(checkName)
 	c.wantNoTheft(c.run(c.update))
 	c.wantNewcomer()
 }
@@ -78,9 +88,10 @@ func moveAsTheRefusalSays(c *trial) {
 	c.changeSuiteInSources()
 	printed := c.run(c.update)
 	c.wantNoTheft(printed)
-	harness.Expect(c.t, c.wantNoChange(c.verifier("status")), "it belongs to suite "+otherSuite)
+	command := enableCommand.FindString(printed)
+	harness.Expect(c.t, c.wantNoChange(c.verifier("status")), "it belongs to suite "+nextSuite, command)
 
-	c.run(enableCommand.FindString(printed))
+	c.run(command)
 	c.run(c.update)
 	c.wantNewcomer()
 	harness.Expect(c.t, c.run(c.verifier("status", "--output", "json")), `"operators": 2`)
@@ -89,29 +100,29 @@ func moveAsTheRefusalSays(c *trial) {
 func moveUnderANewName(c *trial) {
 	c.changeSuiteInSources()
 	c.run(c.update)
-	c.enableOtherSuite("next")
+	c.enableNextSuite("second")
 	c.run(c.update)
 	c.wantNewcomer()
 }
 
 func installEitherBuild(c *trial) {
 	next := c.thief.source
-	next.name = otherSuite
+	next.name = nextSuite
 	key := field{"Signed-By", filepath.Join(c.root, "etc/apt/keyrings", next.key.Fingerprint()+".asc")}
 	testkit.Check(c.t, os.WriteFile(filepath.Join(c.root, "etc/apt/sources.list.d/next.list"), []byte(oneLineSource(next, []field{key})), 0o644))
-	c.enableOtherSuite("next")
+	c.enableNextSuite("second")
 	c.run(c.update)
 	harness.Expect(c.t, c.run(c.install+" hello/"+evidencetest.Suite), "1 package from "+checkName)
 	c.run("apt-get --yes remove hello")
-	harness.Expect(c.t, c.run(c.install+" hello/"+otherSuite), "1 package from next")
+	harness.Expect(c.t, c.run(c.install+" hello/"+nextSuite), "1 package from second")
 }
 
 func (c *trial) changeSuiteInSources() {
-	replaceInFile(c.t, filepath.Join(c.root, "etc/apt/sources.list.d/0.list"), " "+evidencetest.Suite+" ", " "+otherSuite+" ")
+	replaceInFile(c.t, filepath.Join(c.root, "etc/apt/sources.list.d/0.list"), " "+evidencetest.Suite+" ", " "+nextSuite+" ")
 }
 
-func (c *trial) enableOtherSuite(name string) {
-	c.wantNoTheft(c.run(c.verifier("enable", name, "--apt", c.thief.source.url, "--suite", otherSuite, "--trust", c.in("trust.json"))))
+func (c *trial) enableNextSuite(name string) {
+	c.wantNoTheft(c.run(c.verifier("enable", name, "--apt", c.thief.source.url, "--suite", nextSuite, "--trust", c.in("trust.json"))))
 }
 
 func (c *trial) wantNewcomer() {

@@ -28,10 +28,14 @@ func (Manager) Locate(ctx context.Context, given string) (string, error) {
 		return "", err
 	}
 	base, err := s.findSource(given)
-	if err != nil {
-		return "", err
+	if err == nil {
+		return base.String(), nil
 	}
-	return base.String(), nil
+	unreadable := checkReadable(s.sourcesFile, s.sourcesDir)
+	if unreadable != nil {
+		return "", unreadable
+	}
+	return "", err
 }
 
 // Open implements [installcheck.Manager]. If a hook of apt or apt-get runs this program, the settings of

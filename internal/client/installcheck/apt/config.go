@@ -2,13 +2,17 @@ package apt
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
@@ -36,6 +40,7 @@ type config struct {
 	dir string
 
 	partsDir, mainFile      string // of the configuration
+	sourcesDir, sourcesFile string
 	listsDir, cacheDir      string
 	parsedLists             []string // files in which apt keeps the lists in its own form
 	trustedDir, trustedFile string   // keyrings for the sources without Signed-By
@@ -61,6 +66,8 @@ func readConfig(ctx context.Context, inherited []setting, dir string) (*config, 
 	out, err := c.run(ctx, aptConfig, "shell",
 		"parts", "Dir::Etc::parts/d",
 		"main", "Dir::Etc::main/f",
+		"sourceParts", "Dir::Etc::sourceparts/d",
+		"sources", "Dir::Etc::sourcelist/f",
 		"lists", "Dir::State::lists/d",
 		"cache", "Dir::Cache::archives/d",
 		"parsed", "Dir::Cache::pkgcache/f",
@@ -80,6 +87,8 @@ func readConfig(ctx context.Context, inherited []setting, dir string) (*config, 
 	path := func(name string) string { return c.absolute(values[name]) }
 	c.partsDir = path("parts")
 	c.mainFile = path("main")
+	c.sourcesDir = path("sourceParts")
+	c.sourcesFile = path("sources")
 	c.listsDir = path("lists")
 	c.cacheDir = path("cache")
 	c.parsedLists = []string{path("parsed"), path("parsedSources")}
@@ -99,6 +108,26 @@ func (c *config) absolute(path string) string {
 	absolute, _ := filepath.Abs(filepath.Join(c.dir, path))
 	return absolute
 }
+
+// checkReadable returns an error if this user may not read a file, or the files in a directory. apt skips such
+// files with only a warning, and so answers differently than it does for root.
+func checkReadable(file, dir string) error {
+	paths := []string{file, dir}
+	entries, _ := os.ReadDir(dir) // opening the directory gives the same error
+	for _, e := range entries {
+		paths = append(paths, filepath.Join(dir, e.Name()))
+	}
+	for _, path := range paths {
+		err := syscall.Access(path, readPermission)
+		if errors.Is(err, fs.ErrPermission) {
+			return failure.Advise(fmt.Errorf("apt's configuration is unknown, because this user may not read %s", path), "run this command as root")
+		}
+	}
+	return nil
+}
+
+// readPermission is R_OK of access(2).
+const readPermission = 4
 
 // run runs one of apt's programs, and returns its output even after an error.
 func (c *config) run(ctx context.Context, program string, args ...string) (string, error) {

@@ -68,6 +68,14 @@ func (Manager) Hooks(ctx context.Context, command []string) ([]installcheck.Hook
 // CheckHooks implements [installcheck.Manager]. It asks for the settings of each program, because a setting
 // below Binary:: applies to only one program. All other front ends have the same settings as apt-config.
 func (Manager) CheckHooks(ctx context.Context, command []string) error {
+	c, err := readConfig(ctx, nil, "")
+	if err != nil {
+		return err
+	}
+	err = checkReadable(c.mainFile, c.partsDir)
+	if err != nil {
+		return err
+	}
 	for _, program := range []string{"apt", "apt-get", "apt-config"} {
 		settings, err := caller{program: program}.settings(ctx)
 		if err != nil {
@@ -75,18 +83,14 @@ func (Manager) CheckHooks(ctx context.Context, command []string) error {
 		}
 		for _, hook := range requiredHooks(hookScript(command)) {
 			if !slices.ContainsFunc(settings, hook.equals) {
-				return errHookOverridden(ctx, hook)
+				return c.errHookOverridden(hook)
 			}
 		}
 	}
 	return nil
 }
 
-func errHookOverridden(ctx context.Context, hook setting) error {
-	c, err := readConfig(ctx, nil, "")
-	if err != nil {
-		return err
-	}
+func (c *config) errHookOverridden(hook setting) error {
 	search := words.Shell("grep", "-rinsE", "--exclude", hookName+"*", "#clear|"+installcheck.OwnPackage, c.partsDir, c.mainFile)
 	return failure.Advise(fmt.Errorf("apt's configuration clears or replaces %s, so apt does not run the check", hook.name),
 		"remove the line that does so, which this command finds: %s", search)

@@ -59,6 +59,7 @@ func (s *store) newIndex(targets []target, keyrings *keyringReader) *installchec
 	x := &installcheck.Index{
 		Title:    first.source.String() + " " + first.release,
 		Location: first.source.String(),
+		Name:     first.release,
 		IsAt:     func(location string) bool { return parseAddress(location).canonical() == first.source.canonical() },
 		Mirror:   mirror{s.config, first.source},
 		Keyrings: sync.OnceValues(func() ([]installcheck.Keyring, bool) { return keyrings.keyringsOf(entriesOf(targets)) }),

@@ -50,7 +50,7 @@ func readPlan(input io.Reader) (*plan, error) {
 	text, versioned := strings.CutPrefix(string(data), "VERSION 3\n")
 	settings, actions, complete := strings.Cut(text, "\n\n")
 	if !versioned || !complete {
-		return nil, errors.New("it is not in version 3 of the protocol; run reprosign-verify enable again to repair the hook")
+		return nil, errors.New("it is not in version 3 of the protocol; run reprosign-verify status, which says how to repair the hook")
 	}
 	p := plan{settings: readSettings(settings)}
 	for _, s := range p.settings {

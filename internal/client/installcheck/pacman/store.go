@@ -47,6 +47,7 @@ func (s *store) Indexes() (indexes []*installcheck.Index) {
 		x := &installcheck.Index{
 			Title:    "[" + name + "]",
 			Location: name,
+			Name:     name,
 			IsAt:     func(location string) bool { return location == name },
 			Mirror:   s.mirror(name),
 			Keyrings: keyrings,
