@@ -5,6 +5,7 @@ package repositories_test
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"crypto/sha512"
 	"fmt"
@@ -36,6 +37,7 @@ type thief struct {
 	policies []*attest.Envelope // in its evidence, which is decided under the last
 	log      evidencetest.Log
 	date     attest.Time // of its last Release file
+	codename string      // in its Release files, if the source has another name for the suite
 	filler   string      // entries with which its list or database begins
 }
 
@@ -214,7 +216,7 @@ func (x *thief) writeList(list string) []byte {
 	const name = "main/binary-amd64/Packages"
 	x.www.Write(x.t, path.Join("dists", x.source.name, name), list)
 	digests := fmt.Sprintf("SHA256:\n %v %d %s\n", attest.SHA256([]byte(list)), len(list), name)
-	return []byte(x.releaseHead(x.source.name, "amd64") + digests)
+	return []byte(x.releaseHead(cmp.Or(x.codename, x.source.name), "amd64") + digests)
 }
 
 // releaseHead returns the fields of a new Release file, without the digests.

@@ -158,9 +158,7 @@ func (u *unusualTrial) try(manager packageManager) (dangerous bool) {
 		u.useMachine(install)
 	}
 	u.attack()
-	if setup.globalKeys && len(u.places) > 1 && u.oneIn(2) {
-		u.disguise(u.places[1])
-	}
+	u.coverUp(setup)
 	u.useMachine(install)
 	// A refusal changes the machine, so the user tries again.
 	u.perform(install)

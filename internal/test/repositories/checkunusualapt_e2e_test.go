@@ -32,6 +32,7 @@ func (u *unusualTrial) randomAptSources() []source {
 	case "second name":
 		alias := u.addPlace("repo", aliasSuite)
 		alias.source.url = u.thief.source.url
+		alias.codename = evidencetest.Suite
 	}
 	return u.shuffledSources()
 }

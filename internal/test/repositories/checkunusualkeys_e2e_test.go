@@ -117,9 +117,14 @@ func (u *unusualTrial) publishHonestly() {
 	}
 	for _, x := range u.places {
 		x.put(trustPath, trust.trustFile())
-		x.policies = u.rotation[:u.current+1].envelopes()
-		x.source.key = u.rotation[u.current].keys[0]
-		x.list(truthful(u.hello), truthful(u.world))
-		x.removeUnwantedSignature()
+		u.publishIndex(x)
 	}
+}
+
+// publishIndex serves a new and honest index under the admins' current policy.
+func (u *unusualTrial) publishIndex(x *thief) {
+	x.policies = u.rotation[:u.current+1].envelopes()
+	x.source.key = u.rotation[u.current].keys[0]
+	x.list(truthful(u.hello), truthful(u.world))
+	x.removeUnwantedSignature()
 }

@@ -42,15 +42,28 @@ func (u *unusualTrial) attack() {
 	u.withholdSome(u.places[last], u.places[last].evidenceFiles())
 }
 
-// disguise lets apt store the forged lists of a mirror, and then serves a genuine index of the other repository
-// there. apt accepts that index if the mirror has no Signed-By. The enabled source fails from then on, because
-// apt deletes unused lists only after a flawless update.
-func (u *unusualTrial) disguise(mirror *thief) {
+// coverUp sometimes lets apt store the forged lists, and then serves a genuine Release file that does not name all
+// of them. If a mirror has no Signed-By, even the other repository's Release file will do.
+func (u *unusualTrial) coverUp(s machineSetup) {
+	x := u.places[len(u.places)-1]
+	switch {
+	case s.globalKeys && x != u.thief && u.oneIn(2):
+		u.leaveListsBehind()
+		u.note("%s gets an index of the other repository", x)
+		x.source.key = u.otherKey
+		x.listByHand(truthful(u.libc))
+	case u.tool.format == policy.IndexApt && u.oneIn(8):
+		u.leaveListsBehind()
+		u.note("%s gets a new index of the admins", x)
+		u.publishIndex(x)
+	}
+}
+
+// leaveListsBehind runs an update that no hook sees. Another source fails from then on, because apt deletes
+// unused lists after each flawless update.
+func (u *unusualTrial) leaveListsBehind() {
 	u.perform(u.interruptedUpdate)
-	u.withhold(u.thief, path.Dir(u.indexPath())+"/*Release*")
-	u.note("%s gets an index of the other repository", mirror)
-	mirror.source.key = u.otherKey
-	mirror.listByHand(truthful(u.libc))
+	u.withhold(u.other, path.Dir(u.other.indexPath())+"/*Release*")
 }
 
 // replayGenuineFiles serves an index with its evidence, notices and policies, each from any time.
