@@ -35,19 +35,12 @@ type twins struct {
 	story          strings.Builder // what has happened, for the report of a failure
 }
 
-// compareTwins runs some cases. Their dice follow from the seed and their number. The function play
-// gives the twins their machines, enables the check, and runs commands.
-func compareTwins(t *testing.T, cases int, play func(*twins)) {
+// compareTwins runs the first cases, and some later cases. Their dice follow from the seed and their number.
+// The function play gives the twins their machines, enables the check, and runs commands.
+func compareTwins(t *testing.T, cases int, play func(*twins), later ...int) {
 	t.Helper()
-	if *sameCases > 0 {
-		cases = *sameCases
-	}
-	first := 0
-	if *sameCase >= 0 {
-		first, cases = *sameCase, 1
-	}
 	repeat := words.Shell("go", "test", "-tags", "e2e,long", "./internal/test/repositories", "-run", t.Name())
-	for number := first; number < first+cases; number++ {
+	for _, number := range chooseTwins(cases, later) {
 		t.Run(strconv.Itoa(number), func(t *testing.T) {
 			t.Parallel()
 			w := &twins{t: t, dice: dice{rand.New(rand.NewPCG(*sameSeed, uint64(number)))}}
@@ -60,6 +53,21 @@ func compareTwins(t *testing.T, cases int, play func(*twins)) {
 			w.runChecked(w.checked.verifier("status"))
 		})
 	}
+}
+
+// chooseTwins returns the numbers of the cases to run. The flags override the test's choice.
+func chooseTwins(cases int, later []int) (numbers []int) {
+	if *sameCase >= 0 {
+		return []int{*sameCase}
+	}
+	if *sameCases > 0 {
+		cases = *sameCases
+		later = nil
+	}
+	for number := range cases {
+		numbers = append(numbers, number)
+	}
+	return append(numbers, later...)
 }
 
 func (w *twins) note(format string, args ...any) { fmt.Fprintf(&w.story, format+"\n", args...) }

@@ -15,22 +15,35 @@ import (
 
 func TestE2EAptDoesTheSameWithAndWithoutTheCheck(t *testing.T) {
 	t.Parallel()
-	compareAptMachines(t, 16)
+	// The first cases have two suites, a move to the next suite, an odd signature, and a large index with apt's
+	// example settings. If you change what is drawn, choose the later cases anew.
+	const (
+		hiddenMissingFile  = 12
+		i386OnDebian13     = 18
+		snapshotOnDebian13 = 33
+		repeatedField      = 41
+		laggingTrustFile   = 142
+	)
+	compareAptMachines(t, 9, hiddenMissingFile, i386OnDebian13, snapshotOnDebian13, repeatedField, laggingTrustFile)
 }
 
 // compareAptMachines gives random Debian machines random but honest sources, and runs ordinary commands.
-func compareAptMachines(t *testing.T, cases int) {
+func compareAptMachines(t *testing.T, cases int, later ...int) {
 	t.Helper()
 	testkit.Require(t, testkit.Mount)
 	archive := newAptArchive(t)
-	compareTwins(t, cases, func(w *twins) {
+	play := func(w *twins) {
 		c := &aptComparison{twins: w, archive: archive, site: newSite(w.t)}
 		c.startMachines(c.drawSources())
 		c.enableAndUpdate()
 		for range stepsOfComparison {
 			c.takeStep()
 		}
-	})
+		if c.oneIn(4) {
+			c.dropArchitecture()
+		}
+	}
+	compareTwins(t, cases, play, later...)
 }
 
 // aptComparison is one case of the comparison.

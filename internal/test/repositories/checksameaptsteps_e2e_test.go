@@ -152,3 +152,11 @@ func (c *aptComparison) moveToNextSuite() {
 	c.apt("update")
 	c.upgrade()
 }
+
+// dropArchitecture ends the distribution's support for i386. apt may keep the last list of that architecture.
+func (c *aptComparison) dropArchitecture() {
+	c.note("\nthe distribution drops i386")
+	c.serveLibraries("distribution", c.archive.libcs[:1])
+	c.apt("update", "update --no-list-cleanup")
+	c.apt("reinstall hello libc")
+}

@@ -31,10 +31,10 @@ type aptArchive struct {
 
 	editions []string // directories with the repository as reprosign publish left it, the oldest first
 
-	preinstalled   []deb // the first versions of hello, world and libc
-	ownFile        deb   // is in no repository
-	oldLibc, libcs []deb // of the distribution, for both architectures
-	plugin         deb   // of a vendor
+	preinstalled    []deb // the first versions of hello, world and libc
+	ownFile         deb   // is in no repository
+	oldLibcs, libcs []deb // of the distribution, for amd64 and i386
+	plugin          deb   // of a vendor
 }
 
 // manyPackages is more than the number of packages up to which the check stores all evidence of an index.
@@ -59,7 +59,7 @@ func newAptArchive(t *testing.T) *aptArchive {
 	home := a.newBuild("home", 0)
 	a.preinstalled = []deb{home.pack("hello", "amd64"), home.pack("world", "amd64"), home.pack("libc", "amd64", sameOnAllArchitectures)}
 	a.ownFile = home.pack("own", "all", field{"Depends", "tool"})
-	a.oldLibc = a.newBuild("distribution", 1).packLibrary("libc")
+	a.oldLibcs = a.newBuild("distribution", 1).packLibrary("libc")
 	a.libcs = a.newBuild("distribution", 2).packLibrary("libc")
 	a.plugin = a.newBuild("vendor", 1).pack("plugin", "all", field{"Depends", "hello (>= 1.1)"})
 
@@ -136,8 +136,9 @@ func (a *aptArchive) pathsOf(debs ...deb) (paths []string) {
 
 // deb is a package file.
 type deb struct {
-	path    string // in the workspace
-	control []field
+	path         string // in the workspace
+	architecture string
+	control      []field
 }
 
 // sourceBuild is one build of a source package for a suite. All its packages have one version.
@@ -154,7 +155,7 @@ func (a *aptArchive) newBuild(suite string, number int) *sourceBuild {
 // pack adds a package to the build. Its description tells the builds of one version apart.
 func (b *sourceBuild) pack(name, architecture string, more ...field) deb {
 	a := b.archive
-	d := deb{path: fmt.Sprintf("%s/%s_%s_%s.deb", b.suite, name, b.version, architecture)}
+	d := deb{path: fmt.Sprintf("%s/%s_%s_%s.deb", b.suite, name, b.version, architecture), architecture: architecture}
 	d.control = append([]field{
 		{"Package", name},
 		{"Source", evidencetest.Source},

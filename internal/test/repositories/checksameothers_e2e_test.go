@@ -26,16 +26,16 @@ func snapshotOf(dir string) string { return path.Join("snapshots", snapshotID, d
 
 // snapshotServer returns the pattern from which apt makes the URL of a snapshot.
 func (c *aptComparison) snapshotServer(dir string) string {
-	return c.site.URL + "/snapshots/@SNAPSHOTID@/" + dir
+	return c.site.URL + "/snapshots/@SNAPSHOTID@/" + dir + "/"
 }
 
 // serveDistribution serves a repository that has nothing to do with reprosign, and its snapshot.
 func (c *aptComparison) serveDistribution() source {
-	c.serveLibraries(snapshotOf("distribution"), c.archive.oldLibc)
+	c.serveLibraries(snapshotOf("distribution"), c.archive.oldLibcs)
 	return c.serveLibraries("distribution", c.archive.libcs)
 }
 
-// serveLibraries serves the suite of the distribution, with one package for amd64 and one for i386.
+// serveLibraries serves the suite of the distribution, with one package for each architecture.
 func (c *aptComparison) serveLibraries(dir string, debs []deb) source {
 	x := c.archive.newThief(c.t, c.site, dir, distributionSuite, c.archive.otherKey)
 	translation := paragraph([]field{
@@ -43,12 +43,13 @@ func (c *aptComparison) serveLibraries(dir string, debs []deb) source {
 		{"Description-md5", fmt.Sprintf("%x", md5.Sum([]byte("built for distribution\n")))},
 		{"Description-de", "eine Bibliothek"},
 	})
-	lists := []field{
-		{"main/binary-amd64/Packages", c.servePackage(x, debs[0])},
-		{"main/binary-i386/Packages", c.servePackage(x, debs[1])},
-		{"main/i18n/Translation-de", translation},
+	lists := []field{{"main/i18n/Translation-de", translation}}
+	var architectures []string
+	for _, d := range debs {
+		architectures = append(architectures, d.architecture)
+		lists = append(lists, field{"main/binary-" + d.architecture + "/Packages", c.servePackage(x, d)})
 	}
-	release := x.releaseHead(distributionSuite, "amd64 i386") +
+	release := x.releaseHead(distributionSuite, strings.Join(architectures, " ")) +
 		paragraph([]field{{"Origin", "Distribution"}, {"Snapshots", c.snapshotServer("distribution")}}) +
 		c.serveLists(x, path.Dir(x.indexPath()), lists)
 	c.signOddly(x, release)
@@ -59,7 +60,7 @@ func (c *aptComparison) serveLibraries(dir string, debs []deb) source {
 func (c *aptComparison) serveVendor() source {
 	x := c.archive.newThief(c.t, c.site, "vendor", flatSuite, c.archive.strangerKey)
 	x.source.signed = signedNothing
-	x.www.Write(c.t, "Packages", c.servePackage(x, c.archive.plugin))
+	c.serveLists(x, ".", []field{{"Packages", c.servePackage(x, c.archive.plugin)}})
 	return x.source
 }
 
