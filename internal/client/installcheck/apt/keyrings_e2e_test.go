@@ -100,7 +100,11 @@ func TestE2ETheFileOfAptKeyHasAKeyringForEachCertificate(t *testing.T) {
 	m.write("etc/apt/trusted.gpg.d/trusted.gpg", string(slices.Concat(keys["first"].Binary(), keys["second"].Binary())))
 	m.write("etc/apt/sources.list", "deb "+m.url+"/repo first main\n")
 	keyrings, _ := m.indexOf("first").Keyrings()
-	if len(keyrings) != 2 {
+	var sizes []int
+	for _, k := range keyrings {
+		sizes = append(sizes, len(k.Certificates))
+	}
+	if !slices.Equal(sizes, []int{1, 1}) {
 		t.Errorf("the keyrings are %v", keyrings)
 	}
 }
