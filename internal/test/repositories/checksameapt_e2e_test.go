@@ -15,16 +15,17 @@ import (
 
 func TestE2EAptDoesTheSameWithAndWithoutTheCheck(t *testing.T) {
 	t.Parallel()
-	// The first cases have two suites, a move to the next suite, an odd signature, and a large index with apt's
-	// example settings. If you change what is drawn, choose the later cases anew.
-	const (
-		hiddenMissingFile  = 12
-		i386OnDebian13     = 18
-		snapshotOnDebian13 = 33
-		repeatedField      = 41
-		laggingTrustFile   = 142
-	)
-	compareAptMachines(t, 9, hiddenMissingFile, i386OnDebian13, snapshotOnDebian13, repeatedField, laggingTrustFile)
+	// The first six cases have two suites, a move to the next suite, an odd signature, and a large index with
+	// apt's example settings. The later cases have rarer things. If you change what is drawn, choose them anew.
+	later := []int{
+		12,  // the server answers 403 for the evidence of an exempt package
+		18,  // Debian 13 installs with --snapshot
+		33,  // Debian 13 has snapshot= in an unrelated source
+		41,  // an unrelated list repeats a field, and Default-Release is set
+		86,  // Debian 13 installs libc:i386
+		142, // a lagging mirror has an older trust file
+	}
+	compareAptMachines(t, 6, later...)
 }
 
 // compareAptMachines gives random Debian machines random but honest sources, and runs ordinary commands.

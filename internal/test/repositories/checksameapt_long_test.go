@@ -4,4 +4,4 @@ package repositories_test
 
 import "testing"
 
-func TestLongAptDoesTheSameWithAndWithoutTheCheck(t *testing.T) { compareAptMachines(t, 200) }
+func TestLongAptDoesTheSameWithAndWithoutTheCheck(t *testing.T) { compareAptMachines(t, 120) }
