@@ -285,6 +285,8 @@ func (x *thief) serveAs(name string, content []byte) {
 func (u *unusualTrial) perform(scripts ...string) {
 	for _, script := range scripts {
 		u.note("$ %s\n%s", script, u.attempt(script))
+		// pacman crashes on some forged databases. The user then removes its lock, as pacman advises.
+		testkit.Check(u.t, os.RemoveAll(filepath.Join(u.root, "var/lib/pacman/db.lck")))
 	}
 }
 
