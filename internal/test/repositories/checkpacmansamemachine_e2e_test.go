@@ -98,6 +98,10 @@ func (c *pacmanComparison) drawOptions() string {
 func (c *pacmanComparison) drawSections() string {
 	section := func(name, location string, sigLevels ...string) string {
 		text := "[" + name + "]\n" + location + "\n"
+		// With an XferCommand, pacman 6.0 downloads no signatures.
+		if c.machine.hasXferCommand && c.machine.release == debian12 {
+			return text + "SigLevel = Never\n"
+		}
 		if level := oneOf(c.dice, sigLevels...); level != "" {
 			text += "SigLevel = " + level + "\n"
 		}
