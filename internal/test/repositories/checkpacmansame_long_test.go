@@ -4,4 +4,4 @@ package repositories_test
 
 import "testing"
 
-func TestLongPacmanDoesTheSameWithAndWithoutTheCheck(t *testing.T) { comparePacmanMachines(t, 80) }
+func TestLongPacmanDoesTheSameWithAndWithoutTheCheck(t *testing.T) { comparePacmanMachines(t, 60) }

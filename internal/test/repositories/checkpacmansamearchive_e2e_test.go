@@ -22,7 +22,7 @@ type pacmanArchive struct {
 	*history
 
 	editions     []string // directories with the repository as reprosign publish left it, the oldest first
-	preinstalled []string // paths of the first versions of hello and libc
+	preinstalled []string // paths of the packages that each machine has at first
 	ownFile      string   // path of a package that is in no repository
 	keyring      string   // pacman's directory with the keys of all repositories
 }
@@ -43,7 +43,10 @@ func newPacmanArchive(t *testing.T) *pacmanArchive {
 	a.life = newLife(t, lifeTool{format: policy.IndexPacman, start: startPublish}, a.programs)
 	a.random = rand.New(rand.NewPCG(1, 1))
 	a.otherKey = a.newKey("other")
-	a.preinstalled = []string{a.in(a.packed("hello", 0).path), a.in(a.packed("libc", 0).path)}
+	// No command removes base, because pacman -Q fails on a machine without packages.
+	for _, name := range []string{"base", "hello", "libc"} {
+		a.preinstalled = append(a.preinstalled, a.in(a.packed(name, 0).path))
+	}
 	a.ownFile = a.in(a.packWith("own", 1, "depend = world").path)
 
 	hello := a.rebuilt("hello", 1)
