@@ -61,6 +61,9 @@ func readPlan(input io.Reader) (*plan, error) {
 	for line := range strings.Lines(actions) {
 		m := actionLine.FindStringSubmatch(line)
 		switch {
+		case strings.HasSuffix(line, " **ERROR**\n"):
+			p.parseErr = fmt.Errorf("apt has no file for %.200q; if you have passed --no-download, leave it out", line)
+			return &p, nil
 		case m == nil:
 			p.parseErr = fmt.Errorf("%.200q has no valid name, version, architecture and file; the repository that lists this package is damaged", line)
 			return &p, nil

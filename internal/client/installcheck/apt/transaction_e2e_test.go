@@ -252,3 +252,17 @@ func TestE2EUnknownURLIsAnsweredWithTheKnownOnes(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestE2EAFileThatAptLacksIsNotBlamedOnTheRepository(t *testing.T) {
+	m := newMachine(t)
+	location := "file:" + m.dir + "/www/checked/"
+	m.publish("checked", "Packages", m.entry("ours", "ours"))
+	m.use(location)
+	m.enable()
+	begun := m.begin("install", "--no-download", "ours")
+	_, err := begun.Packages(t.Context(), sourcesOf(begun, location))
+	if !strings.Contains(fmt.Sprint(err), "--no-download") {
+		t.Errorf("got %v", err)
+	}
+	m.want(location, map[string]string{"ours": listed}, "install", "ours")
+}
