@@ -40,7 +40,7 @@ func newMachine(t *testing.T) *machine {
 	}
 	m.write("var/lib/dpkg/status", "")
 	m.write("apt.conf", fmt.Sprintf(`Dir "%[1]s/"; Dir::State::status "%[1]s/var/lib/dpkg/status"; Dir::Bin::dpkg "/bin/true";
-APT::Architecture "amd64"; APT::Architectures { "amd64"; }; APT::Sandbox::User "root"; DPkg::Inhibit-Shutdown "false";
+APT::Architecture "amd64"; APT::Sandbox::User "root"; DPkg::Inhibit-Shutdown "false";
 Acquire::Languages "none"; Acquire::http::Proxy "DIRECT";
 `, m.dir))
 	return m
