@@ -110,7 +110,7 @@ func idOfKey(body []byte) (KeyID, error) {
 	if len(body) == 0 {
 		return "", errors.New("a key in the keyring is empty")
 	}
-	length := binary.BigEndian.AppendUint32(nil, uint32(len(body))) //nolint:gosec // MaxKeyring limits it
+	length := binary.BigEndian.AppendUint32(nil, uint32(len(body)))
 	switch version := body[0]; version {
 	case 4:
 		fingerprint := sha1.Sum(slices.Concat([]byte{0x99}, length[2:], body)) //nolint:gosec // see the import
