@@ -32,6 +32,13 @@ var uses = []scenario{
 			c.t.Errorf("want no line about another repository:\n%s", printed)
 		}
 	}},
+	{name: "verifies a source that needs no signature and whose key apt lacks", only: policy.IndexApt, run: func(c *trial) {
+		c.thief.source.signed = signedNothing
+		c.thief.source.key = c.strangerKey
+		c.start(c.manager, c.setup(c.sources()...))
+		c.enableCheck()
+		harness.Expect(c.t, c.wantUpgrade(c.hello), "2 packages from "+checkName)
+	}},
 	// So no forgery is refused for a slip of the thief.
 	{name: "accepts the thief's evidence if the votes are real", run: func(c *trial) {
 		c.decide(c.unbuilt, evidencetest.Suite, c.Rebuilders...)

@@ -1,6 +1,7 @@
 package apt
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -43,13 +44,19 @@ func readRelease(path string) (*repoindex.Release, error) {
 	if err != nil {
 		return nil, err
 	}
-	if strings.HasSuffix(path, "_InRelease") {
+	if isClearSigned(text) {
 		text, _, err = openpgp.DecodeCleartext(text)
 		if err != nil {
 			return nil, fmt.Errorf("reading %s: %w", path, err)
 		}
 	}
 	return repoindex.ParseRelease(text)
+}
+
+// isClearSigned reports whether a stored Release file is an InRelease file. Its name does not show that: if a
+// source needs no signature, apt stores an InRelease file that it cannot verify under the name Release.
+func isClearSigned(release []byte) bool {
+	return bytes.HasPrefix(release, []byte("-----BEGIN PGP SIGNED MESSAGE-----"))
 }
 
 // readList calls use with the uncompressed content of a list.

@@ -18,7 +18,7 @@ import (
 // may have a form that only apt accepts. It is enough that the signed text has the digest of a list.
 func (*store) StrayLists(x *installcheck.Index) (strays []installcheck.List) {
 	release, _ := os.ReadFile(filepath.Join(x.Dir, x.Main)) // an unreadable file vouches for nothing
-	if x.Main == x.Signature {
+	if isClearSigned(release) {
 		release = signedText(release)
 	}
 	release = bytes.ToLower(release)
