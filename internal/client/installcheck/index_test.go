@@ -106,15 +106,20 @@ func TestAForgedIndexIsRemovedIfNoneHasVerified(t *testing.T) {
 	}
 }
 
+// withOtherSigner returns a second policy, in which the signer has another key.
+func (f *fixture) withOtherSigner() *attest.Envelope {
+	next := f.Policy
+	next.Serial = 2
+	next.Previous = f.Version.Digest
+	next.Signers = []policy.Party{{Key: evidencetest.P256Key(f.t, "later", f.Signer.Name()).VerifierKey, NATS: next.Signers[0].NATS}}
+	return f.Seal(f.t, next)
+}
+
 func TestAKeptIndexThatNoLongerVerifiesIsNotPutBack(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
-	next := f.Policy
-	next.Serial = 2
-	next.Previous = f.Version.Digest
-	next.Signers = []policy.Party{{Key: evidencetest.P256Key(t, "later", f.Signer.Name()).VerifierKey, NATS: next.Signers[0].NATS}}
-	f.serveTrust(f.Envelope, f.Seal(t, next))
+	f.serveTrust(f.Envelope, f.withOtherSigner())
 	f.wantRefused("the index that lists it no longer verifies")
 	f.wantIndexRefused("does not use this source")
 }

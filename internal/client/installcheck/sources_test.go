@@ -254,12 +254,8 @@ func TestAnIndexIsVerifiedAgainIfAnotherMirrorBringsANewerPolicy(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
-	next := f.Policy
-	next.Serial = 2
-	next.Previous = f.Version.Digest
-	next.Signers = []policy.Party{{Key: evidencetest.P256Key(t, "later", f.Signer.Name()).VerifierKey, NATS: next.Signers[0].NATS}}
 	ahead := f.mirrorOf(maps.Clone(f.served))
-	ahead.serveTrust(f.Envelope, f.Seal(t, next))
+	ahead.serveTrust(f.Envelope, f.withOtherSigner())
 	f.addSource(evidencetest.IndexName, forgedIndex).Mirror = ahead
 
 	refusal := failure.InlineAdvice(f.machine.Refresh(t.Context())[0]).Error()
