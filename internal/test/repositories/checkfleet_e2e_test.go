@@ -61,7 +61,7 @@ var fleetScenarios = []scenario{
 	{name: "each line during an update names the program", only: policy.IndexApt, run: func(c *trial) {
 		testkit.Check(c.t, os.Remove(c.served(noticesPath)))
 		c.listByHand(truthful(c.unbuilt))
-		printed := c.run(c.update + " -qq") // apt itself then prints nothing
+		printed := c.run("apt-get -qq update") // apt itself then prints nothing
 		c.wantAlarm(printed)
 		for line := range strings.Lines(printed) {
 			if !strings.HasPrefix(line, "reprosign-verify: ") {

@@ -91,12 +91,17 @@ func (c *aptComparison) firstSourceFile() string {
 
 // maintain runs a command that installs nothing, but changes what later commands find.
 func (c *aptComparison) maintain() {
+	deleteLists := "rm -rf /var/lib/apt/lists/*"
+	if slices.ContainsFunc(c.machine.sources, func(s source) bool { return s.snapshot != "" }) {
+		// Without the stored Release file, apt itself could no longer find the snapshot or read its sources.
+		deleteLists = "rm -f /var/lib/apt/lists/*Packages*"
+	}
 	c.runBoth(oneOf(c.dice,
 		"apt-get clean",
 		"apt-mark hold hello",
 		"apt-get --simulate dist-upgrade",
 		"dpkg --add-architecture i386; apt-get update",
-		"rm -rf /var/lib/apt/lists/*; apt-get update",
+		deleteLists+"; apt-get update",
 	))
 }
 
