@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -200,6 +201,17 @@ func TestAMirrorWithoutEvidenceGetsItFromTheEnabledLocation(t *testing.T) {
 	if f.warnings != nil {
 		t.Errorf("the hook warns: %v", f.warnings)
 	}
+}
+
+func TestEvidenceThatFailsAtAMirrorComesFromTheEnabledLocation(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	outdated := maps.Clone(f.served)
+	outdated[repoevidence.EvidencePath(suite, f.pending.SHA256)] = []byte("{}")
+	f.addSource(evidencetest.IndexName, f.storedIndex()).Mirror = f.mirrorOf(outdated)
+	testkit.Check(t, os.RemoveAll(f.index.Dir))
+	testkit.Check(t, f.enable(f.Envelope))
+	f.wantRebuilt()
 }
 
 func TestTheAlarmOfAMirrorLastsUntilThatMirrorIsRemoved(t *testing.T) {
