@@ -39,7 +39,8 @@ func (m *Machine) Disable(ctx context.Context, name string) error {
 		}
 	}
 	if len(others) == 0 {
-		if err := m.forgetRefusal(); err != nil {
+		err := m.forgetRefusal()
+		if err != nil {
 			return err
 		}
 	}

@@ -45,7 +45,7 @@ type fixture struct {
 	entry   repoindex.Entry       // the only entry of index
 	pending installcheck.Package
 
-	keyrings map[string][]installcheck.Keyring // by location; those of other locations are unknown
+	keyrings map[string][]installcheck.Keyring // by location; the keyrings of other locations are unknown
 
 	// These are faults.
 	broken     error  // of the package manager

@@ -134,7 +134,8 @@ func (r *repository) save() error {
 	if err != nil {
 		return err
 	}
-	if err := r.saveKeys(); err != nil {
+	err = r.saveKeys()
+	if err != nil {
 		return err
 	}
 	if err := installFile(r.path(trustFile), trust); err != nil {

@@ -194,7 +194,7 @@ func (u *unusualTrial) wantNoHarm() {
 	}
 }
 
-// wantLureForgotten has the check look at the stored indexes, and wants nothing left of those that it refuses.
+// wantLureForgotten has the check look at the stored indexes, and wants nothing left of the indexes that it refuses.
 func (u *unusualTrial) wantLureForgotten() {
 	show := "pacman -Si "
 	if u.tool.format == policy.IndexApt {

@@ -62,7 +62,8 @@ func readConfig(ctx context.Context, line commandLine) (*config, error) {
 
 // temporaryDirectories returns where pacman may download packages if it can write to no cache.
 func temporaryDirectories() []string {
-	if dir := os.TempDir(); dir != "/tmp" && filepath.IsAbs(dir) {
+	dir := os.TempDir()
+	if dir != "/tmp" && filepath.IsAbs(dir) {
 		return []string{dir, "/tmp"}
 	}
 	return []string{"/tmp"}
@@ -85,7 +86,7 @@ func isDirectory(path string) bool {
 }
 
 // inDirectory joins two paths. filepath.Join would also remove .. from them. After a symbolic link, that gives
-// another directory than the one that pacman uses.
+// a directory that pacman does not use.
 func inDirectory(dir, path string) string { return strings.TrimSuffix(dir, "/") + "/" + path }
 
 // parseConfig reads the output of pacman-conf, which begins with [options].
@@ -183,7 +184,8 @@ func (c *config) forgetSigLevels() {
 // cachedPaths returns the paths of a file in all caches that have it.
 func (c *config) cachedPaths(file string) (paths []string) {
 	for _, dir := range c.caches {
-		if path := inDirectory(dir, file); isRegular(path) {
+		path := inDirectory(dir, file)
+		if isRegular(path) {
 			paths = append(paths, path)
 		}
 	}
@@ -195,7 +197,8 @@ func (c *config) mirror(repository string) *mirror {
 }
 
 func (c *config) downloader() downloader {
-	if command := splitWords(c.xferCommand); len(command) > 0 {
+	command := splitWords(c.xferCommand)
+	if len(command) > 0 {
 		return withXferCommand(command)
 	}
 	return withCurl(c.patient)
