@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/anchor"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
@@ -51,7 +52,7 @@ func openTrustedRoot(s settings.Anchor, w *store.Writer, p *program.Program) (fu
 		if err != nil {
 			return nil, fmt.Errorf("reading anchor.trusted_root: %w", err)
 		}
-		return anchor.ParseTrustedRoot(data)
+		return anchor.ParseTrustedRoot(savedtext.Normalize(data))
 	}
 	a, err := anchor.New(anchor.Config{Store: w, Logs: logs, Recall: w.RecallAnchors, Log: p.Log})
 	if err != nil {

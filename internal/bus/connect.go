@@ -122,7 +122,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 		options = append(options, proxyOptions(cfg.URL)...)
 	}
 	if cfg.CAFile != "" {
-		options = append(options, nats.RootCAs(cfg.CAFile))
+		options = append(options, trustAuthorities(cfg.CAFile))
 	}
 	if strings.Contains(cfg.URL, ",") {
 		options = append(options, nats.Timeout(failoverTimeout))

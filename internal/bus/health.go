@@ -36,7 +36,7 @@ func (p prober) probe(ctx context.Context, address string) health.Server {
 		nats.Timeout(health.ProbeTimeout), nats.NoReconnect(), nats.IgnoreDiscoveredServers(),
 	}
 	if p.caFile != "" {
-		options = append(options, nats.RootCAs(p.caFile))
+		options = append(options, trustAuthorities(p.caFile))
 	}
 	nc, err := nats.Connect(address, options...)
 	if err != nil {

@@ -5,8 +5,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // ErrUntrusted says that the certificate authority does not vouch for the bus.
@@ -45,4 +48,20 @@ func probe(address string, ca []byte, options ...nats.Option) error {
 		err = fmt.Errorf("%w: the server has no TLS", ErrUntrusted)
 	}
 	return fmt.Errorf("connecting to NATS at %s: %w", address, err)
+}
+
+// trustAuthorities is [nats.RootCAs] for a file as a person has saved it. The client reads the file
+// again for each connection.
+func trustAuthorities(file string) nats.Option {
+	return nats.ClientTLSConfig(nil, func() (*x509.CertPool, error) {
+		saved, err := os.ReadFile(file)
+		if err != nil {
+			return nil, fmt.Errorf("reading the certificate authority of the bus: %w", err)
+		}
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(savedtext.Normalize(saved)) {
+			return nil, fmt.Errorf("%s contains no certificate in PEM format", file)
+		}
+		return roots, nil
+	})
 }

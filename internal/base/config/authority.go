@@ -15,7 +15,7 @@ const maxAuthority = 256 << 10
 // ReadAuthority returns the certificates in a PEM file. It leaves out all else, such as a private
 // key, so the result can be given to others.
 func ReadAuthority(path string) ([]byte, error) {
-	data, err := userfile.ReadFile(path, maxAuthority)
+	data, err := userfile.ReadSaved(path, maxAuthority)
 	if err != nil {
 		return nil, err
 	}

@@ -67,7 +67,7 @@ func decode(file []byte) Variables {
 // Stored returns the variables in a file of [Variables.Encode]. It returns none if there is no
 // file, or if this process has its own.
 func Stored(file string) (Variables, error) {
-	data, err := userfile.ReadFile(file, maxVariables)
+	data, err := userfile.ReadSaved(file, maxVariables)
 	if errors.Is(err, fs.ErrNotExist) || Current() != nil {
 		return nil, nil
 	}

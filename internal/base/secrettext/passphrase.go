@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"unicode/utf8"
+
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // Whole returns all of a text but one line break at its end. Earlier versions set passphrases so.
-func Whole(saved []byte) []byte { return withoutLineBreak(decode(saved)) }
+func Whole(saved []byte) []byte { return withoutLineBreak(savedtext.Decode(saved)) }
 
 func withoutLineBreak(text []byte) []byte {
 	if line, found := bytes.CutSuffix(text, []byte("\n")); found {
@@ -21,7 +23,7 @@ func withoutLineBreak(text []byte) []byte {
 // Passphrase returns the passphrase to set from a file: its only line. Of several lines it takes all,
 // because the first may be a title that anybody can guess.
 func Passphrase(saved []byte) []byte {
-	if filled := filledLines(decode(saved)); len(filled) == 1 {
+	if filled := filledLines(savedtext.Decode(saved)); len(filled) == 1 {
 		return filled[0]
 	}
 	return Whole(saved)
@@ -31,7 +33,7 @@ func Passphrase(saved []byte) []byte {
 // [Passphrase]. For one plain line there is no other.
 func Passphrases(saved []byte) [][]byte {
 	others := [][]byte{Whole(saved)}
-	if filled := filledLines(decode(saved)); len(filled) > 0 {
+	if filled := filledLines(savedtext.Decode(saved)); len(filled) > 0 {
 		others = append(others, filled[0], trim(filled[0]))
 	}
 	others = append(others, asGPG(saved), withoutLineBreak(saved)) // the first release kept a byte-order mark
@@ -79,7 +81,7 @@ func ForNetHSM(saved []byte) (possible []string) {
 // PIN returns the first line of a file that is not blank, or nothing if there is none. It fails if
 // that line is probably not the PIN, so that the mistake costs no try.
 func PIN(saved []byte) ([]byte, error) {
-	text := decode(saved)
+	text := savedtext.Decode(saved)
 	filled := filledLines(text)
 	if len(filled) == 0 {
 		return nil, nil

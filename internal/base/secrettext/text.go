@@ -7,19 +7,17 @@ package secrettext
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
-)
 
-const byteOrderMark = "\ufeff"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
+)
 
 // Clean returns a copy of a text in UTF-8, without blanks around its lines and without blank lines
 // around it. A binary file is copied as it is.
 func Clean(saved []byte) []byte {
-	text := decode(saved)
+	text := savedtext.Decode(saved)
 	if !utf8.Valid(text) && slices.ContainsFunc(text, func(b byte) bool { return b < '\t' }) {
 		return bytes.Clone(saved)
 	}
@@ -28,32 +26,6 @@ func Clean(saved []byte) []byte {
 		all[i] = trim(all[i])
 	}
 	return trim(bytes.Join(all, []byte("\n")))
-}
-
-// decode returns a text in UTF-8, without a byte-order mark. Windows PowerShell writes UTF-16.
-func decode(saved []byte) []byte {
-	if order := orderOfUTF16(saved); order != nil {
-		units := make([]uint16, len(saved)/2)
-		for i := range units {
-			units[i] = order.Uint16(saved[2*i:])
-		}
-		saved = []byte(string(utf16.Decode(units)))
-	}
-	return bytes.TrimPrefix(saved, []byte(byteOrderMark))
-}
-
-// orderOfUTF16 returns nil unless a text begins with a byte-order mark or two Latin characters in UTF-16.
-func orderOfUTF16(text []byte) binary.ByteOrder {
-	if len(text) == 0 || len(text)%2 != 0 {
-		return nil
-	}
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		first := order.Uint16(text)
-		if first == '\ufeff' || len(text) > 2 && max(first, order.Uint16(text[2:])) <= unicode.MaxLatin1 {
-			return order
-		}
-	}
-	return nil
 }
 
 // lines splits a text at LF, CR LF and CR.

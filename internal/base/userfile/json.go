@@ -7,6 +7,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 )
 
 // ReadJSON reads JSON that has at most limit bytes in canonical form, and returns it in
-// that form. People save such files with a byte-order mark, other line ends or indentation.
+// that form. People save such files in UTF-16, with other line ends or with indentation.
 // What is signed in them is a string, so it stays as it was.
 func ReadJSON(path string, limit int64) ([]byte, error) {
 	data, err := ReadFile(path, limit+MaxSpaces)
@@ -39,7 +40,7 @@ func ReadJSON(path string, limit int64) ([]byte, error) {
 // CanonicalJSON returns the canonical form of JSON as people save it. Errors wrap
 // [attest.ErrMalformed].
 func CanonicalJSON(data []byte) ([]byte, error) {
-	value := jsontext.Value(bytes.TrimSpace(bytes.TrimPrefix(data, []byte(byteOrderMark))))
+	value := jsontext.Value(bytes.TrimSpace(savedtext.Normalize(data)))
 	if err := checkForm(value); err != nil {
 		return nil, err
 	}

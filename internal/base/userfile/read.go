@@ -8,14 +8,12 @@ import (
 	"io/fs"
 	"os"
 	"unicode/utf8"
+
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
-const (
-	// maxPiped bounds what is copied from a pipe to a temporary file, in bytes.
-	maxPiped = 4 << 30
-	// byteOrderMark is what some editors put before text in UTF-8.
-	byteOrderMark = "\ufeff"
-)
+// maxPiped bounds what is copied from a pipe to a temporary file, in bytes.
+const maxPiped = 4 << 30
 
 // Open opens a file for reading; "-" means standard input. The result is always a regular
 // file, which can be read several times: a pipe is first copied to a temporary file.
@@ -72,7 +70,7 @@ func open(path string) (f *os.File, regular bool, err error) {
 }
 
 // ReadFile reads a whole file of at most limit bytes, from where [Open] does. A file that is
-// larger is refused without reading all of it.
+// larger is refused without reading all of it. For a text that a person has saved, use [ReadSaved].
 func ReadFile(path string, limit int64) ([]byte, error) {
 	f, _, err := open(path)
 	if err != nil {
@@ -89,14 +87,25 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 	return data, nil
 }
 
-// ReadText reads a text in UTF-8, without a byte-order mark.
-func ReadText(path string, limit int64) ([]byte, error) {
-	data, err := ReadFile(path, limit)
+// ReadSaved reads a text as a person has written or copied it, and returns it in the form of
+// [savedtext.Normalize]. A binary file stays as it is, so this also reads keys and signatures,
+// which may have either form. The limit applies to the file as it was saved.
+func ReadSaved(path string, limit int64) ([]byte, error) {
+	saved, err := ReadFile(path, limit)
 	if err != nil {
 		return nil, err
 	}
-	if bytes.IndexByte(data, 0) >= 0 || !utf8.Valid(data) {
+	return savedtext.Normalize(saved), nil
+}
+
+// ReadText is [ReadSaved] for a format that requires Unicode. It refuses any other file.
+func ReadText(path string, limit int64) ([]byte, error) {
+	text, err := ReadSaved(path, limit)
+	if err != nil {
+		return nil, err
+	}
+	if bytes.IndexByte(text, 0) >= 0 || !utf8.Valid(text) {
 		return nil, fmt.Errorf("reading %s: it is not UTF-8 text; save it as UTF-8", path)
 	}
-	return bytes.TrimPrefix(data, []byte(byteOrderMark)), nil
+	return text, nil
 }

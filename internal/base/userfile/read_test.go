@@ -56,8 +56,8 @@ func TestWhatIsNoFileIsCalledWhatItIs(t *testing.T) {
 	if _, err := userfile.ReadFile(pipe(t, "123456"), 5); err == nil || !strings.Contains(err.Error(), "more than 5 bytes") {
 		t.Errorf("too large: got %v", err)
 	}
-	if _, err := userfile.ReadText(pipe(t, "\xff\xfeb\x00a\x00"), 100); err == nil || !strings.Contains(err.Error(), "UTF-8") {
-		t.Errorf("UTF-16: got %v", err)
+	if _, err := userfile.ReadText(pipe(t, "Zo\xeb"), 100); err == nil || !strings.Contains(err.Error(), "UTF-8") {
+		t.Errorf("Latin-1: got %v", err)
 	}
 }
 

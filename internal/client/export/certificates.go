@@ -98,7 +98,7 @@ func (k *keys) shareRevocations() {
 
 // readKeyring takes the certificates in a file that a policy names, and ignores others beside them.
 func (k *keys) readKeyring(path string, source map[string]bool) error {
-	data, err := userfile.ReadFile(path, openpgp.MaxKeyring)
+	data, err := userfile.ReadSaved(path, openpgp.MaxKeyring)
 	if err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func (k *keys) readOverwritten(dir string) {
 	for _, name := range names {
 		for _, ending := range []string{".asc", ".pgp"} {
 			// A file that is missing or damaged shows no client a revocation.
-			data, _ := userfile.ReadFile(filepath.Join(dir, name+ending), openpgp.MaxKeyring)
+			data, _ := userfile.ReadSaved(filepath.Join(dir, name+ending), openpgp.MaxKeyring)
 			certificates, _ := openpgp.SplitKeyring(data)
 			k.found = append(k.found, certificates...)
 		}

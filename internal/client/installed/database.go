@@ -66,15 +66,17 @@ func ReadDpkg(file string) (System, error) {
 	return System{Packages: found}, err
 }
 
+// maxDpkgStatus bounds the status file of dpkg, in bytes. A list of all of Debian has a fifth of that.
+const maxDpkgStatus = 256 << 20
+
 // readDpkg reads the status file of dpkg, which also has packages that were removed.
 func readDpkg(file string) ([]Package, error) {
-	f, err := userfile.Open(file)
+	text, err := userfile.ReadSaved(file, maxDpkgStatus)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
 	var found []Package
-	for paragraphs := deb822.NewReader(f); ; {
+	for paragraphs := deb822.NewReader(bytes.NewReader(text)); ; {
 		fields, err := paragraphs.Next()
 		if errors.Is(err, io.EOF) {
 			return found, nil

@@ -37,7 +37,7 @@ type Export struct {
 // list of approved files.
 func LoadExport(ctx context.Context, file, dashboard, suite string, packages []Package) (Export, error) {
 	if file != "" {
-		data, err := userfile.ReadFile(file, query.MaxExport)
+		data, err := userfile.ReadSaved(file, query.MaxExport)
 		return Export{From: file, Data: data, Dashboard: dashboard}, err
 	}
 	if dashboard == "" {

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // document is a file that reprosign wrote about something else. Nothing in it is verified.
@@ -36,7 +37,7 @@ func readDocument(f io.ReaderAt) (*document, error) {
 	if err != nil {
 		return nil, err
 	}
-	head = bytes.TrimLeft(head, "\ufeff \t\r\n")
+	head = bytes.TrimSpace(savedtext.Decode(head))
 	limit := int64(evidence.MaxBundle)
 	var parse func([]byte) *document
 	switch {
@@ -52,7 +53,7 @@ func readDocument(f io.ReaderAt) (*document, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parse(data), nil
+	return parse(savedtext.Normalize(data)), nil
 }
 
 // parseJSON reads evidence, a statement, a Sigstore bundle, or the output of a command.

@@ -109,7 +109,7 @@ func checkNotRevoked(p *openpgp.Published) error {
 
 // readCertificate returns a certificate whose signatures clients accept now.
 func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
-	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return nil, err
 	}

@@ -82,7 +82,7 @@ func (r *Result) checkDetached(path string, compare func(signature []byte) error
 	if path == "" {
 		return nil
 	}
-	data, err := userfile.ReadFile(path, maxSignatureFile)
+	data, err := userfile.ReadSaved(path, maxSignatureFile)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ type Vote struct {
 // Votes verifies a file with the votes of a release, as the dashboard serves it. That does
 // not prove that the file contains all of them.
 func Votes(path string, trust evidence.Trust) (release attest.Digest, votes []Vote, err error) {
-	data, err := userfile.ReadFile(path, evidence.MaxBundle)
+	data, err := userfile.ReadSaved(path, evidence.MaxBundle)
 	if err != nil {
 		return release, nil, err
 	}

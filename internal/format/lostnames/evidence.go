@@ -26,7 +26,7 @@ import (
 // InEvidence verifies nothing else, because the decision's own policy may be lost too. This is safe,
 // because a lost name can only forbid a signature, and never permits one.
 func InEvidence(file string, policies []*policy.Version) ([]Name, error) {
-	data, err := userfile.ReadFile(file, evidence.MaxBundle)
+	data, err := userfile.ReadSaved(file, evidence.MaxBundle)
 	if err != nil {
 		return nil, err
 	}

@@ -58,7 +58,7 @@ func IsKeyFile(path string) bool {
 // ReadFile adds the certificates in a file, with their revocations. A file of another kind, such as
 // a signature, is no error.
 func (s *Search) ReadFile(path string) error {
-	data, err := userfile.ReadFile(path, openpgp.MaxKeyring)
+	data, err := userfile.ReadSaved(path, openpgp.MaxKeyring)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ type Certificate struct {
 
 // Read reads the file of a certificate, armored or binary. It may be expired or revoked.
 func Read(file string) (Certificate, error) {
-	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return Certificate{}, fmt.Errorf("reading certificate: %w", err)
 	}
@@ -102,7 +102,7 @@ func (c Certificate) displayName() string {
 
 // readAddition reads a file for [Certificate.merge]. It may be a pipe.
 func readAddition(file string) ([]byte, error) {
-	data, err := userfile.ReadFile(file, openpgp.MaxKeyring)
+	data, err := userfile.ReadSaved(file, openpgp.MaxKeyring)
 	if err != nil {
 		return nil, fmt.Errorf("reading certificate: %w", err)
 	}
@@ -134,7 +134,7 @@ func date(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 // Fingerprint reads an OpenPGP or X.509 certificate from a file, and returns the fingerprint by which
 // a policy names it.
 func Fingerprint(file string) (string, error) {
-	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return "", fmt.Errorf("reading certificate: %w", err)
 	}

@@ -169,7 +169,7 @@ func ExistingOnDevice(c *openpgp.Certificate) *Existing {
 // ReadExistingCertificate is [ExistingOnDevice] for what gpg --export wrote. fingerprint names the key that signs, and may
 // be empty unless several subkeys can. It refuses a certificate that is revoked or has expired.
 func ReadExistingCertificate(file, fingerprint string) (*Existing, error) {
-	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return nil, fmt.Errorf("reading certificate: %w", err)
 	}

@@ -22,7 +22,7 @@ const JoinedEnding = ".all.asc"
 // it to apt or make it a tag key, and those accept every subkey in it.
 func (c Certificate) KeepSubkeys(keyrings ...[]byte) (changed string, err error) {
 	file := filepath.Join(filepath.Dir(c.File), c.primaryFingerprint()+JoinedEnding)
-	before, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
+	before, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("reading the other subkeys: %w", err)
 	}

@@ -124,7 +124,7 @@ func (y Ceremony) warnOfLapse(merged, before Certificate) {
 func (y Ceremony) readAdmins(files []string) ([]openpgp.Certifier, error) {
 	var admins []openpgp.Certifier
 	for _, file := range files {
-		data, err := userfile.ReadFile(file, openpgp.MaxKeyring)
+		data, err := userfile.ReadSaved(file, openpgp.MaxKeyring)
 		if err != nil {
 			return nil, fmt.Errorf("reading an administrator's certificate: %w", err)
 		}

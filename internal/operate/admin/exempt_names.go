@@ -59,7 +59,7 @@ func (n Names) read() ([]string, error) {
 
 // readNames reads one name from each line. It skips empty lines, and comments, which begin with #.
 func readNames(path string) (names []string, _ error) {
-	data, err := userfile.ReadFile(path, maxNamesFile)
+	data, err := userfile.ReadSaved(path, maxNamesFile)
 	if err != nil {
 		return nil, err
 	}

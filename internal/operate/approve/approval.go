@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 var errNoApproval = errors.New("is not an approval of a file or a tag")
@@ -65,7 +66,7 @@ func mayBeJSON(path string) bool {
 	defer f.Close()
 	start := make([]byte, 64)
 	_, _ = f.Read(start) // after an error it has no brace
-	return bytes.HasPrefix(bytes.TrimLeft(start, "\ufeff \t\r\n"), []byte("{"))
+	return bytes.HasPrefix(bytes.TrimSpace(savedtext.Decode(start)), []byte("{"))
 }
 
 // parse reads an approval, or takes it out of its evidence.

@@ -48,7 +48,7 @@ func (o Options) recipients(place setup.Place) ([]age.Recipient, error) {
 		all = append(all, parsed...)
 	}
 	for _, file := range files {
-		data, err := userfile.ReadFile(file, maxRecipients)
+		data, err := userfile.ReadSaved(file, maxRecipients)
 		if err != nil {
 			return nil, failure.New(failure.Usage, err)
 		}
@@ -86,7 +86,7 @@ func hasRecipients(file string) bool {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	data, err := userfile.ReadFile(file, maxRecipients)
+	data, err := userfile.ReadSaved(file, maxRecipients)
 	defer clear(data)
 	if err == nil {
 		_, err = age.ParseRecipients(bytes.NewReader(data))

@@ -235,7 +235,7 @@ func isEvidence(file string) bool {
 // readDecision returns the decision in the evidence of a release, an index or an approval, and says
 // what it is about. Nothing is verified.
 func readDecision(file string) (decision *evidence.Sigstore, title string, err error) {
-	data, err := userfile.ReadFile(file, evidence.MaxBundle)
+	data, err := userfile.ReadSaved(file, evidence.MaxBundle)
 	if err != nil {
 		return nil, "", err
 	}

@@ -26,7 +26,7 @@ type lostDecision struct {
 // also skips faulty files, of which the restore has warned already.
 func readLostDecisions(lost Lost, chain *policy.Chain) (decisions []lostDecision) {
 	for _, file := range lost.Evidence {
-		data, err := userfile.ReadFile(file, evidence.MaxBundle)
+		data, err := userfile.ReadSaved(file, evidence.MaxBundle)
 		if err != nil {
 			continue
 		}

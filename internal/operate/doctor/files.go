@@ -110,7 +110,7 @@ func (in installation) examineBusCertificate(now time.Time) []health.Finding {
 		if p.nats.CA == "" {
 			continue
 		}
-		data, _ := userfile.ReadFile(p.nats.CA, maxSettings) // the process reports a file that is missing
+		data, _ := userfile.ReadSaved(p.nats.CA, maxSettings) // the process reports a file that is missing
 		if block, rest := pem.Decode(data); block != nil && len(rest) == 0 {
 			if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 				return []health.Finding{health.OfTLSCertificate(health.RoleBus, "the certificate by which this machine trusts the bus", c, now)}

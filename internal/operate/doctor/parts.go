@@ -51,7 +51,7 @@ type part struct {
 
 // readSettings ignores unknown settings: the process may be of another version.
 func (p *part) readSettings() error {
-	data, err := userfile.ReadFile(p.file, maxSettings)
+	data, err := userfile.ReadSaved(p.file, maxSettings)
 	if err != nil {
 		return err
 	}

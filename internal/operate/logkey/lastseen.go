@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -90,7 +91,7 @@ func readSeen(ctx context.Context, origin, where string) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("reading a file: %w", err)
 		}
-		return data, nil
+		return savedtext.Normalize(data), nil
 	}
 	witness, err := monitor.Open(where)
 	if err != nil {

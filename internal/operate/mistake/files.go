@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -180,11 +181,10 @@ func isDir(file string) bool {
 // binaryProbe is the number of bytes at the start of a file in which isBinary looks for a zero.
 const binaryProbe = 4096
 
-// isBinary reports whether a regular file is no text. The parsers have their own message for UTF-16.
+// isBinary reports whether a regular file is no text.
 func isBinary(file string) bool {
-	start := readStart(file, binaryProbe)
-	utf16 := bytes.HasPrefix(start, []byte("\xff\xfe")) || bytes.HasPrefix(start, []byte("\xfe\xff"))
-	return !utf16 && bytes.IndexByte(start, 0) >= 0
+	start := savedtext.Decode(readStart(file, binaryProbe))
+	return bytes.IndexByte(start, 0) >= 0
 }
 
 func startsWith(file, text string) bool { return string(readStart(file, len(text))) == text }

@@ -33,7 +33,7 @@ func ReadApprover(arg string) (attest.VerifierKey, error) {
 }
 
 func readKeyFile(file string) (attest.VerifierKey, error) {
-	data, err := userfile.ReadFile(file, maxApproverFile)
+	data, err := userfile.ReadSaved(file, maxApproverFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return attest.VerifierKey{}, failure.Usagef("approver %q is neither a public key nor a file", file)
 	}

@@ -139,7 +139,7 @@ func tighten(p *policy.Policy, threshold int) {
 // withRequest returns a step that reads the request in a file, shows its checksum, and applies it.
 func (o Operators) withRequest(apply func(*policy.Policy, policydiff.JoinRequest) error) func(*policy.Policy, string) error {
 	return func(p *policy.Policy, file string) error {
-		data, err := userfile.ReadFile(file, policydiff.MaxJoinRequest)
+		data, err := userfile.ReadSaved(file, policydiff.MaxJoinRequest)
 		if err != nil {
 			return err
 		}

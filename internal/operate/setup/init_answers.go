@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/pgserver"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // SoftwareHSM is the value of [Answers].HSM for an imitation in software, which protects nothing.
@@ -148,7 +149,7 @@ func (a Answers) save(file string) error {
 // parseAnswers reads what Encode wrote.
 func parseAnswers(data []byte) (Answers, error) {
 	var a Answers
-	if err := toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(&a); err != nil {
+	if err := toml.NewDecoder(bytes.NewReader(savedtext.Normalize(data))).DisallowUnknownFields().Decode(&a); err != nil {
 		return a, fmt.Errorf("not a file that reprosign init wrote: %w", err)
 	}
 	return a, a.Check()

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // invitationsDir has the invitations for the roles other than rebuilder and witness.
@@ -25,7 +26,7 @@ func NewInvitation(p *attest.Envelope, bus, ca string) (Invitation, error) {
 		if err != nil {
 			return i, fmt.Errorf("reading the certificate of the bus: %w", err)
 		}
-		i.CA = string(certificate)
+		i.CA = string(savedtext.Normalize(certificate))
 	}
 	return i, nil
 }

@@ -19,11 +19,11 @@ const maxServerPEM = 1 << 20
 // installed file. It checks either, because the invitation may have another name or CA now.
 func (h busHost) serverKey() ([]byte, error) {
 	file := cmp.Or(h.options.Bus.Certificate, h.natsKey())
-	chain, err := userfile.ReadFile(file, maxServerPEM)
+	chain, err := userfile.ReadSaved(file, maxServerPEM)
 	if err != nil {
 		return nil, err
 	}
-	key, err := userfile.ReadFile(cmp.Or(h.options.Bus.Key, h.natsKey()), maxServerPEM)
+	key, err := userfile.ReadSaved(cmp.Or(h.options.Bus.Key, h.natsKey()), maxServerPEM)
 	if err != nil {
 		return nil, err
 	}

@@ -77,11 +77,11 @@ func readInvitation(file string) (Invitation, *policy.Version, error) {
 }
 
 func openInvitation(file string, identity *sealed.PrivateKey) (Invitation, *policy.Version, error) {
-	data, err := userfile.ReadFile(file, maxInvitation)
+	data, err := userfile.ReadSaved(file, maxInvitation)
 	if err != nil {
 		return Invitation{}, nil, err
 	}
-	if sealed.IsEncrypted(data) {
+	if sealed.IsEncrypted(bytes.TrimSpace(data)) {
 		const advice = "nothing was changed; pass --identity with the private half of the key that reprosign invite got with --to"
 		if identity == nil {
 			return Invitation{}, nil, failure.Advise(failure.Usagef("%s is encrypted", file), advice)

@@ -113,7 +113,7 @@ func (g guest) followBus(own string) ([]content, error) {
 
 // addProcesses appends to [ProcessesFile], which another role may have written, those that it lacks.
 func (p Place) addProcesses(list []Process) error {
-	text, err := userfile.ReadFile(p.Public(ProcessesFile), maxSettings)
+	text, err := userfile.ReadSaved(p.Public(ProcessesFile), maxSettings)
 	if len(list) == 0 || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -74,7 +74,7 @@ func earlierRequest(file string, o JoinOptions) (policydiff.JoinRequest, error) 
 }
 
 func readRequest(file string) (policydiff.JoinRequest, string, error) {
-	line, err := userfile.ReadFile(file, policydiff.MaxJoinRequest)
+	line, err := userfile.ReadSaved(file, policydiff.MaxJoinRequest)
 	if err != nil {
 		return policydiff.JoinRequest{}, "", err
 	}

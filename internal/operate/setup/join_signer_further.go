@@ -109,7 +109,7 @@ func (g guest) invitedFiles(s *Signer) ([]File, error) {
 
 // checkNotOlder refuses to undo the extension or revocation of an OpenPGP certificate.
 func checkNotOlder(file string, offered []byte) error {
-	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

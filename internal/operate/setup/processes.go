@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/proxy"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/service/observe"
 )
 
@@ -97,7 +98,7 @@ var ErrNoInstallation = errors.New("no installation")
 // ReadProcesses reads what belongs to the installation in a directory.
 func ReadProcesses(dir string) ([]Process, error) {
 	file := filepath.Join(dir, ProcessesFile)
-	data, err := os.ReadFile(file)
+	data, err := userfile.ReadSaved(file, maxSettings)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%s contains %w: %s is missing; reprosign init --dir %s creates one", dir, ErrNoInstallation, ProcessesFile, dir)
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
+
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // Party is the most trusted role of a machine that has a key in the policy.
@@ -53,6 +55,7 @@ func (e Existing) Party() (party Party, keyFile string) {
 func (p Place) Programs(name string, text []byte) []string {
 	var settings map[string]any
 	var processes processesDocument
+	text = savedtext.Normalize(text)
 	err := toml.Unmarshal(text, &settings)
 	if err == nil && name == ProcessesFile {
 		err = toml.Unmarshal(text, &processes)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // maxSettings is the largest size of a settings file that is edited, in bytes.
@@ -46,7 +47,8 @@ func readSettings(path string) (*settingsFile, error) {
 	return f, f.err
 }
 
-func (f *settingsFile) parse(text []byte) {
+func (f *settingsFile) parse(saved []byte) {
+	text := savedtext.Normalize(saved)
 	f.text = text
 	f.values = nil
 	// The parser below checks only the syntax.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/settings"
@@ -39,7 +40,7 @@ func ReadSigner(file string) (*Signer, error) {
 		return nil, err
 	}
 	s := &Signer{file: file}
-	text, err := os.ReadFile(file)
+	text, err := userfile.ReadSaved(file, maxSettings)
 	if err != nil {
 		return nil, fmt.Errorf("reading the signer's configuration: %w", err)
 	}
@@ -236,7 +237,7 @@ func (s *Signer) appendTable(name string, entry settings.KeyFile) error {
 		return err
 	}
 	// Again: another command may have added a table while this one waited for the HSM.
-	text, err := os.ReadFile(s.file)
+	text, err := userfile.ReadSaved(s.file, maxSettings)
 	if err != nil {
 		return err
 	}

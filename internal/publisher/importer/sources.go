@@ -1,21 +1,18 @@
 package importer
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/purl"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
@@ -148,44 +145,40 @@ func sourceOfURL(catalogs archive.Catalogs, architecture, url string) (source, e
 // maxLine is the longest line of a list of package URLs, and of the state file, in bytes.
 const maxLine = 4096
 
-// eachURL calls visit with the package URL of each line of a list. A comment begins with a # at
-// the start of a line or after a space; elsewhere a # is part of the URL.
+// maxList is the largest list of package URLs, in bytes.
+const maxList = 64 << 20
+
+// eachURL calls visit with the package URL of each line of a list.
 func eachURL(list io.Reader, visit func(url string) error) error {
-	lines := bufio.NewScanner(list)
-	lines.Buffer(nil, maxLine)
-	lines.Split(scanLines)
-	number := 1
-	for ; lines.Scan(); number++ {
-		// Lists that were joined with cat have a byte order mark in the middle.
-		words := strings.FieldsFunc(lines.Text(), func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' })
-		var err error
-		switch {
-		case strings.ContainsRune(lines.Text(), 0):
-			err = failure.Usagef("it contains a zero byte, so it may be UTF-16; save the list as UTF-8")
-		case len(words) == 0 || strings.HasPrefix(words[0], "#"):
-		case len(words) > 1 && !strings.HasPrefix(words[1], "#"):
-			err = failure.Usagef("%q follows %q; expected one package URL on each line, optionally followed by a # comment", words[1], words[0])
-		default:
-			err = visit(words[0])
-		}
-		if err != nil {
-			return fmt.Errorf("line %d: %w", number, err)
-		}
-	}
-	if errors.Is(lines.Err(), bufio.ErrTooLong) {
-		return failure.Usagef("line %d has more than %d bytes; expected one package URL on each line", number, maxLine)
-	}
-	if err := lines.Err(); err != nil {
+	saved, err := io.ReadAll(io.LimitReader(list, maxList+1))
+	if err != nil {
 		return fmt.Errorf("reading package URLs: %w", err)
+	}
+	if len(saved) > maxList {
+		return failure.Usagef("the list has more than %d bytes; expected one package URL on each line", maxList)
+	}
+	for i, line := range strings.Split(string(savedtext.Normalize(saved)), "\n") {
+		if len(line) > maxLine {
+			return failure.Usagef("line %d has more than %d bytes; expected one package URL on each line", i+1, maxLine)
+		}
+		if err := visitLine(line, visit); err != nil {
+			return fmt.Errorf("line %d: %w", i+1, err)
+		}
 	}
 	return nil
 }
 
-// scanLines is [bufio.ScanLines], but a carriage return alone ends a line too. Otherwise a comment
-// would hide the rest of such a list.
-func scanLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
-	if at := bytes.IndexAny(data, "\r\n"); at >= 0 && data[at] == '\r' && at+1 < len(data) && data[at+1] != '\n' {
-		return at + 1, data[:at], nil
+// visitLine calls visit if the line has a package URL. A comment begins with a # at the start of the
+// line or after a space; elsewhere a # is part of the URL.
+func visitLine(line string, visit func(url string) error) error {
+	words := strings.Fields(line)
+	switch {
+	case strings.ContainsRune(line, 0):
+		return failure.Usagef("it contains a zero byte; expected a text with one package URL on each line")
+	case len(words) == 0 || strings.HasPrefix(words[0], "#"):
+		return nil
+	case len(words) > 1 && !strings.HasPrefix(words[1], "#"):
+		return failure.Usagef("%q follows %q; expected one package URL on each line, optionally followed by a # comment", words[1], words[0])
 	}
-	return bufio.ScanLines(data, atEOF)
+	return visit(words[0])
 }

@@ -1,11 +1,13 @@
 package importer
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/pure/savedtext/savedtexttest"
 )
 
 func urlsOf(list string) (urls []string, err error) {
@@ -30,11 +32,24 @@ func TestCommentsInAListAreSkipped(t *testing.T) {
 	}
 }
 
+func TestAListIsReadInEverySavedForm(t *testing.T) {
+	t.Parallel()
+	for form, list := range savedtexttest.Forms("# a\nb\nc # d\n") {
+		got, err := urlsOf(string(list))
+		if err != nil {
+			t.Errorf("%s: %v", form, err)
+		}
+		if !slices.Equal(got, []string{"b", "c"}) {
+			t.Errorf("%s: got %q", form, got)
+		}
+	}
+}
+
 func TestAMalformedListIsRefusedWithItsLine(t *testing.T) {
 	t.Parallel()
 	for list, want := range map[string]string{
 		"# a\nb c":                             `line 2: "c" follows "b"`,
-		"\xff\xfe#\x00\n\x00":                  "line 1: it contains a zero byte",
+		"\x1f\x8b\x08\x00":                     "line 1: it contains a zero byte",
 		"a\n" + strings.Repeat("b", maxLine+1): "line 2 has more than",
 	} {
 		if _, err := urlsOf(list); failure.StatusOf(err) != failure.Usage || !strings.Contains(err.Error(), want) {

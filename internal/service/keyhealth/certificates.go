@@ -28,7 +28,7 @@ type Held struct {
 
 // ReadCertificate reads a file that a signer's settings name. revocations are all that the signer knows.
 func ReadCertificate(file string, revocations openpgp.Revocations) (Held, error) {
-	data, err := userfile.ReadFile(file, openpgp.MaxPublishedFile)
+	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if err != nil {
 		return Held{}, err
 	}

@@ -63,7 +63,7 @@ func (c Config) ReadKeyring() ([]byte, error) {
 	if c.Keyring == "" {
 		return FindCertificates(c.Archives, c.TrustDir), nil
 	}
-	return userfile.ReadFile(c.Keyring, openpgp.MaxKeyring)
+	return userfile.ReadSaved(c.Keyring, openpgp.MaxKeyring)
 }
 
 // KeyringAdvice says how to get the certificates of an archive.

@@ -61,7 +61,7 @@ func Golang(m GoModule, check Checker) (attest.Recipe, error) {
 // download -json, which must be about this module.
 func downloadedZip(path, mod, version string) (string, error) {
 	const most = 1 << 20
-	data, err := userfile.ReadFile(path, most)
+	data, err := userfile.ReadSaved(path, most)
 	if err != nil {
 		return "", err
 	}

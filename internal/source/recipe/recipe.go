@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/pure/yamlguard"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
@@ -54,14 +55,16 @@ type document struct {
 
 // Parse parses and checks a recipe in JSON or YAML, and sorts its sources.
 func Parse(data []byte) (attest.Recipe, error) {
-	data, err := decodeText(data)
-	if err != nil {
-		return attest.Recipe{}, err
+	data = savedtext.Normalize(data)
+	if bytes.IndexByte(data, 0) >= 0 {
+		return attest.Recipe{}, errors.New("it is not UTF-8 text; a recipe is JSON or YAML, and a Debian source package is named by its .dsc")
 	}
 	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
-		if data, err = jsonOfYAML(data); err != nil {
+		converted, err := jsonOfYAML(data)
+		if err != nil {
 			return attest.Recipe{}, err
 		}
+		data = converted
 	}
 	var d document
 	if err := json.Unmarshal(data, &d, json.RejectUnknownMembers(true)); err != nil {
@@ -126,13 +129,4 @@ func checkTokens(text string) error {
 		}
 	}
 	return nil
-}
-
-// decodeText takes off the mark that some editors put before UTF-8. Packages and
-// text in UTF-16 are told by their zero bytes.
-func decodeText(data []byte) ([]byte, error) {
-	if bytes.IndexByte(data, 0) >= 0 {
-		return nil, errors.New("it is not UTF-8 text; a recipe is JSON or YAML, and a Debian source package is named by its .dsc")
-	}
-	return bytes.TrimPrefix(data, []byte("\ufeff")), nil
 }

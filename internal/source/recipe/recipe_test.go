@@ -76,7 +76,7 @@ func TestRecipesThatAreNotPlainAreRefused(t *testing.T) {
 		"no size, JSON":   {`{"backend": "command", "parameters": {}, "sources": [{"name": "b.tar", "sha256": "` + sourceDigest + `", "urls": []}]}`, "has no size"},
 		"unknown member":  {recipeText + "maintainer: nobody\n", `unknown object member name "maintainer"`},
 		"deep":            {strings.Repeat("- ", maxFile/2), "YAML tokens"},
-		"UTF-16":          {"\xff\xfeb\x00a\x00", "not UTF-8 text"},
+		"binary":          {"!<arch>\n\x00", "not UTF-8 text"},
 		"nothing":         {"# no more than this\n", "empty"},
 		"octal size":      {strings.Replace(recipeText, "size: 2", "size: 012", 1), "line 8: 012 is an octal number"},
 	} {

@@ -1,0 +1,85 @@
+// Package savedtext undoes what editors and shells do to a text when a person saves it. Every text
+// file that a person writes or copies goes through [Normalize] before it is parsed.
+//
+// Never normalize a file whose bytes are hashed or signed, such as a source, a package or an index.
+package savedtext
+
+import (
+	"bytes"
+	"encoding/binary"
+	"regexp"
+	"slices"
+	"unicode"
+	"unicode/utf16"
+)
+
+const byteOrderMark = "\ufeff"
+
+// Normalize returns a text in UTF-8, with a line feed at each line end, and without byte-order marks
+// and a Markdown code fence around it. Each line keeps its number, so that errors can name it.
+//
+// A binary file, such as a certificate without armor, is returned as it is. So are bytes of other
+// encodings, which may stand in a comment. The result may share memory with saved.
+func Normalize(saved []byte) []byte {
+	text := Decode(saved)
+	if isBinary(text) {
+		return saved
+	}
+	text = replace(text, "\r\r\n", "\n") // a file that was converted twice
+	text = replace(text, "\r\n", "\n")
+	text = replace(text, "\r", "\n")
+	text = replace(text, "\n"+byteOrderMark, "\n") // files that were joined with cat
+	return withoutFence(text)
+}
+
+// Decode returns a text in UTF-8, without a byte-order mark, and changes nothing else. Windows
+// PowerShell writes UTF-16.
+func Decode(saved []byte) []byte {
+	if order := orderOfUTF16(saved); order != nil {
+		units := make([]uint16, len(saved)/2)
+		for i := range units {
+			units[i] = order.Uint16(saved[2*i:])
+		}
+		saved = []byte(string(utf16.Decode(units)))
+	}
+	return bytes.TrimPrefix(saved, []byte(byteOrderMark))
+}
+
+// orderOfUTF16 returns nil unless a text begins with a byte-order mark or two Latin characters in UTF-16.
+func orderOfUTF16(text []byte) binary.ByteOrder {
+	if len(text) == 0 || len(text)%2 != 0 {
+		return nil
+	}
+	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
+		first := order.Uint16(text)
+		if first == '\ufeff' || len(text) > 2 && max(first, order.Uint16(text[2:])) <= unicode.MaxLatin1 {
+			return order
+		}
+	}
+	return nil
+}
+
+// isBinary looks for the bytes 0 to 8. No text has them, and the headers of OpenPGP, DER and gzip do.
+func isBinary(data []byte) bool {
+	return slices.ContainsFunc(data, func(b byte) bool { return b < '\t' })
+}
+
+// replace is [bytes.ReplaceAll], but does not copy a text that needs no change. Some texts are large.
+func replace(text []byte, old, with string) []byte {
+	if !bytes.Contains(text, []byte(old)) {
+		return text
+	}
+	return bytes.ReplaceAll(text, []byte(old), []byte(with))
+}
+
+// fenced matches a text that was copied from a chat or a README together with its code fence.
+var fenced = regexp.MustCompile("\\A(\\s*)```\\w*[ \\t]*(\\n(?s:.*)\\n)[ \\t]*```\\s*\\z")
+
+// withoutFence leaves an empty line in place of the opening fence.
+func withoutFence(text []byte) []byte {
+	parts := fenced.FindSubmatch(text)
+	if parts == nil {
+		return text
+	}
+	return slices.Concat(parts[1], parts[2])
+}

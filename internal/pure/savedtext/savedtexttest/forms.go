@@ -1,0 +1,40 @@
+// Package savedtexttest writes a text as editors and shells save it.
+package savedtexttest
+
+import (
+	"encoding/binary"
+	"strings"
+	"unicode/utf16"
+)
+
+// Forms returns a text in each form that a reader must accept, by the name of the form. The text must
+// end with a line feed.
+func Forms(text string) map[string][]byte {
+	windows := strings.ReplaceAll(text, "\n", "\r\n")
+	return map[string][]byte{
+		"plain":                 []byte(text),
+		"byte-order mark":       []byte("\ufeff" + text),
+		"CRLF":                  []byte(windows),
+		"CR":                    []byte(strings.ReplaceAll(text, "\n", "\r")),
+		"converted twice":       []byte(strings.ReplaceAll(text, "\n", "\r\r\n")),
+		"mixed line ends":       []byte(strings.Replace(text, "\n", "\r\n", 1)),
+		"UTF-16 of PowerShell":  PowerShell(text),
+		"UTF-16 big-endian":     inUTF16(binary.BigEndian, "\ufeff"+text),
+		"UTF-16 without a mark": inUTF16(binary.LittleEndian, windows),
+		"no final line end":     []byte(strings.TrimSuffix(text, "\n")),
+		"blank lines after it":  []byte(text + "\n\n"),
+		"code fence":            []byte("```text\n" + text + "```\n"),
+	}
+}
+
+// PowerShell returns a text as Windows PowerShell writes it to a file.
+func PowerShell(text string) []byte {
+	return inUTF16(binary.LittleEndian, "\ufeff"+strings.ReplaceAll(text, "\n", "\r\n"))
+}
+
+func inUTF16(order binary.AppendByteOrder, text string) (data []byte) {
+	for _, unit := range utf16.Encode([]rune(text)) {
+		data = order.AppendUint16(data, unit)
+	}
+	return data
+}

@@ -1,0 +1,97 @@
+package saved
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/client/installed"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/pure/savedtext/savedtexttest"
+	"github.com/reprosign/reprosign/internal/source/recipe"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// file is a kind of file, with a sample and its reader.
+type file struct {
+	kind, text string
+	read       func(path string) (any, error)
+}
+
+func kindOf[T any](kind, text string, read func(path string) (T, error)) file {
+	return file{kind, text, func(path string) (any, error) { return read(path) }}
+}
+
+func inPEM(block string, data []byte) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: block, Bytes: data}))
+}
+
+func readSettings(path string) (any, error) {
+	type settings struct {
+		Name  string `toml:"name"`
+		Suite string `toml:"suite"`
+	}
+	return config.Load(config.Source{File: path}, settings{})
+}
+
+func readRecipe(path string) (any, error) {
+	return recipe.Parse(testkit.Must(os.ReadFile(path)))
+}
+
+func files(t *testing.T) []file {
+	t.Helper()
+	w := evidencetest.New(t, evidencetest.Options{})
+	draft := string(testkit.Must(w.Policy.YAML()))
+	signed := string(testkit.Must(w.Envelope.Encode())) + "\n"
+	armored := string(w.Certificate.Armor())
+	secureBoot, _ := evidencetest.SecureBoot(t, 1)
+	certificate := inPEM("CERTIFICATE", secureBoot.DER())
+	publicKey := inPEM("PUBLIC KEY", testkit.Must(x509.MarshalPKIXPublicKey(evidencetest.Ed25519("log").Public())))
+	const sshKey = "# Ann\nssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl ann\n"
+	readTagKeys := func(path string) (any, error) { return policyedit.ReadTagKeys([]string{path}) }
+	return []file{
+		kindOf("settings", "# Zoë\nname = 'a'\nsuite = 'b'\n", readSettings),
+		kindOf("draft of a policy", draft, policyedit.Read),
+		kindOf("proposal", signed, policyedit.Read),
+		kindOf("pinned policy", signed, config.LoadPolicy),
+		kindOf("trust file", signed, verify.ReadTrust),
+		kindOf("recipe", "backend: command\nparameters:\n  arg.text: one two\nsources:\n  - {name: a, size: 1, sha256: '"+w.Envelope.Digest().String()+"'}\n", readRecipe),
+		kindOf("approver's key", w.Publisher.VerifierKey.String()+"\n", policyedit.ReadApprover),
+		kindOf("public key", publicKey, func(path string) (any, error) { return config.LoadPublicKey(path, "log") }),
+		kindOf("SSH tag key", sshKey, readTagKeys),
+		kindOf("OpenPGP tag key", armored, readTagKeys),
+		kindOf("OpenPGP certificate", armored, signingkey.Fingerprint),
+		kindOf("X.509 certificate", certificate, signingkey.ReadX509),
+		kindOf("certificate authority", certificate, config.ReadAuthority),
+		kindOf("status of dpkg", "Package: a\nStatus: install ok installed\nVersion: 1\nArchitecture: all\n", installed.ReadDpkg),
+	}
+}
+
+func TestEveryFormOfAFileIsReadLikeThePlainOne(t *testing.T) {
+	t.Parallel()
+	for _, f := range files(t) {
+		t.Run(f.kind, func(t *testing.T) {
+			t.Parallel()
+			path := filepath.Join(t.TempDir(), "file")
+			testkit.Check(t, os.WriteFile(path, []byte(f.text), 0o600))
+			want, err := f.read(path)
+			testkit.Check(t, err)
+			for form, saved := range savedtexttest.Forms(f.text) {
+				testkit.Check(t, os.WriteFile(path, saved, 0o600))
+				got, err := f.read(path)
+				if err != nil {
+					t.Errorf("%s: %v", form, err)
+				} else if !reflect.DeepEqual(got, want) {
+					t.Errorf("%s: got %v, want %v", form, got, want)
+				}
+			}
+		})
+	}
+}
