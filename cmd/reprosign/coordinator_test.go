@@ -420,6 +420,11 @@ func (*coordinator) LastIndex(context.Context, bus.IndexName) (*bus.IndexStatus,
 	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
 }
 
+// DownloadIndexPiece implements bus.Coordinator. It answers as an older coordinator does.
+func (*coordinator) DownloadIndexPiece(context.Context, string, bus.IndexPiece) ([]byte, *bus.Error) {
+	return nil, bus.Errorf(bus.KindInvalid, "unknown member")
+}
+
 // RebuiltFiles implements bus.Coordinator. It answers as an older coordinator does.
 func (*coordinator) RebuiltFiles(context.Context, string, attest.Digest) ([]bus.RebuiltFile, *bus.Error) {
 	return nil, bus.Errorf(bus.KindInvalid, "unknown member")

@@ -65,6 +65,12 @@ type IndexBase struct {
 	Request attest.Digest `json:"request,omitzero"` // zero if no index was signed
 }
 
+// IndexPiece names a piece of a signed index, or of one of its lists of packages.
+type IndexPiece struct {
+	Request attest.Digest `json:"request"` // of the index
+	PieceOf `json:",inline"`
+}
+
 // IndexName names an index of the policy.
 type IndexName struct {
 	Suite string `json:"suite"`

@@ -2,6 +2,7 @@ package bus
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -23,6 +24,8 @@ type SubmitAPI interface {
 	CheckIndex(ctx context.Context, publisher string, q IndexSubmission) (*IndexSubmitted, *Error)
 	// UploadPiece gets a piece that has passed [Piece.Check].
 	UploadPiece(ctx context.Context, publisher string, p Piece) *Error
+	// DownloadIndexPiece answers [Conn.OpenIndexFile].
+	DownloadIndexPiece(ctx context.Context, publisher string, p IndexPiece) ([]byte, *Error)
 }
 
 // Dispatch calls the method of api that the request is for, unless the request is invalid.
@@ -43,6 +46,8 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 		r.Data, r.Error = api.DownloadArtifact(ctx, *q.Download)
 	case q.Rebuilt != nil:
 		r = q.Rebuilt.dispatch(ctx, api, publisher)
+	case q.SignedIndex != nil:
+		r.Data, r.Error = api.DownloadIndexPiece(ctx, publisher, *q.SignedIndex)
 	default:
 		r = api.Submit(ctx, publisher, q)
 	}
@@ -50,7 +55,7 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 }
 
 func (q SubmitRequest) check() *Error {
-	members := countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil, q.Deliver != nil, q.Download != nil, q.Rebuilt != nil)
+	members := countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil, q.Deliver != nil, q.Download != nil, q.Rebuilt != nil, q.SignedIndex != nil)
 	switch {
 	case members != 1 || (q.Claim != nil || q.Files != nil || q.Urgent) && q.Request == nil:
 		return Errorf(KindInvalid, "expected exactly one of: a release request, a policy, a repository index, a piece of a file, a request for artifacts or for a piece of one")
@@ -60,6 +65,8 @@ func (q SubmitRequest) check() *Error {
 		return q.Deliver.check()
 	case q.Download != nil:
 		return q.Download.check()
+	case q.SignedIndex != nil && (q.SignedIndex.File.Size > MaxDelivery || q.SignedIndex.length() == 0):
+		return Errorf(KindInvalid, "a file of %d bytes has no piece %d that can be downloaded", q.SignedIndex.File.Size, q.SignedIndex.Number)
 	}
 	return nil
 }
@@ -94,6 +101,22 @@ func (c *Conn) CheckIndex(ctx context.Context, publisher string, q IndexSubmissi
 func (c *Conn) UploadPiece(ctx context.Context, publisher string, p Piece) error {
 	_, err := c.submit(ctx, publisher, requestTimeout, SubmitRequest{Piece: &p})
 	return err
+}
+
+// OpenIndexFile is [Conn.OpenFile] for a publisher of an index. It reads the signed index of a request, or
+// one of its lists. The coordinators keep these files until a later index is signed. Older
+// coordinators refuse the call, as [KindInvalid].
+func (c *Conn) OpenIndexFile(ctx context.Context, publisher string, request attest.Digest, f RepositoryFile) (io.ReadCloser, error) {
+	return openPieces(ctx, f, func(ctx context.Context, p PieceOf) ([]byte, error) {
+		r, err := c.submitToNewer(ctx, publisher, SubmitRequest{SignedIndex: &IndexPiece{Request: request, PieceOf: p}})
+		if err != nil {
+			return nil, err
+		}
+		if problem := (&Piece{PieceOf: p, Data: r.Data}).Check(); problem != nil {
+			return nil, Errorf(KindInternal, "the coordinator's answer is wrong: %v", problem)
+		}
+		return r.Data, nil
+	})
 }
 
 func (c *Conn) submitIndex(ctx context.Context, publisher string, timeout time.Duration, q IndexSubmission) (IndexSubmitted, error) {

@@ -44,6 +44,10 @@ func (naming) UploadPiece(_ context.Context, p string, _ bus.Piece) *bus.Error {
 	return named("UploadPiece", p)
 }
 
+func (naming) DownloadIndexPiece(_ context.Context, p string, _ bus.IndexPiece) ([]byte, *bus.Error) {
+	return nil, named("DownloadIndexPiece", p)
+}
+
 func (naming) Status(_ context.Context, _ bus.StatusRequest) bus.StatusReply {
 	return bus.StatusReply{Error: named("Status")}
 }
@@ -213,6 +217,7 @@ func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 		{errorOf(p.SubmitIndex(ctx, "press", bus.IndexSubmission{Request: e})), named("SubmitIndex", "press")},
 		{errorOf(p.CheckIndex(ctx, "press", bus.IndexSubmission{Request: e})), named("CheckIndex", "press")},
 		{p.UploadPiece(ctx, "press", bus.Piece{PieceOf: bus.PieceOf{File: file}, Data: []byte{0}}), named("UploadPiece", "press")},
+		{errorOf(p.OpenIndexFile(ctx, "press", d, file)), named("DownloadIndexPiece", "press")},
 		{errorOf(p.Status(ctx, bus.StatusRequest{Release: d})), named("Status")},
 		{errorOf(p.ListReleases(ctx, bus.ListRequest{Suite: "stable"})), named("ListReleases", "stable")},
 		{errorOf(p.FileDecisions(ctx, []string{"stable"}, []attest.Digest{{1}})), named("FileDecisions", 1)},

@@ -149,6 +149,8 @@ type SubmitRequest struct {
 	Download *ArtifactPiece   `json:"download,omitzero"`
 	// Rebuilt is alone too, see [RebuiltAPI].
 	Rebuilt *RebuiltRequest `json:"rebuilt,omitzero"`
+	// SignedIndex is alone too, see [Conn.OpenIndexFile].
+	SignedIndex *IndexPiece `json:"signedIndex,omitzero"`
 }
 
 // StateQueued is the state of a request that has no release yet. Its digest stands for the release's id.

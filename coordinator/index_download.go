@@ -1,0 +1,85 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// DownloadIndexPiece gives a publisher of an index a piece of a signed version of it, or of one of its lists.
+func (c api) DownloadIndexPiece(ctx context.Context, publisher string, p bus.IndexPiece) ([]byte, *bus.Error) {
+	err := c.checkIndexDownload(ctx, publisher, p)
+	if errors.Is(err, ErrNotFound) {
+		err = bus.Errorf(bus.KindNotFound, "the index of request %s is not signed, or a later index has replaced it", p.Request.Short())
+	}
+	if err != nil {
+		return nil, c.answerPublisher(ctx, publisher, err)
+	}
+	return c.DownloadPiece(ctx, p.PieceOf)
+}
+
+// checkIndexDownload refuses every file that the signed index does not vouch for. The store also has
+// the sources of other publishers, and a request for an index can name any stored file.
+func (c *Coordinator) checkIndexDownload(ctx context.Context, publisher string, p bus.IndexPiece) error {
+	request, err := c.signedIndexRequest(ctx, p.Request)
+	if err != nil {
+		return err
+	}
+	_, rules, err := c.trust.Newest().AdmitIndex(publisher, request.Suite, request.Index)
+	if err != nil {
+		return denial(err)
+	}
+	index := bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size}
+	if p.File == index {
+		return nil
+	}
+	format, err := indexformat.Lookup(rules.Format)
+	if err != nil {
+		return err
+	}
+	lists, err := c.listsOf(ctx, format, index)
+	if err != nil {
+		return err
+	}
+	isAsked := func(list repoindex.File) bool { return list.SHA256 == p.File.SHA256 && list.Size == p.File.Size }
+	if !slices.ContainsFunc(lists, isAsked) {
+		return bus.Errorf(bus.KindDenied, "file %s does not belong to index %s of %s", p.File.SHA256.Short(), request.Index, request.Suite)
+	}
+	return nil
+}
+
+// signedIndexRequest returns the request with a digest; ErrNotFound unless its index is signed.
+func (c *Coordinator) signedIndexRequest(ctx context.Context, digest attest.Digest) (attest.IndexRequest, error) {
+	data, err := c.store.IndexEvidence(ctx, digest)
+	if err != nil {
+		return attest.IndexRequest{}, err
+	}
+	bundle, err := evidence.ParseIndex(data)
+	if err != nil {
+		return attest.IndexRequest{}, err
+	}
+	return attest.ParseIndexRequest(bundle.Request.Payload)
+}
+
+// listsOf returns the lists of packages that a stored index file names.
+func (c *Coordinator) listsOf(ctx context.Context, format *indexformat.Format, index bus.RepositoryFile) ([]repoindex.File, error) {
+	if format.SelfContained {
+		return nil, nil
+	}
+	text, err := c.uploaded(ctx, index)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := indexfile.Parse(format, text)
+	if err != nil {
+		return nil, err
+	}
+	return parsed.Lists, nil
+}
