@@ -81,6 +81,8 @@ func (s *site) addOperator(t *testing.T, gamma *machine, asAdmin bool) {
 	if asAdmin {
 		join += " --admin"
 		add += " --admin-threshold 2 --key " + gamma.hostPath("private/admin/gamma.pem")
+	} else {
+		gamma.Env = nil // Only an admin gets a config.toml.
 	}
 	s.server.Run(t, "reprosign invite >invitation.json")
 	gamma.Run(t, join)
