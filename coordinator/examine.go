@@ -42,6 +42,8 @@ type ExaminerConfig struct {
 		Counts(ctx context.Context) (map[string]map[State]int, error)
 	}
 	Store interface {
+		signedIndexStore
+		withdrawnFileStore
 		// PublishFindings replaces those that the dashboard shows.
 		PublishFindings(ctx context.Context, findings []health.Finding) error
 		DiskFull() bool
@@ -77,6 +79,8 @@ type Examiner struct {
 	stored   time.Time          // when the bus had its streams last, or the examiner was made
 	read     time.Time          // when the reports were read last
 	idle     map[owed]time.Time // since when each rebuilder has built nothing
+
+	searches map[attest.Digest]*withdrawnSearch // by the decision about an index
 }
 
 // NewExaminer returns an examiner. Call [Examiner.Run] as long as it is used.
@@ -186,7 +190,7 @@ func (e *Examiner) report(ctx context.Context) {
 func (e *Examiner) publish(ctx context.Context, before []health.Finding) []health.Finding {
 	ctx, cancel := context.WithTimeout(ctx, health.ReportPause)
 	defer cancel()
-	public := slices.DeleteFunc(e.publicFindings(ctx), func(f health.Finding) bool { return !f.ForEverybody() })
+	public := slices.DeleteFunc(e.publicFindings(ctx), func(f health.Finding) bool { return !f.ForDashboard() })
 	for _, f := range public {
 		if !slices.Contains(before, f) {
 			e.config.Log.WarnContext(ctx, "the installation needs attention", slog.String("finding", f.Text), slog.String("advice", f.Advice))

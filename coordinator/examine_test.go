@@ -33,6 +33,7 @@ type site struct {
 	dissent []coordinator.LateDissent
 	files   []coordinator.Exemption
 	names   []coordinator.NameExemption
+	indexes signedIndexes
 	reports map[string]health.Report
 	seen    map[string]time.Time
 }

@@ -38,8 +38,12 @@ func (e *Examiner) examineWork(ctx context.Context, reports health.Reports) ([]h
 	if err != nil {
 		return nil, err
 	}
+	indexes, err := e.examineIndexes(ctx)
+	if err != nil {
+		return nil, err
+	}
 	waits, err := e.examineWaits(ctx, p)
-	return slices.Concat(ofRebuilders(p, reports, work, now), idle, stuck, dissent, exemptions, waits), err
+	return slices.Concat(ofRebuilders(p, reports, work, now), idle, stuck, dissent, exemptions, indexes, waits), err
 }
 
 func (e *Examiner) examineStuck(ctx context.Context, p *policy.Policy, work map[string]WorkView, now attest.Time) ([]health.Finding, error) {

@@ -222,7 +222,7 @@ func (c *Coordinator) namesAll(ctx context.Context, rules *policy.Index, index a
 	if format.SelfContained || index.Size > format.MaxSize {
 		return nil
 	}
-	text, err := c.uploaded(ctx, bus.RepositoryFile{SHA256: index.SHA256, Size: index.Size})
+	text, err := uploaded(ctx, c.store, bus.RepositoryFile{SHA256: index.SHA256, Size: index.Size})
 	if err != nil {
 		return err
 	}

@@ -73,7 +73,7 @@ func (c *Coordinator) listsOf(ctx context.Context, format *indexformat.Format, i
 	if format.SelfContained {
 		return nil, nil
 	}
-	text, err := c.uploaded(ctx, index)
+	text, err := uploaded(ctx, c.store, index)
 	if err != nil {
 		return nil, err
 	}

@@ -84,7 +84,7 @@ func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelop
 		}
 	}
 	stolen := theft.Packages{}
-	err = c.readPackages(ctx, rules, request.File, func(e repoindex.Entry) error {
+	err = readPackages(ctx, c.store, rules, request.File, func(e repoindex.Entry) error {
 		if cause, is := causes[e.SHA256]; is {
 			stolen[e.File] = cause
 		}
@@ -93,8 +93,13 @@ func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelop
 	return stolen, err
 }
 
+// pieceStore is the part of a [Store] that has the files which publishers have uploaded.
+type pieceStore interface {
+	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
+}
+
 // readPackages calls each for every package of an uploaded index. An index that cannot be read is refused.
-func (c *Coordinator) readPackages(ctx context.Context, rules *policy.Index, file attest.IndexFile, each func(repoindex.Entry) error) error {
+func readPackages(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile, each func(repoindex.Entry) error) error {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {
 		return bus.Errorf(bus.KindDenied, "%v", err)
@@ -102,7 +107,7 @@ func (c *Coordinator) readPackages(ctx context.Context, rules *policy.Index, fil
 	if file.Size > format.MaxSize {
 		return bus.Errorf(bus.KindDenied, "the index file has %d bytes, at most %d allowed", file.Size, format.MaxSize)
 	}
-	content, err := c.uploaded(ctx, bus.RepositoryFile{SHA256: file.SHA256, Size: file.Size})
+	content, err := uploaded(ctx, store, bus.RepositoryFile{SHA256: file.SHA256, Size: file.Size})
 	if err != nil {
 		return err
 	}
@@ -112,7 +117,7 @@ func (c *Coordinator) readPackages(ctx context.Context, rules *policy.Index, fil
 	}
 	var failed atomic.Pointer[error] // of the database, so that the request is tried again
 	err = index.Read(func(f repoindex.File) (io.ReadCloser, error) {
-		list, err := c.uploaded(ctx, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
+		list, err := uploaded(ctx, store, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
 		if errors.Is(err, ErrNotFound) {
 			return nil, fmt.Errorf("%w: %w", repoindex.ErrMissing, err)
 		}
@@ -131,10 +136,10 @@ func (c *Coordinator) readPackages(ctx context.Context, rules *policy.Index, fil
 }
 
 // uploaded returns a file that a publisher has uploaded; ErrNotFound if it is not there.
-func (c *Coordinator) uploaded(ctx context.Context, file bus.RepositoryFile) ([]byte, error) {
+func uploaded(ctx context.Context, store pieceStore, file bus.RepositoryFile) ([]byte, error) {
 	var data []byte
 	for number := range file.Pieces() {
-		piece, err := c.store.Piece(ctx, bus.PieceOf{File: file, Number: number})
+		piece, err := store.Piece(ctx, bus.PieceOf{File: file, Number: number})
 		if err != nil {
 			return nil, err
 		}

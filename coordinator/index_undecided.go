@@ -128,7 +128,7 @@ func (c *Coordinator) readListedFiles(ctx context.Context, d attest.IndexDecisio
 		return nil, nil, err
 	}
 	seen := map[attest.Digest]bool{} // several lists can name one file
-	err = c.readPackages(ctx, rules, d.File, func(e repoindex.Entry) error {
+	err = readPackages(ctx, c.store, rules, d.File, func(e repoindex.Entry) error {
 		if !seen[e.SHA256] {
 			seen[e.SHA256] = true
 			// An irregular entry can hold any text, including bytes that the database refuses.

@@ -55,7 +55,11 @@ func noticeOf(f health.Finding, serial uint64) Notice {
 	if f.Advice != "" {
 		n.Advice = capital(f.Advice) + "."
 	}
-	if f.Topic != health.Log && f.Topic != health.Witness {
+	switch f.Topic {
+	case health.Log, health.Witness:
+	case health.Index:
+		n.Link = "/indexes"
+	default:
 		n.Link = fmt.Sprintf("/policies/%d", serial)
 	}
 	return n

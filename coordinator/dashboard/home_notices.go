@@ -99,7 +99,7 @@ func attention(o *overview, c *concerns, findings []health.Finding, now attest.T
 		notices = append(notices, Notice{What: what, Text: fmt.Sprintf(format, args...), Link: link})
 	}
 	for _, f := range health.Merge(health.OfPolicy(o.policy, now.Time()), findings) {
-		if f.ForEverybody() {
+		if f.ForDashboard() {
 			notices = append(notices, noticeOf(f, o.policy.Serial))
 		}
 	}

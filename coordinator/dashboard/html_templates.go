@@ -134,7 +134,6 @@ func (ts *templates) functions() template.FuncMap {
 		"asset":    func(name string) string { return ts.paths[name] },
 		"state":    lookOfState,
 		"view":     lookOfView,
-		"signing":  lookOfIndex,
 		"short":    func(d attest.Digest) string { return d.Short() },
 		"minute":   func(t attest.Time) string { return t.Time().Format("2006-01-02 15:04 UTC") },
 		"since":    func(t, from attest.Time) string { return "+" + policy.Seconds(t-from).String() },

@@ -2,12 +2,16 @@ package dashboard
 
 import (
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/enrol"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/indexhealth"
 )
 
 const (
@@ -23,6 +27,8 @@ type Indexes struct {
 	Indexes    []coordinator.IndexView      `json:"indexes"` // the newest ones, newest first
 	Exemptions []coordinator.Exemption      `json:"exemptions"`
 	Withdrawn  []coordinator.FileWithdrawal `json:"withdrawn,omitempty"` // the newest ones, newest first
+	// Attention says which of the last signed indexes expire soon, have expired, or list withdrawn packages.
+	Attention []Notice `json:"attention,omitempty"`
 
 	NameExemptions []coordinator.NameExemption `json:"nameExemptions,omitempty"`
 
@@ -39,6 +45,50 @@ func endsSoon(e coordinator.Exemption) bool { return e.Until < attest.At(time.No
 type repositoriesPage struct {
 	Decisions Indexes
 	Users     enrol.Instructions
+
+	findings []health.Finding
+}
+
+// Looks returns how the state of an index is shown. The last signed version of an index is green only
+// if nothing is wrong with it.
+func (p repositoriesPage) Looks(v coordinator.IndexView) []look {
+	state := lookOfIndex(v.State)
+	if !p.Decisions.isLastSigned(v) {
+		return []look{state}
+	}
+	repository := indexhealth.Repository{Suite: v.Suite, Index: v.Index}
+	var faults []look
+	for _, f := range p.findings {
+		switch {
+		case repository.IsWithdrawal(f):
+			faults = append(faults, look{"back", "lists a withdrawn package", "notice"})
+		case repository.IsExpiry(f) && f.Level == health.Warning:
+			faults = append(faults, look{"clock", "expires soon", "notice"})
+		case repository.IsExpiry(f) && f.Level == health.Problem:
+			faults = append(faults, look{"clock", "expired", "notice"})
+		}
+	}
+	if len(faults) > 0 {
+		state.Tone = "calm"
+	}
+	return append([]look{state}, faults...)
+}
+
+// isLastSigned reports whether clients get this version of its index.
+func (x Indexes) isLastSigned(v coordinator.IndexView) bool {
+	return slices.ContainsFunc(lastSigned(x.Indexes), func(last coordinator.IndexView) bool { return last.Request == v.Request })
+}
+
+// lastSigned returns the last signed version of each index, from a list that has the newest versions first.
+func lastSigned(indexes []coordinator.IndexView) []coordinator.IndexView {
+	var last []coordinator.IndexView
+	for _, v := range indexes {
+		isSame := func(later coordinator.IndexView) bool { return later.Suite == v.Suite && later.Index == v.Index }
+		if v.State == bus.IndexSigned && !slices.ContainsFunc(last, isSame) {
+			last = append(last, v)
+		}
+	}
+	return last
 }
 
 // NamesEndSoon reports whether an exemption by name ends within two weeks.
@@ -51,7 +101,7 @@ func (b *Board) repositories(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := repositoriesPage{Decisions: decisions}
+	page := repositoriesPage{Decisions: decisions, findings: b.findings(r.Context())}
 	policies, err := b.reader.Policies(r.Context())
 	if err != nil || len(policies) == 0 {
 		return page, err
@@ -79,6 +129,11 @@ func (b *Board) readIndexes(r *http.Request) (Indexes, error) {
 	for i, v := range page.Indexes {
 		if page.Indexes[i].Insecure, err = b.marks.insecure(r.Context(), v.Policy); err != nil {
 			return Indexes{}, err
+		}
+	}
+	for _, f := range b.findings(r.Context()) {
+		if f.Topic == health.Index {
+			page.Attention = append(page.Attention, noticeOf(f, 0))
 		}
 	}
 	if page.Withdrawn, err = b.withdrawals.FileWithdrawals(r.Context(), attest.Digest{}, mostWithdrawn); err != nil {

@@ -40,7 +40,7 @@ func (e Expiry) At(now time.Time) Finding {
 	case left <= 0:
 		f.Level = e.After
 		f.Text = fmt.Sprintf("%s expired on %s", e.What, date)
-	case left < day:
+	case left < day && left <= e.Notice:
 		f.Level = Warning
 		f.Text = fmt.Sprintf("%s expires on %s, in less than a day", e.What, date)
 	case left <= e.Notice:

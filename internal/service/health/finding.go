@@ -46,6 +46,7 @@ const (
 	Certificate         Topic = "certificate"
 	RebuilderKey        Topic = "rebuilder-key"
 	Exemption           Topic = "exemption"
+	Index               Topic = "index"
 	OwnKey              Topic = "key"
 	BusCertificate      Topic = "bus-certificate"
 	DatabaseCertificate Topic = "database-certificate"
@@ -68,7 +69,7 @@ const (
 
 // topics are in the order of [Merge].
 var topics = []Topic{
-	Process, Coordinator, Log, Witness, Monitor, Alarm, Policy, Certificate, RebuilderKey, Exemption, OwnKey, BusCertificate, DatabaseCertificate,
+	Process, Coordinator, Log, Witness, Monitor, Alarm, Policy, Certificate, RebuilderKey, Exemption, Index, OwnKey, BusCertificate, DatabaseCertificate,
 	Signer, Device, Bus, Database, Disk, Rebuilders, Agent, Releases, Backup, Security,
 }
 
@@ -110,6 +111,12 @@ func (f Finding) ForEverybody() bool {
 	default:
 		return f.Level == Stopped
 	}
+}
+
+// ForDashboard reports whether the dashboard shows the finding. Visitors also learn what is wrong with
+// a repository index. Commands do not warn of that, because they may be about to replace the index.
+func (f Finding) ForDashboard() bool {
+	return f.ForEverybody() || f.Topic == Index && f.Level.AtLeast(Warning)
 }
 
 // WithoutDetails returns a copy of findings that may leave the machine.

@@ -1,0 +1,232 @@
+package coordinator_test
+
+import (
+	"context"
+	"crypto/sha512"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// signedIndexes is what the store of a site knows of indexes.
+type signedIndexes struct {
+	last      []*attest.Envelope
+	files     map[attest.Digest]string
+	withdrawn []attest.Digest
+	readTime  time.Duration // of each file
+	reads     atomic.Int64
+}
+
+func (s *site) LastSignedIndexes(context.Context) ([]*attest.Envelope, error) {
+	return s.indexes.last, nil
+}
+
+func (s *site) WithdrawnSince(context.Context, attest.Digest) ([]attest.Digest, error) {
+	return s.indexes.withdrawn, nil
+}
+
+func (s *site) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
+	s.indexes.reads.Add(1)
+	<-time.After(s.indexes.readTime) // The clock is that of synctest.
+	content, stored := s.indexes.files[p.File.SHA256]
+	if !stored {
+		return nil, coordinator.ErrNotFound
+	}
+	return []byte(content), nil
+}
+
+// signIndex replaces the last signed index. Without a lifetime, the new index never expires.
+func (s *site) signIndex(t *testing.T, lifetime time.Duration, packages ...evidencetest.Package) {
+	t.Helper()
+	now := attest.At(time.Now())
+	release, list := evidencetest.Repository(now, packages...)
+	file := attest.IndexFile{SHA256: attest.SHA256([]byte(release)), SHA512: sha512.Sum512([]byte(release)), Size: int64(len(release))}
+	key := evidencetest.P256Key(t, "signer", "signer")
+	d := attest.IndexDecision{
+		Signer: key.Name(), Request: file.SHA256, Policy: attest.SHA256([]byte("policy")), PolicySerial: 1, Suite: evidencetest.Suite, Index: "main",
+		File: file, Rule: attest.IndexReport, Decided: now, Date: now, Counts: attest.Counts{Packages: len(packages)},
+	}
+	if lifetime > 0 {
+		d.ValidUntil = now.Add(lifetime)
+	}
+	s.indexes.last = []*attest.Envelope{testkit.Must(d.Seal(key))}
+	s.indexes.files = map[attest.Digest]string{file.SHA256: release, attest.SHA256([]byte(list)): list}
+	s.indexes.withdrawn = nil
+}
+
+func (s *site) withdraw(packages ...evidencetest.Package) {
+	for _, p := range packages {
+		s.indexes.withdrawn = append(s.indexes.withdrawn, attest.SHA256([]byte(p.Content)))
+	}
+}
+
+// indexFaults returns what a new examination finds wrong with indexes.
+func indexFaults(t *testing.T, e *coordinator.Examiner) []health.Finding {
+	t.Helper()
+	<-time.After(time.Second) // The clock is that of synctest. The last result is too old after this time.
+	return slices.DeleteFunc(e.Findings(t.Context()), func(f health.Finding) bool { return f.Topic != health.Index || f.Level == health.OK })
+}
+
+func wantNoIndexFault(t *testing.T, e *coordinator.Examiner) {
+	t.Helper()
+	if found := indexFaults(t, e); len(found) > 0 {
+		t.Errorf("got %+v, want no finding", found)
+	}
+}
+
+func wantIndexFault(t *testing.T, e *coordinator.Examiner, level health.Level, texts ...string) health.Finding {
+	t.Helper()
+	found := indexFaults(t, e)
+	if len(found) != 1 {
+		t.Fatalf("got %+v, want one finding", found)
+	}
+	if found[0].Level != level {
+		t.Errorf("got the level %s, want %s", found[0].Level, level)
+	}
+	for _, text := range texts {
+		if said := found[0].Text + "; " + found[0].Advice; !strings.Contains(said, text) {
+			t.Errorf("got %q, want %q in it", said, text)
+		}
+	}
+	return found[0]
+}
+
+var (
+	hello = evidencetest.Package{Name: "hello", Version: "1.3", Content: "hello"}
+	world = evidencetest.Package{Name: "world", Version: "2", Content: "world"}
+)
+
+func TestAnIndexWarnsOnlyInTheLastQuarterOfItsLifetime(t *testing.T) {
+	t.Parallel()
+	for _, lifetime := range []time.Duration{time.Hour, 7 * 24 * time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			s, e := newSite(t, withExemptNames(t))
+			s.signIndex(t, lifetime, hello)
+			<-time.After(lifetime * 7 / 10)
+			wantNoIndexFault(t, e)
+			<-time.After(lifetime / 10)
+			wantIndexFault(t, e, health.Warning, "the index main of stable expires on", "`reprosign publish DIR`")
+			<-time.After(lifetime / 5)
+			wantIndexFault(t, e, health.Problem, "the index main of stable expired on", "`reprosign publish DIR`")
+			s.signIndex(t, lifetime, hello)
+			wantNoIndexFault(t, e)
+		})
+	}
+}
+
+func TestAnIndexThatThePolicyLacksCausesNoFinding(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, e := newSite(t)
+		s.signIndex(t, time.Second, hello)
+		s.withdraw(hello)
+		wantNoIndexFault(t, e)
+	})
+}
+
+func TestAWithdrawnPackageIsReportedWhileTheLastSignedIndexListsIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, e := newSite(t, withExemptNames(t))
+		s.signIndex(t, 0, hello, world)
+		s.withdraw(evidencetest.Package{Content: "never listed"})
+		wantNoIndexFault(t, e)
+		s.withdraw(hello)
+		wantIndexFault(t, e, health.Warning, "main of stable still lists hello 1.3, which was withdrawn",
+			"`reprosign rollback hello`", "`reprosign publish DIR --remove hello_1.3_amd64.deb`")
+		s.withdraw(world)
+		wantIndexFault(t, e, health.Warning, "hello 1.3 and world 2, which were withdrawn", "`reprosign rollback hello` and `reprosign rollback world`")
+		s.signIndex(t, 0)
+		wantNoIndexFault(t, e)
+	})
+}
+
+func TestTheRollbackNamesTheIndexIfThePolicyHasSeveral(t *testing.T) {
+	t.Parallel()
+	second := policy.Certificate{Fingerprint: evidencetest.Certify(t, "second").Fingerprint(), Use: policy.UseIndex, Index: "second"}
+	synctest.Test(t, func(t *testing.T) {
+		s, e := newSite(t, withExemptNames(t), func(p *policy.Policy) {
+			index := p.Suites[0].Indexes[0]
+			index.Name = second.Index
+			p.Suites[0].Indexes = append(p.Suites[0].Indexes, index)
+			p.Suites[0].Certificates = append(p.Suites[0].Certificates, second)
+		})
+		s.signIndex(t, 0, hello)
+		s.withdraw(hello)
+		wantIndexFault(t, e, health.Warning, "`reprosign rollback hello --suite stable --index main`")
+	})
+}
+
+func TestTheFindingNamesFewOfManyWithdrawnPackages(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, e := newSite(t, withExemptNames(t))
+		var packages []evidencetest.Package
+		for i := range 100 {
+			packages = append(packages, evidencetest.Package{Name: fmt.Sprint("lib", i), Version: "1", Content: fmt.Sprint(i)})
+		}
+		s.signIndex(t, 0, packages...)
+		s.withdraw(packages...)
+		wantIndexFault(t, e, health.Warning, "lib4 1 and 95 more files, which were withdrawn")
+	})
+}
+
+func TestNoCommandIsMadeOfAnIrregularEntry(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, e := newSite(t, withExemptNames(t))
+		irregular := evidencetest.Package{Name: "`reboot`", Version: "1", Content: "irregular"}
+		s.signIndex(t, 0, irregular)
+		s.withdraw(irregular)
+		if f := wantIndexFault(t, e, health.Warning, "remove the package"); strings.Contains(f.Advice, "reboot") {
+			t.Errorf("the advice has the entry's text: %s", f.Advice)
+		}
+	})
+}
+
+func TestTheListsOfAnIndexAreReadOnlyOnceAfterAWithdrawal(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, e := newSite(t, withExemptNames(t))
+		s.indexes.readTime = time.Minute // longer than an examination may take
+		s.signIndex(t, 0, hello)
+		wantNoIndexFault(t, e)
+		if n := s.indexes.reads.Load(); n != 0 {
+			t.Errorf("%d files were read without a withdrawal, want 0", n)
+		}
+		s.withdraw(hello)
+		for range 200 {
+			indexFaults(t, e)
+		}
+		wantIndexFault(t, e, health.Warning, "still lists hello 1.3")
+		if n := s.indexes.reads.Load(); n != 2 {
+			t.Errorf("%d files were read, want the Release file and its list", n)
+		}
+	})
+}
+
+func TestAnUnreadableIndexIsReportedAndReadAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, e := newSite(t, withExemptNames(t))
+		s.signIndex(t, 0, hello)
+		s.withdraw(hello)
+		files := s.indexes.files
+		s.indexes.files = nil
+		wantIndexFault(t, e, health.Warning, "cannot read which packages it lists")
+		s.indexes.files = files
+		wantIndexFault(t, e, health.Warning, "still lists hello 1.3")
+	})
+}

@@ -1,0 +1,64 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// signedIndexStore is the part of a [Store] that knows the last signed version of each index.
+type signedIndexStore interface {
+	pieceStore
+
+	// LastSignedIndexes returns the decision about the last signed version of each index.
+	LastSignedIndexes(ctx context.Context) ([]*attest.Envelope, error)
+}
+
+// currentIndex is the last signed version of an index that the newest policy has.
+type currentIndex struct {
+	attest.IndexDecision
+
+	decision attest.Digest
+	rules    *policy.Index // under which its files can be read
+}
+
+// currentIndexes returns the last signed version of each index. It leaves out the indexes that the
+// newest policy no longer has, because nobody can sign another version of them.
+func currentIndexes(ctx context.Context, store signedIndexStore, trust *policy.Chain) ([]currentIndex, error) {
+	decisions, err := store.LastSignedIndexes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var current []currentIndex
+	for _, sealed := range decisions {
+		d, err := attest.ParseIndexDecision(sealed.Payload)
+		if err != nil {
+			return nil, err
+		}
+		rules := indexRules(&trust.Newest().Policy, d)
+		if rules == nil {
+			continue
+		}
+		// The policy of the decision may have let the publisher leave out lists that are required now.
+		if then, known := trust.ByDigest(d.Policy); known {
+			rules = cmp.Or(indexRules(&then.Policy, d), rules)
+		}
+		current = append(current, currentIndex{d, sealed.Digest(), rules})
+	}
+	return current, nil
+}
+
+// indexRules returns what a policy says about the index of a decision, or nil if it has no such index.
+func indexRules(p *policy.Policy, d attest.IndexDecision) *policy.Index {
+	suite, err := p.Suite(d.Suite)
+	if err != nil {
+		return nil
+	}
+	rules, err := suite.Index(d.Index)
+	if err != nil {
+		return nil
+	}
+	return rules
+}

@@ -1,0 +1,44 @@
+package store
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// LastSignedIndexes returns the decision about the last signed version of each index.
+func (w *Writer) LastSignedIndexes(ctx context.Context) ([]*attest.Envelope, error) {
+	// Of the signed versions, only the last one keeps its files for the signer.
+	rows, err := w.pool.Query(ctx, `
+		SELECT b.envelope
+		  FROM index_progress p
+		  JOIN index_decisions d ON d.digest = p.decision
+		  JOIN log_bodies b ON b.digest = d.body AND b.leaf = d.leaf
+		 WHERE p.reads AND p.state = 'signed'`)
+	decisions, err := collect(rows, err, scanEnvelope)
+	return decisions, wrap("reading the last signed indexes", err)
+}
+
+// WithdrawnSince returns, sorted, the files that were withdrawn after a decision about an index, and
+// that the next version of the index may not list.
+//
+// The rule is the signer's, see [translog.Follower.WithdrawnFiles]. The withdrawal by another publisher
+// does not count for a file that also belongs to a release which is not withdrawn.
+func (w *Writer) WithdrawnSince(ctx context.Context, decision attest.Digest) ([]attest.Digest, error) {
+	rows, err := w.pool.Query(ctx, `
+		WITH decided AS MATERIALIZED (
+		     SELECT d.leaf, q.publisher FROM index_decisions d JOIN index_requests q ON q.digest = d.request WHERE d.digest = $1),
+		later AS MATERIALIZED (
+		     SELECT w.digest AS withdrawal, false AS lost FROM withdrawals w WHERE w.leaf > (SELECT leaf FROM decided)
+		     UNION ALL
+		     SELECT i.id, true FROM lost_items i WHERE i.leaf > (SELECT leaf FROM decided))
+		SELECT DISTINCT f.sha256
+		  FROM later JOIN covered_files f USING (withdrawal)
+		 WHERE later.lost OR f.role = 'admin' OR f.author = (SELECT publisher FROM decided)
+		    OR NOT EXISTS (SELECT FROM artifacts a
+		                    WHERE a.sha256 = f.sha256
+		                      AND NOT EXISTS (SELECT FROM covered_artifacts c WHERE c.release = a.release AND c.position = a.position OFFSET 0))
+		 ORDER BY f.sha256`, decision[:])
+	files, err := collect(rows, err, scanDigest)
+	return files, wrap("looking for files that were withdrawn after an index was decided", err)
+}

@@ -1,0 +1,109 @@
+// Package indexhealth words the findings about the last signed version of a repository index. It is
+// not part of package health, because the signer links that package.
+package indexhealth
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// mostWithdrawn is how many withdrawn packages a finding names.
+const mostWithdrawn = 5
+
+// Repository names a repository index as the policy does.
+type Repository struct{ Suite, Index string }
+
+func (r Repository) String() string { return r.Index + " of " + r.Suite }
+
+// expiryName and withdrawnName are the names of the two findings about a repository.
+func (r Repository) expiryName() string    { return r.Suite + "/" + r.Index }
+func (r Repository) withdrawnName() string { return r.expiryName() + "/withdrawn" }
+
+// OfExpiry reports the end of a signed index with these fields Date and Valid-Until.
+//
+// reprosign publish renews an index when half of its lifetime has passed. The warning begins only in
+// the last quarter, so that it means that a renewal was missed.
+func OfExpiry(r Repository, date, validUntil attest.Time, now time.Time) health.Finding {
+	lifetime := validUntil.Time().Sub(date.Time())
+	return health.Expiry{
+		Topic: health.Index, Name: r.expiryName(), What: "the index " + r.String(), Ends: validUntil, Notice: min(health.Notice, lifetime/4), After: health.Problem,
+		Advice: "apt refuses an expired index; the publisher renews it with `reprosign publish DIR`, where DIR is the repository's directory; " +
+			"if another tool, such as reprepro or aptly, writes the repository, have that tool write the index again",
+	}.At(now)
+}
+
+// ListedPackage is a package in a repository index. Its fields must be safe to print.
+type ListedPackage struct {
+	Name, Version string
+	File          string // path below the root of the repository
+	// Irregular says that the entry may hold any text, so that no command may be made of it.
+	Irregular bool
+}
+
+// OfWithdrawnPackages reports that the last signed index lists these withdrawn packages. With
+// oneOfSeveral, the commands in the advice name the index.
+func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bool) health.Finding {
+	named := packages[:min(len(packages), mostWithdrawn)]
+	var versions, rollbacks, removals []string
+	for _, p := range named {
+		versions = appendIfNew(versions, p.Name+" "+p.Version)
+		if p.Irregular {
+			continue
+		}
+		rollback := []string{"reprosign", "rollback", p.Name}
+		if oneOfSeveral {
+			rollback = append(rollback, "--suite", r.Suite, "--index", r.Index)
+		}
+		rollbacks = appendIfNew(rollbacks, "`"+words.Shell(rollback...)+"`")
+		removals = append(removals, "--remove", path.Base(p.File))
+	}
+	if more := len(packages) - len(named); more > 0 {
+		versions = append(versions, words.Count(more, "more file"))
+	}
+	were := "were"
+	if len(versions) == 1 {
+		were = "was"
+	}
+	advice := "remove the package from the repository, and have the index signed again"
+	if len(rollbacks) > 0 {
+		advice = fmt.Sprintf("an admin goes back to the previous version with %s; or the publisher removes the package with `%s`, or with the repository's own tool",
+			words.And(rollbacks), "reprosign publish DIR "+words.Shell(removals...))
+	}
+	return health.Finding{
+		Level: health.Warning, Topic: health.Index, Name: r.withdrawnName(),
+		Text:   fmt.Sprintf("the last signed index %v still lists %s, which %s withdrawn", r, words.And(versions), were),
+		Advice: "clients can install such a package until a new index is published; " + advice,
+	}
+}
+
+// OfUnread reports that the coordinator cannot tell whether an index lists withdrawn packages.
+func OfUnread(r Repository, cause error) health.Finding {
+	return health.Finding{
+		Level: health.Warning, Topic: health.Index, Name: r.expiryName() + "/unread", Detail: cause.Error(),
+		Text:   fmt.Sprintf("files were withdrawn after the index %v was signed, and the coordinator cannot read which packages it lists", r),
+		Advice: "the publisher checks the index with `reprosign publish DIR`, where DIR is the repository's directory",
+	}
+}
+
+// IsExpiry reports whether [OfExpiry] made the finding for this repository.
+func (r Repository) IsExpiry(f health.Finding) bool {
+	return f.Topic == health.Index && f.Name == r.expiryName()
+}
+
+// IsWithdrawal reports whether [OfWithdrawnPackages] made the finding for this repository.
+func (r Repository) IsWithdrawal(f health.Finding) bool {
+	return f.Topic == health.Index && f.Name == r.withdrawnName()
+}
+
+func appendIfNew(list []string, s string) []string {
+	if slices.Contains(list, s) {
+		return list
+	}
+	return append(list, s)
+}

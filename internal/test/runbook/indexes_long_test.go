@@ -1,0 +1,46 @@
+//go:build long
+
+package runbook_test
+
+import "testing"
+
+func TestLongAnExpiredIndexIsRenewed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{})
+	s.release(t, "hello", "1.0")
+	s.setValidity(t, "15s")
+	s.server.Run(t, "reprosign publish apt")
+	s.setValidity(t, "168h")
+
+	fault := s.server.await(t, "reprosign doctor", 1, "the index apt of stable expired")
+	s.aptGet(t, "hello").want(t, anyStatus, "is expired")
+	s.server.await(t, "curl -s "+dashboard+"/indexes", 0, "</svg>expired</span>")
+
+	s.server.paste(t, fault, "reprosign publish", "DIR", "apt").want(t, 0)
+	s.wantOffered(t, "hello", "1.0")
+	s.server.await(t, "reprosign doctor", anyStatus, "the index apt of stable is valid until")
+	s.server.await(t, "curl -s "+dashboard+"/indexes", 0, "!</svg>expired</span>")
+}
+
+// setValidity sets how long the next versions of the index are valid.
+func (s *site) setValidity(t *testing.T, validity string) {
+	t.Helper()
+	s.server.Run(t, `EDITOR="sed -i -e '/^ *validity:/d' -e 's/^\( *\)rule: all$/&\n\1validity: `+validity+`/'" reprosign policy edit --key `+adminKey)
+}
+
+func TestLongAWithdrawnPackageIsRemovedFromTheIndex(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{})
+	s.release(t, "hello", "1.0")
+	s.release(t, "world", "1.0")
+	s.server.Run(t, "reprosign withdraw hello=1.0 --as admin --by example --reason 'a bad release' --key "+adminKey)
+
+	fault := s.server.await(t, "reprosign doctor", 7, "still lists hello 1.0, which was withdrawn")
+	s.server.await(t, "curl -s "+dashboard+"/", 0, "still lists hello 1.0")
+
+	s.server.paste(t, fault, "reprosign publish", "DIR", "apt").want(t, 0)
+	s.aptGet(t, "hello").want(t, anyStatus, "Unable to locate package hello")
+	s.wantOffered(t, "world", "1.0")
+	s.server.await(t, "reprosign doctor", anyStatus, "!still lists")
+	s.server.await(t, "curl -s "+dashboard+"/", 0, "!still lists")
+}
