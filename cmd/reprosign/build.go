@@ -41,9 +41,10 @@ $CARGO_REGISTRIES_CRATES_IO_INDEX.
 If both builds agree, the files are printed with their SHA-256. If they differ, the exit status is 3. Warnings say
 what the build skips, and what looks wrong with the files.
 
---compare compares the files that you ship with the built files of the same names. For tarballs, zip files, wheels
-and packages it lists the added, missing and changed members, or says that only times and owners differ.
-If a file differs, the exit status is 3, and nothing is written to --out.
+--compare compares each file that you ship with the built file of the same name, or else with the only built file of
+its format. For tarballs, zip files, wheels and packages it lists the added, missing and changed members, or says that
+only times and owners differ. It shows how small text files differ, and names other versions of tools such as autoconf
+and Go. If a file differs, the exit status is 3, and nothing is written to --out.
 
 --init writes a .reprosign.yaml for the project's build system, and says what it could not detect. It never replaces
 a file.`,
@@ -180,6 +181,9 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 			a.PrintStep("only in the second build", d.Name)
 		default:
 			a.PrintStep("differs", d.Name)
+		}
+		for _, line := range d.Lines {
+			a.Printf("  %s", line)
 		}
 		if d.Cause != "" {
 			a.PrintStep(reason.CauseLabel(d.Cause), d.Cause)

@@ -35,7 +35,7 @@ func (a *app) printShipped(r *localbuild.Result) error {
 		case s.Same:
 			a.PrintStep("same", s.Path)
 		case s.Built == "":
-			a.PrintStep("not built", s.Path+": the build made no file of this name")
+			a.PrintStep("not built", s.Path+": the build made no file of this name, and no single file of its format")
 		default:
 			a.PrintStep("differs", s.Path+", compared with the built "+s.Built)
 		}
@@ -52,6 +52,8 @@ func (a *app) printShipped(r *localbuild.Result) error {
 		return nil
 	}
 	err := failure.Newf(failure.Refused, "the build does not reproduce %s of --compare", words.Count(r.ShippedDiffer(), "file"))
-	err = failure.Advise(err, "the built files are in %s", r.Dir)
-	return failure.Advise(err, "find out where each difference comes from; then correct your build, or ship the built files")
+	for _, advice := range slices.Backward(r.ShippedAdvice()) { // the outermost is printed first
+		err = failure.Advise(err, "%s", advice)
+	}
+	return failure.Advise(err, "the built files are in %s", r.Dir)
 }

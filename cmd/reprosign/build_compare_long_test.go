@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -41,4 +42,39 @@ cp honest/xz-5.6.0.tar.gz xz-5.4.6.tar.gz; touch other.zip`)
 		t.Error("--out has replaced the file that differs")
 	}
 	build("--compare", path("absent")).expect(t, failure.Usage, "--compare: ")
+}
+
+func TestLongBuildComparesATarballOfAnotherNameWithGeneratedPages(t *testing.T) {
+	t.Parallel()
+	r := gitsourcetest.New(t, map[string]string{".reprosign.yaml": "name: libfuse3\n", "m4/own.m4": "own\n", "NEWS": "old\n"})
+	r.Tag("v3.1")
+	dir := t.TempDir()
+	buildLocally(t.Context(), t, io.Discard, r.Dir, "--out", dir).expect(t, failure.OK)
+	pack := exec.CommandContext(t.Context(), "sh", "-ec", `tar -xpf libfuse3-3.1.tar.gz; cp libfuse3-3.1.tar.gz copy-3.1.tar.gz
+mv libfuse3-3.1 fuse-3.1; cd fuse-3.1
+mkdir html; seq -f html/%g.html 300 | xargs touch m4/planted.m4
+echo new >NEWS; rm .reprosign.yaml
+tar -czf ../fuse-3.1.tar.gz -C .. fuse-3.1`)
+	pack.Dir = dir
+	testkit.Check(t, pack.Run())
+
+	b := buildLocally(t.Context(), t, io.Discard, r.Dir, "--compare", filepath.Join(dir, "fuse-3.1.tar.gz"))
+	b.expect(t, failure.Refused, "the name differs: the built file is named libfuse3-3.1.tar.gz", "the top directory is named fuse-3.1/ instead of libfuse3-3.1/",
+		"added: fuse-3.1/html/ (the whole directory, with 300 files)\n  added: fuse-3.1/m4/planted.m4\n", "reprosign's build file",
+		"| -old\n    | +new\n", "may be compromised", "read the full list in "+b.cache)
+	_, rest, _ := strings.Cut(b.said, "read the full list in ")
+	list, _, _ := strings.Cut(rest, "\n")
+	if !strings.Contains(string(testkit.Must(os.ReadFile(list))), "added: fuse-3.1/html/300.html\n") {
+		t.Error("the full list lacks a page")
+	}
+	buildLocally(t.Context(), t, io.Discard, r.Dir, "--compare", filepath.Join(dir, "copy-3.1.tar.gz")).
+		expect(t, failure.Refused, "the content is the same", "rename yours to libfuse3-3.1.tar.gz")
+}
+
+func TestLongBuildListsTheMembersInWhichItsTwoBuildsDiffer(t *testing.T) {
+	t.Parallel()
+	r := gitsourcetest.New(t, map[string]string{
+		".reprosign.yaml": "name: hello\noutputs: ['*.tar']\ncommand: mkdir a && date +%s%N >a/stamp && tar -cf hello-$REPROSIGN_VERSION.tar a\n",
+	})
+	buildLocally(t.Context(), t, io.Discard, r.Dir).expect(t, failure.Refused, "  changed: a/stamp (content)")
 }

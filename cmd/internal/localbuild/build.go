@@ -141,14 +141,15 @@ func (m *machine) buildTwice(ctx context.Context, src *source, shipped []Shipped
 	if r.Same, r.Different = split(first.Artifacts, second.Artifacts); len(r.Different) > 0 {
 		r.Dir = dir
 		m.explain(ctx, r.Different, firstDir, secondDir)
-		b.adviseNormalize(ctx, r.Different, firstDir, secondDir)
+		listMembers(ctx, r.Different, firstDir, secondDir, dir)
+		b.adviseNormalize(r.Different)
 		return r, nil
 	}
 	m.warnOfNames(r.Same, b.work)
 	if b.plan != nil {
 		r.Findings = b.inspect(src, r.Same, firstDir, first.Finished)
 	}
-	r.Shipped = compareShipped(ctx, shipped, r.Same, firstDir)
+	r.Shipped = b.compareShipped(ctx, shipped, r.Same, firstDir, dir)
 	if r.ShippedDiffer() > 0 {
 		r.Dir = dir
 		return r, nil

@@ -28,6 +28,10 @@ type Difference struct {
 	Report string
 	// Cause is what the report shows, and Advice what helps against that. Both may be empty.
 	Cause, Advice string
+	// Lines list the members that differ. Added members are only in the second build.
+	Lines []string
+
+	sameMembers bool
 }
 
 func split(first, second attest.Artifacts) (same attest.Artifacts, different []Difference) {
@@ -84,8 +88,28 @@ func (m *machine) explain(ctx context.Context, different []Difference, firstDir,
 	}
 }
 
+// listMembers compares the members of all files, since diffoscope runs on only a few files, and its
+// reports are cut off. Full lists of members go to the directory results.
+func listMembers(ctx context.Context, different []Difference, firstDir, secondDir, results string) {
+	for i := range different {
+		d := &different[i]
+		if d.First.IsZero() || d.Second.IsZero() {
+			continue
+		}
+		found, err := archivediff.CompareFiles(ctx, filepath.Join(secondDir, d.Name), filepath.Join(firstDir, d.Name))
+		switch {
+		case err != nil:
+			d.Lines = archivediff.Describe(nil, err)
+		case found.NoArchives && d.Report != "": // diffoscope has said all that there is to say
+		default:
+			d.Lines = found.Report(results)
+			d.sameMembers = found.SameMembers()
+		}
+	}
+}
+
 // adviseNormalize points out the archives that the setting normalize would make alike.
-func (j *job) adviseNormalize(ctx context.Context, different []Difference, firstDir, secondDir string) {
+func (j *job) adviseNormalize(different []Difference) {
 	if j.plan == nil || j.Rules == project.Rules1 {
 		return
 	}
@@ -95,8 +119,7 @@ func (j *job) adviseNormalize(ctx context.Context, different []Difference, first
 		if slices.Contains([]string{".deb", ".udeb", ".ddeb"}, filepath.Ext(d.Name)) { // normalize does not rewrite these
 			continue
 		}
-		found, err := archivediff.CompareFiles(ctx, filepath.Join(firstDir, d.Name), filepath.Join(secondDir, d.Name))
-		if err != nil || !found.SameMembers() {
+		if !d.sameMembers {
 			continue
 		}
 		different[i].Cause = "Only the archive's metadata differs, such as order, times or owners."

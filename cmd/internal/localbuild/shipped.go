@@ -3,7 +3,6 @@ package localbuild
 import (
 	"context"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -21,6 +20,8 @@ type Shipped struct {
 	Built string
 	Same  bool
 	Lines []string // what differs
+	// Advice says what to do about each kind of difference.
+	Advice []string
 }
 
 // ShippedDiffer counts the files of [Options.Compare] that the build did not reproduce.
@@ -53,40 +54,51 @@ func hashShipped(patterns []string) ([]Shipped, error) {
 	return all, nil
 }
 
-// compareShipped compares each file with its counterpart among the built files in dir.
-func compareShipped(ctx context.Context, shipped []Shipped, built attest.Artifacts, dir string) []Shipped {
+// compareShipped compares each file with its counterpart among the built files in dir. Full lists
+// of members go to the directory results.
+func (j *job) compareShipped(ctx context.Context, shipped []Shipped, built attest.Artifacts, dir, results string) []Shipped {
+	var givenNames, builtNames []string
+	for _, s := range shipped {
+		givenNames = append(givenNames, filepath.Base(s.Path))
+	}
+	for _, a := range built {
+		builtNames = append(builtNames, a.Name)
+	}
 	shipped = slices.Clone(shipped)
-	for i := range shipped {
-		s := &shipped[i]
-		a, found := counterpart(filepath.Base(s.Path), built)
-		if !found {
+	for i, name := range givenNames {
+		at := archivediff.Counterpart(name, givenNames, builtNames)
+		if at < 0 {
+			shipped[i].Advice = []string{j.adviceOnNoCounterpart(name)}
 			continue
 		}
-		s.Built = a.Name
-		s.Same = a.SHA256 == s.SHA256
-		if !s.Same {
-			s.Lines = archivediff.Describe(archivediff.CompareFiles(ctx, s.Path, filepath.Join(dir, a.Name)))
-		}
+		j.compareWithBuilt(ctx, &shipped[i], built[at], dir, results)
 	}
 	return shipped
 }
 
-var versionInName = regexp.MustCompile(`\d+(\.\d+)+`)
-
-// counterpart returns the built file of a name, or else the only file whose name differs just in
-// the version: a maintainer's last release is older than the checkout.
-func counterpart(name string, built attest.Artifacts) (_ attest.Artifact, found bool) {
-	var similar attest.Artifacts
-	for _, a := range built {
-		if a.Name == name {
-			return a, true
-		}
-		if versionInName.ReplaceAllString(a.Name, "0") == versionInName.ReplaceAllString(name, "0") {
-			similar = append(similar, a)
-		}
+func (j *job) compareWithBuilt(ctx context.Context, s *Shipped, built attest.Artifact, dir, results string) {
+	name := filepath.Base(s.Path)
+	// A signature is for a file of a certain name, so another name is a difference. Another version is not.
+	renamed := archivediff.WithoutVersion(name) != archivediff.WithoutVersion(built.Name)
+	s.Built = built.Name
+	s.Same = built.SHA256 == s.SHA256 && !renamed
+	if renamed {
+		s.Lines = []string{archivediff.NameDiffers(built.Name)}
+		s.Advice = []string{adviceOnName(name, built.Name)}
 	}
-	if len(similar) != 1 {
-		return attest.Artifact{}, false
+	if built.SHA256 == s.SHA256 {
+		if renamed {
+			s.Lines = append(s.Lines, archivediff.Describe(nil, nil)...)
+		}
+		return
 	}
-	return similar[0], true
+	builtPath := filepath.Join(dir, built.Name)
+	found, err := archivediff.CompareFiles(ctx, s.Path, builtPath)
+	if err != nil {
+		s.Lines = append(s.Lines, archivediff.Describe(nil, err)...)
+		s.Advice = append(s.Advice, adviceOnChanges(s.Path, builtPath))
+		return
+	}
+	s.Lines = append(s.Lines, found.Report(results)...)
+	s.Advice = append(s.Advice, j.adviceOn(found, s.Path, builtPath)...)
 }

@@ -1,6 +1,7 @@
 // Package archivediff says how two archives differ: which members were added, are missing or were
 // changed, or that only metadata such as times and owners differs. It reads tarballs, zip files
-// and wheels, Debian packages and pacman packages, and unpacks nothing to disk.
+// and wheels, Debian packages and pacman packages, and unpacks nothing to disk. It also shows how
+// small texts differ, and names the tools whose versions differ.
 //
 // The result helps a person to tell a planted file from another time stamp. No signature depends
 // on it: files are equal only if all their bytes are.
@@ -8,50 +9,70 @@ package archivediff
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Limits of what [Difference.Lines] shows.
+// A maintainer who tries reprosign compares a release that is older than the build file.
 const (
-	maxShown     = 200 // members of each kind
-	maxShownName = 512 // bytes
+	buildFile       = ".reprosign.yaml"
+	buildFileRemark = "reprosign's build file, which a release from before you added it lacks"
 )
 
-// Difference says how an archive differs from a reference. Its names are untrusted bytes.
+// Difference says how a file differs from a reference. Its names are untrusted bytes.
 type Difference struct {
 	// Added are the members that the reference lacks, and Missing the members that only the reference has.
-	Added, Missing []string
-	Changed        []Change
+	Added, Missing, Changed []Member
 	// Metadata names what else differs in the members that both archives have, such as "times".
 	Metadata []string
+	// NoArchives says that neither file is an archive, so that there are no members.
+	NoArchives bool
+	// Top and ReferenceTop are the names of the top directories, if they differ.
+	Top, ReferenceTop string
+	// Tools are the tools of which the two files name different versions.
+	Tools []Tool
+
+	patches []patch
 }
 
-// Change is a member that differs in more than metadata.
-type Change struct {
+// Member is a member that differs in more than metadata.
+type Member struct {
 	Name string
-	What string // such as "content"
+	// Remark says what has changed, such as "content". For an added or missing member it says what is
+	// unusual, such as "executable", and is mostly empty.
+	Remark string
+
+	// within is the outermost directory around the member that the other archive lacks, or "".
+	within string
 }
 
-// Compare reads two archives whose bytes differ. If each has all members in one directory, as
+// Compare reads two files whose bytes differ. If each has all members in one directory, as
 // hello-1.1 and hello-1.2, it matches the members within these directories.
 func Compare(ctx context.Context, file, reference *io.SectionReader) (*Difference, error) {
-	got, err := readListing(ctx, file)
-	if err != nil {
-		return nil, fmt.Errorf("reading the file: %w", err)
+	got, fileErr := readListing(ctx, file, nil)
+	if fileErr != nil && !errors.Is(fileErr, errNoArchive) {
+		return nil, fmt.Errorf("reading the file: %w", fileErr)
 	}
-	want, err := readListing(ctx, reference)
-	if err != nil {
-		return nil, fmt.Errorf("reading the file that it is compared with: %w", err)
+	want, referenceErr := readListing(ctx, reference, nil)
+	switch {
+	case fileErr != nil && errors.Is(referenceErr, errNoArchive):
+		return compareWholeFiles(file, reference)
+	case fileErr != nil:
+		return nil, fmt.Errorf("reading the file: %w", fileErr)
+	case referenceErr != nil:
+		return nil, fmt.Errorf("reading the file that it is compared with: %w", referenceErr)
 	}
-	return compareListings(got, want), nil
+	d, rewritten := compareListings(got, want)
+	if err := d.compareContents(ctx, file, reference, rewritten); err != nil {
+		return nil, fmt.Errorf("reading the changed members: %w", err)
+	}
+	return d, nil
 }
 
 // CompareFiles is [Compare] for two paths.
@@ -80,33 +101,49 @@ func whole(f *os.File) (*io.SectionReader, error) {
 	return io.NewSectionReader(f, 0, info.Size()), nil
 }
 
-func compareListings(got, want *listing) *Difference {
-	d := &Difference{}
+// pair is a member whose content differs, with its name in each archive.
+type pair struct{ name, referenceName string }
+
+func compareListings(got, want *listing) (d *Difference, rewritten []pair) {
+	d = &Difference{}
 	top := got.topDirectory()
 	referenceTop := want.topDirectory()
-	if top != "" && referenceTop != "" && top != referenceTop {
-		want.renameTop(referenceTop, top)
-		d.Changed = append(d.Changed, Change{top, "name of the top directory"})
+	if top == "" || referenceTop == "" {
+		top, referenceTop = "", ""
 	}
+	if top != referenceTop {
+		want.renameTop(referenceTop, top)
+		d.Top, d.ReferenceTop = top, referenceTop
+	}
+	names := slices.Sorted(maps.Keys(got.members))
+	referenceNames := slices.Sorted(maps.Keys(want.members))
 	metadata := map[string]bool{}
-	for _, name := range slices.Sorted(maps.Keys(got.members)) {
+	for _, name := range names {
+		m := got.members[name]
 		other, found := want.members[name]
 		if !found {
-			d.Added = append(d.Added, name)
+			d.Added = append(d.Added, Member{name, m.peculiarity(name), directoryOutside(name, referenceNames)})
 			continue
 		}
-		m := got.members[name]
 		if what := m.changesFrom(other); what != nil {
-			d.Changed = append(d.Changed, Change{name, words.And(what)})
+			d.Changed = append(d.Changed, Member{Name: name, Remark: words.And(what)})
+		}
+		if m.content != other.content {
+			rewritten = append(rewritten, pair{name, referenceTop + name[len(top):]})
 		}
 		metadata["times"] = metadata["times"] || m.time != other.time
 		metadata["owners"] = metadata["owners"] || m.owner != other.owner
 		metadata["permissions"] = metadata["permissions"] || m.mode.Perm() != other.mode.Perm()
 	}
-	for _, name := range slices.Sorted(maps.Keys(want.members)) {
-		if _, found := got.members[name]; !found {
-			d.Missing = append(d.Missing, name)
+	for _, name := range referenceNames {
+		if _, found := got.members[name]; found {
+			continue
 		}
+		m := Member{name, want.members[name].peculiarity(name), directoryOutside(name, names)}
+		if m.Remark == "" && name == top+buildFile {
+			m.Remark = buildFileRemark
+		}
+		d.Missing = append(d.Missing, m)
 	}
 	metadata["order"] = !slices.Equal(got.orderAmong(want), want.orderAmong(got))
 	for _, kind := range []string{"times", "owners", "permissions", "order"} {
@@ -114,59 +151,15 @@ func compareListings(got, want *listing) *Difference {
 			d.Metadata = append(d.Metadata, kind)
 		}
 	}
-	return d
+	return d, rewritten
+}
+
+// LacksOnlyBuildFile reports whether reprosign's build file is the only missing member.
+func (d *Difference) LacksOnlyBuildFile() bool {
+	return len(d.Missing) == 1 && d.Missing[0].Remark == buildFileRemark
 }
 
 // SameMembers reports whether the archives differ at most in metadata and compression.
 func (d *Difference) SameMembers() bool {
-	return len(d.Added)+len(d.Missing)+len(d.Changed) == 0
-}
-
-// Lines describes the difference in printable ASCII: first a summary, then the added, the missing
-// and the changed members.
-func (d *Difference) Lines() []string {
-	switch {
-	case d.SameMembers() && len(d.Metadata) == 0:
-		return []string{"all members have the same content; only the compression or the headers differ"}
-	case d.SameMembers():
-		return []string{"all members have the same content; they differ only in " + words.And(d.Metadata)}
-	}
-	lines := []string{fmt.Sprintf("members: %d added, %d missing, %d changed", len(d.Added), len(d.Missing), len(d.Changed))}
-	lines = appendKind(lines, "added", d.Added, quote)
-	lines = appendKind(lines, "missing", d.Missing, quote)
-	lines = appendKind(lines, "changed", d.Changed, func(c Change) string { return quote(c.Name) + " (" + c.What + ")" })
-	if len(d.Metadata) > 0 {
-		lines = append(lines, "members also differ in "+words.And(d.Metadata))
-	}
-	return lines
-}
-
-// Describe returns the lines of a comparison's result, or one line that says why there is none.
-func Describe(d *Difference, err error) []string {
-	if err != nil {
-		return []string{"the members are not compared: " + words.Plain(err.Error())}
-	}
-	return d.Lines()
-}
-
-func appendKind[T any](lines []string, kind string, members []T, text func(T) string) []string {
-	for _, m := range members[:min(len(members), maxShown)] {
-		lines = append(lines, kind+": "+text(m))
-	}
-	if len(members) > maxShown {
-		lines = append(lines, fmt.Sprintf("and %d more %s, which are not shown", len(members)-maxShown, kind))
-	}
-	return lines
-}
-
-// quote keeps a name from moving the cursor, and from looking like another name or like a remark.
-func quote(name string) string {
-	if len(name) > maxShownName {
-		return strconv.QuoteToASCII(name[:maxShownName]) + "..."
-	}
-	unusual := func(r rune) bool { return r <= ' ' || r > '~' || r == '"' || r == '\\' }
-	if name == "" || strings.ContainsFunc(name, unusual) {
-		return strconv.QuoteToASCII(name)
-	}
-	return name
+	return !d.NoArchives && d.Top == "" && len(d.Added)+len(d.Missing)+len(d.Changed) == 0
 }

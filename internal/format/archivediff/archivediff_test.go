@@ -5,7 +5,6 @@ import (
 	"archive/zip"
 	"bytes"
 	"compress/gzip"
-	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/reprosign/reprosign/internal/format/archivediff"
+	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 type entry struct {
@@ -88,18 +88,24 @@ func debOf(t testing.TB, control, data entry) []byte {
 	return deb
 }
 
-func describe(ctx context.Context, file, reference []byte) []string {
+// describe returns the lines for the screen. A full list goes to the test's directory.
+func describe(t *testing.T, file, reference []byte) []string {
+	t.Helper()
 	open := func(data []byte) *io.SectionReader {
 		return io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))
 	}
-	return archivediff.Describe(archivediff.Compare(ctx, open(file), open(reference)))
+	d, err := archivediff.Compare(t.Context(), open(file), open(reference))
+	if err != nil {
+		return archivediff.Describe(nil, err)
+	}
+	return d.Report(t.TempDir())
 }
 
 func TestTheLinesSayWhatDiffers(t *testing.T) {
 	t.Parallel()
 	const same = "all members have the same content; "
 	const added, changed = "members: 1 added, 0 missing, 0 changed", "members: 0 added, 0 missing, 1 changed"
-	a, b := file("xz/a", "a"), file("xz/b", "b")
+	a, b := file("xz/a", "a\n"), file("xz/b", "b")
 	later := a.with(func(h *tar.Header) { h.ModTime, h.Uname = time.Unix(1e9, 0), "maintainer" })
 	plain := tarOf(t, a, b)
 	encoder, err := zstd.NewWriter(nil)
@@ -110,8 +116,9 @@ func TestTheLinesSayWhatDiffers(t *testing.T) {
 	}{
 		"a planted file": {gzipped(t, tarOf(t, later, b, file("xz/m4/build-to-host.m4", "x"))), plain, []string{added, "added: xz/m4/build-to-host.m4", "members also differ in times and owners"}},
 		"added files come first": {
-			tarOf(t, file("xz/a", "other"), file("xz/z", "")), plain,
-			[]string{"members: 1 added, 1 missing, 1 changed", "added: xz/z", "missing: xz/b", "changed: xz/a (content)"},
+			tarOf(t, file("xz/a", "other\n"), file("xz/z", "")), plain,
+			[]string{"members: 1 added, 1 missing, 1 changed", "added: xz/z", "missing: xz/b", "changed: xz/a (content)",
+				"text of xz/a:", "  | @@ -1,1 +1,1 @@", "  | -a", "  | +other"},
 		},
 		"times and owners": {tarOf(t, later, b), plain, []string{same + "they differ only in times and owners"}},
 		"order":            {tarOf(t, b, a), plain, []string{same + "they differ only in order"}},
@@ -128,12 +135,16 @@ func TestTheLinesSayWhatDiffers(t *testing.T) {
 		},
 		"a repeated name":  {tarOf(t, file("xz/a", "x"), a, b), plain, []string{changed, "changed: xz/a (other entries of the same name)", "members also differ in order"}},
 		"a second archive": {slices.Concat(plain, plain), plain, []string{added, `added: "(data after the end of the archive)"`}},
-		"another version":  {tarOf(t, file("xz-2/a", "a"), file("xz-2/b", "b")), plain, []string{changed, "changed: xz-2/ (name of the top directory)"}},
+		"another version":  {tarOf(t, file("xz-2/a", "a\n"), file("xz-2/b", "b")), plain, []string{"members: 0 added, 0 missing, 0 changed", "the top directory is named xz-2/ instead of xz/"}},
 		"a hostile name":   {tarOf(t, a, b, file("xz/\x1b[2J\n\u202e", "")), plain, []string{added, `added: "xz/\x1b[2J\n\u202e"`}},
+		"our build file": {
+			plain, tarOf(t, a, b, file("xz/"+project.FileName, "")),
+			[]string{"members: 0 added, 1 missing, 0 changed", "missing: xz/.reprosign.yaml (reprosign's build file, which a release from before you added it lacks)"},
+		},
 		"a zip file":       {zipOf(t, later, b), zipOf(t, a), []string{added, "added: xz/b", "members also differ in times"}},
-		"a Debian package": {debOf(t, file("./postinst", "x"), a), debOf(t, file("./postinst", ""), a), []string{changed, "changed: control/postinst (content)"}},
+		"a Debian package": {debOf(t, file("./postinst", "\x00"), a), debOf(t, file("./postinst", ""), a), []string{changed, "changed: control/postinst (content)"}},
 	} {
-		if diff := cmp.Diff(c.want, describe(t.Context(), c.file, c.reference)); diff != "" {
+		if diff := cmp.Diff(c.want, describe(t, c.file, c.reference)); diff != "" {
 			t.Errorf("%s: -want +got:\n%s", name, diff)
 		}
 	}
@@ -154,32 +165,20 @@ func TestWhatCannotBeReadIsNotCalledAlike(t *testing.T) {
 		"more than 64 MiB":  tarOf(t, longNames...),
 		"not a valid zip f": zipOf(t, a)[:100],
 	} {
-		if got := describe(t.Context(), data, tarOf(t, a))[0]; !strings.Contains(got, why) {
+		if got := describe(t, data, tarOf(t, a))[0]; !strings.Contains(got, why) {
 			t.Errorf("got %q, want %q in it", got, why)
 		}
-	}
-}
-
-func TestALongListEndsWithTheNumberOfTheRest(t *testing.T) {
-	t.Parallel()
-	entries := []entry{file("a", "")}
-	for i := range 203 {
-		entries = append(entries, file(fmt.Sprint(i), ""))
-	}
-	lines := describe(t.Context(), tarOf(t, entries...), tarOf(t, entries[0]))
-	if got := lines[len(lines)-1]; got != "and 3 more added, which are not shown" {
-		t.Errorf("the last line is %q", got)
 	}
 }
 
 func FuzzLinesHaveNoControlCharacters(f *testing.F) {
 	a := file("a/\x1b", "a")
 	reference := tarOf(f, file("a/b", "b"))
-	for _, seed := range [][]byte{tarOf(f, a), gzipped(f, tarOf(f, a)), zipOf(f, a), debOf(f, a, a)} {
+	for _, seed := range [][]byte{tarOf(f, a), tarOf(f, file("a/b", "\x1b[2J\r\n")), gzipped(f, tarOf(f, a)), zipOf(f, a), debOf(f, a, a)} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, line := range describe(t.Context(), data, reference) {
+		for _, line := range describe(t, data, reference) {
 			if strings.ContainsFunc(line, func(r rune) bool { return r < ' ' }) {
 				t.Errorf("line %q", line)
 			}

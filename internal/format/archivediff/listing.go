@@ -1,6 +1,7 @@
 package archivediff
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -63,12 +64,33 @@ func (m member) changesFrom(other member) (what []string) {
 	return what
 }
 
+// peculiarity says what sets a member apart from an ordinary file or directory, or is "".
+func (m member) peculiarity(name string) string {
+	path, hasSlash := strings.CutSuffix(name, "/")
+	switch {
+	case !fs.ValidPath(path) || strings.Contains(path, `\`):
+		return "unusual path" // With .. in its name, a member is not in the directory that it seems to be in.
+	case m.mode.IsDir() && hasSlash:
+		return ""
+	case m.mode.Type() == fs.ModeSymlink:
+		return "symbolic link"
+	case !m.mode.IsRegular() || hasSlash:
+		return "special file"
+	case m.mode&(fs.ModeSetuid|fs.ModeSetgid) != 0:
+		return "setuid or setgid"
+	case m.mode&0o111 != 0:
+		return "executable"
+	}
+	return ""
+}
+
 // listing has the members of an archive. The name of a directory ends in a slash.
 type listing struct {
 	members  map[string]member
 	order    []string
 	names    int // bytes
 	unpacked int64
+	sampler  *sampler // may be nil
 }
 
 func (l *listing) add(name string, m member) error {
@@ -89,8 +111,16 @@ func (l *listing) add(name string, m member) error {
 }
 
 // hash reads a member's content, and counts it against the limit of the archive.
-func (l *listing) hash(ctx context.Context, content io.Reader) (attest.Digest, error) {
-	digest, size, err := osfile.ReadDigest(io.LimitReader(interruptible{ctx, content}, maxUnpacked-l.unpacked+1))
+func (l *listing) hash(ctx context.Context, name string, content io.Reader) (attest.Digest, error) {
+	content = io.LimitReader(interruptible{ctx, content}, maxUnpacked-l.unpacked+1)
+	if l.sampler.wants(name) {
+		start, err := l.sampler.read(name, content)
+		if err != nil {
+			return attest.Digest{}, err
+		}
+		content = io.MultiReader(bytes.NewReader(start), content)
+	}
+	digest, size, err := osfile.ReadDigest(content)
 	l.unpacked += size
 	if err == nil && l.unpacked > maxUnpacked {
 		err = errTooLarge

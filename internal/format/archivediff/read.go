@@ -19,13 +19,14 @@ import (
 const (
 	arMagic  = "!<arch>\n"
 	zipMagic = "PK\x03\x04"
+	formats  = "a zip file, a Debian package, or a tar archive that is plain or compressed with gzip, bzip2, xz or zstd"
 	// trailer is the name under which data after the end of a tar archive is listed. tar
 	// --ignore-zeros unpacks such data.
 	trailer = "(data after the end of the archive)"
 )
 
 var (
-	errNoArchive = errors.New("it is not a zip file, a Debian package, or a tar archive that is plain or compressed with gzip, bzip2, xz or zstd")
+	errNoArchive = errors.New("it is not " + formats)
 	errDamagedAr = errors.New("it is a damaged ar archive")
 )
 
@@ -43,8 +44,9 @@ func beginsWith(file io.ReaderAt, magic string) bool {
 	return string(start[:n]) == magic
 }
 
-func readListing(ctx context.Context, file *io.SectionReader) (*listing, error) {
-	l := &listing{members: map[string]member{}}
+// readListing also passes members to a sampler, unless that is nil.
+func readListing(ctx context.Context, file *io.SectionReader, s *sampler) (*listing, error) {
+	l := &listing{members: map[string]member{}, sampler: s}
 	switch {
 	case beginsWith(file, zipMagic):
 		return l, l.readZip(ctx, file)
@@ -115,7 +117,7 @@ func (l *listing) addTarMember(ctx context.Context, prefix string, h *tar.Header
 	case tar.TypeChar, tar.TypeBlock:
 		m.content = digestOf(h.Devmajor, h.Devminor)
 	default:
-		m.content, err = l.hash(ctx, content)
+		m.content, err = l.hash(ctx, prefix+withoutDot(h.Name), content)
 		if err != nil {
 			return err
 		}
@@ -153,7 +155,7 @@ func (l *listing) readTrailer(ctx context.Context, prefix string, rest io.Reader
 			return err
 		}
 		if data := bytes.TrimLeft(block[:n], "\x00"); len(data) > 0 {
-			content, err := l.hash(ctx, io.MultiReader(bytes.NewReader(data), rest))
+			content, err := l.hash(ctx, prefix+trailer, io.MultiReader(bytes.NewReader(data), rest))
 			if err != nil {
 				return err
 			}
@@ -188,7 +190,7 @@ func (l *listing) addZipMember(ctx context.Context, f *zip.File) error {
 		return err
 	}
 	defer r.Close()
-	content, err := l.hash(ctx, r)
+	content, err := l.hash(ctx, f.Name, r)
 	if err != nil {
 		return err
 	}
@@ -228,7 +230,7 @@ func (l *listing) readAr(ctx context.Context, file *io.SectionReader) error {
 }
 
 func (l *listing) addArMember(ctx context.Context, name string, r io.Reader) error {
-	content, err := l.hash(ctx, r)
+	content, err := l.hash(ctx, name, r)
 	if err != nil {
 		return err
 	}

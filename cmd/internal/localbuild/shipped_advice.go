@@ -1,0 +1,80 @@
+package localbuild
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/archivediff"
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// ShippedAdvice returns the advice for all files of [Options.Compare], without repetitions.
+func (r *Result) ShippedAdvice() (all []string) {
+	for _, s := range r.Shipped {
+		for _, advice := range s.Advice {
+			if !slices.Contains(all, advice) {
+				all = append(all, advice)
+			}
+		}
+	}
+	return all
+}
+
+// instructions names the place where a maintainer changes what is built.
+func (j *job) instructions() string {
+	if j.plan == nil {
+		return "debian/rules"
+	}
+	return "command in " + project.FileName
+}
+
+func (j *job) adviceOnNoCounterpart(name string) string {
+	return fmt.Sprintf("if %s stands for one of the built files, give it that file's name; otherwise add the steps that make it to %s", name, j.instructions())
+}
+
+func adviceOnName(name, built string) string {
+	return fmt.Sprintf("a claimed file must have the built file's name; rename yours to %s, or change the build so that it makes %s", built, name)
+}
+
+func adviceOnChanges(path, built string) string {
+	return "read every change before you ship the file; this shows them all: " + words.Shell("diffoscope", built, path)
+}
+
+// adviceOn has a sentence for each kind of difference. No advice replaces another, since a harmless
+// difference does not show that the others are harmless.
+func (j *job) adviceOn(d *archivediff.Difference, path, built string) (advice []string) {
+	if d.SameMembers() {
+		return []string{"only the packing differs; ship the built file, or pack yours as the build does (docs/guides/release-from-git.md#make-your-own-tarball-match)"}
+	}
+	if len(d.Added) > 0 {
+		advice = append(advice, "find out what made each added member; if a step of your release did, add that step to "+j.instructions()+
+			"; if none did, do not ship the file, because the machine that made it may be compromised")
+	}
+	if d.LacksOnlyBuildFile() {
+		advice = append(advice, "your next release will have "+project.FileName+" too, if you pack it from Git")
+	} else if len(d.Missing) > 0 {
+		advice = append(advice, "if you leave the missing members out on purpose, have "+j.instructions()+" leave them out too")
+	}
+	if d.Top != "" {
+		advice = append(advice, "give the top directory the same name in both files; if its version differs, compare in a checkout of your file's tag")
+	}
+	for _, tool := range d.Tools {
+		advice = append(advice, j.adviceOnTool(tool))
+	}
+	if len(d.Changed) > 0 || d.NoArchives {
+		advice = append(advice, adviceOnChanges(path, built))
+	}
+	return advice
+}
+
+func (j *job) adviceOnTool(tool archivediff.Tool) string {
+	if tool.Name == archivediff.Go && j.plan != nil && j.plan.Recipe.Parameters[project.ParamGo] != "" {
+		return fmt.Sprintf("to build with %s too, put this into %s, and compare again: go: {toolchain: %[1]s}", tool.Version, project.FileName)
+	}
+	choice := "--debian RELEASE"
+	if j.plan != nil {
+		choice += ", or an image in " + project.FileName
+	}
+	return fmt.Sprintf("make your file with %s %s, or give this build %s with %s; then compare again", tool.Name, tool.ReferenceVersion, tool.Version, choice)
+}

@@ -1,0 +1,138 @@
+package archivediff
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/rogpeppe/go-internal/diff"
+)
+
+// Limits of what is kept of changed members, in bytes.
+const (
+	maxSampled = 256 << 20 // of a member are searched for the versions of tools
+	maxText    = 256 << 10
+	maxTexts   = 8 << 20 // of one archive together
+)
+
+// sample is what the content of a member can tell a person.
+type sample struct {
+	// kind says what text is, such as "text". It is empty if there is no text.
+	kind, text string
+	versions   map[string]string // by the names of the tools
+}
+
+func sampleOf(content []byte) sample {
+	s := sample{versions: toolVersions(content)}
+	if info := goBuildInfo(content); info != nil {
+		s.kind, s.text = "Go build information", info.String()
+		s.versions[Go] = goRelease.FindString(info.GoVersion)
+	} else if len(content) <= maxText && utf8.Valid(content) && bytes.IndexByte(content, 0) < 0 {
+		s.kind, s.text = "text", string(content)
+	}
+	return s
+}
+
+// sampler takes samples of some members while an archive is read.
+type sampler struct {
+	samples map[string]sample // has an entry for each wanted member from the start
+	texts   int               // bytes
+}
+
+func (s *sampler) wants(name string) bool {
+	if s == nil {
+		return false
+	}
+	_, wanted := s.samples[name]
+	return wanted
+}
+
+// read takes a sample from the start of a member, and returns the bytes that it has read.
+func (s *sampler) read(name string, content io.Reader) ([]byte, error) {
+	start, err := io.ReadAll(io.LimitReader(content, maxSampled))
+	if err != nil {
+		return nil, err
+	}
+	found := sampleOf(start)
+	if s.texts+len(found.text) > maxTexts {
+		found.kind, found.text = "", ""
+	}
+	s.texts += len(found.text)
+	s.samples[strings.Clone(name)] = found
+	return start, nil
+}
+
+// compareContents reads both archives again. Only now is it known which members are worth keeping.
+func (d *Difference) compareContents(ctx context.Context, file, reference *io.SectionReader, rewritten []pair) error {
+	if len(rewritten) == 0 {
+		return nil
+	}
+	got := &sampler{samples: map[string]sample{}}
+	want := &sampler{samples: map[string]sample{}}
+	for _, p := range rewritten {
+		got.samples[p.name] = sample{}
+		want.samples[p.referenceName] = sample{}
+	}
+	if _, err := readListing(ctx, file, got); err != nil {
+		return err
+	}
+	if _, err := readListing(ctx, reference, want); err != nil {
+		return err
+	}
+	for _, p := range rewritten {
+		d.compareSamples(quote(p.name), got.samples[p.name], want.samples[p.referenceName])
+	}
+	// A generated file changes in many lines, and would push a change that a person made off the screen.
+	slices.SortStableFunc(d.patches, func(a, b patch) int { return cmp.Compare(a.lines, b.lines) })
+	return nil
+}
+
+// compareWholeFiles compares two files that are not archives, such as programs.
+func compareWholeFiles(file, reference *io.SectionReader) (*Difference, error) {
+	var samples []sample
+	for _, f := range []*io.SectionReader{file, reference} {
+		start, err := io.ReadAll(io.NewSectionReader(f, 0, maxSampled))
+		if err != nil {
+			return nil, err
+		}
+		samples = append(samples, sampleOf(start))
+	}
+	d := &Difference{NoArchives: true}
+	d.compareSamples("the file", samples[0], samples[1])
+	return d, nil
+}
+
+// patch is the difference between two texts.
+type patch struct {
+	title string
+	hunks string // in the unified format; untrusted bytes
+	lines int    // of hunks
+}
+
+// compareSamples adds what two samples show. The subject names their member for people.
+func (d *Difference) compareSamples(subject string, got, want sample) {
+	d.addTools(subject, got.versions, want.versions)
+	if got.kind != want.kind || got.text == want.text {
+		return
+	}
+	unified := string(diff.Diff("", []byte(want.text), "", []byte(got.text)))
+	_, hunks, _ := strings.Cut(unified, "\n+++ \n")
+	d.patches = append(d.patches, patch{got.kind + " of " + subject + ":", shortenContext(hunks), strings.Count(hunks, "\n")})
+}
+
+// shortenContext cuts off long lines that have not changed.
+func shortenContext(hunks string) string {
+	const width = 120
+	var out strings.Builder
+	for line := range strings.Lines(hunks) {
+		if line[0] == ' ' && len(line) > width {
+			line = line[:width] + "...\n"
+		}
+		out.WriteString(line)
+	}
+	return out.String()
+}

@@ -1,0 +1,176 @@
+package archivediff
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// An attacker chooses the names of members, and so their order. A summary therefore never cuts a list
+// off. Each member is named or counted in some line, and the members that are most alike are counted first.
+const (
+	maxShown     = 200 // lines for the members of each kind
+	maxDirectory = 20  // files of a wholly added or missing directory that are named one by one
+	maxRare      = 3   // files with one extension that are still named in a larger directory
+)
+
+// directoryOutside returns the outermost directory around a member that has none of the other
+// archive's names, or "". The names must be sorted.
+func directoryOutside(name string, others []string) string {
+	at, _ := slices.BinarySearch(others, name)
+	shared := 0
+	for _, neighbour := range others[max(at-1, 0):min(at+1, len(others))] {
+		shared = max(shared, len(commonPrefix(name, neighbour)))
+	}
+	slash := strings.IndexByte(name[shared:], '/')
+	if slash < 0 {
+		return ""
+	}
+	return name[:shared+slash+1]
+}
+
+func commonPrefix(a, b string) string {
+	n := 0
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return a[:n]
+}
+
+// directoryOf returns a name up to its last slash, and with that slash.
+func directoryOf(name string) string { return name[:strings.LastIndexByte(name, '/')+1] }
+
+// row is one member, or a whole directory.
+type row struct {
+	Member
+
+	files   int // in the whole directory; zero for one member
+	members int // for which no other row stands
+}
+
+func (r row) String() string {
+	if r.files > 0 {
+		return fmt.Sprintf("%s (the whole directory, with %s)", quote(r.Name), words.Count(r.files, "file"))
+	}
+	return withRemark(quote(r.Name), r.Remark)
+}
+
+func withRemark(text, remark string) string {
+	if remark == "" {
+		return text
+	}
+	return text + " (" + remark + ")"
+}
+
+// foldDirectories makes one row of each large directory that only one archive has. A member that
+// stands out in such a directory keeps its own row.
+func foldDirectories(members []Member) []row {
+	type sort struct{ directory, extension string }
+	files := map[string]int{}
+	alike := map[sort]int{}
+	for _, m := range members {
+		if m.within != "" && !strings.HasSuffix(m.Name, "/") {
+			files[m.within]++
+			alike[sort{m.within, path.Ext(m.Name)}]++
+		}
+	}
+	var rows []row
+	rowOf := map[string]int{}
+	for _, m := range members {
+		if files[m.within] <= maxDirectory {
+			rows = append(rows, row{Member: m, members: 1})
+			continue
+		}
+		if _, found := rowOf[m.within]; !found {
+			rowOf[m.within] = len(rows)
+			rows = append(rows, row{Member: Member{Name: m.within}, files: files[m.within]})
+		}
+		rare := !strings.HasSuffix(m.Name, "/") && alike[sort{m.within, path.Ext(m.Name)}] <= maxRare
+		if rare || m.Remark != "" {
+			rows = append(rows, row{Member: m, members: 1})
+		} else {
+			rows[rowOf[m.within]].members++
+		}
+	}
+	return rows
+}
+
+// likeness is what the rows of a group have in common.
+type likeness struct{ directory, extension, remark string }
+
+// groupings are ordered from fine to coarse. There are few different remarks, so the last always fits.
+var groupings = []func(row) likeness{
+	func(r row) likeness { return likeness{directoryOf(r.Name), path.Ext(r.Name), r.Remark} },
+	func(r row) likeness { return likeness{directory: directoryOf(r.Name), remark: r.Remark} },
+	func(r row) likeness { return likeness{extension: path.Ext(r.Name), remark: r.Remark} },
+	func(r row) likeness { return likeness{remark: r.Remark} },
+}
+
+// group is some rows that one line can count.
+type group struct {
+	likeness
+
+	rows []row
+}
+
+func (g *group) String() string {
+	members := 0
+	shared := g.rows[0].Name
+	for _, r := range g.rows {
+		members += r.members
+		shared = commonPrefix(shared, r.Name)
+	}
+	text := words.Count(members, "member")
+	if g.extension != "" {
+		text += " named " + quote("*"+g.extension)
+	}
+	if directory := directoryOf(shared); directory != "" {
+		text += " below " + quote(directory)
+	}
+	return withRemark(text, g.remark)
+}
+
+// groupRows returns the groups of the finest grouping that fits on the screen, the smallest group first.
+func groupRows(rows []row) (groups []*group) {
+	for _, likenessOf := range groupings {
+		groups = nil
+		known := map[likeness]*group{}
+		for _, r := range rows {
+			l := likenessOf(r)
+			if known[l] == nil {
+				known[l] = &group{likeness: l}
+				groups = append(groups, known[l])
+			}
+			known[l].rows = append(known[l].rows, r)
+		}
+		if len(groups) <= maxShown {
+			break
+		}
+	}
+	slices.SortStableFunc(groups, func(a, b *group) int { return cmp.Compare(len(a.rows), len(b.rows)) })
+	return groups
+}
+
+// summarize describes members in at most maxShown lines.
+func summarize(members []Member) (lines []string) {
+	groups := groupRows(foldDirectories(members))
+	room := maxShown - len(groups)
+	var named []row
+	for len(groups) > 0 && len(groups[0].rows)-1 <= room {
+		room -= len(groups[0].rows) - 1
+		named = append(named, groups[0].rows...)
+		groups = groups[1:]
+	}
+	slices.SortFunc(named, func(a, b row) int { return strings.Compare(a.Name, b.Name) })
+	for _, r := range named {
+		lines = append(lines, r.String())
+	}
+	for _, g := range groups {
+		lines = append(lines, g.String())
+	}
+	return lines
+}
