@@ -111,7 +111,7 @@ func (c *Coordinator) contradictingClaim(ctx context.Context, id attest.Digest, 
 	if err != nil {
 		return nil, err
 	}
-	differing, _ := differingFiles(builds, sets, *claim.Files)
+	differing, _ := differingFiles(builds, sets, renameClaimed(*claim.Files, sets))
 	onlyClaimed := func(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 }
 	return slices.DeleteFunc(differing, func(f bus.DifferingFile) bool {
 		return onlyClaimed(f.Versions[0]) || !slices.ContainsFunc(f.Versions, onlyClaimed)

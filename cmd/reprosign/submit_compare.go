@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/format/archivediff"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
 
@@ -16,10 +15,10 @@ func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, d 
 	if len(w.Local) == 0 {
 		return
 	}
-	files, err := c.CompareClaim(ctx, d, w.Local)
+	files, err := c.CompareWholeClaim(ctx, d, w.Local)
 	for _, file := range files {
 		a.Say("differs", file.Path+", compared with the rebuilders' file")
-		for _, line := range archivediff.Describe(file.Difference, file.Err) {
+		for _, line := range file.Lines() {
 			a.showLogLine(line)
 		}
 	}

@@ -22,12 +22,22 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// Comparison says how a local file differs from the rebuilders' file of the same name.
+// Comparison says how a local file differs from the rebuilders' file.
 type Comparison struct {
 	Path string
-	// Difference is nil if Err says why the members are not compared.
+	// OtherName is the name of the rebuilders' file, if it is not the local file's name.
+	OtherName string
+	// Difference is nil if only the name differs, or if Err says why the members are not compared.
 	Difference *archivediff.Difference
 	Err        error
+}
+
+// Lines describes the comparison as [archivediff.Describe] does.
+func (c Comparison) Lines() (lines []string) {
+	if c.OtherName != "" {
+		lines = []string{archivediff.NameDiffers(c.OtherName)}
+	}
+	return append(lines, archivediff.Describe(c.Difference, c.Err)...)
 }
 
 // SignedOtherwiseError says that a commit is signed already, with other files than are claimed.
@@ -41,9 +51,19 @@ func (e *SignedOtherwiseError) Error() string {
 	return fmt.Sprintf("this commit is signed already, as release %v, and %v", e.Release.Release, e.how)
 }
 
-// CompareClaim compares claimed files with the rebuilders' files of a release that is signed or in
-// conflict. It leaves out the files that are equal, and those that no rebuilder built.
-func (c *Client) CompareClaim(ctx context.Context, d *query.Release, paths []string) (all []Comparison, err error) {
+// CompareClaim compares some claimed files with the rebuilders' files of the same names, for a release
+// that is signed or in conflict. It leaves out the files that are equal, and those that no rebuilder built.
+func (c *Client) CompareClaim(ctx context.Context, d *query.Release, paths []string) ([]Comparison, error) {
+	return c.compareClaim(ctx, d, paths, false)
+}
+
+// CompareWholeClaim is [Client.CompareClaim] for all files of a claim. Only then is it known which
+// built files are not claimed, so it also compares files whose names differ.
+func (c *Client) CompareWholeClaim(ctx context.Context, d *query.Release, paths []string) ([]Comparison, error) {
+	return c.compareClaim(ctx, d, paths, true)
+}
+
+func (c *Client) compareClaim(ctx context.Context, d *query.Release, paths []string, whole bool) (all []Comparison, err error) {
 	defer c.Progress.Idle()
 	var rebuilt []bus.RebuiltFile
 	if d.State == "conflict" {
@@ -52,26 +72,95 @@ func (c *Client) CompareClaim(ctx context.Context, d *query.Release, paths []str
 			return nil, err
 		}
 	}
+	if !whole {
+		rebuilt = slices.DeleteFunc(rebuilt, func(f bus.RebuiltFile) bool { return indexByName(paths, outputname.Short(f.Name)) < 0 })
+	}
+	counterparts, unpaired := pairRebuilt(rebuilt, paths)
 	for _, path := range paths {
 		digest, err := userfile.Digest(path)
 		if err != nil {
 			return all, err
 		}
-		signed := d.Namesake(path)
-		names := []string{filepath.Base(path), verify.ArchiveName(filepath.Base(path))}
-		i := slices.IndexFunc(rebuilt, func(f bus.RebuiltFile) bool { return slices.Contains(names, outputname.Short(f.Name)) })
 		file := Comparison{Path: path}
-		switch {
-		case d.State == "signed" && signed != nil && signed.SHA256 != digest:
-			file.Difference, file.Err = c.CompareWithSigned(ctx, d.Release, *signed, path)
-		case i >= 0:
-			file.Difference, file.Err = c.compareWithRebuilt(ctx, d.Release, rebuilt[i], path)
-		default:
-			continue
+		if signed := signedCounterpart(d, path, paths); signed != nil {
+			file.OtherName = otherName(path, signed.Name)
+			if signed.SHA256 != digest {
+				file.Difference, file.Err = c.CompareWithSigned(ctx, d.Release, *signed, path)
+			}
+		} else if f, found := counterparts[path]; found {
+			file.OtherName = otherName(path, outputname.Short(f.Name))
+			if f.File.SHA256 != digest {
+				file.Difference, file.Err = c.compareWithRebuilt(ctx, d.Release, f, path)
+			}
 		}
-		all = append(all, file)
+		if file.OtherName != "" || file.Difference != nil || file.Err != nil {
+			all = append(all, file)
+		}
+	}
+	if len(unpaired) > 0 {
+		return all, fmt.Errorf("the rebuilders built %q, and none of your files has that name", unpaired[0])
 	}
 	return all, nil
+}
+
+// otherName returns the name of a built file, or "" if a local file has that name.
+func otherName(path, built string) string {
+	if name := filepath.Base(path); built == name || built == verify.ArchiveName(name) {
+		return ""
+	}
+	return built
+}
+
+// indexByName returns the index of the local file that has a built file's name, or -1.
+func indexByName(paths []string, built string) int {
+	return slices.IndexFunc(paths, func(path string) bool { return otherName(path, built) == "" })
+}
+
+// pairRebuilt finds the local file that each rebuilt file contradicts. It starts from the rebuilt
+// files, because the coordinators do not list the counterparts of local files that are right.
+func pairRebuilt(rebuilt []bus.RebuiltFile, paths []string) (byPath map[string]bus.RebuiltFile, unpaired []string) {
+	var names []string
+	for _, f := range rebuilt {
+		names = append(names, outputname.Short(f.Name))
+	}
+	byPath = map[string]bus.RebuiltFile{}
+	for i, name := range names {
+		at := indexByName(paths, name)
+		if at >= 0 {
+			byPath[paths[at]] = rebuilt[i]
+			continue
+		}
+		at = archivediff.Counterpart(name, names, baseNames(paths))
+		if at < 0 || byPath[paths[at]].Name != "" {
+			unpaired = append(unpaired, name)
+			continue
+		}
+		byPath[paths[at]] = rebuilt[i]
+	}
+	return byPath, unpaired
+}
+
+// signedCounterpart returns the file of a signed release with which one of some files is compared, or nil.
+func signedCounterpart(d *query.Release, path string, paths []string) *query.Artifact {
+	if d.State != "signed" {
+		return nil
+	}
+	var signed []string
+	for _, a := range d.Artifacts {
+		signed = append(signed, a.Name)
+	}
+	at := archivediff.Counterpart(filepath.Base(path), baseNames(paths), signed)
+	if at < 0 {
+		return nil
+	}
+	return &d.Artifacts[at]
+}
+
+func baseNames(paths []string) (names []string) {
+	for _, path := range paths {
+		names = append(names, filepath.Base(path))
+	}
+	return names
 }
 
 // awaitRebuilt lists the files that contradict a claim. It waits for their upload for at most

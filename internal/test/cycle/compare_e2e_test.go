@@ -81,16 +81,19 @@ func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 	const planted, honest = "planted/" + xzTarball, "honest/" + xzTarball
 	u.shop.Write(t, planted, string(tarballOf(t, "root", "configure", plantedM4).Files[0]))
 	u.shop.Write(t, honest, string(tarballOf(t, "maintainer", "configure").Files[0]))
+	const renamed, onlyRenamed = "planted/xz-utils-1.0.tar", "honest/xz-utils-1.0.tar"
+	u.shop.Write(t, renamed, string(tarballOf(t, "root", "configure", plantedM4).Files[0]))
+	u.shop.Write(t, onlyRenamed, string(rebuilt.Files[0]))
 	r := tagged(t, "name: xz")
 	rebuilder := startExplainer(u.Installation, 0)
 
 	// submitAndWait has the rebuilders answer while submit --wait runs.
-	submitAndWait := func(t *testing.T, says string, answered func(release attest.Digest), flags ...string) {
+	submitAndWait := func(t *testing.T, claimed, says string, answered func(release attest.Digest), flags ...string) {
 		t.Helper()
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			u.submit(t, failure.Refused, says, append(flags, r.Dir, "--claim", planted, "--wait")...)
+			u.submit(t, failure.Refused, says, append(flags, r.Dir, "--claim", claimed, "--wait")...)
 		}()
 		defer func() { <-ended }()
 		var open []*bus.ReleaseStatus
@@ -113,15 +116,18 @@ func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 		}
 	}
 	var lost, secret attest.Digest
-	submitAndWait(t, "--compare "+planted, func(release attest.Digest) {
+	submitAndWait(t, planted, "--compare "+planted, func(release attest.Digest) {
 		lost = release
 		upload(release, true)
 	})
-	submitAndWait(t, "  added: "+plantedM4, func(release attest.Digest) {
+	submitAndWait(t, planted, "  added: "+plantedM4, func(release attest.Digest) {
 		secret = release
 		upload(release, false)
 	})
-	submitAndWait(t, "  added: "+plantedM4, func(release attest.Digest) { upload(release, false) }, "--claim-public")
+	submitAndWait(t, planted, "  added: "+plantedM4, func(release attest.Digest) { upload(release, false) }, "--claim-public")
+	const nameDiffers = "  the name differs: the built file is named " + xzTarball + "\n"
+	submitAndWait(t, renamed, nameDiffers+"  members: 1 added", func(release attest.Digest) { upload(release, false) })
+	submitAndWait(t, onlyRenamed, nameDiffers+"  the content is the same", func(release attest.Digest) { upload(release, false) })
 
 	file := bus.RepositoryFile{SHA256: rebuilt.Artifacts[0].SHA256, Size: rebuilt.Artifacts[0].Size}
 	if _, _, err := u.Reader.OpenBuildFile(t.Context(), secret, file.SHA256); !errors.Is(err, coordinator.ErrNotFound) {
@@ -143,6 +149,7 @@ func TestE2EAPlantedFileReadsDifferentlyFromOtherOwners(t *testing.T) {
 	testkit.Check(t, rebuilder.UploadBuildFile(t.Context(), next.BuildFile(), bytes.NewReader(rebuilt.Files[0])))
 
 	u.submit(t, failure.Refused, "they differ only in owners", r.Dir, "--claim", honest)
+	u.submit(t, failure.Refused, nameDiffers+"  members: 1 added", r.Dir, "--claim", renamed)
 	explain := func(file string) string { return u.shop.Run(t, failure.OK, "reprosign", "explain", file) }
 	harness.Expect(t, explain(honest), "differs from the signed file", "they differ only in owners")
 	said := explain(planted)

@@ -1,0 +1,42 @@
+package coordinator
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/format/archivediff"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+)
+
+// renameClaimed gives each claimed file whose name no rebuilder built the name of its counterpart, so
+// that the publisher gets that file to compare. A renamed file loses its digest, because it
+// contradicts the builds even if it has the same content.
+func renameClaimed(claimed attest.Artifacts, sets map[attest.Digest]attest.Artifacts) attest.Artifacts {
+	unclaimed := map[string]bool{}
+	for _, set := range sets {
+		for _, a := range set.Files() {
+			unclaimed[a.Name] = true
+		}
+	}
+	var unbuilt []int
+	for i, a := range claimed {
+		if !unclaimed[a.Name] {
+			unbuilt = append(unbuilt, i)
+		}
+		delete(unclaimed, a.Name)
+	}
+	names := slices.Sorted(maps.Keys(unclaimed))
+	var shortNames []string
+	for _, name := range names {
+		shortNames = append(shortNames, outputname.Short(name))
+	}
+	renamed := slices.Clone(claimed)
+	for _, i := range unbuilt[:min(len(unbuilt), maxPairs)] {
+		at := archivediff.Counterpart(outputname.Short(claimed[i].Name), nil, shortNames)
+		if at >= 0 {
+			renamed[i] = attest.Artifact{Name: names[at]}
+		}
+	}
+	return renamed
+}
