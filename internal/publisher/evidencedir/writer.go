@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"sync"
 	"syscall"
@@ -100,9 +101,24 @@ func (w *Writer) RefreshAndWarn(ctx context.Context, suite string) error {
 		if err := u.repair(ctx); err != nil {
 			return err
 		}
+		if err := u.fetchRefusedAgain(ctx); err != nil {
+			return err
+		}
 		u.warnOfRefusals(nil)
 		return nil
 	})
+}
+
+// fetchRefusedAgain looks for new evidence of the listed packages that clients refuse. The publisher
+// may have had them rebuilt since the last run, and must not be told to do that again.
+func (u *update) fetchRefusedAgain(ctx context.Context) error {
+	for name, l := range u.inventory.Indexes {
+		files := slices.Collect(maps.Keys(u.refusedIn(l, nil)))
+		if err := u.fetchAgain(ctx, u.suites(name), files); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Add is [Writer.Refresh], and also writes the evidence of an index and its packages. It deletes

@@ -88,6 +88,20 @@ func TestE2EARunWithARefusedIndexNamesPackagesBelowTheThreshold(t *testing.T) {
 	s.wantWarning("refuse 1 package of index main: aa_1.0_amd64.deb.")
 }
 
+func TestE2EARunWithARefusedIndexRepeatsNoWarningWhoseCauseIsFixed(t *testing.T) {
+	t.Parallel()
+	s := newGrowingSuite(t)
+	s.decideByTwo("aa")
+	s.sign(nil, "aa")
+	s.withdraw(attest.Withdrawal{File: sumOfPackage("bad")})
+	s.setThreshold(3)
+	s.sign(nil, "aa")
+	s.decide("stable", "signed", "aa")
+	s.sign(publisher.ErrRefused, "aa", "bad")
+	s.wantWarning("")
+	s.wantOperators("aa", 3)
+}
+
 func TestE2EAWarningNamesTwentyPackagesAndCountsTheOthers(t *testing.T) {
 	t.Parallel()
 	s := newGrowingSuite(t)
