@@ -22,10 +22,16 @@ func (a *app) publishCommand() *cobra.Command {
 		Long: `Add packages (.deb, .ddeb, .udeb or .pkg.tar.*) and their signatures (FILE.sig) to the repository in DIR, and have
 its index signed, as reprosign index sign does. Clients see the new index only when it is signed, and all at once.
 
-The directory is created when you add a package; for an empty repository, create it yourself first. The signer
-tracks one repository per index, so publishing to a new directory supersedes the previous repository. DIR may be a
-copy from an object store. The command refuses a copy that lacks the last signed index, and names each package that
-it removes from the index.
+The directory is created when you add a package; for an empty repository, create it yourself first. DIR may be a
+copy from an object store. The command names each package that it removes from the index.
+
+The signer tracks one repository per index, so the command refuses a DIR that lacks the last signed index. A new
+directory is accepted if you pass a version of each package that this index lists. To undo the index on purpose,
+pass --supersede.
+
+--restore brings a lost, outdated or damaged DIR back to what the last signed index lists, without the withdrawn
+packages. It downloads the missing files from the server. If the server does not have a file, nothing is signed:
+pass the file or a directory that contains it, or leave it out with --remove.
 
 The index lists one version of each package. A new version replaces the old version, but the old file is kept for
 clients that still have the old index. A lower version is refused unless the admins exempt it.
@@ -51,7 +57,8 @@ For clients, with the index's certificate in FILE:
   [INDEX] and Server = https://repo.example.org/                 in pacman.conf
 If the policy sets published_as for the index, use that value in place of SUITE or INDEX.`,
 		Example: `  reprosign publish /srv/apt hello_2.10-3_amd64.deb --suite stable
-  reprosign publish /srv/apt --remove hello_2.10-3_amd64.deb`,
+  reprosign publish /srv/apt --remove hello_2.10-3_amd64.deb
+  reprosign publish /srv/apt --restore`,
 		Args: cobra.MinimumNArgs(1),
 		PreRun: func(cmd *cobra.Command, _ []string) {
 			if cmd.Flags().Changed("prune") {
@@ -77,7 +84,8 @@ If the policy sets published_as for the index, use that value in place of SUITE 
 	}
 	cmd.Flags().StringArrayVar(&p.Remove, "remove", nil, "package file to remove; may be given several times")
 	cmd.Flags().StringArrayVar(&p.Fields, "field", nil, "NAME=VALUE for the Release file, such as Origin=Example; later runs keep it; may be given several times")
-	cmd.Flags().BoolVar(&p.Supersede, "supersede", false, "continue from DIR even if a later index was signed, and undo the changes of that index")
+	cmd.Flags().BoolVar(&p.Supersede, "supersede", false, "continue from DIR even if it lacks the last signed index, and undo the changes of that index")
+	cmd.Flags().BoolVar(&p.Restore, "restore", false, "first bring DIR back to what the last signed index lists, with files from the server")
 	durationFlag(cmd, &prune, "prune", 0, "delete package files that no index has listed for this long, such as 7d")
 	cmd.Flags().Lookup("prune").DefValue = "" // without the flag, nothing is deleted
 	s.flags(cmd)

@@ -192,6 +192,9 @@ func (o *outDir) ownCopyAdvice() string {
 	if _, ok := o.report.Request.Recipe.Git(); ok {
 		get = "build the same tag with reprosign build --out"
 	}
+	if o.temporary {
+		return get + ", and name them on the command line"
+	}
 	return fmt.Sprintf("%s, put them into %s, and run this command again: it checks them and adds the rest", get, o.path)
 }
 

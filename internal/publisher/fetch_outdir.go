@@ -34,6 +34,7 @@ type outDir struct {
 	beside    []export.File   // the signatures, and last the evidence
 	attached  map[string]bool // the artifacts that are there with their signatures in them
 	progress  Progress
+	temporary bool // the user cannot put files into the directory
 }
 
 // openOutDir creates the directory, and removes what killed commands have left in it.

@@ -31,7 +31,7 @@ func (x *Index) listed() Listed {
 }
 
 // Left returns the files that the signed index at a path no longer lists, sorted. It warns if the
-// signer saw other files leave too, as it does after a stale copy, --supersede or a new repository.
+// signer saw other files leave too, as it does after a hook has run on a stale copy.
 func (before Listed) Left(path string, warn func(format string, args ...any)) []string {
 	x, err := ReadIndex(path)
 	if err != nil {

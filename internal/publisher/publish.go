@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -38,18 +36,30 @@ type Publication struct {
 	Name        IndexName
 	Fields      []string // of a Release file, as NAME=VALUE
 	Supersede   bool     // continue the index in Dir even if a later one was signed
+	// Restore first brings Dir to what the last signed index lists. Add may then also name directories
+	// in which to look for the listed files.
+	Restore bool
 	// Prune, if set, is how long a package file stays in Dir when no index lists it.
 	Prune *time.Duration
+
+	copies []string // the directories of Add
 }
 
 // Publish changes a repository, has its index signed, and shows it to clients. Before that it
 // publishes or discards the index of an earlier call that was interrupted. If no index had to be
 // signed, result and error are nil, unless the published one lists a package that the signer now
-// refuses. It refuses a directory that lacks the last signed index.
-// After [ErrRefused] index and packages are as they were.
+// refuses. It refuses a directory that lacks the last signed index, unless the directory is new and
+// gets a version of each listed package. After [ErrRefused] the index is as it was, and so are the
+// packages, except for the files that a restore has put back.
 func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, error) {
 	if p.Prune != nil && *p.Prune < 0 {
 		return nil, failure.Usagef("--prune is negative; pass the time for which unlisted files are kept, such as 7d")
+	}
+	if p.Restore && p.Supersede {
+		return nil, failure.Usagef("--restore continues the last signed index, and --supersede undoes it; pass only one of them")
+	}
+	if p.Restore {
+		p = p.separateCopies()
 	}
 	name, err := p.format()
 	if err != nil {
@@ -71,12 +81,25 @@ func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, erro
 	if err != nil {
 		return nil, err
 	}
-	// For pacman, scripts begin an empty repository in this way.
-	if _, err := os.Stat(p.Dir); errors.Is(err, fs.ErrNotExist) && len(p.Add) == 0 && !format.SelfContained {
-		return nil, failure.Advise(failure.Usagef("there is no directory %s, and no package to add", p.Dir),
-			"check its name; to publish an empty repository, create the directory first")
+	if !osfile.Exists(p.Dir) && !p.Restore {
+		if err := c.checkMayCreate(ctx, p, t, format); err != nil {
+			return nil, err
+		}
 	}
 	return c.serving(ctx, p.Dir, t.Suite.Name, func(c *Client) (*IndexResult, error) { return c.publish(ctx, p, fields, t, format) })
+}
+
+// checkMayCreate refuses a run before it creates its directory, so that a mistyped name leaves nothing behind.
+func (c *Client) checkMayCreate(ctx context.Context, p Publication, t IndexTarget, format *indexformat.Format) error {
+	if _, err := c.newBase(p, t).check(ctx, p.Supersede); err != nil {
+		return err
+	}
+	// For pacman, scripts begin an empty repository in this way.
+	if len(p.Add) == 0 && !format.SelfContained {
+		return failure.Advise(failure.Usagef("there is no directory %s, and no package to add", p.Dir),
+			"check its name; to publish an empty repository, create the directory first")
+	}
+	return nil
 }
 
 // fields parses the fields that are to be set.
@@ -107,14 +130,15 @@ func (c *Client) setFields(r *repository.Repository, fields []deb822.Field) {
 }
 
 func (c *Client) publish(ctx context.Context, p Publication, fields []deb822.Field, t IndexTarget, format *indexformat.Format) (result *IndexResult, err error) {
-	r, result, err := c.open(ctx, p.Dir, t, format)
+	r, result, err := c.open(ctx, p, t, format)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
 	c.warnIfLost(ctx, format.EvidencePath(r.Current()))
-	continued := &base{Client: c, dir: p.Dir, path: r.Base(), as: t.Name()}
-	supersedes, err := continued.check(ctx, p.Supersede)
+	continued := c.newBase(p, t)
+	continued.path = r.Base()
+	supersedes, err := continued.begin(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -123,10 +147,16 @@ func (c *Client) publish(ctx context.Context, p Publication, fields []deb822.Fie
 			err = c.prune(r, p, format)
 		}
 	}()
-	before := ReadListed(r.Base())
+	fields = append(continued.inheritedFields(ctx), fields...)
+	before := continued.listed()
 	for again := false; ; again = true {
 		if supersedes {
 			r.Renew() // even without a change, this directory must get the last signed index
+		}
+		if p.Restore {
+			if err := continued.resetToLast(ctx, r); err != nil {
+				return nil, err
+			}
 		}
 		c.setFields(r, fields)
 		path, err := c.change(ctx, r, p, t, format)
@@ -228,10 +258,15 @@ func (c *Client) change(ctx context.Context, r *repository.Repository, p Publica
 			return "", err
 		}
 	}
+	if p.Restore {
+		if err := c.restoreFiles(ctx, r, p, t); err != nil {
+			return "", err
+		}
+	}
 	if missing := r.Missing(); len(missing) > 0 {
 		c.Progress.Warnf("the index lists %s that %s does not contain, or contains with a different size: %s. Clients cannot install such a file; "+
-			"delete what is left of it and publish it again, or take it out with --remove",
-			words.Count(len(missing), "file"), p.Dir, firstOf(missing))
+			"get it back from the server with `%s`, or take it out with --remove",
+			words.Count(len(missing), "file"), p.Dir, firstOf(missing), Publication{Dir: p.Dir, Name: p.Name}.restoreCommand())
 	}
 	if c.needsSignature(r.Current(), t, format) {
 		r.Renew()

@@ -6,9 +6,11 @@ import (
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
 // errStale says that a directory lacks the last signed index.
@@ -18,35 +20,78 @@ var errStale = errors.New("does not have the last signed index")
 type base struct {
 	*Client
 
-	dir  string
-	path string // no file is there in a new repository
-	as   IndexName
+	run    Publication
+	target IndexTarget
+	as     IndexName
+	path   string // no file is there in a new repository
 
 	// accepted is the last signed index that the publication may replace. It is nil before the
 	// first check, and with an older coordinator.
 	accepted *bus.IndexBase
+	// last is the last signed index. It is downloaded only if the directory lacks it.
+	last *SignedIndex
 }
 
-// check refuses to continue the base if a later index was signed: the next index would undo the
-// changes of that index. A new repository, like supersede, replaces the index that the first check
-// finds, and none that is signed afterwards. check reports whether supersede was needed.
+func (c *Client) newBase(run Publication, t IndexTarget) *base {
+	return &base{Client: c, run: run, target: t, as: t.Name()}
+}
+
+// begin makes the first check of a run, and reports whether the run supersedes the last signed index.
+func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
+	if b.run.Restore {
+		return false, b.findRestorePoint(ctx)
+	}
+	supersedes, err = b.check(ctx, b.run.Supersede)
+	if err == nil && !osfile.Exists(b.path) {
+		b.Progress.Warnf("starting a new repository in %s; the signer tracks one repository per index, so this supersedes any earlier repository for %v", b.run.Dir, b.as)
+	}
+	return supersedes, err
+}
+
+// inheritedFields returns the fields of the last signed Release file for a new repository. Without
+// the same Origin and Label, apt would stop updating on the machines of existing clients.
+func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
+	if b.last == nil || b.run.Restore || osfile.Exists(b.path) || b.target.Index.Format != policy.IndexApt {
+		return nil
+	}
+	fields, err := repository.ParseFields(b.last.content)
+	if err == nil && len(fields) > 0 {
+		_, err = b.VerifySigned(ctx, b.last)
+	}
+	if err != nil {
+		b.Progress.Warnf("the new repository does not get Origin, Label and the other fields of the last signed index, unless --field sets them: %v", err)
+		return nil
+	}
+	return fields
+}
+
+// listed returns the files that the index before the next one lists, as far as they are known.
+func (b *base) listed() Listed {
+	if b.last != nil {
+		return b.last.listed()
+	}
+	return ReadListed(b.path)
+}
+
+// check refuses a run that would undo what the last signed index has published. supersede allows that
+// for the index that this check finds, and for none that is signed afterwards. check reports whether
+// supersede was needed.
 func (b *base) check(ctx context.Context, supersede bool) (superseded bool, err error) {
-	last, err := b.Conn.LastIndex(ctx, bus.IndexName{Suite: b.as.Suite, Index: b.as.Index})
-	if bus.KindOf(err) == bus.KindInvalid {
+	last, err := b.lastStatus(ctx, b.as)
+	if errors.Is(err, ErrIndexUnavailable) {
 		return false, nil
 	}
 	if err != nil {
-		return false, AdviseRetry(err)
+		return false, err
 	}
 	if last == nil {
 		b.accepted = &bus.IndexBase{}
 		return false, nil
 	}
-	isNew := b.accepted == nil && !osfile.Exists(b.path)
-	isAccepted := b.accepted != nil && b.accepted.Request == last.Request
-	if !isNew && !isAccepted {
-		err = b.checkHas(ctx, last)
+	if b.accepted != nil && b.accepted.Request == last.Request {
+		return false, nil
 	}
+	err = b.checkContinues(ctx, last)
 	superseded = supersede && errors.Is(err, errStale)
 	if err != nil && !superseded {
 		return false, err
@@ -55,18 +100,28 @@ func (b *base) check(ctx context.Context, supersede bool) (superseded bool, err 
 	return superseded, nil
 }
 
+// checkContinues refuses a directory that lacks the last signed index, unless it is new and loses no package.
+func (b *base) checkContinues(ctx context.Context, last *bus.IndexStatus) error {
+	if !osfile.Exists(b.path) {
+		return b.checkKeepsAll(ctx, last)
+	}
+	err := b.checkHas(ctx, last)
+	if errors.Is(err, errStale) {
+		return b.explainOutdated(ctx, err, last)
+	}
+	return err
+}
+
 // checkHas refuses the base unless it is the last signed index, or is known to have all its changes.
 func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 	continued := b.stalef("another run has updated %v, and this run would undo its changes", b.as)
-	if !osfile.Exists(b.path) {
-		return continued
-	}
 	x, err := ReadIndex(b.path)
 	if err != nil {
-		return err
+		// The error is not wrapped, because its advice is for those who write an index themselves.
+		return b.run.adviseRepair(fmt.Errorf("%s: %w: %s", b.run.Dir, repository.ErrDamaged, err.Error()))
 	}
 	files := filesDatabaseOf(x)
-	if x.stored.SHA256 == last.SHA256 || files != nil && files.stored.SHA256 == last.SHA256 {
+	if x.stored.SHA256 == last.SHA256 || files != nil && files.stored.SHA256 == last.SHA256 && listSamePackages(x, files) {
 		return nil
 	}
 	request, decided, ok := b.signedAs(x)
@@ -100,9 +155,18 @@ func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 }
 
 func (b *base) stalef(format string, args ...any) error {
-	return failure.Advise(refusedf("%s %w: %s", b.dir, errStale, fmt.Sprintf(format, args...)),
-		"wait until that run has uploaded the repository, download it again, and repeat this command; "+
-			"if that run's copy is lost, add its packages here and pass --supersede")
+	return refusedf("%s %w: %s", b.run.Dir, errStale, fmt.Sprintf(format, args...))
+}
+
+// listSamePackages reports whether a database agrees with its files database. A database that was cut
+// off can be readable, and list fewer packages.
+func listSamePackages(database, files *Index) bool {
+	own, err := database.read()
+	if err != nil {
+		return false
+	}
+	other, err := files.read()
+	return err == nil && own.SamePackages(other)
 }
 
 // signedAs returns the request for an index and the time of its decision, if the evidence beside the
@@ -169,7 +233,7 @@ func (q *indexRequest) submitContinuing(ctx context.Context, publisher string, s
 	s.Continues = nil
 	reply, err := q.Conn.SubmitIndex(ctx, publisher, s)
 	if err == nil && len(reply.Missing) == 0 {
-		q.Progress.Warnf("the coordinator is older than this program, and does not check that %s has the last signed index", q.base.dir)
+		q.Progress.Warnf("the coordinator is older than this program, and does not check that %s has the last signed index", q.base.run.Dir)
 	}
 	return reply, err
 }

@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
@@ -26,10 +24,11 @@ func (t IndexTarget) publishedAs(format *indexformat.Format) string {
 	return cmp.Or(t.Index.PublishedAs, t.Suite.Name)
 }
 
-// open opens an index of the repository in dir, with nothing pending. If the policy has given the
+// open opens an index of the repository in p.Dir, with nothing pending. If the policy has given the
 // index another name, the index keeps its packages. If an earlier call was interrupted, open also
 // returns its result.
-func (c *Client) open(ctx context.Context, dir string, t IndexTarget, format *indexformat.Format) (*repository.Repository, *IndexResult, error) {
+func (c *Client) open(ctx context.Context, p Publication, t IndexTarget, format *indexformat.Format) (*repository.Repository, *IndexResult, error) {
+	dir := p.Dir
 	name := t.publishedAs(format)
 	var earlier []string
 	for _, found := range repository.Find(dir, format.Name) {
@@ -41,15 +40,12 @@ func (c *Client) open(ctx context.Context, dir string, t IndexTarget, format *in
 				"publish each of them in a directory of its own, or have the admins change published_as for one of them")
 		}
 	}
-	r, result, err := c.openNamed(ctx, dir, format.Name, name)
+	r, result, err := c.openNamed(ctx, p, t, name)
 	if err != nil {
 		return nil, nil, err
 	}
-	if _, err := os.Stat(r.Current()); errors.Is(err, fs.ErrNotExist) && len(earlier) == 0 {
-		c.Progress.Warnf("starting a new repository in %s; the signer tracks one repository per index, so this supersedes any earlier repository for %v", dir, t.Name())
-	}
 	for _, name := range earlier {
-		other, _, err := c.openNamed(ctx, dir, format.Name, name)
+		other, _, err := c.openNamed(ctx, p, t, name)
 		if err == nil {
 			r.Continue(other)
 			err = other.Close()
@@ -93,17 +89,26 @@ func (c *Client) isPublishedAs(n IndexName, name string) bool {
 }
 
 // openNamed waits until no other process has the repository, and finishes what is pending.
-func (c *Client) openNamed(ctx context.Context, dir string, format policy.IndexFormat, name string) (r *repository.Repository, result *IndexResult, err error) {
+func (c *Client) openNamed(ctx context.Context, p Publication, t IndexTarget, name string) (r *repository.Repository, result *IndexResult, err error) {
+	open := repository.Open
+	if p.Restore {
+		open = repository.OpenToRestore
+	}
 	err = c.poll(ctx, func() (reason string, err error) {
-		if r, err = repository.Open(dir, format, name); errors.Is(err, repository.ErrInUse) {
-			return fmt.Sprintf("another process is publishing %s in %s", name, dir), nil
+		r, err = open(p.Dir, t.Index.Format, name)
+		if errors.Is(err, repository.ErrInUse) {
+			return fmt.Sprintf("another process is publishing %s in %s", name, p.Dir), nil
 		}
 		return "", err
 	})
+	if errors.Is(err, repository.ErrDamaged) {
+		err = p.adviseRepair(err)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
-	if result, err = c.finishEarlier(ctx, r, dir); err != nil {
+	result, err = c.finishEarlier(ctx, r, p.Dir, t)
+	if err != nil {
 		return nil, nil, errors.Join(err, r.Close())
 	}
 	return r, result, nil
@@ -111,7 +116,7 @@ func (c *Client) openNamed(ctx context.Context, dir string, format policy.IndexF
 
 // finishEarlier publishes or discards the index that an interrupted call has left. There is a
 // result if it is published.
-func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, dir string) (*IndexResult, error) {
+func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, dir string, t IndexTarget) (*IndexResult, error) {
 	kept, there := r.Pending()
 	if !there {
 		return nil, nil
@@ -133,7 +138,7 @@ func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, di
 		return nil, err
 	}
 	q.digest = attest.SHA256(kept.Note) // another publisher may have made it
-	q.base = &base{Client: c, dir: dir, path: r.Base(), as: q.as}
+	q.base = &base{Client: c, run: Publication{Dir: dir}, target: t, as: q.as, path: r.Base()}
 	result, err := q.finish(ctx, r, dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.resume(ctx) })
 	switch {
 	case errors.Is(err, ErrRefused):

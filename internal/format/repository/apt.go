@@ -70,7 +70,12 @@ func (a apt) served() string { return "dists/" + a.suite }
 // wrote tells the suites of other tools by their further components and files.
 func (a apt) wrote(dir string) bool {
 	release, err := readRelease(dir)
-	if err != nil || !release.ByHash || release.Codename != a.suite || !slices.Equal(release.Components, []string{"main"}) {
+	return err == nil && release.Codename == a.suite && hasOwnForm(release)
+}
+
+// hasOwnForm reports whether a Release file has the form that [apt.write] gives it.
+func hasOwnForm(release *repoindex.Release) bool {
+	if !release.ByHash || !slices.Equal(release.Components, []string{"main"}) {
 		return false
 	}
 	other := func(f repoindex.File) bool { return !strings.HasSuffix(strings.TrimSuffix(f.Name, ".gz"), "/Packages") }
@@ -159,9 +164,13 @@ func (a apt) list(file string, size int64, sha256 attest.Digest, d packaging.Des
 	return indexEntry{name: d.Name, architecture: d.Architecture, version: d.Version, file: file, text: paragraph(entry)}
 }
 
-func (a apt) check(p indexEntry) error {
-	entry := repoindex.File{Name: "Packages", Size: int64(len(p.text)), SHA256: attest.SHA256([]byte(p.text))}
-	return repoindex.ReadList(entry, strings.NewReader(p.text), func(repoindex.Entry) error { return nil })
+func (a apt) parse(p indexEntry) (entry repoindex.Entry, err error) {
+	list := repoindex.File{Name: "Packages", Size: int64(len(p.text)), SHA256: attest.SHA256([]byte(p.text))}
+	err = repoindex.ReadList(list, strings.NewReader(p.text), func(e repoindex.Entry) error {
+		entry = e
+		return nil
+	})
+	return entry, err
 }
 
 // paragraph writes fields as control files have them, and an empty line.
@@ -182,26 +191,60 @@ func (a apt) read(dir string) (packages []indexEntry, date, until time.Time, err
 	if err != nil {
 		return nil, date, until, err
 	}
+	packages, err = readLists(release, func(f repoindex.File) (io.ReadCloser, error) {
+		return os.Open(filepath.Join(dir, filepath.FromSlash(f.Name)))
+	})
+	return packages, release.Date, release.ValidUntil, err
+}
+
+func (a apt) readSigned(content []byte, open OpenList) (indexContent, error) {
+	release, err := repoindex.ParseRelease(content)
+	if err != nil {
+		return indexContent{}, err
+	}
+	if !hasOwnForm(release) {
+		return indexContent{}, ErrOtherTool
+	}
+	packages, err := readLists(release, open)
+	if err != nil {
+		return indexContent{}, err
+	}
+	fields, err := ParseFields(content)
+	return indexContent{packages: packages, fields: fields, date: release.Date}, err
+}
+
+// readLists returns the packages in the lists of a Release file, sorted.
+func readLists(release *repoindex.Release, open OpenList) ([]indexEntry, error) {
+	var packages []indexEntry
 	for _, l := range release.Lists {
-		data, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(l.Name)))
+		listed, err := readList(l.File, open)
 		if err != nil {
-			return nil, date, until, err
+			return nil, fmt.Errorf("%s: %w", l.Name, err)
 		}
-		for paragraphs := deb822.NewReader(bytes.NewReader(data)); ; {
-			p, err := paragraphs.Next()
-			if errors.Is(err, io.EOF) {
-				break
-			}
-			if err != nil {
-				return nil, date, until, fmt.Errorf("%s: %w", l.Name, err)
-			}
-			packages = append(packages, indexEntry{
-				name: p.Get("Package"), architecture: p.Get("Architecture"), version: p.Get("Version"), file: p.Get("Filename"), size: p.Get("Size"), text: paragraph(p),
-			})
-		}
+		packages = append(packages, listed...)
 	}
 	slices.SortFunc(packages, compareEntries)
-	return packages, release.Date, release.ValidUntil, nil
+	return packages, nil
+}
+
+func readList(f repoindex.File, open OpenList) (packages []indexEntry, _ error) {
+	list, err := open(f)
+	if err != nil {
+		return nil, err
+	}
+	defer list.Close()
+	for paragraphs := deb822.NewReader(list); ; {
+		p, err := paragraphs.Next()
+		if errors.Is(err, io.EOF) {
+			return packages, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		packages = append(packages, indexEntry{
+			name: p.Get("Package"), architecture: p.Get("Architecture"), version: p.Get("Version"), file: p.Get("Filename"), size: p.Get("Size"), text: paragraph(p),
+		})
+	}
 }
 
 func readRelease(dir string) (*repoindex.Release, error) {
@@ -305,11 +348,8 @@ func (a apt) pruneLists(next string) error {
 	}
 	now := time.Now()
 	release, err := readRelease(filepath.Join(filepath.Dir(next), current))
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil // this is the first index
-	case err != nil:
-		return err
+	if err != nil {
+		return nil //nolint:nilerr // The next index is the first one, or replaces a damaged index.
 	}
 	for _, f := range release.Files {
 		if err := os.Chtimes(filepath.Join(a.lists, f.SHA256.String()), now, now); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -71,9 +71,14 @@ func (a apt) readFields(dir string) (deb822.Paragraph, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := deb822.NewReader(bytes.NewReader(text)).Next()
+	return ParseFields(text)
+}
+
+// ParseFields returns the fields of a Release file that the publisher has chosen.
+func ParseFields(release []byte) (deb822.Paragraph, error) {
+	all, err := deb822.NewReader(bytes.NewReader(release)).Next()
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", a.index(), err)
+		return nil, fmt.Errorf("reading the Release file: %w", err)
 	}
 	return chosenFields(all.Get), nil
 }

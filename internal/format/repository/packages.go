@@ -82,7 +82,7 @@ func (p indexEntry) replaces(other indexEntry) bool {
 }
 
 func (r *Repository) add(from string, p indexEntry) error {
-	if err := r.writer.check(p); err != nil {
+	if _, err := r.writer.parse(p); err != nil {
 		return fmt.Errorf("no index can list it; fix its metadata, and build it again: %w", err)
 	}
 	old := slices.DeleteFunc(slices.Clone(r.packages), func(l indexEntry) bool { return !p.replaces(l) })
@@ -91,14 +91,19 @@ func (r *Repository) add(from string, p indexEntry) error {
 			return fmt.Errorf("%s is added too, and only one version of %s can be listed; name only the one that clients are to get", path.Base(l.file), p.name)
 		}
 	}
-	if err := r.take(from, p.file); err != nil {
+	isListed := len(old) == 1 && old[0].text == p.text
+	// During a restore, the directory may lack the file with which take would compare.
+	if r.toRestore && !isListed && slices.ContainsFunc(old, func(l indexEntry) bool { return l.file == p.file }) {
+		return otherContentError(p.file)
+	}
+	if err := r.take(from, p.file, isListed); err != nil {
 		return err
 	}
 	if err := r.takeSignature(from+".sig", p.file+".sig"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	r.given = append(r.given, p.file)
-	if len(old) == 1 && old[0].text == p.text {
+	if isListed {
 		return nil
 	}
 	for _, l := range old {
@@ -125,7 +130,8 @@ func (r *Repository) Path(file string) string {
 }
 
 // take copies a package into the draft. Its name in the repository stands for the same bytes for ever.
-func (r *Repository) take(from, name string) error {
+// isListed says that the index lists exactly this package, so a file with other content is damaged.
+func (r *Repository) take(from, name string, isListed bool) error {
 	data, err := os.Open(from)
 	if err != nil {
 		return err
@@ -139,10 +145,20 @@ func (r *Repository) take(from, name string) error {
 		return err
 	}
 	defer old.Close()
-	if !equal(data, old) {
-		return fmt.Errorf("%s is in the repository with other content; build the new content with a new version", name)
+	if equal(data, old) {
+		return nil
 	}
-	return nil
+	if !isListed {
+		return otherContentError(name)
+	}
+	if _, err := data.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	return r.copyIn(data, name)
+}
+
+func otherContentError(file string) error {
+	return fmt.Errorf("%s is in the repository with other content; build the new content with a new version", file)
 }
 
 // takeSignature copies a signature into the draft. It replaces the one that is there: a package

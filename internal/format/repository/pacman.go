@@ -183,12 +183,16 @@ func (p pacman) list(file string, size int64, sha256 attest.Digest, d packaging.
 	return indexEntry{name: d.Name, version: d.Version, file: file, text: text.String()}
 }
 
-func (p pacman) check(l indexEntry) error {
+func (p pacman) parse(l indexEntry) (entry repoindex.Entry, err error) {
 	database, err := archive([]indexEntry{l}, time.Time{}, false)
 	if err != nil {
-		return err
+		return entry, err
 	}
-	return repoindex.ReadPacman(bytes.NewReader(database), func(repoindex.Entry) error { return nil })
+	err = repoindex.ReadPacman(bytes.NewReader(database), func(e repoindex.Entry) error {
+		entry = e
+		return nil
+	})
+	return entry, err
 }
 
 // field returns the first line of a field in an entry.
@@ -211,20 +215,43 @@ func (p pacman) read(dir string) (packages []indexEntry, date, until time.Time, 
 		return nil, date, until, err
 	}
 	defer database.Close()
-	err = eachMember(database, func(h *tar.Header, member io.Reader) error {
-		date = h.ModTime.UTC()
-		data, err := io.ReadAll(member)
-		if text := string(data); h.Typeflag == tar.TypeReg {
-			l := indexEntry{name: field(text, "NAME"), version: field(text, "VERSION"), file: field(text, "FILENAME"), size: field(text, "CSIZE"), text: text}
-			l.contents = contents[l.directory()+"files"]
-			packages = append(packages, l)
-		}
-		return err
-	})
+	packages, date, err = readDatabase(database)
 	if err != nil {
 		return nil, date, until, fmt.Errorf("%s: %w", p.index(), err)
 	}
+	for i, l := range packages {
+		packages[i].contents = contents[l.directory()+"files"]
+	}
 	return packages, date, until, nil
+}
+
+// readSigned reads a database or a files database, whichever was signed last. It leaves the lists of
+// files to [pacman.write], which takes them from the packages.
+func (p pacman) readSigned(content []byte, _ OpenList) (indexContent, error) {
+	unpacked, err := repoindex.UnpackDatabase(bytes.NewReader(content))
+	if err != nil {
+		return indexContent{}, err
+	}
+	packages, date, err := readDatabase(unpacked)
+	return indexContent{packages: packages, date: date}, err
+}
+
+// readDatabase returns the packages of an unpacked database without their files, and its date.
+func readDatabase(database io.Reader) (packages []indexEntry, date time.Time, err error) {
+	err = eachMember(database, func(h *tar.Header, member io.Reader) error {
+		date = h.ModTime.UTC()
+		if h.Typeflag != tar.TypeReg || strings.HasSuffix(h.Name, "/files") {
+			return nil
+		}
+		if !strings.HasSuffix(h.Name, "/desc") {
+			return fmt.Errorf("%w: it has the member %.200q", ErrOtherTool, h.Name)
+		}
+		data, err := io.ReadAll(member)
+		text := string(data)
+		packages = append(packages, indexEntry{name: field(text, "NAME"), version: field(text, "VERSION"), file: field(text, "FILENAME"), size: field(text, "CSIZE"), text: text})
+		return err
+	})
+	return packages, date, err
 }
 
 func eachMember(archive io.Reader, each func(*tar.Header, io.Reader) error) error {

@@ -28,12 +28,16 @@ import (
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // ErrInUse says that another process has opened the repository.
 var ErrInUse = errors.New("the repository is being written by another process")
+
+// ErrDamaged says that the published index of a repository cannot be read.
+var ErrDamaged = errors.New("its index is damaged")
 
 const (
 	directoryMode = 0o755
@@ -54,6 +58,8 @@ type Repository struct {
 	format  *indexformat.Format
 	writer  writer
 	lock    *durable.Locked
+
+	toRestore bool // see [OpenToRestore]
 
 	base       string // path of the index that the next one continues
 	fields     deb822.Paragraph
@@ -95,12 +101,14 @@ type writer interface {
 	stem(d packaging.Description) string
 	// list returns the entry for a file of the repository.
 	list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) indexEntry
-	// check reads an entry as the signer does.
-	check(p indexEntry) error
+	// parse reads an entry as the signer does.
+	parse(p indexEntry) (repoindex.Entry, error)
 	// index is the name of the file that is signed.
 	index() string
 	// read returns what the index in a directory lists, and its times.
 	read(dir string) (packages []indexEntry, date, until time.Time, err error)
+	// readSigned reads an index that is in no directory. The error may be [ErrOtherTool].
+	readSigned(content []byte, open OpenList) (indexContent, error)
 	// readFields returns the fields that the publisher chose for the index in a directory.
 	readFields(dir string) (deb822.Paragraph, error)
 	// served is the directory in which clients find the index.
@@ -123,6 +131,16 @@ type writer interface {
 // Only one process at a time can open a repository; for
 // others the error wraps [ErrInUse]. Call [Repository.Close] at the end.
 func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
+	return open(dir, kind, name, false)
+}
+
+// OpenToRestore is [Open], but does not fail with [ErrDamaged]. It takes a damaged index for a missing
+// index, so [Repository.Base] is then empty. Call [Repository.Adopt] in that case.
+func OpenToRestore(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
+	return open(dir, kind, name, true)
+}
+
+func open(dir string, kind policy.IndexFormat, name string, toRestore bool) (*Repository, error) {
 	if name != filepath.Base(name) || strings.HasPrefix(name, ".") {
 		return nil, fmt.Errorf("opening repository %s: %q cannot be the name of a file; the admins can give the index another published_as", dir, name)
 	}
@@ -130,6 +148,7 @@ func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error)
 	if err != nil {
 		return nil, fmt.Errorf("opening repository %s: %w", dir, err)
 	}
+	r.toRestore = toRestore
 	if err := os.MkdirAll(r.indexes, directoryMode); err != nil {
 		return nil, fmt.Errorf("opening a repository: %w", err)
 	}
@@ -185,14 +204,25 @@ func (r *Repository) in(names ...string) string {
 
 // read reads the published index, and forgets all changes.
 func (r *Repository) read() error {
-	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock}
+	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, toRestore: r.toRestore}
 	r.base = r.Current()
 	dir := r.in(current)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		r.changed = true // there is no index yet
 		return nil
 	}
-	var err error
+	err := r.readIndex(dir)
+	switch {
+	case err == nil || errors.Is(err, fs.ErrPermission):
+		return err
+	case r.toRestore:
+		r.base = ""
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrDamaged, err)
+}
+
+func (r *Repository) readIndex(dir string) (err error) {
 	r.packages, r.date, r.until, err = r.writer.read(dir)
 	if err != nil {
 		return err

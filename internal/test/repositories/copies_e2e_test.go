@@ -120,23 +120,15 @@ func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {
 	p.wantStale(t) // an upload would take clients back
 	wantListed(t, p.releaseFile(), "hello 1")
 
-	_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Supersede: true})
-	testkit.Check(t, err)
-	harness.Expect(t, fmt.Sprint(p.notices), "lacks at least 1 package that another run had added")
-	result := p.publish(t, nil, first, second, builtDeb(t, "hello", "2"))
+	result := testkit.Must(p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Supersede: true}))
+	if want := []string{"pool/stable/first_1_amd64.deb"}; !slices.Equal(result.Left, want) {
+		t.Errorf("%q left the index with --supersede, want %q", result.Left, want)
+	}
+	result = p.publish(t, nil, first, second, builtDeb(t, "hello", "2"))
 	wantListed(t, p.releaseFile(), "first 1", "hello 2", "second 1")
 	if want := []string{"pool/stable/hello_1_amd64.deb"}; !slices.Equal(result.Left, want) {
 		t.Errorf("%q left the index, want %q", result.Left, want)
 	}
-
-	p.dir = t.TempDir() // a new repository needs no flag
-	p.notices = nil
-	// The dates of these fast runs are ahead of the clock, and a new directory does not know them.
-	testkit.Await(t, "a new repository", func() error {
-		_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: []string{first}})
-		return err
-	})
-	harness.Expect(t, fmt.Sprint(p.notices), "lacks at least 2 packages")
 }
 
 func TestE2EOnlyOneOfTwoSimultaneousJobsIsSigned(t *testing.T) {

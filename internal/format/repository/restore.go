@@ -1,0 +1,137 @@
+package repository
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// ErrOtherTool says that an index has a form that this package does not write, and so cannot continue.
+var ErrOtherTool = errors.New("another tool has written it")
+
+// OpenList opens a list of packages that an index file names.
+type OpenList func(repoindex.File) (io.ReadCloser, error)
+
+// indexContent is what the next index takes over from a signed index.
+type indexContent struct {
+	packages []indexEntry
+	fields   deb822.Paragraph
+	date     time.Time
+}
+
+// Adopt has the next index continue a signed index that the directory lacks. The next index gets the
+// packages and the fields of that index, and a later date. The caller must have verified content,
+// and open must compare each list with its digest.
+func (r *Repository) Adopt(content []byte, open OpenList) error {
+	signed, err := r.writer.readSigned(content, open)
+	if err != nil {
+		return err
+	}
+	for _, p := range signed.packages {
+		if !r.isPoolFile(p.file) {
+			return fmt.Errorf("%w: it lists the file %.200q", ErrOtherTool, p.file)
+		}
+	}
+	slices.SortFunc(signed.packages, compareEntries)
+	r.packages = signed.packages
+	r.fields = signed.fields
+	r.date = signed.date
+	r.changed = true
+	return nil
+}
+
+// isPoolFile reports whether [Repository.Add] can have given a package this path. For apt, the pool of
+// any suite will do, because an index keeps its files when the policy gives it another name.
+func (r *Repository) isPoolFile(file string) bool {
+	name := path.Base(file)
+	if !plainName.MatchString(name) || EndingOf(r.format, name) == "" {
+		return false
+	}
+	if r.writer.pool() == "." {
+		return file == name
+	}
+	suite := path.Base(path.Dir(file))
+	return !strings.HasPrefix(suite, ".") && file == path.Join(path.Dir(r.writer.pool()), suite, name)
+}
+
+// Packages returns the entries of the next index.
+func (r *Repository) Packages() ([]repoindex.Entry, error) {
+	entries := make([]repoindex.Entry, len(r.packages))
+	for i, p := range r.packages {
+		entry, err := r.writer.parse(p)
+		if err != nil {
+			return nil, fmt.Errorf("reading the entry of %s: %w", p.file, err)
+		}
+		entries[i] = entry
+	}
+	return entries, nil
+}
+
+// Has reports whether the repository has the file of an entry, with the right content.
+func (r *Repository) Has(e repoindex.Entry) bool { return hasDigest(r.Path(e.File), e.SHA256) }
+
+// PutBack copies the file of an entry into the pool, with its signature if there is one next to it. It
+// does that at once, so the file stays even if no index is published afterwards.
+func (r *Repository) PutBack(e repoindex.Entry, from string) error {
+	if !r.isPoolFile(e.File) {
+		return fmt.Errorf("%.200q cannot be a file of this repository", e.File)
+	}
+	if !hasDigest(from, e.SHA256) {
+		return fmt.Errorf("%s does not have the SHA-256 that the index lists for %s", from, e.File)
+	}
+	to := r.Path(e.File)
+	if err := os.MkdirAll(filepath.Dir(to), directoryMode); err != nil {
+		return err
+	}
+	// The signature comes first, because a repeated run passes over a package that is there.
+	if err := osfile.IgnoreMissing(copyFile(from+".sig", to+".sig")); err != nil {
+		return err
+	}
+	return copyFile(from, to)
+}
+
+// WithScratch calls use with an empty directory on the repository's disk, and deletes the directory
+// afterwards. If the process is killed, the next [Open] deletes it.
+func (r *Repository) WithScratch(use func(dir string) error) error {
+	dir := r.in(draft, "scratch")
+	if err := os.MkdirAll(dir, directoryMode); err != nil {
+		return err
+	}
+	err := use(dir)
+	return errors.Join(err, os.RemoveAll(dir))
+}
+
+// NotReplacedBy returns the listed packages of which none of the package files is a version. A new
+// repository that has only these files would lack them.
+func NotReplacedBy(kind policy.IndexFormat, listed []repoindex.Entry, files []string) ([]repoindex.Entry, error) {
+	r, err := locate("", kind, "any")
+	if err != nil {
+		return nil, err
+	}
+	left := slices.Clone(listed)
+	for _, file := range files {
+		added, err := r.describe(file)
+		if err != nil {
+			return nil, fmt.Errorf("adding %s: %w", file, err)
+		}
+		left = slices.DeleteFunc(left, func(e repoindex.Entry) bool {
+			other := indexEntry{name: e.Name}
+			if r.format.ManyArchitectures {
+				other.architecture = e.Architecture
+			}
+			return added.replaces(other)
+		})
+	}
+	return left, nil
+}

@@ -1,0 +1,43 @@
+package evidencedir
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+// Withdrawn returns the withdrawals that keep some of these files out of an index. It verifies each
+// withdrawal, so the coordinator's word alone does not take a package out of a repository. It writes nothing.
+func (w *Writer) Withdrawn(ctx context.Context, suite, index string, files []attest.Digest) (map[attest.Digest]repoevidence.Withdrawn, error) {
+	u := &update{Writer: w, began: time.Now(), dir: &directory{root: w.Root, suite: suite}}
+	if err := u.followPolicies(ctx); err != nil {
+		return nil, err
+	}
+	if err := u.downloadNotices(ctx); err != nil {
+		return nil, err
+	}
+	var known repoevidence.Known
+	known.Learn(u.notices, u.chain)
+	withdrawn := map[attest.Digest]repoevidence.Withdrawn{}
+	for _, file := range files {
+		withdrawal, found := known.Withdrawal(file, "")
+		if found {
+			withdrawn[file] = withdrawal
+		}
+	}
+	// A publisher's withdrawal does not count if another publisher's release has the same file.
+	decided, err := u.lookUp(ctx, u.suites(index), slices.Collect(maps.Keys(withdrawn)))
+	if err != nil {
+		return nil, err
+	}
+	for file, decisions := range decided {
+		if len(decisions) > 0 && withdrawn[file].Role != attest.RoleAdmin {
+			delete(withdrawn, file)
+		}
+	}
+	return withdrawn, nil
+}

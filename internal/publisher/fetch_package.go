@@ -1,0 +1,101 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+)
+
+// ErrNoCopy says that the server cannot deliver a package file. The error's text says why.
+var ErrNoCopy = errors.New("the server does not have the file")
+
+// FetchPackage downloads the package file with a digest into dir, and returns its path. The file must
+// belong to a signed release whose decision counts for the index. A pacman package also gets its
+// signature. The error is [ErrNoCopy] if there is no such release, or if no rebuilder has begun to
+// upload the file by the client's deadline.
+func (c *Client) FetchPackage(ctx context.Context, t IndexTarget, file attest.Digest, dir string) (string, error) {
+	suites := append([]string{t.Suite.Name}, t.Index.Also...)
+	decisions, err := c.Conn.FileDecisions(ctx, suites, []attest.Digest{file})
+	if err != nil {
+		return "", AdviseRetry(err)
+	}
+	why := "it was never rebuilt, or its release is not signed or is withdrawn"
+	for _, d := range decisions {
+		if d.Evidence != bus.EvidenceReady {
+			continue
+		}
+		path, err := c.fetchFromRelease(ctx, d.Release, file, dir)
+		if !isUndeliverable(err) {
+			return path, AdviseRetry(err)
+		}
+		why = whyUndeliverable(err)
+	}
+	return "", failure.Mark(errors.New(why), ErrNoCopy)
+}
+
+// whyUndeliverable returns the reason in an error, without its status and its advice, which are for reprosign fetch.
+func whyUndeliverable(err error) string {
+	if answer, ok := errors.AsType[*bus.Error](err); ok {
+		return answer.Message
+	}
+	if errors.Is(err, ErrPending) {
+		return err.Error() + "; if a rebuilder is only stopped, have it started, and repeat this command"
+	}
+	return err.Error()
+}
+
+// isUndeliverable reports whether an error is about one release, so that other files may still arrive.
+func isUndeliverable(err error) bool {
+	switch bus.KindOf(err) {
+	case bus.KindNotFound, bus.KindConflict, bus.KindDenied, bus.KindNotReady:
+		return true
+	default:
+		return errors.Is(err, ErrPending) || errors.Is(err, evidence.ErrNotVerified)
+	}
+}
+
+// fetchFromRelease downloads one artifact of a release, after it has verified the release's evidence.
+func (c *Client) fetchFromRelease(ctx context.Context, release, file attest.Digest, dir string) (string, error) {
+	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Release: release})
+	if err != nil {
+		return "", err
+	}
+	if reply.Release == nil {
+		return "", unverified("the coordinator returned no status of release %s", release.Short())
+	}
+	report, bundle, err := c.verifyRelease(ctx, query.Target{Digest: file}, reply.Release)
+	if err != nil {
+		return "", err
+	}
+	out, err := openOutDir(WaitOptions{OutDir: dir}, report, bundle, c.preferred(report), c.Progress)
+	if err != nil {
+		return "", err
+	}
+	out.temporary = true
+	i := slices.IndexFunc(out.artifacts, func(a attest.Artifact) bool { return a.SHA256 == file })
+	if i < 0 {
+		return "", unverified("release %s does not have the file", release.Short())
+	}
+	if err := c.download(ctx, out, []attest.Artifact{out.artifacts[i]}); err != nil {
+		return "", err
+	}
+	name := outputname.Short(out.artifacts[i].Name)
+	for _, f := range out.beside {
+		if f.Name != name+".sig" {
+			continue
+		}
+		if err := userfile.Write(filepath.Join(dir, f.Name), f.Data, true); err != nil {
+			return "", err
+		}
+	}
+	return filepath.Join(dir, name), nil
+}

@@ -1,0 +1,160 @@
+package publisher
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// ErrIndexUnavailable says that the coordinator is too old to give out the last signed index.
+var ErrIndexUnavailable = errors.New("the coordinator is too old to say what the last signed index lists")
+
+// SignedIndex is the last signed version of an index, as the coordinator has it. It is good enough for
+// messages. Call [Client.VerifySigned] before you sign or write anything because of it.
+type SignedIndex struct {
+	Packages []repoindex.Entry // each file once
+
+	name     IndexName
+	request  attest.Digest
+	content  []byte
+	evidence []byte
+}
+
+// LastSigned downloads the last signed version of an index. It returns nil if none was signed.
+func (c *Client) LastSigned(ctx context.Context, t IndexTarget) (*SignedIndex, error) {
+	last, err := c.lastStatus(ctx, t.Name())
+	if err != nil || last == nil {
+		return nil, err
+	}
+	return c.downloadSigned(ctx, t, last.Request)
+}
+
+// lastStatus returns the status of the last signed version of an index, or nil if none was signed.
+func (c *Client) lastStatus(ctx context.Context, n IndexName) (*bus.IndexStatus, error) {
+	last, err := c.Conn.LastIndex(ctx, bus.IndexName{Suite: n.Suite, Index: n.Index})
+	if bus.KindOf(err) == bus.KindInvalid {
+		return nil, ErrIndexUnavailable
+	}
+	return last, AdviseRetry(err)
+}
+
+// downloadSigned downloads the signed index of a request, and reads its packages.
+func (c *Client) downloadSigned(ctx context.Context, t IndexTarget, request attest.Digest) (*SignedIndex, error) {
+	x := &SignedIndex{name: t.Name(), request: request}
+	err := c.downloadIndexFile(ctx, x)
+	if err == nil {
+		err = c.readPackages(ctx, x, t)
+	}
+	if bus.KindOf(err) == bus.KindInvalid {
+		return nil, ErrIndexUnavailable
+	}
+	if err != nil {
+		return nil, AdviseRetry(fmt.Errorf("downloading the last signed %v: %w", x.name, err))
+	}
+	return x, nil
+}
+
+// downloadIndexFile gets the evidence, which has the digest and the size of the index file, and then that file.
+func (c *Client) downloadIndexFile(ctx context.Context, x *SignedIndex) (err error) {
+	x.evidence, err = c.Conn.IndexEvidence(ctx, x.request)
+	if err != nil {
+		return err
+	}
+	bundle, err := evidence.ParseIndex(x.evidence)
+	if err != nil {
+		return err
+	}
+	request, err := attest.ParseIndexRequest(bundle.Request.Payload)
+	if err != nil {
+		return err
+	}
+	file, err := c.Conn.OpenIndexFile(ctx, c.Name, x.request, bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size})
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	x.content, err = io.ReadAll(file)
+	return err
+}
+
+func (c *Client) readPackages(ctx context.Context, x *SignedIndex, t IndexTarget) error {
+	format, err := indexformat.Lookup(t.Index.Format)
+	if err != nil {
+		return err
+	}
+	parsed, err := indexfile.Parse(format, x.content)
+	if err != nil {
+		return err
+	}
+	seen := map[attest.Digest]bool{}
+	return parsed.Read(c.listOpener(ctx, x), t.Index.MayMiss, func(e repoindex.Entry) error {
+		if !seen[e.SHA256] { // Other tools list a package for all architectures in each list.
+			seen[e.SHA256] = true
+			x.Packages = append(x.Packages, e)
+		}
+		return nil
+	})
+}
+
+// listOpener returns a function that downloads a list of a signed index. The bus compares the list with its digest.
+func (c *Client) listOpener(ctx context.Context, x *SignedIndex) repository.OpenList {
+	return func(f repoindex.File) (io.ReadCloser, error) {
+		list, err := c.Conn.OpenIndexFile(ctx, c.Name, x.request, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
+		if bus.KindOf(err) == bus.KindNotFound {
+			return nil, repoindex.ErrMissing
+		}
+		return list, err
+	}
+}
+
+// VerifySigned verifies against Client.Trust that the signer has signed this file as this index, and
+// returns the decision. Only the coordinator says that no later index was signed.
+func (c *Client) VerifySigned(ctx context.Context, x *SignedIndex) (attest.IndexDecision, error) {
+	var report *evidence.IndexReport
+	_, err := c.WithProof(ctx, x.evidence, func(data []byte) (err error) {
+		_, report, err = verifyIndex(data, c.Trust, "the index file", bytes.NewReader(x.content))
+		return err
+	})
+	if err == nil && nameOf(report.Request) != x.name {
+		err = unverified("the evidence is about %v", nameOf(report.Request))
+	}
+	if err != nil {
+		return attest.IndexDecision{}, fmt.Errorf("verifying the last signed %v: %w", x.name, err)
+	}
+	return report.Decision, nil
+}
+
+// listed returns the files of the index.
+func (x *SignedIndex) listed() Listed {
+	files := Listed{}
+	for _, e := range x.Packages {
+		files[attest.KeyOf(e.SHA256)] = e.File
+	}
+	return files
+}
+
+// withdrawn returns the withdrawals that keep some of these packages out of an index, by the SHA-256 of the file.
+func (c *Client) withdrawn(ctx context.Context, n IndexName, packages []repoindex.Entry) (map[attest.Digest]repoevidence.Withdrawn, error) {
+	files := make([]attest.Digest, len(packages))
+	for i, e := range packages {
+		files[i] = e.SHA256
+	}
+	notices := &evidencedir.Writer{Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress}
+	found, err := notices.Withdrawn(ctx, n.Suite, n.Index, files)
+	if err != nil {
+		return nil, AdviseRetry(fmt.Errorf("looking for withdrawn packages: %w", err))
+	}
+	return found, nil
+}

@@ -1,0 +1,256 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repository"
+)
+
+// restorePatience is how long a restore waits for rebuilders after the last file has arrived. A
+// rebuilder that is gone must not keep the user from learning which files are missing.
+const restorePatience = 30 * time.Second
+
+// restoreCommand returns the command line of this publication, with --restore.
+func (p Publication) restoreCommand() string {
+	args := slices.Concat([]string{"reprosign", "publish", p.Dir}, p.Add, p.copies, []string{"--restore"})
+	if p.Name.Suite != "" {
+		args = append(args, "--suite", p.Name.Suite)
+	}
+	if p.Name.Index != "" {
+		args = append(args, "--index", p.Name.Index)
+	}
+	for _, field := range p.Fields {
+		args = append(args, "--field", field)
+	}
+	for _, file := range p.Remove {
+		args = append(args, "--remove", file)
+	}
+	return words.Shell(args...)
+}
+
+// adviseRepair adds the command that ends an error about a damaged index.
+func (p Publication) adviseRepair(err error) error {
+	return failure.Advise(err, "restore the index from the server: %s", p.restoreCommand())
+}
+
+// separateCopies moves the directories of Add to copies.
+func (p Publication) separateCopies() Publication {
+	named := p.Add
+	p.Add = nil
+	for _, name := range named {
+		info, err := os.Stat(name)
+		if err == nil && info.IsDir() {
+			p.copies = append(p.copies, name)
+		} else {
+			p.Add = append(p.Add, name)
+		}
+	}
+	return p
+}
+
+// findRestorePoint is [base.check] for a restore. Unless the directory has the last signed index
+// intact, it downloads that index into b.last, and verifies it.
+func (b *base) findRestorePoint(ctx context.Context) error {
+	last, err := b.lastStatus(ctx, b.as)
+	if err != nil {
+		return adviseUpgrade(err)
+	}
+	hasIndex := osfile.Exists(b.path)
+	if last == nil && !hasIndex {
+		return failure.Advise(failure.Usagef("%v was never signed, so there is nothing to restore", b.as), "to start the repository, leave out --restore")
+	}
+	if last == nil {
+		b.accepted = &bus.IndexBase{}
+		return nil
+	}
+	b.accepted = &bus.IndexBase{Request: last.Request}
+	if hasIndex && b.checkHas(ctx, last) == nil {
+		return nil
+	}
+	if err := b.downloadLast(ctx, last); err != nil {
+		return adviseUpgrade(err)
+	}
+	decision, err := b.VerifySigned(ctx, b.last)
+	if err != nil {
+		return failure.Advise(err, "%s", withoutRestore)
+	}
+	return b.checkNotNewerThan(decision)
+}
+
+// withoutRestore is the way on if the last signed index cannot be restored.
+const withoutRestore = "publish from a current copy of the repository, such as the web server's copy, or publish all your packages into an empty directory"
+
+func adviseUpgrade(err error) error {
+	if !errors.Is(err, ErrIndexUnavailable) {
+		return err
+	}
+	return failure.Advise(err, "have the coordinators upgraded, and repeat this command; or %s", withoutRestore)
+}
+
+// checkNotNewerThan refuses to take the directory back to an earlier index, which a coordinator might
+// pass off as the last one.
+func (b *base) checkNotNewerThan(decision attest.IndexDecision) error {
+	x, err := ReadIndex(b.path)
+	if err != nil {
+		return nil //nolint:nilerr // The directory has no index with which to compare.
+	}
+	_, decided, known := b.signedAs(x)
+	if !known || decided <= decision.Decided {
+		return nil
+	}
+	return failure.Advise(refusedf("the index in %s was signed at %v, but the coordinator's last signed index at %v; nothing was restored", b.run.Dir, decided, decision.Decided),
+		"ask the coordinator's operator why it has lost the later index; to continue from this directory, pass --supersede in place of --restore")
+}
+
+// resetToLast has the next index list what the last signed index lists, without the withdrawn packages.
+func (b *base) resetToLast(ctx context.Context, r *repository.Repository) error {
+	r.Renew() // A new index also replaces signatures that are damaged.
+	if b.last != nil {
+		err := r.Adopt(b.last.content, b.listOpener(ctx, b.last))
+		if errors.Is(err, repository.ErrOtherTool) {
+			return failure.Advise(refusedf("the last signed %v cannot be restored: %w; it lists %s", b.as, err, namesOf(b.last.Packages)),
+				"restore the repository with that tool, for which reprosign fetch downloads rebuilt packages; or publish all your packages into an empty directory")
+		}
+		if err != nil {
+			return AdviseRetry(fmt.Errorf("reading the last signed %v: %w", b.as, err))
+		}
+	}
+	packages, err := r.Packages()
+	if err != nil {
+		return err
+	}
+	withdrawn, err := b.withdrawn(ctx, b.as, packages)
+	if err != nil {
+		return err
+	}
+	for _, e := range packages {
+		withdrawal, isWithdrawn := withdrawn[e.SHA256]
+		if !isWithdrawn {
+			continue
+		}
+		b.Progress.Warnf("%s %s is not restored, because %s has withdrawn it: %s", e.Name, e.Version, withdrawal.By, withdrawal.Reason)
+		if err := r.Remove(r.Path(e.File)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restoreFiles gets each file of the next index that the directory lacks or has with other content. It
+// refuses to go on if a file is neither in one of the copies nor on the server.
+func (c *Client) restoreFiles(ctx context.Context, r *repository.Repository, p Publication, t IndexTarget) error {
+	defer c.Progress.Idle()
+	packages, err := r.Packages()
+	if err != nil {
+		return err
+	}
+	copies, err := filesBySize(p.copies)
+	if err != nil {
+		return err
+	}
+	var missing []string
+	restored := 0
+	lastArrival := time.Now()
+	for i, e := range packages {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		c.Progress.Count("restoring packages", i, len(packages))
+		if r.Has(e) {
+			continue
+		}
+		err := c.until(lastArrival.Add(restorePatience)).restoreFile(ctx, r, t, e, copies[e.Size])
+		switch {
+		case errors.Is(err, ErrNoCopy):
+			c.Progress.Warnf("%s %s is missing: %v (%s, SHA-256 %v)", e.Name, e.Version, err, e.File, e.SHA256)
+			missing = append(missing, path.Base(e.File))
+		case err != nil:
+			return fmt.Errorf("restoring %s: %w", e.File, err)
+		default:
+			restored++
+			lastArrival = time.Now()
+		}
+	}
+	if restored > 0 {
+		c.Progress.Hintf("restored %s in %s", words.Count(restored, "package file"), p.Dir)
+	}
+	if len(missing) > 0 {
+		return missingFilesError(p, missing)
+	}
+	return nil
+}
+
+// until returns a client whose deadline is no later than a time.
+func (c *Client) until(deadline time.Time) *Client {
+	own := *c
+	if deadline.Before(own.Deadline) {
+		own.Deadline = deadline
+	}
+	return &own
+}
+
+// restoreFile takes the file of an entry from the first candidate that has its digest, or else from the server.
+func (c *Client) restoreFile(ctx context.Context, r *repository.Repository, t IndexTarget, e repoindex.Entry, candidates []string) error {
+	for _, candidate := range candidates {
+		same, err := fileMatches(candidate, bus.RepositoryFile{SHA256: e.SHA256, Size: e.Size})
+		if err != nil {
+			return err
+		}
+		if same {
+			return r.PutBack(e, candidate)
+		}
+	}
+	return r.WithScratch(func(dir string) error {
+		downloaded, err := c.FetchPackage(ctx, t, e.SHA256, dir)
+		if err != nil {
+			return err
+		}
+		return r.PutBack(e, downloaded)
+	})
+}
+
+// filesBySize returns the paths of the files below some directories.
+func filesBySize(dirs []string) (map[int64][]string, error) {
+	files := map[int64][]string{}
+	for _, dir := range dirs {
+		err := filepath.WalkDir(dir+string(filepath.Separator), func(file string, _ fs.DirEntry, err error) error {
+			if err != nil {
+				return err
+			}
+			info, err := os.Stat(file) // A mirror may have links to its packages.
+			if err == nil && info.Mode().IsRegular() {
+				files[info.Size()] = append(files[info.Size()], file)
+			}
+			return osfile.IgnoreMissing(err)
+		})
+		if err != nil {
+			return nil, fmt.Errorf("looking for packages in %s: %w", dir, err)
+		}
+	}
+	return files, nil
+}
+
+// missingFilesError names the two ways to finish a restore for which the server lacks some files.
+func missingFilesError(p Publication, missing []string) error {
+	without := p
+	without.Remove = slices.Concat(p.Remove, missing)
+	withCopy := p
+	withCopy.copies = slices.Concat(p.copies, []string{"COPY"})
+	err := refusedf("the server does not have %s of the repository, so nothing was signed: %s", words.Count(len(missing), "file"), firstOf(missing))
+	err = failure.Advise(err, "or leave these packages out, so that clients cannot install them any more: %s", without.restoreCommand())
+	return failure.Advise(err, "if you have the files, for example in the web server's copy, name them or their directory in place of COPY: %s", withCopy.restoreCommand())
+}

@@ -1,0 +1,99 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repository"
+)
+
+// checkKeepsAll refuses a new repository unless the run adds a version of each package that the last
+// signed index lists. A withdrawn package may be left out, because no index can list it any more.
+func (b *base) checkKeepsAll(ctx context.Context, last *bus.IndexStatus) error {
+	err := b.downloadLast(ctx, last)
+	if errors.Is(err, ErrIndexUnavailable) {
+		return b.checkKeepsCount(last)
+	}
+	if err != nil {
+		return err
+	}
+	dropped, err := repository.NotReplacedBy(b.target.Index.Format, b.last.Packages, b.run.Add)
+	if err != nil || len(dropped) == 0 {
+		return err
+	}
+	withdrawn, err := b.withdrawn(ctx, b.as, dropped)
+	if err != nil {
+		return err
+	}
+	dropped = slices.DeleteFunc(dropped, func(e repoindex.Entry) bool {
+		_, isWithdrawn := withdrawn[e.SHA256]
+		return isWithdrawn
+	})
+	if len(dropped) == 0 {
+		return nil
+	}
+	err = b.stalef("%s, and a new repository would take %s out of %v: %s", b.whatIsThere(), words.Count(len(dropped), "package"), b.as, namesOf(dropped))
+	err = failure.Advise(err, "to replace the repository on purpose, and take these packages away from clients, pass --supersede")
+	return b.adviseRestore(err, "check the directory's name; if the repository is lost, restore it from the server")
+}
+
+// checkKeepsCount is [base.checkKeepsAll] for a coordinator that says only how many packages the index lists.
+func (b *base) checkKeepsCount(last *bus.IndexStatus) error {
+	if last.Verdict == nil || last.Verdict.Packages <= len(b.run.Add) {
+		return nil
+	}
+	err := b.stalef("%s, and this run would replace the %s of %v with %d; %v",
+		b.whatIsThere(), words.Count(last.Verdict.Packages, "package"), b.as, len(b.run.Add), ErrIndexUnavailable)
+	err = failure.Advise(err, "to replace the repository on purpose, pass --supersede")
+	return b.adviseRestore(err, "check the directory's name; if the repository is lost, have the coordinators upgraded, and restore it from the server")
+}
+
+func (b *base) whatIsThere() string {
+	if !osfile.Exists(b.run.Dir) {
+		return "there is no such directory"
+	}
+	return "it has no index at all"
+}
+
+// explainOutdated adds to the refusal of an outdated copy which packages it lacks, and what to do.
+func (b *base) explainOutdated(ctx context.Context, refusal error, last *bus.IndexStatus) error {
+	if b.downloadLast(ctx, last) == nil { // The refusal stands without the names.
+		own := ReadListed(b.path)
+		lacking := slices.DeleteFunc(slices.Clone(b.last.Packages), func(e repoindex.Entry) bool { return own[attest.KeyOf(e.SHA256)] != "" })
+		if len(lacking) > 0 {
+			refusal = fmt.Errorf("%w; this copy lacks %s", refusal, namesOf(lacking))
+		}
+	}
+	refusal = failure.Advise(refusal, "to undo the changes of the last signed index on purpose, pass --supersede")
+	refusal = failure.Advise(refusal, "if another job has just published, you can instead wait for its upload, download the repository again, and repeat this command")
+	return b.adviseRestore(refusal, "bring this copy up to date from the server")
+}
+
+// downloadLast sets b.last.
+func (b *base) downloadLast(ctx context.Context, last *bus.IndexStatus) (err error) {
+	b.last, err = b.downloadSigned(ctx, b.target, last.Request)
+	return err
+}
+
+// adviseRestore ends some advice with the command that restores the repository, and also makes the changes of this run.
+func (b *base) adviseRestore(err error, advice string) error {
+	return failure.Advise(err, "%s: %s", advice, b.run.restoreCommand())
+}
+
+// namesOf returns the names and versions of the first packages, and counts the others.
+func namesOf(packages []repoindex.Entry) string {
+	names := make([]string, len(packages))
+	for i, e := range packages {
+		names[i] = e.Name + " " + e.Version
+	}
+	slices.Sort(names)
+	return firstOf(slices.Compact(names))
+}

@@ -1,0 +1,369 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+// withEachFormat runs a test on a repository of reprosign publish for apt, and on one for pacman.
+func withEachFormat(t *testing.T, test func(l *life, programs string)) {
+	t.Helper()
+	programs := t.TempDir()
+	harness.BuildPrograms(t, programs)
+	for _, format := range []policy.IndexFormat{policy.IndexApt, policy.IndexPacman} {
+		t.Run(string(format), func(t *testing.T) {
+			t.Parallel()
+			tool := lifeTool{format: format, refused: failure.Refused, start: startPublish, command: publishCommand}
+			l := newLife(t, tool, programs)
+			l.random = rand.New(rand.NewPCG(1, 1))
+			test(l, programs)
+		})
+	}
+}
+
+// offer asks for a rebuilt file, and has a rebuilder answer as its process would.
+func (l *life) offer(f *packageFile, rebuilder string, o bus.Offer) (bus.ExplainClient, *bus.ArtifactPiece) {
+	_, err := l.PublisherConn.RequestArtifacts(l.t.Context(), l.Publisher.Name(), bus.DeliveryRequest{Release: f.release, Names: []string{f.path}})
+	l.must(err)
+	client := bus.ExplainClient{Conn: l.Agents[rebuilder], Rebuilder: rebuilder}
+	o.Release = f.release
+	next, err := client.OfferArtifacts(l.t.Context(), o)
+	l.must(err)
+	return client, next
+}
+
+// onServer returns a rebuilt package that the server can deliver.
+func (l *life) onServer(name string, number int) *packageFile {
+	f := l.rebuilt(name, number)
+	client, next := l.offer(f, l.Rebuilders[0].Name(), bus.Offer{})
+	l.must(client.UploadArtifact(l.t.Context(), *next, bytes.NewReader(l.read(f.path))))
+	return f
+}
+
+// goneFromServer returns a rebuilt package that no rebuilder has any more.
+func (l *life) goneFromServer(name string, number int) *packageFile {
+	f := l.rebuilt(name, number)
+	for _, rebuilder := range l.quorum() {
+		l.offer(f, rebuilder.Name(), bus.Offer{})
+		l.offer(f, rebuilder.Name(), bus.Offer{Missing: f.path})
+	}
+	return f
+}
+
+// refused runs reprosign publish, wants a refusal without a signature, and returns the output.
+func (l *life) refused(args ...string) string {
+	l.t.Helper()
+	made := l.IndexDevice.Made.Load()
+	out := l.Run(l.t, failure.Refused, append([]string{"reprosign", "publish"}, args...)...)
+	if n := l.IndexDevice.Made.Load() - made; n != 0 {
+		l.t.Errorf("%d signatures were made, want 0", n)
+	}
+	return out
+}
+
+// advised returns the command of the first hint that contains a text.
+func (l *life) advised(out, text string) string {
+	l.t.Helper()
+	for line := range strings.Lines(out) {
+		_, command, found := strings.Cut(line, ": reprosign publish ")
+		if found && strings.Contains(line, text) {
+			return "reprosign publish " + strings.TrimSpace(command)
+		}
+	}
+	l.t.Fatalf("no hint with %q has a command:\n%s", text, out)
+	return ""
+}
+
+func (l *life) sh(script string) string {
+	l.t.Helper()
+	return l.Run(l.t, 0, "sh", "-ec", script)
+}
+
+// wantOffered has the client, which has seen the earlier indexes, install everything.
+func (l *life) wantOffered(files ...*packageFile) {
+	l.t.Helper()
+	l.listed = listing{}
+	for _, f := range files {
+		l.listed[f.name] = f
+	}
+	l.compare()
+}
+
+func (l *life) poolPath(f *packageFile) string {
+	if l.tool.format == policy.IndexApt {
+		return "www/pool/stable/" + f.path
+	}
+	return "www/" + f.path
+}
+
+func TestE2EEveryWayToLoseARepositoryLeadsToItsRestore(t *testing.T) {
+	t.Parallel()
+	withEachFormat(t, func(l *life, programs string) {
+		t := l.t
+		hello, world := l.onServer("hello", 1), l.onServer("world", 1)
+		first := "reprosign publish www " + hello.path + " " + world.path
+		list := "www/main.db"
+		if l.tool.format == policy.IndexApt {
+			first += " --field Origin=Example --field Label=Tools" // apt fails if these change
+			list = "www/dists/stable/main/binary-amd64/Packages"
+		}
+		l.sh(first + "; cp -a www yesterday")
+		hello = l.onServer("hello", 2)
+		l.sh("reprosign publish www " + hello.path)
+		l.wantOffered(hello, world)
+
+		for _, c := range []struct{ fault, says string }{
+			{"rm -r www", "there is no such directory, and a new repository would take 2 packages out of index main of suite stable: hello 1.2-1, world 1.1-1"},
+			{"rm -r www; mkdir www", "it has no index at all, and a new repository would take 2 packages"},
+			{"rm -r www; cp -a yesterday www", "this copy lacks hello 1.2-1\n"},
+		} {
+			l.sh(c.fault)
+			out := l.refused("www")
+			harness.Expect(t, out, c.says)
+			l.sh(l.advised(out, "--restore"))
+			l.wantOffered(hello, world)
+		}
+
+		l.sh("rm " + l.poolPath(hello) + "; printf x | dd conv=notrunc of=" + l.poolPath(world))
+		harness.Expect(t, l.sh("reprosign publish www"), hello.path, "`reprosign publish www --restore`")
+		harness.Expect(t, l.sh("reprosign publish www --restore"), "restored 2 package files")
+		l.wantOffered(hello, world)
+
+		// An index that is cut off can still be read, and lists nothing.
+		out := l.sh(": >" + list + "; ! reprosign publish www")
+		l.sh(l.advised(out, "--restore"))
+		l.wantOffered(hello, world)
+
+		added := l.rebuilt("added", 1)
+		l.sh("rm -r www")
+		out = l.refused("www", added.path)
+		if osfile.Exists(l.in("www")) {
+			t.Error("the refused run has created the directory")
+		}
+		l.sh(l.advised(out, "--restore"))
+		l.wantOffered(added, hello, world)
+		if l.tool.format == policy.IndexPacman {
+			l.sh("test -s " + l.poolPath(hello) + ".sig")
+		}
+		l.files = append(l.files, added, hello, world)
+		l.installChecked(programs)
+	})
+}
+
+func TestE2EARestoreNamesWhatTheServerLacksAndLeavesOutWhatIsWithdrawn(t *testing.T) {
+	t.Parallel()
+	withEachFormat(t, func(l *life, _ string) {
+		t := l.t
+		l.nextPolicy(func(x *policy.Index) { x.Rule = attest.IndexReport })
+		kept, bad := l.onServer("kept", 1), l.onServer("bad", 1)
+		gone, unbuilt := l.goneFromServer("gone", 1), l.packed("unbuilt", 1)
+		l.Run(t, 0, "reprosign", "publish", "www", kept.path, bad.path, gone.path, unbuilt.path)
+		l.withdrawFile(bad)
+		l.sh("mv www mirror")
+
+		out := l.refused("www", "--restore")
+		harness.Expect(t, out, "bad 1.1-1 is not restored, because "+l.Admins[0].Name()+" has withdrawn it: malware",
+			"gone 1.1-1 is missing: no rebuilder has", attest.SHA256(l.read(gone.path)).String(),
+			"unbuilt 1.1-1 is missing: it was never rebuilt", attest.SHA256(l.read(unbuilt.path)).String())
+		l.refused("www") // The unfinished restore does not count as a repository.
+		l.sh(strings.Replace(l.advised(out, "COPY"), "COPY", "mirror", 1))
+		l.wantOffered(kept, gone, unbuilt)
+		if osfile.Exists(l.in(l.poolPath(bad))) {
+			t.Error("the withdrawn file is back")
+		}
+
+		l.sh("rm -r www; mv " + unbuilt.path + " original")
+		unbuilt.fields = map[policy.IndexFormat]string{policy.IndexApt: "Homepage: none\n", policy.IndexPacman: "url = none\n"}[l.tool.format]
+		l.pack(unbuilt)
+		harness.Expect(t, l.Run(t, failure.Failed, "reprosign", "publish", "www", "--restore", unbuilt.path), "with other content")
+
+		out = l.refused("www", "--restore", gone.path)
+		harness.Expect(t, l.sh(l.advised(out, "leave these packages out")), "unlisted: "+strings.TrimPrefix(l.poolPath(unbuilt), "www/"))
+		l.wantOffered(kept, gone)
+	})
+}
+
+func TestE2EANewDirectoryNeedsAVersionOfEachListedPackage(t *testing.T) {
+	t.Parallel()
+	s := newServedSuite(t, harness.Options{})
+	bad := builtDeb(t, "bad", "1")
+	all := []string{builtDeb(t, "hello", "1"), builtDeb(t, "world", "1"), bad}
+	testkit.Must(s.client.Publish(t.Context(), publisher.Publication{Dir: s.dir, Add: all, Fields: []string{"Origin=Example"}}))
+	s.withdraw(attest.Withdrawal{File: attest.SHA256(testkit.Must(os.ReadFile(bad)))})
+
+	s.dir = t.TempDir()
+	newer := builtDeb(t, "hello", "2")
+	s.wantStale(t, newer)
+	s.publish(t, nil, newer, all[1])
+	wantListed(t, s.releaseFile(), "hello 2", "world 1")
+	harness.Expect(t, string(testkit.Must(os.ReadFile(s.releaseFile()))), "Origin: Example\n")
+
+	result := testkit.Must(s.client.Publish(t.Context(), publisher.Publication{Dir: t.TempDir(), Add: []string{newer}, Supersede: true}))
+	if got := fmt.Sprint(result.Left); got != "[pool/stable/world_1_amd64.deb]" {
+		t.Errorf("%s left the index, want world", got)
+	}
+}
+
+func TestE2EAnInterruptedRestoreCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p.publish(t, nil, builtDeb(t, "hello", "1"))
+	mirror := p.dir
+	p.dir = filepath.Join(t.TempDir(), "lost")
+
+	p.IndexDevice.Fail(key.ErrUnavailable)
+	restore := publisher.Publication{Dir: p.dir, Add: []string{mirror}, Restore: true}
+	if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), restore); err == nil {
+		t.Fatal("signed without the device")
+	}
+	p.IndexDevice.Recover()
+	restore.Add = nil // The first run has put the file back.
+	testkit.Must(p.client.Publish(t.Context(), restore))
+	wantListed(t, p.releaseFile(), "hello 1")
+	wantApt(t, 0, p.dir, p.IndexCertificate)
+}
+
+// misleadingStore is a store whose answers about the last signed index a test can change.
+type misleadingStore struct {
+	coordinator.Store
+
+	last     atomic.Pointer[attest.Digest]
+	pieces   atomic.Pointer[func([]byte, error) ([]byte, error)]
+}
+
+func newMisledPublishing(t *testing.T) (*publishing, *misleadingStore) {
+	t.Helper()
+	s := &misleadingStore{}
+	wrap := func(store coordinator.Store) coordinator.Store {
+		s.Store = store
+		return s
+	}
+	return newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Store: wrap})), s
+}
+
+func (s *misleadingStore) LastSignedIndex(ctx context.Context, suite, index string) (attest.Digest, error) {
+	if last := s.last.Load(); last != nil {
+		return *last, nil
+	}
+	return s.Store.LastSignedIndex(ctx, suite, index)
+}
+
+func (s *misleadingStore) Piece(ctx context.Context, p bus.PieceOf) ([]byte, error) {
+	data, err := s.Store.Piece(ctx, p)
+	if change := s.pieces.Load(); change != nil {
+		return (*change)(data, err)
+	}
+	return data, err
+}
+
+// DropFiles keeps the files of earlier indexes.
+func (*misleadingStore) DropFiles(context.Context) error { return nil }
+
+func (p *publishing) restoreError(t *testing.T, dir string) error {
+	t.Helper()
+	_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: dir, Add: []string{p.dir}, Restore: true})
+	return err
+}
+
+func TestE2EARestoreDoesNotBelieveTheCoordinator(t *testing.T) {
+	t.Parallel()
+	p, store := newMisledPublishing(t)
+	harness.Expect(t, fmt.Sprint(p.restoreError(t, t.TempDir())), "was never signed")
+	earlier := p.publish(t, nil, builtDeb(t, "hello", "1")).Request
+	// Decisions have times in whole seconds.
+	decided := func() attest.Time {
+		x := testkit.Must(p.client.LastSigned(t.Context(), p.target()))
+		return testkit.Must(p.client.VerifySigned(t.Context(), x)).Decided
+	}
+	then := decided()
+	for i := 0; decided() == then; i++ {
+		p.publish(t, nil, builtDeb(t, "world", fmt.Sprint(i)))
+	}
+
+	otherList := func(data []byte, err error) ([]byte, error) {
+		return bytes.Replace(data, []byte("Description: hello"), []byte("Description: hullo"), 1), err
+	}
+	store.pieces.Store(&otherList)
+	harness.Expect(t, fmt.Sprint(p.restoreError(t, t.TempDir())), "does not match its digest")
+	store.pieces.Store(nil)
+
+	foreign := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	p.client.Trust, foreign.client.Trust = foreign.client.Trust, p.client.Trust
+	harness.Expect(t, fmt.Sprint(p.restoreError(t, t.TempDir())), "verifying the last signed index")
+	p.client.Trust = foreign.client.Trust
+
+	store.last.Store(&earlier)
+	harness.Expect(t, fmt.Sprint(p.restoreError(t, p.dir)), "nothing was restored")
+}
+
+func (p *publishing) target() publisher.IndexTarget {
+	suite := &p.Version.Suites[0]
+	return publisher.IndexTarget{Suite: suite, Index: &suite.Indexes[0]}
+}
+
+func TestE2EACoordinatorThatCannotGiveOutTheIndexStillProtectsIt(t *testing.T) {
+	t.Parallel()
+	p, store := newMisledPublishing(t)
+	hello, world := builtDeb(t, "hello", "1"), builtDeb(t, "world", "1")
+	p.publish(t, nil, hello, world)
+	older := func([]byte, error) ([]byte, error) { return nil, bus.Errorf(bus.KindInvalid, "unknown member") }
+	store.pieces.Store(&older)
+
+	err := p.restoreError(t, t.TempDir())
+	harness.Expect(t, fmt.Sprint(err, failure.Advice(err)), "the coordinator is too old", "upgraded")
+	p.dir = t.TempDir()
+	p.wantStale(t, hello)
+}
+
+func TestE2EAPublisherDownloadsOnlyTheFilesOfASignedIndex(t *testing.T) {
+	t.Parallel()
+	a := harness.StartRepository(t, attest.IndexReport, harness.Options{})
+	const secret = "the source of another publisher"
+	x := harness.WriteIndex(0, harness.PackageNamed("hello"))
+	a.Upload(t, x.Release, x.List, secret)
+	q := a.Submission(t, x)
+	q.Files = append(q.Files, harness.RepositoryFile(secret))
+	request := a.SubmitIndex(t, q).Request
+	a.AwaitIndex(t, request, bus.IndexSigned)
+	download := func(request attest.Digest, content string) error {
+		file, err := a.PublisherConn.OpenIndexFile(t.Context(), a.Publisher.Name(), request, harness.RepositoryFile(content))
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(io.Discard, file)
+		return errors.Join(err, file.Close())
+	}
+	testkit.Check(t, download(request, x.Release), download(request, x.List))
+	if err := download(request, secret); bus.KindOf(err) != bus.KindDenied {
+		t.Errorf("a file that only the request names: %v, want a denial", err)
+	}
+	if err := download(attest.Digest{1}, x.Release); bus.KindOf(err) != bus.KindNotFound {
+		t.Errorf("an unknown request: %v, want that it is not found", err)
+	}
+
+	// The index has the form of another tool, which publish cannot continue.
+	p := newPublishing(t, a)
+	harness.Expect(t, fmt.Sprint(p.restoreError(t, t.TempDir())), "another tool has written it; it lists hello 1.0")
+}
