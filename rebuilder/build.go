@@ -74,6 +74,7 @@ func (a *Agent) runBackend(ctx context.Context, j *job) backend.Report {
 	report := backend.Run(ctx, b, work, slot, backend.Options{
 		Log: buildOutput, LogLimit: math.MaxInt64, Keep: a.Spool.Outputs(j.id), KeepEvidence: a.Spool.Evidence(j.id), Timeout: a.Timeout, Roots: a.Roots,
 	})
+	noteErr := buildOutput.noteFailure(report)
 	// The statement must have the digest of the log as it is stored, which also contains the messages from
 	// setting up the build environment.
 	digest, truncated, err := buildOutput.finish()
@@ -82,7 +83,7 @@ func (a *Agent) runBackend(ctx context.Context, j *job) backend.Report {
 		report.LogTruncated = truncated
 	}
 	inputsErr := a.Spool.PutInputs(j.id, report.Inputs)
-	if err := errors.Join(err, inputsErr); err != nil {
+	if err := errors.Join(noteErr, err, inputsErr); err != nil {
 		return report.Explain(fmt.Errorf("storing the build log and input manifest: %w", err))
 	}
 	return report

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 // logNote leaves room for the line that says how much of a log is missing.
@@ -38,6 +40,19 @@ func (l *buildLog) Write(p []byte) (int, error) {
 		rest = rest[n:]
 	}
 	return len(p), nil
+}
+
+// noteFailure ends the log with what the agent has found wrong with the source or the outputs. The
+// build may have printed nothing about it, as when it leaves a damaged file. Faults of the machine
+// stay out of the public log, because their errors can name paths and addresses.
+func (l *buildLog) noteFailure(report backend.Report) error {
+	if report.Outcome != attest.BuildFailed || report.Environment[attest.EnvironmentFound] == "" {
+		return nil
+	}
+	// What follows a semicolon is a next step, such as to read this log.
+	reason, _, _ := strings.Cut(report.Err.Error(), "; ")
+	_, err := fmt.Fprintf(l, "\n[The rebuilder reports: %s]\n", reason)
+	return err
 }
 
 // finish puts the log in order, closes its file, and returns the digest of what it holds.

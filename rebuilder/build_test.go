@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -255,6 +256,38 @@ func TestAnAgentIsRefusedSettingsThatCouldNotWork(t *testing.T) {
 		change(&p.Config)
 		if _, err := rebuilder.New(p.Config); err == nil {
 			t.Errorf("%s: accepted", what)
+		}
+	}
+}
+
+// truncatedDeb is a script that builds a package, and cuts off its end.
+const truncatedDeb = `mkdir -p -m 755 p p/DEBIAN
+printf 'Package: a\nVersion: 1\nArchitecture: all\n' >p/DEBIAN/control
+dpkg-deb --build p a.deb >/dev/null 2>&1
+head -c 200 a.deb >"$REPROSIGN_OUT/a.deb"`
+
+func TestTheReportAndTheLogOfASilentBuildSayWhatIsWrongWithItsOutputs(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t, nil)
+	w := h.workshop(t)
+	causes := map[*order]string{
+		w.script(t, "damaged", truncatedDeb):                 `output "a.deb" is damaged`,
+		w.script(t, "directory", `mkdir "$REPROSIGN_OUT/a"`): `output "a" is not a regular file`,
+		w.script(t, "nothing", "true"):                       attest.ErrNoArtifacts.Error(),
+	}
+	w.start(t)
+	for o, cause := range causes {
+		h.send(t, o)
+		said := h.statement(t, o)
+		if found := said.Environment[attest.EnvironmentFound]; !strings.Contains(found, cause) {
+			t.Errorf("the report says %q, want %q", found, cause)
+		}
+		log := w.file(t, o, "log")
+		if !strings.Contains(string(log), cause) {
+			t.Errorf("the log says %q, want %q", log, cause)
+		}
+		if attest.SHA256(log) != said.Log {
+			t.Errorf("the report about %q names another log", cause)
 		}
 	}
 }

@@ -308,11 +308,14 @@ func (t *tally) failure(report *Vote, all bool) (string, ReasonCode) {
 	}
 	requested, found := report.Environment[attest.EnvironmentRequested], report.Environment[attest.EnvironmentFound]
 	remedy := report.Environment[attest.EnvironmentRemedy]
-	if t.c.Request.Recipe.Backend == attest.GitBackend {
-		if cause == "" && requested == "" {
-			cause = found // what is wrong with the tag or the tree, which is no secret
-		}
+	fromGit := t.c.Request.Recipe.Backend == attest.GitBackend
+	if fromGit {
 		remedy = cmp.Or(gitRemedies[remedy], remedy)
+	}
+	// What is wrong with a tag or a tree is no secret. Other reports may quote built files.
+	mayQuote := fromGit || all && report.Cause() == attest.CauseSource
+	if mayQuote && cause == "" && requested == "" {
+		cause = found
 	}
 	code := ReasonCode{Failure: report.Outcome, Detail: cause}
 	if cause != "" && cause == causes[report.Cause()] { // only if the sentence names it

@@ -177,3 +177,17 @@ func TestACodeGivesTheSameAnswersAsItsSentence(t *testing.T) {
 		same(v.Progress, v.ProgressCode)
 	})
 }
+
+func TestOnlyAnEndedReleaseSaysWhatARebuilderFoundWrongWithTheOutputs(t *testing.T) {
+	t.Parallel()
+	const found = `output "a.deb" is damaged`
+	damaged := reportOf("alpha", attest.BuildFailed, attest.CauseSource, "", 0)
+	damaged.Environment[attest.EnvironmentFound] = found
+	verdict := policy.Evaluate(evaluation{votes: votes(damaged)}.build(), opened)
+	if !strings.Contains(verdict.Explanation, "alpha failed to build: "+found) {
+		t.Errorf("the explanation lacks the cause: %s", verdict.Explanation)
+	}
+	if strings.Contains(verdict.Progress, found) {
+		t.Errorf("the progress quotes the report: %s", verdict.Progress)
+	}
+}

@@ -104,7 +104,7 @@ func Run(ctx context.Context, b Backend, job Job, slot *sandbox.Slot, o Options)
 	report.Outcome = attest.Built
 	if report.Err != nil {
 		report = report.Explain(report.Err)
-		if job.Recipe.Backend == attest.GitBackend || errors.Is(report.Err, errRecipe) {
+		if job.Recipe.Backend == attest.GitBackend || !errors.Is(report.Err, errExitStatus) {
 			report.stateReason()
 		}
 	}
@@ -202,6 +202,9 @@ var lacksNetwork = regexp.MustCompile(`(?i)could not resolve host|temporary fail
 // failed reports whether a command ended by itself, and without success.
 func failed(result sandbox.Result) bool { return result.ExitCode != 0 && !result.TimedOut }
 
+// errExitStatus marks a failure about which the agent knows no more than the build has printed.
+var errExitStatus = errors.New("build command ended with status")
+
 // judge says what the end of the build command means if the machine had no part in it.
 func judge(result sandbox.Result, said *tailBuffer) error {
 	switch {
@@ -211,7 +214,7 @@ func judge(result sandbox.Result, said *tailBuffer) error {
 		return failure(attest.BuildFailed, "build command ended with status %d after it had tried to use the network, which builds do not have: "+
 			"the source must contain all that it needs", result.ExitCode)
 	case result.ExitCode != 0:
-		return failure(attest.BuildFailed, "build command ended with status %d; see the build log", result.ExitCode)
+		return failure(attest.BuildFailed, "%w %d; see the build log", errExitStatus, result.ExitCode)
 	}
 	return nil
 }

@@ -39,12 +39,9 @@ func failure(outcome attest.Outcome, format string, args ...any) error {
 	return &Failure{Outcome: outcome, Err: fmt.Errorf(format, args...)}
 }
 
-// errRecipe marks the errors of [refuse].
-var errRecipe = errors.New("recipe")
-
 // refuse makes the error for a recipe that no agent can build: that is the recipe's fault and the same everywhere.
 func refuse(format string, args ...any) error {
-	return failure(attest.BuildFailed, "%w: %w", errRecipe, fmt.Errorf(format, args...))
+	return failure(attest.BuildFailed, "recipe: %w", fmt.Errorf(format, args...))
 }
 
 // Fault makes an infra-error: a fault of this machine, which is gone once its operator has done what remedy says.
@@ -101,7 +98,7 @@ func classify(err error) (attest.Outcome, map[string]string) {
 	case attest.BuildFailed:
 		return f.Outcome, map[string]string{attest.EnvironmentCause: string(attest.CauseSource)}
 	case attest.FetchFailed:
-		return f.Outcome, failedDownload(f.Err, "no mirror has this file any more, so request the release again with a new build environment, or name a snapshot service in the policy")
+		return f.Outcome, failedDownload(f.Err, "no mirror has this file any more, so withdraw the release and request it with a new build environment, or name a snapshot service in the policy")
 	case attest.TimedOut:
 		return f.Outcome, because(attest.CauseTime, "give builds more time or a faster machine")
 	default:
@@ -118,7 +115,7 @@ func failedDownload(err error, ifMissing string) map[string]string {
 	case fetch.All(err, fetch.ErrNotFound):
 		remedy = ifMissing
 	case summary.Reached:
-		remedy = "the server answers but does not send the right file, so ask its operator, or submit the release with another URL"
+		remedy = "the server answers but does not send the right file, so ask its operator, or withdraw the release and submit it with another URL"
 	}
 	why := because(attest.CauseDownload, remedy)
 	if ok {
@@ -145,8 +142,8 @@ func (r Report) Explain(err error) Report {
 	return r
 }
 
-// stateReason copies the error of a source that does not build into the statement, since a source that is refused has no
-// build log. What follows a semicolon is the next step.
+// stateReason copies the error of a source that does not build into the statement, since the build itself may have
+// printed nothing about it. What follows a semicolon is the next step.
 func (r *Report) stateReason() {
 	f, ok := errors.AsType[*Failure](r.Err)
 	if !ok || r.Environment[attest.EnvironmentCause] != string(attest.CauseSource) {

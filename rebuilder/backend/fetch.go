@@ -90,7 +90,7 @@ func (f Fetcher) fromMirrors(ctx context.Context, s attest.Source, path string) 
 		return nil
 	}
 	err = fetch.Named(s.Name, fmt.Errorf("source %q: %w", s.Name, err))
-	why := failedDownload(err, "the publisher must put the file at its URL, or submit the release with another URL")
+	why := failedDownload(err, "the publisher must put the file at its URL, or withdraw the release and submit it with another URL")
 	if fetch.All(err, errNotAllowed) {
 		why = because(attest.CauseConfiguration, "add the directory of the source to sources.file_roots")
 	}

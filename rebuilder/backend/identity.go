@@ -61,7 +61,7 @@ func (j Job) checkOutput(f io.ReaderAt, size int64, name, kind string) error {
 	case errors.As(err, &unreadable):
 		return err // the disk's fault, not the package's
 	case err != nil:
-		return failure(attest.BuildFailed, "output %q: %w", name, err)
+		return failure(attest.BuildFailed, "output %q is damaged, or is no valid %s file: %w", name, kind, err)
 	}
 	if err := description.Check(name, j.request()); err != nil {
 		return contradicted(err)
