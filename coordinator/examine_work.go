@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // examineWork reports on rebuilders, and on all that is not signed yet.
@@ -172,8 +173,9 @@ func ofStuck(s Stuck) health.Finding {
 	}
 	return health.Finding{
 		Level: health.Warning, Topic: health.Releases, Name: "stuck",
-		Text:   fmt.Sprintf("%s cannot be signed unless somebody acts; %s %s (release %s): %s", count, first.Source, first.Version, first.Release.Short(), first.Why),
-		Advice: "`reprosign explain RELEASE` says what a release is waiting for; fix that, or withdraw the release",
+		Text: fmt.Sprintf("%s cannot be signed unless somebody acts; %s %s (release %s): %s", count, first.Source, first.Version, first.Release.Short(), first.Why),
+		Advice: fmt.Sprintf("`reprosign explain %v` says what the release is waiting for; fix that, or, if another request replaces the release, its publisher ends it with `%s`",
+			first.Release, reason.WithdrawReplaced(first.Release)),
 	}
 }
 

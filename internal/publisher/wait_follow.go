@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
@@ -83,7 +84,12 @@ func (f *follower) find(ctx context.Context) error {
 func (f *follower) await(ctx context.Context) error {
 	left := time.Until(f.deadline)
 	if left <= 0 {
-		return Pendingf("%s is %s: %s", f.target.Describe(f.last).Title(), f.last.State, f.last.Reason)
+		release := f.target.Describe(f.last)
+		err := Pendingf("%s is %s: %s", release.Title(), f.last.State, f.last.Reason)
+		if release.LacksDownload() { // Waiting longer may not help.
+			return failure.Advise(err, "%s", release.Advice())
+		}
+		return err
 	}
 	if f.known != f.last.Release {
 		f.announce(ctx)

@@ -155,8 +155,15 @@ func (d *Release) Advice() string {
 		return strings.ReplaceAll(reason.Ended{Release: d.Release, Reason: d.Reason, Code: d.Code, Git: d.Git != nil, Differences: d.Differences}.NextStep(), "`", "")
 	case d.State == "expired":
 		return fmt.Sprintf("another attempt follows; reprosign wait %v waits for it", d.Release)
+	case d.LacksDownload():
+		return fmt.Sprintf("the rebuilders try the download again; to use another URL instead, run `%s`, and submit the release with that URL", reason.WithdrawReplaced(d.Release))
 	}
 	return fmt.Sprintf("reprosign wait %v returns when it is signed", d.Release)
+}
+
+// LacksDownload reports whether the release is open, and a rebuilder could not download an input.
+func (d *Release) LacksDownload() bool {
+	return d.State == "building" && reason.OfRelease(d.Reason, d.Code).Download != ""
 }
 
 // EndedUnsigned reports whether the release has ended without signatures that can be relied on.
