@@ -118,8 +118,9 @@ func (e *Examiner) ownFindings() []health.Finding {
 	for what, dir := range e.config.Directories {
 		findings = append(findings, health.OfDisk(what, dir))
 	}
-	if e.config.Store.DiskFull() {
-		findings = append(findings, health.FullDisk(health.DatabaseDisk, "PostgreSQL says so"))
+	// The disk of a private database was measured just now, so an earlier refusal is outdated.
+	if !e.hasPrivateDatabase() && e.config.Store.DiskFull() {
+		findings = append(findings, health.FullDisk(health.DatabaseDisk, "PostgreSQL has said so within the last minute; if you have freed space, this finding ends by itself"))
 	}
 	return findings
 }
@@ -133,7 +134,10 @@ func (e *Examiner) examineOthers(ctx context.Context) []health.Finding {
 	all.Go(func() { parties = e.examineParties(ctx, reports) })
 	work, err := e.examineWork(ctx, reports)
 	if err != nil {
-		work = []health.Finding{{Level: health.Problem, Topic: health.Releases, Text: "releases and rebuilders cannot be read from the database", Detail: err.Error()}}
+		work = []health.Finding{{
+			Level: health.Problem, Topic: health.Releases, Text: "releases and rebuilders cannot be read from the database", Detail: err.Error(),
+			Advice: "if PostgreSQL reports an invalid page or a missing file, restore a backup (docs/operate/backup.md)",
+		}}
 	}
 	all.Wait()
 	return slices.Concat(streams, parties, work)

@@ -63,8 +63,14 @@ func (e *Examiner) busFindings() []health.Finding {
 func (e *Examiner) databaseFindings() []health.Finding {
 	e.servers.mu.Lock()
 	defer e.servers.mu.Unlock()
+	if e.hasPrivateDatabase() {
+		return health.OfPrivateDatabase(e.servers.database, e.config.Key.Name(), time.Now())
+	}
 	return health.OfDatabase(e.servers.database, e.config.Key.Name(), time.Now())
 }
+
+// hasPrivateDatabase reports whether the coordinator runs the database itself, on a disk that it can see.
+func (e *Examiner) hasPrivateDatabase() bool { return e.config.Directories[health.DatabaseDisk] != "" }
 
 func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
 	behind, err := e.config.Bus.CheckStreams(ctx)

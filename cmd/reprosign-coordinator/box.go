@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box"
@@ -101,7 +102,7 @@ func (l *localServices) startPostgres(ctx context.Context, s settings.Coordinato
 		Reader: box.Reader{Dir: s.Database.ReaderSocket, Database: databaseName, Login: dashboardLogin},
 	})
 	if err != nil {
-		return err
+		return failure.Advise(err, "the private database does not start; reprosign doctor on this machine says what to do")
 	}
 	if err := l.postgres.EnsureDatabase(ctx, databaseName); err != nil {
 		l.close(log)

@@ -41,7 +41,7 @@ func check(ctx context.Context, c *program.Checkup, s settings.Rebuilder) {
 	_, err := enabledBackends(s, nil)
 	c.Report("back-ends", "configured", err)
 	box, err := openSandbox(ctx, s, slog.New(slog.DiscardHandler))
-	if c.Report("isolation", levelOf(box), err) {
+	if c.Report("isolation", levelOf(box), failure.InlineAdvice(err)) {
 		checkEnvironments(ctx, c, s, box)
 	}
 	if box != nil {

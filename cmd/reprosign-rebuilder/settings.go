@@ -16,7 +16,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
@@ -105,11 +104,10 @@ func openSandbox(ctx context.Context, s settings.Rebuilder, log *slog.Logger) (*
 	if err != nil {
 		return nil, err
 	}
-	box, err := sandbox.Open(ctx, sandbox.Config{
+	return sandbox.Open(ctx, sandbox.Config{
 		Level: level, Insecure: s.Sandbox.Insecure, WorkDir: s.Sandbox.WorkDir, Secrets: secrets, Sockets: sockets,
 		ReadOnly: s.Sandbox.ReadOnly, UIDBase: uint32(s.Sandbox.UIDBase), UIDCount: uint32(s.Sandbox.UIDCount), Log: log,
 	})
-	return box, failure.InlineAdvice(err)
 }
 
 // secretPaths are the files and directories that no build may read, by absolute

@@ -36,6 +36,9 @@ A database on a separate server is restored only if you pass --database with an 
 machine is intact, it keeps its files. Without --database, or on a machine without a coordinator, only the files are
 restored, and the same log continues. A witness gets a new key.
 
+If the coordinator's private database does not start, pass the installation's own directory with --dir. The command
+then replaces only the database, and keeps the damaged files under another name.
+
 Pass the newest trust file with --trust; otherwise policy changes since the backup are lost. With --evidence, the
 command lists what was signed since the backup. The next log takes over the signed file names and the withdrawals
 from that evidence, and signers add the names and withdrawals that they have seen. It also takes over revocations

@@ -48,7 +48,7 @@ The file processes.toml in the directory lists the processes. Name some of them 
 					programs[i].Log = setup.LogOf(args[0], p.Name)
 				}
 			}
-			return a.supervise(ctx, programs)
+			return a.supervise(ctx, args[0], programs)
 		}),
 	}
 }

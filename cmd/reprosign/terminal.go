@@ -95,7 +95,7 @@ func (a *app) printFinding(word string, f health.Finding) {
 }
 
 // supervise runs programs until ctx ends. It says when all are ready, and what is wrong if they are not.
-func (a *app) supervise(ctx context.Context, programs []process.Kept) error {
+func (a *app) supervise(ctx context.Context, dir string, programs []process.Kept) error {
 	ready := func() { a.PrintStep("ok", "all processes are ready") }
 	report := func(f health.Finding) {
 		if f.Level == health.Stopped || f.Topic == health.Process {
@@ -109,7 +109,7 @@ func (a *app) supervise(ctx context.Context, programs []process.Kept) error {
 	return process.Keep(ctx, a.Stdout, programs, func(i int) {
 		a.Say("progress", fmt.Sprintf("starting %s (%d of %d)", programs[i].Name, i+1, len(programs)))
 		if i == len(programs)-1 { // a process that waits for its turn is not late
-			stopWatching = doctor.Watch(ctx, programs, ready, report)
+			stopWatching = doctor.Watch(ctx, dir, programs, ready, report)
 		}
 	})
 }

@@ -36,7 +36,7 @@ var (
 		"There is no such release, file or log entry, or it is not public yet: digests are public once a release is decided and in the log.",
 	}
 	errMethod   = &problem{http.StatusMethodNotAllowed, "Read-only", "This service accepts only GET and HEAD. Requests and votes are sent over the message bus."}
-	errAway     = &problem{http.StatusServiceUnavailable, "Temporarily unavailable", "The database is unavailable. No data is lost; try again in a few seconds."}
+	errAway     = &problem{http.StatusServiceUnavailable, "Temporarily unavailable", "The database is unavailable. Try again in a few seconds. If this continues, the operators find the cause with reprosign doctor."}
 	errFull     = &problem{http.StatusServiceUnavailable, "Too many clients", "Too many clients follow updates at the moment. Try again in a minute, or reload the page from time to time."}
 	errBusy     = &problem{http.StatusServiceUnavailable, "Too many clients", "Too many clients download large files at the moment. Try again in a minute."}
 	errOutdated = &problem{

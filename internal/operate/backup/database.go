@@ -91,6 +91,9 @@ func loadPrivate(ctx context.Context, dir string, dump io.Reader) (err error) {
 	return err
 }
 
+// isMissing reports whether d is the zero value.
+func (d database) isMissing() bool { return d.run == nil }
+
 func (d database) close() error {
 	if d.cluster == nil {
 		return nil
@@ -111,7 +114,7 @@ func (d database) load(ctx context.Context, dump io.Reader) error {
 }
 
 func (d database) rows(ctx context.Context, query string) ([]string, error) {
-	if d.run == nil {
+	if d.isMissing() {
 		return nil, nil
 	}
 	var out strings.Builder

@@ -57,6 +57,17 @@ func (l *Lost) saw(c translog.Checkpoint, by string) {
 	}
 }
 
+// sawEvidence ignores a checkpoint of a log that had ended before these policies. An earlier restore
+// has reported that loss.
+func (l *Lost) sawEvidence(decision *evidence.Sigstore, policies []*policy.Version, file string) {
+	for _, p := range policies {
+		if c, err := checkpointOf(decision, p); err == nil {
+			l.saw(c, file)
+			return
+		}
+	}
+}
+
 func checkExist(paths []string) error {
 	for _, path := range paths {
 		if _, err := os.Stat(path); err != nil {
@@ -66,8 +77,10 @@ func checkExist(paths []string) error {
 	return nil
 }
 
-// findLost compares the database with what others have.
-func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db database, newest *policy.Version) (lost Lost, err error) {
+// findLost compares the database with what others have. Policies are the database's newest policy
+// and all later ones. They have several logs if the same backup was restored before.
+func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db database, policies []*policy.Version) (lost Lost, err error) {
+	newest := policies[len(policies)-1]
 	for _, w := range newest.Witnesses.Keys {
 		name := w.Key.Name()
 		if c, err := askWitness(ctx, newest, cmp.Or(in.Witnesses[name], w.URL)); err != nil {
@@ -88,9 +101,7 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 		files = append(files, file)
 		lost.Titles[file] = words.Plain(title)
 		decisions = append(decisions, translog.BodyDigest(decision.Envelope))
-		if c, err := checkpointOf(decision, newest); err == nil { // older evidence may be of another log
-			lost.saw(c, file)
-		}
+		lost.sawEvidence(decision, policies, file)
 	}
 	logged, err := db.logged(ctx, decisions)
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -18,5 +20,23 @@ func TestARestoreFindsTheDecisionInTheEvidenceOfAnApprovedFile(t *testing.T) {
 	}
 	if decision, _, err := readDecision(file); err != nil || decision.Envelope.Digest() != x.SealedDecision.Digest() {
 		t.Errorf("the decision is not found: %v", err)
+	}
+}
+
+func TestASecondRestoreOfABackupStillCountsTheEntriesOfTheFirstLog(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{Approvals: true})
+	file := put(t, filepath.Join(t.TempDir(), "image.iso.evidence.json"), testkit.Must(w.NewApprovedFile().Sign(t).Bundle(t).Encode()))
+	next := &policy.Version{Policy: w.Policy}
+	testkit.Check(t, beginLog(&next.Policy, evidencetest.Ed25519("next log").Public()))
+	o := RestoreOptions{Evidence: []string{file}, Warn: t.Logf}
+
+	ofFirstLog := testkit.Must(o.findLost(t.Context(), setup.Existing{}, database{}, []*policy.Version{w.Version, next}))
+	if ofFirstLog.SeenBy != file {
+		t.Errorf("a database of the first log is not compared with its checkpoint: %+v", ofFirstLog)
+	}
+	ofNextLog := testkit.Must(o.findLost(t.Context(), setup.Existing{}, database{}, []*policy.Version{next}))
+	if ofNextLog.Size != 0 {
+		t.Errorf("a database of the next log is compared with a checkpoint of the first: %+v", ofNextLog)
 	}
 }

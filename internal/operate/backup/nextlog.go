@@ -55,7 +55,8 @@ func (o RestoreOptions) checkAdminOptions(chain *policy.Chain) error {
 	}
 	for _, file := range o.Keys {
 		if _, err := policyedit.LoadKeyOf(file, newest.Admins.Keys); errors.Is(err, policyedit.ErrUnknownKey) {
-			return failure.Usagef("--key: %s is not the key of an admin of policy %d: %s", file, newest.Serial, words.Names(newest.Admins.Keys))
+			err = failure.Usagef("--key: %s is not the key of an admin of policy %d: %s", file, newest.Serial, words.Names(newest.Admins.Keys))
+			return failure.Mark(err, policyedit.ErrNotAdmin)
 		} else if err != nil {
 			return failure.New(failure.Usage, err)
 		}
@@ -78,15 +79,27 @@ func (o RestoreOptions) nextLog(ctx context.Context, r *Restored, server string)
 	if err := checkAlone(ctx, db); err != nil {
 		return err
 	}
+	if db.isMissing() { // The pinned policy may be much older than the lost database's newest policy.
+		o.Trust = append(policyFiles(in), o.Trust...)
+	}
+	earlier, err := readKnownLoss(in.Place)
+	if err != nil {
+		return err
+	}
+	o.Evidence = earlier.withEvidence(o.Evidence)
 	chain, err := o.examine(ctx, r, db)
 	if err != nil {
 		return err
 	}
+	earlier.addTo(&r.Lost)
 	if o.DryRun {
 		_, err = o.loadKeys(in.Place, policyedit.Draft{Policy: r.Before.Policy})
 		return err
 	}
 	if err := errors.Join(giveUpMove(in.Place), makeWorkDir(in.Place)); err != nil {
+		return err
+	}
+	if err := storeKnownLoss(in.Place, r.Lost, o.Evidence); err != nil {
 		return err
 	}
 	if err := o.carryOver(ctx, r, db, chain); err != nil {
@@ -122,7 +135,7 @@ func (o RestoreOptions) examine(ctx context.Context, r *Restored, db database) (
 	}
 	r.Before = chain.Newest()
 	if !o.DryRun {
-		if r.Lost, err = o.findLost(ctx, r.Existing, db, r.Before); err != nil {
+		if r.Lost, err = o.findLost(ctx, r.Existing, db, chain.Since(stored-1)); err != nil {
 			return nil, err
 		}
 	}

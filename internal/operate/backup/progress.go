@@ -25,9 +25,10 @@ const workDir = "private/restore"
 
 // Its files.
 const (
-	ticketName   = "ticket.txt"    // age identity for one move
-	progressName = "progress.json" // see [progress]
-	nextKeyName  = "next-log.pem"  // until its policy is signed
+	ticketName    = "ticket.txt"    // age identity for one move
+	progressName  = "progress.json" // see [progress]
+	nextKeyName   = "next-log.pem"  // until its policy is signed
+	knownLossName = "loss.json"     // see [knownLoss]
 )
 
 func workFile(p setup.Place, name string) string { return p.Public(filepath.Join(workDir, name)) }

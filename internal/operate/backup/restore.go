@@ -72,7 +72,7 @@ type Restored struct {
 }
 
 // Restore makes a machine from a backup, at an empty place; a coordinator that has survived gets
-// only its separate database back. It checks the whole file and all options before it changes
+// only its database back, if that is separate or does not start. It checks the whole file and all options before it changes
 // anything. After an interruption the same call continues.
 //
 // If [NextLog].Missing is set, the installation does not start until [RestoreInPlace] finds the
@@ -120,6 +120,8 @@ type restore struct {
 	admin      pgserver.Admin // of the server that gets the database
 	loaded     bool           // an interrupted call has loaded it
 	keepsFiles bool           // as in [progress]
+
+	replacesDatabase bool // the machine's private database is damaged, and nothing else is restored
 }
 
 // check reads the whole backup, and refuses whatever would fail later.
@@ -131,7 +133,10 @@ func (r *restore) check(ctx context.Context) error {
 	if r.progress, err = readProgress(place); err != nil {
 		return err
 	}
-	if r.progress.Backup.IsZero() && !r.DryRun && r.Database == "" { // before a large file is read
+	if err := r.findDamaged(ctx, place); err != nil {
+		return err
+	}
+	if r.progress.Backup.IsZero() && !r.DryRun && r.Database == "" && !r.replacesDatabase { // before a large file is read
 		if err := checkEmpty(place); err != nil {
 			return err
 		}
@@ -195,7 +200,8 @@ func (r *restore) checkPlace(ctx context.Context, settings []string) error {
 	in := r.result.Existing
 	begun := !r.progress.Backup.IsZero()
 	r.keepsFiles = r.progress.KeepsFiles
-	if here, err := setup.ReadExisting(in.Place); err == nil && here.RunsCoordinator() && r.Database != "" && (!begun || r.keepsFiles) {
+	onlyDatabase := r.replacesDatabase || r.Database != "" && (!begun || r.keepsFiles)
+	if here, err := setup.ReadExisting(in.Place); err == nil && here.RunsCoordinator() && onlyDatabase {
 		return r.checkSurvivor(ctx, here)
 	}
 	switch {

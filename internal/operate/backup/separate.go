@@ -72,9 +72,14 @@ func checkMajor(who string, major, dumpMajor int) error {
 	return failure.Advise(fmt.Errorf("the backup is of PostgreSQL %d, and %s has version %d", dumpMajor, who, major), "install version %d or a newer one", dumpMajor)
 }
 
-// checkSurvivor accepts a coordinator that keeps its files, and gets a separate database from the backup.
+// checkSurvivor accepts a coordinator that keeps its files, and gets only the database from the backup.
 func (r *restore) checkSurvivor(ctx context.Context, here setup.Existing) error {
-	if here.PrivateDatabase() && !r.result.Moved {
+	if r.replacesDatabase {
+		r.result.Moved = false
+		if err := r.checkHasDump(here); err != nil {
+			return err
+		}
+	} else if here.PrivateDatabase() && !r.result.Moved {
 		return failure.Advise(failure.Usagef("the installation in %s has its own database, which may be newer than the backup", here.Public("")),
 			"to move that database, begin with reprosign restore --prepare --database; nothing was changed")
 	}

@@ -47,11 +47,15 @@ func checkStopped(ctx context.Context, in setup.Existing, db database, further .
 	if (db.cluster == nil || !db.cluster.Shared) && !slices.ContainsFunc(locks, locked) && !in.Runs(ctx, append(further, "coordinator", "signer", "rebuilder")...) {
 		return nil
 	}
-	how := "press Ctrl-C in reprosign run"
-	if in.System() {
-		how = "systemctl stop 'reprosign-*.service'"
+	return failure.Advise(fmt.Errorf("the installation in %s is running", in.Public("")), "stop it first: %s; nothing was changed", stopAdvice(in.Place))
+}
+
+// stopAdvice says how a person stops all processes of a place.
+func stopAdvice(p setup.Place) string {
+	if p.System() {
+		return "systemctl stop 'reprosign-*.service'"
 	}
-	return failure.Advise(fmt.Errorf("the installation in %s is running", in.Public("")), "stop it first: %s; nothing was changed", how)
+	return "press Ctrl-C in reprosign run"
 }
 
 // checkAlone fails if a coordinator of another machine uses the database. It has the key of the

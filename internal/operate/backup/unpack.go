@@ -35,6 +35,11 @@ func (r *restore) unpack(ctx context.Context) error {
 			return err
 		}
 	}
+	if r.replacesDatabase {
+		if err := r.replacePrivate(ctx, in); err != nil {
+			return err
+		}
+	}
 	if r.progress.Loads {
 		if err := r.loadSeparate(ctx, in); err != nil {
 			return err

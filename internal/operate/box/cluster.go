@@ -49,7 +49,9 @@ func OpenCluster(ctx context.Context, dir string) (*Cluster, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("locking %s: %w", dir, err)
 	}
-	if err := p.run(ctx); err != nil {
+	err = p.run(ctx)
+	p.recordStart(ctx, err)
+	if err != nil {
 		return nil, errors.Join(err, p.Stop())
 	}
 	return &Cluster{p: p}, nil

@@ -86,5 +86,7 @@ func (p *Postgres) Restart(ctx context.Context) error {
 	if err := p.halt(); err != nil {
 		return fmt.Errorf("stopping PostgreSQL: %w", err)
 	}
-	return p.run(ctx)
+	err := p.run(ctx)
+	p.recordStart(ctx, err)
+	return err
 }

@@ -60,6 +60,13 @@ func (o *Output) keep(line string) {
 	o.tail = append(o.tail, line)
 }
 
+// forget drops the remembered lines, so that an error shows only what the next server prints.
+func (o *Output) forget() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.tail = nil
+}
+
 // Last returns the remembered lines, indented to stand below an error message.
 func (o *Output) Last() string {
 	o.mu.Lock()

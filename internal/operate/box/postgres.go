@@ -114,7 +114,9 @@ func StartPostgres(ctx context.Context, opts PostgresOptions) (*Postgres, error)
 		}
 		return nil, fmt.Errorf("opening the PostgreSQL cluster: %w", err)
 	}
-	if err := p.open(ctx); err != nil {
+	err = p.open(ctx)
+	p.recordStart(ctx, err)
+	if err != nil {
 		return nil, errors.Join(err, p.Stop())
 	}
 	return p, nil
@@ -239,6 +241,7 @@ func (p *Postgres) run(ctx context.Context) error {
 	}
 	cmd := p.as.command(p.dir, p.programs.postgres, args...)
 	cmd.ExtraFiles = []*os.File{p.lock} // see lockName
+	p.output.forget()
 	server, err := spawn(cmd, p.output)
 	if err != nil {
 		return fmt.Errorf("starting PostgreSQL: %w", err)

@@ -173,3 +173,27 @@ func TestStartEndsWithItsContext(t *testing.T) {
 		t.Errorf("got error %v, want context canceled", err)
 	}
 }
+
+func TestAFailedStartIsRecordedUntilAStartSucceeds(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(shortDir(t), "pg")
+	pg := start(t, box.PostgresOptions{Dir: dir})
+	control := filepath.Join(dir, "data", "global", "pg_control")
+	testkit.Check(t, pg.Crash())
+	testkit.Check(t, os.Rename(control, control+".away"))
+	if err := pg.Restart(t.Context()); err == nil {
+		t.Fatal("the server starts without its control file")
+	}
+	said := box.StartFailure(dir)
+	if !strings.Contains(said, "pg_control") {
+		t.Errorf("the record does not name the missing file: %q", said)
+	}
+	if strings.Contains(said, "ready to accept connections") {
+		t.Errorf("the record quotes an earlier start: %q", said)
+	}
+	testkit.Check(t, os.Rename(control+".away", control))
+	testkit.Check(t, pg.Restart(t.Context()))
+	if said := box.StartFailure(dir); said != "" {
+		t.Errorf("the record has stayed: %q", said)
+	}
+}

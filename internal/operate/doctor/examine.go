@@ -90,7 +90,7 @@ func (in installation) examine(ctx context.Context, o Options) []health.Finding 
 		health.Tolerate(findings, health.RoleCoordinator)
 		others = in.askOthers(ctx, o.Connect)
 	}
-	findings = append(findings, others...)
+	findings = in.explainDatabase(append(findings, others...))
 	if in.signerHasMoved(answers, findings) {
 		in, findings = in.withoutSigner(findings)
 	}

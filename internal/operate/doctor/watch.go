@@ -20,10 +20,11 @@ const (
 	startGrace   = 20 * time.Second
 )
 
-// Watch follows the health checks of programs until stop is called. It calls ready when all have
+// Watch follows the health checks of the programs of the installation in dir until stop is called. It calls ready when all have
 // become ready, and again after each repair. It calls report for what stops signing or ends soon,
 // once each time that it begins. Neither is called concurrently.
-func Watch(ctx context.Context, programs []process.Kept, ready func(), report func(health.Finding)) (stop func()) {
+func Watch(ctx context.Context, dir string, programs []process.Kept, ready func(), report func(health.Finding)) (stop func()) {
+	in, _ := readInstallation(dir) // Without its settings, only the programs' own findings are reported.
 	var services []service
 	for _, p := range programs {
 		if p.Health != "" {
@@ -33,7 +34,7 @@ func Watch(ctx context.Context, programs []process.Kept, ready func(), report fu
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		w := watcher{ready: ready, report: report}
+		w := watcher{in: in, ready: ready, report: report}
 		pauses := retry.Pauses{First: firstPause, Longest: longestPause}
 		for {
 			answers := askAll(ctx, services)
@@ -56,6 +57,7 @@ func Watch(ctx context.Context, programs []process.Kept, ready func(), report fu
 
 // watcher decides what [Watch] says.
 type watcher struct {
+	in     installation
 	ready  func()
 	report func(health.Finding)
 
@@ -84,7 +86,7 @@ func (w *watcher) take(answers []answer, now time.Time) {
 	}
 	before := w.standing
 	w.standing = map[subject]standing{}
-	for _, f := range health.Merge(findings) {
+	for _, f := range health.Merge(w.in.explainDatabase(findings)) {
 		if !f.ForEverybody() && (f.Topic != health.Process || f.Level == health.OK) {
 			continue
 		}

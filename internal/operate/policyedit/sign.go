@@ -53,6 +53,9 @@ func HasSigned(e *attest.Envelope, key attest.VerifierKey) bool {
 // ErrUnknownKey is the error of [LoadKeyOf] for a key that belongs to none of the owners.
 var ErrUnknownKey = errors.New("unknown key")
 
+// ErrNotAdmin marks the error for a key that belongs to no admin of the policy.
+var ErrNotAdmin = errors.New("the key belongs to no admin")
+
 // LoadKeyOf reads a private key. The file contains no name, so the key gets the name of the first
 // owner with the same public key.
 func LoadKeyOf(file string, owners []attest.VerifierKey) (attest.SigningKey, error) {
@@ -90,7 +93,8 @@ func (d Draft) LoadKeys(files []string, before *Draft, hint func(format string, 
 	for _, file := range files {
 		key, err := LoadKeyOf(file, admins)
 		if errors.Is(err, ErrUnknownKey) {
-			return nil, failure.Advise(fmt.Errorf("%s: the key does not belong to an admin of this policy", file), "%s", advice)
+			err = failure.Mark(fmt.Errorf("%s: the key does not belong to an admin of this policy", file), ErrNotAdmin)
+			return nil, failure.Advise(err, "%s", advice)
 		}
 		if err != nil {
 			return nil, err

@@ -114,6 +114,23 @@ func OfDatabase(servers []Server, coordinator string, now time.Time) []Finding {
 	return append(findings, f)
 }
 
+// OfPrivateDatabase is [OfDatabase] for the PostgreSQL that a coordinator runs itself. That server
+// is reached through a local socket, so no network and no certificate can be at fault.
+func OfPrivateDatabase(servers []Server, coordinator string, now time.Time) []Finding {
+	if len(servers) != 1 || servers[0].Works() || servers[0].Empty {
+		return OfDatabase(servers, coordinator, now)
+	}
+	return []Finding{PrivateDatabaseDown(servers[0].Err.Error())}
+}
+
+// PrivateDatabaseDown is the finding that a coordinator's own PostgreSQL does not work.
+func PrivateDatabaseDown(why string) Finding {
+	return Finding{
+		Level: Stopped, Topic: Database, Name: "private", Role: RoleDatabase, Text: "the coordinator's private database does not run", Detail: why,
+		Advice: "the coordinator starts it again; if that fails, `reprosign doctor` on its machine shows PostgreSQL's last words and what to do",
+	}
+}
+
 // unreachable reports that a coordinator can use none of the servers.
 func unreachable(role Role, servers []Server, coordinator string, now time.Time) []Finding {
 	f := Finding{

@@ -58,6 +58,9 @@ func Main(cmd *cobra.Command) int {
 	for line := range strings.Lines(err.Error()) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "error:", escaped(strings.TrimRight(line, "\n")))
 	}
+	for _, advice := range failure.Advice(err) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "hint:", escaped(advice))
+	}
 	var wrong *UsageError
 	var exit *ExitError
 	switch {

@@ -1,0 +1,104 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// damagedSuffix ends the name under which a damaged private database is kept.
+const damagedSuffix = ".damaged"
+
+// findDamaged decides whether the restore replaces only the private database of an installation that
+// is at the place. It does so only for a database that does not start, because any other database may be
+// newer than the backup.
+func (r *restore) findDamaged(ctx context.Context, place setup.Place) error {
+	if r.DryRun || r.Database != "" {
+		return nil
+	}
+	here, err := setup.ReadExisting(place)
+	if err != nil || !here.PrivateDatabase() {
+		return nil //nolint:nilerr // The place has no such installation, and checkEmpty judges it.
+	}
+	if r.progress.Backup.IsZero() {
+		r.replacesDatabase, err = failsToStart(ctx, here)
+	} else {
+		r.replacesDatabase = r.progress.KeepsFiles && !r.progress.Loads
+	}
+	if r.replacesDatabase { // These policies also keep out the backup of another installation.
+		r.Trust = append(policyFiles(here), r.Trust...)
+	}
+	return err
+}
+
+// failsToStart tries the database once more, because the cause may have been a full disk.
+func failsToStart(ctx context.Context, in setup.Existing) (bool, error) {
+	dir := in.Data.Database()
+	if box.StartFailure(dir) == "" {
+		return false, nil
+	}
+	if err := checkStopped(ctx, in, database{}, "dashboard"); err != nil {
+		return false, err
+	}
+	cluster, err := box.OpenCluster(ctx, dir)
+	switch {
+	case err == nil:
+		return false, cluster.Close()
+	case ctx.Err() != nil, errors.Is(err, box.ErrNoPostgres):
+		return false, err
+	}
+	return true, nil
+}
+
+// policyFiles returns the files with the policies that a coordinator knows without its database.
+func policyFiles(in setup.Existing) []string {
+	files := []string{in.Pinned}
+	if saved := savedPolicies(in); osfile.NameExists(saved) {
+		files = append(files, saved)
+	}
+	return files
+}
+
+// savedPolicies returns the file in which a coordinator keeps a copy of the policies in its database.
+func savedPolicies(in setup.Existing) string {
+	return filepath.Join(in.Data.Coordinator, health.PolicyFile)
+}
+
+// checkHasDump refuses a backup that cannot replace a damaged database.
+func (r *restore) checkHasDump(here setup.Existing) error {
+	if r.result.RunsCoordinator() && r.manifest.Postgres > 0 {
+		return nil
+	}
+	return failure.Advise(failure.Usagef("the backup contains no database"), "use a backup of the coordinator in %s; nothing was changed", here.Public(""))
+}
+
+// replacePrivate loads the backup's database in place of the damaged one, which it keeps.
+func (r *restore) replacePrivate(ctx context.Context, in setup.Existing) error {
+	dir := in.Data.Database()
+	kept := dir + damagedSuffix + "-" + time.Now().UTC().Format(stampLayout)
+	err := os.Rename(dir, kept)
+	if err == nil {
+		r.Hint("the damaged database is kept in %s, and holds secret votes; delete it after the next backup", kept)
+	}
+	if err := osfile.IgnoreMissing(err); err != nil {
+		return err
+	}
+	r.Hint("restoring the database; all other files stay as they are")
+	load := func(dump io.Reader) error { return loadPrivate(ctx, dir, dump) }
+	if err := r.readAgain(ctx, load, func(entry) error { return nil }); err != nil {
+		return err
+	}
+	if err := in.HandOver(); err != nil {
+		return err
+	}
+	return syncFilesystem(dir)
+}

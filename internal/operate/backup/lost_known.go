@@ -1,0 +1,75 @@
+package backup
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// knownLoss is what a restore that waits for the admins has learned. The call that finishes it
+// need not repeat --evidence, and still reports the same loss.
+type knownLoss struct {
+	Size     int64    `json:"size"` // as in [Lost]
+	SeenBy   string   `json:"seenBy"`
+	Evidence []string `json:"evidence"` // absolute paths
+}
+
+// readKnownLoss returns the zero value unless a restore is unfinished.
+func readKnownLoss(p setup.Place) (known knownLoss, _ error) {
+	file := workFile(p, knownLossName)
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return known, osfile.IgnoreMissing(err)
+	}
+	if err := json.Unmarshal(data, &known); err != nil {
+		return known, fmt.Errorf("reading %s: %w", file, err)
+	}
+	return known, nil
+}
+
+func storeKnownLoss(p setup.Place, lost Lost, evidence []string) error {
+	known := knownLoss{Size: lost.Size, SeenBy: lost.SeenBy}
+	for _, path := range evidence {
+		absolute, err := filepath.Abs(path)
+		if err != nil {
+			return err
+		}
+		known.Evidence = append(known.Evidence, absolute)
+	}
+	data, err := json.Marshal(known)
+	if err != nil {
+		return err
+	}
+	return durable.Replace(workFile(p, knownLossName), data, private)
+}
+
+// withEvidence returns the given paths, and the earlier ones that still exist.
+func (k knownLoss) withEvidence(given []string) []string {
+	all := slices.Clone(given)
+	for _, path := range k.Evidence {
+		earlier, err := os.Stat(path)
+		isSame := func(other string) bool {
+			info, err := os.Stat(other)
+			return err == nil && os.SameFile(earlier, info)
+		}
+		if err == nil && !slices.ContainsFunc(all, isSame) {
+			all = append(all, path)
+		}
+	}
+	return all
+}
+
+// addTo keeps the earlier checkpoint if nobody shows a larger one now.
+func (k knownLoss) addTo(lost *Lost) {
+	if k.Size > lost.Size {
+		lost.Size = k.Size
+		lost.SeenBy = k.SeenBy
+	}
+}

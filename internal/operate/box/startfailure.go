@@ -1,0 +1,48 @@
+package box
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+const (
+	// startFailureName is the file in a cluster's directory that says why the last start has failed.
+	startFailureName = "start-failure.txt"
+	// maxStartFailure bounds that file, in bytes.
+	maxStartFailure = 2000
+)
+
+// StartFailure returns, in one line, why the last start of the cluster in a directory has failed.
+// It returns "" if that start has succeeded, or if this user cannot read the directory.
+func StartFailure(dir string) string {
+	text, err := osfile.ReadSmall(filepath.Join(dir, startFailureName))
+	if err != nil {
+		return ""
+	}
+	return strings.Join(strings.Fields(string(text)), " ")
+}
+
+// recordStart stores the result of a start for [StartFailure]. A coordinator without its database
+// exits, so nobody could ask it.
+func (p *Postgres) recordStart(ctx context.Context, failed error) {
+	file := filepath.Join(p.dir, startFailureName)
+	var err error
+	switch {
+	case failed == nil:
+		err = osfile.IgnoreMissing(os.Remove(file))
+	case ctx.Err() != nil, errors.Is(failed, ErrNoPostgres): // These say nothing about the cluster.
+	default:
+		text := failed.Error()
+		err = durable.Replace(file, []byte(text[max(0, len(text)-maxStartFailure):]), 0o600)
+	}
+	if err != nil {
+		p.logger.WarnContext(ctx, "recording the start of the private database failed", slog.Any("reason", err))
+	}
+}

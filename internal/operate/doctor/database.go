@@ -1,0 +1,43 @@
+package doctor
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/operate/backup"
+	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// explainDatabase puts one finding in place of all that only follow from a private database that does
+// not start. It returns the findings as they are if the last start has succeeded.
+func (in installation) explainDatabase(findings []health.Finding) []health.Finding {
+	p, here := in.find(coordinator)
+	if !here || p.coordinator.State == "" || p.coordinator.Database.DSN != "" {
+		return findings
+	}
+	dir := setup.Data{Coordinator: p.coordinator.State}.Database()
+	lastWords := box.StartFailure(dir)
+	if lastWords == "" {
+		return findings
+	}
+	f := health.PrivateDatabaseDown(lastWords)
+	f.Text = "the coordinator's private database does not start"
+	f.Advice = backup.DamagedDatabaseAdvice(in.Place, p.coordinator.State) +
+		"; if PostgreSQL names another cause, such as too little memory, fix that, and a running installation recovers by itself"
+	if disk := health.OfDisk(health.DatabaseDisk, dir); disk.Level == health.Stopped {
+		f.Advice = disk.Advice
+	}
+	return append(slices.DeleteFunc(findings, followsFromDatabase), f)
+}
+
+// followsFromDatabase reports whether a finding is to be expected while a coordinator has no database.
+func followsFromDatabase(f health.Finding) bool {
+	if !f.Level.AtLeast(health.Problem) {
+		return false
+	}
+	if f.Topic == health.Process { // Without a name, the finding says that no process runs.
+		return f.Name != ""
+	}
+	return slices.Contains([]health.Topic{health.Database, health.Coordinator, health.Log, health.Releases}, f.Topic)
+}
