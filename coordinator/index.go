@@ -171,6 +171,9 @@ func (c *Coordinator) admitIndex(ctx context.Context, publisher string, q bus.In
 	}
 	version := c.trust.Newest()
 	request, err := attest.OpenIndexRequest(q.Request, version.PublisherKey)
+	if errors.Is(err, attest.ErrBadSignature) {
+		return none, nil, &bus.Error{Kind: bus.KindDenied, Message: err.Error(), Code: bus.CodeWrongKey}
+	}
 	if err != nil {
 		return none, nil, err
 	}

@@ -19,7 +19,7 @@ import (
 func (a *app) typed(cmd *cobra.Command) mistake.Command {
 	c := mistake.Command{
 		Path: cmd.CommandPath(), Args: cmd.Flags().Args(), Flags: map[string]string{},
-		Trust: a.settings.Trust, Downloaded: a.downloaded.Load(),
+		Trust: a.settings.Trust, Downloaded: a.downloaded.Load(), Owner: a.keyOwner(),
 	}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { c.Flags[f.Name] = f.Value.String() })
 	c.Key = cmp.Or(c.Flags["key"], a.settings.Key)

@@ -240,6 +240,12 @@ explains the whole policy there.`,
 				explainPolicy(a.Stderr, c.Policy)
 				a.hintPrevious(c.Policy)
 			}
+			for _, warning := range c.Keys.Warnings {
+				a.Warnf("%s", warning)
+			}
+			if c.Keys.Refusal != nil {
+				return c.Keys.Refusal
+			}
 			loaded, err := c.LoadKeys(keys, c.Before, a.Hintf)
 			if err != nil {
 				return err

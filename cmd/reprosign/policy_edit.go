@@ -255,6 +255,7 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 		a.Printf("A stolen key still counts for all entries of the log before entry %d, including entries that are not written yet.", e.theft.Since)
 	}
 	known, err := next.Known()
+	e.operators.Known = known
 	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply), err
 }
 

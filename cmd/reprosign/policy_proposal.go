@@ -32,7 +32,7 @@ type proposalFlags struct {
 
 	ownKey    bool             // without keys, the admin's key beside the settings signs
 	continued bool             // the next policy is in a file already
-	theft     policyedit.Theft // if it has keys, the change needs the earlier policies
+	theft     policyedit.Theft // the keys that the change declares stolen
 }
 
 func (a *app) proposalFlags(cmd *cobra.Command, p *proposalFlags) {
@@ -88,7 +88,7 @@ func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(po
 // proposal connects a proposal with the person, and with the policy in force.
 func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Proposal, err error) {
 	p = policyedit.Proposal{
-		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Hint: a.Hintf, SignedAlready: a.signedAlready,
+		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Hint: a.Hintf, Warn: a.Warnf, SignedAlready: a.signedAlready,
 		Review: func(before, after policy.Policy) { a.explainChanges(a.Stdout, before, after) },
 	}
 	if a.interactive() && !f.yes {
@@ -106,7 +106,9 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 	}
 	// The bus lets only publishers submit.
 	if a.settings.NATS.URL != "" && a.settings.Role == string(bus.RolePublisher) {
-		p.Submit = func(ctx context.Context, file string) error { return a.sendPolicy(ctx, file, "text") }
+		client := a.admin()
+		client.Warn = func(string, ...any) {} // The proposal has shown the same warnings.
+		p.Submit = func(ctx context.Context, file string) error { return a.sendPolicy(ctx, client, file, "text") }
 	}
 	return p, err
 }
@@ -134,7 +136,7 @@ func (a *app) adoptSettings(keys []string) error {
 	return a.loadSettings()
 }
 
-// askCoordinator gives a proposal the policy in force.
+// askCoordinator gives a proposal the policy in force, and the policies before it.
 func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit.Proposal) error {
 	conn, err := a.connect(ctx)
 	if bus.KindOf(err) == bus.KindDenied && f.continued && a.settings.Role == string(bus.RoleRebuilder) {
@@ -148,11 +150,14 @@ func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit
 		return failure.Advise(err, "without a coordinator, name the policy in force with --policy")
 	}
 	defer conn.Close()
-	if p.Current, err = a.newestPolicy(ctx, conn); err != nil || f.theft.Keys == nil {
+	p.Current, err = a.newestPolicy(ctx, conn)
+	if err != nil {
 		return err
 	}
-	releases, _ := conn.ListReleases(ctx, bus.ListRequest{}) // only for a warning, so a failure must not stop the declaration
-	f.theft.Review(releases, a.Warnf)
+	if f.theft.Keys != nil {
+		releases, _ := conn.ListReleases(ctx, bus.ListRequest{}) // only for a warning, so a failure must not stop the declaration
+		f.theft.Review(releases, a.Warnf)
+	}
 	all, err := conn.Policies(ctx, bus.PolicyRequest{})
 	p.Earlier = all.Policies
 	return err

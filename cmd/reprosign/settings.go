@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/proxy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/mistake"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -155,6 +156,11 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	if errors.Is(err, bus.ErrNotAdded) && c.Identity.Role == bus.RolePublisher {
 		conn, err = a.awaitAdmission(ctx, c, err)
 	}
+	if errors.Is(err, bus.ErrNotAdded) {
+		for _, advice := range slices.Backward(a.keyOwner().UnknownKeysAdvice()) { // The outermost is printed first.
+			err = failure.Advise(err, "%s", advice)
+		}
+	}
 	if bus.KindOf(err) == bus.KindUnavailable {
 		return nil, failure.Advise(err, "nothing was changed; %s", cmp.Or(a.startAdvice(), "check that the bus is running at "+s.NATS.URL))
 	}
@@ -163,6 +169,15 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	}
 	conn.RepeatUntil(a.deadline)
 	return conn, nil
+}
+
+// keyOwner returns the party that the settings name.
+func (a *app) keyOwner() setup.KeyOwner {
+	owner := setup.KeyOwner{Role: a.settings.Role, Name: a.settings.Name}
+	if file, _ := a.configFile(); file != "" { // Its error has ended the command before.
+		owner.Dir, _ = filepath.Abs(filepath.Dir(file)) // Without it, the advice has placeholders.
+	}
+	return owner
 }
 
 // awaitAdmission connects again for a few seconds, because the bus loads a policy a moment after
@@ -176,7 +191,7 @@ func (a *app) awaitAdmission(ctx context.Context, c bus.Config, refusal error) (
 	defer cancel()
 	c.Once = false
 	c.Connecting = func(error) {
-		a.waitingFor(fmt.Sprintf("the bus does not know the key of %s; if the admins have just added it, that takes a few seconds", c.Identity))
+		a.waitingFor(fmt.Sprintf("the bus does not know the key of %s, which may have been replaced; if the admins have just added it, that takes a few seconds", c.Identity))
 	}
 	conn, err := bus.Connect(within, c)
 	if err != nil && ctx.Err() == nil {

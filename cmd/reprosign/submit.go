@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/service/health"
@@ -168,7 +169,7 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterSubmit)
 
 // submitPolicy submits a policy without knowing what it changes.
 func (a *app) submitPolicy(ctx context.Context, file, output string) error {
-	err := a.sendPolicy(ctx, file, output)
+	err := a.sendPolicy(ctx, a.admin(), file, output)
 	if err == nil && output == "text" {
 		a.hintSeparateBus()
 	}
@@ -193,11 +194,10 @@ func (a *app) hintSeparateBus() {
 	}
 }
 
-func (a *app) sendPolicy(ctx context.Context, file, output string) error {
+func (a *app) sendPolicy(ctx context.Context, client admin.Client, file, output string) error {
 	if err := console.OneOf("output", output, "text", "json"); err != nil {
 		return err
 	}
-	client := a.admin()
 	client.Connect = func(ctx context.Context) (*bus.Conn, error) {
 		conn, err := a.connect(ctx)
 		if err == nil {

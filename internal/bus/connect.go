@@ -236,7 +236,7 @@ func (c *Conn) dial(ctx context.Context, cfg Config, public string, options []na
 			continue
 		}
 		if errors.Is(err, ErrNotAdded) {
-			return wrapf(err, KindDenied, "NATS at %s does not know the nkey %s of %s; the policy must name it, and the server must have loaded the configuration for that policy", addresses, public, c.id)
+			return wrapf(err, KindDenied, "the keys of %s may have been replaced or removed, or are not added yet: NATS at %s does not know the nkey %s", c.id, addresses, public)
 		}
 		if cfg.Once && errors.Is(err, sshagent.ErrUnavailable) {
 			return fmt.Errorf("signing in to NATS with %s: %w", cfg.SeedFile, err) // the server is there
@@ -262,8 +262,8 @@ func (c *Conn) notAdded() error {
 	if c.id.Role == RoleBus {
 		return wrapf(ErrNotAdded, KindDenied, "the server has not loaded accounts.conf of this host; include it in the configuration of NATS, and restart NATS")
 	}
-	return wrapf(ErrNotAdded, KindDenied, "%s is not added yet, or was removed; a new party gets in when the admins add its request with reprosign policy edit --add; "+
-		"if they have replaced its keys or declared them stolen, it needs new keys (docs/operate/stolen-key.md)", c.id)
+	return wrapf(ErrNotAdded, KindDenied, "%s is not added yet, or its keys were replaced or removed; if these keys have worked before, use its newer keys (docs/operate/lost-key.md); "+
+		"a new party gets in when the admins add its request with reprosign policy edit --add", c.id)
 }
 
 // isUnreachable tells a server that is not there yet from one that will never do.

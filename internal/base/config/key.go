@@ -107,6 +107,9 @@ func LoadPrivateKey(path string) (crypto.Signer, error) {
 // the agent. Such a file may have any mode.
 func ReadKeyFile(path string) (secret []byte, held *sshagent.Key, err error) {
 	data, err := readCleaned(path, sshagent.IsPublicKey)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil, &MissingKeyError{Path: path, cause: err}
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -118,6 +121,24 @@ func ReadKeyFile(path string) (secret []byte, held *sshagent.Key, err error) {
 		return nil, nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return nil, held, nil
+}
+
+// MissingKeyError says that the file of a private key or a seed does not exist.
+type MissingKeyError struct {
+	Path string
+
+	cause error
+}
+
+// Error implements error.
+func (e *MissingKeyError) Error() string { return e.cause.Error() }
+
+// Unwrap implements errors.Unwrap.
+func (e *MissingKeyError) Unwrap() error { return e.cause }
+
+// Advice gives the next step for a key of any role.
+func (*MissingKeyError) Advice() string {
+	return "if the key is in another file, name that file; if it is lost, take it from a backup, or have the admins replace it (docs/operate/lost-key.md)"
 }
 
 // AgentKey returns the key in ssh-agent that a regular file selects, and nil for any other file.

@@ -49,7 +49,7 @@ func (c Client) confirm(ctx context.Context, question string) error {
 }
 
 // ErrNotAdmin marks the error for a key that belongs to no admin of the policy.
-var ErrNotAdmin = errors.New("the key belongs to no admin")
+var ErrNotAdmin = policyedit.ErrNotAdmin
 
 // loadKey reads the key of an admin or a publisher, and gives it the name that it has in a policy.
 func loadKey(file string, p *policy.Version, role attest.Role) (attest.SigningKey, error) {

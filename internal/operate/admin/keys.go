@@ -66,6 +66,8 @@ func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (f
 	return keys, nil
 }
 
+var errNoPolicy = errors.New("the coordinator answered without a policy")
+
 // allPolicies returns the coordinator's policies, oldest first. It verifies no signature.
 func allPolicies(ctx context.Context, conn *bus.Conn) ([]*policy.Version, error) {
 	reply, err := conn.Policies(ctx, bus.PolicyRequest{})
@@ -73,7 +75,7 @@ func allPolicies(ctx context.Context, conn *bus.Conn) ([]*policy.Version, error)
 		return nil, err
 	}
 	if len(reply.Policies) == 0 {
-		return nil, errors.New("the coordinator answered without a policy")
+		return nil, errNoPolicy
 	}
 	known := make([]*policy.Version, len(reply.Policies))
 	for i, e := range reply.Policies {

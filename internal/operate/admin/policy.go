@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/reprosign/reprosign/attest/policy"
@@ -25,6 +26,9 @@ func (c Client) SubmitPolicy(ctx context.Context, file, publisher string) (*poli
 	}
 	defer conn.Close()
 	if err := checkSameLogKey(ctx, conn, p, file); err != nil {
+		return nil, err
+	}
+	if err := c.reviewKeys(ctx, conn, p); err != nil {
 		return nil, err
 	}
 	c.Hint("%s", policyedit.DescribeSubmission(p, publisher))
@@ -59,8 +63,31 @@ func (c Client) TryPolicy(ctx context.Context, file, publisher string) (current,
 	if next.Digest != current.Digest && next.Previous != current.Digest {
 		return nil, nil, fmt.Errorf("policy %d does not follow policy %d, which is in force; submit the policies between them first", next.Serial, current.Serial)
 	}
+	if err := c.reviewKeys(ctx, conn, next); err != nil {
+		return nil, nil, err
+	}
 	c.Hint("%s", policyedit.DescribeSubmission(next, publisher))
 	return current, next, checkSameLogKey(ctx, conn, next, file)
+}
+
+// reviewKeys warns of retired keys, and refuses stolen keys. Admins who have signed without a
+// connection may not have known the earlier policies.
+func (c Client) reviewKeys(ctx context.Context, conn *bus.Conn, next *policy.Version) error {
+	known, err := allPolicies(ctx, conn)
+	if errors.Is(err, errNoPolicy) { // No key can be retired yet.
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if known[len(known)-1].Serial >= next.Serial { // The submission changes nothing.
+		return nil
+	}
+	review := policyedit.ReviewKeys(known, &next.Policy)
+	for _, warning := range review.Warnings {
+		c.Warn("%s", warning)
+	}
+	return review.Refusal
 }
 
 func checkSameLogKey(ctx context.Context, conn *bus.Conn, p *policy.Version, file string) error {

@@ -6,8 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/program"
 )
@@ -23,7 +26,7 @@ func (in installation) askOthers(ctx context.Context, own connector) []health.Fi
 			p.nats.Seed = in.Private(kind, "nats.seed")
 		}
 		if here && p.nats.URL != "" && osfile.NameExists(p.nats.Seed) { // an encrypted credential has no such file
-			return askAs(ctx, p)
+			return in.askAs(ctx, p)
 		}
 	}
 	if own == nil {
@@ -33,22 +36,25 @@ func (in installation) askOthers(ctx context.Context, own connector) []health.Fi
 }
 
 // askAs connects as a process of this machine.
-func askAs(ctx context.Context, p part) []health.Finding {
+func (in installation) askAs(ctx context.Context, p part) []health.Finding {
 	findings := askCoordinator(ctx, func(ctx context.Context) (*bus.Conn, error) {
 		return bus.Connect(ctx, bus.Config{
 			URL: p.nats.URL, CAFile: p.nats.CA, SeedFile: p.nats.Seed, Once: true, Identity: bus.Identity{Role: bus.Role(p.kind), Name: p.party},
 		})
 	})
-	if i := slices.Index(findings, notAdded); i >= 0 {
-		findings[i] = notAdded.About(health.Role(p.kind), p.party)
+	if i := slices.Index(findings, unknownKeys(nil)); i >= 0 {
+		owner := setup.KeyOwner{Role: p.kind, Name: p.party, Dir: in.Public("")}
+		findings[i] = unknownKeys(owner.UnknownKeysAdvice()).About(health.Role(p.kind), p.party)
 	}
 	return findings
 }
 
-var notAdded = health.Finding{
-	Level: health.Problem, Topic: health.OwnKey, Name: "bus", Text: "this party is not added yet, or was removed: the bus does not know its key",
-	Advice: "send the request that `reprosign join` wrote to the admins, who add it with `reprosign policy edit --add FILE`; " +
-		"if they have replaced its keys or declared them stolen, it needs new keys (docs/operate/stolen-key.md)",
+// unknownKeys is the finding that the bus does not admit a party.
+func unknownKeys(advice []string) health.Finding {
+	return health.Finding{
+		Level: health.Problem, Topic: health.OwnKey, Name: "bus", Advice: strings.Join(advice, "; "),
+		Text: "the bus does not know this party: its keys may have been replaced or removed, or it is not added yet",
+	}
 }
 
 // askCoordinator returns the findings of a coordinator on another machine.
@@ -57,7 +63,10 @@ func askCoordinator(ctx context.Context, connect connector) []health.Finding {
 	defer cancel()
 	conn, err := connect(ctx)
 	if errors.Is(err, bus.ErrNotAdded) {
-		return []health.Finding{notAdded}
+		return []health.Finding{unknownKeys(failure.Advice(err))}
+	}
+	if missing, ok := errors.AsType[*config.MissingKeyError](err); ok {
+		return []health.Finding{{Level: health.Problem, Topic: health.OwnKey, Name: "bus", Text: "the key for the bus is missing", Detail: missing.Path, Advice: missing.Advice()}}
 	}
 	if err != nil {
 		return []health.Finding{{

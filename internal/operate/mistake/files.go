@@ -17,7 +17,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
@@ -108,9 +107,8 @@ func (c Command) explainKey(err error) error {
 		err = replace(err, "%s is an OpenPGP certificate, not your key", c.Key)
 		return failure.Advise(err, "pass --key with the .pem file that reprosign init, join or keygen created for you")
 	case reason.OfError(err) == bus.CodeWrongKey:
-		return failure.Advise(err, "%s is not this publisher's key in the policy; pass --key with the file private/publisher/publisher.pem of your installation", c.Key)
-	case errors.Is(err, admin.ErrNotAdmin):
-		return failure.Advise(err, "pass --key with an admin's key; reprosign init puts the first one into private/admin")
+		return failure.Advise(err, "%s is not this publisher's key in the policy, and the admins may have replaced it; "+
+			"pass --key with the publisher's newest key, usually the file private/publisher/publisher.pem", c.Key)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
@@ -25,11 +26,13 @@ type Command struct {
 
 	Config, Trust, Key string         // the files that flags or settings name; each may be empty
 	Downloaded         *policy.Policy // the coordinator's newest policy, if the command has asked for it
+	Owner              setup.KeyOwner // the party that the settings name
 }
 
 // explanations each return nil unless they recognize the mistake. The first match counts.
 var explanations = []func(Command, error) error{
-	Command.explainSuite, Command.explainArchitecture, Command.explainPermission, Command.explainKey,
+	Command.explainSuite, Command.explainArchitecture, Command.explainPermission,
+	Command.explainKey, Command.explainMissingKey, Command.explainForeignAdminKey,
 	Command.explainConfig, Command.explainDirectory,
 	Command.explainSubmit, Command.explainPublish, Command.explainVerify, Command.explainRestore,
 	Command.explainMissingFile, Command.explainTextArgument,

@@ -23,9 +23,10 @@ const renewal = 30 * 24 * time.Hour
 type Checked struct {
 	Draft
 
-	Before   *Draft   // the previous policy, if one was named and the draft can follow it
-	Tally    Tally    // of the draft's own admins
-	Warnings []string // about what is valid but may surprise
+	Before   *Draft    // the previous policy, if one was named and the draft can follow it
+	Tally    Tally     // of the draft's own admins
+	Warnings []string  // about what is valid but may surprise
+	Keys     KeyReview // empty without Before; its warnings are among Warnings
 
 	Unusable    error // words that nothing can match, in a policy that is signed already
 	BadPrevious error // why the previous policy cannot be used
@@ -49,6 +50,10 @@ func Check(file, previous string, backends []string, now attest.Time) (Checked, 
 		return c, failure.Advise(fmt.Errorf("%s: %w", file, c.Unusable), "no release could ever match this; fix it before the admins sign")
 	}
 	c.Before, c.BadPrevious = d.readPrevious(previous)
+	if c.Before != nil {
+		c.Keys = ReviewKeys(c.Before.known(), &d.Policy)
+		c.Warnings = append(c.Warnings, c.Keys.Warnings...)
+	}
 	if d.Envelope != nil {
 		c.Unverified = d.verify(c.Before)
 	}

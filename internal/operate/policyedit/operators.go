@@ -36,6 +36,8 @@ type Operators struct {
 	// SettleFromQuorum replaces the member of every suite, unless it is nil.
 	SettleFromQuorum *bool
 
+	// Known are the policies so far, oldest first. They show whether a request has retired keys.
+	Known []*policy.Version
 	// Show gets each request that is read, so that a person can confirm its checksum.
 	Show func(r policydiff.JoinRequest, checksum string)
 }
@@ -59,7 +61,7 @@ func (o Operators) steps() []step {
 		{o.RemoveApprovers, removeApprover},
 		{o.ReplaceKey, o.withRequest(replaceParty)},
 		{o.ReplaceApprovers, replaceApprover},
-		{o.Add, o.withRequest(addParty)},
+		{o.Add, o.withRequest(o.addParty)},
 		{o.AddApprovers, addApprover},
 		{o.Witnesses, addOutsideWitness},
 	}

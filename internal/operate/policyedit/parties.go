@@ -38,10 +38,9 @@ func findParty(p *policy.Policy, flag, role, name string) (int, error) {
 }
 
 // addParty gives the party of a request the role that it asks for.
-func addParty(p *policy.Policy, r policydiff.JoinRequest) error {
+func (o Operators) addParty(p *policy.Policy, r policydiff.JoinRequest) error {
 	if slices.Contains(namesOf(p, r.Asks()), r.Party()) {
-		return failure.Advise(failure.Usagef("the policy has a %s %s already", r.Asks(), r.Party()),
-			"to give it new keys, use --replace-key; another %s needs another name", r.Asks())
+		return o.explainTakenName(p, r)
 	}
 	switch r.Asks() {
 	case policydiff.RoleCoordinator:
@@ -59,6 +58,18 @@ func addParty(p *policy.Policy, r policydiff.JoinRequest) error {
 		p.Witnesses.Keys = append(p.Witnesses.Keys, witnessOf(r))
 	}
 	return nil
+}
+
+// explainTakenName returns the error for a request whose name is in the policy already.
+func (o Operators) explainTakenName(p *policy.Policy, r policydiff.JoinRequest) error {
+	if err := checkNotRetired(r, o.Known); err != nil {
+		return err
+	}
+	taken := failure.Usagef("the policy has a %s %s already", r.Asks(), r.Party())
+	if r.IsIn(p) {
+		return failure.Advise(taken, "it has the keys of this request, so the policy needs no change")
+	}
+	return failure.Advise(taken, "to give it new keys, use --replace-key; another %s needs another name", r.Asks())
 }
 
 // addPublisher lets a publisher request every source and index of all suites.

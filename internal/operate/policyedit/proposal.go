@@ -70,6 +70,8 @@ type Proposal struct {
 
 	// Review shows what changes. It is called before anything is signed or written.
 	Review func(before, after policy.Policy)
+	// Warn gets the warnings of [ReviewKeys], after Review. It may be nil.
+	Warn func(format string, args ...any)
 	// Hint is told whose key each of Keys is, before Confirm is called.
 	Hint func(format string, args ...any)
 	// Confirm asks whether to sign. If it is nil, nobody is asked.
@@ -218,6 +220,9 @@ func (p Proposal) begin(ctx context.Context, next policy.Policy) (Result, error)
 // complete shows what changes, adds the signatures, and submits the policy when it has enough.
 func (p Proposal) complete(ctx context.Context, next Draft) (Result, error) {
 	p.Review(p.Current.Policy, next.Policy)
+	if err := p.reviewKeys(&next.Policy); err != nil {
+		return Result{}, err
+	}
 	keys, err := next.LoadKeys(p.Keys, new(p.current()), p.Hint)
 	if err != nil {
 		return Result{}, err

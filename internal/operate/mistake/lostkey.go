@@ -1,0 +1,135 @@
+package mistake
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/backup"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+const lostKeyPage = "docs/operate/lost-key.md"
+
+// explainMissingKey says how to get a key back whose file does not exist, or how to replace it.
+func (c Command) explainMissingKey(err error) error {
+	missing, ok := errors.AsType[*config.MissingKeyError](err)
+	if !ok {
+		return nil
+	}
+	file, absErr := filepath.Abs(missing.Path)
+	if absErr != nil {
+		return nil
+	}
+	advice := []string{"check the name " + file + "; if the key is in another file, name that file"}
+	switch {
+	case c.expectsAdminKey(file):
+		advice = append(advice, c.lostAdminKeyAdvice(c.adminOf(file))...)
+	case c.isOwnKey(file):
+		advice = append(advice, c.backupAdvice(file), "without a backup, "+c.Owner.NewKeysAdvice())
+	default:
+		return nil
+	}
+	return withAdvice(err, advice)
+}
+
+// explainForeignAdminKey goes on for an admin who has made a new key, because the right key is lost.
+func (c Command) explainForeignAdminKey(err error) error {
+	if !errors.Is(err, policyedit.ErrNotAdmin) {
+		return nil
+	}
+	advice := failure.Advice(err)
+	if len(advice) == 0 {
+		advice = []string{"pass --key with an admin's key; reprosign init puts the first one into private/admin"}
+	}
+	return withAdvice(err, append(advice, c.lostAdminKeyAdvice(c.adminOf(""))...))
+}
+
+// withAdvice returns the text and the status of an error, with other advice in this order.
+func withAdvice(err error, advice []string) error {
+	err = replace(err, "%v", err)
+	for _, line := range slices.Backward(advice) {
+		err = failure.Advise(err, "%s", line)
+	}
+	return err
+}
+
+func (c Command) expectsAdminKey(file string) bool {
+	if filepath.Base(filepath.Dir(file)) == "admin" {
+		return true
+	}
+	return !c.isOwnKey(file) && (strings.HasPrefix(c.Path, "reprosign policy ") || c.Flags["as"] == "admin")
+}
+
+// isOwnKey reports whether a file is where init or join has put the keys of the configured party.
+func (c Command) isOwnKey(file string) bool {
+	return c.Owner.Dir != "" && filepath.Dir(file) == c.place().Private(c.Owner.Role, "")
+}
+
+func (c Command) place() setup.Place {
+	if c.Owner.Dir == setup.SystemSettings {
+		return setup.Place{}
+	}
+	return setup.Place{Dir: c.Owner.Dir}
+}
+
+// adminOf returns the name of the admin whose key a file should be, or "" if that is not known.
+func (c Command) adminOf(file string) string {
+	p := c.policy()
+	if p == nil {
+		return ""
+	}
+	if len(p.Admins.Keys) == 1 {
+		return p.Admins.Keys[0].Name()
+	}
+	// An operator's admin key has the name of its rebuilder.
+	for _, name := range []string{strings.TrimSuffix(filepath.Base(file), ".pem"), c.Owner.Name} {
+		if _, err := p.AdminKey(name); err == nil {
+			return name
+		}
+	}
+	return ""
+}
+
+// lostAdminKeyAdvice returns the ways out for an admin, whose name may be empty.
+func (c Command) lostAdminKeyAdvice(admin string) []string {
+	name := cmp.Or(admin, "NAME")
+	var advice []string
+	if c.Owner.Dir != "" {
+		advice = append(advice, c.backupAdvice(c.place().Private("admin", name+".pem")))
+	}
+	p := c.policy()
+	if p == nil {
+		return append(advice, "if the key is lost and no backup has it, see "+lostKeyPage+"#an-admins-key")
+	}
+	return append(advice, replacementAdvice(p, name))
+}
+
+// backupAdvice returns the command that takes one key of this machine out of its backup.
+func (c Command) backupAdvice(file string) string {
+	return "if the key is lost, a backup has it, unless it was moved away earlier; with your age identity, this takes out only the key: `" +
+		backup.ExtractCommand(c.place(), file) + "`"
+}
+
+// replacementAdvice says how an admin gets a new key under a policy.
+func replacementAdvice(p *policy.Policy, admin string) string {
+	keygen := fmt.Sprintf("`reprosign keygen --role admin --name %s --out %s`", words.Shell(admin), words.Shell(admin+"-new.pem"))
+	if len(p.Admins.Keys) == p.Admins.Threshold {
+		return fmt.Sprintf("without a backup, too few admins are left to sign a policy, and signing ends when policy %d expires on %s; "+
+			"create a key with %s, and have every party and user install a policy with that key by hand (%s#too-few-admins-are-left)",
+			p.Serial, p.Expires.Time().UTC().Format(time.DateOnly), keygen, lostKeyPage)
+	}
+	others := slices.DeleteFunc(slices.Clone(p.Admins.Keys), func(k attest.VerifierKey) bool { return k.Name() == admin })
+	return fmt.Sprintf("without a backup, create a key with %s, and send the line that it prints to another admin (%s), "+
+		"who runs `reprosign policy edit --key KEY` and puts it in place of your old key (%s#the-other-admins-replace-it)", keygen, words.Names(others), lostKeyPage)
+}

@@ -1,0 +1,71 @@
+package policyedit
+
+import (
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
+)
+
+// KeyReview says what stands against the keys that a policy adds.
+type KeyReview struct {
+	Warnings []string // one for each key that an earlier policy has removed
+	Refusal  error    // nil unless one of these keys was declared stolen
+}
+
+// ReviewKeys compares the keys of the next policy with all policies before it. Known are these
+// policies, oldest first, and there must be at least one.
+func ReviewKeys(known []*policy.Version, next *policy.Policy) (review KeyReview) {
+	for _, key := range policydiff.Returning(known, next) {
+		review.Warnings = append(review.Warnings,
+			fmt.Sprintf("policy %d brings back a retired key: %v; whoever has a copy of that key can use it again", next.Serial, key))
+		if key.StolenIn != 0 && review.Refusal == nil {
+			review.Refusal = failure.Advise(failure.Usagef("policy %d must not contain %v", next.Serial, key),
+				"nothing was changed; its owner needs a new key (docs/operate/lost-key.md)")
+		}
+	}
+	oldest := known[0]
+	last := known[len(known)-1]
+	if !oldest.Previous.IsZero() && policydiff.AddsKeys(&last.Policy, next) {
+		review.Warnings = append(review.Warnings, fmt.Sprintf("the policies before policy %d are not known here, and may have retired a key that policy %d adds; "+
+			"to check that, name the trust.json of reprosign trust export in place of policy %d", oldest.Serial, next.Serial, last.Serial))
+	}
+	return review
+}
+
+// reviewKeys warns of retired keys in the next policy, and refuses stolen keys.
+func (p Proposal) reviewKeys(next *policy.Policy) error {
+	known, err := p.Known()
+	if err != nil {
+		return err
+	}
+	review := ReviewKeys(known, next)
+	if p.Warn != nil {
+		for _, warning := range review.Warnings {
+			p.Warn("%s", warning)
+		}
+	}
+	return review.Refusal
+}
+
+// checkNotRetired refuses to add a request with retired keys beside a party of the same name. Such
+// a request comes from a machine that has missed the new keys, and must not replace them.
+func checkNotRetired(r policydiff.JoinRequest, known []*policy.Version) error {
+	retired := r.RetiredKeys(known)
+	if len(retired) == 0 {
+		return nil
+	}
+	return failure.Advise(failure.Usagef("this is an old request of %s %s: it has %v", r.Asks(), r.Party(), retired[0]),
+		"the policy needs no change; whoever has sent the request must use the newer keys of %s, or create new keys in a new directory (docs/operate/lost-key.md#a-partys-keys-were-replaced)", r.Party())
+}
+
+// known returns a signed draft after the policies of its file that it leads back to, oldest first.
+func (d Draft) known() []*policy.Version {
+	signed := &policy.Version{Policy: d.Policy, Digest: d.Envelope.Digest(), Envelope: d.Envelope}
+	known, err := Proposal{Current: signed, Earlier: d.History}.Known()
+	if err != nil { // The draft lacks signatures, which [Draft.verify] reports.
+		return []*policy.Version{signed}
+	}
+	return known
+}

@@ -1,0 +1,44 @@
+package setup
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// KeyOwner is a party whose keys do not work.
+type KeyOwner struct {
+	Role, Name string
+	Dir        string // has its configuration; empty if that is not known
+}
+
+// UnknownKeysAdvice says what to do if the bus does not know the party. The party cannot ask why.
+// Replaced keys come first, because the steps for a new party would bring the old keys back.
+func (o KeyOwner) UnknownKeysAdvice() []string {
+	request := Place{Dir: o.Dir}.requestOf(o.Role)
+	if o.Dir == "" || !osfile.NameExists(request) {
+		request = "REQUEST"
+	}
+	return []string{
+		fmt.Sprintf("if these keys have worked before, the admins have retired them: use the newer keys of %s, and do not send the old request again", o.Name),
+		"if nobody has newer keys, " + o.NewKeysAdvice(),
+		fmt.Sprintf("only if %s is new, an admin adds it with `reprosign policy edit --add %s --key KEY`; a separate bus must also have loaded that policy", o.Name, words.Shell(request)),
+	}
+}
+
+// NewKeysAdvice returns the commands that give the party new keys.
+func (o KeyOwner) NewKeysAdvice() string {
+	invitation := o.Role + ".json"
+	fresh := Place{Dir: "new-keys"}
+	if o.Dir != "" {
+		fresh.Dir = filepath.Clean(o.Dir) + "-new"
+	}
+	if o.Role != rebuilderName && o.Role != publisherName { // Other roles join with further flags.
+		return fmt.Sprintf("have %s join again in a new directory, and an admin pass its new request to `reprosign policy edit --replace-key REQUEST --key KEY`", o.Name)
+	}
+	return fmt.Sprintf("an admin runs `reprosign invite %s >%s`, you run `reprosign join %[2]s --role %[1]s --name %[3]s --dir %[4]s`, "+
+		"and the admin runs `reprosign policy edit --replace-key %[5]s --key KEY`",
+		o.Role, invitation, words.Shell(o.Name), words.Shell(fresh.Dir), words.Shell(fresh.requestOf(o.Role)))
+}

@@ -1,0 +1,178 @@
+package policydiff
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// Retired is a key that an earlier policy has removed.
+type Retired struct {
+	Key       string // what it was in the last policy that had it, such as "the bus key of publisher ci"
+	RemovedBy uint64 // serial of the policy that followed
+	StolenIn  uint64 // serial of the first policy that declares it stolen, or 0
+}
+
+// String says what became of the key.
+func (r Retired) String() string {
+	if r.StolenIn != 0 {
+		return fmt.Sprintf("%s, which policy %d declared stolen", r.Key, r.StolenIn)
+	}
+	return fmt.Sprintf("%s, which policy %d removed", r.Key, r.RemovedBy)
+}
+
+// Returning returns the retired keys that the next policy brings back, in any role and under any
+// name. History are the policies before it, oldest first.
+func Returning(history []*policy.Version, next *policy.Policy) []Retired {
+	return retiredAmong(keysOf(next), history)
+}
+
+// AddsKeys reports whether the next policy has any key that the policy before it lacks.
+func AddsKeys(before, next *policy.Policy) bool {
+	return !containsAll(keysOf(before), keysOf(next))
+}
+
+// IsIn reports whether a policy has all keys of the request already.
+func (r JoinRequest) IsIn(p *policy.Policy) bool { return containsAll(keysOf(p), r.keys()) }
+
+// RetiredKeys returns those keys of the request that the policies have retired, as [Returning] does.
+func (r JoinRequest) RetiredKeys(history []*policy.Version) []Retired {
+	return retiredAmong(r.keys(), history)
+}
+
+func (r JoinRequest) keys() (keys keyList) {
+	keys.addParty(r.Asks(), r.Party(), r.Key, r.NATS)
+	if r.Admin != nil {
+		keys.addSigning("admin", *r.Admin)
+	}
+	return keys
+}
+
+func retiredAmong(keys keyList, history []*policy.Version) (retired []Retired) {
+	type use struct {
+		key   listedKey
+		index int // in history
+	}
+	lastUse := map[string]use{}
+	for i, v := range history {
+		for _, key := range keysOf(&v.Policy) {
+			lastUse[key.id] = use{key, i}
+		}
+	}
+	for _, key := range keys {
+		last, used := lastUse[key.id]
+		if used && last.index == len(history)-1 {
+			continue
+		}
+		// A declaration also counts if the policies that had the key are not known.
+		r := Retired{Key: key.what, StolenIn: firstDeclaration(key.signing, history)}
+		if used {
+			r.Key = last.key.what
+			r.RemovedBy = history[last.index+1].Serial
+		}
+		if (used || r.StolenIn != 0) && !slices.Contains(retired, r) {
+			retired = append(retired, r)
+		}
+	}
+	return retired
+}
+
+// firstDeclaration returns the serial of the first policy that declares a key stolen, or 0.
+func firstDeclaration(key attest.VerifierKey, history []*policy.Version) uint64 {
+	if key.IsZero() {
+		return 0
+	}
+	for _, v := range history {
+		if _, stolen := v.StolenAt(key, math.MaxInt64); stolen {
+			return v.Serial
+		}
+	}
+	return 0
+}
+
+// listedKey is a key of any kind in a policy.
+type listedKey struct {
+	id      string             // the same under any name
+	what    string             // for people
+	signing attest.VerifierKey // zero for the kinds that no policy declares stolen
+}
+
+type keyList []listedKey
+
+func keysOf(p *policy.Policy) (keys keyList) {
+	keys.addSigning("admin", p.Admins.Keys...)
+	keys.addSigning("approver", p.Approvers...)
+	keys.addSigning("log", p.Log.Key)
+	keys.addSigning("link signer", p.LinkKey)
+	for _, w := range p.Witnesses.Keys {
+		keys.addSigning(RoleWitness, w.Key)
+	}
+	for _, c := range p.Coordinators {
+		keys.addParty(RoleCoordinator, c.Key.Name(), c.Key, c.NATS)
+	}
+	for _, s := range p.Signers {
+		keys.addParty(RoleSigner, s.Key.Name(), s.Key, s.NATS)
+	}
+	for _, b := range p.Publishers {
+		keys.addParty(RolePublisher, b.Key.Name(), b.Key, b.NATS)
+	}
+	for _, r := range p.Rebuilders {
+		keys.addParty(RoleRebuilder, r.Key.Name(), r.Key, r.NATS)
+	}
+	for _, m := range p.Monitors {
+		keys.addParty(RoleMonitor, m.Name, attest.VerifierKey{}, m.NATS)
+	}
+	for _, a := range p.Archives {
+		keys.addFingerprints("key", "archive "+a.Name, slices.Concat(a.Keys, a.SnapshotKeys)...)
+	}
+	for i := range p.Suites {
+		keys.addSuite(&p.Suites[i])
+	}
+	return keys
+}
+
+func containsAll(keys, others keyList) bool {
+	for _, other := range others {
+		if !slices.ContainsFunc(keys, func(key listedKey) bool { return key.id == other.id }) {
+			return false
+		}
+	}
+	return true
+}
+
+func (l *keyList) addSuite(s *policy.Suite) {
+	suite := "suite " + s.Name
+	for _, c := range s.Certificates {
+		l.addFingerprints("certificate", suite, c.Fingerprint)
+	}
+	l.addFingerprints("Secure Boot certificate", suite, s.SecureBoot...)
+	for _, rule := range s.Tags {
+		for _, key := range rule.Keys {
+			l.addFingerprints("tag key", rule.Source+" in "+suite, key.Fingerprint())
+		}
+	}
+}
+
+func (l *keyList) addSigning(role string, keys ...attest.VerifierKey) {
+	for _, key := range keys {
+		if !key.IsZero() {
+			*l = append(*l, listedKey{id: key.Fingerprint().String(), what: "the key of " + role + " " + key.Name(), signing: key})
+		}
+	}
+}
+
+func (l *keyList) addParty(role, name string, key attest.VerifierKey, nkey string) {
+	l.addSigning(role, key)
+	if nkey != "" {
+		*l = append(*l, listedKey{id: nkey, what: "the bus key of " + role + " " + name})
+	}
+}
+
+func (l *keyList) addFingerprints(kind, owner string, fingerprints ...string) {
+	for _, fingerprint := range fingerprints {
+		*l = append(*l, listedKey{id: fingerprint, what: fmt.Sprintf("the %s %s of %s", kind, fingerprint, owner)})
+	}
+}
