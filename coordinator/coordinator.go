@@ -165,6 +165,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		TopicApproval:  {work: c.signApproved, due: true, ifAble: true},
 		TopicCatalogue: {work: c.catalogue, due: true},
 		topicRank:      {work: c.rank, due: true},
+		topicOffered:   {work: c.noteOffered, due: true},
 		topicQueue:     {work: c.openQueued, due: true, ifAble: true},
 	}
 	for topic, l := range loops {
@@ -191,6 +192,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 					c.grown.tell()
 				case TopicIndex:
 					c.indexes.changed.tell()
+					loops[topicOffered].poke()
 				case TopicApproval:
 					c.approved.changed.tell()
 				case TopicDelivery:

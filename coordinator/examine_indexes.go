@@ -72,7 +72,7 @@ func countIndexes(p *policy.Policy) (count int) {
 
 // withdrawnSearch looks for some withdrawn files in the lists of a signed index.
 type withdrawnSearch struct {
-	files  []attest.Digest        // sorted
+	files  []attest.Digest             // sorted
 	before []indexhealth.ListedPackage // what the previous search in the same index found
 	done   chan struct{}
 

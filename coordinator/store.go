@@ -83,6 +83,7 @@ type Store interface {
 	onceStore
 	queueStore
 	rankingStore
+	offeredStore
 	restoreStore
 
 	// Now returns the database's time.

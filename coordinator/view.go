@@ -6,6 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/status/search"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // View is all that anybody may know of a release: the embargo is applied
@@ -89,6 +90,9 @@ type Filter struct {
 	LastTries bool
 	// Result lists, of each package whose [Standing] has this result, the release that has it.
 	Result Result
+	// Published lists, of each package whose published version has this rating, the release that has it.
+	// It cannot be combined with Result.
+	Published standing.Rating
 	// Since and Until bound the time of the opening: not before Since, but before Until.
 	Since, Until attest.Time
 	// Before continues a list behind its last release: only releases opened

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // DayCount is how many releases of a suite that were opened on a day (UTC) are in a state.
@@ -28,12 +29,15 @@ type PackageView struct {
 	Policy  attest.Digest // of the release
 	// Counted is the result of the source's [Standing], if the release counts for that.
 	Counted Result
+	// Published is the rating of the source's published version, if the release counts for that.
+	Published standing.Rating
 }
 
 // PackageFilter narrows a list of packages. Empty fields narrow nothing.
 type PackageFilter struct {
 	Suite, Source, File, Name, Version, Architecture string
 	Newest                                           bool // only the newest of each
+	Published                                        bool // only those of published versions
 	// Reverse lists from the end: of one package, the file that was added last comes first.
 	Reverse bool
 	// After continues a list behind its last package.

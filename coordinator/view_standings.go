@@ -31,8 +31,8 @@ type StandingCount struct {
 
 // rankingStore is the part of a [Store] that keeps the standings of packages.
 type rankingStore interface {
-	// Rank updates the standings of the packages of up to limit releases that have changed, and
-	// returns how many releases there were.
+	// Rank updates the standings and the published versions of the packages of up to limit releases
+	// that have changed, and returns how many releases there were.
 	Rank(ctx context.Context, limit int) (n int, err error)
 }
 

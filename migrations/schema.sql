@@ -302,6 +302,25 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION reprosign.published_counts_follow() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    IF TG_OP <> 'INSERT' THEN
+        UPDATE published_counts SET n = n - 1
+         WHERE (suite, day, rated, refused, insecure)
+             = (OLD.suite, COALESCE((OLD.opened_at AT TIME ZONE 'UTC')::date, '-infinity'), OLD.rated, OLD.refused IS NOT NULL, OLD.insecure);
+    END IF;
+    IF TG_OP <> 'DELETE' THEN
+        INSERT INTO published_counts AS c
+        VALUES (NEW.suite, COALESCE((NEW.opened_at AT TIME ZONE 'UTC')::date, '-infinity'), NEW.rated, NEW.refused IS NOT NULL, NEW.insecure, 1)
+        ON CONFLICT (suite, day, rated, refused, insecure) DO UPDATE SET n = c.n + 1;
+    END IF;
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION reprosign.published_events_stay_readable() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'reprosign', 'pg_temp'
@@ -309,6 +328,16 @@ CREATE FUNCTION reprosign.published_events_stay_readable() RETURNS trigger
 BEGIN
     PERFORM pg_advisory_xact_lock(hashtext('reprosign.release_changes'));
     INSERT INTO release_changes (release, state, at) SELECT release, state, at FROM gone ORDER BY sequence;
+    RETURN NULL;
+END
+$$;
+
+CREATE FUNCTION reprosign.published_versions_are_due() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO unrated SELECT DISTINCT release FROM ranked;
     RETURN NULL;
 END
 $$;
@@ -2110,6 +2139,97 @@ CREATE VIEW public_face.published WITH (security_barrier='true') AS
           WHERE ((e.release)::bytea = (o.id)::bytea));
 GRANT SELECT ON TABLE public_face.published TO reprosign_dashboard;
 
+CREATE TABLE reprosign.published_counts (
+    suite text NOT NULL,
+    day date NOT NULL,
+    rated text NOT NULL,
+    refused boolean NOT NULL,
+    insecure boolean NOT NULL,
+    n bigint NOT NULL
+)
+WITH (fillfactor='70');
+ALTER TABLE ONLY reprosign.published_counts
+    ADD CONSTRAINT published_counts_pkey PRIMARY KEY (suite, day, rated, refused, insecure);
+GRANT SELECT,INSERT,UPDATE ON TABLE reprosign.published_counts TO reprosign_coordinator;
+
+CREATE VIEW public_face.published_counts AS
+ SELECT published_counts.suite,
+    published_counts.day,
+    published_counts.rated,
+    published_counts.refused,
+    published_counts.insecure,
+    published_counts.n
+   FROM reprosign.published_counts
+  WHERE (published_counts.n <> 0);
+GRANT SELECT ON TABLE public_face.published_counts TO reprosign_dashboard;
+
+CREATE TABLE reprosign.published_history (
+    at timestamp with time zone NOT NULL,
+    reproduced bigint NOT NULL,
+    packages bigint NOT NULL
+);
+ALTER TABLE ONLY reprosign.published_history
+    ADD CONSTRAINT published_history_pkey PRIMARY KEY (at);
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.published_history TO reprosign_coordinator;
+
+CREATE VIEW public_face.published_history AS
+ SELECT published_history.at,
+    published_history.reproduced,
+    published_history.packages
+   FROM reprosign.published_history;
+GRANT SELECT ON TABLE public_face.published_history TO reprosign_dashboard;
+
+CREATE TABLE reprosign.published_versions (
+    suite text NOT NULL,
+    source text NOT NULL,
+    architecture text NOT NULL,
+    version text NOT NULL,
+    result text NOT NULL,
+    rated text DEFAULT ''::text NOT NULL,
+    release reprosign.sha256_digest,
+    opened_at timestamp with time zone,
+    releases bytea[] NOT NULL,
+    insecure boolean NOT NULL,
+    refused reprosign.sha256_digest,
+    refused_because text NOT NULL
+);
+ALTER TABLE ONLY reprosign.published_versions
+    ADD CONSTRAINT published_versions_pkey PRIMARY KEY (source, suite, architecture);
+CREATE INDEX published_versions_of_suite ON reprosign.published_versions USING btree (suite, source, architecture);
+CREATE INDEX published_versions_rated ON reprosign.published_versions USING btree (rated, opened_at DESC, release DESC, suite, architecture);
+CREATE INDEX published_versions_refused ON reprosign.published_versions USING btree (suite) WHERE (refused IS NOT NULL);
+CREATE TRIGGER count_published AFTER INSERT OR DELETE OR UPDATE ON reprosign.published_versions FOR EACH ROW EXECUTE FUNCTION reprosign.published_counts_follow();
+CREATE TRIGGER rate BEFORE INSERT OR UPDATE ON reprosign.published_versions FOR EACH ROW EXECUTE FUNCTION reprosign.standing_is_rated();
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.published_versions TO reprosign_coordinator;
+
+CREATE VIEW public_face.published_releases AS
+ SELECT p.release AS id,
+    p.suite,
+    p.source,
+    p.version,
+    p.architecture,
+    p.opened_at,
+    l.deadline,
+    l.state,
+    p.rated AS result
+   FROM (reprosign.published_versions p
+     JOIN reprosign.listing l ON (((l.id)::bytea = (p.release)::bytea)));
+GRANT SELECT ON TABLE public_face.published_releases TO reprosign_dashboard;
+
+CREATE VIEW public_face.published_versions AS
+ SELECT published_versions.suite,
+    published_versions.source,
+    published_versions.architecture,
+    published_versions.version,
+    published_versions.rated,
+    published_versions.release,
+    published_versions.releases,
+    published_versions.insecure,
+    published_versions.refused,
+    published_versions.refused_because
+   FROM reprosign.published_versions;
+GRANT SELECT ON TABLE public_face.published_versions TO reprosign_dashboard;
+
 CREATE TABLE reprosign.queue (
     request reprosign.sha256_digest NOT NULL,
     number bigint NOT NULL,
@@ -2279,6 +2399,21 @@ CREATE VIEW public_face.rebuilds AS
      JOIN reprosign.releases r ON (((r.id)::bytea = (p.release)::bytea)))
   WHERE (p.newest AND (p.kind = ANY (ARRAY['deb'::text, 'pkg.tar.zst'::text])));
 GRANT SELECT ON TABLE public_face.rebuilds TO reprosign_dashboard;
+
+CREATE VIEW public_face.refused_releases AS
+ SELECT l.id,
+    p.suite,
+    p.source,
+    l.version,
+    p.architecture,
+    l.opened_at,
+    l.deadline,
+    l.state,
+    'refused'::text AS result
+   FROM (reprosign.published_versions p
+     JOIN reprosign.listing l ON (((l.id)::bytea = (p.refused)::bytea)))
+  WHERE (p.refused IS NOT NULL);
+GRANT SELECT ON TABLE public_face.refused_releases TO reprosign_dashboard;
 
 CREATE TABLE reprosign.release_count_changes (
     suite text NOT NULL,
@@ -2536,7 +2671,9 @@ CREATE VIEW reprosign.reproductions AS
                      JOIN reprosign.openings lo ON (((lo.id)::bytea = (l.id)::bytea)))
                      JOIN reprosign.requests lq ON (((lq.digest)::bytea = (lo.request)::bytea)))
                      JOIN reprosign.request_progress lp ON (((lp.request)::bytea = (lo.request)::bytea)))
-                  WHERE (((l.source = q.source) AND (l.version = q.version) AND (l.suite = q.suite) AND (l.architecture = q.architecture)) AND (l.state = ANY (ARRAY['conflict'::text, 'expired'::text])) AND (lo.leaf > o.leaf) AND (lo.attempt = lp.attempts) AND (NOT lp.withdrawn) AND (lr.views && '{differs}'::text[]) AND ((lq.claimed AND (NOT (lr.views && '{agrees}'::text[]))) OR ((NOT own.by_operators) AND (NOT q.claimed))) AND ( SELECT e.over
+                  WHERE (((l.source = q.source) AND (l.version = q.version) AND (l.suite = q.suite) AND (l.architecture = q.architecture)) AND (l.state = ANY (ARRAY['conflict'::text, 'expired'::text])) AND (lo.leaf > o.leaf) AND (lo.attempt = lp.attempts) AND (NOT lp.withdrawn) AND (lr.views && '{differs}'::text[]) AND ((lq.claimed AND (NOT (lr.views && '{agrees}'::text[])) AND (lq.claim_public OR (EXISTS ( SELECT
+                           FROM reprosign.statements s
+                          WHERE (((s.release)::bytea = (l.id)::bytea) AND ((s.set_digest)::bytea <> (r.agreed_set)::bytea)))))) OR ((NOT own.by_operators) AND (NOT q.claimed))) AND ( SELECT e.over
                            FROM reprosign.embargoes e
                           WHERE ((e.release)::bytea = (l.id)::bytea)) AND (EXISTS ( SELECT
                            FROM (((reprosign.statements s
@@ -3149,6 +3286,27 @@ CREATE VIEW reprosign.next_notices AS
   WHERE (ready_notices.dissenter IS NULL);
 GRANT SELECT ON TABLE reprosign.next_notices TO reprosign_coordinator;
 
+CREATE TABLE reprosign.offered_indexes (
+    suite text NOT NULL,
+    index text NOT NULL,
+    decision reprosign.sha256_digest NOT NULL
+);
+ALTER TABLE ONLY reprosign.offered_indexes
+    ADD CONSTRAINT offered_indexes_pkey PRIMARY KEY (suite, index);
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.offered_indexes TO reprosign_coordinator;
+
+CREATE TABLE reprosign.offered_versions (
+    index_suite text NOT NULL,
+    index text NOT NULL,
+    suite text NOT NULL,
+    source text NOT NULL,
+    version text NOT NULL,
+    architecture text NOT NULL
+);
+ALTER TABLE ONLY reprosign.offered_versions
+    ADD CONSTRAINT offered_versions_pkey PRIMARY KEY (source, suite, version, architecture, index_suite, index);
+GRANT SELECT,INSERT,DELETE ON TABLE reprosign.offered_versions TO reprosign_coordinator;
+
 CREATE TABLE reprosign.read_indexes (
     leaf bigint NOT NULL,
     after_leaf bigint NOT NULL,
@@ -3299,7 +3457,14 @@ CREATE TABLE reprosign.unranked (
     release reprosign.sha256_digest NOT NULL
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000');
+CREATE TRIGGER tell_published_versions AFTER DELETE ON reprosign.unranked REFERENCING OLD TABLE AS ranked FOR EACH STATEMENT EXECUTE FUNCTION reprosign.published_versions_are_due();
 GRANT SELECT,INSERT,DELETE ON TABLE reprosign.unranked TO reprosign_coordinator;
+
+CREATE TABLE reprosign.unrated (
+    release reprosign.sha256_digest NOT NULL
+)
+WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='2000');
+GRANT SELECT,INSERT,DELETE ON TABLE reprosign.unrated TO reprosign_coordinator;
 
 CREATE TABLE reprosign.webhooks (
     id text NOT NULL,
@@ -3552,6 +3717,12 @@ ALTER TABLE ONLY reprosign.packages
 
 ALTER TABLE ONLY reprosign.policies
     ADD CONSTRAINT policies_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);
+
+ALTER TABLE ONLY reprosign.published_versions
+    ADD CONSTRAINT published_versions_refused_fkey FOREIGN KEY (refused) REFERENCES reprosign.releases(id);
+
+ALTER TABLE ONLY reprosign.published_versions
+    ADD CONSTRAINT published_versions_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);
 
 ALTER TABLE ONLY reprosign.queue
     ADD CONSTRAINT queue_request_fkey FOREIGN KEY (request) REFERENCES reprosign.requests(digest);

@@ -170,6 +170,22 @@ func (r withoutRates) RatedCounts(ctx context.Context, since time.Time) ([]stand
 
 func (withoutRates) RateHistory(context.Context, int) ([]standing.Rate, error) { return nil, nil }
 
+// withoutPublished stands in for a Reader that was written before published versions were told apart.
+// The newest version of each package then counts as published.
+type withoutPublished struct{ optional.RateReader }
+
+func (r withoutPublished) PublishedCounts(ctx context.Context, since time.Time) ([]standing.Count, error) {
+	return r.RatedCounts(ctx, since)
+}
+
+func (r withoutPublished) PublishedHistory(ctx context.Context, steps int) ([]standing.Rate, error) {
+	return r.RateHistory(ctx, steps)
+}
+
+func (withoutPublished) PublishedVersions(context.Context, standing.PublishedFilter, int) ([]standing.PublishedVersion, error) {
+	return nil, nil
+}
+
 // withoutApprovals stands in for a Reader that was written before there were signatures by approval.
 type withoutApprovals struct{}
 

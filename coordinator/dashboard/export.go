@@ -28,7 +28,7 @@ const (
 	// exportMemory is about how many bytes an export holds while it is sent.
 	exportMemory = 8 << 20
 	// exportForm is part of the ETag. Change it when the form of the answers changes.
-	exportForm = "3"
+	exportForm = "4"
 )
 
 // nothing is the fill of a route whose answer is made while it is sent.

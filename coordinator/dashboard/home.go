@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/pure/level"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 const (
@@ -35,7 +36,11 @@ type Home struct {
 	Charts    []Chart      `json:"charts"` // of the first suites
 	Newest    []Summary    `json:"newest"`
 	Headline  string       `json:"headline"` // the rate and the rebuilders, in one sentence
-	History   rateHistory  `json:"history"`  // of the rate of all suites, oldest first
+	History   rateHistory  `json:"history"`  // of the rate of the newest versions, oldest first
+
+	PublishedHistory  rateHistory                 `json:"publishedHistory"`            // of the rate that the page shows
+	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"` // of the suites with few packages
+	Shown             []publishedPart             `json:"-"`
 }
 
 // home shows the first page. Links from before there was one show the list of releases.
@@ -51,6 +56,10 @@ func (b *Board) home(r *http.Request) (any, error) {
 	parts.Go(func() (err error) { o, err = b.overview(ctx); return err })
 	parts.Go(func() (err error) { c, err = b.concerns(ctx); return err })
 	parts.Go(func() (err error) { h.History, err = b.rates.RateHistory(ctx, historySteps); return err })
+	parts.Go(func() (err error) {
+		h.PublishedHistory, err = b.published.PublishedHistory(ctx, historySteps)
+		return err
+	})
 	counts, err := b.counts(ctx, now)
 	var unsigned []Notice
 	if err == nil {
@@ -69,12 +78,19 @@ func (b *Board) home(r *http.Request) (any, error) {
 		h.Insecure, h.Attention = o.policy.Insecure, append(attention(o, c, b.findings(ctx), attest.At(now)), unsigned...)
 	}
 	h.Suites = sharesOf(counts)
+	h.Shown, err = b.publishedParts(ctx, h.Suites, versionsOnHome)
+	if err != nil {
+		return nil, err
+	}
+	for _, part := range h.Shown {
+		h.PublishedVersions = append(h.PublishedVersions, part.Versions...)
+	}
 	h.Headline = sayPackages(h.Suites)
 	if o != nil {
 		h.Headline += "; " + sayRebuilders(o, attest.At(now))
 	}
 	for _, s := range h.Suites[:min(mostCharts, len(h.Suites))] {
-		h.Charts = append(h.Charts, chartOfDays(counts, s.Name, now))
+		h.Charts = append(h.Charts, chartOfDays(counts.newest, s.Name, now))
 	}
 	return h, nil
 }

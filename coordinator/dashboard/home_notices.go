@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/status/reason"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 const (
@@ -70,26 +71,63 @@ func (b *Board) concerns(ctx context.Context) (*concerns, error) {
 
 // unsigned points to the packages whose newest version was opened lately, and differs or failed.
 func (b *Board) unsigned(ctx context.Context, now attest.Time) ([]Notice, error) {
-	var notices []Notice
-	for _, kind := range []struct {
-		result     coordinator.Result
-		what, text string
-	}{
-		{coordinator.ResultDiffers, "Not reproduced", "has builds that differ"},
-		{coordinator.ResultFailed, "Rebuild failed", "was not built by enough rebuilders"},
-	} {
-		found, err := b.standings.Standings(ctx, coordinator.Filter{Result: kind.result}, mostNotices)
+	var recent []coordinator.Standing
+	var sources []string
+	for _, result := range []coordinator.Result{coordinator.ResultDiffers, coordinator.ResultFailed} {
+		found, err := b.standings.Standings(ctx, coordinator.Filter{Result: result}, mostNotices)
 		if err != nil {
 			return nil, err
 		}
 		for _, s := range found {
 			if s.Opened.Add(noticesLast) > now {
-				text := fmt.Sprintf("%s %s (%s) %s.", s.Source, s.Version, s.Architecture, kind.text)
-				notices = append(notices, Notice{What: kind.what, Text: text, Link: "/releases/" + s.Release.String()})
+				recent = append(recent, s)
+				sources = append(sources, s.Source)
 			}
 		}
 	}
+	if len(recent) == 0 {
+		return nil, nil
+	}
+	published, err := b.published.PublishedVersions(ctx, standing.PublishedFilter{Sources: sources}, maxLimit)
+	if err != nil {
+		return nil, err
+	}
+	var notices []Notice
+	for _, s := range recent {
+		notices = append(notices, unsignedNotice(s, published))
+	}
 	return notices, nil
+}
+
+// unsignedNotice says why the newest version of a package was not signed, and which version users get instead.
+func unsignedNotice(s coordinator.Standing, published []standing.PublishedVersion) Notice {
+	var own standing.PublishedVersion
+	for _, v := range published {
+		if v.Release == s.Release || v.Refused.Release == s.Release {
+			own = v
+		}
+	}
+	isRefused := own.Refused.Release == s.Release
+	rating := own.Rating
+	if isRefused {
+		rating = own.Refused.Rating
+	}
+	what, why := "Not reproduced", "has builds that differ"
+	switch {
+	case s.Result == coordinator.ResultFailed:
+		what, why = "Rebuild failed", "was not built by enough rebuilders"
+	case rating == standing.RatedPublisherDiffers:
+		what, why = "Publisher's build differs", "was rebuilt, but the publisher built different files"
+	}
+	n := Notice{What: what, Text: fmt.Sprintf("%s %s (%s) %s.", s.Source, s.Version, s.Architecture, why), Link: "/releases/" + s.Release.String()}
+	if isRefused {
+		n.What = "Refused"
+		n.Text += " It was not signed."
+	}
+	if isRefused && own.Version != "" {
+		n.Text += " The published version is " + own.Version + "."
+	}
+	return n
 }
 
 // attention collects what somebody should look at, the most urgent first.

@@ -15,33 +15,44 @@ const (
 	lastStep = 40
 )
 
-// sayPackages says how many packages of all suites are reproducible.
+// sayPackages says how many published packages of all suites are reproducible, and how many
+// the rate leaves out.
 func sayPackages(suites []SuiteShare) string {
-	var reproduced, rated, waiting, once int
-	for _, s := range suites {
-		reproduced += s.Reproduced
-		rated += s.Rated()
-		waiting += s.Waiting
-		once += s.BuiltOnce
-	}
-	switch {
-	case rated == 0 && once == 0:
+	if len(suites) == 0 {
 		return "There are no packages yet"
-	case rated == 0:
-		return plural(once, "package was", "packages were") + " built once, not compared"
 	}
-	verb := "are"
-	if reproduced == 1 || rated == 1 {
-		verb = "is"
+	var reproduced, rated, once, notRebuilt, withdrawn int
+	for _, s := range suites {
+		reproduced += s.Published.Reproduced
+		rated += s.Published.Rated()
+		once += s.Published.BuiltOnce
+		notRebuilt += s.Published.NotRebuilt
+		withdrawn += s.Published.Withdrawn
 	}
-	said := fmt.Sprintf("%d of %s %s reproducible", reproduced, plural(rated, "package", "packages"), verb)
-	if waiting > 0 {
-		said += " (" + plural(waiting, "is", "are") + " waiting)"
+	var clauses []string
+	if rated > 0 {
+		verb := "are"
+		if reproduced == 1 || rated == 1 {
+			verb = "is"
+		}
+		clauses = append(clauses, fmt.Sprintf("%d of %s %s reproducible", reproduced, plural(rated, "package", "packages"), verb))
 	}
-	if once > 0 {
-		said += ", and " + plural(once, "more was", "more were") + " built once, not compared"
+	for _, other := range []ratingCount{{standing.RatedWithdrawn, withdrawn}, {standing.RatedNotRebuilt, notRebuilt}, {standing.RatedBuiltOnce, once}} {
+		switch {
+		case other.N == 0:
+		case len(clauses) == 0:
+			clauses = append(clauses, plural(other.N, "package was ", "packages were ")+lookOfRating(other.Rating).Word)
+		default:
+			clauses = append(clauses, plural(other.N, "more was ", "more were ")+lookOfRating(other.Rating).Word)
+		}
 	}
-	return said
+	switch last := len(clauses) - 1; {
+	case last < 0:
+		return "No package is published yet"
+	case last > 0:
+		clauses[last] = "and " + clauses[last]
+	}
+	return strings.Join(clauses, ", ")
 }
 
 // sayRebuilders says how many rebuilders of the newest policy are online.

@@ -167,6 +167,7 @@ func (ts *templates) functions() template.FuncMap {
 		"isCause":   reason.NamesCause,
 
 		"comparison":  lookOfComparison,
+		"rating":      lookOfRating,
 		"unconfirmed": unconfirmed,
 		"tone":        toneOf,
 		"outcome":     wordsOf,

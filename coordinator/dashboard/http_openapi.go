@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // operation describes a route of the API. Without a type its answer is the JSON of a value.
@@ -28,7 +29,7 @@ type operation struct {
 
 // operations are all routes below /api/, and those elsewhere that answer with JSON.
 var operations = []operation{
-	{path: "/api/v1/home", summary: "What needs attention, and how many packages of each suite are reproduced", answer: Home{}},
+	{path: "/api/v1/home", summary: "What needs attention, and how many published packages of each suite are reproduced", answer: Home{}},
 	{path: "/api/v1/releases", summary: "Releases, newest first, and how many are in each state", parameters: listParameters, answer: List{}},
 	{path: "/api/v1/releases/{id}", summary: "One release: its state, votes, files and decision", answer: Release{}},
 	{path: "/api/v1/releases/{id}/evidence", summary: "The evidence of a decided release, to be verified offline", parameters: evidenceParameters, answer: jsontext.Value{}},
@@ -41,7 +42,7 @@ var operations = []operation{
 	{path: "/api/v1/artifacts/{sha256}/evidence", summary: "The evidence of the release of an agreed file", parameters: evidenceParameters, answer: jsontext.Value{}},
 	{path: "/api/v1/sha512/{sha512}", summary: "The decided releases that have a file, by its SHA-512", parameters: sha512Parameters, answer: FileReleases{}},
 	{path: "/api/v1/packages", summary: "Packages by name, and what is known of each", parameters: packagesParameters, answer: Packages{}},
-	{path: "/api/v1/packages/{name}/{file}", summary: "A badge with what is known of the newest version", parameters: badgeParameters, contentType: typeSVG},
+	{path: "/api/v1/packages/{name}/{file}", summary: "A badge with what is known of the published version", parameters: badgeParameters, contentType: typeSVG},
 	{path: "/api/v1/export", summary: "All packages, one JSON value on each line", parameters: packageParameters, answer: Package{}, contentType: typeLines},
 	{path: "/api/v1/sources/{name}", summary: "The releases of a source, or of the source of a package, and who rebuilt the newest ones", answer: PackagePage{}},
 	{path: "/api/v1/rebuilders", summary: "What each rebuilder did for the newest releases", answer: Rebuilders{}},
@@ -126,6 +127,7 @@ type schemas object
 // enums are the values of types that have a fixed list of them.
 var enums = map[reflect.Type]any{
 	reflect.TypeFor[coordinator.State]():  states,
+	reflect.TypeFor[standing.Rating]():    slices.Concat(standing.Ratings, []standing.Rating{standing.Refused}),
 	reflect.TypeFor[coordinator.Result](): []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultUnknown, coordinator.ResultFailed, coordinator.ResultWaiting},
 }
 

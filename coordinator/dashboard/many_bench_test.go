@@ -88,6 +88,10 @@ func (h *house) fill(n int) {
 		`UPDATE standings SET rated = CASE result WHEN 'equal' THEN 'reproduced' WHEN 'differs' THEN 'not-reproduced' ELSE result END`,
 		`INSERT INTO standing_counts (suite, day, result, signed, insecure, rated, n)
 		 SELECT suite, (opened_at AT TIME ZONE 'UTC')::date, result, signed, insecure, rated, count(*) FROM standings GROUP BY 1, 2, 3, 4, 5, 6`,
+		`INSERT INTO published_versions (suite, source, architecture, version, result, rated, release, opened_at, releases, insecure, refused_because)
+		 SELECT suite, source, architecture, version, result, rated, release, opened_at, releases, insecure, '' FROM standings WHERE result <> 'waiting'`,
+		`INSERT INTO published_counts (suite, day, rated, refused, insecure, n)
+		 SELECT suite, (opened_at AT TIME ZONE 'UTC')::date, rated, false, insecure, count(*) FROM published_versions GROUP BY 1, 2, 3, 5`,
 		`INSERT INTO invitations (rebuilder, opened_at, release) SELECT 'rebuilder-' || i, opened_at, id FROM of CROSS JOIN generate_series(1, 7) AS i`,
 		`INSERT INTO invitations (rebuilder, opened_at, release) SELECT 'arm', opened_at, id FROM of WHERE architecture = 'arm64'`,
 		`INSERT INTO invited_to SELECT DISTINCT rebuilder, suite, architecture FROM invitations JOIN listing ON id = release`,

@@ -45,20 +45,21 @@ type badgeContent struct {
 	state    coordinator.State
 	insecure bool
 	compared standing.Comparison
+	rating   standing.Rating // if it is known
 }
 
 // badness orders badges from the best to the worst.
 func (c badgeContent) badness() int {
 	results := []coordinator.Result{coordinator.ResultEqual, coordinator.ResultWaiting, coordinator.ResultFailed, coordinator.ResultDiffers}
 	comparisons := []standing.Comparison{"", standing.Reproduced, standing.PartlyCompared, standing.BuiltOnce}
-	if c.compared == standing.NotReproduced {
+	if c.compared == standing.NotReproduced || c.rating == standing.RatedWithdrawn {
 		return len(results) * len(comparisons)
 	}
 	return slices.Index(results, c.result)*len(comparisons) + slices.Index(comparisons, c.compared)
 }
 
-// badge draws what is known of the newest version of a source or a binary package, for pages
-// elsewhere. If that version is in several suites or architectures, it shows the worst result.
+// badge draws what is known of the published version of a source or a binary package, for pages
+// elsewhere. If nothing is published, it takes the newest version. If that version is in several suites or architectures, it shows the worst result.
 func (b *Board) badge(r *http.Request) (any, error) {
 	if r.PathValue("file") != "badge.svg" {
 		return nil, errNoPage
@@ -72,8 +73,10 @@ func (b *Board) badge(r *http.Request) (any, error) {
 		return nil, err
 	}
 	found, err := b.badgesOfSource(r.Context(), q.with("source", name))
-	if err == nil && len(found) == 0 {
-		found, err = b.badgesOfFiles(r.Context(), q.with("name", name).with("newest", "true"))
+	for _, which := range []string{"published", "newest"} {
+		if err == nil && len(found) == 0 {
+			found, err = b.badgesOfFiles(r.Context(), q.with("name", name).with(which, "true"))
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -91,9 +94,18 @@ func (b *Board) badge(r *http.Request) (any, error) {
 	return response.File{Data: s.draw(), ContentType: typeSVG, Cache: cacheBadge}, nil
 }
 
-// badgesOfSource returns the results with which the shares count a source. If there are none, it
-// looks for the names in lower case.
+// badgesOfSource returns the results of the published versions of a source, or else of its newest versions.
+// If there are none, it looks for the names in lower case.
 func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, error) {
+	filter := standing.PublishedFilter{Suite: q["suite"], Sources: []string{q["source"]}, Architecture: q["architecture"]}
+	published, err := b.published.PublishedVersions(ctx, filter, maxLimit)
+	if err != nil {
+		return nil, err
+	}
+	found, err := b.badgesOfPublished(ctx, published)
+	if err != nil || len(found) > 0 {
+		return found, err
+	}
 	standings, err := b.standings.Standings(ctx, coordinator.Filter{Suite: q["suite"], Source: q["source"], Architecture: q["architecture"]}, maxLimit)
 	if low, changed := q.lower("suite", "source", "architecture"); err == nil && len(standings) == 0 && changed {
 		return b.badgesOfSource(ctx, low)
@@ -106,16 +118,47 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 		ids = append(ids, s.Releases...)
 	}
 	compared, err := b.rates.Reproductions(ctx, ids)
-	var found []badgeContent
 	for _, s := range standings {
+		var rating standing.Rating
+		if i := slices.IndexFunc(published, func(v standing.PublishedVersion) bool { return v.Refused.Release == s.Release }); i >= 0 {
+			rating = published[i].Refused.Rating
+		}
 		for _, id := range s.Releases {
-			found = append(found, badgeContent{s.Version, s.Result, s.State, s.Insecure, compared[id].Comparison})
+			found = append(found, badgeContent{s.Version, s.Result, s.State, s.Insecure, compared[id].Comparison, rating})
 		}
 	}
 	return found, err
 }
 
-// badgesOfFiles returns the results of the newest files of a binary package. A file that has no
+// resultsOfRatings says which result a badge has for each rating.
+var resultsOfRatings = map[standing.Rating]coordinator.Result{
+	standing.RatedReproduced: coordinator.ResultEqual, standing.RatedBuiltOnce: coordinator.ResultEqual,
+	standing.RatedNotReproduced: coordinator.ResultDiffers, standing.RatedPublisherDiffers: coordinator.ResultDiffers,
+	standing.RatedFailed: coordinator.ResultFailed, standing.RatedNotRebuilt: coordinator.ResultWaiting,
+}
+
+// badgesOfPublished returns the results of those packages that have a published version.
+func (b *Board) badgesOfPublished(ctx context.Context, published []standing.PublishedVersion) ([]badgeContent, error) {
+	var ids []attest.Digest
+	for _, v := range published {
+		ids = append(ids, v.Releases...)
+	}
+	compared, err := b.rates.Reproductions(ctx, ids)
+	var found []badgeContent
+	for _, v := range published {
+		c := badgeContent{version: v.Version, result: resultsOfRatings[v.Rating], state: coordinator.State(v.State), insecure: v.Insecure, rating: v.Rating}
+		if v.Version != "" && len(v.Releases) == 0 {
+			found = append(found, c)
+		}
+		for _, id := range v.Releases {
+			c.compared = compared[id].Comparison
+			found = append(found, c)
+		}
+	}
+	return found, err
+}
+
+// badgesOfFiles returns the results of some files of a binary package. A file that has no
 // result of its own gets the result of its source.
 func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, error) {
 	files, _, err := b.findPackages(ctx, q, coordinator.PackagePosition{}, maxLimit)
@@ -130,7 +173,10 @@ func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, err
 	for i, p := range files {
 		s := badgeContent{version: p.Version, result: p.Result, state: p.State, compared: comparisons[i]}
 		if p.Result == coordinator.ResultUnknown {
-			s.result = p.Counted
+			s.result = cmp.Or(p.Counted, resultsOfRatings[p.Published])
+		}
+		if p.Result == coordinator.ResultDiffers {
+			s.rating = p.Published
 		}
 		if s.insecure, err = b.marks.insecure(ctx, p.Policy); err != nil {
 			return nil, err
@@ -143,10 +189,12 @@ func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, err
 // words says in a few words what is known of a package.
 func (c badgeContent) words() (text, color string) {
 	switch {
-	case c.state == coordinator.Withdrawn:
+	case c.state == coordinator.Withdrawn, c.rating == standing.RatedWithdrawn:
 		return "withdrawn " + c.version, badgeNotice
 	case c.state == coordinator.Stolen:
 		return "stolen key: " + c.version, badgeNotice
+	case c.rating == standing.RatedPublisherDiffers, c.rating == standing.RatedNotRebuilt:
+		return lookOfRating(c.rating).Word + ": " + c.version, badgeCalm
 	case c.result == coordinator.ResultDiffers, c.compared == standing.NotReproduced:
 		return "not reproduced", badgeCalm
 	case c.result == coordinator.ResultEqual && unconfirmed(c.state, c.compared):

@@ -21,6 +21,7 @@ var packageParameters = parameters{
 	"architecture": "only packages for this architecture",
 	"file":         "only the package with this file name",
 	"newest":       "true lists only the newest version of each package in its suite and architecture",
+	"published":    "true lists only the packages of the published version of each source",
 }
 
 var packagesParameters = packageParameters.and(parameters{
@@ -51,7 +52,9 @@ type Package struct {
 	State        coordinator.State  `json:"state"` // of the release
 	Opened       attest.Time        `json:"opened"`
 	Newest       bool               `json:"newest"` // version of this package in its suite and architecture
-	// Counted is the result with which the suite's share counts the source, if the release counts.
+	// Published is the result of the source's published version, if the file belongs to that version.
+	Published standing.Rating `json:"published,omitzero"`
+	// Counted is the result of the source's newest version, if the release counts for that.
 	Counted  coordinator.Result `json:"counted,omitzero"`
 	Insecure bool               `json:"insecure"` // the policy of the release is marked so
 	// Comparison says whether two builds of the file agree, if its result is equal.
@@ -72,7 +75,7 @@ func (b *Board) packagesOf(ctx context.Context, files []coordinator.PackageView)
 		all[i] = Package{
 			Name: p.Name, Version: p.Version, Architecture: p.Architecture, Kind: p.Kind, File: p.File, SHA256: p.SHA256, Suite: p.Suite, Source: p.Source,
 			Result: p.Result, Release: p.Release, State: p.State, Opened: p.Opened, Newest: p.Newest, Counted: p.Counted, Insecure: insecure,
-			Comparison: comparisons[i],
+			Comparison: comparisons[i], Published: p.Published,
 		}
 	}
 	return all, nil
@@ -113,11 +116,15 @@ func (b *Board) findPackages(ctx context.Context, q query, after coordinator.Pac
 	if err != nil {
 		return nil, q, err
 	}
+	published, err := q.flag("published")
+	if err != nil {
+		return nil, q, err
+	}
 	q, _ = q.lower("suite") // which is never in upper case
 	find := func(q query) ([]coordinator.PackageView, query, error) {
 		found, err := b.reader.Packages(ctx, coordinator.PackageFilter{
 			Suite: q["suite"], Source: q["source"], File: q["file"], Name: q["name"], Version: q["version"], Architecture: q["architecture"],
-			Newest: newest, After: after,
+			Newest: newest, Published: published, After: after,
 		}, limit)
 		return found, q, err
 	}

@@ -41,6 +41,7 @@ func TestPackagesAreListedWithWhatIsKnownOfThem(t *testing.T) {
 		want[i].Kind, want[i].Suite, want[i].Newest, want[i].Counted = "deb", "stable", true, want[i].Result
 	}
 	want[0].Comparison, want[1].Comparison = "reproduced", "reproduced"
+	want[0].Published, want[1].Published, want[2].Published = "reproduced", "reproduced", "not-reproduced"
 	for query, want := range map[string][]dashboard.Package{
 		"": want, "?name=Hello": want[:1], "?source=hello&architecture=ALL": want[1:2], "?newest=true&suite=Stable&version=2.0": want[2:],
 		"?file=world_2.0_amd64.deb": want[2:], "?suite=none": {},

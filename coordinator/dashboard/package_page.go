@@ -31,6 +31,8 @@ type PackagePage struct {
 	Releases  []PackageBuild `json:"releases"`
 	Truncated bool           `json:"truncated,omitzero"` // there are older ones
 	More      bool           `json:"-"`                  // there are more binary packages
+	// PublishedVersions are those of the source, in each suite and architecture.
+	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"`
 }
 
 // Latest says whether the newest version of a package was rebuilt.
@@ -130,6 +132,14 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	if err := b.latest(r.Context(), &p); err != nil {
 		return nil, err
 	}
+	sources := p.Sources
+	if len(sources) == 0 {
+		sources = []string{p.Name}
+	}
+	p.PublishedVersions, err = b.published.PublishedVersions(r.Context(), standing.PublishedFilter{Sources: sources}, maxLimit)
+	if err != nil {
+		return nil, err
+	}
 	if len(p.Releases) > packageReleases {
 		p.Releases, p.Truncated = p.Releases[:packageReleases], true
 	}
@@ -165,7 +175,7 @@ func (p PackagePage) newestBuilds() []PackageBuild {
 	return newest
 }
 
-// countedBuilds returns the releases of a source that the shares count. They follow a withdrawn
+// countedBuilds returns the releases that count for the newest version of a source. They follow a withdrawn
 // newer version, which people must learn of. For a binary package it returns its newest builds.
 func (b *Board) countedBuilds(ctx context.Context, p *PackagePage) ([]PackageBuild, error) {
 	standings, err := b.standings.Standings(ctx, coordinator.Filter{Source: p.Name}, packageReleases)

@@ -74,6 +74,8 @@ var measuredPages = []string{
 	"/releases?state=conflict&tries=all",
 	"/releases?suite=stable&result=equal",
 	"/releases?suite=testing&result=differs",
+	"/releases?suite=stable&published=reproduced",
+	"/releases?suite=stable&published=refused",
 	"/releases?suite=testing&architecture=arm64",
 	"/releases?source=NAME",
 	"/releases?version=VERSION",

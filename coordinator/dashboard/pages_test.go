@@ -253,8 +253,8 @@ func TestChartsLeaveOutEmptyDaysAndHaveAScaleAndLabels(t *testing.T) {
 	refuseText(t, page, `class="bars"`)
 
 	_, err := h.owner.Exec(t.Context(), `
-		INSERT INTO reprosign.standing_counts
-		SELECT 'stable', day - ago, 'equal', true, false, 1, 'reproduced' FROM reprosign.standing_counts, generate_series(1, 9) AS ago`)
+		INSERT INTO reprosign.published_counts
+		SELECT 'stable', day - ago, 'reproduced', false, false, 1 FROM reprosign.published_counts, generate_series(1, 9) AS ago`)
 	testkit.Check(t, err)
 	page = h.page("/suites/stable")
 	ends := regexp.MustCompile(`(?s)class="scale"[^>]*>2</p>.*width="70".*<span>[\d-]{10}</span><span>[\d-]{10}</span>`)

@@ -9,13 +9,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/indexhealth"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -57,6 +61,7 @@ const layoutFaults = `(() => {
   for (const e of document.querySelectorAll('table')) {
     if (e.scrollWidth > e.parentElement.clientWidth) faults.push('cut off: ' + name(e));
   }
+  if (lines([...document.querySelectorAll('header nav a')].map(a => a.getBoundingClientRect())) > 1) faults.push('the links of the header take two lines');
   const range = document.createRange();
   for (const texts = document.createTreeWalker(document.querySelector('main'), NodeFilter.SHOW_TEXT); texts.nextNode();) {
     const text = texts.currentNode, at = text.data.indexOf('` + longVersion + `');
@@ -193,5 +198,25 @@ func TestLongPagesAreReadableInABrowser(t *testing.T) {
 	w.do(chromedp.KeyEvent(kb.Tab))
 	if got := w.eval("document.activeElement.textContent + ' ' + (document.activeElement.getBoundingClientRect().left >= 0)"); got != "Skip to the content true" {
 		t.Errorf("first focus: %q", got)
+	}
+}
+
+func TestLongAVendorsPagesAreReadableInABrowser(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	h.release("1.4")
+	h.offer(attest.Digest{}, "1.4", h.buildOf("1.4").artifacts[0].SHA256)
+	h.tampered("1.5")
+	h.open("world", "1.0")
+	h.catalogue()
+	repository := indexhealth.Repository{Suite: evidencetest.Suite, Index: evidencetest.IndexName}
+	now := time.Now()
+	testkit.Check(t, h.writer.PublishFindings(t.Context(), []health.Finding{
+		indexhealth.OfExpiry(repository, attest.At(now)-9000, attest.At(now)-1000, now),
+		indexhealth.OfWithdrawnPackages(repository, []indexhealth.ListedPackage{{Name: "tools", Version: "2.0", File: "tools_2.0_all.deb"}}, false),
+	}))
+	w, rules := startBrowser(t), axe(t)
+	for name, path := range map[string]string{"home": "/", "suite": "/suites/stable", "package": "/packages/hello", "indexes": "/indexes"} {
+		w.inspect("vendor-"+name, h.server.URL+path, rules)
 	}
 }

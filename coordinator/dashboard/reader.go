@@ -131,6 +131,7 @@ type readers struct {
 	withdrawals WithdrawalReader
 	standings   optional.StandingReader
 	rates       optional.RateReader
+	published   optional.PublishedReader
 	approved    optional.ApprovedReader
 	names       optional.NameExemptionReader
 	backlog     optional.QueueReader
@@ -149,11 +150,13 @@ func readersOf(r Reader) readers {
 	indexes := as[IndexReader](r, withoutIndexes{r})
 	lists := as[ListReader](r, withoutLists{indexes})
 	standings := as[optional.StandingReader](r, withoutStandings{lists})
+	rates := as[optional.RateReader](r, withoutRates{standings})
 	return readers{
 		reader:      lists,
 		withdrawals: as[WithdrawalReader](r, withoutWithdrawals{r}),
 		standings:   standings,
-		rates:       as[optional.RateReader](r, withoutRates{standings}),
+		rates:       rates,
+		published:   as[optional.PublishedReader](r, withoutPublished{rates}),
 		approved:    as[optional.ApprovedReader](r, withoutApprovals{}),
 		names:       as[optional.NameExemptionReader](r, withoutNameExemptions{}),
 		backlog:     as[optional.QueueReader](r, withoutQueue{}),

@@ -152,15 +152,15 @@ func TestTheHomePageDrawsTheRateOverAnySpan(t *testing.T) {
 	h.settle(h.open("hello", "1.0"), build(t, "same", helloFile), 0, 1, 2)
 	wantText(t, h.page("/"), "; 3 of 4 rebuilders are online</h1>", `class="line" d="M0 0H720"`)
 
-	_, err := h.owner.Exec(t.Context(), `UPDATE reprosign.rate_history SET at = at - interval '1 hour'`)
+	_, err := h.owner.Exec(t.Context(), `UPDATE reprosign.published_history SET at = at - interval '1 hour'`)
 	testkit.Check(t, err)
-	h.open("world", "1.0")
+	h.differing("world")
 	h.catalogue()
-	wantText(t, h.page("/"), "<h1>1 of 2 packages is reproducible (1 is waiting);", `class="line" d="M0 0H680V50H720"`)
+	wantText(t, h.page("/"), "<h1>1 of 2 packages is reproducible;", `class="line" d="M0 0H680V50H720"`)
 
-	_, err = h.owner.Exec(t.Context(), `INSERT INTO reprosign.rate_history SELECT now() - g * interval '1 day', 1, 3 FROM generate_series(1, 2000) g`)
+	_, err = h.owner.Exec(t.Context(), `INSERT INTO reprosign.published_history SELECT now() - g * interval '1 day', 1, 3 FROM generate_series(1, 2000) g`)
 	testkit.Check(t, err)
-	history := decode[dashboard.Home](h, "/api/v1/home").History
+	history := decode[dashboard.Home](h, "/api/v1/home").PublishedHistory
 	if len(history) != 121 {
 		t.Errorf("%d rates for years of history, want 121", len(history))
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // pageSize is how many items a list shows if nobody asks for another number.
@@ -23,7 +24,8 @@ var listParameters = parameters{
 	"architecture": "only releases for this architecture",
 	"rebuilder":    "only releases to which this rebuilder was invited",
 	"state":        "only releases in this state",
-	"result":       "only the release that counts for each package with this result: reproduced, not-reproduced, built-once, failed, waiting, equal or differs",
+	"result":       "only the release that counts for each package whose newest version has this result: reproduced, not-reproduced, built-once, failed, waiting, equal or differs",
+	"published":    "only the release that counts for each package whose published version has this result: reproduced, not-reproduced, publisher-differs, failed, built-once or withdrawn; refused lists the refused releases",
 	"tries":        "last leaves out the releases that another try replaced; all if absent",
 	"since":        "only releases that were opened since this day or time",
 	"until":        "only releases that were opened until the end of this day, or before this time",
@@ -54,6 +56,7 @@ type List struct {
 	Architecture string             `json:"architecture,omitzero"`
 	Rebuilder    string             `json:"rebuilder,omitzero"`
 	Result       coordinator.Result `json:"result,omitzero"`
+	Published    standing.Rating    `json:"published,omitzero"`
 	LastTries    bool               `json:"lastTries,omitzero"` // Releases and Counts leave out replaced tries
 	Since        attest.Time        `json:"since,omitzero"`
 	Until        attest.Time        `json:"until,omitzero"`
@@ -73,7 +76,7 @@ func (b *Board) list(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q, _ = q.lower("state", "suite", "rebuilder", "result", "tries") // which are never in upper case
+	q, _ = q.lower("state", "suite", "rebuilder", "result", "published", "tries") // which are never in upper case
 	limit, err := q.limit()
 	if err != nil {
 		return nil, err
@@ -106,7 +109,7 @@ func (b *Board) list(r *http.Request) (any, error) {
 	l := List{
 		Schema: "reprosign.releases.v1", Suite: f.Suite, State: f.State, Source: f.Source, Version: f.Version, Architecture: f.Architecture,
 		Rebuilder: f.Rebuilder, Since: f.Since, Until: f.Until, Later: !f.Before.Opened.IsZero(),
-		Result: f.Result, LastTries: f.LastTries, Suites: []string{}, asked: q.with("before", ""),
+		Result: f.Result, Published: f.Published, LastTries: f.LastTries, Suites: []string{}, asked: q.with("before", ""),
 	}
 	l.count(counts)
 	more := len(found) > limit
@@ -126,7 +129,13 @@ func (b *Board) list(r *http.Request) (any, error) {
 func filterOf(q query) (f coordinator.Filter, err error) {
 	f = coordinator.Filter{
 		Suite: q["suite"], Source: q["source"], Version: q["version"], Architecture: q["architecture"],
-		State: coordinator.State(q["state"]), Rebuilder: q["rebuilder"], Result: coordinator.Result(q["result"]),
+		State: coordinator.State(q["state"]), Rebuilder: q["rebuilder"], Result: coordinator.Result(q["result"]), Published: standing.Rating(q["published"]),
+	}
+	if f.Published != "" && f.Published != standing.Refused && !slices.Contains(standing.Ratings, f.Published) {
+		return f, badRequest("The parameter published must be reproduced, not-reproduced, publisher-differs, failed, built-once, withdrawn or refused.")
+	}
+	if f.Published != "" && f.Result != "" {
+		return f, badRequest("The parameters published and result cannot be combined.")
 	}
 	if f.Result != "" && !slices.Contains(results, f.Result) && !slices.Contains(ratings, f.Result) {
 		return f, badRequest("The parameter result must be reproduced, not-reproduced, built-once, failed, waiting, equal or differs.")
@@ -186,7 +195,7 @@ func (l List) Only(state coordinator.State) string {
 	if state == l.State {
 		state = ""
 	}
-	return l.asked.with("state", string(state)).with("result", "").encode()
+	return l.asked.with("state", string(state)).with("result", "").with("published", "").encode()
 }
 
 // WithTries returns the query part of the URL of the first page with all tries, or the last ones.
@@ -206,7 +215,7 @@ func (l List) ResultWords() string {
 // Filtered reports whether the list has a filter.
 func (l List) Filtered() bool {
 	return l.Suite != "" || l.Source != "" || l.State != "" || l.Version != "" || l.Architecture != "" || l.Rebuilder != "" ||
-		l.Result != "" || !l.Since.IsZero() || !l.Until.IsZero()
+		l.Result != "" || l.Published != "" || !l.Since.IsZero() || !l.Until.IsZero()
 }
 
 // A position in a URL is a time in seconds and a release id, with a dot between.

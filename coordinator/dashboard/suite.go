@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // Bounds of the lists on the page of a suite.
@@ -27,10 +28,13 @@ type Suite struct {
 	Open   []Summary `json:"open"`   // releases that are not decided, newest first
 	Causes []Cause   `json:"causes"` // why builds of the newest releases do not count
 	Chart  Chart     `json:"chart"`
-	Drawn  Chart     `json:"-"` // the same packages, as the rate counts them
+	Drawn  Chart     `json:"-"` // the published versions of the same packages
 	// ApprovalCertificates are the fingerprints of the certificates that sign by approval, and nothing else.
 	ApprovalCertificates []string   `json:"approvalCertificates,omitzero"`
 	Approvals            []Approved `json:"approvals,omitempty"` // the newest ones, newest first
+	// PublishedVersions has all packages of the suite if they are few, and else none.
+	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"`
+	Shown             publishedPart               `json:"-"`
 }
 
 // Cause counts the answers of one kind.
@@ -88,8 +92,14 @@ func (b *Board) suite(r *http.Request) (any, error) {
 		}
 		s.Open = append(s.Open, open...)
 	}
-	s.Causes, s.Chart = causesOf(o, name), chartOfDays(counts, name, now)
-	s.Drawn = chartOfRatings(counts, name, now)
+	s.Causes, s.Chart = causesOf(o, name), chartOfDays(counts.newest, name, now)
+	s.Drawn = chartOfRatings(counts.published, name, now)
+	parts, err := b.publishedParts(r.Context(), []SuiteShare{s.SuiteShare}, versionsOfSuite)
+	if err != nil {
+		return nil, err
+	}
+	s.Shown = parts[0]
+	s.PublishedVersions = s.Shown.Versions
 	return s, nil
 }
 

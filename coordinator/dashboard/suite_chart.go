@@ -164,15 +164,33 @@ func chartOfDays(counts []standing.Count, suite string, today time.Time) Chart {
 	return countByDay(counts, suite, today, series, func(n standing.Count) int { return slices.Index(results, coordinator.Result(n.Result)) })
 }
 
-// chartOfRatings counts the packages of a suite as the rate does, for its page.
+// chartOfRatings counts the published versions of a suite's packages, for its page.
 func chartOfRatings(counts []standing.Count, suite string, today time.Time) Chart {
+	var drawn []standing.Rating
 	var series []ChartSeries
-	for _, r := range ratings {
-		l := lookOfResult(r)
-		series = append(series, ChartSeries{l.Word, l.Tone})
+	for _, r := range standing.Ratings {
+		if !slices.ContainsFunc(counts, func(n standing.Count) bool { return n.Suite == suite && n.Rated == string(r) }) {
+			continue
+		}
+		drawn = append(drawn, r)
+		series = append(series, ChartSeries{lookOfRating(r).Word, toneInChart(r)})
 	}
-	series[len(series)-1].Tone = "dim" // failed packages are grey already
-	return countByDay(counts, suite, today, series, func(n standing.Count) int { return slices.Index(ratings, coordinator.Result(n.Rated)) })
+	counts = slices.DeleteFunc(slices.Clone(counts), func(n standing.Count) bool { return !slices.Contains(drawn, standing.Rating(n.Rated)) })
+	return countByDay(counts, suite, today, series, func(n standing.Count) int { return slices.Index(drawn, standing.Rating(n.Rated)) })
+}
+
+// toneInChart returns the colour of a rating. In a chart, nothing but the colour tells the ratings apart.
+func toneInChart(r standing.Rating) string {
+	switch r {
+	case standing.RatedPublisherDiffers:
+		return "near"
+	case standing.RatedBuiltOnce:
+		return "dim"
+	case standing.RatedWithdrawn:
+		return "faint"
+	default:
+		return lookOfRating(r).Tone
+	}
 }
 
 // countByDay shows the packages of a suite by the day on which the release that counts was

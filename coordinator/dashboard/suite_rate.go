@@ -13,7 +13,7 @@ import (
 // results lists the results that a [coordinator.Standing] can have. Only the JSON shows them.
 var results = []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultFailed, coordinator.ResultWaiting}
 
-// ratings are the ways in which the rate counts a package, in the order in which pages show them.
+// ratings are the ways in which the rate of the newest versions counts a package.
 var ratings = []coordinator.Result{
 	coordinator.Result(standing.Reproduced), coordinator.Result(standing.NotReproduced), coordinator.ResultFailed, coordinator.ResultWaiting,
 	coordinator.Result(standing.BuiltOnce),
@@ -48,6 +48,9 @@ type SuiteShare struct {
 	Reproduced    int `json:"reproduced"`
 	NotReproduced int `json:"notReproduced"`
 	BuiltOnce     int `json:"builtOnce"` // or only partly compared
+
+	// Published counts the published versions instead. Pages show only these numbers, and Waiting.
+	Published publishedShare `json:"published"`
 }
 
 // Packages returns the number of all packages.
@@ -57,7 +60,7 @@ func (s SuiteShare) Packages() int { return s.Ended + s.Open }
 func (s SuiteShare) Rated() int { return s.Packages() - s.BuiltOnce }
 
 // Percent returns the share of equal packages among all, also those that are waiting. It is
-// rounded down, so that only all are 100. Pages show [SuiteShare.Rate] instead.
+// rounded down, so that only all are 100.
 func (s SuiteShare) Percent() int {
 	const per = 100
 	return per * max(s.Equal, s.Signed) / max(1, s.Packages())
@@ -77,7 +80,7 @@ type ResultCount struct {
 // Look returns how the result is shown.
 func (c ResultCount) Look() any { return lookOfResult(c.Result) }
 
-// Results returns the counts that pages show.
+// Results returns the counts by rating.
 func (s SuiteShare) Results() []ResultCount {
 	var all []ResultCount
 	for i, n := range []int{s.Reproduced, s.NotReproduced, s.Failed, s.Waiting, s.BuiltOnce} {
@@ -86,15 +89,23 @@ func (s SuiteShare) Results() []ResultCount {
 	return all
 }
 
-// counts reads the numbers behind shares and charts.
-func (b *Board) counts(ctx context.Context, now time.Time) ([]standing.Count, error) {
-	return b.rates.RatedCounts(ctx, now.UTC().AddDate(0, 0, -chartDays))
+// packageCounts are the numbers behind shares and charts.
+type packageCounts struct{ newest, published []standing.Count }
+
+func (b *Board) counts(ctx context.Context, now time.Time) (packageCounts, error) {
+	since := now.UTC().AddDate(0, 0, -chartDays)
+	newest, err := b.rates.RatedCounts(ctx, since)
+	if err != nil {
+		return packageCounts{}, err
+	}
+	published, err := b.published.PublishedCounts(ctx, since)
+	return packageCounts{newest, published}, err
 }
 
 // sharesOf returns the share of each suite that has packages, the largest suite first.
-func sharesOf(counts []standing.Count) []SuiteShare {
+func sharesOf(counts packageCounts) []SuiteShare {
 	shares := []SuiteShare{}
-	for _, c := range counts {
+	for _, c := range counts.newest {
 		i := slices.IndexFunc(shares, func(s SuiteShare) bool { return s.Name == c.Suite })
 		if i < 0 {
 			i, shares = len(shares), append(shares, SuiteShare{Name: c.Suite})
@@ -125,5 +136,5 @@ func sharesOf(counts []standing.Count) []SuiteShare {
 		s.Ended, s.Open = s.Equal+s.Differs+s.Failed, s.Waiting
 	}
 	slices.SortFunc(shares, func(a, b SuiteShare) int { return cmp.Or(b.Packages()-a.Packages(), cmp.Compare(a.Name, b.Name)) })
-	return shares
+	return withPublished(shares, counts.published)
 }

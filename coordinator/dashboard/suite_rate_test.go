@@ -84,7 +84,7 @@ func TestTheShareCountsTheNewestVersionOfEachPackage(t *testing.T) {
 	newer := h.open("hello", "2.0")
 	h.end(h.try("world", "1.0", "first"), "", coordinator.ResultFailed)
 	h.wantShare("with a newer version", [4]int{0, 0, 1, 1})
-	wantText(t, h.badge("hello"), "rebuild waiting: 2.0")
+	wantText(t, h.badge("hello"), "reproducible: signed 1.10")
 	wantText(t, h.badge("world"), "rebuild failed: 1.0")
 	wantText(t, h.page("/"), "world 1.0 (amd64) was not built")
 
@@ -101,7 +101,7 @@ func TestTheShareCountsTheNewestVersionOfEachPackage(t *testing.T) {
 	h.wantShare("after the withdrawal of the equal file", [4]int{0, 1, 1, 0})
 }
 
-func TestWaitingPackagesLowerTheShareAndStuckOnesNeedAttention(t *testing.T) {
+func TestWaitingPackagesAreNotCountedAndStuckOnesNeedAttention(t *testing.T) {
 	t.Parallel()
 	h := newHouse(t)
 	h.end(h.open("hello", "1.0"), "hello_1.0_amd64.deb", coordinator.ResultEqual)
@@ -111,7 +111,7 @@ func TestWaitingPackagesLowerTheShareAndStuckOnesNeedAttention(t *testing.T) {
 		h.report(n.ID, 1, attest.FetchFailed)
 	}
 	h.catalogue()
-	wantText(t, h.page("/"), "<b>14 %</b> reproduced: 1 of 7 packages", "<b>Stuck</b>", "1 more release is stuck.")
+	wantText(t, h.page("/"), "<b>100 %</b> reproduced: 1 of 1 package", "6 releases that are not decided yet", "<b>Stuck</b>", "1 more release is stuck.")
 }
 
 func TestAPackageIsWaitingWhileAnotherAttemptFollows(t *testing.T) {
@@ -122,6 +122,7 @@ func TestAPackageIsWaitingWhileAnotherAttemptFollows(t *testing.T) {
 	h.vote(n.ID, 1, build(t, "other", "hello.deb"))
 	h.expire(n.ID)
 	h.wantShare("under the embargo", [4]int{0, 0, 0, 1})
+	wantText(t, h.badge("hello"), "rebuild waiting: 1.0")
 	_, err := h.owner.Exec(t.Context(), `UPDATE reprosign.request_progress SET wanted = false, open = false`)
 	testkit.Check(t, err)
 	h.wantShare("after the attempt was given up", [4]int{0, 1, 0, 0})
@@ -168,8 +169,8 @@ func TestEveryVerdictUnderAnInsecurePolicySaysSo(t *testing.T) {
 		h.announce()
 		marked := regexp.MustCompile(`>insecure</span>|\(insecure\)|"insecure": ?true`)
 		for path, n := range map[string]int{
-			"/": 2, "/releases": 1, "/suites/stable": 1, "/packages/hello": 2, "/packages/libhello": 2,
-			"/api/v1/home": 3, "/api/v1/releases": 1, "/api/v1/suites/stable": 1, "/api/v1/sources/hello": 2, "/api/v1/packages": 1,
+			"/": 3, "/releases": 1, "/suites/stable": 2, "/packages/hello": 3, "/packages/libhello": 3,
+			"/api/v1/home": 5, "/api/v1/releases": 1, "/api/v1/suites/stable": 3, "/api/v1/sources/hello": 3, "/api/v1/packages": 1,
 			"/api/v1/export": 1, "/reproducible.json": 1, "/api/v1/packages/hello/badge.svg": 3, "/api/v1/packages/libhello/badge.svg": 3,
 			"/feeds/suites/stable.atom": 1, "/feeds/packages/hello.atom": 1,
 			"/api/v0/pkgs/list": 1, "/api/v1/packages/binary": 1, "/api/v1/packages/source": 1, "/api/v1/builds": 1, "/api/v0/builds/1/log": 1,

@@ -11,6 +11,7 @@ var (
 	_ optional.ChangeReader        = (*Reader)(nil)
 	_ optional.FindingsReader      = (*Reader)(nil)
 	_ optional.NameExemptionReader = (*Reader)(nil)
+	_ optional.PublishedReader     = (*Reader)(nil)
 	_ optional.QueueReader         = (*Reader)(nil)
 	_ optional.RateReader          = (*Reader)(nil)
 	_ optional.RevocationReader    = (*Reader)(nil)

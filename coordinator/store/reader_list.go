@@ -57,13 +57,17 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 		c.add("id = ANY($%d)", column(attempts))
 	}
 	c.equal([2]string{"suite", f.Suite}, [2]string{"source", f.Source}, [2]string{"version", f.Version},
-		[2]string{"architecture", f.Architecture}, [2]string{"result", string(f.Result)})
+		[2]string{"architecture", f.Architecture}, [2]string{"result", string(f.Result)}, [2]string{"result", string(f.Published)})
 	if err := r.addState(ctx, &c, f.State); err != nil {
 		return nil, wrap("looking for releases", err)
 	}
 	narrowed := len(c.args) > 0
 	from := "listing"
 	switch {
+	case f.Published == standing.Refused:
+		from = "refused_releases"
+	case f.Published != "":
+		from = "published_releases"
 	case slices.Contains([]standing.Comparison{standing.Reproduced, standing.NotReproduced, standing.BuiltOnce}, standing.Comparison(f.Result)):
 		from = "rated_standings"
 	case f.Result != "":

@@ -45,6 +45,10 @@ func (c *conditions) where() string {
 	return " WHERE " + strings.Join(c.parts, " AND ")
 }
 
+// publishedRating is the rating of the source of a package p if p belongs to its published version, and else empty.
+const publishedRating = `COALESCE((SELECT v.rated FROM published_versions v
+	WHERE (v.source, v.suite) = (p.source, p.suite) AND (p.release = v.release OR p.release = ANY(v.releases))), '')`
+
 // Packages lists at most limit packages by name and id.
 func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limit int) ([]coordinator.PackageView, error) {
 	var c conditions
@@ -52,6 +56,9 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 		[2]string{"version", f.Version}, [2]string{"architecture", f.Architecture})
 	if f.Newest {
 		c.add("newest")
+	}
+	if f.Published {
+		c.add(publishedRating + " <> ''")
 	}
 	order, behind := "package, id", ">"
 	if f.Reverse {
@@ -65,12 +72,13 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 	rows, err := r.pool.Query(ctx, fmt.Sprintf(`
 		SELECT id, release, suite, source, file, kind, package, version, architecture, result, sha256, opened_at, newest, state,
 		       (SELECT policy FROM release_policies r WHERE r.release = p.release),
-		       COALESCE((SELECT s.result FROM standings s WHERE (s.source, s.suite) = (p.source, p.suite) AND p.release = ANY(s.releases)), '')
+		       COALESCE((SELECT s.result FROM standings s WHERE (s.source, s.suite) = (p.source, p.suite) AND p.release = ANY(s.releases)), ''),
+		       `+publishedRating+`
 		  FROM packages p%s ORDER BY %s LIMIT $%d`, where, order, len(c.args)), c.args...)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.PackageView, error) {
 		var p coordinator.PackageView
 		err := row.Scan(&p.ID, digest{&p.Release}, &p.Suite, &p.Source, &p.File, &p.Kind, &p.Name, &p.Version, &p.Architecture,
-			&p.Result, digest{&p.SHA256}, timestamp{&p.Opened}, &p.Newest, &p.State, digest{&p.Policy}, &p.Counted)
+			&p.Result, digest{&p.SHA256}, timestamp{&p.Opened}, &p.Newest, &p.State, digest{&p.Policy}, &p.Counted, &p.Published)
 		return p, err
 	})
 	if err == nil {

@@ -47,12 +47,16 @@ func (r *Reader) RatedCounts(ctx context.Context, since time.Time) ([]standing.C
 // RateHistory returns the rates that held at even steps from the first change to the last, oldest
 // first. It reads one row for each step, however long the history is.
 func (r *Reader) RateHistory(ctx context.Context, steps int) ([]standing.Rate, error) {
+	return r.rateHistory(ctx, "rate_history", steps)
+}
+
+func (r *Reader) rateHistory(ctx context.Context, history string, steps int) ([]standing.Rate, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT DISTINCT h.at, h.reproduced, h.packages
-		  FROM (SELECT min(at) AS first, max(at) AS last FROM rate_history) span
+		  FROM (SELECT min(at) AS first, max(at) AS last FROM `+history+`) span
 		 CROSS JOIN generate_series(0, $1::int) AS step
 		 CROSS JOIN LATERAL (
-		       SELECT * FROM rate_history
+		       SELECT * FROM `+history+`
 		        WHERE at <= span.first + make_interval(secs => extract(epoch FROM span.last - span.first) * step / $1::int)
 		        ORDER BY at DESC LIMIT 1) h
 		 ORDER BY h.at`, steps)

@@ -43,9 +43,7 @@ func (r *Reader) Standings(ctx context.Context, f coordinator.Filter, limit int)
 		var releases [][]byte
 		err := row.Scan(digest{&s.Release}, &s.Suite, &s.Source, &s.Version, &s.Architecture, &s.State, timestamp{&s.Opened}, timestamp{&s.Deadline},
 			&s.Result, &releases, &s.Insecure, digest{&s.Policy})
-		for _, release := range releases {
-			s.Releases = append(s.Releases, attest.Digest(release))
-		}
+		s.Releases = asDigests(releases)
 		return s, err
 	})
 	if err == nil {

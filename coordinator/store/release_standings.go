@@ -16,15 +16,28 @@ import (
 type ranked struct {
 	suite, source, architecture string
 
+	order    func(a, b string) int
 	changed  attest.Digest  // one of its releases
 	versions []string       // that may be the newest, in ascending order
 	counted  []standing.Try // of the last of them
 	rerated  bool           // only the way in which the rate counts it has changed
 }
 
-// Rank updates the standings of the packages of up to limit releases that have changed, and
-// returns how many releases there were. One replica does it at a time; the others return 0.
+func (p *ranked) lastVersion() string { return p.versions[len(p.versions)-1] }
+
+// Rank updates the standings and the published versions of the packages of up to limit releases that
+// have changed, and returns how many releases there were. One replica does it at a time; the others return 0.
 func (w *Writer) Rank(ctx context.Context, limit int) (n int, err error) {
+	newest, err := w.rankNewest(ctx, limit)
+	if err != nil {
+		return 0, err
+	}
+	published, err := w.rankPublished(ctx, limit)
+	return max(newest, published), err
+}
+
+// rankNewest is the part of [Writer.Rank] that updates the standings.
+func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
 	err = w.mark(ctx, "finding the newest versions of packages", func(tx pgx.Tx) error {
 		n = 0
 		var mine bool
@@ -42,15 +55,19 @@ func (w *Writer) Rank(ctx context.Context, limit int) (n int, err error) {
 		}
 		// If all releases of a version are withdrawn, the version before it is the newest.
 		for left := slices.Clone(packages); len(left) > 0; {
-			if err := countNewest(ctx, tx, left); err != nil {
+			tries, err := w.loadTries(ctx, tx, left)
+			if err != nil {
 				return err
+			}
+			for i, p := range left {
+				p.counted = standing.Counted(tries[i])
 			}
 			left = slices.DeleteFunc(left, func(p *ranked) bool { return len(p.counted) > 0 || len(p.versions) == 1 })
 			for _, p := range left {
 				p.versions = p.versions[:len(p.versions)-1]
 			}
 		}
-		return w.writeStandings(ctx, tx, packages)
+		return writeStandings(ctx, tx, packages)
 	})
 	return n, err
 }
@@ -68,21 +85,33 @@ func loadVersions(ctx context.Context, tx pgx.Tx, releases []attest.Digest) ([]*
 		if err := row.Scan(&p.suite, &p.source, &p.architecture, digest{&p.changed}, &p.versions, asPayload(&request, attest.ParseRequest)); err != nil {
 			return nil, err
 		}
-		slices.SortFunc(p.versions, standing.Order(request.Recipe.Backend))
+		p.order = standing.Order(request.Recipe.Backend)
+		slices.SortFunc(p.versions, p.order)
 		return &p, nil
 	})
 }
 
-// countNewest finds the releases that count for the last version of each package. Of each request
-// only the last attempt can count.
-func countNewest(ctx context.Context, tx pgx.Tx, packages []*ranked) error {
-	var suites, sources, architectures, versions []string
+// packageColumns returns packages column by column.
+func packageColumns(packages []*ranked) (suites, sources, architectures []string) {
 	for _, p := range packages {
-		suites, sources = append(suites, p.suite), append(sources, p.source)
-		architectures, versions = append(architectures, p.architecture), append(versions, p.versions[len(p.versions)-1])
+		suites = append(suites, p.suite)
+		sources = append(sources, p.source)
+		architectures = append(architectures, p.architecture)
+	}
+	return suites, sources, architectures
+}
+
+// loadTries returns the tries of the last version of each package, in the same order. Of each request
+// only the last attempt can count.
+func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*ranked) ([][]standing.Try, error) {
+	suites, sources, architectures := packageColumns(packages)
+	var versions []string
+	for _, p := range packages {
+		versions = append(versions, p.lastVersion())
 	}
 	rows, err := tx.Query(ctx, `
-		SELECT u.number, t.id, t.opened_at, t.policy, t.envelope, t.state, t.wanted, COALESCE(t.views && '{differs,equivocated}', false)
+		SELECT u.number, t.id, t.opened_at, t.policy, t.envelope, t.state, t.wanted, COALESCE(t.views && '{differs,equivocated}', false),
+		       t.state IN ('conflict', 'expired') AND (SELECT count(DISTINCT s.set_digest) = 1 FROM statements s WHERE s.release = t.id)
 		  FROM unnest($1::text[], $2::text[], $3::text[], $4::text[]) WITH ORDINALITY AS u (suite, source, architecture, version, number)
 		 CROSS JOIN LATERAL (
 		       SELECT o.id, o.opened_at, o.policy, o.leaf, q.envelope, r.state, r.views, p.wanted
@@ -96,7 +125,7 @@ func countNewest(ctx context.Context, tx pgx.Tx, packages []*ranked) error {
 		        ORDER BY o.leaf) t
 		 ORDER BY u.number, t.leaf`, suites, sources, architectures, versions)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	tries := make([][]standing.Try, len(packages))
 	var number int
@@ -104,18 +133,31 @@ func countNewest(ctx context.Context, tx pgx.Tx, packages []*ranked) error {
 	var request attest.Request
 	var state coordinator.State
 	var wanted, differs bool
-	columns := []any{&number, digest{&t.Release}, timestamp{&t.Opened}, digest{&t.Policy}, asPayload(&request, attest.ParseRequest), &state, &wanted, &differs}
+	columns := []any{
+		&number, digest{&t.Release}, timestamp{&t.Opened}, digest{&t.Policy}, asPayload(&request, attest.ParseRequest), &state, &wanted, &differs, &t.RebuildsAgree,
+	}
 	_, err = pgx.ForEachRow(rows, columns, func() error {
+		t.Version = versions[number-1]
 		t.Result = resultOf(state, wanted, differs)
 		t.Signed = state == coordinator.Signed
 		t.Recipe = request.Recipe
+		t.Claimed = !request.Claim.IsZero()
+		t.ClaimPublic = request.ClaimPublic
 		tries[number-1] = append(tries[number-1], t)
 		return nil
 	})
-	for i, p := range packages {
-		p.counted = standing.Counted(tries[i])
+	if err != nil {
+		return nil, err
 	}
-	return err
+	for _, ofPackage := range tries {
+		for i := range ofPackage {
+			ofPackage[i].Insecure, err = w.insecure(ctx, tx, ofPackage[i].Policy)
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return tries, nil
 }
 
 // resultOf returns the result of the last attempt at a request. While another attempt is wanted,
@@ -133,15 +175,11 @@ func resultOf(state coordinator.State, wanted, differs bool) standing.Result {
 }
 
 // writeStandings stores the standings, and tells readers of one change in each suite that has any.
-func (w *Writer) writeStandings(ctx context.Context, tx pgx.Tx, packages []*ranked) error {
+func writeStandings(ctx context.Context, tx pgx.Tx, packages []*ranked) error {
 	b := &pgx.Batch{}
 	changed := map[string]attest.Digest{}
 	for _, p := range packages {
-		write, err := w.queueStanding(ctx, tx, b, p)
-		if err != nil {
-			return err
-		}
-		write.Query(func(rows pgx.Rows) error {
+		queueStanding(b, p).Query(func(rows pgx.Rows) error {
 			if !rows.Next() {
 				return nil
 			}
@@ -153,7 +191,7 @@ func (w *Writer) writeStandings(ctx context.Context, tx pgx.Tx, packages []*rank
 		return err
 	}
 	b = &pgx.Batch{}
-	recordRate(b)
+	recordRate(b, "rate_history", newestRate)
 	// The lists for rebuilderd's clients are kept until this time changes. Only a late vote or a
 	// later try changes the comparison of a file without changing its row among the packages.
 	exec(b, `
@@ -166,20 +204,23 @@ func (w *Writer) writeStandings(ctx context.Context, tx pgx.Tx, packages []*rank
 	return notify(ctx, tx, topicStandings)
 }
 
-// recordRate adds the rate to its history if it has changed. Of a day that is long past, only the
-// last rate stays. The very first rate stays too, because the chart begins with it.
-func recordRate(b *pgx.Batch) {
+// newestRate selects the rate of the newest versions.
+const newestRate = `
+	SELECT COALESCE(sum(n) FILTER (WHERE rated = 'reproduced'), 0)::bigint AS reproduced, COALESCE(sum(n), 0)::bigint AS packages
+	  FROM standing_counts WHERE rated <> 'built-once'`
+
+// recordRate adds the rate that a query selects to a history, if it has changed. Of a day that is long past,
+// only the last rate stays. The very first rate stays too, because the chart begins with it.
+func recordRate(b *pgx.Batch, history, rate string) {
 	exec(b, `
-		INSERT INTO rate_history
-		SELECT date_trunc('second', clock_timestamp()), reproduced, packages
-		  FROM (SELECT COALESCE(sum(n) FILTER (WHERE rated = 'reproduced'), 0)::bigint AS reproduced, COALESCE(sum(n), 0)::bigint AS packages
-		          FROM standing_counts WHERE rated <> 'built-once') rate
-		 WHERE ARRAY[reproduced, packages] <> COALESCE((SELECT ARRAY[reproduced, packages] FROM rate_history ORDER BY at DESC LIMIT 1), '{0,0}')
+		INSERT INTO `+history+`
+		SELECT date_trunc('second', clock_timestamp()), reproduced, packages FROM (`+rate+`) rate
+		 WHERE ARRAY[reproduced, packages] <> COALESCE((SELECT ARRAY[reproduced, packages] FROM `+history+` ORDER BY at DESC LIMIT 1), '{0,0}')
 		    ON CONFLICT (at) DO UPDATE SET reproduced = EXCLUDED.reproduced, packages = EXCLUDED.packages`)
 	exec(b, `
-		DELETE FROM rate_history WHERE at = ANY(ARRAY(
+		DELETE FROM `+history+` WHERE at = ANY(ARRAY(
 		       SELECT at FROM (SELECT at, lag(at) OVER (ORDER BY at) AS previous, lead(at) OVER (ORDER BY at) AS next
-		                         FROM rate_history WHERE at < now() - interval '30 days') past
+		                         FROM `+history+` WHERE at < now() - interval '30 days') past
 		        WHERE previous IS NOT NULL AND (at AT TIME ZONE 'UTC')::date = (next AT TIME ZONE 'UTC')::date))`)
 }
 
@@ -188,20 +229,16 @@ const topicStandings coordinator.Topic = "standings"
 
 // queueStanding queues a statement that returns a row if it changes the standing of a package.
 // The row says whether the same releases are now rated differently.
-func (w *Writer) queueStanding(ctx context.Context, tx pgx.Tx, b *pgx.Batch, p *ranked) (*pgx.QueuedQuery, error) {
+func queueStanding(b *pgx.Batch, p *ranked) *pgx.QueuedQuery {
 	if len(p.counted) == 0 {
-		return b.Queue(`DELETE FROM standings WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING false`, p.source, p.suite, p.architecture), nil
+		return b.Queue(`DELETE FROM standings WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING false`, p.source, p.suite, p.architecture)
 	}
 	var releases []attest.Digest
 	signed, insecure := true, false
 	for _, t := range p.counted {
-		marked, err := w.insecure(ctx, tx, t.Policy)
-		if err != nil {
-			return nil, err
-		}
 		releases = append(releases, t.Release)
 		signed = signed && t.Signed
-		insecure = insecure || marked
+		insecure = insecure || t.Insecure
 	}
 	worst := p.counted[0]
 	return b.Queue(`
@@ -214,8 +251,8 @@ func (w *Writer) queueStanding(ctx context.Context, tx pgx.Tx, b *pgx.Batch, p *
 		RETURNING EXISTS (SELECT FROM standings old
 		                   WHERE (old.source, old.suite, old.architecture, old.releases, old.result) = (s.source, s.suite, s.architecture, s.releases, s.result)
 		                     AND old.rated <> s.rated)`,
-		p.source, p.suite, p.architecture, p.versions[len(p.versions)-1],
-		worst.Result.String(), worst.Release[:], worst.Opened.Time(), column(releases), signed, insecure), nil
+		p.source, p.suite, p.architecture, p.lastVersion(),
+		worst.Result.String(), worst.Release[:], worst.Opened.Time(), column(releases), signed, insecure)
 }
 
 // insecure reports whether a stored policy is marked as insecure. It reads each policy once.

@@ -31,6 +31,13 @@ type NameExemptionReader interface {
 	NameExemptions(ctx context.Context) ([]coordinator.NameExemption, error)
 }
 
+// PublishedReader reads which version of each package is published, and the rates that follow.
+type PublishedReader interface {
+	PublishedCounts(ctx context.Context, since time.Time) ([]standing.Count, error)
+	PublishedHistory(ctx context.Context, steps int) ([]standing.Rate, error)
+	PublishedVersions(ctx context.Context, f standing.PublishedFilter, limit int) ([]standing.PublishedVersion, error)
+}
+
 // QueueReader reads the queue.
 type QueueReader interface {
 	Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error)

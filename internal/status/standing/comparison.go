@@ -41,8 +41,9 @@ type Count struct {
 	Suite    string
 	Day      time.Time // on which their releases were opened, or zero for earlier days than those asked for
 	Result   string    // see [Result]
-	Rated    string    // a [Comparison] other than [PartlyCompared], or the result if that is failed or waiting
+	Rated    string    // a [Comparison] other than [PartlyCompared], or the result if that is failed or waiting; of published versions, a [Rating]
 	Signed   bool
+	Refused  bool // a later version ended unsigned; only counts of published versions tell
 	Insecure bool
 	N        int
 }

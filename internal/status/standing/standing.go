@@ -1,6 +1,7 @@
 // Package standing decides what became of a package: which of its versions is the newest, which
-// of that version's releases count, and their result. Every rate, chart and badge of the
-// dashboard shows this result (docs/reference/http.md). It has no part in any decision.
+// of that version's releases count, and their result. It also decides which version is
+// published. Every rate, chart and badge of the dashboard shows the result of the published version
+// (docs/reference/http.md). The package has no part in any decision.
 package standing
 
 import (
@@ -29,12 +30,18 @@ func (r Result) String() string { return [...]string{"equal", "waiting", "failed
 
 // Try is a release that is not withdrawn.
 type Try struct {
-	Release attest.Digest
-	Opened  attest.Time
-	Policy  attest.Digest
-	Recipe  attest.Recipe
-	Result  Result
-	Signed  bool
+	Release  attest.Digest
+	Version  string
+	Opened   attest.Time
+	Policy   attest.Digest
+	Insecure bool // that policy is marked so
+	Recipe   attest.Recipe
+	Result   Result
+	Signed   bool
+
+	Claimed, ClaimPublic bool
+	// RebuildsAgree says of a try with the result [Differs] that all rebuilders built the same files.
+	RebuildsAgree bool
 }
 
 // Counted returns the tries of one version that count, with the worst result first. The result of

@@ -18,7 +18,8 @@ const backlog = `SELECT concat_ws(', ',
 	  WHERE NOT EXISTS (SELECT FROM reprosign.log_checkpoints JOIN reprosign.log_state USING (size))),
 	(SELECT 'releases wait for the list of packages'
 	   FROM reprosign.uncatalogued JOIN reprosign.embargoes e USING (release) WHERE e.over LIMIT 1),
-	(SELECT 'releases wait to be counted' FROM reprosign.unranked LIMIT 1))`
+	(SELECT 'releases wait to be counted' FROM reprosign.unranked LIMIT 1),
+	(SELECT 'packages wait to be rated' FROM reprosign.unrated LIMIT 1))`
 
 // Settle waits until the installation with this database has published all that it has stored:
 // a checkpoint covers every entry, and the dashboard's lists are up to date. Commands answer

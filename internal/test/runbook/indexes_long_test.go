@@ -36,11 +36,11 @@ func TestLongAWithdrawnPackageIsRemovedFromTheIndex(t *testing.T) {
 	s.server.Run(t, "reprosign withdraw hello=1.0 --as admin --by example --reason 'a bad release' --key "+adminKey)
 
 	fault := s.server.await(t, "reprosign doctor", 7, "still lists hello 1.0, which was withdrawn")
-	s.server.await(t, "curl -s "+dashboard+"/", 0, "still lists hello 1.0")
+	s.server.await(t, "curl -s "+dashboard+"/", 0, "still lists hello 1.0", "1 package was withdrawn")
 
 	s.server.paste(t, fault, "reprosign publish", "DIR", "apt").want(t, 0)
 	s.aptGet(t, "hello").want(t, anyStatus, "Unable to locate package hello")
 	s.wantOffered(t, "world", "1.0")
 	s.server.await(t, "reprosign doctor", anyStatus, "!still lists")
-	s.server.await(t, "curl -s "+dashboard+"/", 0, "!still lists")
+	s.server.await(t, "curl -s "+dashboard+"/", 0, "!still lists", "!package was withdrawn")
 }

@@ -1,0 +1,139 @@
+package dashboard
+
+import (
+	"context"
+	"slices"
+
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
+)
+
+// The first page and the page of a suite name the published versions if the suite has at most so many packages.
+const (
+	versionsOnHome  = 10
+	versionsOfSuite = 50
+)
+
+// publishedShare counts the packages of a suite by what is known of their published version.
+type publishedShare struct {
+	Reproduced       int `json:"reproduced"`
+	NotReproduced    int `json:"notReproduced"`
+	PublisherDiffers int `json:"publisherDiffers"`
+	Failed           int `json:"failed"`
+
+	// These three are left out of the rate.
+	BuiltOnce  int `json:"builtOnce"`
+	NotRebuilt int `json:"notRebuilt"`
+	Withdrawn  int `json:"withdrawn"`
+
+	Refused  int  `json:"refused"` // packages of which a later version ended unsigned
+	Insecure bool `json:"insecure"`
+}
+
+// counter returns the field that counts a rating, or nil if there is none.
+func (s *publishedShare) counter(r standing.Rating) *int {
+	return map[standing.Rating]*int{
+		standing.RatedReproduced: &s.Reproduced, standing.RatedNotReproduced: &s.NotReproduced, standing.RatedPublisherDiffers: &s.PublisherDiffers,
+		standing.RatedFailed: &s.Failed, standing.RatedBuiltOnce: &s.BuiltOnce, standing.RatedNotRebuilt: &s.NotRebuilt, standing.RatedWithdrawn: &s.Withdrawn,
+	}[r]
+}
+
+func (s *publishedShare) add(c standing.Count) {
+	if n := s.counter(standing.Rating(c.Rated)); n != nil {
+		*n += c.N
+	}
+	if c.Refused {
+		s.Refused += c.N
+	}
+	s.Insecure = s.Insecure || c.Insecure
+}
+
+// Rated returns the number of packages in the rate.
+func (s *publishedShare) Rated() int {
+	return s.Reproduced + s.NotReproduced + s.PublisherDiffers + s.Failed
+}
+
+// Packages returns the number of packages that have a published version.
+func (s *publishedShare) Packages() int { return s.Rated() + s.BuiltOnce + s.NotRebuilt + s.Withdrawn }
+
+// Rate returns the percentage of the rated packages that were reproduced, rounded down.
+func (s *publishedShare) Rate() int {
+	return standing.Rate{Reproduced: s.Reproduced, Packages: s.Rated()}.Percent()
+}
+
+// ratingCount is the number of packages with a rating.
+type ratingCount struct {
+	Rating standing.Rating
+	N      int
+}
+
+// Counts returns the counts that are not 0.
+func (s *publishedShare) Counts() []ratingCount {
+	var counts []ratingCount
+	for _, r := range standing.Ratings {
+		if n := *s.counter(r); n > 0 {
+			counts = append(counts, ratingCount{r, n})
+		}
+	}
+	return counts
+}
+
+func lookOfRating(r standing.Rating) look {
+	switch r {
+	case standing.RatedPublisherDiffers:
+		return look{"unequal", "publisher's build differs", "notice"}
+	case standing.RatedNotRebuilt:
+		return look{"gap", "not rebuilt", "calm"}
+	case standing.RatedWithdrawn:
+		return look{"back", "withdrawn", "notice"}
+	default:
+		return lookOfResult(coordinator.Result(r))
+	}
+}
+
+// withPublished adds the counts of published versions to the shares of the suites.
+func withPublished(shares []SuiteShare, counts []standing.Count) []SuiteShare {
+	for _, c := range counts {
+		i := slices.IndexFunc(shares, func(s SuiteShare) bool { return s.Name == c.Suite })
+		if i < 0 { // all its releases are withdrawn, but an index still lists one
+			i = len(shares)
+			shares = append(shares, SuiteShare{Name: c.Suite})
+		}
+		shares[i].Published.add(c)
+	}
+	return shares
+}
+
+// publishedPart is what a page shows of the published versions of one suite.
+type publishedPart struct {
+	*publishedShare
+
+	Suite    string
+	Waiting  int // packages whose newest version is being built
+	Versions []standing.PublishedVersion
+	// Uncovered are the last signed indexes of the suite that list packages which were not rebuilt.
+	// The share does not know such a package if its source was never submitted.
+	Uncovered []coordinator.IndexView
+}
+
+// publishedParts returns one part for each suite. A part names the versions if its suite has at most
+// so many packages.
+func (b *Board) publishedParts(ctx context.Context, shares []SuiteShare, most int) ([]publishedPart, error) {
+	indexes, err := b.reader.Indexes(ctx, mostIndexes)
+	if err != nil {
+		return nil, err
+	}
+	var parts []publishedPart
+	for _, s := range shares {
+		part := publishedPart{publishedShare: &s.Published, Suite: s.Name, Waiting: s.Waiting}
+		part.Uncovered = slices.DeleteFunc(lastSigned(indexes), func(x coordinator.IndexView) bool { return x.Suite != s.Name || x.Covered == x.Packages })
+		if max(s.Packages(), s.Published.Packages()) <= most {
+			part.Versions, err = b.published.PublishedVersions(ctx, standing.PublishedFilter{Suite: s.Name}, maxLimit)
+			if err != nil {
+				return nil, err
+			}
+		}
+		parts = append(parts, part)
+	}
+	return parts, nil
+}

@@ -1,0 +1,81 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/standing"
+)
+
+// offeredStore is the part of a [Store] that remembers which versions the repositories offer.
+// The dashboard counts these versions as published.
+type offeredStore interface {
+	signedIndexStore
+
+	// OfferedIndexes returns the indexes that NoteOffered has noted.
+	OfferedIndexes(ctx context.Context) ([]standing.Index, error)
+	// NoteOffered replaces what an index is known to list. suites are those whose decisions count for it.
+	NoteOffered(ctx context.Context, x standing.Index, suites []string, files []standing.OfferedFile) error
+	// ForgetOffered removes what an index is known to list.
+	ForgetOffered(ctx context.Context, x standing.Index) error
+}
+
+// topicOffered names the loop of [Coordinator.noteOffered]. [TopicIndex] wakes it.
+const topicOffered Topic = "offered"
+
+// noteOffered reads each newly signed index once, and forgets the indexes that the policy no longer has.
+func (c *Coordinator) noteOffered(ctx context.Context) error {
+	noted, err := c.store.OfferedIndexes(ctx)
+	if err != nil {
+		return err
+	}
+	current, err := currentIndexes(ctx, c.store, c.trust)
+	if err != nil {
+		return err
+	}
+	for _, old := range noted {
+		if slices.ContainsFunc(current, func(x currentIndex) bool { return x.Suite == old.Suite && x.Index == old.Name }) {
+			continue
+		}
+		if err := c.store.ForgetOffered(ctx, old); err != nil {
+			return err
+		}
+	}
+	for _, x := range current {
+		signed := standing.Index{Suite: x.Suite, Name: x.Index, Decision: x.decision}
+		if slices.Contains(noted, signed) {
+			continue
+		}
+		files, err := c.readOffered(ctx, x)
+		if err != nil {
+			return err
+		}
+		if err := c.store.NoteOffered(ctx, signed, slices.Concat([]string{x.Suite}, x.rules.Also), files); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readOffered returns the packages of a signed index. It returns none if trying again would not help.
+func (c *Coordinator) readOffered(ctx context.Context, x currentIndex) ([]standing.OfferedFile, error) {
+	var files []standing.OfferedFile
+	err := readPackages(ctx, c.store, x.rules, x.File, func(e repoindex.Entry) error {
+		// An irregular entry can hold any text, including bytes that the database refuses.
+		files = append(files, standing.OfferedFile{
+			SHA256: e.SHA256, Source: attest.CleanReason(e.Source), Version: attest.CleanReason(e.SourceVersion), Architecture: attest.CleanReason(e.Architecture),
+		})
+		return ctx.Err()
+	})
+	if errors.Is(err, ErrNotFound) || bus.KindOf(err) == bus.KindDenied {
+		// Usually a later version has just been signed, and the store has deleted these lists.
+		c.log.InfoContext(ctx, "versions in a signed index not noted", slog.String("suite", x.Suite), slog.String("index", x.Index), slog.Any("reason", err))
+		return nil, nil
+	}
+	return files, err
+}

@@ -1,0 +1,109 @@
+package store
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/status/standing"
+)
+
+// OfferedIndexes returns the indexes that [Writer.NoteOffered] has noted.
+func (w *Writer) OfferedIndexes(ctx context.Context) ([]standing.Index, error) {
+	rows, err := w.pool.Query(ctx, `SELECT suite, index, decision FROM offered_indexes`)
+	indexes, err := collect(rows, err, func(row pgx.CollectableRow) (standing.Index, error) {
+		var x standing.Index
+		err := row.Scan(&x.Suite, &x.Name, digest{&x.Decision})
+		return x, err
+	})
+	return indexes, wrap("reading which indexes are counted", err)
+}
+
+// NoteOffered replaces what an index is known to list. suites are those whose decisions count for
+// the index. It does nothing if the index is no longer the last signed version.
+func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []string, files []standing.OfferedFile) error {
+	return w.mark(ctx, fmt.Sprintf("noting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
+		if err := lockOffered(ctx, tx, x); err != nil {
+			return err
+		}
+		noted, err := tx.Exec(ctx, `
+			INSERT INTO offered_indexes AS x (suite, index, decision)
+			SELECT suite, index, decision FROM index_progress WHERE (suite, index, decision) = ($1, $2, $3::bytea) AND reads AND state = 'signed'
+			ON CONFLICT (suite, index) DO UPDATE SET decision = EXCLUDED.decision WHERE x.decision <> EXCLUDED.decision`, x.Suite, x.Name, x.Decision[:])
+		if err != nil || noted.RowsAffected() == 0 {
+			return err
+		}
+		return replaceOffered(ctx, tx, x, suites, files)
+	})
+}
+
+// ForgetOffered removes what an index is known to list.
+func (w *Writer) ForgetOffered(ctx context.Context, x standing.Index) error {
+	return w.mark(ctx, fmt.Sprintf("forgetting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
+		if err := lockOffered(ctx, tx, x); err != nil {
+			return err
+		}
+		// The suite may have no index left, which matters for the releases that it has refused.
+		if _, err := tx.Exec(ctx, `INSERT INTO unrated SELECT refused FROM published_versions WHERE suite = $1 AND refused IS NOT NULL`, x.Suite); err != nil {
+			return err
+		}
+		if _, err := tx.Exec(ctx, `DELETE FROM offered_indexes WHERE (suite, index) = ($1, $2)`, x.Suite, x.Name); err != nil {
+			return err
+		}
+		return replaceOffered(ctx, tx, x, nil, nil)
+	})
+}
+
+// lockOffered lets one transaction at a time change what an index lists. If the suite had no index
+// so far, the releases that it has refused may stop counting, so their packages are rated again.
+func lockOffered(ctx context.Context, tx pgx.Tx, x standing.Index) error {
+	if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "offered versions of "+x.Suite+" "+x.Name); err != nil {
+		return err
+	}
+	_, err := tx.Exec(ctx, `
+		INSERT INTO unrated SELECT release FROM standings
+		 WHERE suite = $1 AND result <> 'equal' AND NOT EXISTS (SELECT FROM offered_indexes WHERE suite = $1)`, x.Suite)
+	return err
+}
+
+// replaceOffered stores only the differences, and has the packages that they concern rated again.
+func replaceOffered(ctx context.Context, tx pgx.Tx, x standing.Index, suites []string, files []standing.OfferedFile) error {
+	digests := make([]attest.Digest, len(files))
+	sources := make([]string, len(files))
+	versions := make([]string, len(files))
+	architectures := make([]string, len(files))
+	for i, f := range files {
+		digests[i] = f.SHA256
+		sources[i] = f.Source
+		versions[i] = f.Version
+		architectures[i] = f.Architecture
+	}
+	// A full join is never a nested loop, so a large index stays fast whatever the planner estimates.
+	_, err := tx.Exec(ctx, `
+		WITH now AS (
+		     SELECT DISTINCT COALESCE(l.suite, $1) AS suite, COALESCE(l.source, u.source) AS source, COALESCE(l.version, u.version) AS version,
+		            COALESCE(l.architecture, u.architecture) AS architecture, true AS is_listed
+		       FROM unnest($4::bytea[], $5::text[], $6::text[], $7::text[]) AS u (sha256, source, version, architecture)
+		       LEFT JOIN LATERAL (SELECT l.suite, l.source, l.version, l.architecture FROM artifacts a JOIN listing l ON l.id = a.release
+		                           WHERE a.sha256 = u.sha256 AND a.suite = ANY($3::text[]) OFFSET 0) l ON true),
+		before AS (
+		     SELECT suite, source, version, architecture, ctid AS row FROM offered_versions WHERE (index_suite, index) = ($1, $2)),
+		changed AS (
+		     SELECT * FROM now FULL JOIN before USING (suite, source, version, architecture) WHERE is_listed IS NULL OR before.row IS NULL),
+		gone AS (
+		     DELETE FROM offered_versions WHERE ctid = ANY(ARRAY(SELECT c.row FROM changed c WHERE c.is_listed IS NULL))),
+		added AS (
+		     INSERT INTO offered_versions (index_suite, index, suite, source, version, architecture)
+		     SELECT $1, $2, suite, source, version, architecture FROM changed WHERE is_listed)
+		INSERT INTO unrated
+		SELECT l.id FROM (SELECT DISTINCT suite, source FROM changed) c
+		 CROSS JOIN LATERAL (SELECT DISTINCT ON (architecture) id FROM listing WHERE (source, suite) = (c.source, c.suite)) l`,
+		x.Suite, x.Name, suites, column(digests), sources, versions, architectures)
+	if err != nil {
+		return err
+	}
+	return notify(ctx, tx, coordinator.TopicEvents) // which wakes the ranking
+}

@@ -1,0 +1,158 @@
+package store
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/status/standing"
+)
+
+// publishedRate selects the rate of the published versions, unless some packages are not counted yet.
+const publishedRate = `
+	SELECT COALESCE(sum(n) FILTER (WHERE rated = 'reproduced'), 0)::bigint AS reproduced, COALESCE(sum(n), 0)::bigint AS packages
+	  FROM published_counts WHERE rated IN ('reproduced', 'not-reproduced', 'publisher-differs', 'failed')
+	HAVING NOT EXISTS (SELECT FROM unrated)`
+
+// rankPublished updates the published versions of the packages of up to limit releases, and returns
+// how many releases there were. One replica does it at a time; the others return 0.
+func (w *Writer) rankPublished(ctx context.Context, limit int) (n int, err error) {
+	err = w.mark(ctx, "finding the published versions of packages", func(tx pgx.Tx) error {
+		n = 0
+		var mine bool
+		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.published'))`).Scan(&mine); err != nil || !mine {
+			return err
+		}
+		rows, err := tx.Query(ctx, `DELETE FROM unrated WHERE ctid = ANY(ARRAY(SELECT ctid FROM unrated LIMIT $1)) RETURNING release`, limit)
+		changed, err := collect(rows, err, scanDigest)
+		n = len(changed)
+		if err != nil || n == 0 {
+			return err
+		}
+		packages, err := loadVersions(ctx, tx, changed)
+		if err != nil {
+			return err
+		}
+		published, err := w.findPublished(ctx, tx, packages)
+		if err != nil {
+			return err
+		}
+		return writePublished(ctx, tx, packages, published)
+	})
+	return n, err
+}
+
+// findPublished returns the published version of each package, in the same order.
+func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*ranked) ([]standing.Published, error) {
+	facts, err := loadOffered(ctx, tx, packages)
+	if err != nil {
+		return nil, err
+	}
+	// For most packages the newest version decides, so these tries are read in one query.
+	newest, err := w.loadTries(ctx, tx, packages)
+	if err != nil {
+		return nil, err
+	}
+	published := make([]standing.Published, len(packages))
+	for i, p := range packages {
+		facts[i].Versions = p.versions
+		facts[i].Order = p.order
+		facts[i].Tries = func(version string) ([]standing.Try, error) {
+			if version == p.lastVersion() {
+				return newest[i], nil
+			}
+			earlier := ranked{suite: p.suite, source: p.source, architecture: p.architecture, versions: []string{version}}
+			tries, err := w.loadTries(ctx, tx, []*ranked{&earlier})
+			if err != nil {
+				return nil, err
+			}
+			return tries[0], nil
+		}
+		published[i], err = facts[i].Published()
+		if err != nil {
+			return nil, err
+		}
+	}
+	return published, nil
+}
+
+// loadOffered returns what the indexes list of each package and what was stored for it, in the same order.
+func loadOffered(ctx context.Context, tx pgx.Tx, packages []*ranked) ([]standing.Package, error) {
+	suites, sources, architectures := packageColumns(packages)
+	rows, err := tx.Query(ctx, `
+		SELECT ARRAY(SELECT v.version FROM offered_versions v
+		              WHERE (v.source, v.suite) = (u.source, u.suite) AND v.architecture IN (u.architecture, 'all', 'any')),
+		       EXISTS (SELECT FROM offered_indexes x WHERE x.suite = u.suite),
+		       COALESCE(p.version, ''), COALESCE(p.result, ''), p.releases, COALESCE(p.insecure, false)
+		  FROM unnest($1::text[], $2::text[], $3::text[]) WITH ORDINALITY AS u (suite, source, architecture, number)
+		  LEFT JOIN published_versions p USING (source, suite, architecture)
+		 ORDER BY u.number`, suites, sources, architectures)
+	return collect(rows, err, func(row pgx.CollectableRow) (standing.Package, error) {
+		var p standing.Package
+		var releases [][]byte
+		err := row.Scan(&p.Offered, &p.HasIndex, &p.Before.Version, &p.Before.Rating, &releases, &p.Before.Insecure)
+		p.Before.Releases = asDigests(releases)
+		return p, err
+	})
+}
+
+func asDigests(values [][]byte) []attest.Digest {
+	var digests []attest.Digest
+	for _, value := range values {
+		digests = append(digests, attest.Digest(value))
+	}
+	return digests
+}
+
+// writePublished stores the published versions, and tells readers of one change in each suite that has any.
+func writePublished(ctx context.Context, tx pgx.Tx, packages []*ranked, published []standing.Published) error {
+	b := &pgx.Batch{}
+	changed := map[string]attest.Digest{}
+	for i, p := range packages {
+		queuePublished(b, p, published[i]).Query(func(rows pgx.Rows) error {
+			if rows.Next() {
+				changed[p.suite] = p.changed
+			}
+			return nil
+		})
+	}
+	recordRate(b, "published_history", publishedRate)
+	if err := send(ctx, tx, b); err != nil || len(changed) == 0 {
+		return err
+	}
+	b = &pgx.Batch{}
+	noteChanges(b, slices.Collect(maps.Values(changed)))
+	if err := send(ctx, tx, b); err != nil {
+		return err
+	}
+	return notify(ctx, tx, topicStandings)
+}
+
+// queuePublished queues a statement that returns a row if it changes what is stored for a package.
+func queuePublished(b *pgx.Batch, p *ranked, v standing.Published) *pgx.QueuedQuery {
+	if v.Version == "" && v.Refused.IsZero() {
+		return b.Queue(`DELETE FROM published_versions WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING true`, p.source, p.suite, p.architecture)
+	}
+	var refused []byte
+	if !v.Refused.IsZero() {
+		refused = v.Refused[:]
+	}
+	// No release of a withdrawn version counts, so the row names the last release of that version.
+	return b.Queue(`
+		INSERT INTO published_versions AS p (source, suite, architecture, version, result, releases, insecure, refused, refused_because, release, opened_at)
+		SELECT $1, $2, $3, $4, $5, COALESCE($6::bytea[], '{}'), $7, $8::bytea, $9, l.id, l.opened_at
+		  FROM (SELECT) one
+		  LEFT JOIN LATERAL (
+		       SELECT id, opened_at FROM listing
+		        WHERE (source, suite, architecture, version) = ($1, $2, $3, $4) AND (id = ($6::bytea[])[1] OR $5 = 'withdrawn')
+		        ORDER BY opened_at DESC, id DESC LIMIT 1) l ON true
+		ON CONFLICT (source, suite, architecture) DO UPDATE
+		   SET version = EXCLUDED.version, result = EXCLUDED.result, releases = EXCLUDED.releases, insecure = EXCLUDED.insecure,
+		       refused = EXCLUDED.refused, refused_because = EXCLUDED.refused_because, release = EXCLUDED.release, opened_at = EXCLUDED.opened_at
+		 WHERE p IS DISTINCT FROM EXCLUDED
+		RETURNING true`,
+		p.source, p.suite, p.architecture, v.Version, string(v.Rating), column(v.Releases), v.Insecure, refused, string(v.RefusedBecause))
+}

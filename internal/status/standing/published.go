@@ -1,0 +1,189 @@
+package standing
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Rating says what is known of the published version of a package.
+type Rating string
+
+// The ratings that count in the rate.
+const (
+	RatedReproduced       Rating = "reproduced"
+	RatedNotReproduced    Rating = "not-reproduced"    // builds differ from one another
+	RatedPublisherDiffers Rating = "publisher-differs" // all rebuilds are the same, and the publisher's build is not
+	RatedFailed           Rating = "failed"
+)
+
+// The ratings that are left out of the rate.
+const (
+	RatedBuiltOnce  Rating = "built-once"
+	RatedNotRebuilt Rating = "not-rebuilt" // an index lists the version, and no release of it has ended
+	RatedWithdrawn  Rating = "withdrawn"   // an index still lists the version
+)
+
+// RatedDecided stands for the rating of decided releases until the store has compared their builds.
+const RatedDecided Rating = "equal"
+
+// Refused is no rating. In a filter, it selects the releases that [Published.Refused] names.
+const Refused Rating = "refused"
+
+// Ratings lists the ratings in the order in which pages show them.
+var Ratings = []Rating{RatedReproduced, RatedNotReproduced, RatedPublisherDiffers, RatedFailed, RatedBuiltOnce, RatedNotRebuilt, RatedWithdrawn}
+
+// Published is the version of a package that users get.
+type Published struct {
+	Version string // empty if no version is published
+	Rating  Rating
+	// Releases are those that count, with the worst first. It is empty if the version has no result.
+	Releases []attest.Digest
+	Insecure bool // the policy of one of them is marked so
+
+	// Refused is the release of the highest later version that ended unsigned, or zero.
+	Refused        attest.Digest
+	RefusedBecause Rating
+}
+
+// Package is what decides which version of a source is published in one suite and architecture.
+type Package struct {
+	Versions []string // of its releases, in ascending order
+	Order    func(a, b string) int
+	// Tries returns the tries of one of the Versions, in the order of their openings.
+	Tries func(version string) ([]Try, error)
+
+	Offered  []string // the versions that the last signed indexes list
+	HasIndex bool     // an index of the suite is signed
+	Before   Published
+}
+
+// Published returns the published version. If an index lists the package, that is the highest listed
+// version. Otherwise it is the highest version that is decided, or that is published without a decision.
+//
+// A release that is still building never changes the result.
+func (p Package) Published() (Published, error) {
+	var offered string
+	if len(p.Offered) > 0 {
+		offered = slices.MaxFunc(p.Offered, p.Order)
+	}
+	var refused []Try
+	for _, version := range slices.Backward(p.Versions) {
+		if offered != "" && p.Order(version, offered) < 0 {
+			break
+		}
+		tries, err := p.Tries(version)
+		if err != nil {
+			return Published{}, err
+		}
+		counted := Counted(tries)
+		mayBePublished := offered == "" || p.Order(version, offered) == 0
+		switch {
+		case len(counted) == 0:
+			if offered != "" && mayBePublished {
+				return Published{Version: version, Rating: RatedWithdrawn}.withRefused(refused), nil
+			}
+		case counted[0].Result == Waiting:
+			if mayBePublished && p.Before.stillCounts(version, tries) {
+				return p.Before.withRefused(refused), nil
+			}
+		case mayBePublished && (offered != "" || counted[0].Result == Equal || p.isPublishedAnyway(counted[0])):
+			return publishedOf(counted).withRefused(refused), nil
+		case counted[0].Result != Equal && refused == nil:
+			refused = counted
+		}
+	}
+	switch {
+	case offered != "":
+		return Published{Version: offered, Rating: RatedNotRebuilt}.withRefused(refused), nil
+	case refused != nil && !p.waitsForSignature(refused[0]):
+		// The package may be published elsewhere. To leave it out would make the rate look better.
+		return publishedOf(refused), nil
+	}
+	return Published{}.withRefused(refused), nil
+}
+
+// isPublishedAnyway reports whether a try only measures a version that users get whatever its result.
+// Its files are public already, or it is a distribution's source in a suite that has no repository.
+func (p Package) isPublishedAnyway(t Try) bool {
+	ofDistribution := t.Recipe.Backend == "debian" || t.Recipe.Backend == "archlinux"
+	return t.ClaimPublic || ofDistribution && !p.waitsForSignature(t)
+}
+
+// waitsForSignature reports whether there is a sign that the publisher publishes a try only if it is signed.
+func (p Package) waitsForSignature(t Try) bool {
+	return p.HasIndex || t.Claimed && !t.ClaimPublic || t.Recipe.Backend == attest.GitBackend
+}
+
+// stillCounts reports whether an earlier result holds while its version is built again. A good result
+// holds only as long as none of its releases is withdrawn.
+func (p Published) stillCounts(version string, tries []Try) bool {
+	if p.Version != version {
+		return false
+	}
+	isWithdrawn := func(release attest.Digest) bool {
+		return !slices.ContainsFunc(tries, func(t Try) bool { return t.Release == release })
+	}
+	return p.Rating != RatedDecided || !slices.ContainsFunc(p.Releases, isWithdrawn)
+}
+
+// publishedOf takes the result of [Counted] for a version that has ended.
+func publishedOf(counted []Try) Published {
+	p := Published{Version: counted[0].Version, Rating: counted[0].rating()}
+	for _, t := range counted {
+		p.Releases = append(p.Releases, t.Release)
+		p.Insecure = p.Insecure || t.Insecure
+	}
+	return p
+}
+
+func (p Published) withRefused(counted []Try) Published {
+	p.Refused = attest.Digest{}
+	p.RefusedBecause = ""
+	if len(counted) > 0 {
+		p.Refused = counted[0].Release
+		p.RefusedBecause = counted[0].rating()
+	}
+	return p
+}
+
+// rating returns the rating of a try that has ended.
+func (t Try) rating() Rating {
+	switch {
+	case t.Result == Equal:
+		return RatedDecided
+	case t.Result == Failed:
+		return RatedFailed
+	case t.Claimed && t.RebuildsAgree:
+		return RatedPublisherDiffers
+	}
+	return RatedNotReproduced
+}
+
+// PublishedVersion is the [Published] of one package, as pages show it.
+type PublishedVersion struct {
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Architecture string        `json:"architecture"`
+	Version      string        `json:"version,omitzero"` // absent if no version is published
+	Rating       Rating        `json:"result,omitzero"`
+	Release      attest.Digest `json:"release,omitzero"` // that has this result
+	Insecure     bool          `json:"insecure"`
+	State        string        `json:"state,omitzero"` // of that release
+	Refused      Refusal       `json:"refused,omitzero"`
+
+	Releases []attest.Digest `json:"-"`
+}
+
+// Refusal is a release of a later version than the published version, which ended unsigned.
+type Refusal struct {
+	Version string        `json:"version"`
+	Rating  Rating        `json:"result"`
+	Release attest.Digest `json:"release"`
+}
+
+// PublishedFilter narrows a list of published versions. Empty fields narrow nothing.
+type PublishedFilter struct {
+	Suite, Architecture string
+	Sources             []string
+}
