@@ -217,6 +217,11 @@ func startdirFiles(job Job) ([]string, error) {
 		if slices.Contains(executable, s.Name) {
 			mode = "755"
 		}
+		// If it can write the PKGBUILD, makepkg replaces the version by what pkgver() prints. That may differ
+		// from the packager's result, since git abbreviates ids by the size of the repository.
+		if s.Name == pkgbuildName {
+			mode = "444"
+		}
 		if isPin(job, s) {
 			mode, nameOf = "repository", repositoryName
 		}

@@ -36,6 +36,8 @@ prepare() {
 }
 
 pkgver() {
+  # Only the packager's mirror has the branch, as only a larger repository gives longer ids.
+  git -C hello rev-parse --quiet --verify origin/side >/dev/null || printf other.
   git -C sesame describe | sed s/^v//
 }
 
