@@ -152,6 +152,16 @@ func TestImportPassesOverAPKGBUILDThatRebuildersCannotBuild(t *testing.T) {
 	p.want(t, "2.5-1", "", "import", "pkg:alpm/arch/sesame")
 }
 
+func TestImportSaysWhyAListedVersionCannotBeRequested(t *testing.T) {
+	t.Parallel()
+	p := newPacmanUser(t)
+	p.publish(t, ".r16.ga949")
+	printed := p.want(t, "", "", "import", "pkg:alpm/arch/sesame")
+	if want := `its version ".r16.ga949-1" begins with '.'`; !strings.Contains(printed, want) {
+		t.Errorf("%q is missing in:\n%s", want, printed)
+	}
+}
+
 func TestAMalformedPackageDoesNotFailEveryLaterImport(t *testing.T) {
 	t.Parallel()
 	p := newPacmanUser(t)

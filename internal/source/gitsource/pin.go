@@ -207,6 +207,12 @@ func (m *Mirror) Include(ctx context.Context, words []string) ([]string, error) 
 	return added, nil
 }
 
+// HasAny reports whether the repository has an object with one of these ids.
+func (m *Mirror) HasAny(ctx context.Context, ids []string) (bool, error) {
+	found, err := m.lookUp(ctx, ids)
+	return slices.ContainsFunc(found, func(id string) bool { return id != "" }), err
+}
+
 // Submodules returns the commits that the tree of a commit names for its submodules.
 func (m *Mirror) Submodules(ctx context.Context, commit string) ([]string, error) {
 	// With -d, git lists only directories and submodules.

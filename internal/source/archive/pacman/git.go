@@ -69,6 +69,13 @@ func (p *planner) pinRepositories(ctx context.Context, plan *archive.Plan, sourc
 	if err != nil {
 		return nil, err
 	}
+	// A bundle is not opened here, and it may hold the submodules.
+	hasBundle := slices.ContainsFunc(sources, func(s source) bool { return s.git && !s.needsPin(dir) })
+	if names != nil && !hasBundle {
+		if err := p.refuseOrWarn(checkSubmodules(ctx, string(script), mirrors[names[0]], mirrors)); err != nil {
+			return nil, err
+		}
+	}
 	if err := includeCommits(ctx, mirrors, wordsOf(string(script))); err != nil {
 		return nil, err
 	}
@@ -123,13 +130,11 @@ func (s source) checkCommit(ctx context.Context, m *gitsource.Mirror) error {
 // lists submodules as further sources, and only its prepare() says which is which. So each
 // repository is asked for each commit.
 func includeCommits(ctx context.Context, mirrors map[string]*gitsource.Mirror, words []string) error {
-	for _, m := range mirrors {
-		submodules, err := m.Submodules(ctx, m.Commit())
-		if err != nil {
-			return err
-		}
-		words = append(words, submodules...)
+	commits, err := submodulesOf(ctx, mirrors)
+	if err != nil {
+		return err
 	}
+	words = append(words, commits...)
 	for len(words) > 0 {
 		var next []string
 		for _, m := range mirrors {
@@ -148,6 +153,19 @@ func includeCommits(ctx context.Context, mirrors map[string]*gitsource.Mirror, w
 		words = next
 	}
 	return nil
+}
+
+// submodulesOf returns the commits that the chosen commits of the repositories name for their submodules.
+func submodulesOf(ctx context.Context, mirrors map[string]*gitsource.Mirror) ([]string, error) {
+	var all []string
+	for _, m := range mirrors {
+		commits, err := m.Submodules(ctx, m.Commit())
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, commits...)
+	}
+	return all, nil
 }
 
 // revisionWord matches what may be a tag or an id. It ends before the dots of a range.

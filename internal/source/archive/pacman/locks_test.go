@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/source/archive"
-	"github.com/reprosign/reprosign/internal/source/archive/pacman/pacmantest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -17,12 +16,7 @@ const crateWithoutDigest = "[[package]]\nname = 'a'\nversion = '1.0.0'\nsource =
 // newRustShop has published sesame from a PKGBUILD that runs cargo fetch.
 func newRustShop(t *testing.T) *shop {
 	t.Helper()
-	const pkgbuild = pacmantest.PKGBUILD + "prepare() {\n  cargo fetch --locked\n}\n"
-	s := newShop(t)
-	s.write(t, "PKGBUILD", pkgbuild)
-	info := strings.Replace(pacmantest.BuildInfo("gcc-15.1-1-x86_64"), attest.SHA256([]byte(pacmantest.PKGBUILD)).String(), attest.SHA256([]byte(pkgbuild)).String(), 1)
-	s.List(s.Pack("sesame", "1:2.0-1", "x86_64", pacmantest.Text(".BUILDINFO", info)))
-	return s
+	return newShopPreparing(t, "cargo fetch --locked")
 }
 
 func TestARecipeNamesTheLockFileDespiteASourceThatCannotBeSearched(t *testing.T) {

@@ -25,6 +25,8 @@ type place struct {
 	urls  []string // none for inAllVersions, where they depend on the package
 	// packages holds the packages in the place's database, by name. Not every place has a database.
 	packages map[string]repoindex.Entry
+	// irregular says why an entry of the database is not among packages, by the names of package and PKGBUILD.
+	irregular map[string]string
 }
 
 // placeKind orders the places for a package that no database lists.
@@ -76,14 +78,19 @@ func (p place) entry(wanted packaging.InstalledPackage) (repoindex.Entry, bool) 
 func (a *Catalog) readDatabase(ctx context.Context, p *place) error {
 	err := a.client.Get(ctx, fetch.URLs(p.urls, p.archive.Release+".db"), repoindex.MaxDatabase, func(_ string, database io.Reader) error {
 		packages := map[string]repoindex.Entry{}
+		irregular := map[string]string{}
 		err := repoindex.ReadPacman(database, func(e repoindex.Entry) error {
-			if e.Irregular == "" { // else its names must not become paths or arguments
-				packages[e.Name] = e
+			if e.Irregular != "" { // Its names must not become paths or arguments.
+				irregular[e.Name] = e.Irregular
+				irregular[e.Source] = e.Irregular
+				return nil
 			}
+			packages[e.Name] = e
 			return nil
 		})
 		if err == nil {
 			p.packages = packages
+			p.irregular = irregular
 		}
 		return err
 	})

@@ -175,7 +175,7 @@ func (p *planner) published(ctx context.Context, wanted packaging.InstalledPacka
 		return files, nil
 	}
 	if wanted.Version == "" {
-		return nil, fmt.Errorf("no archive of the suite lists package %s; if it was removed, also specify its version", wanted.Name)
+		return nil, p.notListed(wanted.Name)
 	}
 	file, err := p.get(ctx, wanted)
 	// The name may belong only to a PKGBUILD, and to no package.
@@ -188,6 +188,17 @@ func (p *planner) published(ctx context.Context, wanted packaging.InstalledPacka
 		err = fmt.Errorf("package %s %s: %w", wanted.Name, wanted.Version, p.noPackage())
 	}
 	return []string{file}, err
+}
+
+// notListed returns the error for a name of which no database has a usable entry.
+func (p *planner) notListed(name string) error {
+	for _, place := range p.places {
+		if reason := place.irregular[name]; reason != "" {
+			return fmt.Errorf("%w: archive %s lists package %s, but its %s, so no decision can cover it; ask its packager to change that",
+				archive.ErrUnbuildable, place.archive.Name, name, reason)
+		}
+	}
+	return fmt.Errorf("no archive of the suite lists package %s; if it was removed, also specify its version", name)
 }
 
 // withUnlisted adds the packages of a PKGBUILD that no database lists any more. Without a claim they

@@ -1,11 +1,15 @@
 package pacman
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
 // Only running a PKGBUILD would tell for sure what it does. These patterns read it as people
@@ -39,15 +43,21 @@ func commandsOf(script string) []string {
 	return commands
 }
 
+// gitProgram matches git and its own options.
+const gitProgram = `git (?:-[cC] \S+ )*`
+
 // downloader matches commands that download files which no supported lock file lists.
 var downloader = regexp.MustCompile(`^(mvnw?|gradlew?|sbt|lein|bazel|bazelisk|stack|yarn|pnpm|bun|curl|wget|` +
 	`pip3? (?:install|download)|poetry install|uv sync|dotnet (?:restore|build|publish)|nuget restore|composer (?:install|update)|` +
 	`bundle install|cabal (?:v2-|new-)?update|mix deps\.get|opam install|(?:dart|flutter) pub|dub fetch|` +
-	`cargo update|go get|npm (?:install|i)(?:(?: \S+)* (?:-g|--global)| [a-z@]\S*)|` +
-	`git (?:lfs (?:fetch|pull)|(?:clone|fetch|pull|remote add)(?: \S+)* https?:\S+))(?: |$)`)
+	`fvm|nvm install|pyenv install|ghcup install|corepack (?:install|prepare|use)|gclient (?:sync|runhooks)|meson subprojects download|` +
+	`rustup (?:install|update|(?:toolchain|target|component) (?:install|update|add)|default (?:stable|beta|nightly\S*|\d\S*))|` +
+	`zig fetch(?: \S+)* https?:\S+|go (?:install|run)(?: -\S+)* \S+@\S+|` +
+	`cargo (?:update|vendor)|go get|npm (?:install|i)(?:(?: \S+)* (?:-g|--global)| [a-z@]\S*)|` +
+	gitProgram + `(?:lfs (?:fetch|pull)|(?:clone|fetch|pull|remote add|submodule add)(?: \S+)* https?:\S+))(?: |$)`)
 
 // offline matches the options with which those commands download nothing.
-var offline = regexp.MustCompile(` (?:--offline|--no-index|--no-deps|--local|--no-restore|--version)(?: |$)|^mvn.* -o(?: |$)|^cargo update --workspace`)
+var offline = regexp.MustCompile(` (?:--offline|--no-index|--no-deps|--local|--no-restore|--respect-source-config|--version)(?: |$)|^mvn.* -o(?: |$)|^cargo update --workspace`)
 
 // checkDownloads returns an error if the build of a PKGBUILD seems to require the network.
 func checkDownloads(script string) error {
@@ -60,15 +70,51 @@ func checkDownloads(script string) error {
 	return nil
 }
 
-// checkBuildable refuses a PKGBUILD that downloads, unless a person has asked for it. That person
-// may know better than the patterns, and gets a warning.
+var (
+	updatesSubmodules = regexp.MustCompile(`^` + gitProgram + `submodule (?:-\S+ )*update\b`)
+	// Git updates only the submodules that were initialized.
+	initializesSubmodules = regexp.MustCompile(`^` + gitProgram + `submodule (?:-\S+ )*(?:init\b|update.* --init\b)`)
+)
+
+// checkSubmodules returns an error if a PKGBUILD checks out submodules, and none of its repositories
+// has any of their commits. Only its commands say which submodules it needs, so one commit that is
+// found clears it. main is its first repository.
+func checkSubmodules(ctx context.Context, script string, main *gitsource.Mirror, all map[string]*gitsource.Mirror) error {
+	commands := commandsOf(script)
+	if !slices.ContainsFunc(commands, updatesSubmodules.MatchString) || !slices.ContainsFunc(commands, initializesSubmodules.MatchString) {
+		return nil
+	}
+	own, err := main.Submodules(ctx, main.Commit())
+	if err != nil || len(own) == 0 {
+		return err
+	}
+	commits, err := submodulesOf(ctx, all)
+	if err != nil {
+		return err
+	}
+	for _, m := range all {
+		found, err := m.HasAny(ctx, commits)
+		if err != nil || found {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: its PKGBUILD runs git submodule update, no source has the commit of a submodule, and builds have no network; "+
+		"the packager adds the repository of each submodule to the sources, and sets its submodule.NAME.url to that copy", archive.ErrUnbuildable)
+}
+
+// checkBuildable refuses a PKGBUILD whose commands download.
 func (p *planner) checkBuildable(dir string) error {
 	script, err := readSmall(dir, pkgbuildName, maxPackaging)
 	if err != nil {
 		return err
 	}
-	err = checkDownloads(string(script))
-	if err == nil || p.unattended {
+	return p.refuseOrWarn(checkDownloads(string(script)))
+}
+
+// refuseOrWarn returns the result of a check of the PKGBUILD's text. But if a person has asked for the
+// package, that person may know better than the patterns, and only gets a warning.
+func (p *planner) refuseOrWarn(err error) error {
+	if p.unattended || !errors.Is(err, archive.ErrUnbuildable) {
 		return err
 	}
 	p.config.Warnf("the build will probably fail: %v", err)
