@@ -61,6 +61,7 @@ type checkout struct {
 
 	committed  time.Time
 	submodules []string
+	lfs        []gitsource.LFSObject
 }
 
 func (git) Name() string { return attest.GitBackend }
@@ -186,7 +187,7 @@ func (g git) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) {
 	if err != nil {
 		return nil, err
 	}
-	site.checkout = &checkout{p, tree.Time, tree.Submodules}
+	site.checkout = &checkout{p, tree.Time, tree.Submodules, tree.LFS}
 	return slices.Concat(inputs, listed, named, locked).sorted(), checkOut(ctx, tree, site)
 }
 

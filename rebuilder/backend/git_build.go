@@ -57,7 +57,7 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		}
 		steps = append([]project.Step{{Script: programs}}, steps...) // while the checkout is clean
 	}
-	calls, args := callsOf(slices.Concat(c.CheckoutSteps(c.submodules), useLocked(site, c.Project, env), steps))
+	calls, args := callsOf(slices.Concat(useLFS(c, env), c.CheckoutSteps(c.submodules), useLocked(site, c.Project, env), steps))
 	said := &tailBuffer{}
 	result, err := site.run(ctx, io.MultiWriter(log, said), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
 	switch {
@@ -70,6 +70,16 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 		return result, err
 	}
 	return result, takeOutputs(ctx, job, site, c.Project)
+}
+
+// useLFS returns the step that replaces Git LFS pointers, if the checkout has any, and adds its variable to env.
+func useLFS(c *checkout, env map[string]string) []project.Step {
+	if len(c.lfs) == 0 {
+		return nil
+	}
+	// Where git-lfs is installed, the system's configuration would run it in place of the step's filter.
+	env["GIT_CONFIG_NOSYSTEM"] = "1"
+	return []project.Step{c.LFSStep(c.lfs, c.submodules)}
 }
 
 // callsOf returns a line of shell for each step, and the arguments that these lines refer to. So no text of the tree is

@@ -11,12 +11,19 @@ import (
 	"syscall"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // withCommands is an error of whose lines some are commands for a shell.
 type withCommands interface {
 	error
 	IsCommand(line string) bool
+}
+
+// withLines is an error whose last advice is to paste some lines into a file.
+type withLines interface {
+	error
+	LinesToPaste() []string
 }
 
 // Report tells a person what went wrong and what to do.
@@ -31,6 +38,11 @@ func (c *Console) Report(err error) {
 	}
 	for _, advice := range failure.Advice(err) {
 		c.Say("hint", advice)
+	}
+	if lacking, ok := errors.AsType[withLines](err); ok {
+		for _, line := range lacking.LinesToPaste() {
+			fmt.Fprintln(c.Stderr, words.Plain(line))
+		}
 	}
 }
 

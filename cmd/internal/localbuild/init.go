@@ -35,7 +35,7 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 		return nil, "", err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(packs)) }()
-	onlyFiles := func(fs.FS) (gitsource.Selection, error) { return gitsource.Selection{}, nil }
+	onlyFiles := func(fs.FS) (gitsource.Selection, error) { return gitsource.Selection{LFS: gitsource.IgnoreLFS}, nil }
 	head, err := gitsource.Fetch(ctx, o.Target, packs, gitsource.Options{Untagged: true, Select: onlyFiles, Progress: &lineWriter{line: o.Step}})
 	if err != nil {
 		return nil, "", err

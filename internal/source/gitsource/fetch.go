@@ -111,7 +111,7 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 		return filepath.Join(f.dir, pack.Name), err
 	})
 	if err != nil {
-		return nil, err
+		return nil, adviseOnLFS(err, name, t.Subdirectory)
 	}
 	if err := s.CheckProject(t.Subdirectory); err != nil {
 		return nil, errors.Join(err, s.Close())

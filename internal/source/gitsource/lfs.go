@@ -3,6 +3,10 @@ package gitsource
 import (
 	"bytes"
 	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/reprosign/reprosign/attest"
 )
 
 // maxLFSPointer is the size in bytes from which Git LFS no longer takes a file for a pointer.
@@ -10,42 +14,129 @@ const maxLFSPointer = 1024
 
 var (
 	lfsPointer = regexp.MustCompile(`^\s*version (https://(git-lfs|hawser)\.github\.com/spec/v1|http://git-media\.io/v/2)\r?\n`)
+	// plainLFSPointer matches a pointer exactly as Git LFS writes it. With an extension, a pointer has further
+	// lines, and its digest is not the digest of the file that developers see.
+	plainLFSPointer = regexp.MustCompile(`\Aversion https://git-lfs\.github\.com/spec/v1\noid sha256:([0-9a-f]{64})\nsize ([1-9][0-9]{0,17})\n\z`)
 	// lfsFilter matches a line of .gitattributes that is no comment and hands files to Git LFS.
 	lfsFilter = regexp.MustCompile(`(?m)^[ \t]*[^#\s].*[ \t]filter=lfs(\s|$)`)
 )
+
+// LFSRule says what becomes of the Git LFS pointers in a tree.
+type LFSRule int
+
+// The rules for Git LFS.
+const (
+	// RefuseLFS refuses every pointer.
+	RefuseLFS LFSRule = iota
+	// ReplaceLFS refuses a pointer unless one of [Selection.Inputs] has its digest.
+	ReplaceLFS
+	// IgnoreLFS is for a caller that only reads the tree, and builds nothing.
+	IgnoreLFS
+)
+
+// LFSObject is the content that one or more Git LFS pointers stand for.
+type LFSObject struct {
+	SHA256 attest.Digest
+	Size   int64
+
+	path        string // of its first pointer
+	inSubmodule bool
+}
 
 func isLFSPointer(content []byte) bool {
 	return bytes.Contains(content, []byte("\noid sha256:")) && lfsPointer.Match(content)
 }
 
-// checkLFS refuses a pointer of Git LFS below a .gitattributes file that uses Git LFS: the build
-// would get the pointer where the developers have the file. Elsewhere a pointer is an ordinary
-// file for git too, such as the data of a test.
+// checkLFS sets [Tree.LFS]. It refuses a pointer for which the build would not get the file that the
+// developers have.
+func (l *loader) checkLFS(s Selection) error {
+	if s.LFS == IgnoreLFS {
+		return nil
+	}
+	pointers, err := l.findLFSPointers(l.tree.top, false)
+	if err != nil || len(pointers) == 0 {
+		return err
+	}
+	if s.LFS == RefuseLFS {
+		return malformed("%q is a Git LFS pointer, which requires version 4 of the built-in rules; leave out --rules", pointers[0].path())
+	}
+	objects, err := l.readLFSPointers(pointers)
+	if err != nil {
+		return err
+	}
+	l.tree.LFS = objects
+	missing := slices.DeleteFunc(slices.Clone(objects), func(o LFSObject) bool { return slices.Contains(s.Inputs, o.SHA256) })
+	if len(missing) > 0 {
+		return classifiedError{&missingLFS{objects: missing, commit: l.tree.Commit, inputs: len(s.Inputs)}, ErrMalformed}
+	}
+	return nil
+}
+
+// findLFSPointers returns the pointers below a .gitattributes file that uses Git LFS. Elsewhere a
+// pointer is an ordinary file for git too, such as the data of a test.
 //
 // The patterns of that file are not matched, since an error in that would release a wrong file.
-// attributes is such a file above dir, or nil.
-func (l *loader) checkLFS(dir, attributes *node) error {
+// usesLFS says that there is such a file above dir.
+func (l *loader) findLFSPointers(dir *node, usesLFS bool) ([]*node, error) {
 	if dir.repository != nil {
-		attributes = nil
+		usesLFS = false
 	}
 	if own := dir.child(".gitattributes"); own != nil && own.mode.IsRegular() {
 		if err := l.read(own.blob); err != nil {
-			return err
+			return nil, err
 		}
-		if lfsFilter.Match(own.blob.data) {
-			attributes = own
-		}
+		usesLFS = usesLFS || lfsFilter.Match(own.blob.data)
 	}
+	var pointers []*node
 	for _, n := range dir.children {
 		switch {
 		case n.mode.IsDir():
-			if err := l.checkLFS(n, attributes); err != nil {
-				return err
+			below, err := l.findLFSPointers(n, usesLFS)
+			if err != nil {
+				return nil, err
 			}
-		case attributes != nil && n.blob.lfsPointer:
-			return malformed("%q is a Git LFS pointer (see %q), so the commit does not hold its content; commit the file itself, or name it with URL and SHA-256 under inputs in .reprosign.yaml",
-				n.path(), attributes.path())
+			pointers = append(pointers, below...)
+		case usesLFS && n.blob.lfsPointer:
+			pointers = append(pointers, n)
 		}
 	}
-	return nil
+	return pointers, nil
+}
+
+// readLFSPointers returns the objects of the pointers, each once.
+func (l *loader) readLFSPointers(pointers []*node) ([]LFSObject, error) {
+	var objects []LFSObject
+	known := map[attest.Digest]LFSObject{}
+	for _, n := range pointers {
+		o, err := l.readLFSPointer(n)
+		if err != nil {
+			return nil, err
+		}
+		earlier, seen := known[o.SHA256]
+		if seen && earlier.Size != o.Size {
+			return nil, malformed("the Git LFS pointers %q and %q have the same digest and different sizes; add both files again with Git LFS", earlier.path, o.path)
+		}
+		if !seen {
+			known[o.SHA256] = o
+			objects = append(objects, o)
+		}
+	}
+	return objects, nil
+}
+
+func (l *loader) readLFSPointer(n *node) (LFSObject, error) {
+	if err := l.read(n.blob); err != nil {
+		return LFSObject{}, err
+	}
+	values := plainLFSPointer.FindStringSubmatch(string(n.blob.data))
+	if values == nil {
+		return LFSObject{}, malformed("%q is a Git LFS pointer with an extension or in an outdated form; add the file again with a current Git LFS, without extensions", n.path())
+	}
+	o := LFSObject{path: n.path()}
+	o.SHA256, _ = attest.ParseDigest(values[1]) // The pattern admits only valid values.
+	o.Size, _ = strconv.ParseInt(values[2], 10, 64)
+	for dir := n.parent; dir != nil; dir = dir.parent {
+		o.inSubmodule = o.inSubmodule || dir.gitlink != ""
+	}
+	return o, nil
 }

@@ -100,15 +100,16 @@ func (l *loader) load(ctx context.Context, selector Selector) error {
 	if t.Time, err = l.repository(ctx, t.top, position{pack: p}); err != nil {
 		return err
 	}
+	var selection Selection
 	if selector != nil {
-		err = l.selected(ctx, selector)
+		selection, err = l.selected(ctx, selector)
 	} else if err = l.loadSubmodules(ctx, nil); err == nil {
 		err = checkLinks(t.top)
 	}
 	if err != nil {
 		return err
 	}
-	return l.checkLFS(t.top, nil)
+	return l.checkLFS(selection)
 }
 
 // pack reads the pack of a commit, unless another submodule has the same commit.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io/fs"
 	"slices"
+
+	"github.com/reprosign/reprosign/attest"
 )
 
 // Selection is what a commit asks for besides its own files.
@@ -14,6 +16,9 @@ type Selection struct {
 	Full bool
 	// SkipSubmodules are paths from the top. They stay empty directories, and have no packs.
 	SkipSubmodules []string
+	// LFS says what becomes of Git LFS pointers. Inputs are the digests of the inputs of the build file.
+	LFS    LFSRule
+	Inputs []attest.Digest
 }
 
 // Selector reads the selection from a tree, whose submodules may still be empty. So the commit
@@ -23,27 +28,29 @@ type Selection struct {
 // link that leaves the tree, even if nothing follows it.
 type Selector func(tree fs.FS) (Selection, error)
 
-// selected loads what the commit asks for, once its own files are known.
-func (l *loader) selected(ctx context.Context, selector Selector) error {
+// selected loads what the commit asks for, once its own files are known. It returns the selection of
+// the complete tree, whose build file may be in a submodule.
+func (l *loader) selected(ctx context.Context, selector Selector) (Selection, error) {
 	s, err := selector(l.tree)
 	if err != nil {
-		return malformed("%w", err)
+		return s, malformed("%w", err)
 	}
 	if err := l.loadSubmodules(ctx, s.SkipSubmodules); err != nil {
-		return err
+		return s, err
 	}
 	for _, path := range s.SkipSubmodules {
 		if n, err := l.tree.lookup("lstat", path, false); err != nil || n.gitlink == "" || n.path() != path {
-			return malformed("skip_submodules names %.300q, which is not a submodule of the commit; git submodule status --recursive lists them", path)
+			return s, malformed("skip_submodules names %.300q, which is not a submodule of the commit; git submodule status --recursive lists them", path)
 		}
 	}
-	switch again, err := selector(l.tree); {
+	again, err := selector(l.tree)
+	switch {
 	case err != nil:
-		return malformed("%w", err)
+		return s, malformed("%w", err)
 	case again.History != s.History || again.Full != s.Full || !slices.Equal(again.SkipSubmodules, s.SkipSubmodules):
-		return malformed("a build file in a submodule cannot have history or skip_submodules; move it into the repository itself")
+		return s, malformed("a build file in a submodule cannot have history or skip_submodules; move it into the repository itself")
 	case !s.History:
-		return nil
+		return again, nil
 	}
-	return l.loadHistories(ctx, s.Full)
+	return again, l.loadHistories(ctx, s.Full)
 }

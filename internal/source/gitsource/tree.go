@@ -23,6 +23,8 @@ type Tree struct {
 	Annotated bool
 	// Submodules are their paths, parents first, without those that are skipped.
 	Submodules []string
+	// LFS are the objects of its Git LFS pointers. A checkout has the pointers, and the build replaces them.
+	LFS []LFSObject
 
 	top          *node
 	tagObject    *object

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
@@ -26,7 +27,7 @@ const FileName = ".reprosign.yaml"
 // Limits of a build file.
 const (
 	MaxFile    = 64 << 10 // bytes
-	MaxEntries = 128      // of each of its lists
+	MaxEntries = 128      // of each of its lists; see also [gitsource.MaxInputs]
 )
 
 // buildFile is what the file says. The zero value stands for a tree without one.
@@ -49,6 +50,9 @@ type buildFile struct {
 	fullHistory    bool
 	skipSubmodules []string
 	subdirectories map[string]string // by the normal name of the source
+
+	// converted says that the file was saved in a form that only version 4 of the rules reads, such as UTF-16.
+	converted bool
 }
 
 // Input is a file that the build requires besides the tree.
@@ -78,7 +82,14 @@ func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
 
 func parseBuildFile(data []byte, rules Rules) (buildFile, error) {
 	f := buildFile{goOptions: gomodules.Options{SeriesAsToolchain: rules != Rules1}}
-	body, err := parseYAML(data)
+	// A shell would take a carriage return for a part of the command.
+	text := strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
+	if rules >= Rules4 {
+		normal := string(savedtext.Normalize(data))
+		f.converted = normal != text
+		text = normal
+	}
+	body, err := parseYAML(text)
 	if err != nil || body == nil {
 		return f, err
 	}
@@ -105,7 +116,7 @@ func (f *buildFile) settings(rules Rules) map[string]reader {
 		"image":    text(&f.image, policy.CheckImage),
 		"command":  text(&f.command, checkCommand),
 		"outputs":  texts("outputs", &f.outputs, checkPattern),
-		"inputs":   list("inputs", MaxEntries, f.readInput),
+		"inputs":   list("inputs", gitsource.MaxInputs, f.readInput),
 		"tarball":  boolean(&f.tarball),
 		"python":   boolean(&f.python),
 		"go":       f.readGo,

@@ -65,7 +65,7 @@ func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, erro
 		return nil, cmp.Or(context.Cause(ctx), failure.New(failure.Usage, err))
 	}
 	if o.Rules == 0 {
-		p.Rules = p.sufficientRules(src)
+		p.Rules = p.sufficientRules(src.Tree)
 	}
 	plan := &Plan{
 		Source:       cmp.Or(o.Source, p.Name(), src.Name),

@@ -4,11 +4,14 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
+	"testing/fstest"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/savedtext/savedtexttest"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/source/project"
@@ -72,5 +75,36 @@ func TestOnlyLocksThatNeedRules3AskForThem(t *testing.T) {
 		if got := project.RulesOf(plan.Recipe); got != want {
 			t.Errorf("%s: got rules %v, want %v", resolved, got, want)
 		}
+	}
+}
+
+func TestABuildFileIsReadInEverySavedFormAndAsksForRules4OnlyIfNeeded(t *testing.T) {
+	t.Parallel()
+	readByRules2 := []string{"plain", "byte-order mark", "CRLF", "mixed line ends", "no final line end", "blank lines after it"}
+	for form, saved := range savedtexttest.Forms("# How to build.\nname: sesame\nhistory: false\n") {
+		r := gitsourcetest.New(t, files{project.FileName: string(saved)})
+		r.Tag("v1.2")
+		src, err := gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir, Tag: "v1.2"}, t.TempDir(), gitsource.Options{Select: project.Selector(0, "")})
+		testkit.Check(t, err)
+		plan, err := project.NewPlan(t.Context(), src, project.Options{})
+		testkit.Check(t, err, src.Close())
+		if plan.Source != "sesame" {
+			t.Errorf("%s: the source is %q", form, plan.Source)
+		}
+		want := project.Rules4
+		if slices.Contains(readByRules2, form) {
+			want = project.Rules2
+		}
+		if got := project.RulesOf(plan.Recipe); got != want {
+			t.Errorf("%s: got rules %v, want %v", form, got, want)
+		}
+	}
+}
+
+func TestRules3StillRefuseABuildFileInUTF16(t *testing.T) {
+	t.Parallel()
+	tree := fstest.MapFS{project.FileName: {Data: savedtexttest.PowerShell("name: sesame\n")}}
+	if _, err := project.Read(t.Context(), tree, project.Rules3); err == nil {
+		t.Error("the file was read")
 	}
 }

@@ -95,7 +95,7 @@ var badFiles = map[string]string{
 	"inputs:\n  - size: 1":                             `unknown setting "size"`,
 	"inputs:\n  - name: " + digits + ".pack":           "reserved",
 	"inputs: [" + input + ", " + input + "]":           "two inputs are named data.bin",
-	"n\x00a\x00":                                       "not UTF-8",
+	"name: a\x00":                                      "not UTF-8",
 	"a: " + strings.Repeat("[", 5000):                  "tokens, at most",
 	strings.Repeat("#", project.MaxFile+1):             "larger than the limit",
 	"packages: [" + strings.Repeat("aa,", 200) + "aa]": "entries, at most",

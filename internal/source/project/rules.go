@@ -2,10 +2,10 @@ package project
 
 import (
 	"fmt"
-	"io/fs"
 	"strconv"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
 // Rules is a version of the built-in rules, which every recipe names. Whatever makes the same tree
@@ -19,7 +19,8 @@ const (
 	Rules1 Rules = 1 + iota
 	Rules2
 	Rules3
-	NewestRules = Rules3
+	Rules4
+	NewestRules = Rules4
 )
 
 // String returns the value of [ParamRules].
@@ -33,12 +34,15 @@ func (r Rules) Check() error {
 	return nil
 }
 
-// sufficientRules returns the rules for a publisher who names none. Version 3 only builds what
-// fails under version 2, so other projects stay with version 2, which more rebuilders have.
-func (p *Project) sufficientRules(top fs.FS) Rules {
+// sufficientRules returns the rules for a publisher who names none. It returns version 2, which more
+// rebuilders have, unless the project uses something that came later.
+func (p *Project) sufficientRules(top *gitsource.Tree) Rules {
 	// For a signed tag, rebuilders also read the build file at the top, and report its faults.
 	atTop, _ := readBuildFile(top, NewestRules)
-	if p.FullHistory || atTop.fullHistory || p.Locks.UsesRules3() {
+	switch {
+	case len(top.LFS) > 0 || p.converted || atTop.converted:
+		return Rules4
+	case p.FullHistory || atTop.fullHistory || p.Locks.UsesRules3():
 		return Rules3
 	}
 	return Rules2

@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// Selector returns what tells package gitsource which submodules and histories the project in a
-// subdirectory requires. That is empty for the top of the tree. Zero rules are the newest.
+// Selector returns what tells package gitsource which submodules, histories and inputs the project
+// in a subdirectory requires. That is empty for the top of the tree. Zero rules are the newest.
 func Selector(rules Rules, subdirectory string) gitsource.Selector {
 	if rules == Rules1 {
 		return nil
@@ -29,14 +29,21 @@ func SelectorOf(buildFile []byte, rules Rules, subdirectory string) gitsource.Se
 	if rules == Rules1 {
 		return nil
 	}
+	rules = cmp.Or(rules, NewestRules)
 	return func(fs.FS) (gitsource.Selection, error) {
-		f, err := parseBuildFile(buildFile, cmp.Or(rules, NewestRules))
+		f, err := parseBuildFile(buildFile, rules)
 		if err != nil {
 			return gitsource.Selection{}, fmt.Errorf("%s: %w", path.Join(subdirectory, FileName), err)
 		}
 		s := gitsource.Selection{History: !isOff(f.history), Full: f.fullHistory}
 		for _, skipped := range f.skipSubmodules {
 			s.SkipSubmodules = append(s.SkipSubmodules, path.Join(subdirectory, skipped))
+		}
+		if rules >= Rules4 {
+			s.LFS = gitsource.ReplaceLFS
+		}
+		for _, in := range f.inputs {
+			s.Inputs = append(s.Inputs, in.SHA256)
 		}
 		return s, nil
 	}

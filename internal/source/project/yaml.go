@@ -1,7 +1,6 @@
 package project
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,13 +17,11 @@ import (
 // maxTokens bounds the YAML of a build file.
 const maxTokens = 4096
 
-// parseYAML returns the one document in data, or nil if there are only comments.
-func parseYAML(data []byte) (ast.Node, error) {
-	if !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0 {
+// parseYAML returns the one document in a text, or nil if there are only comments.
+func parseYAML(text string) (ast.Node, error) {
+	if !utf8.ValidString(text) || strings.ContainsRune(text, 0) {
 		return nil, errors.New("it is not UTF-8 text")
 	}
-	// A shell would take a carriage return for a part of the command.
-	text := strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
 	file, err := yamlguard.Parse(text, yamlguard.Limits{Tokens: maxTokens})
 	if err != nil {
 		return nil, err

@@ -25,6 +25,7 @@ var uncheckedInterfaces = map[string]string{
 	"coordinator/store/release_upload.go": "the upload fails if the state of the hash cannot be stored",
 	"coordinator/store/db_dsn.go":         "it only shortens the text of an error",
 	"cmd/internal/console.withCommands":   "it only changes how an error is printed",
+	"cmd/internal/console.withLines":      "it only adds lines to the advice of an error",
 	"internal/base/failure.advisor":       "it only adds advice to an error",
 	"internal/base/failure.exitStatuser":  "any other error also ends a program with a failure",
 }

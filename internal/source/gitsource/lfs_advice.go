@@ -1,0 +1,105 @@
+package gitsource
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// MaxInputs is how many inputs a build file may have.
+const MaxInputs = 128
+
+// ownServer stands in the URL of a file that the user has to upload.
+const ownServer = "SERVER"
+
+// missingLFS says that the build file has no inputs for some Git LFS objects.
+type missingLFS struct {
+	objects    []LFSObject
+	commit     string
+	inputs     int    // how many the build file has
+	repository string // its public address; rebuilders leave it empty
+}
+
+// Error implements error.
+func (m *missingLFS) Error() string {
+	text := fmt.Sprintf("%q is a Git LFS pointer, and no input of the build file has its SHA-256", m.objects[0].path)
+	if further := len(m.objects) - 1; further > 0 {
+		text += ", nor the SHA-256 of " + words.Count(further, "other pointer")
+	}
+	return text
+}
+
+func (m *missingLFS) fitsBuildFile() bool { return m.inputs+len(m.objects) <= MaxInputs }
+
+// LinesToPaste returns what the build file lacks.
+func (m *missingLFS) LinesToPaste() []string {
+	if !m.fitsBuildFile() {
+		return nil
+	}
+	var lines []string
+	if m.inputs == 0 {
+		lines = append(lines, "inputs:")
+	}
+	for _, o := range m.objects {
+		// Names must differ, and two files of the tree may have the same name.
+		lines = append(lines, fmt.Sprintf("  - name: lfs-%.16s", o.SHA256), "    url: "+m.urlOf(o), "    sha256: "+o.SHA256.String())
+	}
+	return lines
+}
+
+// urlOf returns where a forge serves an object, or else a URL with [ownServer].
+func (m *missingLFS) urlOf(o LFSObject) string {
+	file := (&url.URL{Path: o.path}).EscapedPath()
+	if files := m.filesAtForge(); files != "" && !o.inSubmodule {
+		return files + file
+	}
+	return "https://" + ownServer + "/" + file
+}
+
+// filesAtForge returns the URL below which the repository's forge serves the commit's files, with their
+// content in place of pointers. It is empty if the host does not tell which forge that is.
+func (m *missingLFS) filesAtForge() string {
+	a, _ := parseAddress(m.repository)
+	host, _, _ := strings.Cut(a.host, ":")
+	if a.scheme == "https://" {
+		host = a.host // The port of ssh is not the port of the web server.
+	}
+	repository := "https://" + path.Join(host, strings.TrimSuffix(a.path, ".git"))
+	switch {
+	case host == "github.com":
+		return repository + "/raw/" + m.commit + "/"
+	case strings.HasPrefix(host, "gitlab.") || host == "salsa.debian.org":
+		return repository + "/-/raw/" + m.commit + "/"
+	case host == "codeberg.org":
+		return repository + "/media/commit/" + m.commit + "/"
+	}
+	return ""
+}
+
+// adviseOnLFS adds the next steps to an error about missing inputs. It returns other errors as they are.
+func adviseOnLFS(err error, repository, subdirectory string) error {
+	m, ok := errors.AsType[*missingLFS](err)
+	if !ok {
+		return err
+	}
+	m.repository = repository
+	if !m.fitsBuildFile() {
+		return failure.Advise(err, "a build file has at most %d inputs, and this tree would need %d; move small files out of Git LFS, or pack the files into one archive",
+			MaxInputs, m.inputs+len(m.objects))
+	}
+	before := "push commit " + m.commit + " unchanged, since the URLs name it"
+	if m.filesAtForge() == "" || slices.ContainsFunc(m.objects, func(o LFSObject) bool { return o.inSubmodule }) {
+		before = "put the files on a web server that the rebuilders can reach, and write its name in place of " + ownServer
+	}
+	place := path.Join(subdirectory, ".reprosign.yaml")
+	if m.inputs > 0 {
+		place = "the inputs in " + place
+	}
+	return failure.Advise(failure.Advise(err, "add these lines to %s, then commit and tag again:", place), "%s", before)
+}
