@@ -120,6 +120,7 @@ type onlineDistribution struct {
 	registry    *lockfiletest.Registry
 	goProxy     string
 	index       map[string]string // the files of the index of crates
+	beside      map[string]string // further files beside a PKGBUILD
 	env         map[string]string
 	certificate string
 }
@@ -209,6 +210,7 @@ func (d *onlineDistribution) packageOnline(t *testing.T, source, functions strin
 	t.Helper()
 	dir := sandboxtest.Dir(t)
 	files := map[string]string{"registry.pem": d.certificate}
+	maps.Copy(files, d.beside)
 	for name, content := range d.index {
 		files["index/"+name] = content
 	}

@@ -3,6 +3,7 @@ package lockfile
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -10,6 +11,8 @@ import (
 	"sync"
 
 	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
 // The public registry: as lock files name it, and where its files are.
@@ -18,6 +21,10 @@ const (
 	cratesSparseSource = "sparse+https://index.crates.io/"
 	cratesFiles        = "https://static.crates.io/crates"
 )
+
+// ErrForeignCrate marks the [Refusal] of a crate that is not from the public registry. The caller says
+// how to vendor it, which is not the same for a Git tag and for a PKGBUILD.
+var ErrForeignCrate = errors.New("a crate is not from the public registry")
 
 // maxRegistryConfig bounds config.json of a registry, in bytes.
 const maxRegistryConfig = 64 << 10
@@ -42,7 +49,8 @@ func (s *Set) readCargo(t *text) error {
 		case !namePattern.MatchString(e.name) || strings.Contains(e.name, ".") || !versionPattern.MatchString(e.version):
 			return e.place.refuse("%s is not the name and version of a crate; %s", quote(e.name+" "+e.version), lockAgain)
 		case source != cratesSource && source != cratesSparseSource:
-			return e.place.refuse("%s comes from Git or from a registry other than the public registry; depend on a published version, or use cargo vendor in place of locks", e.name)
+			refusal := e.place.refuse("%s comes from Git or from a registry other than the public registry; depend on a published version, or vendor the crates", e.name)
+			return failure.Mark(refusal, ErrForeignCrate)
 		case !hasDigest:
 			return e.place.refuse("%s has no valid checksum; run cargo generate-lockfile", e.name)
 		}

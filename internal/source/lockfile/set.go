@@ -150,6 +150,9 @@ type Refusal struct {
 // Error implements error. What follows a semicolon is the next step.
 func (r *Refusal) Error() string { return r.place.String() + ": " + r.reason }
 
+// File returns the path of the lock file.
+func (r *Refusal) File() string { return r.place.File }
+
 // refuse returns a *[Refusal]. Text of the lock file must be checked, or go through [quote].
 func (p Place) refuse(format string, args ...any) error {
 	return &Refusal{p, fmt.Sprintf(format, args...)}

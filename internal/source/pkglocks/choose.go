@@ -1,12 +1,15 @@
 package pkglocks
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/lockfile"
 )
 
 // tool is a program that downloads what a lock file lists.
@@ -102,14 +105,26 @@ func (s *Sources) chooseFor(t tool, b Build, c *Choice) error {
 	}
 	switch {
 	case vendored:
+		faults = slices.DeleteFunc(faults, isForeignCrate) // The build has these crates.
 	case candidates == nil && b.matches(t.requiresLock):
 		return fmt.Errorf("the PKGBUILD uses %s to download dependencies, but no source has a %s; add one to the sources", t.name, lockOf(t.files[0]))
 	case faults != nil && len(faults) == len(candidates) && b.matches(t.runs):
+		if isForeignCrate(faults[0]) {
+			return fmt.Errorf("%w: %s", faults[0], vendorAdvice)
+		}
 		return fmt.Errorf("the PKGBUILD runs %s, but its dependencies are not locked: %w", t.name, faults[0])
 	}
 	c.LeftOut = append(c.LeftOut, faults...)
 	return nil
 }
+
+// vendorAdvice needs no change of the PKGBUILD's functions. makepkg unpacks the archive above the other
+// sources, and cargo reads the configuration in every directory above a project.
+const vendorAdvice = "the packager runs `cargo vendor --locked cargo-vendor >cargo-vendor.toml && " +
+	"tar -czf cargo-vendor.tar.gz --transform 's,^cargo-vendor.toml$,.cargo/config.toml,' cargo-vendor cargo-vendor.toml` " +
+	"beside that Cargo.lock, adds cargo-vendor.tar.gz to the sources of the PKGBUILD, and builds the package again"
+
+func isForeignCrate(err error) bool { return errors.Is(err, lockfile.ErrForeignCrate) }
 
 // addTo adds a lock file to a choice, if it lists something and rebuilders can read it together with the others.
 func (s *Sources) addTo(c *Choice, name string) error {

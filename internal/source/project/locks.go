@@ -1,6 +1,7 @@
 package project
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 )
@@ -54,6 +57,25 @@ func (f *buildFile) resolveLocks(subdirectory string) error {
 		}
 	}
 	return nil
+}
+
+// adviseOnCrates adds the next step to an error about a crate that rebuilders cannot download. It
+// returns other errors as they are.
+func adviseOnCrates(err error, top fs.FS) error {
+	refusal, ok := errors.AsType[*lockfile.Refusal](err)
+	if !ok || !errors.Is(err, lockfile.ErrForeignCrate) {
+		return err
+	}
+	dir := path.Dir(refusal.File())
+	config, _, _ := readFile(top, path.Join(dir, ".cargo/config.toml"), MaxMetadata) // Most projects have none.
+	if bytes.Contains(config, []byte("[source.vendored-sources]")) {
+		return failure.Advise(err, "the crates are vendored already; remove %s from locks in %s", refusal.File(), FileName)
+	}
+	command := "mkdir -p .cargo && cargo vendor --locked >>.cargo/config.toml && git add --force vendor .cargo/config.toml"
+	if dir != "." {
+		command = "(cd " + words.Shell("./"+dir) + " && " + command + ")"
+	}
+	return failure.Advise(err, "run `%s` at the top of the repository, remove %s from locks in %s, and commit", command, refusal.File(), FileName)
 }
 
 // LockPaths returns the lock files that a build file in a subdirectory names, and the module file beside each

@@ -99,7 +99,7 @@ func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 		readLocks = lockfile.ReadByRules2
 	}
 	if p.Locks, err = readLocks(top, f.locks); err != nil {
-		return nil, err
+		return nil, adviseOnCrates(err, top)
 	}
 	if err := p.addPython(tree, f); err != nil {
 		return nil, err
