@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"errors"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -13,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/verifycmd"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/mistake"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // typed describes the command line, with the settings that are loaded by now.
@@ -55,6 +57,15 @@ func (a *app) startAdvice() string {
 		return ""
 	}
 	return "the installation is not running; start it with: reprosign run " + shellPath(dir)
+}
+
+// newAddressAdvice says how the configured publisher follows the bus to another address. It may be empty.
+func (a *app) newAddressAdvice() string {
+	file, _ := a.configFile() // Its error has ended the command before.
+	if file == "" {
+		return ""
+	}
+	return setup.NewAddressAdvice(filepath.Dir(file))
 }
 
 // withDirFlag lets a command take its first argument as --dir, as init does.

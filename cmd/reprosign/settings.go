@@ -162,6 +162,7 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 		}
 	}
 	if bus.KindOf(err) == bus.KindUnavailable {
+		err = failure.Advise(err, "%s", a.newAddressAdvice())
 		return nil, failure.Advise(err, "nothing was changed; %s", cmp.Or(a.startAdvice(), "check that the bus is running at "+s.NATS.URL))
 	}
 	if err != nil {

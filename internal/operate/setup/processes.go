@@ -19,9 +19,11 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/proxy"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/service/observe"
 )
 
@@ -152,6 +154,9 @@ func Programs(ctx context.Context, dir string, names []string) ([]process.Kept, 
 	}
 	var programs []process.Kept
 	for _, p := range list {
+		if err := p.checkNotMoved(dir); err != nil {
+			return nil, err
+		}
 		if err := p.checkStopped(ctx, dir); err != nil {
 			return nil, err
 		}
@@ -190,6 +195,18 @@ func listens(ctx context.Context, address string) bool {
 		_ = conn.Close()
 	}
 	return err == nil
+}
+
+// checkNotMoved fails if the settings of the process are in dir, but are expected in a directory that
+// no longer exists. All settings have absolute paths, so no process could start.
+func (p Process) checkNotMoved(dir string) error {
+	former, name := filepath.Split(p.settings())
+	if !filepath.IsAbs(former) || osfile.NameExists(former) || !osfile.NameExists(filepath.Join(dir, name)) {
+		return nil
+	}
+	former = filepath.Clean(former)
+	return failure.Advise(fmt.Errorf("the installation in %s was moved from %s, and its configuration still names that directory", dir, former),
+		"nothing was started; move it back with `mv -T %s %s`, and start it with `reprosign run %[2]s`", words.Shell(dir), words.Shell(former))
 }
 
 // checkStopped fails if a server listens at the address of the process. A second process could
@@ -281,6 +298,8 @@ func runsWith(proc string, settings fs.FileInfo) bool {
 	}
 	if !filepath.IsAbs(file) {
 		file = proc + "/cwd/" + file // filepath.Join would resolve ".." before the link
+	} else if _, err := os.Stat(proc + "/root/"); err == nil {
+		file = proc + "/root" + file // In a container, the same path leads to another installation's file.
 	}
 	info, err := os.Stat(file)
 	return err == nil && os.SameFile(info, settings)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"syscall"
 	"time"
 )
 
@@ -31,8 +32,7 @@ type Public struct {
 // Serve answers requests until ctx ends, and finishes those that have begun. It calls
 // ready as soon as it listens.
 func (p Public) Serve(ctx context.Context, log *slog.Logger, ready func()) error {
-	var lc net.ListenConfig
-	listener, err := lc.Listen(ctx, "tcp", p.Address)
+	listener, err := Listen(ctx, p.Address)
 	if err != nil {
 		return fmt.Errorf("serving %s: %w", p.What, err)
 	}
@@ -51,6 +51,36 @@ func (p Public) Serve(ctx context.Context, log *slog.Logger, ready func()) error
 		return fmt.Errorf("serving %s: %w", p.What, err)
 	}
 	return nil
+}
+
+// Listen listens at an address that other machines use. Its error says what the operator can do.
+func Listen(ctx context.Context, address string) (net.Listener, error) {
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		_, port, _ := net.SplitHostPort(address) // Listen has parsed it.
+		return nil, fmt.Errorf("%w; `ss -ltnp sport = :%s` shows the program that has the port; stop it, or choose another port in this process's configuration", err, port)
+	}
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		return nil, fmt.Errorf("%w; this machine does not have that address; if reprosign init has installed this process, run `reprosign address %s`, "+
+			"and otherwise correct its configuration", err, ownAddress())
+	}
+	return listener, err
+}
+
+// ownAddress returns this machine's IP address, or a placeholder unless it has exactly one.
+func ownAddress() string {
+	all, _ := net.InterfaceAddrs() // Without them, the operator has to find the address.
+	var reachable []string
+	for _, address := range all {
+		network, ok := address.(*net.IPNet)
+		if ok && network.IP.IsGlobalUnicast() {
+			reachable = append(reachable, network.IP.String())
+		}
+	}
+	if len(reachable) != 1 {
+		return "ADDRESS"
+	}
+	return reachable[0]
 }
 
 // ServeHTTP answers requests until ctx ends. Then it waits at most timeout for requests

@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/service/observe"
 )
 
 // startTimeout bounds the start of the embedded NATS server, which includes
@@ -80,9 +81,21 @@ func Start(ctx context.Context, config string, opts Options) (*Server, error) {
 	}
 	if !s.server.ReadyForConnections(listenerTimeout) {
 		s.Shutdown()
-		return nil, fmt.Errorf("starting the NATS server in %s; its last lines:\n%s", opts.Dir, s.log.Last())
+		return nil, s.whyNotStarted(ctx, options)
 	}
 	return s, nil
+}
+
+// whyNotStarted tries the server's address, because the server reports its errors only in its log.
+func (s *Server) whyNotStarted(ctx context.Context, options *server.Options) error {
+	if options.Port != server.RANDOM_PORT {
+		listener, err := observe.Listen(ctx, net.JoinHostPort(options.Host, strconv.Itoa(options.Port)))
+		if err != nil {
+			return fmt.Errorf("starting the NATS server: %w", err)
+		}
+		_ = listener.Close() // Nobody has used it.
+	}
+	return fmt.Errorf("starting the NATS server in %s; its last lines:\n%s", s.opts.Dir, s.log.Last())
 }
 
 // parse reads the configuration and adds what the machine decides.
