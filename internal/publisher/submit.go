@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // Request is a release that is ready to be requested.
@@ -125,6 +126,9 @@ func (c *Client) send(ctx context.Context, q bus.SubmitRequest) (bus.SubmitReply
 func submitFailed(err error) error {
 	switch bus.KindOf(err) {
 	case bus.KindDenied:
+		if code := reason.OfError(err); code == bus.CodeNoPolicy || code == bus.CodeWrongKey {
+			return err // The publisher's rights are not the cause.
+		}
 		return failure.Advise(err, "nothing was opened; the policy says what this publisher may request: reprosign policy check TRUST-FILE")
 	case bus.KindUnavailable:
 		return failure.Advise(err, "it is safe to submit the same request again: it does not open a second release")

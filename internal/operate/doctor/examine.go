@@ -138,6 +138,11 @@ func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
 			"name the directory of the installation, or pass your configuration file with --config")
 	}
 	findings := askCoordinator(ctx, o.Connect)
+	if o.Trust != "" && !osfile.NameExists(o.Trust) {
+		findings = append(findings, health.Finding{
+			Level: health.Problem, Topic: health.Policy, Name: o.Trust, Text: "the trust file is missing", Detail: o.Trust, Advice: setup.NewTrustFileAdvice(o.Trust),
+		})
+	}
 	if o.Trust != "" && !reports(findings, health.Policy) {
 		if trust, err := config.LoadPolicy(o.Trust); err == nil { // it may be a file that only verify reads
 			findings = append(findings, perhapsOutdated(o.Trust, health.OfPolicy(&trust.Newest().Policy, time.Now()))...)

@@ -120,3 +120,16 @@ func (c Command) explainPermission(err error) error {
 	return failure.Advise(err, "run the command as a user who has access, such as the user who created the installation; "+
 		"this shows the owners: namei -l %s", words.Shell(denied.Path))
 }
+
+// explainReadOnly adds a next step to a file that cannot be written because of its mount.
+func (c Command) explainReadOnly(err error) error {
+	denied, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !errors.Is(denied, syscall.EROFS) || len(failure.Advice(err)) > 0 {
+		return nil
+	}
+	dir := filepath.Dir(denied.Path)
+	for !isDir(dir) && dir != filepath.Dir(dir) { // The command may have failed to create it.
+		dir = filepath.Dir(dir)
+	}
+	return failure.Advise(err, "`findmnt --target %s` shows the mount; make it writable, and run the command again", words.Shell(dir))
+}

@@ -35,6 +35,7 @@ var explanations = []func(Command, error) error{
 	Command.explainKey, Command.explainMissingKey, Command.explainForeignAdminKey,
 	Command.explainConfig, Command.explainDirectory,
 	Command.explainSubmit, Command.explainPublish, Command.explainVerify, Command.explainRestore,
+	Command.explainMissingTrust, Command.explainExposedKeys, Command.explainReadOnly, Command.explainEmptyConfig,
 	Command.explainMissingFile, Command.explainTextArgument,
 }
 
