@@ -122,7 +122,7 @@ const (
 )
 
 // lostAdvice is for a device that does not have the signer's keys.
-const lostAdvice = "check nethsm.url; if the HSM was lost or reset, reprosign hsm restore puts its backup on a new device"
+const lostAdvice = "check nethsm.url; if the HSM was lost or reset, `reprosign hsm restore` puts its backup on a new device"
 
 func (d *Device) state(ctx context.Context) (string, error) {
 	state, err := d.public.State(ctx)
@@ -139,7 +139,7 @@ func (d *Device) stateError(state string) error {
 	case locked:
 		return failure.Advise(err, "unlock it with reprosign hsm unlock, then run this again")
 	case unprovisioned:
-		return failure.Advise(err, "reprosign hsm setup prepares a first device; otherwise "+lostAdvice)
+		return failure.Advise(err, lostAdvice+"; `reprosign hsm setup` prepares a first device")
 	default:
 		return failure.Advise(err, "it cannot reach its store; unlocking does not help, and it resumes when that is fixed")
 	}

@@ -179,7 +179,7 @@ func ofDevice(err error, isNetHSM bool) []health.Finding {
 	f.Detail = err.Error()
 	f.Advice = "docs/operate/troubleshooting.md, \"The HSM does not sign\", says what to do; signing then continues by itself"
 	if isNetHSM && errors.Is(err, key.ErrLocked) {
-		f.Advice = "if it is locked, run `reprosign hsm unlock` on the signer's machine; otherwise " + f.Advice
+		f.Advice = "if it is locked, run `reprosign hsm unlock` on the signer's machine; if it is new or was reset, run `reprosign hsm restore` there; otherwise " + f.Advice
 	}
 	return []health.Finding{f}
 }

@@ -1,0 +1,68 @@
+//go:build long
+
+package runbook_test
+
+import (
+	"testing"
+	"time"
+)
+
+func TestLongALockedHSMIsUnlocked(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{})
+	// With this setting, the software HSM is locked after a restart, as a NetHSM is.
+	s.server.Run(t, `sed -i 's/^\[nethsm\]/&\nboot = "attended"/' `+serverDir+"/signer.toml\nreprosign hsm setup")
+	s.server.Interrupt(t)
+	s.server.startFailing(t, "the signing device is locked")
+
+	command := submit(s.writeSource(t, "hello", "1.0"))
+	waiting := s.publisher.await(t, command+" --timeout 1s", 124, "nothing can be signed", "the signing device is locked")
+	s.server.paste(t, waiting, "reprosign hsm unlock").want(t, 0)
+
+	s.publisher.try(t, command).want(t, 0, "signed, verified")
+}
+
+func TestLongAnEmptyHSMGetsItsKeysBack(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{})
+	s.server.Interrupt(t)
+	s.server.Run(t, "rm "+serverDir+"/state/softhsm/keys.json")
+	s.server.startFailing(t, "nothing can be signed")
+
+	found := s.server.await(t, "reprosign doctor", 1, "it is new or was reset")
+	// Somebody who first tries to unlock the device gets the same advice.
+	notLocked := s.server.paste(t, found, "reprosign hsm unlock").want(t, 1)
+	s.server.paste(t, found, notLocked.command(t, "reprosign hsm restore")).want(t, 0, "these keys match their certificates")
+
+	s.release(t, "hello", "1.0")
+	s.wantOffered(t, "hello", "1.0")
+}
+
+func TestLongAnExpiredPolicyIsRenewed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{})
+	command := submit(s.writeSource(t, "hello", "1.0"))
+	soon := time.Now().UTC().Add(20 * time.Second).Format(time.RFC3339)
+	s.server.Run(t, `EDITOR="sed -i -E 's/^( *(expires|valid_until)):.*/\1: `+soon+`/'" reprosign policy edit --key `+adminKey)
+	s.server.await(t, "reprosign doctor", 1, "policy 2 expired")
+
+	refused := s.publisher.try(t, command).want(t, 4, "policy 2 expired", "!what this publisher may request")
+	draft := s.server.paste(t, refused, "reprosign policy edit --renew").want(t, 0)
+	s.server.paste(t, draft, "reprosign policy edit").want(t, 0, "policy 3 is accepted")
+
+	s.publisher.try(t, command).want(t, 0, "signed, verified")
+}
+
+func TestLongAnExpiringCertificateIsExtended(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{})
+	s.server.Run(t, "cd "+serverDir+`
+reprosign-signer certify --config signer.toml --key stable --user-id Next --lifetime 30d --out certificates/next.asc
+printf '[[certificate]]\nfile = "%s/certificates/next.asc"\nkey = "stable"\n' "$PWD" >>signer.toml`)
+	s.editPolicy(t, "--add-certificate "+serverDir+"/certificates/next.asc --beside "+serverDir+"/certificates/stable.asc")
+
+	found := s.server.await(t, "reprosign doctor", 7, "certificate next.asc of suite stable expires", "in the directory of the signer's certificates")
+	s.server.try(t, "cd "+serverDir+"/certificates\n"+found.command(t, "reprosign-signer key extend")).want(t, 0)
+
+	s.server.await(t, "reprosign doctor", 0)
+}
