@@ -46,7 +46,7 @@ func (t *tally) explain(v *Verdict, all bool) (string, ReasonCode) {
 	}
 	failures, code := t.failures(all)
 	code.Kind = kind
-	code.Unclaimed = t.why == whyClaim && kind == ReasonSuiteRefuses
+	code.Unclaimed = kind == ReasonSuiteRefuses
 	parts := []string{head}
 	add := func(names []string, one, many string) {
 		switch len(names) {
@@ -67,7 +67,11 @@ func (t *tally) explain(v *Verdict, all bool) (string, ReasonCode) {
 		recanted := t.names(func(o *operator) bool { return o.voted && o.class != classEquivocated && o.late == lateTwice })
 		add(recanted, "voted for another set afterwards", "voted for other sets afterwards")
 		add(t.came(lateAgrees), "agrees, too late to count", "agree, too late to count")
-		add(t.came(lateDiffers), "differs, too late to count", "differ, too late to count")
+		if t.unitedAgainstClaim() > 0 {
+			add(t.came(lateDiffers), "built the same files, too late to count", "built the same files, too late to count")
+		} else {
+			add(t.came(lateDiffers), "differs, too late to count", "differ, too late to count")
+		}
 		add(t.came(lateTwice), "voted for two sets, too late to count", "voted for two sets, too late to count")
 		add(t.came(lateNothing), "reported a failure, too late to count", "reported failures, too late to count")
 	}
@@ -135,20 +139,7 @@ func (t *tally) head(v *Verdict, all bool) (string, ReasonKind) {
 	case whyWithdrawn:
 		return headWithdrawn, ReasonOther
 	case whyClaim:
-		contradicts := func(o operator) bool { return o.mayAgree() && !t.fitsClaim(o.set) && !t.onlyUnclaimed(o.set) }
-		if !slices.ContainsFunc(t.operators, contradicts) {
-			return fmt.Sprintf("suite %q signs only confirmed builds, so every built file must be claimed", t.suite.Name), ReasonSuiteRefuses
-		}
-		head := headClaim
-		kind := ReasonClaimDiffers
-		if t.c.Request.ClaimPublic {
-			head = headPublished
-			kind = ReasonPublishedDiffers
-		}
-		if t.other == 1 {
-			return head, kind
-		}
-		return fmt.Sprintf("%s (%d of %d operators built the same)", head, t.other, v.Operators), kind
+		return t.claimHead(v, t.other)
 	case whyOutOfReach:
 		reach := fmt.Sprintf("at most %d of %s can agree, %d needed", t.agree+t.outstanding, plural(v.Operators, "operator", "operators"), v.Threshold)
 		switch {
@@ -156,6 +147,10 @@ func (t *tally) head(v *Verdict, all bool) (string, ReasonKind) {
 			return "in this attempt too few operators can agree any more", ReasonAttemptFailed
 		case v.Retry:
 			return "in this attempt " + reach, ReasonAttemptFailed
+		}
+		// The first vote against the claim can end a release before rule 6 does. The reason must not depend on that.
+		if builders := t.unitedAgainstClaim(); builders > 0 {
+			return t.claimHead(v, builders)
 		}
 		return cmp.Or(t.split(v), reach), ReasonOutOfReach
 	case whyClock:
@@ -168,6 +163,46 @@ func (t *tally) head(v *Verdict, all bool) (string, ReasonKind) {
 	case whyCount, whyDissent, whySettle:
 	}
 	return t.have(v, all)
+}
+
+// claimHead says that a number of operators built one set, which does not fit the claim.
+func (t *tally) claimHead(v *Verdict, builders int) (string, ReasonKind) {
+	contradicts := func(o operator) bool { return o.mayAgree() && !t.fitsClaim(o.set) && !t.onlyUnclaimed(o.set) }
+	if !slices.ContainsFunc(t.operators, contradicts) {
+		return fmt.Sprintf("suite %q signs only confirmed builds, so every built file must be claimed", t.suite.Name), ReasonSuiteRefuses
+	}
+	head := headClaim
+	kind := ReasonClaimDiffers
+	if t.c.Request.ClaimPublic {
+		head = headPublished
+		kind = ReasonPublishedDiffers
+	}
+	if builders == 1 {
+		return head, kind
+	}
+	return fmt.Sprintf("%s (%d of %d operators built the same)", head, builders, v.Operators), kind
+}
+
+// unitedAgainstClaim returns how many operators have voted, in time or late, if all of them voted for one
+// set that does not fit the claim. Otherwise it returns 0.
+func (t *tally) unitedAgainstClaim() int {
+	if t.other == 0 {
+		return 0
+	}
+	var set attest.Digest
+	builders := 0
+	for i := range t.operators {
+		o := &t.operators[i]
+		if o.set.IsZero() {
+			continue
+		}
+		if o.equivocated || o.late == lateTwice || builders > 0 && o.set != set {
+			return 0
+		}
+		set = o.set
+		builders++
+	}
+	return builders
 }
 
 // split says how the builds differ, including those that came too late to count. It returns

@@ -191,3 +191,19 @@ func TestOnlyAnEndedReleaseSaysWhatARebuilderFoundWrongWithTheOutputs(t *testing
 		t.Errorf("the progress quotes the report: %s", verdict.Progress)
 	}
 }
+
+func TestTheReasonOfAContradictedClaimDoesNotDependOnWhichVotesCameInTime(t *testing.T) {
+	t.Parallel()
+	both := votes(built("alpha", "z"), built("beta", "z"))
+	for inTime := 1; inTime <= len(both); inTime++ {
+		c := evaluation{operators: []string{"alpha", "beta"}, change: claimA, votes: both[:inTime]}.build()
+		c.Late = both[inTime:]
+		v := policy.Evaluate(c, opened)
+		if v.ExplanationCode.Kind != policy.ReasonClaimDiffers {
+			t.Errorf("with %d in time, the code is %+v", inTime, v.ExplanationCode)
+		}
+		if !strings.Contains(v.Explanation, "2 of 2 operators built the same") {
+			t.Errorf("with %d in time, the reason is %q", inTime, v.Explanation)
+		}
+	}
+}
