@@ -415,3 +415,25 @@ func TestAProgramThatKnowsOnlyTheFirstCodesGetsNoLaterMembers(t *testing.T) {
 		t.Errorf("an earlier version got %s, want %s", m.Data, want)
 	}
 }
+
+func TestOnlyAProgramThatKnowsDiagnosesGetsThem(t *testing.T) {
+	t.Parallel()
+	diagnosis := bus.Diagnosis{Kind: bus.PublisherDiffers, Text: "The publisher differs."}
+	h := startHouse(t)
+	serveAPI(t, h, one, &fakeAPI{status: func(context.Context, bus.StatusRequest) bus.StatusReply {
+		return bus.StatusReply{Release: &bus.ReleaseStatus{Diagnosis: diagnosis}}
+	}})
+	p := h.Connect(t, press)
+	reply := testkit.Must(p.Status(within(t), bus.StatusRequest{Release: digestOf("x")}))
+	if got := reply.Release.Diagnosis; got != diagnosis {
+		t.Errorf("this version got %+v, want %+v", got, diagnosis)
+	}
+	for _, known := range []string{"", "1", "2"} {
+		m := testkit.Must(p.Raw().RequestMsgWithContext(within(t), &nats.Msg{
+			Subject: "api.v1.status", Header: nats.Header{"Reprosign-Codes": {known}}, Data: []byte(`{"release":"` + digestOf("x").String() + `"}`),
+		}))
+		if strings.Contains(string(m.Data), "diagnosis") {
+			t.Errorf("a version with the codes %q got %s", known, m.Data)
+		}
+	}
+}

@@ -120,8 +120,9 @@ const codesHeader = "Reprosign-Codes"
 
 // The values of codesHeader.
 const (
-	firstCodes = "1"
-	allCodes   = "2" // adds WithdrawnFile and Unclaimed to the code of a release
+	firstCodes  = "1"
+	secondCodes = "2" // adds WithdrawnFile and Unclaimed to the code of a release
+	allCodes    = "3" // adds the diagnosis of a release
 )
 
 // codeOptions returns the options that leave out of a reply what the sender of a codesHeader would refuse.
@@ -131,19 +132,28 @@ func codeOptions(asked string) []json.Options {
 		return []json.Options{withoutCodes}
 	case firstCodes:
 		return []json.Options{withFirstCodes}
+	case secondCodes:
+		return []json.Options{json.WithMarshalers(omitDiagnosis)}
 	}
 	return nil
 }
 
-// withFirstCodes leaves out the members that allCodes has added.
-var withFirstCodes = json.WithMarshalers(json.MarshalFunc(func(code policy.ReasonCode) ([]byte, error) {
-	code.WithdrawnFile = ""
-	code.Unclaimed = false
-	return json.Marshal(code)
-}))
+// omitDiagnosis encodes a diagnosis as null, so that omitempty leaves its member out.
+var omitDiagnosis = json.MarshalFunc(func(Diagnosis) ([]byte, error) { return []byte("null"), nil })
+
+// withFirstCodes leaves out the members that later values of codesHeader have added.
+var withFirstCodes = json.WithMarshalers(json.JoinMarshalers(
+	omitDiagnosis,
+	json.MarshalFunc(func(code policy.ReasonCode) ([]byte, error) {
+		code.WithdrawnFile = ""
+		code.Unclaimed = false
+		return json.Marshal(code)
+	}),
+))
 
 // withoutCodes encodes every code as null, so that omitempty leaves its member out.
 var withoutCodes = json.WithMarshalers(json.JoinMarshalers(
+	omitDiagnosis,
 	json.MarshalFunc(func(Code) ([]byte, error) { return []byte("null"), nil }),
 	json.MarshalFunc(func(policy.ReasonCode) ([]byte, error) { return []byte("null"), nil }),
 ))

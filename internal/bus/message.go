@@ -290,9 +290,10 @@ type ReleaseStatus struct {
 	Version      string            `json:"version"`
 	Architecture string            `json:"architecture"`
 	State        string            `json:"state"`
-	Final        bool              `json:"final"`                   // no later state and no further attempt will come
-	Reason       string            `json:"reason"`                  // one sentence: why it is in this state
-	Code         policy.ReasonCode `json:"code,omitzero,omitempty"` // see codesHeader
+	Final        bool              `json:"final"`                        // no later state and no further attempt will come
+	Reason       string            `json:"reason"`                       // one sentence: why it is in this state
+	Code         policy.ReasonCode `json:"code,omitzero,omitempty"`      // see codesHeader
+	Diagnosis    Diagnosis         `json:"diagnosis,omitzero,omitempty"` // see codesHeader
 	PolicySerial uint64            `json:"policySerial"`
 	Policy       attest.Digest     `json:"policy"`
 	Threshold    int               `json:"threshold"`

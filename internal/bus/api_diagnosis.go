@@ -1,0 +1,24 @@
+package bus
+
+// Diagnosis says who differs from whom among the builds of a release, including the builds whose
+// votes came too late to count. It is zero if no builds differ, and while the embargo lasts.
+type Diagnosis struct {
+	Kind DiagnosisKind `json:"kind"`
+	// Text names the parties and the possible causes, in whole sentences.
+	Text string `json:"text"`
+	// Pending says that the answer of another operator may still change [TooFewBuilds].
+	Pending bool `json:"pending,omitzero"`
+}
+
+// DiagnosisKind tells programs what the text of a [Diagnosis] tells people. Kinds are stored, so
+// their values must not change.
+type DiagnosisKind string
+
+// The kinds of diagnoses. A publisher's claim counts as one build.
+const (
+	PublisherDiffers DiagnosisKind = "publisher-differs" // several operators agree with each other, and not with the claim
+	RebuilderDiffers DiagnosisKind = "rebuilder-differs" // one operator differs from all other builds, which are equal
+	NotReproducible  DiagnosisKind = "not-reproducible"  // no two builds are equal
+	SplitBuilds      DiagnosisKind = "split"             // some builds are equal, but more than one party differs from them
+	TooFewBuilds     DiagnosisKind = "too-few"           // two builds differ, and no third build shows which is wrong
+)

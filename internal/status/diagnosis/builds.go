@@ -1,0 +1,136 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// builds are all builds of a release, in groups of equal builds.
+type builds struct {
+	groups    []group  // the largest first
+	silent    []string // the operators that have not answered, sorted
+	published bool     // the claim is about files that are public already
+}
+
+// group is the parties that built the same files.
+type group struct {
+	set       attest.Digest // zero if no operator built it
+	operators []string      // sorted
+	publisher bool
+}
+
+func buildsOf(c policy.Case) builds {
+	b := builds{published: c.Request.ClaimPublic}
+	suite, err := c.Policy.Suite(c.Request.Suite)
+	if err != nil {
+		return b // nobody is invited to build for an unknown suite
+	}
+	operatorOf := map[string]string{}
+	for _, r := range c.Policy.Invited(suite, c.Request.Architecture) {
+		operatorOf[r.Key.Name()] = r.Operator
+		b.silent = withName(b.silent, r.Operator)
+	}
+	for _, vote := range slices.Concat(c.Votes, c.Late) {
+		operator, invited := operatorOf[vote.Rebuilder]
+		if !invited {
+			continue
+		}
+		b.silent = withoutName(b.silent, operator)
+		if vote.Outcome == attest.Built {
+			b.addBuild(operator, vote.Set)
+		}
+	}
+	b.sort()
+	b.addClaim(c)
+	b.sort()
+	return b
+}
+
+func (b *builds) addBuild(operator string, set attest.Digest) {
+	i := slices.IndexFunc(b.groups, func(g group) bool { return g.set == set })
+	if i < 0 {
+		i = len(b.groups)
+		b.groups = append(b.groups, group{set: set})
+	}
+	b.groups[i].operators = withName(b.groups[i].operators, operator)
+}
+
+// addClaim puts the publisher into the largest group that has the claimed files. If all groups have
+// them, the builds differ only in files that the publisher did not claim, so the claim takes no side.
+func (b *builds) addClaim(c policy.Case) {
+	confirms := func(g group) bool { return !contradictsClaim(c, g.set) }
+	contradicts := func(g group) bool { return contradictsClaim(c, g.set) }
+	if !slices.ContainsFunc(b.groups, contradicts) {
+		return
+	}
+	i := slices.IndexFunc(b.groups, confirms)
+	if i < 0 {
+		i = len(b.groups)
+		b.groups = append(b.groups, group{})
+	}
+	b.groups[i].publisher = true
+}
+
+func contradictsClaim(c policy.Case, set attest.Digest) bool {
+	switch {
+	case c.Claim == nil, c.Claim.Set == set:
+		return false
+	case c.Claim.Files == nil: // it is about all files
+		return true
+	}
+	return len(c.Claim.Contradicted(c.Lists[set])) > 0
+}
+
+// sort orders the groups by their sizes and names, so that the order of the votes does not matter.
+func (b *builds) sort() {
+	slices.SortFunc(b.groups, func(x, y group) int {
+		return cmp.Or(y.size()-x.size(), slices.Compare(x.operators, y.operators), slices.Compare(x.set[:], y.set[:]))
+	})
+}
+
+// parties names everybody who has built.
+func (b builds) parties() []string {
+	claimed := slices.ContainsFunc(b.groups, func(g group) bool { return g.publisher })
+	return group{operators: operatorsOf(b.groups), publisher: claimed}.parties()
+}
+
+func operatorsOf(groups []group) []string {
+	var operators []string
+	for _, g := range groups {
+		for _, operator := range g.operators {
+			operators = withName(operators, operator)
+		}
+	}
+	return operators
+}
+
+func (g group) size() int { return len(g.parties()) }
+
+func (g group) parties() []string {
+	if g.publisher {
+		return slices.Concat(g.operators, []string{"the publisher"})
+	}
+	return g.operators
+}
+
+// without returns the group without an operator. An operator that reported two results is in two groups.
+func (g group) without(operator string) group {
+	g.operators = withoutName(slices.Clone(g.operators), operator)
+	return g
+}
+
+// withName adds a name to a sorted list, unless the list has it.
+func withName(names []string, name string) []string {
+	i, found := slices.BinarySearch(names, name)
+	if found {
+		return names
+	}
+	return slices.Insert(names, i, name)
+}
+
+func withoutName(names []string, name string) []string {
+	return slices.DeleteFunc(names, func(other string) bool { return other == name })
+}

@@ -1,0 +1,111 @@
+// Package diagnosis says who differs from whom when the builds of a release are not equal. The
+// coordinator stores the result, and every command, page and webhook repeats it.
+//
+// The result depends only on which builds exist, and not on the order or the time of the votes. It
+// has no part in any decision.
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// twoCauses are what makes one machine build something else from a reproducible source.
+const twoCauses = "either it has another toolchain, or it is compromised"
+
+// Of returns the diagnosis of a case, which is zero if no builds differ.
+func Of(c policy.Case) bus.Diagnosis {
+	b := buildsOf(c)
+	switch {
+	case len(b.groups) < 2:
+		return bus.Diagnosis{}
+	case b.publisherIsOutvoted():
+		return bus.Diagnosis{Kind: bus.PublisherDiffers, Text: b.describePublisher()}
+	case b.oneOperatorIsOutvoted():
+		return bus.Diagnosis{Kind: bus.RebuilderDiffers, Text: b.describeOperator()}
+	case b.groups[0].size() > 1:
+		return bus.Diagnosis{Kind: bus.SplitBuilds, Text: b.describeSplit()}
+	case len(b.groups) == 2 && (b.publisherIsAlone() || len(b.silent) > 0):
+		return bus.Diagnosis{Kind: bus.TooFewBuilds, Text: b.describePair(), Pending: len(b.silent) > 0}
+	}
+	return bus.Diagnosis{Kind: bus.NotReproducible, Text: b.describeAll()}
+}
+
+// publisherIsAlone reports whether every operator's build contradicts the claim.
+func (b builds) publisherIsAlone() bool {
+	return slices.ContainsFunc(b.groups, func(g group) bool { return len(g.operators) == 0 })
+}
+
+// publisherIsOutvoted reports whether most operators agree with each other, and none with the claim.
+// So a single faulty rebuilder cannot hide that the publisher differs.
+func (b builds) publisherIsOutvoted() bool {
+	agreeing := len(b.groups[0].operators)
+	return b.publisherIsAlone() && agreeing > 1 && agreeing > len(operatorsOf(b.groups[1:]))
+}
+
+// oneOperatorIsOutvoted reports whether all builds are equal, apart from one operator's.
+func (b builds) oneOperatorIsOutvoted() bool {
+	others := b.groups[1:]
+	odd := operatorsOf(others)
+	if len(odd) != 1 || slices.ContainsFunc(others, func(g group) bool { return g.publisher }) {
+		return false
+	}
+	return b.groups[0].without(odd[0]).size() > 1
+}
+
+func (b builds) describePublisher() string {
+	text := "The rebuilders of " + words.And(b.groups[0].operators) + " built the same files"
+	odd := operatorsOf(b.groups[1:])
+	// Published files can be old, and rebuilders that build on the same day agree on a date too.
+	if len(odd) == 0 && !b.published {
+		text += ", so the source is reproducible"
+	}
+	machine := "The publisher's machine built"
+	if b.published {
+		machine = "The machine that made the published files built"
+	}
+	text += fmt.Sprintf(". %s something else: %s.", machine, twoCauses)
+	if len(odd) > 0 {
+		text += " Other files also came from " + words.And(odd) + "."
+	}
+	return text
+}
+
+func (b builds) describeOperator() string {
+	odd := operatorsOf(b.groups[1:])[0]
+	others := b.groups[0].without(odd).parties()
+	return fmt.Sprintf("The rebuilder of %s differs from all others, because %s built the same files. Its machine built something else: %s.",
+		odd, words.And(others), twoCauses)
+}
+
+func (b builds) describeSplit() string {
+	var groups []string
+	for _, g := range b.groups {
+		groups = append(groups, words.And(g.parties()))
+	}
+	return fmt.Sprintf("No single party differs, because there are %d different results (%s). "+
+		"Either the build depends on something that differs between these machines, or several machines are compromised.",
+		len(groups), strings.Join(groups, "; "))
+}
+
+func (b builds) describePair() string {
+	text := fmt.Sprintf("The builds of %s differ, and two builds are too few to tell which is wrong. "+
+		"The build may vary, or one of the two machines has another toolchain or is compromised.", words.And(b.parties()))
+	if len(b.silent) > 0 {
+		text += " There is no answer yet from " + words.And(b.silent) + "."
+	}
+	return text
+}
+
+func (b builds) describeAll() string {
+	if len(b.groups) == 2 {
+		return fmt.Sprintf("The two builds of %s differ, so the build is not reproducible, "+
+			"unless one of the machines has another toolchain or is compromised.", words.And(b.parties()))
+	}
+	return fmt.Sprintf("The builds of %s all differ, so the build is not reproducible.", words.And(b.parties()))
+}
