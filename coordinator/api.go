@@ -52,7 +52,7 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 			if r.Dashboard {
 				reply.Dashboard = c.dashboard
 			}
-			if r.Work && reply.Release != nil && !view.Final {
+			if r.Work && reply.Release != nil && (!view.Final || view.Diagnosis.Pending) {
 				c.addWork(ctx, reply.Release)
 			}
 			if r.Revoked && reply.Release != nil {
@@ -176,7 +176,7 @@ func (c *Coordinator) confirm(ctx context.Context, v *View) error {
 func status(v *View) *bus.ReleaseStatus {
 	s := &bus.ReleaseStatus{
 		Release: v.Release, Request: v.Request, Attempt: v.Attempt, Newest: v.Newest, Suite: v.Suite, Source: v.Source,
-		Version: v.Version, Architecture: v.Architecture, State: string(v.State), Final: v.Final, Reason: v.Reason, Code: v.Code,
+		Version: v.Version, Architecture: v.Architecture, State: string(v.State), Final: v.Final, Reason: v.Reason, Code: v.Code, Diagnosis: v.Diagnosis,
 		PolicySerial: v.PolicySerial, Policy: v.Policy, Threshold: v.Threshold, Operators: v.Operators,
 		Opened: v.Opened, Deadline: v.Deadline, TreeSize: v.TreeSize, Votes: []bus.VoteStatus{},
 	}

@@ -51,6 +51,8 @@ type ExaminerConfig struct {
 		Signing(ctx context.Context) (int, error)
 		// Unsignable describes at most limit logged releases whose signatures keep failing or were refused.
 		Unsignable(ctx context.Context, limit int) (Stuck, error)
+		// Suspects returns the newest releases that ended unsigned with a diagnosis that points at a machine, and how many there are.
+		Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []Suspect, count int, err error)
 		// Paused counts the releases that a restore has paused.
 		Paused(ctx context.Context) (int, error)
 		// Backlog says what the queue waits for.

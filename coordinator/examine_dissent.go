@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// lateDissentLasts is how long late dissent is reported after its vote came, unless the release is withdrawn.
-const lateDissentLasts = 7 * 24 * time.Hour
+// dissentLasts is how long late dissent or a [Suspect] is reported after its vote came, unless the release is withdrawn.
+const dissentLasts = 7 * 24 * time.Hour
 
 // LateDissent is a logged or signed release for which rebuilders voted for other files after its
 // votes were closed.
@@ -34,7 +34,7 @@ type LateDissentReader interface {
 // examineDissent warns of late dissent. The vote came too late to stop the signature, so only a
 // person can still act on it.
 func (e *Examiner) examineDissent(ctx context.Context) ([]health.Finding, error) {
-	newest, count, err := e.config.Reader.LateDissent(ctx, lateDissentLasts, stuckListed)
+	newest, count, err := e.config.Reader.LateDissent(ctx, dissentLasts, stuckListed)
 	if err != nil || count == 0 {
 		return nil, err
 	}
@@ -47,6 +47,6 @@ func (e *Examiner) examineDissent(ctx context.Context) ([]health.Finding, error)
 	}
 	return []health.Finding{{
 		Level: health.Warning, Topic: health.Releases, Name: "late-dissent", Text: strings.Join(parts, "; "),
-		Advice: "`reprosign explain RELEASE` shows what differs; if the decided files may be wrong, withdraw the release",
+		Advice: fmt.Sprintf("`reprosign explain %s` shows who differs and how; if the decided files may be wrong, withdraw the release", newest[0].Release.Short()),
 	}}, nil
 }

@@ -57,6 +57,10 @@ func (*site) Queues(context.Context) ([]backlog.Summary, error) { return nil, ni
 
 func (*site) Queued(context.Context, backlog.Filter, int) ([]backlog.Request, error) { return nil, nil }
 
+func (*site) Suspects(context.Context, []string, time.Duration, int) ([]coordinator.Suspect, int, error) {
+	return nil, 0, nil
+}
+
 func (*site) Unsignable(context.Context, int) (coordinator.Stuck, error) {
 	return coordinator.Stuck{}, nil
 }

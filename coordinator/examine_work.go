@@ -35,6 +35,10 @@ func (e *Examiner) examineWork(ctx context.Context, reports health.Reports) ([]h
 	if err != nil {
 		return nil, err
 	}
+	suspects, err := e.examineSuspects(ctx, p)
+	if err != nil {
+		return nil, err
+	}
 	exemptions, err := e.examineExemptions(ctx, p, now)
 	if err != nil {
 		return nil, err
@@ -44,7 +48,7 @@ func (e *Examiner) examineWork(ctx context.Context, reports health.Reports) ([]h
 		return nil, err
 	}
 	waits, err := e.examineWaits(ctx, p)
-	return slices.Concat(ofRebuilders(p, reports, work, now), idle, stuck, dissent, exemptions, indexes, waits), err
+	return slices.Concat(ofRebuilders(p, reports, work, now), idle, stuck, dissent, suspects, exemptions, indexes, waits), err
 }
 
 func (e *Examiner) examineStuck(ctx context.Context, p *policy.Policy, work map[string]WorkView, now attest.Time) ([]health.Finding, error) {

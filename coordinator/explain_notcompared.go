@@ -23,8 +23,8 @@ const (
 
 const (
 	valueNotCompared = "The files are equal, but the derived value %s is not. A rebuilder is faulty or was changed; tell the operators."
-	claimNotCompared = "The builds differ from the publisher's files, of which the coordinators have only the digests. " +
-		"The publisher can compare the files: reprosign submit --wait lists the members that differ, and reprosign build --compare does so without a server."
+	claimNotCompared = "The coordinators have only the digests of the publisher's files, so only the publisher can compare the files. " +
+		"There, reprosign explain FILE lists the members that differ."
 	agentsUpload = "Rebuilders ask every ten minutes what to upload, if they run a current version with the setting explain. " +
 		"They keep a build for a week after its deadline; after that, request the release again."
 	nobodyCompares = "The files that differ are stored, but no rebuilder compares files. Install the package diffoscope-minimal on a rebuilder's machine. " +

@@ -148,6 +148,7 @@ type Transition struct {
 	PolicyEnded bool
 
 	ReasonCode, ExplanationCode policy.ReasonCode // zero if there is none
+	Diagnosis                   bus.Diagnosis     // is shown after the embargo
 }
 
 // ReportTime is how long after the deadline reports are counted: those whose

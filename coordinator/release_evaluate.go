@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/status/diagnosis"
 )
 
 // evaluateBatch bounds the releases that one transaction judges.
@@ -40,14 +41,17 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	t := Judge(version, k, at)
 	if newest := c.trust.Newest(); newest.Digest != version.Digest {
 		return Transition{
-			State: Expired, Retry: true, PolicyEnded: true, Views: t.Views,
+			State: Expired, Retry: true, PolicyEnded: true, Views: t.Views, Diagnosis: t.Diagnosis,
 			Reason: superseded(version, newest), ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther},
 		}
 	}
 	t.PolicyEnded = at >= version.Expires
 	if t.Close {
 		if err := c.checkAgreedSet(version, k, t.Set); err != nil {
-			return Transition{State: Conflict, Reason: err.Error(), ReasonCode: policy.ReasonCode{Kind: policy.ReasonSuiteRefuses}, Views: t.Views}
+			return Transition{
+				State: Conflict, Views: t.Views, Diagnosis: t.Diagnosis,
+				Reason: err.Error(), ReasonCode: policy.ReasonCode{Kind: policy.ReasonSuiteRefuses},
+			}
 		}
 	}
 	// An attempt that expired before its deadline is retried only after a pause.
@@ -69,7 +73,7 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	verdict := policy.Evaluate(k.Case, at)
 	t := Transition{
 		State: Building, Reason: withoutSecrets(verdict.Progress, nil), Explanation: verdict.Explanation, Due: verdict.Next, Retry: verdict.Retry,
-		ReasonCode: verdict.ProgressCode, ExplanationCode: verdict.ExplanationCode,
+		ReasonCode: verdict.ProgressCode, ExplanationCode: verdict.ExplanationCode, Diagnosis: diagnosis.Of(k.Case),
 	}
 	t.ReasonCode.Detail = withoutSecrets(t.ReasonCode.Detail, nil)
 	t.ReasonCode.Download = withoutSecrets(t.ReasonCode.Download, nil)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/search"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
@@ -26,6 +27,7 @@ type View struct {
 	Final        bool              // neither another state nor another attempt will come
 	Reason       string            // one sentence; holds no digest
 	Code         policy.ReasonCode // of Reason
+	Diagnosis    bus.Diagnosis
 	PolicySerial uint64
 	Policy       attest.Digest
 	Threshold    int

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // Notice is a state change or late dissent on its way to a receiver of webhooks. It holds nothing
@@ -18,7 +19,8 @@ type Notice struct {
 	Version      string
 	Architecture string
 	State        State
-	Reason       string // why it is in that state; empty if it has left it
+	Reason       string        // why it is in that state; empty if it has left it
+	Diagnosis    bus.Diagnosis // as it is now
 	At           attest.Time
 	Insecure     bool // the policy of the release is marked so
 	// Approved is set instead of Release, Version and Architecture if the notice is about a

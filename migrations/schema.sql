@@ -525,6 +525,24 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION reprosign.webhooks_hear_of_diagnosis() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'reprosign', 'pg_temp'
+    AS $$
+BEGIN
+    INSERT INTO webhook_notices (webhook, release, state, at)
+    SELECT w.id, r.id, r.state, NEW.at
+      FROM releases r
+      JOIN openings o ON o.id = r.id
+      JOIN webhooks w ON w.suites = '{}' OR o.suite = ANY (w.suites)
+     WHERE r.id = NEW.release AND r.state = 'conflict' AND w.wanted_at > now() - interval '3 days';
+    IF FOUND THEN
+        PERFORM pg_notify('reprosign', 'events');
+    END IF;
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION reprosign.webhooks_hear_of_dissent(about bytea, dissenting text, came timestamp with time zone) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'reprosign', 'pg_temp'
@@ -1417,6 +1435,30 @@ CREATE VIEW public_face.complaints WITH (security_barrier='true') AS
   WHERE (i.index < ( SELECT max(log_checkpoints.size) AS max
            FROM reprosign.log_checkpoints));
 GRANT SELECT ON TABLE public_face.complaints TO reprosign_dashboard;
+
+CREATE TABLE reprosign.diagnoses (
+    release reprosign.sha256_digest NOT NULL,
+    diagnosis jsonb NOT NULL,
+    at timestamp with time zone DEFAULT now() NOT NULL
+);
+ALTER TABLE ONLY reprosign.diagnoses
+    ADD CONSTRAINT diagnoses_pkey PRIMARY KEY (release);
+CREATE INDEX diagnoses_newest ON reprosign.diagnoses USING btree (at);
+CREATE TRIGGER tell_changed AFTER UPDATE ON reprosign.diagnoses FOR EACH ROW WHEN (((old.diagnosis ->> 'kind'::text) <> (new.diagnosis ->> 'kind'::text))) EXECUTE FUNCTION reprosign.webhooks_hear_of_diagnosis();
+CREATE TRIGGER tell_first AFTER INSERT ON reprosign.diagnoses FOR EACH ROW EXECUTE FUNCTION reprosign.webhooks_hear_of_diagnosis();
+GRANT SELECT,INSERT ON TABLE reprosign.diagnoses TO reprosign_coordinator;
+GRANT UPDATE(diagnosis) ON TABLE reprosign.diagnoses TO reprosign_coordinator;
+GRANT UPDATE(at) ON TABLE reprosign.diagnoses TO reprosign_coordinator;
+
+CREATE VIEW public_face.diagnoses WITH (security_barrier='true') AS
+ SELECT d.release,
+    (d.diagnosis ->> 'kind'::text) AS kind,
+    d.diagnosis
+   FROM reprosign.diagnoses d
+  WHERE ( SELECT e.over
+           FROM reprosign.embargoes e
+          WHERE ((e.release)::bytea = (d.release)::bytea));
+GRANT SELECT ON TABLE public_face.diagnoses TO reprosign_dashboard;
 
 CREATE TABLE reprosign.differing_files (
     release reprosign.sha256_digest NOT NULL,
@@ -3588,6 +3630,9 @@ ALTER TABLE ONLY reprosign.delivery_pieces
 
 ALTER TABLE ONLY reprosign.delivery_requests
     ADD CONSTRAINT delivery_requests_release_fkey FOREIGN KEY (release) REFERENCES reprosign.openings(id);
+
+ALTER TABLE ONLY reprosign.diagnoses
+    ADD CONSTRAINT diagnoses_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);
 
 ALTER TABLE ONLY reprosign.differing_files
     ADD CONSTRAINT differing_files_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);

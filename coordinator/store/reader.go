@@ -50,7 +50,8 @@ func (r *Reader) Close() {
 const selectView = `
 	SELECT id, request, attempt, attempts, newest, suite, source, version, architecture, publisher, state, final, ` + reasonWithPause + `,
 	       policy_serial, policy, threshold, operators, blind, claimed, opened_at, deadline, decided_at, logged_at, signed_at, ended_at,
-	       decision, COALESCE(log_index, -1), COALESCE(tree_size, 0), COALESCE(withdrawn, ''), has_evidence, embargo_over, code
+	       decision, COALESCE(log_index, -1), COALESCE(tree_size, 0), COALESCE(withdrawn, ''), has_evidence, embargo_over, code,
+	       COALESCE((SELECT diagnosis FROM diagnoses WHERE release = id), '{}')
 	  FROM releases `
 
 func scanView(row pgx.CollectableRow) (*coordinator.View, error) {
@@ -58,7 +59,7 @@ func scanView(row pgx.CollectableRow) (*coordinator.View, error) {
 	if err := row.Scan(digest{&v.Release}, digest{&v.Request}, &v.Attempt, &v.Attempts, digest{&v.Newest}, &v.Suite, &v.Source, &v.Version,
 		&v.Architecture, &v.Publisher, &v.State, &v.Final, &v.Reason, &v.PolicySerial, digest{&v.Policy}, &v.Threshold, &v.Operators,
 		&v.Blind, &v.Claimed, timestamp{&v.Opened}, timestamp{&v.Deadline}, timestamp{&v.DecidedAt}, timestamp{&v.LoggedAt}, timestamp{&v.SignedAt}, timestamp{&v.EndedAt},
-		digest{&v.Decision}, &v.LogIndex, &v.TreeSize, &v.Withdrawn, &v.HasEvidence, &v.Disclosed, &v.Code); err != nil {
+		digest{&v.Decision}, &v.LogIndex, &v.TreeSize, &v.Withdrawn, &v.HasEvidence, &v.Disclosed, &v.Code, &v.Diagnosis); err != nil {
 		return nil, err
 	}
 	return v, nil

@@ -54,6 +54,7 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 			return err
 		}
 		var moves transitions
+		var diagnosed diagnoses
 		closing := &reservation{}
 		for _, k := range cases {
 			m := move{release: k.Release, Transition: judge(k, attest.At(now))}
@@ -66,6 +67,10 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 				closing.add(k.Release, k.Suite, k.Request.Source, k.Request.Recipe, k.Sets[m.Set])
 			}
 			moves = append(moves, m)
+			diagnosed.add(k.Release, m.Diagnosis)
+		}
+		if err := diagnosed.write(ctx, tx); err != nil {
+			return err
 		}
 		problems, err := closing.reserve(ctx, tx)
 		if err != nil {

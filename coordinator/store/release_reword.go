@@ -46,13 +46,18 @@ func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.C
 		}
 		views, explanations := make([]*string, n), make([]*string, n)
 		codes := make([]reasonCodes, n)
+		var diagnosed diagnoses
 		for i, s := range found {
 			t := judge(cases[i], attest.At(s.at))
+			diagnosed.add(s.id, t.Diagnosis)
 			views[i] = arrayOf(t.Views)
 			if t.Close && s.closed && s.state != coordinator.Expired || !t.Close && t.State == s.state {
 				explanations[i] = &t.Explanation
 				codes[i] = reasonCodes{t.Explanation: t.ExplanationCode}
 			}
+		}
+		if err := diagnosed.write(ctx, tx); err != nil {
+			return err
 		}
 		_, err = tx.Exec(ctx, `
 			UPDATE releases r

@@ -74,7 +74,8 @@ func (w *Writer) dueNotices(ctx context.Context, tx pgx.Tx, receiver string, lim
 	rows, err := tx.Query(ctx, `
 		SELECT n.sequence, n.attempts, n.state, n.at, CASE WHEN about.state = n.state THEN about.reason ELSE '' END, about.suite, about.policy,
 		       n.release, about.source, about.version, about.architecture, n.approval, about.kind, about.name, about.sha256,
-		       COALESCE(d.rebuilder, ''), COALESCE(d.operator, '')
+		       COALESCE(d.rebuilder, ''), COALESCE(d.operator, ''),
+		       COALESCE((SELECT diagnosis FROM public_face.diagnoses WHERE release = n.release), '{}')
 		  FROM ready_notices n
 		  LEFT JOIN late_dissent d ON d.release = n.release AND d.rebuilder = n.dissenter
 		 CROSS JOIN LATERAL (
@@ -93,7 +94,7 @@ func (w *Writer) dueNotices(ctx context.Context, tx pgx.Tx, receiver string, lim
 		var policy attest.Digest
 		err := row.Scan(&n.Sequence, &n.Attempts, &n.State, timestamp{&n.At}, &n.Reason, &n.Suite, digest{&policy},
 			digest{&n.Release}, &n.Source, &n.Version, &n.Architecture, digest{&a.Approval}, &a.Kind, &a.Name, digest{&a.SHA256},
-			&d.Rebuilder, &d.Operator)
+			&d.Rebuilder, &d.Operator, &n.Diagnosis)
 		if n.Release.IsZero() {
 			n.Approved = &a
 		}

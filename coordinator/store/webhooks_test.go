@@ -23,6 +23,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/webhook"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -48,6 +49,8 @@ type notice struct {
 	Reason       string        `json:"reason"`
 	At           attest.Time   `json:"at"`
 	Link         string        `json:"link"`
+
+	Diagnosis bus.Diagnosis `json:"diagnosis"`
 
 	Approval attest.Digest `json:"approval"`
 	Kind     string        `json:"kind"`

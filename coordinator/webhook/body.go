@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // The forms of a notice.
@@ -24,6 +25,7 @@ type releaseBody struct {
 	Architecture string            `json:"architecture"`
 	State        coordinator.State `json:"state"`
 	Reason       string            `json:"reason,omitzero"`
+	Diagnosis    bus.Diagnosis     `json:"diagnosis,omitzero"`
 	At           attest.Time       `json:"at"`
 	Insecure     bool              `json:"insecure,omitzero"`
 	Link         string            `json:"link,omitzero"`
@@ -78,7 +80,7 @@ func (s *sender) bodyOf(n coordinator.Notice) (about attest.Digest, body any) {
 	}
 	return n.Release, releaseBody{
 		Schema: releaseSchema, Release: n.Release, Suite: n.Suite, Source: n.Source, Version: n.Version, Architecture: n.Architecture,
-		State: n.State, Reason: n.Reason, At: n.At, Insecure: n.Insecure, Link: s.link("releases", n.Release),
+		State: n.State, Reason: n.Reason, Diagnosis: n.Diagnosis, At: n.At, Insecure: n.Insecure, Link: s.link("releases", n.Release),
 	}
 }
 

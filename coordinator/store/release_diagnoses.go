@@ -1,0 +1,63 @@
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// diagnoses collects the diagnoses of locked releases. Votes are never deleted, so a release never
+// loses its diagnosis.
+type diagnoses struct {
+	releases []attest.Digest
+	found    []bus.Diagnosis
+}
+
+func (d *diagnoses) add(release attest.Digest, found bus.Diagnosis) {
+	if found.Kind == "" {
+		return
+	}
+	d.releases = append(d.releases, release)
+	d.found = append(d.found, found)
+}
+
+// write must come before a change of the state to conflict, or webhooks hear of the conflict twice.
+func (d *diagnoses) write(ctx context.Context, tx pgx.Tx) error {
+	if len(d.releases) == 0 {
+		return nil
+	}
+	_, err := tx.Exec(ctx, `
+		INSERT INTO diagnoses AS d (release, diagnosis) SELECT * FROM unnest($1::bytea[], $2::jsonb[])
+		    ON CONFLICT (release) DO UPDATE SET diagnosis = excluded.diagnosis, at = now() WHERE d.diagnosis <> excluded.diagnosis`,
+		column(d.releases), d.found)
+	return err
+}
+
+// Suspects returns the newest releases in some suites that ended unsigned with a diagnosis that points
+// at a machine, and how many there are. It leaves out diagnoses that are older than within, and releases
+// that an admin has withdrawn. A publisher's withdrawal does not count, because the publisher may be the suspect.
+func (w *Writer) Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []coordinator.Suspect, count int, err error) {
+	// One rebuilder that differs from a published package is an everyday result of an import.
+	rows, err := w.pool.Query(ctx, `
+		SELECT r.id, r.source, r.version, r.state, d.diagnosis, count(*) OVER ()
+		  FROM diagnoses d JOIN public_face.releases r ON r.id = d.release
+		 WHERE d.at > now() - $2::interval AND r.suite = ANY($1) AND r.embargo_over AND r.logged_at IS NULL AND r.id = r.newest
+		   AND (d.diagnosis ->> 'kind' IN ($3, $4) OR d.diagnosis ->> 'kind' = $5 AND r.claimed AND r.blind)
+		   AND NOT EXISTS (
+		       SELECT FROM withdrawals w
+		        WHERE w.release = r.id
+		          AND convert_from(decode(convert_from(w.envelope, 'UTF8')::jsonb ->> 'payload', 'base64'), 'UTF8')::jsonb #>> '{predicate,role}' = 'admin')
+		 ORDER BY d.at DESC, r.id LIMIT $6`,
+		suites, within, bus.PublisherDiffers, bus.RebuilderDiffers, bus.TooFewBuilds, limit)
+	newest, err = collect(rows, err, func(row pgx.CollectableRow) (coordinator.Suspect, error) {
+		var s coordinator.Suspect
+		err := row.Scan(digest{&s.Release}, &s.Source, &s.Version, &s.State, &s.Diagnosis, &count)
+		return s, err
+	})
+	return newest, count, wrap("looking for builds that differ from all others", err)
+}

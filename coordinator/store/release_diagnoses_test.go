@@ -1,0 +1,120 @@
+package store_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+var (
+	tooFewBuilds     = bus.Diagnosis{Kind: bus.TooFewBuilds, Text: "Too few.", Pending: true}
+	publisherDiffers = bus.Diagnosis{Kind: bus.PublisherDiffers, Text: "The publisher differs."}
+)
+
+func judging(state coordinator.State, found bus.Diagnosis) func(coordinator.Case, attest.Time) coordinator.Transition {
+	return func(coordinator.Case, attest.Time) coordinator.Transition {
+		return coordinator.Transition{State: state, Reason: "builds differ", Explanation: "alpha differs", Diagnosis: found}
+	}
+}
+
+// diagnosed returns a release to which the vote of alpha has given a state and a diagnosis.
+func (w *world) diagnosed(state coordinator.State, found bus.Diagnosis) attest.Digest {
+	w.t.Helper()
+	r := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma"), threshold: 1})
+	w.ingest(w.vote(r.ID, "alpha", build(w.t, "content", "hello.deb")))
+	_, err := w.writer.EvaluateDue(w.t.Context(), 10, judging(state, found))
+	testkit.Check(w.t, err)
+	return r.ID
+}
+
+// diagnoseLateVote has a rebuilder vote on a release in conflict.
+func (w *world) diagnoseLateVote(release attest.Digest, rebuilder string, found bus.Diagnosis) {
+	w.t.Helper()
+	w.ingest(w.vote(release, rebuilder, build(w.t, "content", "hello.deb")))
+	_, err := w.owner.Exec(w.t.Context(), `UPDATE releases SET reword_at = now() WHERE reword_at IS NOT NULL`) // as if time had passed
+	testkit.Check(w.t, err)
+	_, err = w.writer.Reword(w.t.Context(), 10, judging(coordinator.Conflict, found))
+	testkit.Check(w.t, err)
+}
+
+func (w *world) suspects() int {
+	w.t.Helper()
+	_, count, err := w.writer.Suspects(w.t.Context(), []string{suite}, time.Hour, 5)
+	testkit.Check(w.t, err)
+	return count
+}
+
+func TestADiagnosisIsSecretUntilTheEmbargoEnds(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	h := newHook(t, nil)
+	w.tell(h.receiver())
+	release := w.diagnosed(coordinator.Held, publisherDiffers)
+	if got := w.view(release).Diagnosis; got.Kind != "" {
+		t.Errorf("a held release shows %+v", got)
+	}
+	if n := <-h.got; n.Diagnosis.Kind != "" {
+		t.Errorf("a webhook hears %s", n.text)
+	}
+	if n := w.suspects(); n != 0 {
+		t.Errorf("doctor reports %d held releases", n)
+	}
+
+	w.withdrawAsAdmin(release)
+	if got := w.view(release).Diagnosis; got != publisherDiffers {
+		t.Errorf("after the withdrawal: got %+v, want %+v", got, publisherDiffers)
+	}
+}
+
+func TestWebhooksHearOfAConflictAgainWhenALateVoteChangesItsDiagnosis(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	h := newHook(t, nil)
+	w.tell(h.receiver())
+	release := w.diagnosed(coordinator.Conflict, tooFewBuilds)
+	if n := <-h.got; n.Diagnosis != tooFewBuilds {
+		t.Errorf("after the first vote: %s", n.text)
+	}
+	w.diagnoseLateVote(release, "beta", publisherDiffers)
+	if n := <-h.got; n.Diagnosis != publisherDiffers {
+		t.Errorf("after the second vote: %s", n.text)
+	}
+
+	w.diagnoseLateVote(release, "gamma", bus.Diagnosis{Kind: bus.PublisherDiffers, Text: "Three agree."})
+	w.withdrawAsAdmin(release)
+	if n := <-h.got; n.State != "withdrawn" {
+		t.Errorf("a vote that only confirms the diagnosis causes a notice: %s", n.text)
+	}
+}
+
+func TestOnlyAnAdminsWithdrawalEndsTheWarningOfASuspect(t *testing.T) {
+	t.Parallel()
+	for role, want := range map[attest.Role]int{attest.RoleAdmin: 0, attest.RolePublisher: 1} {
+		t.Run(string(role), func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t)
+			release := w.diagnosed(coordinator.Conflict, publisherDiffers)
+			if n := w.suspects(); n != 1 {
+				t.Fatalf("before the withdrawal: %d suspects, want 1", n)
+			}
+			_, err := w.withdraw(attest.Withdrawal{Release: release, Role: role, By: "publisher-1", OnlyRelease: true})
+			testkit.Check(t, err)
+			if n := w.suspects(); n != want {
+				t.Errorf("after the withdrawal: %d suspects, want %d", n, want)
+			}
+		})
+	}
+}
+
+func TestABuildThatVariesMakesNoMachineASuspect(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.diagnosed(coordinator.Conflict, bus.Diagnosis{Kind: bus.NotReproducible, Text: "All differ."})
+	if n := w.suspects(); n != 0 {
+		t.Errorf("%d suspects, want none", n)
+	}
+}
