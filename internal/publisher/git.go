@@ -65,6 +65,9 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	if err := c.complete(&r, s); err != nil {
 		return Submitted{}, err
 	}
+	if err := c.repeatClaim(ctx, s, q); err != nil {
+		return Submitted{}, err
+	}
 	if err := c.addDerivations(&r); err != nil { // it may change the claim, by which an earlier release is found
 		return Submitted{}, err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// earlierRelease is a release of the same commit that was requested before.
+// earlierRelease is a release of the same source or commit that was requested before.
 type earlierRelease struct {
 	status  *bus.ReleaseStatus
 	request attest.Request
@@ -29,7 +29,11 @@ func (e earlierRelease) hasPackages() bool {
 // mayProceed reports whether a release is unfinished and can still be signed. A request that is signed with a
 // replaced key cannot, although it stays in the queue until its turn comes.
 func (e earlierRelease) mayProceed(key attest.SigningKey) bool {
-	return !e.status.Final && len(e.sealed.SignedBy([]attest.VerifierKey{key.VerifierKey})) > 0
+	return !e.status.Final && e.isSignedWith(key)
+}
+
+func (e earlierRelease) isSignedWith(key attest.SigningKey) bool {
+	return len(e.sealed.SignedBy([]attest.VerifierKey{key.VerifierKey})) > 0
 }
 
 // continueGit returns the release that stands for a request already, or nil.
@@ -117,7 +121,7 @@ func (c *Client) resume(ctx context.Context, e earlierRelease, claim *attest.Cla
 	return &Submitted{Statement: e.request, Request: s.Request, Release: s.Release, Attempt: s.Attempt, Earlier: true}, nil
 }
 
-// earlierReleases returns the newest attempt at each request for the same release and commit, newest first.
+// earlierReleases returns the newest attempt at each request for the same release and source, newest first.
 func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earlierRelease, error) {
 	// The queue comes first, so that a request that is opened meanwhile is not missed.
 	queued, err := c.earlierInState(ctx, q, bus.StateQueued)
@@ -134,7 +138,7 @@ func (c *Client) earlierInState(ctx context.Context, q attest.Request, state str
 	for page := (bus.ListRequest{Suite: q.Suite, Source: q.Source, State: state}); ; {
 		listed, err := c.Conn.ListReleases(ctx, page)
 		if err != nil {
-			return nil, fmt.Errorf("looking for an earlier release of this commit: %w", err)
+			return nil, fmt.Errorf("looking for an earlier release of this source: %w", err)
 		}
 		for _, s := range listed {
 			page.Opened = s.Opened
@@ -151,7 +155,7 @@ func (c *Client) earlierInState(ctx context.Context, q attest.Request, state str
 				return nil, err
 			}
 			e.status.Request = o.request.Digest() // what the evidence must be about
-			if o.status.Newest == s.Release && sameCommit(e.request, q) {
+			if o.status.Newest == s.Release && sameSource(e.request, q) {
 				all = append(all, e)
 			}
 		}

@@ -67,6 +67,15 @@ func (p *Prepared) takesEnvironment() bool {
 	return recipe.IsDSC(p.source.Name) && !p.source.NoEnvironment
 }
 
+// HasArchives reports whether the client knows that a suite builds in environments from package archives.
+func (c *Client) HasArchives(name string) bool {
+	if c.Policy == nil {
+		return false
+	}
+	suite, err := c.Policy.Suite(name)
+	return err == nil && len(suite.Archives) > 0
+}
+
 // Prepare reads and checks all that needs no connection.
 func (c *Client) Prepare(s Source) (*Prepared, error) {
 	if s.Statement.Suite == "" {
@@ -179,8 +188,8 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 	if p.published != nil {
 		return c.submitPublished(ctx, p.source, *p.published)
 	}
-	if err := c.requireClaim(p.source); err != nil {
-		return Batch{}, err
+	if c.lacksClaim(p.source) && !p.source.Again { // before anything is downloaded
+		return Batch{}, refuseUnclaimed(p.source)
 	}
 	if p.tag != nil {
 		submitted, err := c.submitGit(ctx, p.source, *p.tag)
@@ -188,6 +197,9 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 	}
 	s := p.source
 	r := p.request
+	if err := c.repeatClaim(ctx, s, &r.Statement); err != nil {
+		return Batch{}, err
+	}
 	if p.takesEnvironment() && c.Policy != nil {
 		if err := c.addEnvironment(ctx, s, &r); err != nil {
 			return Batch{}, err

@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
@@ -21,19 +20,6 @@ import (
 // saltDomain begins what a salt is the signature of. No statement begins so:
 // those are signed behind "DSSEv1".
 const saltDomain = "reprosign claim salt v1"
-
-// requireClaim refuses a source without a claim for a suite of confirmed builds, before anything is
-// downloaded. A publisher without the policy gets the same refusal from the coordinator.
-func (c *Client) requireClaim(s Source) error {
-	if c.Policy == nil || len(s.Claim) > 0 || s.ClaimSet != "" {
-		return nil
-	}
-	if suite, err := c.Policy.Suite(s.Statement.Suite); err == nil && suite.ConfirmedBuilds {
-		return failure.Advise(failure.Newf(failure.Denied, "suite %s signs only confirmed builds, and you claim no files", suite.Name),
-			"nothing was requested; build it yourself, for example with reprosign build %s --out built, and submit it again with --claim built", words.Shell(s.Name))
-	}
-	return nil
-}
 
 // claimFiles claims files of a build. The rebuilders may get other files too.
 func (c *Client) claimFiles(r attest.Request, files []string) (*attest.Claim, error) {

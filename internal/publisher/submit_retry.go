@@ -144,12 +144,20 @@ func (c *Client) unusedInputs(ctx context.Context, q attest.Request) (attest.Dig
 	return attest.Digest{}, fmt.Errorf("%s %s was requested %d times; submit a new version", q.Source, q.Version, maxAgain)
 }
 
+// fitsClaimOf reports whether a release makes the claim of a request, if that has a new or a repeated claim.
+func (e earlierRelease) fitsClaimOf(r *Request) bool {
+	if r.Claim != nil {
+		return e.request.Claim == r.Claim.Digest()
+	}
+	return r.Statement.Claim.IsZero() || e.request.Claim == r.Statement.Claim
+}
+
 // againGit is [Client.continueGit] for [Source].Again: only an open release stands for the request.
 // If the newest one is signed, againGit repeats its request, because today's packages might give
 // other bytes. It returns nil if the request must be made with today's.
 func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, all []earlierRelease) (*Submitted, error) {
 	alike := func(e earlierRelease) bool {
-		return e.request.Publisher == c.Name && e.hasPackages() == withPackages && (r.Claim == nil || e.request.Claim == r.Claim.Digest())
+		return e.request.Publisher == c.Name && e.hasPackages() == withPackages && e.fitsClaimOf(r)
 	}
 	if at := slices.IndexFunc(all, func(e earlierRelease) bool { return alike(e) && e.mayProceed(c.Key) }); at >= 0 {
 		return c.resume(ctx, all[at], r.Claim)

@@ -85,9 +85,9 @@ func adviceOn(suite string, why, ofExemption error) string {
 	case errors.Is(why, errWaiting):
 		return "Wait for the packages with reprosign wait FILE"
 	case errors.Is(why, errBelowThreshold):
-		return "Have the packages rebuilt with reprosign submit SOURCE --again --wait --suite " + suite + ", or exempt or remove them"
+		return "Have the packages rebuilt with `reprosign submit SOURCE --again --wait --suite " + suite + "`, or exempt or remove them"
 	default:
-		return "Submit their sources with reprosign submit SOURCE --again --wait --suite " + suite + " or remove the packages"
+		return "Submit their sources with `reprosign submit SOURCE --again --wait --suite " + suite + "`, or remove the packages"
 	}
 }
 

@@ -1,0 +1,67 @@
+package publisher
+
+import (
+	"context"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// lacksClaim reports whether a source claims no files, although its suite signs only confirmed builds.
+// A publisher without the policy gets a refusal from the coordinator instead.
+func (c *Client) lacksClaim(s Source) bool {
+	if c.Policy == nil || len(s.Claim) > 0 || s.ClaimSet != "" {
+		return false
+	}
+	suite, err := c.Policy.Suite(s.Statement.Suite)
+	return err == nil && suite.ConfirmedBuilds
+}
+
+func refuseUnclaimed(s Source) error {
+	build := []string{"reprosign", "build", s.Name, "--out", "built"}
+	if s.NoEnvironment {
+		build = append(build, "--no-environment")
+	}
+	return failure.Advise(failure.Newf(failure.Denied, "suite %s signs only confirmed builds, and you claim no files", s.Statement.Suite),
+		"nothing was requested; build it yourself, for example with `%s`, and submit it again with --claim built", words.Shell(build...))
+}
+
+// repeatClaim lets a request that lacks a claim claim what this publisher has claimed for the same
+// source before. The coordinator has stored that claim, so the publisher no longer needs the files.
+func (c *Client) repeatClaim(ctx context.Context, s Source, q *attest.Request) error {
+	if !c.lacksClaim(s) {
+		return nil
+	}
+	all, err := c.earlierReleases(ctx, *q)
+	if err != nil {
+		return err
+	}
+	// The signature shows that the coordinator has not chosen the claim, and that no stolen key has made it.
+	// A claim that led to a conflict would do so again.
+	i := slices.IndexFunc(all, func(e earlierRelease) bool {
+		return e.isSignedWith(c.Key) && e.request.Architecture == q.Architecture && !e.request.Claim.IsZero() && e.status.State != "conflict"
+	})
+	if i < 0 {
+		return refuseUnclaimed(s)
+	}
+	c.Progress.Hintf("claiming the same files as for release %v", all[i].status.Release)
+	q.Claim = all[i].request.Claim
+	q.ClaimPublic = all[i].request.ClaimPublic
+	return nil
+}
+
+// sameSource reports whether an earlier request builds the same part of the same source as a new
+// request, to which no build environment has been added yet.
+func sameSource(earlier, q attest.Request) bool {
+	if q.Recipe.Backend == attest.GitBackend {
+		return sameCommit(earlier, q)
+	}
+	isNew := func(s attest.Source) bool {
+		return !slices.ContainsFunc(earlier.Recipe.Sources, func(had attest.Source) bool { return had.SHA256 == s.SHA256 })
+	}
+	sameRelease := earlier.Suite == q.Suite && earlier.Source == q.Source && earlier.Version == q.Version
+	samePart := earlier.Recipe.Parameters["build"] == q.Recipe.Parameters["build"]
+	return sameRelease && samePart && !slices.ContainsFunc(q.Recipe.Sources, isNew)
+}
