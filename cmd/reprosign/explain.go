@@ -32,15 +32,16 @@ func (a *app) explainCommand() *cobra.Command {
 		Long: `Explain why a package is not published yet, and which rebuilders have not answered. PACKAGE is its file, the
 SHA-256 of the file, or the name of its source package. If a source has several releases, the newest is shown.
 
-Once the release is decided or final, the command also says which files differ from the published files or between
-rebuilders, the likely cause, and what diffoscope found. It prints links to the build logs, the .buildinfo, the
+Once the release is decided or final, the command also says who differs from whom, which files differ, the likely
+cause, and what diffoscope found. It prints links to the build logs, the .buildinfo, the
 packages of the build environment, and the files.
 
 If you have no key, ask the dashboard instead: name a release and pass --dashboard. The command also asks the
 dashboard if your configuration sets dashboard but no nats-url.
 
 If a different file was signed under the name of your file, the command says so. If you are a publisher, it also
-downloads the signed file, and lists the files inside that were added, are missing or have changed.
+downloads the signed file, and lists the files inside that were added, are missing or have changed. It does the same
+with the rebuilders' file, if you have claimed your file and the rebuilders built something else.
 
 For all packages of an index, use reprosign index check.` + releaseHelp,
 		Example: `  reprosign explain hello_2.10-3_amd64.deb
@@ -94,10 +95,35 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 		return query.Explanation{}, err
 	}
 	x, err := a.inquiry(conn).Explain(ctx, t)
-	if err == nil && x.DiffersFrom != nil {
+	switch {
+	case err != nil:
+	case x.DiffersFrom != nil:
 		x.Comparison = archivediff.Describe(a.compareWithSigned(ctx, conn, x, t.File))
+	case t.File != "" && x.Release != nil && x.Release.ContradictsClaim():
+		x.Comparison = a.compareWithRebuilt(ctx, conn, x.Release, t.File)
+		if x.Comparison != nil && x.Differences != nil && len(x.Differences.Files) == 0 {
+			x.Differences.NotCompared = "" // it advises this very command
+		}
 	}
 	return x, err
+}
+
+// compareWithRebuilt says how a claimed file differs from the rebuilders' file.
+func (a *app) compareWithRebuilt(ctx context.Context, conn *bus.Conn, d *query.Release, path string) []string {
+	if a.settings.Role != string(bus.RolePublisher) {
+		return archivediff.Describe(nil, errors.New("only the release's publisher can download the rebuilders' file"))
+	}
+	c := a.newClient()
+	c.Conn = conn
+	c.SetTimeout(query.ComparisonWait)
+	files, err := c.CompareClaim(ctx, d, []string{path})
+	if err != nil {
+		return archivediff.Describe(nil, err)
+	}
+	if len(files) == 0 {
+		return nil
+	}
+	return append([]string{path + ", compared with the rebuilders' file:"}, files[0].Lines()...)
 }
 
 func (a *app) compareWithSigned(ctx context.Context, conn *bus.Conn, x query.Explanation, path string) (*archivediff.Difference, error) {
@@ -115,13 +141,14 @@ func (a *app) printExplanation(x query.Explanation) {
 	for _, n := range x.Notes {
 		a.Printf("%s", n)
 	}
-	for _, line := range x.Comparison {
-		a.Printf("  %s", line)
+	if x.DiffersFrom != nil {
+		a.printIndented(x.Comparison)
 	}
 	switch {
 	case x.Release != nil:
 		a.printExplainedRelease(x)
 	case x.Differences != nil: // from a dashboard
+		a.printDiagnosis(x.Diagnosis)
 		a.printDifferences(x.Differences)
 		a.Printf("  page: %s", x.Page)
 		if x.NextStep != "" {
@@ -153,11 +180,16 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	if d.Reason != "" {
 		a.Printf("  %s", d.Reason)
 	}
+	a.printDiagnosis(x.Diagnosis)
 	a.printGit(d.Git)
 	a.printLimits(d)
 	pending := "no answer from"
 	if d.State == "building" || d.State == "held" {
 		pending = "waiting for"
+	}
+	differing := "built different files"
+	if x.Differences != nil && len(x.Differences.Files) == 0 && d.ContradictsClaim() {
+		differing = "built other files than the publisher"
 	}
 	for _, group := range []struct {
 		what  string
@@ -166,11 +198,14 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 		{pending, []policy.View{policy.ViewPending}},
 		{"answered", []policy.View{"reported"}}, // what, is secret until it is decided
 		{"agreed", []policy.View{policy.ViewAgrees}},
-		{"built different files", []policy.View{policy.ViewDiffers}},
+		{differing, []policy.View{policy.ViewDiffers}},
 		{"could not build it", []policy.View{policy.ViewBuildFailed, policy.ViewInfraError}},
 		{"not counted, because their operator reported two different builds", []policy.View{policy.ViewEquivocated}},
 	} {
 		a.printVoters(group.what, d.Votes, group.views)
+	}
+	if x.DiffersFrom == nil {
+		a.printIndented(x.Comparison)
 	}
 	if x.Differences != nil {
 		a.printDifferences(x.Differences)
@@ -196,6 +231,18 @@ func (a *app) printExplainedRelease(x query.Explanation) {
 	default:
 		a.Hintf("an index may list it in suite %s; to add it, use reprosign publish or the repository's own tool", d.Suite)
 		a.Hintf("to publish it in another suite, submit it to that suite, or use an index with `also: [%s]` (docs/guides/repositories.md#promote-a-package)", d.Suite)
+	}
+}
+
+func (a *app) printIndented(lines []string) {
+	for _, line := range lines {
+		a.Printf("  %s", line)
+	}
+}
+
+func (a *app) printDiagnosis(d bus.Diagnosis) {
+	if d.Text != "" {
+		a.Printf("  who differs: %s", d.Text)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
 func (a *app) submitCommand() *cobra.Command {
@@ -156,6 +157,10 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterSubmit)
 	defer a.watchHealth(ctx, c.Conn)()
 	after.Local = prepared.Claimed
 	after.noEnvironment = s.NoEnvironment
+	if recipe.IsDSC(s.Name) {
+		after.dsc = s.Name
+		after.noEnvironment = s.NoEnvironment || !c.HasArchives(s.Statement.Suite)
+	}
 	batch, err := c.SubmitSource(ctx, prepared)
 	if signed, ok := errors.AsType[*publisher.SignedOtherwiseError](err); ok {
 		a.printClaimDifferences(ctx, c, signed.Release, after)

@@ -9,8 +9,10 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
@@ -27,6 +29,8 @@ type afterSubmit struct {
 	urgent bool
 	// noEnvironment is the flag of the request, which a build on this machine needs too.
 	noEnvironment bool
+	// dsc is the source, if it is a .dsc file.
+	dsc string
 }
 
 type submitDocument struct {
@@ -95,6 +99,9 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 				a.printClaimDifferences(ctx, c, r.Release, w)
 			}
 		}
+		for i := range results {
+			results[i].Err = w.adviseCleanBuild(results[i])
+		}
 		return a.printResults(w.waitFlags, results)
 	}
 	var failures []error
@@ -105,6 +112,28 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 		}
 	}
 	return a.ReportButWorst(failures, exitCode)
+}
+
+// adviseCleanBuild adds the commands that release a .dsc without the files that the rebuilders contradict.
+// They are safe on any machine, because the rebuilders check the new files too.
+func (w afterSubmit) adviseCleanBuild(r publisher.WaitResult) error {
+	d := r.Release
+	if w.dsc == "" || d == nil || d.State != "conflict" || d.Code.Kind != policy.ReasonClaimDiffers {
+		return r.Err
+	}
+	built := "built-" + d.Version
+	build := []string{"reprosign", "build", w.dsc, "--out", built}
+	submit := []string{"reprosign", "submit", w.dsc, "--suite", d.Suite, "--claim", built, "--wait"}
+	if w.OutDir != "" {
+		submit = append(submit, "--out", w.OutDir)
+	}
+	if w.noEnvironment {
+		build = append(build, "--no-environment")
+		submit = append(submit, "--no-environment")
+	} else {
+		build = append(build, "--suite", d.Suite)
+	}
+	return d.NotSigned(fmt.Sprintf("to build it as the rebuilders do, run `%s`, and then `%s`", words.Shell(build...), words.Shell(submit...)))
 }
 
 // printSubmitted prints a release with its status, or with the reason why that is unknown.

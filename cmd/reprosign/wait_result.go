@@ -118,7 +118,7 @@ func (a *app) writeGitHubOutput(doc waitDocument) error {
 		notes := append([]string{r.Error}, r.Caveats...)
 		if r.Release != nil {
 			title, state = r.Release.Title(), r.Release.State
-			notes = append(notes, r.Release.Cause, r.Release.Page)
+			notes = append(notes, r.Release.Diagnosis.Text, r.Release.Cause, r.Release.Page)
 			ids = append(ids, r.Release.Release.String())
 		}
 		fmt.Fprintf(summary, "| %s | %s | %v | %s |\n", cell(title), cell(state), r.Verified, cell(strings.TrimSpace(strings.Join(notes, " "))))
@@ -165,8 +165,8 @@ func (a *app) explainResults(ctx context.Context, c *publisher.Client, results [
 	defer cancel()
 	q := a.inquiry(c.Conn)
 	q.Until = time.Now().Add(timeout)
-	q.Waiting = func(d *query.Release) {
-		a.waitingOn(d.Title(), "it will not be signed; waiting at most "+timeout.Round(time.Second).String()+" for the comparison of its files")
+	q.Waiting = func(d *query.Release, expected string) {
+		a.waitingOn(d.Title(), "it will not be signed; waiting at most "+timeout.Round(time.Second).String()+" for "+expected)
 	}
 	for i := range results {
 		r := &results[i]
@@ -192,8 +192,11 @@ func explainError(ctx context.Context, q query.Inquiry, err error) error {
 	return err
 }
 
-// printOutcome prints the likely cause and the page of a release, if they are known.
+// printOutcome prints the diagnosis, the likely cause and the page of a release, if they are known.
 func (a *app) printOutcome(d *query.Release) {
+	if d.Diagnosis.Text != "" {
+		a.Printf("  diagnosis %s", d.Diagnosis.Text)
+	}
 	switch {
 	case !reason.NamesCause(d.Cause):
 		a.Printf("  cause     unknown. %s", d.Cause)

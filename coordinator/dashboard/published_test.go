@@ -74,7 +74,7 @@ func TestThePageSaysWhyAClaimedFileIsNotCompared(t *testing.T) {
 	page := h.page("/releases/" + public.String() + "/differences")
 	wantText(t, page, "Version B", "<b>published</b>", published.artifacts[0].SHA256.String(), "hello_1.0_amd64.deb")
 	page = h.page("/releases/" + blind.String() + "/differences")
-	wantText(t, page, "have only the digests", "build --compare")
+	wantText(t, page, "have only the digests", "reprosign explain FILE")
 	refuseText(t, page, secret.artifacts[0].SHA256.String())
 	found, err := h.writer.Unexplained(t.Context(), []attest.Digest{public, blind})
 	if err != nil || len(found) != 2 {

@@ -97,6 +97,8 @@ type Release struct {
 	AsPublished []string `json:"asPublished,omitzero"`
 	// Differences are there after the embargo, if a build differs or failed.
 	Differences *bus.Differences `json:"differences,omitzero"`
+	// Diagnosis says who differs from whom, after the embargo.
+	Diagnosis bus.Diagnosis `json:"diagnosis,omitzero"`
 	// NextStep says what helps, if the release ended unsigned. Commands are between backquotes.
 	NextStep string `json:"nextStep,omitzero"`
 
@@ -193,7 +195,8 @@ func (b *Board) release(r *http.Request) (any, error) {
 	out := Release{
 		Schema: "reprosign.release.v1", Summary: own[0], Head: headOf(v), Sentence: sentenceOf(v), Reason: v.Reason, Disclosed: v.Disclosed, Blind: v.Blind, Claimed: v.Claimed,
 		Insecure: rules.Insecure, Unwitnessed: !rules.Witnessed(), Git: evidence.GitOf(rules, request),
-		Level: ifInsecure(rules, level.OfSuite(rules, v.Suite, !rules.Witnessed())),
+		Diagnosis: v.Diagnosis,
+		Level:     ifInsecure(rules, level.OfSuite(rules, v.Suite, !rules.Witnessed())),
 	}
 	if hasEarlierSignature(v) {
 		out.Blind = false

@@ -104,6 +104,10 @@ func lookOfVoteIn(r Release, v Vote) look {
 	if v.View == policy.ViewAgrees && hasOneBuild(r) {
 		return lookOfOnlyBuild
 	}
+	// "Different files" would suggest that the rebuilders differ from one another.
+	if v.View == policy.ViewDiffers && r.Claimed && len(r.Builds) == 1 {
+		return look{"unequal", "not the publisher's files", "notice"}
+	}
 	return lookOfVote(v)
 }
 

@@ -39,7 +39,8 @@ type Differences struct {
 	State        coordinator.State `json:"state"`
 	Reason       string            `json:"reason"`
 	Git          *evidence.Git     `json:"git,omitzero"`
-	Insecure     bool              `json:"insecure"`          // its policy is marked so
+	Insecure     bool              `json:"insecure"` // its policy is marked so
+	Diagnosis    bus.Diagnosis     `json:"diagnosis,omitzero"`
 	NextStep     string            `json:"nextStep,omitzero"` // as in [Release]
 
 	Outside *outsidetag.Outside `json:"outsideTag,omitzero"` // with Git
@@ -163,7 +164,7 @@ func (b *Board) differences(r *http.Request) (any, error) {
 	return Differences{
 		Schema: "reprosign.differences.v1", Release: v.Release, Suite: v.Suite, Source: v.Source, Version: v.Version, Architecture: v.Architecture,
 		State: v.State, Reason: v.Reason, Git: git, Insecure: insecure, NextStep: nextStep(v, git != nil, found), Differences: *found,
-		Outside: outsidetag.Of(request.Recipe),
+		Diagnosis: v.Diagnosis, Outside: outsidetag.Of(request.Recipe),
 	}, nil
 }
 

@@ -52,7 +52,7 @@ func nextStep(v *coordinator.View, git bool, found *bus.Differences) string {
 	if !v.Final || v.Newest != v.Release || v.State != coordinator.Conflict && v.State != coordinator.Expired {
 		return ""
 	}
-	return reason.Ended{Release: v.Release, Reason: v.Reason, Code: v.Code, Git: git, Differences: found}.NextStep()
+	return reason.Ended{Release: v.Release, Reason: v.Reason, Code: v.Code, Diagnosis: v.Diagnosis, Git: git, Differences: found}.NextStep()
 }
 
 // Of the log of a failed build, the page of a release shows this much.

@@ -28,6 +28,8 @@ type Explanation struct {
 	// Differences say why builds differ. They are nil until they are public.
 	Differences *bus.Differences `json:"differences,omitzero"`
 	Page        string           `json:"page,omitzero"` // URL of the release on the dashboard
+	// Diagnosis says who differs from whom, once that is public.
+	Diagnosis bus.Diagnosis `json:"diagnosis,omitzero"`
 	// NextStep is what a dashboard recommends for a release that ended unsigned.
 	NextStep string `json:"nextStep,omitzero"`
 	// Uncovered says that no decision covers the target. Release is then only related to it.
@@ -76,6 +78,7 @@ func (q Inquiry) Explain(ctx context.Context, t Target) (Explanation, error) {
 	}
 	err = q.Complete(ctx, x.Release)
 	x.Differences = x.Release.Differences
+	x.Diagnosis = x.Release.Diagnosis
 	x.Page = x.Release.Page
 	return x, err
 }
@@ -205,6 +208,7 @@ func (d Dashboard) Explain(ctx context.Context, t Target) (Explanation, error) {
 		Outside      outsidetag.Outside `json:"outsideTag"`
 		Insecure     bool               `json:"insecure"`
 		NextStep     string             `json:"nextStep"`
+		Diagnosis    bus.Diagnosis      `json:"diagnosis"`
 
 		bus.Differences
 	}
@@ -230,7 +234,9 @@ func (d Dashboard) Explain(ctx context.Context, t Target) (Explanation, error) {
 	}
 	base := strings.TrimSuffix(d.String(), "/")
 	x.Page = base + "/releases/" + t.Digest.String()
-	x.NextStep = words.Plain(strings.ReplaceAll(shown.NextStep, "`", ""))
+	x.NextStep = words.Plain(shown.NextStep)
+	x.Diagnosis = shown.Diagnosis
+	cleanDiagnosis(&x.Diagnosis)
 	x.Differences = &shown.Differences
 	cleanDifferences(x.Differences, base)
 	return x, nil

@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,14 +26,17 @@ type Inquiry struct {
 	// Dashboard is the URL under which the user reaches the dashboard. If it is empty, the
 	// coordinator's is used.
 	Dashboard string
-	// Until is how long to wait for a comparison that is expected. Waiting is called before each
-	// pause, and can be nil if Until has passed.
+	// Until is how long to wait for a late vote or a comparison that is expected. Waiting is called
+	// before each pause with what is expected, and can be nil if Until has passed.
 	Until   time.Time
-	Waiting func(*Release)
+	Waiting func(d *Release, expected string)
 }
 
 // Release describes a release again as [Describe] does, and completes it.
 func (q Inquiry) Release(ctx context.Context, known *Release) (*Release, error) {
+	if err := q.awaitDiagnosis(ctx, known); err != nil {
+		return nil, err
+	}
 	status, err := Submitted(known.Release, attest.Digest{}).Find(ctx, q.Conn)
 	if err != nil {
 		return nil, err
@@ -43,6 +47,33 @@ func (q Inquiry) Release(ctx context.Context, known *Release) (*Release, error) 
 	}
 	d.Build = known.Build
 	return d, q.Complete(ctx, d)
+}
+
+// awaitDiagnosis waits for a vote that is about to show who differs. If all operators must agree, the
+// first vote against the claim ends the release, and the second vote often comes a moment later.
+func (q Inquiry) awaitDiagnosis(ctx context.Context, d *Release) error {
+	if !d.Diagnosis.Pending {
+		return nil
+	}
+	for time.Now().Before(q.Until) {
+		reply, err := q.Conn.Status(ctx, bus.StatusRequest{Release: d.Release, Work: true})
+		if err != nil || reply.Release == nil {
+			return err
+		}
+		if !reply.Release.Diagnosis.Pending || !slices.ContainsFunc(reply.Release.Votes, isAboutToCount) {
+			return nil
+		}
+		q.Waiting(d, "another rebuilder, whose build shows who differs")
+		if err := retry.Sleep(ctx, min(pollComparison, time.Until(q.Until))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isAboutToCount reports whether a rebuilder is at work, or has sent a vote that is not diagnosed yet.
+func isAboutToCount(v bus.VoteStatus) bool {
+	return v.Now == "building" || v.Now == "queued" || v.View == "reported"
 }
 
 // Complete adds the URL of its page to a release, and why its builds differ, as far as the
@@ -71,7 +102,7 @@ func (q Inquiry) Complete(ctx context.Context, d *Release) error {
 		if !found.Pending || left <= 0 {
 			return nil
 		}
-		q.Waiting(d)
+		q.Waiting(d, "the comparison of its files")
 		if err := retry.Sleep(ctx, min(pollComparison, left)); err != nil {
 			return err
 		}
@@ -122,6 +153,8 @@ func cleanDifferences(d *bus.Differences, base string) {
 		cleanEach(d.Environment[i].Values)
 	}
 }
+
+func cleanDiagnosis(d *bus.Diagnosis) { clean((*string)(&d.Kind), &d.Text) }
 
 func cleanEach(texts []string) {
 	for i := range texts {

@@ -39,6 +39,7 @@ type Release struct {
 	Ground       string              `json:"ground,omitzero"`
 	Insecure     bool                `json:"insecure,omitzero"` // the policy is marked insecure; only from commands that ask for it
 	Reason       string              `json:"reason"`
+	Diagnosis    bus.Diagnosis       `json:"diagnosis,omitzero"`
 	Opened       attest.Time         `json:"opened"`
 	Deadline     attest.Time         `json:"deadline"`
 	Votes        []Vote              `json:"votes"`
@@ -101,9 +102,10 @@ func Describe(r *bus.ReleaseStatus) *Release {
 		Suite: words.Plain(r.Suite), Source: words.Plain(r.Source), Version: words.Plain(r.Version), Architecture: words.Plain(r.Architecture),
 		Policy: Policy{r.PolicySerial, r.Policy, r.Threshold, r.Operators},
 		State:  words.Plain(r.State), Final: r.Final, Ground: words.Plain(r.Ground), Reason: words.Plain(r.Reason), Code: r.Code,
-		Opened: r.Opened, Deadline: r.Deadline,
+		Diagnosis: r.Diagnosis, Opened: r.Opened, Deadline: r.Deadline,
 		Votes: []Vote{}, Artifacts: []Artifact{},
 	}
+	cleanDiagnosis(&d.Diagnosis)
 	for _, v := range r.Votes {
 		d.Votes = append(d.Votes, Vote{words.Plain(v.Rebuilder), words.Plain(v.Operator), words.Plain(v.View), words.Plain(v.Now)})
 	}
@@ -138,7 +140,7 @@ func (d *Release) Advice() string {
 	case d.State == "signed":
 		return fmt.Sprintf("reprosign wait %v --timeout=0 verifies the evidence here", d.Release)
 	case d.State == "stolen":
-		return strings.ReplaceAll(reason.AfterTheft, "`", "")
+		return reason.AfterTheft
 	case d.Newest != d.Release:
 		return fmt.Sprintf("there is a newer attempt: reprosign status %v", d.Newest)
 	case d.State == bus.StateQueued && reason.OfRelease(d.Reason, d.Code).Kind == policy.ReasonPaused:
@@ -148,11 +150,12 @@ func (d *Release) Advice() string {
 	case d.Release == d.Request && d.State == "expired":
 		return "submit it again when the policy allows it"
 	case d.State == "held":
-		return "operators disagree more than the policy allows; reprosign explain shows what differs, and an admin can withdraw the release"
+		return fmt.Sprintf("operators disagree more than the policy allows; so that no rebuilder can copy a result, who differs stays secret until the release has ended; "+
+			"to end it now, run `reprosign withdraw %v --only-release --reason dissent --as publisher`; then `reprosign explain %[1]v` says who differs", d.Release)
 	case d.State == "withdrawn":
 		return "a withdrawn release cannot be retried; submit another version, or use submit --again if the admins have lifted the withdrawal or it covers no files"
 	case d.Final:
-		return strings.ReplaceAll(reason.Ended{Release: d.Release, Reason: d.Reason, Code: d.Code, Git: d.Git != nil, Differences: d.Differences}.NextStep(), "`", "")
+		return reason.Ended{Release: d.Release, Reason: d.Reason, Code: d.Code, Diagnosis: d.Diagnosis, Git: d.Git != nil, Differences: d.Differences}.NextStep()
 	case d.State == "expired":
 		return fmt.Sprintf("another attempt follows; reprosign wait %v waits for it", d.Release)
 	case d.LacksDownload():
@@ -169,15 +172,16 @@ func (d *Release) LacksDownload() bool {
 // EndedUnsigned reports whether the release has ended without signatures that can be relied on.
 func (d *Release) EndedUnsigned() bool { return d.Final && d.State != "signed" }
 
-// ContradictsClaim reports whether the release has ended because the rebuilders got other files than were claimed.
+// ContradictsClaim reports whether the release has ended, and rebuilders got other files than a claim may name.
 func (d *Release) ContradictsClaim() bool {
-	return d.EndedUnsigned() && (d.Code.Kind == policy.ReasonClaimDiffers || d.Code.Kind == policy.ReasonPublishedDiffers)
+	return d.EndedUnsigned() && (d.Code.Differ || d.Code.Kind == policy.ReasonClaimDiffers || d.Code.Kind == policy.ReasonPublishedDiffers)
 }
 
 // NotSigned returns the error for a release that has ended without signatures. It is never nil.
-func (d *Release) NotSigned() error {
+// The caller's hints follow the release's own.
+func (d *Release) NotSigned(hints ...string) error {
 	err := failure.New(failure.Refused, &NotSignedError{d})
-	for _, hint := range slices.Backward(d.hints()) { // the outermost is printed first
+	for _, hint := range slices.Backward(append(d.hints(), hints...)) { // the outermost is printed first
 		err = failure.Advise(err, "%s", hint)
 	}
 	return err
@@ -189,9 +193,13 @@ func (d *Release) hints() []string {
 		return []string{d.Advice()}
 	}
 	var hints []string
+	if d.Diagnosis.Text != "" {
+		hints = append(hints, "who differs: "+d.Diagnosis.Text)
+	}
 	switch {
 	case d.Cause != "":
 		hints = append(hints, reason.CauseLabel(d.Cause)+": "+d.Cause)
+	case d.Code.Kind == policy.ReasonClaimDiffers: // the publisher compares these files, not the rebuilders
 	case d.Differences != nil && d.Differences.NotCompared != "":
 		hints = append(hints, d.Differences.NotCompared)
 	}

@@ -96,8 +96,8 @@ func (d *driver) next(ctx context.Context, r *query.Release, last archive.Try, d
 func (d *driver) awaitCause(ctx context.Context, r *query.Release, deadline time.Time) error {
 	const divisor = 10
 	timeout := max(0, min(query.ComparisonWait, time.Until(deadline)/divisor))
-	waiting := func(*query.Release) {
-		d.client.Progress.WaitOn(r.Title(), "its files differ; waiting at most "+timeout.Round(time.Second).String()+" for their comparison")
+	waiting := func(_ *query.Release, expected string) {
+		d.client.Progress.WaitOn(r.Title(), "its files differ; waiting at most "+timeout.Round(time.Second).String()+" for "+expected)
 	}
 	return query.Inquiry{Conn: d.client.Conn, Until: time.Now().Add(timeout), Waiting: waiting}.Complete(ctx, r)
 }

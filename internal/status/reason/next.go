@@ -19,6 +19,7 @@ type Ended struct {
 	Release     attest.Digest
 	Reason      string
 	Code        policy.ReasonCode
+	Diagnosis   bus.Diagnosis    // zero if no builds differ, and for a release of an earlier version
 	Git         bool             // it is built from a Git tag
 	Differences *bus.Differences // nil if they are not known
 }
@@ -39,16 +40,10 @@ func (e Ended) NextStep() string {
 		return "submit it again, and pass all files of your own build to `--claim`, including the files that the reason names"
 	case code.Kind == policy.ReasonSuiteRefuses, code.Kind == policy.ReasonFileBlocked:
 		return "these files cannot be signed in this suite; change what the reason names, and submit that"
-	case code.Kind == policy.ReasonClaimDiffers:
-		return "find out why your files differ from the rebuilt files" + e.howToCompare() + "; then submit it again with the right files"
+	case code.Kind == policy.ReasonClaimDiffers, code.Kind == policy.ReasonPublishedDiffers, code.Differ:
+		return e.afterDifference(code, found)
 	case found.Advice != "":
 		return strings.TrimSuffix(found.Advice, ".")
-	case code.Kind == policy.ReasonPublishedDiffers:
-		return "the same request would give the same files again; submit the .buildinfo of the published file if another environment was used, or else " + e.newVersion()
-	case code.Differ && found.RetryUseless:
-		return "the build is not reproducible; " + e.newVersion()
-	case code.Differ:
-		return fmt.Sprintf("if the build is not reproducible, %s; if a rebuilder was at fault, have its operator fix that, then the publisher can use %s", e.newVersion(), e.retry())
 	case code.Cause == attest.CauseContradiction:
 		return "correct the name, version or architecture in the request or in the source, and submit that"
 	case code.Cause == attest.CauseLookalike:
@@ -85,13 +80,6 @@ func NoDownloads(files []bus.DifferingFile) string {
 func built(b bus.BuildOf) bool { return b.Outcome == attest.Built }
 
 func (e Ended) retry() string { return fmt.Sprintf("`reprosign retry %v`", e.Release) }
-
-func (e Ended) howToCompare() string {
-	if e.Git {
-		return ", with `reprosign build --compare FILE...` in a checkout"
-	}
-	return " (for a .dsc, with `reprosign build FILE.dsc --compare FILE...`)"
-}
 
 func (e Ended) newVersion() string {
 	if e.Git {

@@ -49,6 +49,8 @@ func TestShortKeepsWhatMattersInOneLine(t *testing.T) {
 
 func TestRetryIsRecommendedOnlyWhereItCanHelp(t *testing.T) {
 	t.Parallel()
+	const firstVote = "at most 1 of 2 operators can agree, 2 needed; a differs from the claim; b differs, too late to count"
+	dated := &bus.Differences{RetryUseless: true, Files: []bus.DifferingFile{{Name: "x.deb"}}}
 	oneBuilt := &bus.Differences{Builds: []bus.BuildOf{{Outcome: attest.BuildFailed}, {Outcome: attest.Built}}}
 	for name, test := range map[string]struct {
 		ended reason.Ended
@@ -67,7 +69,11 @@ func TestRetryIsRecommendedOnlyWhereItCanHelp(t *testing.T) {
 		"new policy refuses it":    {reason.Ended{Reason: "policy 1 was superseded by policy 2; no further attempt: no such suite"}, false, "change the policy"},
 		"name is taken":            {reason.Ended{Reason: "agreed, but the file name x has other content in this suite already"}, false, "cannot be signed"},
 		"kind is not admitted":     {reason.Ended{Reason: `suite "s": artifact "x" is of kind "rpm", allowed are deb`}, false, "cannot be signed"},
-		"known to be no use":       {reason.Ended{Reason: split, Differences: &bus.Differences{RetryUseless: true}}, false, "not reproducible"},
+		"known to be no use":       {reason.Ended{Reason: split, Differences: dated}, false, "submit a new version"},
+		"equal builds, old reason": {reason.Ended{Reason: firstVote, Differences: &bus.Differences{RetryUseless: true}}, false, "publisher's machine"},
+		"the publisher differs":    {reason.Ended{Reason: claimed, Diagnosis: bus.Diagnosis{Kind: bus.PublisherDiffers}}, false, "as compromised"},
+		"a rebuilder differs":      {reason.Ended{Reason: split, Diagnosis: bus.Diagnosis{Kind: bus.RebuilderDiffers}}, true, "as stolen"},
+		"a vote is outstanding":    {reason.Ended{Reason: claimed, Diagnosis: bus.Diagnosis{Kind: bus.TooFewBuilds, Pending: true}}, false, "reprosign explain"},
 		"builds differ":            {reason.Ended{Reason: split}, true, "if a rebuilder was at fault"},
 		"only some cannot build":   {reason.Ended{Reason: broken, Differences: oneBuilt}, true, "fix the cause"},
 		"others did not answer":    {reason.Ended{Reason: late + "a failed to build; no answer from b, c"}, true, "fix the cause"},

@@ -1,0 +1,47 @@
+package reason
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+const (
+	suspectPublisher = "the toolchain does not explain every difference, treat the publisher's machine as compromised (docs/operate/stolen-key.md#a-publisher); " +
+		"then submit it again with files that were built on a machine that you trust"
+	suspectRebuilder = "have its operator examine that machine; if the toolchain does not explain every difference, treat its key as stolen (docs/operate/stolen-key.md)"
+)
+
+// afterDifference is [Ended.NextStep] for a release that has ended because builds differ. It blames the
+// source only if the rebuilders disagree among themselves.
+func (e Ended) afterDifference(code policy.ReasonCode, found *bus.Differences) string {
+	published := code.Kind == policy.ReasonPublishedDiffers
+	// An earlier coordinator gives no diagnosis, but it says when the rebuilders' files are equal.
+	onlyClaimDiffers := code.Kind == policy.ReasonClaimDiffers || !published && found.RetryUseless && len(found.Files) == 0
+	switch {
+	case e.Diagnosis.Kind == bus.PublisherDiffers && !published:
+		return "find out where each difference comes from, which `reprosign explain FILE` lists for a claimed file; if " + suspectPublisher
+	case e.Diagnosis.Kind == bus.RebuilderDiffers && !found.RetryUseless:
+		return suspectRebuilder + "; then the publisher can use " + e.retry()
+	case found.Advice != "":
+		return strings.TrimSuffix(found.Advice, ".")
+	case published:
+		return "the same request would give the same files again; submit the .buildinfo of the published file if another environment was used, or else " + e.newVersion()
+	case e.Diagnosis.Pending:
+		return fmt.Sprintf("when another rebuilder has answered, `reprosign explain %v` says who differs and what to do", e.Release)
+	case onlyClaimDiffers:
+		return fmt.Sprintf("%s shows whether the build varies; if it does not, and %s", e.localBuild(), suspectPublisher)
+	case found.RetryUseless:
+		return "the same request would differ again; " + e.newVersion()
+	}
+	return fmt.Sprintf("if the build varies, %s; if a rebuilder was at fault, have its operator fix that, then the publisher can use %s", e.newVersion(), e.retry())
+}
+
+func (e Ended) localBuild() string {
+	if e.Git {
+		return "in a checkout, `reprosign build --compare FILE...`"
+	}
+	return "`reprosign build FILE.dsc --compare FILE...`"
+}
