@@ -117,8 +117,10 @@ func TestTheLinesSayWhatDiffers(t *testing.T) {
 		"a planted file": {gzipped(t, tarOf(t, later, b, file("xz/m4/build-to-host.m4", "x"))), plain, []string{added, "added: xz/m4/build-to-host.m4", "members also differ in times and owners"}},
 		"added files come first": {
 			tarOf(t, file("xz/a", "other\n"), file("xz/z", "")), plain,
-			[]string{"members: 1 added, 1 missing, 1 changed", "added: xz/z", "missing: xz/b", "changed: xz/a (content)",
-				"text of xz/a:", "  | @@ -1,1 +1,1 @@", "  | -a", "  | +other"},
+			[]string{
+				"members: 1 added, 1 missing, 1 changed", "added: xz/z", "missing: xz/b", "changed: xz/a (content)",
+				"text of xz/a:", "  | @@ -1,1 +1,1 @@", "  | -a", "  | +other",
+			},
 		},
 		"times and owners": {tarOf(t, later, b), plain, []string{same + "they differ only in times and owners"}},
 		"order":            {tarOf(t, b, a), plain, []string{same + "they differ only in order"}},

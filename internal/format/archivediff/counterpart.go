@@ -55,4 +55,6 @@ func Counterpart(name string, given, built []string) int {
 }
 
 // NameDiffers is the line which says that a file is compared with a built file of another name.
-func NameDiffers(built string) string { return "the name differs: the built file is named " + quote(built) }
+func NameDiffers(built string) string {
+	return "the name differs: the built file is named " + quote(built)
+}
