@@ -139,6 +139,9 @@ func (a *app) initBuildFile(ctx context.Context, o localbuild.Options, template 
 	for _, note := range file.Notes {
 		a.Say("note", note)
 	}
+	for _, warning := range file.Warnings {
+		a.Warnf("%s", warning)
+	}
 	a.Hintf("commit the build file, and check it against the files of your last release: reprosign build --compare FILE...")
 	return nil
 }

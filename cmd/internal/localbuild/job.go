@@ -81,6 +81,9 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 		from = "HEAD"
 	}
 	m.Step(fmt.Sprintf("%s %s from %s: %s", g.Source, g.Version, from, g.Builds))
+	if toolchain := g.Recipe.Parameters[project.ParamGo]; toolchain != "" {
+		m.Step("Go toolchain: " + toolchain)
+	}
 	if warning := g.ToolchainWarning(); warning != "" {
 		m.Progress.Warnf("%s", warning)
 	}

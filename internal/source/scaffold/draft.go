@@ -23,6 +23,10 @@ type draft struct {
 	outputs   []string
 	normalize []string
 	checksums string
+	// These make up the setting go.
+	withoutGo bool
+	toolchain string
+	platforms []string
 	// more has further lines of YAML, such as "tarball: true".
 	more []string
 
@@ -30,7 +34,10 @@ type draft struct {
 	copied []string
 	// needs become packages, if the archives can be read.
 	needs []apt.Need
-	notes []string // see [File.Notes]
+	// goChoices are the versions of Go that the release jobs ask for.
+	goChoices []goChoice
+	notes     []string // see [File.Notes]
+	warnings  []string // see [File.Warnings]
 	// omissions are the notes about what the build leaves out. The file has them as comments.
 	omissions []string
 }
@@ -47,6 +54,16 @@ func (d *draft) notef(format string, args ...any) {
 // omitf adds a note about something that the build leaves out.
 func (d *draft) omitf(format string, args ...any) {
 	d.notef(format, args...)
+	d.omissions = append(d.omissions, fmt.Sprintf(format, args...))
+}
+
+func (d *draft) warnf(format string, args ...any) {
+	d.warnings = append(d.warnings, fmt.Sprintf(format, args...))
+}
+
+// warnOfOmissionf is omitf for a whole part of the project's way to release.
+func (d *draft) warnOfOmissionf(format string, args ...any) {
+	d.warnf(format, args...)
 	d.omissions = append(d.omissions, fmt.Sprintf(format, args...))
 }
 
@@ -68,6 +85,7 @@ func (d *draft) encode() []byte {
 	for _, line := range d.more {
 		b.WriteString(line + "\n")
 	}
+	b.WriteString(d.goSettings())
 	// Those who review the file have not seen the notes.
 	for _, note := range d.omissions {
 		b.WriteString("# " + words.Plain(note) + "\n")
@@ -110,7 +128,7 @@ func scalar(text string) string {
 
 // requireLock says how to write a lock file that the tree lacks. Libraries often have git ignore it.
 func (d *draft) requireLock(file, command string) {
-	d.notef("the build requires %s; write it now, and commit it later with the build file: %s && git add --force %[1]s", file, command)
+	d.warnf("the build requires %s; write it now, and commit it later with the build file: %s && git add --force %[1]s", file, command)
 }
 
 // releaseArchive adds an output that is normalized. That happens whatever version the file has, so

@@ -54,13 +54,10 @@ func draftGo(t *tree) (*draft, error) {
 	d := &draft{
 		kind: "goreleaser", packages: r.Packages, locks: r.Locks, command: r.Script,
 		outputs: []string{goreleaser.Out + "/*"}, normalize: r.Normalize, checksums: r.Checksums, copied: r.Copied,
-		notes: r.Notes, omissions: r.Omissions,
+		notes: r.Notes, omissions: r.Omissions, toolchain: r.Toolchain,
 	}
 	if r.Name != t.Name {
 		d.name = r.Name
-	}
-	if r.Toolchain != "" {
-		d.more = append(d.more, "go: {toolchain: "+r.Toolchain+"}")
 	}
 	for _, other := range files[1:] {
 		d.omitf("left out: %q; only %q was read", other, files[0])

@@ -77,7 +77,7 @@ func draftGoFlags(t *tree, module string) (*draft, error) {
 		d.notef("the platforms are taken from %q; check them", from)
 	}
 	if script == "" {
-		d.more = append(d.more, "go:", "  platforms: ["+strings.Join(platforms, ", ")+"]")
+		d.platforms = platforms
 		return d, nil
 	}
 	d.notef("the -X flags are taken from %q; check their values", script)

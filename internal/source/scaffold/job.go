@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -41,7 +42,7 @@ func (d *draft) noteReleaseJobs(t *tree) {
 			d.notef("%s was not read, so check yourself what it does for a release: %v", words.Plain(file), err)
 			continue
 		}
-		r := newJobReader(d, t.subdirectory)
+		r := newJobReader(d, top, file, t.subdirectory)
 		if file == gitLabFile {
 			r.readGitLab(config)
 		} else {
@@ -51,7 +52,7 @@ func (d *draft) noteReleaseJobs(t *tree) {
 			d.notef("not followed: %s:%d: %s", words.Plain(file), line, words.And(r.unfollowed[line]))
 		}
 		if len(r.unfollowed) > 0 {
-			d.omitf("left out: parts of the release job in %s; if they change the released files, add them to command", words.Plain(file))
+			d.warnOfOmissionf("left out: parts of the release job in %s; if they change the released files, add them to command", words.Plain(file))
 		}
 	}
 	if t.err == nil {
@@ -62,6 +63,8 @@ func (d *draft) noteReleaseJobs(t *tree) {
 // jobReader reads the release jobs of one file of CI.
 type jobReader struct {
 	draft *draft
+	top   *tree // the whole repository
+	file  string
 	// dir is the project's directory in the repository, or "".
 	dir string
 	// unfollowed has the descriptions by their lines.
@@ -72,6 +75,7 @@ type jobReader struct {
 	scripts   map[*yamlnode.Node]bool
 	visited   map[*yamlnode.Node]bool
 	named     map[string]bool
+	goFiles   map[string]goChoice
 }
 
 type search struct {
@@ -79,9 +83,9 @@ type search struct {
 	pattern *regexp.Regexp
 }
 
-func newJobReader(d *draft, dir string) *jobReader {
+func newJobReader(d *draft, top *tree, file, dir string) *jobReader {
 	return &jobReader{
-		draft: d, dir: dir, unfollowed: map[int][]string{},
+		draft: d, top: top, file: file, dir: dir, unfollowed: map[int][]string{}, goFiles: map[string]goChoice{},
 		mentioned: map[search]bool{}, scripts: map[*yamlnode.Node]bool{}, visited: map[*yamlnode.Node]bool{}, named: map[string]bool{},
 	}
 }
@@ -163,18 +167,20 @@ func (r *jobReader) readGitHub(workflow *yamlnode.Node) {
 		if called := job.Get("uses"); called != nil {
 			r.name(called, "workflow", called.Scalar)
 		}
+		r.readGoImage(job, job.Get("container"))
 		for _, step := range job.Get("steps").Items() {
-			r.readStep(step)
+			r.readStep(workflow, job, step)
 		}
 	}
 }
 
-func (r *jobReader) readStep(step *yamlnode.Node) {
+func (r *jobReader) readStep(workflow, job, step *yamlnode.Node) {
 	if !r.firstVisit(step) {
 		return
 	}
 	if step.Get("uses") != nil {
 		r.readAction(step)
+		r.readSetupGo(workflow, job, step)
 	} else if !r.readScript(step.Get("run")) {
 		return // Its directory and variables cannot matter either.
 	}
@@ -207,6 +213,7 @@ func (r *jobReader) readGitLab(config *yamlnode.Node) {
 				r.name(image, "image", image.Scalar+image.Text("name"))
 			}
 		}
+		r.readGoImage(job, cmp.Or(job.Get("image"), config.Get("default").Get("image"), config.Get("image")))
 		r.readScript(job.Get("script"))
 		for _, rule := range job.Get("rules").Items() {
 			r.readVariables(rule.Get("variables"))

@@ -96,6 +96,9 @@ type File struct {
 	Text []byte
 	// Notes say what could not be known, and what the maintainer has to do or check.
 	Notes []string
+	// Warnings are like Notes, but few: they say why the build is likely to fail, or to make other
+	// files than the last release has.
+	Warnings []string
 }
 
 // Generate returns the build file for a source, whatever one it has. Errors have a [failure] status.
@@ -119,6 +122,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	}
 	if err == nil {
 		d.noteReleaseJobs(t)
+		d.followGoVersion(t)
 		d.askForFullHistory(t)
 	}
 	if err = cmp.Or(t.err, err); err != nil {
@@ -135,7 +139,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 			"make it with dpkg-source --build ., and check it with: reprosign build ../NAME_VERSION.dsc")
 	}
 	d.lookUpNeeds(ctx, o)
-	return &File{Kind: d.kind, Text: d.encode(), Notes: d.notes}, context.Cause(ctx)
+	return &File{Kind: d.kind, Text: d.encode(), Notes: d.notes, Warnings: d.warnings}, context.Cause(ctx)
 }
 
 // withoutBuildFile hides a committed build file, which the user has moved away to get a new one.
@@ -174,7 +178,7 @@ func choose(t *tree, only string) (*draft, error) {
 			d.omitf("%s", text)
 		}
 		if k.name != "go" && len(d.command) > 0 && t.has("go.mod") {
-			d.more = append(d.more, "go: false") // a command would get a toolchain
+			d.withoutGo = true // a command would get a toolchain
 		}
 		return d, nil
 	}

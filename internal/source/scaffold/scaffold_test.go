@@ -32,7 +32,7 @@ func generated(t *testing.T, f files, o scaffold.Options) string {
 	if err != nil {
 		return "error: " + err.Error()
 	}
-	return string(file.Text) + strings.Join(file.Notes, "\n")
+	return string(file.Text) + strings.Join(append(file.Notes, file.Warnings...), "\n")
 }
 
 // expect requires each text, or its absence if it begins with "!".
@@ -182,6 +182,7 @@ func FuzzAGeneratedFileIsValid(f *testing.F) {
 	f.Add("package.json", npmPackage(`"main": "a\nimage: b\u2028'\u001b.js"`))
 	f.Add(".gitlab-ci.yml", "a: {only: [tags], script: [b], variables: {c: d}}")
 	f.Add(publishingJob, "on: release\njobs: {a: {env: b, steps: [{uses: c}, {run: d}]}}")
+	f.Add(publishingJob, jobWithGo("go-version-file: go.mod"))
 	f.Fuzz(func(t *testing.T, name, text string) {
 		if !fs.ValidPath(name) || name == "." {
 			return

@@ -1,0 +1,148 @@
+package scaffold
+
+import (
+	"cmp"
+	"fmt"
+	"go/version"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/source/gomodules"
+	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
+)
+
+// Another version of Go gives other bytes, so the build must use the version of the release job.
+
+var (
+	buildsGo    = regexp.MustCompile(`goreleaser|\bgo build\b`)
+	goImage     = regexp.MustCompile(`(?:\A|/)golang(?::([^-@]+)|@|\z)`)
+	envVariable = regexp.MustCompile(`\A\$\{\{\s*env\.(\w+)\s*\}\}\z`)
+	// These match the version in go.mod, go.work or .tool-versions.
+	toolchainLine = regexp.MustCompile(`(?m)^toolchain[ \t]+go(\S+)`)
+	goLine        = regexp.MustCompile(`(?m)^go(?:lang)?[ \t]+(\S+)`)
+	// exactGo matches one release. With 1.26, 1.26.x or stable, a job takes the newest release of its day.
+	exactGo = regexp.MustCompile(`\A(?:v|go)?(1\.\d+(?:\.\d+|rc\d+))\z`)
+)
+
+// goChoice is the version of Go that a release job asks for.
+type goChoice struct {
+	version string // as it is written, such as 1.26.4 or stable
+	place   string // FILE:LINE
+	builds  bool   // the job visibly builds with Go
+	// isToolchainLine says that the version is in a line which the build reads too.
+	isToolchainLine bool
+}
+
+// readSetupGo records what a step of GitHub Actions installs, if it is the action setup-go.
+func (r *jobReader) readSetupGo(workflow, job, step *yamlnode.Node) {
+	input := step.Get("with").Get("go-version", "go-version-file")
+	if input == nil || !strings.HasPrefix(step.Text("uses"), "actions/setup-go@") {
+		return
+	}
+	value := input.Scalar
+	if name := group(envVariable, value); name != "" {
+		value = cmp.Or(step.Get("env").Text(name), job.Get("env").Text(name), workflow.Get("env").Text(name), value)
+	}
+	if step.Get("with").Get("go-version") != nil {
+		r.chooseGo(input, job, goChoice{version: value})
+		return
+	}
+	file := path.Clean(value)
+	if _, known := r.goFiles[file]; !known {
+		r.goFiles[file] = goChoice{version: "from " + value}
+		if r.top.has(file) {
+			r.goFiles[file] = goChoiceIn(r.top.text(file))
+		}
+	}
+	r.chooseGo(input, job, r.goFiles[file])
+}
+
+// goChoiceIn reads the file that the input go-version-file names.
+func goChoiceIn(text string) goChoice {
+	if toolchain := group(toolchainLine, text); toolchain != "" {
+		return goChoice{version: toolchain, isToolchainLine: true}
+	}
+	return goChoice{version: cmp.Or(group(goLine, text), strings.TrimSpace(text))}
+}
+
+// readGoImage records the version in the image of a job, if that is the image golang.
+func (r *jobReader) readGoImage(job, image *yamlnode.Node) {
+	if image == nil {
+		return
+	}
+	if found := goImage.FindStringSubmatch(image.Scalar + image.Text("name", "image")); found != nil {
+		r.chooseGo(image, job, goChoice{version: cmp.Or(found[1], "latest")})
+	}
+}
+
+func (r *jobReader) chooseGo(at, job *yamlnode.Node, c goChoice) {
+	c.place = fmt.Sprintf("%s:%d", words.Plain(r.file), at.Line)
+	c.builds = r.mentions(job, buildsGo)
+	r.draft.goChoices = append(r.draft.goChoices, c)
+}
+
+// followGoVersion gives the build the version of Go that the release jobs use, or says why it cannot.
+func (d *draft) followGoVersion(t *tree) {
+	usesGo := t.rules.GoPrograms && len(d.command) == 0 || t.has("go.mod") && len(d.command) > 0
+	if !usesGo || d.withoutGo || d.toolchain != "" || len(d.goChoices) == 0 {
+		return
+	}
+	module, err := t.goModule("")
+	if err != nil {
+		return // The build reports what is wrong with go.mod.
+	}
+	choices := d.goChoices
+	if slices.ContainsFunc(choices, func(c goChoice) bool { return c.builds }) {
+		choices = slices.DeleteFunc(choices, func(c goChoice) bool { return !c.builds })
+	}
+	first := choices[0]
+	advice := "the build uses " + module.Toolchain() + "; reprosign build --compare names the version of your last release, which you can set as go.toolchain"
+	if at := slices.IndexFunc(choices, func(c goChoice) bool { return c.version != first.version }); at >= 0 {
+		d.warnf("%s and %s name different versions of Go, and %s", first.place, choices[at].place, advice)
+		return
+	}
+	toolchain := "go" + group(exactGo, first.version)
+	if !version.IsValid(toolchain) {
+		d.warnf("%s asks for Go %.40q, which is not one exact release, and %s", first.place, first.version, advice)
+		return
+	}
+	if _, err := t.goModule(toolchain); err != nil {
+		d.warnf("%s asks for %s, which the build cannot use (%v), so %s", first.place, toolchain, err, advice)
+		return
+	}
+	if first.isToolchainLine && toolchain == module.Toolchain() {
+		return // A copy in the build file would only become stale.
+	}
+	d.toolchain = toolchain
+	d.notef("go.toolchain is %s, as in %s; change it whenever that job gets another version of Go", toolchain, first.place)
+}
+
+// goModule reads the module as a build would whose build file names this toolchain, which may be empty.
+func (t *tree) goModule(toolchain string) (*gomodules.Module, error) {
+	o := gomodules.Options{Dir: t.subdirectory, Toolchain: toolchain, SeriesAsToolchain: true}
+	if t.subdirectory == "" {
+		return gomodules.ReadRequirements(t.Tree, o)
+	}
+	return gomodules.ReadRequirements(t.top, o)
+}
+
+// goSettings returns the lines of the setting go.
+func (d *draft) goSettings() string {
+	if d.withoutGo {
+		return "go: false\n"
+	}
+	settings := ""
+	if d.toolchain != "" {
+		settings += "  toolchain: " + d.toolchain + "\n"
+	}
+	if len(d.platforms) > 0 {
+		settings += "  platforms: [" + strings.Join(d.platforms, ", ") + "]\n"
+	}
+	if settings == "" {
+		return ""
+	}
+	return "go:\n" + settings
+}
