@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -77,4 +78,31 @@ func TestLongBuildListsTheMembersInWhichItsTwoBuildsDiffer(t *testing.T) {
 		".reprosign.yaml": "name: hello\noutputs: ['*.tar']\ncommand: mkdir a && date +%s%N >a/stamp && tar -cf hello-$REPROSIGN_VERSION.tar a\n",
 	})
 	buildLocally(t.Context(), t, io.Discard, r.Dir).expect(t, failure.Refused, "  changed: a/stamp (content)")
+}
+
+func TestLongBuildNamesAnotherVersionOfGoAndItsAdviceHelps(t *testing.T) {
+	t.Parallel()
+	toolchain, _, _ := strings.Cut(runtime.Version(), " ")
+	r := gitsourcetest.New(t, map[string]string{
+		"go.mod":  "module example.org/hello\n\ngo 1.21\n",
+		"main.go": "package main\n\nfunc main() {}\n",
+		// This version is too old to have compiled the test.
+		".github/workflows/a.yml": "on: release\njobs: {a: {steps: [{uses: actions/setup-go@v6, with: {go-version: 1.25.0}}]}}\n",
+	})
+	own := filepath.Join(t.TempDir(), "hello_v1.0.0_linux_"+runtime.GOARCH)
+	release := func(tag, buildFile string) localBuild {
+		r.Commit(map[string]string{".reprosign.yaml": buildFile})
+		r.Tag(tag)
+		build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", own)
+		build.Dir, build.Env = r.Dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=auto")
+		testkit.Check(t, build.Run())
+		return buildLocally(t.Context(), t, io.Discard, r.Dir, "--compare", own)
+	}
+	buildLocally(t.Context(), t, io.Discard, r.Dir, "--init").expect(t, failure.OK, "go.toolchain is go1.25.0")
+
+	b := release("v1.0.0", string(testkit.Must(os.ReadFile(filepath.Join(r.Dir, ".reprosign.yaml")))))
+	b.expect(t, failure.Refused, "build: Go toolchain: go1.25.0", "another version of Go; the file names "+toolchain+" instead of go1.25.0")
+	_, rest, _ := strings.Cut(b.said, ".reprosign.yaml, and compare again: ")
+	setting, _, _ := strings.Cut(rest, "\n")
+	release("v1.0.1", setting+"\n").expect(t, failure.OK, "same: "+own)
 }

@@ -70,7 +70,7 @@ func (j *job) adviceOn(d *archivediff.Difference, path, built string) (advice []
 
 func (j *job) adviceOnTool(tool archivediff.Tool) string {
 	if tool.Name == archivediff.Go && j.plan != nil && j.plan.Recipe.Parameters[project.ParamGo] != "" {
-		return fmt.Sprintf("to build with %s too, put this into %s, and compare again: go: {toolchain: %[1]s}", tool.Version, project.FileName)
+		return fmt.Sprintf("to build with %s too, set go.toolchain in %s, and compare again: go: {toolchain: %[1]s}", tool.Version, project.FileName)
 	}
 	choice := "--debian RELEASE"
 	if j.plan != nil {

@@ -50,7 +50,7 @@ func TestAHostileTextStaysText(t *testing.T) {
 func TestAChangeThatDoesNotFitOnTheScreenIsOnlyInTheFullList(t *testing.T) {
 	t.Parallel()
 	long := file("a", strings.Repeat("generated\n", 59)+"planted at the end\n")
-	wide := file("b", strings.Repeat(" ", 600)+"planted on the right\n")
+	wide := file("b", strings.Repeat(" ", 2048)+"planted on the right\n")
 	lines := describe(t, tarOf(t, long, wide, file("c", "short\n")), tarOf(t, file("a", ""), file("b", ""), file("c", "")))
 	wantText(t, lines, "  | +short", "not shown: the changes in 2 texts")
 	if strings.Contains(strings.Join(lines, "\n"), "+generated") {

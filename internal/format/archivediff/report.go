@@ -14,8 +14,9 @@ import (
 
 // Limits of what the screen shows.
 const (
-	maxShownName  = 512 // bytes of a name, or of a line of a text
-	maxShownHunks = 60  // lines of all texts together
+	maxShownName  = 512  // bytes
+	maxShownLine  = 2048 // bytes of a changed line of a text
+	maxShownHunks = 60   // lines of all texts together
 )
 
 // Describe returns the lines of [Difference.Report], or one line that says why there is no result.
@@ -130,7 +131,7 @@ func fitting(patches []patch) (shown []patch) {
 
 func hasLongLine(text string) bool {
 	for line := range strings.Lines(text) {
-		if len(line) > maxShownName {
+		if len(line) > maxShownLine {
 			return true
 		}
 	}
