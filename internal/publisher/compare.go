@@ -51,14 +51,15 @@ func (e *SignedOtherwiseError) Error() string {
 	return fmt.Sprintf("this commit is signed already, as release %v, and %v", e.Release.Release, e.how)
 }
 
-// CompareClaim compares some claimed files with the rebuilders' files of the same names, for a release
-// that is signed or in conflict. It leaves out the files that are equal, and those that no rebuilder built.
+// CompareClaim compares some claimed files with the rebuilders' files of a release that is signed or in
+// conflict. It leaves out the files that are equal, and those that have no counterpart. In a conflict,
+// a counterpart must have the same name.
 func (c *Client) CompareClaim(ctx context.Context, d *query.Release, paths []string) ([]Comparison, error) {
 	return c.compareClaim(ctx, d, paths, false)
 }
 
 // CompareWholeClaim is [Client.CompareClaim] for all files of a claim. Only then is it known which
-// built files are not claimed, so it also compares files whose names differ.
+// files of a conflict are not claimed, so it also compares files whose names differ.
 func (c *Client) CompareWholeClaim(ctx context.Context, d *query.Release, paths []string) ([]Comparison, error) {
 	return c.compareClaim(ctx, d, paths, true)
 }
