@@ -209,5 +209,5 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 	if err != nil {
 		return Batch{}, err
 	}
-	return Batch{Releases: []Submitted{submitted}}, nil
+	return Batch{Releases: []Submitted{c.followRetries(ctx, submitted)}}, nil
 }

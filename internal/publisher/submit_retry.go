@@ -51,6 +51,41 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	return s, err
 }
 
+// followRetries returns the release that [Client.Retry] has opened in place of a release that has failed,
+// or else the release itself. So a job that is run again after a retry gets the result of the retry.
+func (c *Client) followRetries(ctx context.Context, s Submitted) Submitted {
+	for range maxAgain {
+		next, ok := c.retryOf(ctx, s.Release)
+		if !ok {
+			break
+		}
+		c.Progress.Hintf("release %v was not signed, and was retried; continuing with the retry", s.Release)
+		s = next
+	}
+	return s
+}
+
+// retryOf finds the retry of a release. After an error it finds none, and the caller reports the release itself.
+func (c *Client) retryOf(ctx context.Context, release attest.Digest) (_ Submitted, ok bool) {
+	old, err := fetchOpened(ctx, c.Conn, release)
+	if err != nil || !query.Describe(old.status).EndedUnsigned() {
+		return Submitted{}, false
+	}
+	statement, err := old.again(c.Key)
+	if err != nil {
+		return Submitted{}, false
+	}
+	sealed, err := statement.Seal(c.Key)
+	if err != nil {
+		return Submitted{}, false
+	}
+	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Request: sealed.Digest()})
+	if err != nil || reply.Release == nil {
+		return Submitted{}, false
+	}
+	return Submitted{Statement: statement, Request: sealed.Digest(), Release: reply.Release.Release, Attempt: reply.Release.Attempt, Earlier: true}, true
+}
+
 // adviceOnUploads says how to request a failed release again together with its files.
 func adviceOnUploads(r attest.Recipe) string {
 	if r.Backend == attest.GitBackend {

@@ -115,7 +115,7 @@ func TestLongARebuilderThatDiffersFromAllOthersIsNamed(t *testing.T) {
 	s.gamma.clean(t)
 	s.publisher.paste(t, refusal, "reprosign retry").want(t, 0)
 
-	s.publisher.await(t, "reprosign status hello", 0, ": signed")
+	s.publisher.try(t, refusal.script).want(t, 0, "continuing with the retry", "dist/hello_1.1_all.deb: stored")
 	s.endWarningOfSuspect(t, diagnosis)
 }
 
