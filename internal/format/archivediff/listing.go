@@ -27,8 +27,9 @@ var (
 	errTooLarge       = fmt.Errorf("it unpacks to more than %d GiB", maxUnpacked>>30)
 )
 
-// privileges are the bits of a mode that count as a change. The other bits follow the packer's umask.
-const privileges = fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky | 0o100
+// privileges are the bits of a mode that count as a change. They include the bits that make a file executable,
+// or writable for everybody. The other bits follow the packer's umask.
+const privileges = fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky | 0o102
 
 // member has digests in place of texts, because an archive chooses their length.
 type member struct {
