@@ -59,6 +59,8 @@ command: |
   git cat-file blob HEAD:copy.bin | grep -q '^oid sha256:'
   cat 'd/-a #1.bin' copy.bin crlf.bin empty.bin before.bin lib/c.bin >seen
   tar -xzOf "$REPROSIGN_OUT/hello-1.2.tar.gz" hello-1.2/copy.bin hello-1.2/lib/c.bin >>seen
+  git config --file ../system filter.lfs.process false # as where git-lfs is installed
+  GIT_CONFIG_SYSTEM=$PWD/../system git archive HEAD >/dev/null
   echo changed >copy.bin
   git status --porcelain copy.bin >>seen
   mv seen all
