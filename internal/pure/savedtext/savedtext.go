@@ -25,10 +25,10 @@ func Normalize(saved []byte) []byte {
 	if isBinary(text) {
 		return saved
 	}
-	text = replace(text, "\r\r\n", "\n") // a file that was converted twice
-	text = replace(text, "\r\n", "\n")
-	text = replace(text, "\r", "\n")
-	text = replace(text, "\n"+byteOrderMark, "\n") // files that were joined with cat
+	text = toLineFeed(text, "\r\r\n") // a file that was converted twice
+	text = toLineFeed(text, "\r\n")
+	text = toLineFeed(text, "\r")
+	text = toLineFeed(text, "\n"+byteOrderMark) // files that were joined with cat
 	return withoutFence(text)
 }
 
@@ -64,12 +64,12 @@ func isBinary(data []byte) bool {
 	return slices.ContainsFunc(data, func(b byte) bool { return b < '\t' })
 }
 
-// replace is [bytes.ReplaceAll], but does not copy a text that needs no change. Some texts are large.
-func replace(text []byte, old, with string) []byte {
-	if !bytes.Contains(text, []byte(old)) {
+// toLineFeed replaces a kind of line end. It does not copy a text that has none, since some texts are large.
+func toLineFeed(text []byte, end string) []byte {
+	if !bytes.Contains(text, []byte(end)) {
 		return text
 	}
-	return bytes.ReplaceAll(text, []byte(old), []byte(with))
+	return bytes.ReplaceAll(text, []byte(end), []byte("\n"))
 }
 
 // fenced matches a text that was copied from a chat or a README together with its code fence.
