@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // FileVariable names the configuration file of the command reprosign. It is no setting, and
@@ -120,7 +121,8 @@ func loadFile(path string, into any) error {
 	case errors.As(err, &broken):
 		// The library's long message is not used, because it quotes lines, which may hold a secret.
 		line, _ := broken.Position()
-		return fmt.Errorf("reading the configuration: %s:%d: %s", path, line, strings.TrimPrefix(broken.Error(), "toml: "))
+		err := fmt.Errorf("reading the configuration: %s:%d: %s", path, line, strings.TrimPrefix(broken.Error(), "toml: "))
+		return savedtext.ExplainSpaces(err, data)
 	case err != nil:
 		return fmt.Errorf("reading the configuration: %s: %w", path, err)
 	}

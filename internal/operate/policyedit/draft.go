@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
 // Draft is a policy as it is in a file: in YAML, or in an envelope with the signatures that it
@@ -43,7 +44,7 @@ func Read(path string) (Draft, error) {
 func parse(data []byte) (Draft, error) {
 	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
 		p, err := policy.ParseYAML(data)
-		return Draft{Policy: p}, err
+		return Draft{Policy: p}, savedtext.ExplainSpaces(err, data)
 	}
 	data, err := userfile.CanonicalJSON(data)
 	if err != nil {

@@ -7,6 +7,7 @@ package savedtext
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"regexp"
 	"slices"
 	"unicode"
@@ -82,4 +83,15 @@ func withoutFence(text []byte) []byte {
 		return text
 	}
 	return slices.Concat(parts[1], parts[2])
+}
+
+// ExplainSpaces adds to a parser's error that the text has a no-break space, which looks like any other
+// space. [Normalize] leaves that character, because it may be part of a value.
+func ExplainSpaces(err error, text []byte) error {
+	before, _, found := bytes.Cut(text, []byte("\u00a0"))
+	if err == nil || !found {
+		return err
+	}
+	line := 1 + bytes.Count(before, []byte("\n"))
+	return fmt.Errorf("%w; line %d has a no-break space, perhaps from a web page: replace it by a plain space", err, line)
 }

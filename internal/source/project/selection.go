@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 
+	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -33,7 +34,7 @@ func SelectorOf(buildFile []byte, rules Rules, subdirectory string) gitsource.Se
 	return func(fs.FS) (gitsource.Selection, error) {
 		f, err := parseBuildFile(buildFile, rules)
 		if err != nil {
-			return gitsource.Selection{}, fmt.Errorf("%s: %w", path.Join(subdirectory, FileName), err)
+			return gitsource.Selection{}, fmt.Errorf("%s: %w", path.Join(subdirectory, FileName), savedtext.ExplainSpaces(err, savedtext.Normalize(buildFile)))
 		}
 		s := gitsource.Selection{History: !isOff(f.history), Full: f.fullHistory}
 		for _, skipped := range f.skipSubmodules {

@@ -35,7 +35,7 @@ func read(path string) (attest.Recipe, error) {
 	}
 	r, err := Parse(data)
 	if err != nil {
-		return attest.Recipe{}, fmt.Errorf("recipe %s: %w", path, err)
+		return attest.Recipe{}, fmt.Errorf("recipe %s: %w", path, savedtext.ExplainSpaces(err, savedtext.Normalize(data)))
 	}
 	return r, nil
 }

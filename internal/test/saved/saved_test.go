@@ -3,9 +3,11 @@ package saved
 import (
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -93,5 +95,20 @@ func TestEveryFormOfAFileIsReadLikeThePlainOne(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestARefusalNamesTheLineWithANoBreakSpace(t *testing.T) {
+	t.Parallel()
+	for _, f := range []file{
+		kindOf("settings", "name = 'a'\nsuite =\u00a0'b'\n", readSettings),
+		kindOf("draft of a policy", "# A policy.\nserial:\u00a01\n", policyedit.Read),
+	} {
+		path := filepath.Join(t.TempDir(), "file")
+		testkit.Check(t, os.WriteFile(path, []byte(f.text), 0o600))
+		_, err := f.read(path)
+		if !strings.Contains(fmt.Sprint(err), "line 2 has a no-break space") {
+			t.Errorf("%s: got %v", f.kind, err)
+		}
 	}
 }
