@@ -26,6 +26,9 @@ func TestLongADamagedDatabaseIsReplacedFromTheBackup(t *testing.T) {
 	s.server.paste(t, found, "reprosign restore /").want(t, 1, "is running", "nothing was changed")
 
 	s.server.Interrupt(t)
+	s.server.Run(t, `reprosign init --name other.example.org --user-id Other --hsm software --dir /srv/other
+reprosign backup other.age --dir /srv/other --recipient $(age-keygen -y identity.txt)`)
+	s.server.paste(t, found, "reprosign restore /", "nightly.age", "other.age").want(t, 2, "does not follow policy 1 of other.example.org")
 	s.server.paste(t, found, "reprosign restore /").want(t, 0, "adds the changes up to policy 2", "the next log begins with")
 	s.server.start(t)
 	s.server.await(t, "reprosign doctor", 0)
