@@ -224,7 +224,7 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 			shellPath(next.File), shellPath(next.Previous), shellPath(next.Signed))
 	}
 	a.PrintStep("ok", fmt.Sprintf("policy %d, in %s, ends that log and continues its entries in %s", r.Next.Serial, r.Next.File, r.Next.Log.Origin))
-	a.Hintf("never start the old installation again")
+	a.Hintf("never start a copy of the installation from before this restore")
 	if witnesses := r.Next.Witnesses; !witnesses.IsZero() {
 		needed := max(witnesses.Quorum, len(witnesses.Keys)-witnesses.Quorum+1) // so many confirm the size of the log at a start
 		a.Warnf("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json (with its --dir, if any) and restarts, or replaces the old key in logs by %s",
