@@ -28,8 +28,8 @@ func (c Command) explainMissingKey(err error) error {
 		return nil
 	}
 	file, absErr := filepath.Abs(missing.Path)
-	if absErr != nil {
-		return nil
+	if absErr != nil { // The current directory is gone.
+		file = missing.Path
 	}
 	advice := []string{"check the name " + file + "; if the key is in another file, name that file"}
 	switch {
