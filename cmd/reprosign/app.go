@@ -107,7 +107,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 		a.publishCommand(), a.indexCommand(), a.hookCommand(), a.importCommand(), a.signstarCommand())
 	section(root, "For users and auditors:", a.installedCommand(), a.evidenceCommand(), a.trustCommand(), a.logCommand())
 	section(root, "For admins and approvers:",
-		a.policyCommand(), a.suiteCommand(), a.inviteCommand(), a.keygenCommand(), a.secureBootCommand(), a.approvalsCommand(),
+		a.policyCommand(), a.countersignCommand(), a.suiteCommand(), a.inviteCommand(), a.keygenCommand(), a.secureBootCommand(), a.approvalsCommand(),
 		a.approveCommand(), a.signCommand())
 	section(root, "For operators of machines:",
 		withDirFlag(a.runCommand()), a.joinCommand(), a.leaveCommand(), withDirFlag(a.doctorCommand()), a.backupCommand(), a.restoreCommand(),

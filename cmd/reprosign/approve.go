@@ -32,7 +32,7 @@ approval, its reason and the approvers' names become public.
 The first approver names the file or the tag, and passes --suite, --reason and --out. This writes an approval file.
 Each further approver names that approval file and their own copy of the file to be signed; for a tag, they run the
 command in their own clone. Their signature is added to the approval file. If they pass --suite or --commit, the
-approval must match these values.
+approval must match these values. Without these flags, reprosign countersign does the same.
 
 The command shows what you are approving before it uses your key, and at a terminal it asks you to confirm. It
 refuses a copy that differs from the approved file, a file that could be read as a Git object or a repository index,
@@ -42,9 +42,9 @@ No network is required. The first approver needs a trust file, which identifies 
 is configured and answers immediately, the command checks who may approve in the newest policy. Otherwise it uses
 the policy in the trust file.`,
 		Example: `  reprosign approve image.iso --suite stable --reason "monthly image" --key admin-1.pem --out a.json
-  reprosign approve a.json image.iso --key admin-2.pem
+  reprosign countersign a.json image.iso --key admin-2.pem
   reprosign approve --tag v1.2 --commit HEAD --suite stable --reason "release" --key admin-1.pem --out t.json
-  reprosign approve t.json --key admin-2.pem`,
+  reprosign countersign t.json --key admin-2.pem`,
 		Args: cobra.MaximumNArgs(2),
 	}
 	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
@@ -54,7 +54,7 @@ the policy in the trust file.`,
 		}
 		return a.withResult(output, func() (any, error) {
 			if first || a.settings.Trust != "" {
-				if p.Policy, p.Newest, err = a.knownPolicy(ctx); err != nil {
+				if p.Policy, p.Newest, err = a.knownPolicy(ctx, 3*time.Second); err != nil {
 					return nil, err
 				}
 			}
@@ -131,9 +131,8 @@ func checkApproveFlags(cmd *cobra.Command, args []string) (first bool, err error
 	return first, nil
 }
 
-// knownPolicy returns the newest policy if the coordinator answers at once, and else the trusted one.
-func (a *app) knownPolicy(ctx context.Context) (p *policy.Version, newest bool, err error) {
-	const timeout = 3 * time.Second
+// knownPolicy returns the newest policy if the coordinator answers in time, and else the trusted one.
+func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy.Version, newest bool, err error) {
 	trust, err := a.trust()
 	if err != nil {
 		return nil, false, err
@@ -212,7 +211,7 @@ func (a *app) reportApproved(r *approve.Result) approveDocument {
 		a.Printf("When it has enough%s: reprosign sign %s", where, arguments)
 	case r.Tally.Missing > 0:
 		a.Printf("%s is written. Nothing is signed yet: it needs %s.", file, r.Tally)
-		a.Printf("Send it to them. Each runs%s: reprosign approve %s --key KEY", where, arguments)
+		a.Printf("Send it to them. Each runs%s: reprosign countersign %s --key KEY", where, arguments)
 	default:
 		a.Printf("%s has enough signatures. Next%s: reprosign sign %s", file, where, arguments)
 	}

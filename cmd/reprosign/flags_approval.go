@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -66,7 +67,7 @@ func (a *app) printApproval(f approvalFlags, approval *admin.Approval, explain f
 		if err := a.writeOut(f.out, append(data, '\n'), f.force); err != nil {
 			return err
 		}
-		a.Hintf("nothing is %s yet: it needs %s", approval.Effect, approval.Tally)
+		a.hintMissingSignatures(approval, f.out)
 		return nil
 	}
 	explain()
@@ -84,4 +85,14 @@ func (a *app) printApproval(f approvalFlags, approval *admin.Approval, explain f
 	}
 	a.Printf("%v", digest)
 	return nil
+}
+
+// hintMissingSignatures says who must still sign the approval in a file, and how. file is empty for standard output.
+func (a *app) hintMissingSignatures(approval *admin.Approval, file string) {
+	a.Hintf("nothing is %s yet: it needs %s", approval.Effect, approval.Tally)
+	if file == "" {
+		a.Hintf("save the output as a file, and send it to them; each runs `reprosign countersign FILE --key KEY`")
+		return
+	}
+	a.Hintf("send them %s; each runs `reprosign countersign %s --key KEY`", shellPath(file), shellPath(filepath.Base(file)))
 }

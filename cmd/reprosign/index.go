@@ -254,11 +254,11 @@ versions, replaced files, and files that differ from a decided file with the sam
 name sets the end date. The policy must allow exemptions by name: see --exempt-names of reprosign policy edit.
 
 This requires as many admins as a new policy. The first admin names the packages and gives the reason, which is
-public. The result is a file, the approval, with one signature for each key. The next admin signs that file. With
-the last required signature, the command sends it to the coordinator, and it goes into the log.`,
+public. The result is a file, the approval, with one signature for each key. The next admin signs that file with
+reprosign countersign, or with this command. With the last required signature, it goes into the log.`,
 		Example: `  reprosign index exempt nvidia_1_amd64.deb --until 2027-03-01 --reason "cannot be rebuilt" --key admin-1.pem --out e.json
   reprosign index exempt --suite core --packages-from list.txt --until 2027-03-01 --reason "not reproducible" --key admin-1.pem --out e.json
-  reprosign index exempt e.json --key admin-2.pem`,
+  reprosign countersign e.json --key admin-2.pem`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if names.IsZero() {
 				return cobra.MinimumNArgs(1)(cmd, args)
@@ -269,6 +269,9 @@ the last required signature, the command sends it to the coordinator, and it goe
 			return nil
 		},
 		RunE: a.do(func(ctx context.Context, args []string) (err error) {
+			if err := a.adoptSettings(f.keys); err != nil {
+				return err
+			}
 			var approval *admin.Approval
 			var listable []string
 			if names.IsZero() {
@@ -279,10 +282,7 @@ the last required signature, the command sends it to the coordinator, and it goe
 			if err != nil {
 				return err
 			}
-			if x := approval.Names; x != nil {
-				listable = []string{fmt.Sprintf("all versions of %s of suite %s", words.Count(len(x.Packages), "package"), x.Suite)}
-			}
-			return a.printApproval(f, approval, func() { a.explainExemption(approval.Until, listable) })
+			return a.printApproval(f, approval, func() { a.explainExemption(approval, listable) })
 		}),
 	}
 	f.flags(cmd)
@@ -295,7 +295,11 @@ the last required signature, the command sends it to the coordinator, and it goe
 }
 
 // explainExemption says what an accepted exemption changes for the files that are not withdrawn.
-func (a *app) explainExemption(until attest.Time, listable []string) {
+func (a *app) explainExemption(approval *admin.Approval, listable []string) {
+	until := approval.Until
+	if x := approval.Names; x != nil {
+		listable = []string{fmt.Sprintf("all versions of %s of suite %s", words.Count(len(x.Packages), "package"), x.Suite)}
+	}
 	switch {
 	case until <= attest.At(time.Now()):
 		a.Warnf("the approval is accepted, but it ended at %v: none of its files is exempt", until)

@@ -225,7 +225,7 @@ func (a *app) explainJoinedAdmin(j setup.Joined) {
 	edit := "reprosign --config " + shellPath(settings) + " policy edit"
 	a.Printf("")
 	a.Printf("When an admin sends you a policy to sign, such as the one that adds you:")
-	a.Printf("  %s policy-%d.json --key %s", edit, j.Trusted.Serial+1, shellPath(key))
+	a.Printf("  reprosign --config %s countersign policy-%d.json --key %s", shellPath(settings), j.Trusted.Serial+1, shellPath(key))
 	a.Printf("Once you are in the policy, you can also propose changes, such as its yearly renewal:")
 	a.Printf("  %s --renew --key %s", edit, shellPath(key))
 }

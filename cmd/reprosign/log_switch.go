@@ -217,7 +217,7 @@ func (a *app) hintLogSteps(url, newest, out string, next policy.Policy) {
 		steps = append(steps, fmt.Sprintf("witnesses: add %s to logs, keep the old key there, and restart; at least %d of them must do so: %s", next.Log.Key, next.Witnesses.Quorum, strings.Join(next.Witnesses.Names(), ", ")))
 	}
 	steps = append(steps,
-		fmt.Sprintf("admins, %d of %s: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s", next.Admins.Threshold, words.Names(next.Admins.Keys), typed, newest, signed),
+		fmt.Sprintf("admins, %d of %s: reprosign policy sign %s --previous %s --key ADMIN.pem --out %s (each further admin: reprosign countersign %[5]s --key KEY)", next.Admins.Threshold, words.Names(next.Admins.Keys), typed, newest, signed),
 		fmt.Sprintf("ask publishers to submit nothing, and then: reprosign log switch %s --policy %s --next %s --dir DIR --wait", url, newest, signed))
 	for i, step := range steps {
 		a.Hintf("%d. %s", i+1, step)

@@ -187,7 +187,7 @@ func (a *app) printCheck(c policyedit.Checked) error {
 	if c.Before != nil {
 		a.explainChanges(a.Stdout, c.Before.Policy, c.Policy)
 	} else {
-		a.hintPrevious(c.Policy)
+		a.hintPrevious(c.Policy, "--previous")
 	}
 	for _, w := range c.Warnings {
 		a.Warnf("%s", w)
@@ -213,9 +213,7 @@ func (a *app) printCheck(c policyedit.Checked) error {
 }
 
 func (a *app) policySignCommand() *cobra.Command {
-	var keys []string
-	var previous, out string
-	var force, dryRun bool
+	s := policySigning{previousFlag: "--previous"}
 	cmd := &cobra.Command{
 		Use:   "sign FILE --key KEY…",
 		Short: "Sign a policy as an admin",
@@ -228,65 +226,89 @@ explains the whole policy there.`,
 		Example: `  reprosign policy sign policy.yaml --key admin-1.pem --out policy.json
   reprosign policy sign policy.json --key admin-2.pem --previous policy-1.json --out policy-2.json`,
 		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(_ context.Context, args []string) error {
-			c, err := policyedit.Check(args[0], previous, backends.Names(), attest.At(time.Now()))
-			if err = cmp.Or(err, c.BadPrevious); err != nil {
-				return err
-			}
-			// Standard output may be the signed policy.
-			if c.Before != nil {
-				a.explainChanges(a.Stderr, c.Before.Policy, c.Policy)
-			} else {
-				explainPolicy(a.Stderr, c.Policy)
-				a.hintPrevious(c.Policy)
-			}
-			for _, warning := range c.Keys.Warnings {
-				a.Warnf("%s", warning)
-			}
-			if c.Keys.Refusal != nil {
-				return c.Keys.Refusal
-			}
-			loaded, err := c.LoadKeys(keys, c.Before, a.Hintf)
-			if err != nil {
-				return err
-			}
-			if dryRun {
-				a.hintDryRun()
-				return nil
-			}
-			if err := c.Sign(loaded, a.signedAlready); err != nil {
-				return err
-			}
-			content, err := c.Content()
-			if err != nil {
-				return err
-			}
-			if err := a.writeOut(out, content, force); err != nil {
-				return err
-			}
-			a.hintSignatures(c.Draft, c.Before)
-			return nil
-		}),
+		RunE: a.do(func(ctx context.Context, args []string) error { return a.signPolicy(ctx, args[0], s) }),
 	}
-	cmd.Flags().StringArrayVar(&keys, "key", nil, "file with an admin's key; may be given several times")
-	cmd.Flags().StringVar(&previous, "previous", "", "file with the previous signed policy")
-	cmd.Flags().StringVar(&out, "out", "", "file for the signed policy (default standard output)")
-	cmd.Flags().BoolVar(&force, "force", false, "replace the file if it exists")
-	dryRunFlag(cmd, &dryRun)
+	cmd.Flags().StringArrayVar(&s.keys, "key", nil, "file with an admin's key; may be given several times")
+	cmd.Flags().StringVar(&s.previous, "previous", "", "file with the previous signed policy")
+	cmd.Flags().StringVar(&s.out, "out", "", "file for the signed policy (default standard output)")
+	cmd.Flags().BoolVar(&s.force, "force", false, "replace the file if it exists")
+	dryRunFlag(cmd, &s.dryRun)
 	program.Require(cmd, "key")
 	return cmd
 }
 
+// policySigning says how a policy is signed without a coordinator or a trust file.
+type policySigning struct {
+	keys          []string
+	previous, out string
+	previousFlag  string // with which the command takes the previous policy
+	force, dryRun bool
+	confirm       func(ctx context.Context, serial uint64) (bool, error) // nil if nobody is asked
+}
+
+func (a *app) signPolicy(ctx context.Context, file string, s policySigning) error {
+	c, err := policyedit.Check(file, s.previous, backends.Names(), attest.At(time.Now()))
+	if err != nil {
+		return err
+	}
+	if c.BadPrevious != nil {
+		return c.BadPrevious
+	}
+	// Standard output may be the signed policy.
+	if c.Before != nil {
+		a.explainChanges(a.Stderr, c.Before.Policy, c.Policy)
+	} else {
+		explainPolicy(a.Stderr, c.Policy)
+		a.hintPrevious(c.Policy, s.previousFlag)
+	}
+	for _, warning := range c.Keys.Warnings {
+		a.Warnf("%s", warning)
+	}
+	if c.Keys.Refusal != nil {
+		return c.Keys.Refusal
+	}
+	loaded, err := c.LoadKeys(s.keys, c.Before, a.Hintf)
+	if err != nil {
+		return err
+	}
+	if s.dryRun {
+		a.hintDryRun()
+		return nil
+	}
+	if s.confirm != nil {
+		yes, err := s.confirm(ctx, c.Serial)
+		if err != nil {
+			return err
+		}
+		if !yes {
+			return errors.New("not signed; nothing was written")
+		}
+	}
+	if err := c.Sign(loaded, a.signedAlready); err != nil {
+		return err
+	}
+	content, err := c.Content()
+	if err != nil {
+		return err
+	}
+	if err := a.writeOut(s.out, content, s.force); err != nil {
+		return err
+	}
+	a.hintSignatures(c.Draft, c.Before, s.previousFlag)
+	return nil
+}
+
 // hintSignatures says which signatures a policy still needs. The policy before may be nil.
-func (a *app) hintSignatures(d policyedit.Draft, before *policyedit.Draft) {
+func (a *app) hintSignatures(d policyedit.Draft, before *policyedit.Draft, previousFlag string) {
 	missing := missingSignatures(d, before)
 	for _, line := range missing {
 		a.Hintf("policy %d needs %s", d.Serial, line)
 	}
 	switch {
 	case missing != nil:
+		a.Hintf("send them the signed policy; each runs `reprosign countersign FILE --key KEY`")
 	case d.Serial > 1 && before == nil:
-		a.Hintf("policy %d is signed by its own admins; pass --previous to check the admins of the previous policy too", d.Serial)
+		a.Hintf("policy %d is signed by its own admins; pass %s to check the admins of the previous policy too", d.Serial, previousFlag)
 	default:
 		a.Hintf("policy %d has the signatures that it needs; its digest is %v", d.Serial, d.Envelope.Digest())
 	}

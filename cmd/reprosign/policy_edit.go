@@ -93,9 +93,9 @@ for a year from now. The keys of rebuilders are extended with it, unless they we
 
 The command shows every field that changes. Changes that permit more come first, marked LOOSER. Then it signs with
 the keys in --key, and writes the result to a file. If enough admins have signed, it submits the policy. Otherwise
-it says whose signatures are missing. Send the file to these admins. Each of them runs the command with that FILE to
-see the changes and add a signature. If no configuration is found, the command uses the configuration in the
-directory where reprosign init or reprosign join created the key.
+it says whose signatures are missing. Send the file to these admins. Each of them runs reprosign countersign, or this command,
+with that FILE to see the changes and add a signature. If no configuration is found, the command uses the
+configuration in the directory where reprosign init or reprosign join created the key.
 
 When operators or witnesses are added or removed, more than half of them must agree from then on. A policy stays marked as
 insecure only as long as its rules require it. A new publisher may request every source and index of all suites.

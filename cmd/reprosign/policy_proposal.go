@@ -87,15 +87,7 @@ func (a *app) withProposal(ctx context.Context, f proposalFlags, propose func(po
 
 // proposal connects a proposal with the person, and with the policy in force.
 func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Proposal, err error) {
-	p = policyedit.Proposal{
-		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Hint: a.Hintf, Warn: a.Warnf, SignedAlready: a.signedAlready,
-		Review: func(before, after policy.Policy) { a.explainChanges(a.Stdout, before, after) },
-	}
-	if a.interactive() && !f.yes {
-		p.Confirm = func(ctx context.Context, serial uint64) (bool, error) {
-			return confirm(ctx, fmt.Sprintf("Sign policy %d?", serial), "no")
-		}
-	}
+	p = a.newProposal(f)
 	if f.current != "" {
 		err = p.ReadCurrent(f.current, "--policy")
 	} else if err = a.adoptSettings(f.keys); err == nil {
@@ -104,13 +96,37 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 	if err == nil && f.ownKey && p.Keys == nil {
 		p.Keys = a.ownAdminKeys(p.Current)
 	}
-	// The bus lets only publishers submit.
-	if a.settings.NATS.URL != "" && a.settings.Role == string(bus.RolePublisher) {
-		client := a.admin()
-		client.Warn = func(string, ...any) {} // The proposal has shown the same warnings.
-		p.Submit = func(ctx context.Context, file string) error { return a.sendPolicy(ctx, client, file, "text") }
-	}
+	p.Submit = a.policySubmitter()
 	return p, err
+}
+
+// newProposal returns a proposal that talks to the person. It lacks the policy in force, and submits nothing.
+func (a *app) newProposal(f proposalFlags) policyedit.Proposal {
+	return policyedit.Proposal{
+		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Hint: a.Hintf, Warn: a.Warnf, SignedAlready: a.signedAlready, Confirm: a.confirmPolicy(f.yes),
+		Review: func(before, after policy.Policy) { a.explainChanges(a.Stdout, before, after) },
+	}
+}
+
+// confirmPolicy returns the function that asks whether to sign a policy, or nil if nobody is asked.
+func (a *app) confirmPolicy(yes bool) func(context.Context, uint64) (bool, error) {
+	if yes || !a.interactive() {
+		return nil
+	}
+	return func(ctx context.Context, serial uint64) (bool, error) {
+		return confirm(ctx, fmt.Sprintf("Sign policy %d?", serial), "no")
+	}
+}
+
+// policySubmitter returns the function that submits the policy in a file. It returns nil unless the
+// person is a publisher, because the bus lets only publishers submit.
+func (a *app) policySubmitter() func(context.Context, string) error {
+	if a.settings.NATS.URL == "" || a.settings.Role != string(bus.RolePublisher) {
+		return nil
+	}
+	client := a.admin()
+	client.Warn = func(string, ...any) {} // The proposal has shown the same warnings.
+	return func(ctx context.Context, file string) error { return a.sendPolicy(ctx, client, file, "text") }
 }
 
 // ownAdminKeys returns the key beside the settings, if it is one of the policy's admins and the
@@ -188,14 +204,14 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 		for _, line := range missingSignatures(r.Draft, &policyedit.Draft{Policy: p.Current.Policy}) {
 			a.Printf("Policy %d needs %s.", r.Serial, line)
 		}
-		a.Printf("Send them %s. Each runs: reprosign policy edit %s --key KEY", file, shellPath(filepath.Base(r.File)))
+		a.Printf("Send them %s. Each runs: reprosign countersign %s --key KEY", file, shellPath(filepath.Base(r.File)))
 		a.Printf("KEY is the file with that admin's key: private/admin/NAME.pem in the directory of reprosign init or join.")
 		if p.Submit != nil {
 			a.Printf("When you have the file back with their signatures, submit it:")
 			a.Printf("  %s", a.continueCommand(f, r.File))
 		}
 	case r.State == policyedit.Signed:
-		a.Hintf("%s has enough signatures; only a publisher can submit it, so send it to a publisher, who runs reprosign submit --policy %s", file, shellPath(filepath.Base(r.File)))
+		a.Hintf("%s has enough signatures; only a publisher can submit it, so send it to a publisher, who runs `reprosign policy edit %s`", file, shellPath(filepath.Base(r.File)))
 	case r.Unchanged:
 		a.Printf("Policy %d is in force.", r.Serial)
 	default:

@@ -51,9 +51,9 @@ func explainPolicy(w io.Writer, p policy.Policy) {
 }
 
 // hintPrevious tells an admin who sees no changes how to see them.
-func (a *app) hintPrevious(p policy.Policy) {
+func (a *app) hintPrevious(p policy.Policy, flag string) {
 	if p.Serial > 1 {
-		a.Hintf("to see what policy %d changes, name the policy before it with --previous", p.Serial)
+		a.Hintf("to see what policy %d changes, name the policy before it with %s", p.Serial, flag)
 	}
 }
 

@@ -215,13 +215,13 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	a.PrintStep("ok", what)
 	a.explainLoss(r)
 	if next := r.Next; next.Missing != "" {
-		const sign = "reprosign policy sign %s --previous %s --key ADMIN.pem --out %s --force"
 		err := failure.Newf(failure.Denied, "the installation does not start yet: policy %d, which begins the next log, needs %s", next.Serial, next.Missing)
-		err = failure.Advise(err, "then, here: reprosign restore --in-place%s (add --key ADMIN.pem to sign on this machine)", dirFlag(r.Place))
-		err = failure.Advise(err, "each further admin: "+sign, shellPath(next.Signed), shellPath(next.Previous), shellPath(next.Signed))
-		err = failure.Advise(err, "the first admin: "+sign, shellPath(next.File), shellPath(next.Previous), shellPath(next.Signed))
-		return failure.Advise(err, "an admin on another machine needs two files, %s and %s; store the file that comes back as %s",
-			shellPath(next.File), shellPath(next.Previous), shellPath(next.Signed))
+		err = failure.Advise(err, "then, here: `reprosign restore --in-place%s`", dirFlag(r.Place))
+		err = failure.Advise(err, "an admin on another machine signs a copy of %s; store the file that comes back as %s", shellPath(next.File), shellPath(next.Signed))
+		if next.File != next.Signed {
+			err = failure.Advise(err, "each further admin: `reprosign countersign %s --key KEY`", shellPath(next.Signed))
+		}
+		return failure.Advise(err, "an admin signs it: `reprosign countersign %s --key KEY`", shellPath(next.File))
 	}
 	a.PrintStep("ok", fmt.Sprintf("policy %d, in %s, ends that log and continues its entries in %s", r.Next.Serial, r.Next.File, r.Next.Log.Origin))
 	a.Hintf("never start a copy of the installation from before this restore")

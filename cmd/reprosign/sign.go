@@ -13,6 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/approve"
 )
 
+// signTimeout is how long a command waits for the signature on an approved file or tag.
+const signTimeout = 30 * time.Minute
+
 func (a *app) signCommand() *cobra.Command {
 	s := approve.Signing{Dir: "."}
 	var output string
@@ -41,7 +44,7 @@ approval has expired, unless the file or tag was withdrawn.`,
 		}),
 	}
 	cmd.Flags().BoolVar(&s.Force, "force", false, "replace a signature or evidence that was not made by approval")
-	durationFlag(cmd, &s.Timeout, "timeout", 30*time.Minute, "how long to wait for the signature, and for a server that is unavailable")
+	durationFlag(cmd, &s.Timeout, "timeout", signTimeout, "how long to wait for the signature, and for a server that is unavailable")
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd

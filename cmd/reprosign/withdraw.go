@@ -56,6 +56,9 @@ Without --by, the command looks up the key's name in the policy of --trust and i
 				return err
 			}
 			q.Key = a.settings.Key
+			if err := a.adoptSettings([]string{q.Key}); err != nil {
+				return err
+			}
 			w, err := a.askingAdmin(yes).Withdraw(ctx, q)
 			if err != nil {
 				return err
@@ -139,7 +142,7 @@ releases, and indexes may list them as their rules allow. The withdrawn release 
 
 This requires as many admins as a new policy. The first admin names what is to be lifted, as for reprosign withdraw, and
 gives the public reason. The result is a file, the approval, with one signature for each key. The next admin signs that
-file. With the last required signature, the command sends it to the coordinator, and it goes into the log.
+file with reprosign countersign, or with this command. With the last required signature, it goes into the log.
 
 Only the files that you name are allowed again. If a withdrawal also covers other files, the command first withdraws
 each of these files separately with your key, and notes in the reason which files were freed. To free all files of a
@@ -148,20 +151,25 @@ withdrawn release, name the release.
 Before an admin signs, the command lists the withdrawals, the files that are freed, the files that stay withdrawn, and
 the releases that have a freed file. On a terminal, it then asks. A withdrawal that is made later is not lifted.` + exactReleaseHelp,
 		Example: `  reprosign withdraw lift hello_1.7_amd64.deb --reason "a false alarm" --key admin-1.pem --out lift.json
-  reprosign withdraw lift lift.json --key admin-2.pem`,
+  reprosign countersign lift.json --key admin-2.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
+			if err := a.adoptSettings(f.keys); err != nil {
+				return err
+			}
 			approval, err := a.askingAdmin(yes).Lift(ctx, args[0], f.reason, f.keys)
 			if err != nil {
 				return err
 			}
-			return a.printApproval(f, approval, func() {
-				a.Hintf("lifted; the freed files may be signed again in new releases or by approval, and listed in indexes; withdrawn releases stay withdrawn")
-			})
+			return a.printApproval(f, approval, a.explainLift)
 		}),
 	}
 	f.flags(cmd)
 	cmd.Flags().BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
+}
+
+func (a *app) explainLift() {
+	a.Hintf("lifted; the freed files may be signed again in new releases or by approval, and listed in indexes; withdrawn releases stay withdrawn")
 }

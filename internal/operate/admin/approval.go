@@ -93,21 +93,36 @@ func (a *Approval) seal(key attest.SigningKey) (*attest.Envelope, error) {
 // approve adds a signature for each file with an admin's key, and submits the approval if it then
 // has enough.
 func (a *Approval) approve(ctx context.Context, conn *bus.Conn, newest *policy.Version, keys []string) error {
-	for _, file := range keys {
-		key, err := loadKey(file, newest, attest.RoleAdmin)
-		switch {
-		case err != nil:
-		case a.Envelope == nil:
-			a.Envelope, err = a.seal(key)
-		case !policyedit.HasSigned(a.Envelope, key.VerifierKey):
-			err = a.Envelope.AddSignature(key)
-		}
-		if err != nil {
-			return err
-		}
+	if err := a.sign(newest, keys); err != nil {
+		return err
 	}
-	if a.Tally = policyedit.Count(newest.Admins, a.Envelope); a.Tally.Missing > 0 {
+	if a.Tally.Missing > 0 {
 		return nil
 	}
 	return failure.Advise(conn.SubmitApproval(ctx, a.Envelope), "nothing is %s", a.Effect)
+}
+
+// sign adds a signature for each file with the key of one of the policy's admins, and counts the signatures.
+func (a *Approval) sign(p *policy.Version, keys []string) error {
+	for _, file := range keys {
+		key, err := loadKey(file, p, attest.RoleAdmin)
+		if err != nil {
+			return err
+		}
+		if err := a.addSignature(key); err != nil {
+			return err
+		}
+	}
+	a.Tally = policyedit.Count(p.Admins, a.Envelope)
+	return nil
+}
+
+func (a *Approval) addSignature(key attest.SigningKey) (err error) {
+	switch {
+	case a.Envelope == nil:
+		a.Envelope, err = a.seal(key)
+	case !policyedit.HasSigned(a.Envelope, key.VerifierKey):
+		err = a.Envelope.AddSignature(key)
+	}
+	return err
 }

@@ -18,10 +18,15 @@ import (
 //
 // It also returns the names of the files that indexes may then list: those that are not withdrawn.
 func (c Client) Exempt(ctx context.Context, what []string, until, reason string, keys []string) (a *Approval, listable []string, err error) {
-	a, paths, err := c.exemption(what, until, reason)
+	a, paths, err := findExemption(what, until, reason)
 	if err != nil {
 		return nil, nil, err
 	}
+	return c.exempt(ctx, a, paths, keys)
+}
+
+// exempt is [Client.Exempt] for an exemption that was read or made. names are those that the admin has for its files.
+func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest]string, keys []string) (_ *Approval, listable []string, _ error) {
 	conn, err := c.Connect(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -31,12 +36,17 @@ func (c Client) Exempt(ctx context.Context, what []string, until, reason string,
 	if err != nil {
 		return nil, nil, err
 	}
+	if a.Envelope != nil {
+		if err := c.showExemption(ctx, conn, a, names); err != nil {
+			return nil, nil, err
+		}
+	}
 	if a.Names != nil {
 		return a, nil, c.approveNames(ctx, conn, newest, a, keys)
 	}
 	a.Effect = "exempt"
 	for _, file := range a.Digests {
-		name := cmp.Or(paths[file], "the file with SHA-256 "+file.String())
+		name := cmp.Or(names[file], "the file with SHA-256 "+file.String())
 		found, err := withdrawable(ctx, conn, query.Target{Digest: file})
 		if err != nil {
 			return nil, nil, err
@@ -49,6 +59,9 @@ func (c Client) Exempt(ctx context.Context, what []string, until, reason string,
 		if err := c.supersede(ctx, conn, a, file, name); err != nil {
 			return nil, nil, err
 		}
+	}
+	if err := c.confirm(ctx, "Sign this exemption?"); err != nil {
+		return nil, nil, err
 	}
 	return a, listable, a.approve(ctx, conn, newest, keys)
 }
@@ -71,8 +84,8 @@ func (c Client) supersede(ctx context.Context, conn *bus.Conn, a *Approval, file
 	return nil
 }
 
-// exemption reads the exemption that others have signed, or returns a new one with the paths of its files.
-func (c Client) exemption(what []string, until, reason string) (*Approval, map[attest.Digest]string, error) {
+// findExemption reads the exemption that others have signed, or returns a new one with the paths of its files.
+func findExemption(what []string, until, reason string) (*Approval, map[attest.Digest]string, error) {
 	var a *Approval
 	if len(what) == 1 {
 		var err error
@@ -86,11 +99,7 @@ func (c Client) exemption(what []string, until, reason string) (*Approval, map[a
 	if until+reason != "" {
 		return nil, nil, failure.Usagef("%s already has an end and a reason, which others signed: %v, %s", what[0], a.Until, a.Reason)
 	}
-	for _, d := range a.Digests {
-		c.Hint("this exempts the file with SHA-256 %v", d)
-	}
-	c.Hint("until %v; the reason that others signed: %s", a.Until, a.Reason)
-	return a, nil, nil
+	return a, map[attest.Digest]string{}, nil
 }
 
 func newExemption(files []string, until, reason string, now attest.Time) (*Approval, map[attest.Digest]string, error) {

@@ -159,13 +159,16 @@ func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy
 		}
 	}
 	if len(added) > 0 {
-		c.Hint("this exempts all versions of %s in suite %s: %s", words.Count(len(added), "package"), x.Suite, strings.Join(added, " "))
+		c.showExemptedNames(x.Suite, added)
 	}
 	if len(changed) > 0 {
 		a.Effect = "changed"
 		c.Hint("this sets a new end for %s in suite %s: %s", words.Count(len(changed), "exempt package"), x.Suite, strings.Join(changed, " "))
 	}
-	c.Warn("until %v, a publisher alone chooses the bytes and relations of the packages with these names", x.Until)
+	c.warnOfExemptedNames(x)
+	if err := c.confirm(ctx, "Sign this exemption?"); err != nil {
+		return err
+	}
 	return a.approve(ctx, conn, newest, keys)
 }
 

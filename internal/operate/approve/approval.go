@@ -11,11 +11,13 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
@@ -104,12 +106,21 @@ func (a *Approval) checkCopy(file string) error {
 	return nil
 }
 
+// CopyBeside returns the path of the file with the approved name that lies beside the approval at a path.
+func (a *Approval) CopyBeside(path string) (string, error) {
+	file := filepath.Join(filepath.Dir(path), filepath.Base(a.Name))
+	if !osfile.Exists(file) {
+		return "", failure.Usagef("the approval is for the %s, and there is no %s", a.Subject(), file)
+	}
+	return file, nil
+}
+
 // refusal adds the status and the next step to an error of [policy.Policy.Approve].
 func (a *Approval) refusal(err error) error {
 	var advice string
 	switch {
 	case errors.Is(err, policy.ErrTooFewApprovers):
-		advice = "each further approver runs reprosign approve with the approval and their key"
+		advice = "each further approver runs reprosign countersign with the approval and their key"
 	case errors.Is(err, policy.ErrOtherLog):
 		advice = "use the configuration of the installation that the approval is for, or make a new approval"
 	}

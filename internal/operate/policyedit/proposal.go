@@ -149,6 +149,14 @@ func (p Proposal) out(serial uint64) string {
 
 func yamlFile(out string) string { return strings.TrimSuffix(out, ".json") + ".yaml" }
 
+// SignedFile returns the file for the signatures on the policy in a file: the same file, or NAME.json for NAME.yaml.
+func SignedFile(file string) string {
+	if name, isYAML := strings.CutSuffix(file, ".yaml"); isYAML {
+		return name + ".json"
+	}
+	return file
+}
+
 // Renew returns the policy that follows current, with a new period of validity. The rebuilders'
 // keys are renewed with the policy, unless the admins have made a key expire before the policy.
 func Renew(current *policy.Version, issued, expires attest.Time) (policy.Policy, error) {

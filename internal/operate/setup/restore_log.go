@@ -19,6 +19,11 @@ func RestoredOrigin(serial uint64, before string) string {
 	return fmt.Sprintf("%d.%s", serial, restoredPrefix.ReplaceAllString(before, ""))
 }
 
+// BeginsRestoredLog reports whether a policy is the first of a log that a restore has begun.
+func BeginsRestoredLog(p policy.Policy) bool {
+	return restoredAt(&policy.Version{Policy: p}) == p.Serial
+}
+
 // restoredAt returns the serial at which a restore began the log of a policy, or 0.
 func restoredAt(v *policy.Version) uint64 {
 	if m := restoredPrefix.FindStringSubmatch(v.Log.Origin); m != nil {

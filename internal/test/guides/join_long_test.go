@@ -44,7 +44,7 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 	said := one.Run(t, edit+"--add gamma.txt --add delta.txt")
 	harness.Expect(t, said, "the mark insecure is gone", "Policy 2 needs 1 more signature from its own admins: ")
 	// The new admin signs before the bus admits him.
-	harness.Expect(t, two.Run(t, printedCommand(t, joined[two], "policy edit policy-2.json")), "policy-2.json has enough signatures")
+	harness.Expect(t, two.Run(t, printedCommand(t, joined[two], "countersign policy-2.json")), "policy-2.json has enough signatures")
 	one.Run(t, printedCommand(t, said, `policy edit policy-2.json$`))
 	two.Ready(t)
 	three.Ready(t)
@@ -62,12 +62,12 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 
 	// The admin who joined renews the policy, and the first one completes it without naming settings.
 	said = two.Run(t, printedCommand(t, joined[two], "policy edit --renew"))
-	harness.Expect(t, one.Run(t, strings.Replace(printedCommand(t, said, "policy edit policy-3.json"), "KEY", dir+"/private/admin/example.pem", 1)), "policy 3 is accepted")
+	harness.Expect(t, one.Run(t, strings.Replace(printedCommand(t, said, "countersign policy-3.json"), "KEY", dir+"/private/admin/example.pem", 1)), "policy 3 is accepted")
 
 	// The third machine was stolen; two operators are still more than half.
 	said = one.Run(t, edit+"--stolen rebuilder:delta --stolen admin:delta --since 1")
 	harness.Expect(t, said, "stolen key delta is new", "rebuilder delta is removed")
-	two.Run(t, strings.Replace(printedCommand(t, said, "policy edit policy-4.json --key"), "KEY", dir+"/private/admin/gamma.pem", 1))
+	two.Run(t, strings.Replace(printedCommand(t, said, "countersign policy-4.json --key"), "KEY", dir+"/private/admin/gamma.pem", 1))
 	one.Run(t, printedCommand(t, one.Run(t, printedCommand(t, said, `policy edit policy-4.json$`)), "list"))
 	one.Run(t, "cp policy-4.json "+dir+"/policy.json") // who trusts the insecure policy would still be warned
 	submit := "reprosign --config " + dir + "/config.toml submit " + dir + "/sample/reprosign-sample_1.0.dsc --suite stable --url-base http://192.0.2.1:8000 --wait --timeout 3m"

@@ -1,0 +1,229 @@
+package main
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/admin"
+	"github.com/reprosign/reprosign/internal/operate/approve"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+// countersigning is one run of reprosign countersign.
+type countersigning struct {
+	*app
+
+	file   string
+	copies []string
+	keys   []string
+	yes    bool
+
+	policy   *policy.Version // the newest that the admin can get; nil without a trust file
+	isOnline bool            // the coordinator has answered
+}
+
+func (a *app) countersignCommand() *cobra.Command {
+	s := &countersigning{app: a}
+	cmd := &cobra.Command{
+		Use:   "countersign FILE [COPY…] --key KEY",
+		Short: "Add your signature to anything that another admin has sent you",
+		Long: `Add your signature to a file that another admin has sent you: a policy, the policy of a restore, an exemption, a
+rollback, the lift of a withdrawal, or the approval of a file or a Git tag.
+
+The command shows what you sign, and at a terminal it asks you to confirm. It then adds your signature to FILE. If
+yours is the last signature that is required, it also submits the result. If it cannot do that, it prints the command
+that finishes the job. Without --key, it only submits a file that has enough signatures.
+
+If no configuration is found, the command uses the configuration in the directory where reprosign init or reprosign
+join created the key. Only a lift requires a connection to the server.
+
+COPY is your own copy of a file that is approved or exempted. An approval of a file requires it, unless the copy is
+beside FILE and has the approved name. For the approval of a tag, run the command in your clone.`,
+		Example: `  reprosign countersign policy-2.json --key admin-2.pem
+  reprosign countersign rollback-hello.json --key admin-2.pem
+  reprosign countersign a.json image.iso --key admin-2.pem`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			s.file, s.copies = args[0], args[1:]
+			return s.run(ctx)
+		}),
+	}
+	cmd.Flags().StringArrayVar(&s.keys, "key", nil, "file with an admin's or approver's key; may be given several times")
+	cmd.Flags().BoolVar(&s.yes, "yes", false, "sign without asking; without a terminal, the command never asks")
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
+	return cmd
+}
+
+func (s *countersigning) run(ctx context.Context) error {
+	const patience = 20 * time.Second
+	document, err := admin.Recognize(s.file)
+	if err != nil {
+		return err
+	}
+	takesCopies := document == admin.ExemptionDocument || document == admin.ApprovalDocument && len(s.copies) == 1
+	if len(s.copies) > 0 && !takesCopies {
+		return failure.Usagef("unexpected argument %s; sign one file at a time", s.copies[len(s.copies)-1])
+	}
+	if err := s.adoptSettings(s.keys); err != nil {
+		return err
+	}
+	if s.settings.Trust != "" {
+		s.policy, s.isOnline, err = s.knownPolicy(ctx, patience)
+		if err != nil {
+			return err
+		}
+	}
+	switch document {
+	case admin.ExemptionDocument:
+		return s.signExemption(ctx)
+	case admin.LiftDocument:
+		return s.signLift(ctx)
+	case admin.ApprovalDocument:
+		return s.signApproval(ctx)
+	default:
+		return s.signNextPolicy(ctx)
+	}
+}
+
+func (s *countersigning) signNextPolicy(ctx context.Context) error {
+	f := proposalFlags{keys: s.keys, yes: s.yes, out: policyedit.SignedFile(s.file)}
+	if s.policy == nil && len(s.keys) == 0 {
+		return failure.Usagef("no key; pass your key with --key FILE")
+	}
+	if s.policy == nil {
+		err := s.signPolicy(ctx, s.file, policySigning{keys: s.keys, out: f.out, force: true, previousFlag: "--trust", confirm: s.confirmPolicy(s.yes)})
+		if err == nil {
+			s.Hintf("send %s back to the admin who sent it to you", shellPath(f.out))
+		}
+		return err
+	}
+	next, err := policyedit.Read(s.file)
+	if err != nil {
+		return err
+	}
+	p := s.newProposal(f)
+	if s.isOnline {
+		err = s.askCoordinator(ctx, f, &p)
+	} else {
+		err = p.ReadCurrent(s.settings.Trust, "trust")
+	}
+	if err != nil {
+		return err
+	}
+	// No coordinator accepts a new key for its log from a submission.
+	changesLog := next.Log.Key.Fingerprint() != p.Current.Log.Key.Fingerprint()
+	if s.isOnline && !changesLog {
+		p.Submit = s.policySubmitter()
+	}
+	r, err := p.Continue(ctx, s.file)
+	if err != nil {
+		return err
+	}
+	// A restore keeps the admins, so they count even if the trust file is too old to know them.
+	completesRestore := setup.BeginsRestoredLog(next.Policy) && r.State != policyedit.Submitted && policyedit.Count(r.Admins, r.Envelope).Missing == 0
+	switch {
+	case completesRestore:
+		s.Hintf("%s has enough signatures; it must be beside config.toml on the restored machine, where this finishes the restore: `reprosign restore --in-place%s`",
+			shellPath(r.File), restoredDirFlag(r.File))
+	case r.State == policyedit.Signed && changesLog && s.isOnline:
+		s.Hintf("%s has enough signatures; it changes the log's key, so send it back to the admin who runs reprosign log switch", shellPath(r.File))
+	default:
+		s.reportProposed(f, p, r)
+	}
+	return nil
+}
+
+// restoredDirFlag returns the flag for the installation in whose directory a file lies, or "" if there is none.
+func restoredDirFlag(file string) string {
+	dir := setup.DirOfSettings(file)
+	if dir == "" {
+		return ""
+	}
+	return " --dir " + shellPath(dir)
+}
+
+func (s *countersigning) signExemption(ctx context.Context) error {
+	c := s.askingAdmin(s.yes)
+	if s.isOnline {
+		approval, listable, err := c.CountersignExemption(ctx, s.file, s.copies, s.keys)
+		if err != nil {
+			return err
+		}
+		return s.saveApproval(approval, func() {
+			s.explainExemption(approval, listable)
+			s.Hintf("tell the first admin, who can now publish, or finish a rollback by running the same command again")
+		})
+	}
+	approval, err := c.SignExemptionOffline(ctx, s.file, s.copies, s.keys, s.policy)
+	if err != nil {
+		return err
+	}
+	if err := approval.Save(s.file); err != nil {
+		return err
+	}
+	if approval.Tally.Missing > 0 {
+		s.hintMissingSignatures(approval, s.file)
+		return nil
+	}
+	s.Hintf("%s is signed, but not submitted; send it back to the first admin, who submits it with `reprosign countersign %s`",
+		shellPath(s.file), shellPath(filepath.Base(s.file)))
+	return nil
+}
+
+func (s *countersigning) signLift(ctx context.Context) error {
+	if !s.isOnline {
+		return failure.Advise(failure.Newf(failure.Unavailable, "%s lifts withdrawals, and only the server can say which files that frees; nothing was signed", s.file),
+			"run this command on a machine that can reach the bus, and name its configuration with --config if it is not beside the key")
+	}
+	approval, err := s.askingAdmin(s.yes).Lift(ctx, s.file, "", s.keys)
+	if err != nil {
+		return err
+	}
+	return s.saveApproval(approval, s.explainLift)
+}
+
+// saveApproval is [app.printApproval] for an approval that replaces its file.
+func (s *countersigning) saveApproval(approval *admin.Approval, explain func()) error {
+	return s.printApproval(approvalFlags{out: s.file, force: true}, approval, explain)
+}
+
+func (s *countersigning) signApproval(ctx context.Context) error {
+	asked, err := approve.Read(s.file)
+	if err != nil {
+		return err
+	}
+	own := approve.Copy{File: argument(s.copies, 0)}
+	if own.File == "" && asked.Kind == attest.ApprovedFile {
+		own.File, err = asked.CopyBeside(s.file)
+		if err != nil {
+			return failure.Advise(err, "get your own copy, and pass it: reprosign countersign %s %s --key KEY", shellPath(s.file), words.Shell(asked.Name))
+		}
+	}
+	p := approve.Approver{Keys: s.keys, Dir: ".", Policy: s.policy, Newest: s.isOnline, Progress: s.showProgress(), Confirm: s.confirmApproval(s.yes)}
+	r, err := p.Join(ctx, s.file, own)
+	if err != nil {
+		return err
+	}
+	if !s.isOnline || r.Tally.Missing > 0 {
+		s.reportApproved(r)
+		return nil
+	}
+	_, err = s.signApproved(ctx, s.file, approve.Signing{Dir: ".", File: own.File, Timeout: signTimeout})
+	return failure.Advise(err, "%s has enough signatures; to try again, run `%s sign %s`", shellPath(s.file), s.self(), signArguments(s.file, own.File))
+}
+
+// signArguments returns the arguments of reprosign sign. file is empty for a tag.
+func signArguments(approval, file string) string {
+	if file == "" {
+		return shellPath(approval)
+	}
+	return shellPath(approval) + " " + shellPath(file)
+}

@@ -1,0 +1,120 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/approve"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// Document is the kind of a file that passes from admin to admin for their signatures.
+type Document int
+
+// The kinds of documents.
+const (
+	PolicyDocument    Document = iota // also the policy of a restore
+	ExemptionDocument                 // of files or of names, also for a rollback
+	LiftDocument
+	ApprovalDocument // of a file or a tag that nobody rebuilds
+)
+
+// Recognize returns the kind of the document in a file.
+func Recognize(file string) (Document, error) {
+	if userfile.IsPiped(file) {
+		return 0, failure.Usagef("%s cannot get a signature; save it, and name the file", file)
+	}
+	a := parseApproval(file)
+	switch {
+	case a != nil && a.Kind == attest.ApprovalLift:
+		return LiftDocument, nil
+	case a != nil:
+		return ExemptionDocument, nil
+	case approve.Find(file) != nil:
+		return ApprovalDocument, nil
+	}
+	_, err := policyedit.Read(file)
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+		return 0, failure.New(failure.Usage, err)
+	}
+	if err != nil {
+		return 0, failure.Advise(failure.Usagef("%s is not a policy, an exemption, a lift or an approval", file),
+			"name the file that the first admin has sent you; if it is a policy, `reprosign policy check %s` says what is wrong with it", words.Shell(file))
+	}
+	return PolicyDocument, nil
+}
+
+// CountersignExemption is [Client.Exempt] for a further admin. copies are the admin's own copies of some
+// of the exempted files, which are then shown with the names and versions inside them.
+func (c Client) CountersignExemption(ctx context.Context, file string, copies, keys []string) (a *Approval, listable []string, err error) {
+	a, names, err := readExemption(file, copies)
+	if err != nil {
+		return nil, nil, err
+	}
+	return c.exempt(ctx, a, names, keys)
+}
+
+// SignExemptionOffline adds signatures to the exemption in a file, and submits nothing. trusted is the
+// newest policy that the admin has. If it is nil, the tally of the result is empty.
+func (c Client) SignExemptionOffline(ctx context.Context, file string, copies, keys []string, trusted *policy.Version) (*Approval, error) {
+	a, names, err := readExemption(file, copies)
+	if err != nil {
+		return nil, err
+	}
+	a.Effect = "exempt"
+	for _, d := range a.Digests {
+		c.showExempted(d, names[d], "its name cannot be looked up without the server")
+	}
+	if x := a.Names; x != nil {
+		c.showExemptedNames(x.Suite, x.Packages)
+		c.warnOfExemptedNames(x)
+	}
+	c.showTerms(a)
+	if err := c.confirm(ctx, "Sign this exemption?"); err != nil {
+		return nil, err
+	}
+	if trusted != nil {
+		return a, a.sign(trusted, keys)
+	}
+	for _, file := range keys {
+		// The name is only a label. The coordinator takes the admins' names from its policy.
+		key, err := config.LoadKey(file, string(attest.RoleAdmin))
+		if err != nil {
+			return nil, err
+		}
+		if err := a.addSignature(key); err != nil {
+			return nil, err
+		}
+	}
+	return a, nil
+}
+
+// readExemption returns the exemption in a file, and the names of those of its files of which the admin has copies.
+func readExemption(file string, copies []string) (*Approval, map[attest.Digest]string, error) {
+	a, err := readApproval(file, attest.ApprovalListing, kindNames)
+	if err != nil {
+		return nil, nil, err
+	}
+	if a == nil {
+		return nil, nil, fmt.Errorf("%s is not an exemption", file)
+	}
+	names, err := nameCopies(a.Digests, copies)
+	return a, names, err
+}
+
+// Save writes the approval with its signatures into a file, which it replaces.
+func (a *Approval) Save(file string) error {
+	data, err := a.Envelope.Encode()
+	if err != nil {
+		return err
+	}
+	return userfile.Write(file, append(data, '\n'), true)
+}

@@ -1,0 +1,126 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+)
+
+// An exemption contains only digests and a reason, and the first admin may have written anything into
+// the reason. So a further admin gets the names of the files from their own copies, or from the server.
+
+// showExemption shows a further admin the files of an exemption, and adds to names what the server knows.
+func (c Client) showExemption(ctx context.Context, conn *bus.Conn, a *Approval, names map[attest.Digest]string) error {
+	for _, file := range a.Digests {
+		if names[file] == "" {
+			name, err := lookUpName(ctx, conn, file)
+			if err != nil {
+				return err
+			}
+			names[file] = name
+		}
+		c.showExempted(file, names[file], "the server has never seen it")
+	}
+	c.showTerms(a)
+	return nil
+}
+
+// showExempted shows one file. whyUnnamed explains an empty name.
+func (c Client) showExempted(file attest.Digest, name, whyUnnamed string) {
+	if name != "" {
+		c.Hint("this exempts %s, SHA-256 %v", name, file)
+		return
+	}
+	c.Hint("this exempts the file with SHA-256 %v", file)
+	c.Warn("%s, so you have only the first admin's word for what this file is; to check it, get the file, and pass it to reprosign countersign after the exemption", whyUnnamed)
+}
+
+func (c Client) showTerms(a *Approval) {
+	c.Hint("until %v; the reason that others signed: %s", a.Until, a.Reason)
+}
+
+func (c Client) showExemptedNames(suite string, packages []string) {
+	c.Hint("this exempts all versions of %s in suite %s: %s", words.Count(len(packages), "package"), suite, strings.Join(packages, " "))
+}
+
+func (c Client) warnOfExemptedNames(x *attest.NameExemption) {
+	c.Warn("until %v, a publisher alone chooses the bytes and relations of the packages with these names", x.Until)
+}
+
+// lookUpName returns the name under which a file was rebuilt, or else listed. It returns "" for an unknown file.
+func lookUpName(ctx context.Context, conn *bus.Conn, file attest.Digest) (string, error) {
+	found, err := withdrawable(ctx, conn, query.Target{Digest: file})
+	if err != nil {
+		return "", err
+	}
+	for _, h := range found.Holders {
+		s, err := statusOf(ctx, conn, h.Release)
+		if errors.Is(err, query.ErrUnknown) {
+			continue
+		}
+		if err != nil {
+			return "", err
+		}
+		for _, artifact := range s.Artifacts {
+			if artifact.SHA256 == file {
+				return fmt.Sprintf("%s [rebuilt from %s]", words.Plain(outputname.Short(artifact.Name)), titleOf(h)), nil
+			}
+		}
+	}
+	items, err := query.Items(ctx, conn, file.String())
+	if err != nil {
+		return "", err
+	}
+	for _, item := range items {
+		if item.Kind == bus.ItemFile {
+			return "the " + query.Title(item) + " [never rebuilt; a publisher chose this name]", nil
+		}
+	}
+	return "", nil
+}
+
+// nameCopies describes the admin's copies by their digests. It refuses a copy that is none of the files.
+func nameCopies(files []attest.Digest, copies []string) (map[attest.Digest]string, error) {
+	names := map[attest.Digest]string{}
+	for _, path := range copies {
+		digest, name, err := describeCopy(path)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(files, digest) {
+			return nil, failure.Advise(failure.Newf(failure.Refused, "the exemption is not about %s, which has the SHA-256 %v", path, digest),
+				"nothing was signed; check that you have the right file, and ask the first admin why the copies differ")
+		}
+		names[digest] = name
+	}
+	return names, nil
+}
+
+func describeCopy(path string) (attest.Digest, string, error) {
+	f, err := userfile.Open(path)
+	if err != nil {
+		return attest.Digest{}, "", failure.New(failure.Usage, err)
+	}
+	defer f.Close()
+	digest, size, err := osfile.ReadDigest(f)
+	if err != nil {
+		return attest.Digest{}, "", err
+	}
+	name := path
+	if d, err := packaging.Read(f, size, packaging.KindOf(f, size)); err == nil && d.Name != "" {
+		name += words.Plain(fmt.Sprintf(" [contains the package %s %s]", d.Name, d.Version))
+	}
+	return digest, name, nil
+}
