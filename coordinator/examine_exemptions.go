@@ -41,6 +41,9 @@ func (e *Examiner) examineExemptions(ctx context.Context, p *policy.Policy, now 
 	var findings []health.Finding
 	if len(files) > 0 {
 		advice := "listed files stay; the admins need `reprosign index exempt` again only for files that are not listed yet"
+		if !keepsAllExempted(p) { // Even the rule report then refuses a file that has returned.
+			advice += "; without keep_exempted, a version that a rollback has brought back is refused until `reprosign rollback` renews its exemption"
+		}
 		findings = append(findings, ofEndingExemptions(p, "file", len(files), files[0].Until, advice))
 	}
 	return append(findings, ofNameExemptions(p, names, now)...), nil
@@ -121,5 +124,11 @@ func ofEndingExemptions(p *policy.Policy, what string, count int, first attest.T
 func refusesEndedExemptions(p *policy.Policy) bool {
 	return slices.ContainsFunc(p.Suites, func(s policy.Suite) bool {
 		return slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return !x.KeepExempted && x.Rule != attest.IndexReport })
+	})
+}
+
+func keepsAllExempted(p *policy.Policy) bool {
+	return !slices.ContainsFunc(p.Suites, func(s policy.Suite) bool {
+		return slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return !x.KeepExempted })
 	})
 }

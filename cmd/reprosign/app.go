@@ -104,7 +104,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 		a.buildCommand(), a.waitCommand(), a.statusCommand(), a.listCommand(), a.explainCommand(), a.fetchCommand(), a.attachCommand(),
 		a.retryCommand(), a.withdrawCommand(), a.recipeCommand())
 	section(root, "For maintainers of repositories:",
-		a.publishCommand(), a.indexCommand(), a.hookCommand(), a.importCommand(), a.signstarCommand())
+		a.publishCommand(), a.rollbackCommand(), a.indexCommand(), a.hookCommand(), a.importCommand(), a.signstarCommand())
 	section(root, "For users and auditors:", a.installedCommand(), a.evidenceCommand(), a.trustCommand(), a.logCommand())
 	section(root, "For admins and approvers:",
 		a.policyCommand(), a.countersignCommand(), a.suiteCommand(), a.inviteCommand(), a.keygenCommand(), a.secureBootCommand(), a.approvalsCommand(),

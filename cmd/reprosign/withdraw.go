@@ -39,6 +39,7 @@ an approved file or tag. The command says what it stopped, and warns if it does 
 everything that depends on a key, use reprosign list --rests-on.
 
 A withdrawn release is never signed. Signatures that were made before stay valid for everybody who has a copy.
+If a bad package is published, use reprosign rollback instead, which also brings back the previous version.
 The admins together can allow the files again: reprosign withdraw lift.
 
 --key is the key of the admin or publisher who withdraws. You may connect with the configuration of another party.
@@ -109,7 +110,7 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	}
 	if !w.File.IsZero() {
 		a.Hintf("the file with this SHA-256 is withdrawn by %s %s; no index may list it, and no release with it is signed", w.Role, w.By)
-		a.Hintf("indexes that were signed before stay valid: remove the file from every repository, and publish again")
+		a.hintUnpublishing(w, "indexes that were signed before stay valid", "remove the file from every repository, and publish again")
 		return
 	}
 	if w.Unopened {
@@ -128,7 +129,21 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	if !w.OnlyRelease {
 		a.Hintf("the files of an undecided release are unknown, so another request can still have them signed; an admin who has the files can block each of them with --only-file")
 	}
-	a.Hintf("if it is signed already, those signatures stay valid: remove its files from every repository, and publish again")
+	a.hintUnpublishing(w, "if it is signed already, those signatures stay valid", "remove its files from every repository, and publish again")
+}
+
+// hintUnpublishing says what stays valid. It advises a rollback for a package, and the removal for anything else.
+func (a *app) hintUnpublishing(w *admin.Withdrawn, staysValid, removal string) {
+	if w.Rollback == nil {
+		a.Hintf("%s: %s", staysValid, removal)
+		return
+	}
+	command := a.self() + " rollback " + words.Shell(w.Rollback...)
+	if w.Role == attest.RoleAdmin {
+		command += " --key " + shellPath(a.settings.Key)
+	}
+	a.Hintf("%s, so if the package is published, clients can still install it", staysValid)
+	a.Hintf("to go back to the previous version, an admin runs `%s`", command)
 }
 
 func (a *app) liftCommand() *cobra.Command {

@@ -60,7 +60,10 @@ type Client struct {
 	// Agents, if not nil, warns of missing rebuilders that a release waits for.
 	Agents *query.MissingAgents
 
-	served *evidencedir.Writer // see [Client.serving]
+	served      *evidencedir.Writer // see [Client.serving]
+	publication *Publication        // during [Client.Publish]
+	// exemptionDue is the time until which the signer may not have read the exemption of a rollback.
+	exemptionDue time.Time
 }
 
 // SetTimeout sets the deadline. Until then, the client also retries if a server is unavailable.

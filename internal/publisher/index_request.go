@@ -63,8 +63,11 @@ func (q *indexRequest) check(ctx context.Context) (*bus.IndexVerdict, error) {
 }
 
 func (q *indexRequest) listsRefused(v *bus.IndexVerdict) error {
-	return failure.Advise(refusedf("%v is refused: %s must not be listed", q.as, words.Count(v.Refused, "package")),
-		"the line for each refused package says why it is refused, and what to do")
+	err := refusedf("%v is refused: %s must not be listed", q.as, words.Count(v.Refused, "package"))
+	if packages := q.findPackagesToRollBack(v); len(packages) > 0 {
+		return q.adviseRollback(err, packages)
+	}
+	return failure.Advise(err, "the line for each refused package says why it is refused, and what to do")
 }
 
 // status returns what is known of the request now; nil if it was never made.
@@ -89,7 +92,8 @@ func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.Ind
 			return nil, err
 		}
 		status, err := q.await(ctx)
-		if !awaitPackages || !errors.Is(err, ErrRefused) || !refusesPackages(status) { // nothing else changes by waiting
+		mayChange := awaitPackages || q.awaitsExemption(status)
+		if !mayChange || !errors.Is(err, ErrRefused) || !refusesPackages(status) { // nothing else changes by waiting
 			return status, err
 		}
 		left := time.Until(q.Deadline)

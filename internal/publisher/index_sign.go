@@ -18,6 +18,8 @@ type IndexResult struct {
 	Verdict *bus.IndexVerdict // nil if the signer refused the index before it judged the packages
 	Written []string          // files, the one that clients read first at the beginning
 	Left    []string          // package files that [Client.Publish] took out of the index
+	// ToRollBack are the refused packages that a rollback would fix, as arguments of reprosign rollback.
+	ToRollBack []string
 }
 
 func (q *indexRequest) result(ctx context.Context, v *bus.IndexVerdict) *IndexResult {
@@ -26,7 +28,7 @@ func (q *indexRequest) result(ctx context.Context, v *bus.IndexVerdict) *IndexRe
 		q.index.explainRelations(v.Problems)
 		q.index.explainRelations(v.Uncovered)
 	}
-	return &IndexResult{IndexName: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v}
+	return &IndexResult{IndexName: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v, ToRollBack: q.findPackagesToRollBack(v)}
 }
 
 // CheckIndex returns what [Client.SignIndex] would make of an index, and changes nothing. There is

@@ -130,6 +130,7 @@ func (c *Client) setFields(r *repository.Repository, fields []deb822.Field) {
 }
 
 func (c *Client) publish(ctx context.Context, p Publication, fields []deb822.Field, t IndexTarget, format *indexformat.Format) (result *IndexResult, err error) {
+	c.publication = &p
 	r, result, err := c.open(ctx, p, t, format)
 	if err != nil {
 		return nil, err
@@ -205,7 +206,7 @@ func (c *Client) keepPublished(ctx context.Context, path string, t IndexTarget) 
 	case err == nil || ctx.Err() != nil:
 		return nil, ctx.Err()
 	case result != nil && result.Verdict != nil:
-		return result, failure.Advise(err, "clients still get the published index; to remove a package from it, pass --remove FILE")
+		return result, failure.Advise(err, "clients still get the published index; to remove a package from it without a replacement, pass --remove FILE")
 	}
 	c.Progress.Warnf("the published index was not checked for withdrawn packages: %v", err)
 	return nil, nil
@@ -251,7 +252,7 @@ func (c *Client) change(ctx context.Context, r *repository.Repository, p Publica
 		}
 	}
 	for _, d := range r.Downgrades() {
-		c.Progress.Warnf("%s has a lower version than %s, which it replaces; the signer accepts that only if the admins have allowed the rollback (docs/guides/repositories.md#roll-back)", d.Lower, d.Higher)
+		c.warnOfDowngrade(d)
 	}
 	for _, file := range p.Remove {
 		if err := r.Remove(file); err != nil {

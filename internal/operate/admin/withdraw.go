@@ -36,6 +36,9 @@ type Withdrawn struct {
 	Stopped  []string // for people: each release, approval or exemption; empty if the bytes are unknown
 	Approved string   // the file or tag, if the bytes are approved
 	Unopened bool     // the request had no release, so nothing of it was decided
+	// Rollback has the arguments with which reprosign rollback takes the package out of an index. It is
+	// empty unless the withdrawal is known to be about a package for apt or pacman.
+	Rollback []string
 }
 
 // SetTarget sets the target from an argument. Call it after the role is set.
@@ -110,7 +113,9 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) 
 	if err := w.withdraw(ctx, q.OnlyFile); err != nil {
 		return nil, err
 	}
-	return w.result(), nil
+	result := w.result()
+	result.Rollback = w.findRollbackArguments(ctx)
+	return result, nil
 }
 
 // author returns the author's key with its name.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // reviewTime bounds the search for what a withdrawal affects: whoever withdraws is in a hurry.
@@ -63,4 +65,52 @@ func (d *withdrawalDraft) reviewFile(ctx context.Context, file reachedFile) erro
 		return nil
 	}
 	return d.confirm(ctx, "Stop all these releases?")
+}
+
+// findRollbackArguments returns [Withdrawn].Rollback. The withdrawal is complete without it, so errors are ignored.
+func (d *withdrawalDraft) findRollbackArguments(ctx context.Context) []string {
+	if d.statement.OnlyRelease {
+		return nil
+	}
+	release := d.statement.Release
+	if release.IsZero() && len(d.holders) > 0 {
+		release = d.holders[0].Release
+	}
+	if release.IsZero() {
+		return findPackageIn(d.target.File)
+	}
+	s, err := statusOf(ctx, d.conn, release)
+	if err != nil {
+		return nil
+	}
+	for _, a := range s.Artifacts {
+		isCovered := d.statement.File.IsZero() || d.statement.File == a.SHA256
+		if isCovered && formatOfPackage(a.Name) != nil {
+			return []string{s.Source + "=" + s.Version, "--suite", s.Suite}
+		}
+	}
+	return nil
+}
+
+// findPackageIn returns NAME=VERSION if a path, which may be empty, names a package file.
+func findPackageIn(path string) []string {
+	format := formatOfPackage(path)
+	if format == nil {
+		return nil
+	}
+	p, err := repository.ReadPackage(format.Name, path)
+	if err != nil {
+		return nil
+	}
+	return []string{p.Name + "=" + p.Version}
+}
+
+// formatOfPackage returns the format of the indexes that can list a file with this name, or nil.
+func formatOfPackage(name string) *indexformat.Format {
+	for _, format := range indexformat.All() {
+		if repository.EndingOf(format, name) != "" {
+			return format
+		}
+	}
+	return nil
 }

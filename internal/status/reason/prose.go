@@ -164,6 +164,24 @@ func PackageWithOtherRelations(line string) (path, rest string, ok bool) {
 	return strings.Cut(line, ": its relations in the index differ from those in the package")
 }
 
+// WithdrawnPackage is [UndecidedPackage] for a line that says that the package is withdrawn.
+func WithdrawnPackage(line string) (path string, ok bool) {
+	path, _, ok = strings.Cut(line, ": it was withdrawn by ")
+	return path, ok
+}
+
+// olderPackage matches a line of a verdict about a lower version, or about a version that was replaced.
+var olderPackage = regexp.MustCompile(`^(.*?): (?:its version \S+ is lower than |it was listed before and another version replaced it)`)
+
+// OlderPackage is [UndecidedPackage] for a line that says that the index may not go back to the package's version.
+func OlderPackage(line string) (path string, ok bool) {
+	m := olderPackage.FindStringSubmatch(line)
+	if m == nil {
+		return "", false
+	}
+	return m[1], true
+}
+
 // moved matches the beginning of the file that blocks an installation after its move. The file holds
 // only a sentence in all versions.
 var moved = regexp.MustCompile(`^this installation has moved \(ticket ([^)]*)\)`)

@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/admin"
+)
+
+func (a *app) rollbackCommand() *cobra.Command {
+	var q admin.Rollback
+	var s indexSigning
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "rollback NAME[=VERSION]|FILE… [--dir REPOSITORY]",
+		Short: "Take a bad version of a package back, and offer the previous version again",
+		Long: `Take a package back to the version that the index listed before, passing over versions that are withdrawn. All
+binary packages and architectures of its source go back together.
+
+The command shows what it will do, and at a terminal it asks you to confirm. It then withdraws the bad version, and
+exempts the old files so that they may return. The exemption requires as many admins as a new policy. If signatures
+are missing, the command writes rollback-NAME.json for the other admins, who sign it with reprosign countersign.
+
+With --dir, the command also publishes the change in that repository, as reprosign publish does, and downloads old
+files that are no longer there. Without --dir, it says what you have to publish.
+
+It is safe to run the command again: it continues where it stopped, and does not go back a second time. To go back
+further, name the bad version as NAME=VERSION. To choose the version that returns, pass its package files instead of
+a name.
+
+Machines that have installed the bad version do not downgrade by themselves.
+
+The command requires a publisher's configuration. Without --key, it uses the admin's key beside that configuration.`,
+		Example: `  reprosign rollback hello --dir /srv/apt
+  reprosign rollback hello=1.2 --dir /srv/apt --reason "corrupts its database" --key admin-1.pem
+  reprosign rollback hello_1.0_amd64.deb --dir /srv/apt`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			if err := a.adoptSettings(q.Keys); err != nil {
+				return err
+			}
+			if a.settings.Role != string(bus.RolePublisher) {
+				return failure.Advise(failure.Usagef("role is %q, and a rollback requires a publisher's configuration", a.settings.Role),
+					"ask a publisher to run this command; until then, you can keep the bad version out of every later index with reprosign withdraw")
+			}
+			c, err := a.indexClient(ctx, s)
+			if err != nil {
+				return err
+			}
+			defer c.Conn.Close()
+			q.Packages, q.Index, q.Program = args, s.name, a.self()
+			if q.Keys == nil {
+				q.Keys = a.ownAdminKeys(c.Policy)
+			}
+			result, err := a.askingAdmin(yes).RollBack(ctx, c, q)
+			return errors.Join(a.printIndex(result, "text"), err)
+		}),
+	}
+	cmd.Flags().StringVar(&q.Dir, "dir", "", "directory of the repository, if reprosign publish manages it")
+	cmd.Flags().StringArrayVar(&q.Keys, "key", nil, "file with an admin's key; may be given several times")
+	cmd.Flags().StringVar(&q.Reason, "reason", "", "what is wrong with the bad version; this is public")
+	cmd.Flags().BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
+	s.nameFlags(cmd)
+	durationFlag(cmd, &s.timeout, "timeout", 30*time.Minute, "how long to wait for the signature, and for a server that is unavailable")
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
+	return cmd
+}

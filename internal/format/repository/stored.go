@@ -1,0 +1,70 @@
+package repository
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// Package is a package file on this machine.
+type Package struct {
+	packaging.Description
+
+	Path   string
+	SHA256 attest.Digest
+}
+
+// ReadPackage describes a package file for an index of this format.
+func ReadPackage(kind policy.IndexFormat, path string) (Package, error) {
+	r, err := locate("", kind, "any")
+	if err != nil {
+		return Package{}, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return Package{}, err
+	}
+	defer f.Close()
+	digest, size, err := osfile.ReadDigest(f)
+	if err != nil {
+		return Package{}, err
+	}
+	d, _, err := r.writer.describe(f, size, EndingOf(r.format, path))
+	if err != nil {
+		return Package{}, fmt.Errorf("reading %s: %w", path, err)
+	}
+	return Package{Description: d, Path: path, SHA256: digest}, nil
+}
+
+// Stored returns all versions of some packages that the pool of an index in dir contains, listed or not. index
+// is the name for [Open]. Stored takes no lock, and passes over damaged files.
+func Stored(dir string, kind policy.IndexFormat, index string, packages []string) ([]Package, error) {
+	r, err := locate(dir, kind, index)
+	if err != nil {
+		return nil, err
+	}
+	pool := r.Path(r.writer.pool())
+	entries, err := os.ReadDir(pool)
+	if osfile.IgnoreMissing(err) != nil {
+		return nil, err
+	}
+	var stored []Package
+	for _, e := range entries {
+		beginsFile := func(name string) bool { return strings.HasPrefix(e.Name(), name) }
+		if !r.isPackage(e) || !slices.ContainsFunc(packages, beginsFile) {
+			continue
+		}
+		p, err := ReadPackage(kind, filepath.Join(pool, e.Name()))
+		if err == nil && slices.Contains(packages, p.Name) {
+			stored = append(stored, p)
+		}
+	}
+	return stored, nil
+}

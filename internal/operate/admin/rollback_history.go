@@ -1,0 +1,119 @@
+package admin
+
+import (
+	"context"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+)
+
+// indexHistory reads the decisions about one index, from the last signed one backwards. The server keeps no
+// earlier lists of packages, but each decision names the files that have left the index.
+//
+// The history is the coordinator's word. It only suggests a version, which the admins see before they sign.
+type indexHistory struct {
+	conn      *bus.Conn
+	name      bus.IndexName
+	decisions []attest.IndexDecision
+	hasEnded  bool
+}
+
+// notFound is the position that [indexHistory.find] returns if no decision matches.
+const notFound = -1
+
+// find returns the position of the first decision that matches, counted from the last signed index. It
+// begins at the position from, and reads no further than the first decision that is older than since.
+func (h *indexHistory) find(ctx context.Context, from int, since attest.Time, matches func(attest.IndexDecision) bool) (int, error) {
+	for at := from; ; at++ {
+		for at >= len(h.decisions) && !h.hasEnded {
+			if err := h.readEarlier(ctx); err != nil {
+				return notFound, err
+			}
+		}
+		switch {
+		case at >= len(h.decisions):
+			return notFound, nil
+		case matches(h.decisions[at]):
+			return at, nil
+		case h.decisions[at].Decided < since:
+			return notFound, nil
+		}
+	}
+}
+
+// readEarlier reads one more decision. The history ends early at a decision that was never signed,
+// because such a decision has no evidence.
+func (h *indexHistory) readEarlier(ctx context.Context) error {
+	request, wanted, err := h.findEarlier(ctx)
+	if err != nil {
+		return err
+	}
+	h.hasEnded = true
+	if request.IsZero() {
+		return nil
+	}
+	data, err := h.conn.IndexEvidence(ctx, request)
+	if err != nil || data == nil {
+		return err
+	}
+	bundle, err := evidence.ParseIndex(data)
+	if err != nil {
+		return err
+	}
+	if !wanted.IsZero() && bundle.Decision.Envelope.Digest() != wanted {
+		return nil
+	}
+	decision, err := attest.ParseIndexDecision(bundle.Decision.Envelope.Payload)
+	if err != nil {
+		return err
+	}
+	h.decisions = append(h.decisions, decision)
+	h.hasEnded = false
+	return nil
+}
+
+// findEarlier returns the request of the next decision to read, or zero if there is none. It also returns
+// the digest of that decision, except for the last signed index.
+func (h *indexHistory) findEarlier(ctx context.Context) (request, decision attest.Digest, err error) {
+	if len(h.decisions) == 0 {
+		last, err := h.conn.LastIndex(ctx, h.name)
+		if last != nil {
+			request = last.Request
+		}
+		return request, decision, err
+	}
+	decision = h.decisions[len(h.decisions)-1].Previous
+	if decision.IsZero() {
+		return request, decision, nil
+	}
+	items, err := query.Items(ctx, h.conn, decision.String())
+	for _, item := range items {
+		if item.Kind == bus.ItemIndex {
+			request = item.ID
+		}
+	}
+	return request, decision, err
+}
+
+// isReplacedIn reports whether a decision says that another version has replaced the file. Only the first
+// decision in which that happens says so.
+func (f *packageFile) isReplacedIn(d attest.IndexDecision) bool {
+	return slices.Contains(d.Barred, attest.KeyOf(f.sha256))
+}
+
+// leavesIn reports whether a decision says that the file was replaced or removed.
+func (f *packageFile) leavesIn(d attest.IndexDecision) bool {
+	key := attest.KeyOf(f.sha256)
+	return f.isReplacedIn(d) || slices.ContainsFunc(d.Removed, func(r attest.Removed) bool { return r.File == key })
+}
+
+func (v *packageVersion) isReplacedIn(d attest.IndexDecision) bool {
+	return slices.ContainsFunc(v.files, func(f *packageFile) bool { return f.isReplacedIn(d) })
+}
+
+func (v *packageVersion) leavesIn(d attest.IndexDecision) bool {
+	return slices.ContainsFunc(v.files, func(f *packageFile) bool { return f.leavesIn(d) })
+}

@@ -1,0 +1,144 @@
+package publisher
+
+import (
+	"context"
+	"path"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/status/reason"
+)
+
+// exemptionDelay bounds the time that an accepted exemption needs to reach the signer through the log.
+const exemptionDelay = 6 * time.Minute
+
+// FindIndex returns the index of the policy that a name allows. If the name allows several, it returns the
+// index that was published in dir, which may be empty.
+func (c *Client) FindIndex(n IndexName, dir string) (IndexTarget, error) {
+	all, err := c.allowed("", n)
+	if err != nil {
+		return IndexTarget{}, err
+	}
+	return all.prefer(func(t IndexTarget) bool { return t.IsPublishedIn(dir) }).one("the repository")
+}
+
+// IsPublishedIn reports whether [Client.Publish] has written the index into a directory, which may be empty.
+func (t IndexTarget) IsPublishedIn(dir string) bool { return dir != "" && t.isIn(dir) }
+
+// PublishRollback is [Client.Publish] for older files that the admins may have exempted only a moment ago.
+func (c *Client) PublishRollback(ctx context.Context, p Publication) (*IndexResult, error) {
+	own := *c
+	own.exemptionDue = time.Now().Add(exemptionDelay)
+	return own.Publish(ctx, p)
+}
+
+// awaitsExemption reports whether the signer may have refused a rollback only because it has not read the exemption yet.
+func (q *indexRequest) awaitsExemption(s *bus.IndexStatus) bool {
+	if !refusesPackages(s) || time.Now().After(q.exemptionDue) {
+		return false
+	}
+	for _, line := range s.Verdict.Problems {
+		file, isOlder := reason.OlderPackage(line)
+		if !isOlder || q.findAdded(file) == "" {
+			return false
+		}
+	}
+	return true
+}
+
+// warnOfDowngrade warns of an added file with a lower version, unless a rollback has added it.
+func (c *Client) warnOfDowngrade(d repository.Downgrade) {
+	if c.exemptionDue.IsZero() {
+		c.Progress.Warnf("%s has a lower version than %s, which it replaces; the signer accepts that only if the admins have allowed the rollback", d.Lower, d.Higher)
+	}
+}
+
+// findAdded returns the path from which the publication adds a file of the repository, or "" if it does not add the file.
+func (c *Client) findAdded(file string) string {
+	if c.publication == nil {
+		return ""
+	}
+	for _, added := range c.publication.Add {
+		if filepath.Base(added) == path.Base(file) {
+			return added
+		}
+	}
+	return ""
+}
+
+// findPackagesToRollBack returns the arguments with which reprosign rollback ends the refusals of a verdict:
+// NAME=VERSION for a withdrawn package, and the file for an older version. v may be nil.
+func (q *indexRequest) findPackagesToRollBack(v *bus.IndexVerdict) []string {
+	if v == nil || v.Refused == 0 {
+		return nil
+	}
+	withdrawn := map[string]bool{}
+	older := map[string]bool{}
+	for _, line := range v.Problems {
+		// A withdrawn file that is only about to be added has reached no client.
+		if file, found := reason.WithdrawnPackage(line); found && (q.base == nil || q.findAdded(file) == "") {
+			withdrawn[file] = true
+		}
+		if file, found := reason.OlderPackage(line); found {
+			older[file] = true
+		}
+	}
+	var packages []string
+	_ = q.index.Packages(func(e repoindex.Entry) error { // the verdict is complete without this
+		switch {
+		case e.Irregular != "": // its name must not become an argument
+		case withdrawn[e.File]:
+			packages = append(packages, e.Name+"="+e.Version)
+		case older[e.File]:
+			packages = append(packages, q.nameOlderFile(e))
+		}
+		return nil
+	})
+	slices.Sort(packages)
+	return slices.Compact(packages)
+}
+
+// nameOlderFile returns the path of an entry's file, or the name of its package if the file is not on this machine.
+func (q *indexRequest) nameOlderFile(e repoindex.Entry) string {
+	if added := q.findAdded(e.File); added != "" {
+		return added
+	}
+	root := q.index.Root
+	if q.publication != nil {
+		root = q.publication.Dir
+	}
+	if stored := filepath.Join(root, e.File); osfile.Exists(stored) {
+		return stored
+	}
+	return e.Name
+}
+
+func (q *indexRequest) adviseRollback(refusal error, packages []string) error {
+	if !q.exemptionDue.IsZero() {
+		return refusal // A rollback is under way, and its caller knows the other packages that belong into the command.
+	}
+	command := append([]string{"reprosign", "rollback"}, packages...)
+	if q.publication != nil {
+		command = append(command, "--dir", q.publication.Dir)
+	} else {
+		command = append(command, "--suite", q.as.Suite, "--index", q.as.Index)
+	}
+	return failure.Advise(refusal, "to withdraw the bad version and go back to the earlier version, an admin runs `%s`", words.Shell(command...))
+}
+
+// Stored returns all versions of some packages that the repository in dir contains for the index, listed or not.
+func (t IndexTarget) Stored(dir string, packages []string) ([]repository.Package, error) {
+	format, err := indexformat.Lookup(t.Index.Format)
+	if err != nil {
+		return nil, err
+	}
+	return repository.Stored(dir, format.Name, t.publishedAs(format), packages)
+}

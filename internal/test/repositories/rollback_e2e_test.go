@@ -1,0 +1,272 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+const bothAdmins = " --key alice.pem --key bob.pem"
+
+// newRollbackLife starts a repository that reprosign publish manages. Its index keeps exempted files.
+func newRollbackLife(t *testing.T, format policy.IndexFormat, changes ...func(*policy.Policy)) *life {
+	t.Helper()
+	programs := t.TempDir()
+	harness.BuildPrograms(t, programs)
+	keep := func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = true }
+	tool := lifeTool{format: format, refused: failure.Refused, start: startPublish, command: publishCommand}
+	l := newLife(t, tool, programs, slices.Insert(changes, 0, keep)...)
+	l.random = rand.New(rand.NewPCG(1, 1))
+	return l
+}
+
+func withOneAdmin(p *policy.Policy) {
+	p.Admins.Threshold = 1
+	p.Insecure = true
+}
+
+// shell runs a command line, and wants a status and some texts in its output.
+func (l *life) shell(status int, line string, texts ...string) string {
+	l.t.Helper()
+	printed := l.Run(l.t, status, "sh", "-c", line)
+	l.t.Logf("$ %s\n%s", line, printed)
+	harness.Expect(l.t, printed, texts...)
+	return printed
+}
+
+// quotedCommand returns the first command between backquotes that begins with these words.
+func (l *life) quotedCommand(printed, words string) string {
+	l.t.Helper()
+	_, rest, found := strings.Cut(printed, "`"+words)
+	if !found {
+		l.t.Fatalf("no advice to run %s:\n%s", words, printed)
+	}
+	arguments, _, _ := strings.Cut(rest, "`")
+	return words + arguments
+}
+
+// wantInstalled wants a real client to get exactly these files.
+func (l *life) wantInstalled(files ...*packageFile) {
+	l.t.Helper()
+	l.listed = listing{}
+	for _, f := range files {
+		l.listed[f.name] = f
+	}
+	l.compare()
+}
+
+// releaseOf builds one version of the Debian source "tools", with these binary packages and a licence.
+func (l *life) releaseOf(number int, names ...string) []*packageFile {
+	var files []*packageFile
+	var b harness.Built
+	add := func(name, kind string, content []byte) {
+		artifact, state, err := attest.HashArtifact(bytes.NewReader(content), name, kind)
+		l.must(err)
+		b.Artifacts = append(b.Artifacts, artifact)
+		b.States = append(b.States, state)
+	}
+	add("LICENSE", packaging.File, []byte("the same in every version"))
+	for _, name := range names {
+		f := &packageFile{name: name, number: number, fields: "Source: tools\n"}
+		l.pack(f)
+		add(f.path, packaging.Deb, l.read(f.path))
+		files = append(files, f)
+	}
+	request, _ := l.build(files[0])
+	request.Source = "tools"
+	sealed, err := request.Seal(l.Publisher)
+	l.must(err)
+	release := l.Submit(l.t, bus.SubmitRequest{Request: sealed})
+	for _, key := range l.quorum() {
+		l.Publish(l.t, key.Name(), l.Statement(l.t, release, key, b))
+	}
+	l.AwaitState(l.t, release, coordinator.Signed)
+	return files
+}
+
+func TestE2EOneAdminRollsBackWithOneCommandThatCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	l := newRollbackLife(t, policy.IndexPacman, withOneAdmin)
+	const rollback = "reprosign rollback hello --dir www --key alice.pem"
+	first, second, bad := l.rebuilt("hello", 1), l.rebuilt("hello", 2), l.rebuilt("hello", 4)
+	l.rebuilt("hello", 3) // It is never published.
+	l.wantPublished(first)
+	l.shell(failure.Failed, rollback, "found no earlier version of hello", "reprosign publish www --remove "+first.path)
+	l.wantPublished(second)
+	l.wantPublished(bad)
+	l.shell(failure.Usage, "reprosign rollback hello --dir typo --key alice.pem", "typo has no repository")
+	l.shell(failure.Usage, "reprosign rollback helo --dir www --key alice.pem", "does not list a package helo")
+	l.shell(failure.Usage, "reprosign rollback hello=7 --dir www --key alice.pem", "there is no version 7")
+	l.shell(failure.Denied, "reprosign rollback hello --dir www", "requires an admin's key")
+
+	l.shell(failure.OK, rollback, "this takes hello from 1.4-1 to 1.2-1", "machines that have installed 1.4-1 do not downgrade")
+	l.wantInstalled(second)
+	if osfile.Exists(l.in("www/" + bad.path)) {
+		t.Error("clients with an older index can still download the bad file")
+	}
+
+	repeated := l.shell(failure.OK, rollback, "nothing to roll back")
+	l.wantInstalled(second)
+
+	further := l.quotedCommand(repeated, "reprosign rollback") + " --key alice.pem"
+	l.shell(failure.OK, further, "this takes hello from 1.2-1 to 1.1-1")
+	l.shell(failure.OK, further, "nothing to roll back")
+	l.wantInstalled(first)
+
+	l.wantPublished(l.rebuilt("hello", 5))
+	l.shell(failure.OK, rollback, "this takes hello from 1.5-1 to 1.1-1")
+	l.wantInstalled(first)
+}
+
+func TestE2ETwoAdminsRollBackAllPackagesOfASource(t *testing.T) {
+	t.Parallel()
+	l := newRollbackLife(t, policy.IndexApt, func(p *policy.Policy) {
+		p.Suites[0].Kinds = []string{packaging.Deb, packaging.File}
+	})
+	good := l.releaseOf(2, "libtool1", "tool", "unwanted")
+	bad := l.releaseOf(3, "libtool2", "tool")
+	l.shell(failure.OK, "reprosign publish www "+good[0].path+" "+good[1].path)
+	l.shell(failure.OK, "reprosign publish www "+bad[0].path+" "+bad[1].path+" --remove "+good[0].path)
+
+	// The publisher has deleted the old library, and in this test no rebuilder delivers files.
+	l.shell(failure.OK, "reprosign rollback tool --key alice.pem", "returns: "+good[0].path, "leaves the index: "+bad[0].path)
+	begun := l.shell(failure.OK, "reprosign rollback "+good[0].path+" --dir www --key alice.pem", "needs 1 more signature from admin-2")
+	l.wantInstalled(bad...)
+
+	countersign := strings.Replace(l.quotedCommand(begun, "reprosign countersign"), "KEY", "bob.pem", 1)
+	l.shell(failure.OK, countersign, "this exempts "+good[1].path+" [rebuilt from tools 1.2-1")
+	l.shell(failure.OK, l.quotedCommand(begun, "reprosign rollback"))
+	l.wantInstalled(good[0], good[1])
+
+	// The rollback has not withdrawn the licence, which the next version contains too.
+	next := l.releaseOf(4, "tool")
+	l.wantPublished(next[0])
+}
+
+func TestE2EARollbackGoesOnAfterTheBadVersionWasRemovedAndAnAdminSignedOffline(t *testing.T) {
+	t.Parallel()
+	l := newRollbackLife(t, policy.IndexApt)
+	good := l.rebuilt("hello", 2)
+	l.wantPublished(good)
+	l.wantPublished(l.rebuilt("hello", 3))
+
+	begun := l.shell(failure.OK, "reprosign rollback hello --dir www --key alice.pem")
+	l.shell(failure.OK, l.quotedCommand(begun, "reprosign publish"))
+	l.shell(failure.OK, `env -i PATH="$PATH" reprosign countersign rollback-hello.json --key bob.pem`, "only the first admin's word", "rollback of hello from 1.3-1 to 1.2-1")
+
+	l.shell(failure.OK, l.quotedCommand(begun, "reprosign rollback")+" --key alice.pem")
+	l.wantInstalled(good)
+}
+
+func TestE2EFilesThatWereNeverRebuiltAreRolledBackUnderEveryRule(t *testing.T) {
+	t.Parallel()
+	for _, rule := range []attest.IndexRule{attest.IndexReport, attest.IndexNew, attest.IndexAll} {
+		t.Run(string(rule), func(t *testing.T) {
+			t.Parallel()
+			l := newRollbackLife(t, policy.IndexApt, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexReport })
+			good := l.packed("hello", 2)
+			l.wantPublished(good)
+			l.wantPublished(l.packed("hello", 3))
+			l.nextPolicy(func(x *policy.Index) { x.Rule = rule })
+
+			l.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins)
+			l.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins, "nothing to roll back")
+			l.wantInstalled(good)
+
+			l.endExemption(good)
+			l.wantPublished(l.rebuilt("other", 1))
+			l.wantPublished(l.rebuilt("hello", 4))
+		})
+	}
+}
+
+// endExemption has the admins shorten the exemption of a file, and waits for its end.
+func (l *life) endExemption(f *packageFile) {
+	period, err := l.PublisherConn.Exemption(l.t.Context(), attest.SHA256(l.read(f.path)))
+	l.must(err)
+	at := max(attest.At(time.Now()), period.At.Add(time.Second))
+	until := at.Add(time.Second)
+	l.exemptBetween(at, until, f)
+	testkit.Eventually(l.t, "the end of the exemption", func() bool { return attest.At(time.Now()) > until })
+}
+
+func TestE2EWithoutKeepExemptedARollbackWarnsOfItsEndAndCanBeRenewed(t *testing.T) {
+	t.Parallel()
+	l := newRollbackLife(t, policy.IndexApt, func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = false })
+	good, other := l.rebuilt("hello", 2), l.rebuilt("other", 1)
+	l.wantPublished(good)
+	l.wantPublished(l.rebuilt("hello", 3))
+	refused := l.shell(failure.Refused, "reprosign publish www "+good.path)
+	l.shell(failure.OK, l.quotedCommand(refused, "reprosign rollback")+bothAdmins, "the index lacks keep_exempted")
+
+	l.endExemption(good)
+	blocked := l.shell(failure.Refused, "reprosign publish www "+other.path)
+	l.shell(failure.OK, l.quotedCommand(blocked, "reprosign rollback")+bothAdmins)
+	l.wantPublished(other)
+	l.wantInstalled(good, other)
+}
+
+func TestE2ETwoWithdrawnPackagesGoBackInOneIndex(t *testing.T) {
+	t.Parallel()
+	l := newRollbackLife(t, policy.IndexApt)
+	good := []*packageFile{l.rebuilt("alpha", 1), l.rebuilt("beta", 1)}
+	bad := []*packageFile{l.rebuilt("alpha", 2), l.rebuilt("beta", 2)}
+	l.shell(failure.OK, "reprosign publish www "+good[0].path+" "+good[1].path)
+	l.shell(failure.OK, "reprosign publish www "+bad[0].path+" "+bad[1].path)
+	l.shell(failure.OK, "reprosign withdraw "+bad[0].path+" --reason bad --as publisher", "`reprosign rollback alpha=1.2-1 --suite stable`")
+	l.withdrawFile(bad[1])
+	l.shell(failure.Refused, "reprosign index check www/dists/stable/Release", "`reprosign rollback alpha=1.2-1 beta=1.2-1 --suite stable")
+
+	refused := l.shell(failure.Refused, "reprosign rollback alpha --dir www"+bothAdmins)
+	l.shell(failure.OK, l.quotedCommand(refused, "reprosign rollback")+bothAdmins)
+	l.wantInstalled(good...)
+}
+
+func TestE2EARollbackThatIsKilledWhileItsIndexIsSignedFinishesInTheNextRun(t *testing.T) {
+	t.Parallel()
+	l := newRollbackLife(t, policy.IndexApt)
+	good := l.rebuilt("hello", 2)
+	l.wantPublished(l.rebuilt("hello", 1))
+	l.wantPublished(good)
+	l.wantPublished(l.rebuilt("hello", 3))
+	const rollback = "reprosign rollback hello --dir www" + bothAdmins
+	l.tool.command = func(*life, edit) []string { return strings.Fields(rollback) }
+
+	l.runInterrupted(edit{}, syscall.SIGKILL)
+	l.shell(failure.OK, rollback)
+	l.wantInstalled(good)
+}
+
+func TestE2EARollbackSaysWhatAnotherToolMustPublish(t *testing.T) {
+	t.Parallel()
+	l := newRollbackLife(t, policy.IndexApt)
+	l.must(os.Remove(l.in("sign")))
+	l.tool.command = aptlyCommand
+	startAptly(l)
+	good, bad := l.rebuilt("hello", 2), l.rebuilt("hello", 3)
+	l.wantPublished(good)
+	l.wantPublished(bad)
+
+	l.shell(failure.Usage, "reprosign rollback hello --dir www"+bothAdmins, "leave out --dir")
+	l.shell(failure.OK, "reprosign rollback hello"+bothAdmins, "with another tool, remove "+bad.path, "with another tool, add "+good.path)
+	l.awaitSigner()
+	l.wantPublished(good)
+	l.wantInstalled(good)
+}

@@ -1,0 +1,69 @@
+//go:build long
+
+package runbook_test
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestLongABadReleaseIsRolledBack(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{})
+	s.release(t, "hello", "1.2")
+	s.release(t, "hello", "1.3")
+	// The old file must come from the server.
+	s.server.Run(t, "reprosign publish apt --prune 0 && rm dist/hello_1.2_all.deb")
+
+	withdrawn := s.server.try(t, "reprosign withdraw hello=1.3 --reason 'loses data' --as admin --key "+adminKey).want(t, 0, "clients can still install it")
+	signed := s.server.paste(t, withdrawn, "reprosign rollback").want(t, 0, "from 1.3 to 1.2", "nothing is published yet")
+	s.server.paste(t, signed, "reprosign rollback").want(t, 0, "machines that have installed 1.3 do not downgrade")
+	s.wantOffered(t, "hello", "1.2")
+
+	s.release(t, "hello", "1.4")
+	s.wantOffered(t, "hello", "1.4")
+}
+
+func TestLongTwoAdminsRollBackARelease(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{secondOperator: true, secondAdmin: true})
+	s.release(t, "hello", "1.2")
+	s.release(t, "hello", "1.3")
+
+	refused := s.server.try(t, "reprosign publish apt dist/hello_1.2_all.deb").want(t, 3)
+	begun := s.server.paste(t, refused, "reprosign rollback").want(t, 0, "needs 1 more signature from gamma")
+	s.countersign(t, begun).want(t, 0, "hello_1.2_all.deb [rebuilt from hello 1.2")
+	s.server.paste(t, begun, "reprosign rollback").want(t, 0)
+	s.wantOffered(t, "hello", "1.2")
+}
+
+func TestLongAFurtherAdminSignsEverythingWithOneCommand(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{secondOperator: true, secondAdmin: true})
+	s.release(t, "hello", "1.0")
+
+	enabled := s.server.try(t, "reprosign approvals enable --suite stable --files --key "+adminKey).want(t, 0)
+	signed := s.countersign(t, enabled).want(t, 0, "only a publisher can submit it")
+	s.server.paste(t, signed, "reprosign policy edit").want(t, 0, "is accepted")
+
+	approved := s.server.try(t, "echo image >image.iso; reprosign approve image.iso --suite stable --reason image --out a.json --key "+adminKey).want(t, 0)
+	s.countersign(t, approved).want(t, 0, "file image.iso: signed, verified")
+
+	s.server.Run(t, "reprosign withdraw hello=1.0 --reason alarm --as admin --key "+adminKey)
+	lifted := s.server.try(t, "reprosign withdraw lift hello=1.0 --reason 'false alarm' --out lift.json --key "+adminKey).want(t, 0)
+	s.countersign(t, lifted).want(t, 0, "this frees: hello_1.0_all.deb", "lifted;")
+
+	s.server.Interrupt(t)
+	restored := s.server.try(t, "reprosign restore --in-place --dir "+serverDir).want(t, anyStatus, "needs 1 more signature from gamma")
+	s.server.Run(t, "cp "+serverDir+"/next-policy.json .")
+	command := strings.Replace(restored.command(t, "reprosign countersign", "KEY", gammaAdminKey), serverDir+"/", "", 1) // Gamma signs a copy.
+	s.gamma.try(t, command).want(t, 0, "finishes the restore")
+	s.server.Run(t, "cp next-policy.json "+serverDir)
+	s.server.paste(t, restored, "reprosign restore --in-place").want(t, 0, "ends that log")
+}
+
+// countersign has gamma's admin run the command that a message asks for, with nothing but the key.
+func (s *site) countersign(t *testing.T, asked result) result {
+	t.Helper()
+	return s.gamma.try(t, "unset REPROSIGN_CONFIG; "+asked.command(t, "reprosign countersign", "KEY", gammaAdminKey))
+}
