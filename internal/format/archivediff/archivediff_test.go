@@ -127,7 +127,7 @@ func TestTheLinesSayWhatDiffers(t *testing.T) {
 		"umask":            {tarOf(t, a.with(func(h *tar.Header) { h.Mode = 0o664 }), b), plain, []string{same + "they differ only in permissions"}},
 		"compression":      {encoder.EncodeAll(plain, nil), gzipped(t, plain), []string{same + "only the compression or the headers differ"}},
 		"setuid":           {tarOf(t, a.with(func(h *tar.Header) { h.Mode = 0o4644 }), b), plain, []string{changed, "changed: xz/a (mode)"}},
-		"writable for all": {tarOf(t, a.with(func(h *tar.Header) { h.Mode = 0o646 }), b), plain, []string{changed, "changed: xz/a (mode)"}},
+		"writable for all": {tarOf(t, a.with(func(h *tar.Header) { h.Mode = 0o646 }), b), plain, []string{changed, "changed: xz/a (mode)", "members also differ in permissions"}},
 		"capabilities": {
 			tarOf(t, a.with(func(h *tar.Header) { h.PAXRecords = map[string]string{"SCHILY.xattr.security.capability": "x"} }), b), plain,
 			[]string{changed, "changed: xz/a (extended attributes)"},
