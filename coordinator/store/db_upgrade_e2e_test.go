@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/standing"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -147,6 +148,33 @@ func TestE2EStoredPackagesThatWereBuiltOnceLeaveTheRate(t *testing.T) {
 	}
 	if diff := cmp.Diff(map[string]int{"built-once": 1, "reproduced": 1}, got); diff != "" {
 		t.Errorf("packages (-want +got):\n%s", diff)
+	}
+}
+
+func TestE2EStoredPackagesGetTheirPublishedVersion(t *testing.T) {
+	t.Parallel()
+	const beforePublishedVersions = 91
+	w := newPrivateWorld(t)
+	w.decide(w.closed("publisher-1", "1.4", build(t, "content", "hello.deb")))
+	w.publish()
+	w.open("hello", "1.5", pair)
+	_, err := w.writer.Rank(t.Context(), 100)
+	testkit.Check(t, err)
+
+	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, beforePublishedVersions))
+	testkit.Check(t, store.Migrate(t.Context(), w.dsn))
+	w.writer, w.reader = openWriter(t, w.dsn), openReader(t, w.dsn)
+	_, err = w.writer.Rank(t.Context(), 100)
+	testkit.Check(t, err)
+
+	found, err := w.reader.PublishedVersions(t.Context(), standing.PublishedFilter{}, 10)
+	testkit.Check(t, err)
+	var got []string
+	for _, v := range found {
+		got = append(got, v.Version+" "+string(v.Rating))
+	}
+	if diff := cmp.Diff([]string{"1.4 reproduced"}, got); diff != "" {
+		t.Errorf("published versions (-want +got):\n%s", diff)
 	}
 }
 

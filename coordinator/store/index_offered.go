@@ -26,7 +26,10 @@ func (w *Writer) OfferedIndexes(ctx context.Context) ([]standing.Index, error) {
 // the index. It does nothing if the index is no longer the last signed version.
 func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []string, files []standing.OfferedFile) error {
 	return w.mark(ctx, fmt.Sprintf("noting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
-		if err := lockOffered(ctx, tx, x); err != nil {
+		if err := lockOffered(ctx, tx, x.Suite); err != nil {
+			return err
+		}
+		if err := rateAgainIfWithoutIndex(ctx, tx, x.Suite); err != nil {
 			return err
 		}
 		noted, err := tx.Exec(ctx, `
@@ -43,29 +46,30 @@ func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []str
 // ForgetOffered removes what an index is known to list.
 func (w *Writer) ForgetOffered(ctx context.Context, x standing.Index) error {
 	return w.mark(ctx, fmt.Sprintf("forgetting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
-		if err := lockOffered(ctx, tx, x); err != nil {
-			return err
-		}
-		// The suite may have no index left, which matters for the releases that it has refused.
-		if _, err := tx.Exec(ctx, `INSERT INTO unrated SELECT refused FROM published_versions WHERE suite = $1 AND refused IS NOT NULL`, x.Suite); err != nil {
+		if err := lockOffered(ctx, tx, x.Suite); err != nil {
 			return err
 		}
 		if _, err := tx.Exec(ctx, `DELETE FROM offered_indexes WHERE (suite, index) = ($1, $2)`, x.Suite, x.Name); err != nil {
+			return err
+		}
+		if err := rateAgainIfWithoutIndex(ctx, tx, x.Suite); err != nil {
 			return err
 		}
 		return replaceOffered(ctx, tx, x, nil, nil)
 	})
 }
 
-// lockOffered lets one transaction at a time change what an index lists. If the suite had no index
-// so far, the releases that it has refused may stop counting, so their packages are rated again.
-func lockOffered(ctx context.Context, tx pgx.Tx, x standing.Index) error {
-	if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "offered versions of "+x.Suite+" "+x.Name); err != nil {
-		return err
-	}
+// lockOffered lets one transaction at a time change what the indexes of a suite list.
+func lockOffered(ctx context.Context, tx pgx.Tx, suite string) error {
+	_, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "offered versions of "+suite)
+	return err
+}
+
+// rateAgainIfWithoutIndex has all packages of a suite rated again if no index of the suite is noted.
+// The first index and the end of the last index also matter for the packages that no index lists.
+func rateAgainIfWithoutIndex(ctx context.Context, tx pgx.Tx, suite string) error {
 	_, err := tx.Exec(ctx, `
-		INSERT INTO unrated SELECT release FROM standings
-		 WHERE suite = $1 AND result <> 'equal' AND NOT EXISTS (SELECT FROM offered_indexes WHERE suite = $1)`, x.Suite)
+		INSERT INTO unrated SELECT release FROM standings WHERE suite = $1 AND NOT EXISTS (SELECT FROM offered_indexes WHERE suite = $1)`, suite)
 	return err
 }
 

@@ -33,7 +33,7 @@ func OfExpiry(r Repository, date, validUntil attest.Time, now time.Time) health.
 	lifetime := validUntil.Time().Sub(date.Time())
 	return health.Expiry{
 		Topic: health.Index, Name: r.expiryName(), What: "the index " + r.String(), Ends: validUntil, Notice: min(health.Notice, lifetime/4), After: health.Problem,
-		Advice: "apt refuses an expired index; the publisher renews it with `reprosign publish DIR`, where DIR is the repository's directory; " +
+		Advice: "clients refuse an expired index; the publisher renews it with `reprosign publish DIR`, where DIR is the repository's directory; " +
 			"if another tool, such as reprepro or aptly, writes the repository, have that tool write the index again",
 	}.At(now)
 }

@@ -59,7 +59,7 @@ type Package struct {
 }
 
 // Published returns the published version. If an index lists the package, that is the highest listed
-// version. Otherwise it is the highest version that is decided, or that is published without a decision.
+// version. Otherwise it is the highest version that users get in another way, such as a signed tarball.
 //
 // A release that is still building never changes the result.
 func (p Package) Published() (Published, error) {
@@ -87,7 +87,7 @@ func (p Package) Published() (Published, error) {
 			if mayBePublished && p.Before.stillCounts(version, tries) {
 				return p.Before.withRefused(refused), nil
 			}
-		case mayBePublished && (offered != "" || counted[0].Result == Equal || p.isPublishedAnyway(counted[0])):
+		case mayBePublished && (offered != "" || p.isPublishedUnlisted(counted[0])):
 			return publishedOf(counted).withRefused(refused), nil
 		case counted[0].Result != Equal && refused == nil:
 			refused = counted
@@ -103,11 +103,19 @@ func (p Package) Published() (Published, error) {
 	return Published{}.withRefused(refused), nil
 }
 
-// isPublishedAnyway reports whether a try only measures a version that users get whatever its result.
-// Its files are public already, or it is a distribution's source in a suite that has no repository.
-func (p Package) isPublishedAnyway(t Try) bool {
-	ofDistribution := t.Recipe.Backend == "debian" || t.Recipe.Backend == "archlinux"
-	return t.ClaimPublic || ofDistribution && !p.waitsForSignature(t)
+// isPublishedUnlisted reports whether users get the version of an ended try, although no index lists the package.
+func (p Package) isPublishedUnlisted(t Try) bool {
+	makesPackages := t.Recipe.Backend == "debian" || t.Recipe.Backend == "archlinux"
+	switch {
+	case t.ClaimPublic: // The try only measures files that are public already.
+		return true
+	case makesPackages && p.HasIndex: // The repository does not have the package yet, or no longer.
+		return false
+	case t.Result == Equal:
+		return true
+	}
+	// Without a repository or a claim, the suite may only measure a distribution's sources.
+	return makesPackages && !p.waitsForSignature(t)
 }
 
 // waitsForSignature reports whether there is a sign that the publisher publishes a try only if it is signed.

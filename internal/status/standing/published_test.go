@@ -19,6 +19,7 @@ var kindsOfTries = map[string]standing.Try{
 	"fails":         {Result: standing.Failed},
 	"tampered":      {Result: standing.Differs, Claimed: true, RebuildsAgree: true},
 	"git-differs":   {Result: standing.Differs, Recipe: attest.Recipe{Backend: attest.GitBackend}},
+	"dsc-signed":    {Result: standing.Equal, Recipe: attest.Recipe{Backend: "debian"}},
 	"dsc-differs":   {Result: standing.Differs, Recipe: attest.Recipe{Backend: "debian"}},
 	"import-varies": {Result: standing.Differs, Claimed: true, ClaimPublic: true},
 	"import-other":  {Result: standing.Differs, Claimed: true, ClaimPublic: true, RebuildsAgree: true},
@@ -92,6 +93,7 @@ func TestAnIndexDecidesWhichVersionIsPublished(t *testing.T) {
 		"it was never submitted":           {"3", []string{"signed", "differs"}, "3 not-rebuilt"},
 		"it is building":                   {"2", []string{"signed", "building"}, "2 not-rebuilt"},
 		"a signed file that is no package": {"", []string{"signed"}, "1 equal"},
+		"a package that was removed":       {"", []string{"dsc-signed"}, ""},
 		"a first release is refused":       {"", []string{"dsc-differs"}, "; refused: not-reproduced"},
 	} {
 		p := packageWith(c.versions...)

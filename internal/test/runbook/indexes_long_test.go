@@ -42,5 +42,5 @@ func TestLongAWithdrawnPackageIsRemovedFromTheIndex(t *testing.T) {
 	s.aptGet(t, "hello").want(t, anyStatus, "Unable to locate package hello")
 	s.wantOffered(t, "world", "1.0")
 	s.server.await(t, "reprosign doctor", anyStatus, "!still lists")
-	s.server.await(t, "curl -s "+dashboard+"/", 0, "!still lists", "!package was withdrawn")
+	s.server.await(t, "curl -s "+dashboard+"/", 0, "!still lists", "!package was withdrawn", "<h1>1 package was built once")
 }
