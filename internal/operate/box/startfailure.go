@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 const (
@@ -45,4 +46,22 @@ func (p *Postgres) recordStart(ctx context.Context, failed error) {
 	if err != nil {
 		p.logger.WarnContext(ctx, "recording the start of the private database failed", slog.Any("reason", err))
 	}
+}
+
+// OwnerAdvice says how to repair the cluster in a directory if its data belongs to another user than the
+// directory, which each start gives to PostgreSQL's user. Otherwise it returns "".
+func OwnerAdvice(dir string) string {
+	data := filepath.Join(dir, "data")
+	outer, outerErr := os.Stat(dir)
+	inner, innerErr := os.Lstat(data)
+	if outerErr != nil || innerErr != nil || !inner.IsDir() {
+		return ""
+	}
+	wanted, _ := idsOf(outer)
+	found, _ := idsOf(inner)
+	if found == wanted {
+		return ""
+	}
+	return "the database's files belong to another user, as after a copy that does not keep owners; as root, run `" +
+		words.Shell("chown", "-R", "--reference="+dir, data) + "`"
 }

@@ -25,6 +25,9 @@ func (in installation) explainDatabase(findings []health.Finding) []health.Findi
 	f.Text = "the coordinator's private database does not start"
 	f.Advice = backup.DamagedDatabaseAdvice(in.Place, p.coordinator.State) +
 		"; if PostgreSQL names another cause, such as too little memory, fix that, and a running installation recovers by itself"
+	if advice := box.OwnerAdvice(dir); advice != "" {
+		f.Advice = advice
+	}
 	if disk := health.OfDisk(health.DatabaseDisk, dir); disk.Level == health.Stopped {
 		f.Advice = disk.Advice
 	}

@@ -131,3 +131,20 @@ func TestLongAMovedInstallationIsMovedBack(t *testing.T) {
 
 	s.release(t, "hello", "1.0")
 }
+
+func TestLongACopiedDatabaseGetsItsOwnerBack(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{})
+	s.release(t, "hello", "1.0")
+	s.server.Interrupt(t)
+	s.server.Run(t, "mv "+serverDir+" /srv/original\ncp -R /srv/original "+serverDir)
+
+	// A restore would lose everything that was signed since the last backup.
+	s.server.startFailing(t, "belong to another user").want(t, 0, "!reprosign restore")
+	found := s.server.await(t, "reprosign doctor", 1, "belong to another user", "!reprosign restore")
+	s.server.paste(t, found, "chown -R").want(t, 0)
+	s.server.Ready(t)
+
+	s.release(t, "hello", "1.1")
+	s.wantOffered(t, "hello", "1.1")
+}

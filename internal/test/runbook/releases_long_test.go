@@ -18,7 +18,8 @@ func TestLongAReleaseIsRetriedAfterAFaultyRebuilderWasRepaired(t *testing.T) {
 	s.gamma.clean(t)
 	s.publisher.paste(t, refused, "reprosign retry").want(t, 0)
 
-	s.publisher.try(t, "reprosign wait hello=1.0").want(t, 0, "signed, verified")
+	// The job that has failed runs again, because it needs the files.
+	s.publisher.try(t, command).want(t, 0, "signed, verified")
 }
 
 func TestLongTheLogOfAFailedBuildShowsTheCause(t *testing.T) {
