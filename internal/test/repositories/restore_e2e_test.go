@@ -249,8 +249,8 @@ func TestE2EAnInterruptedRestoreCanBeRepeated(t *testing.T) {
 type misleadingStore struct {
 	coordinator.Store
 
-	last     atomic.Pointer[attest.Digest]
-	pieces   atomic.Pointer[func([]byte, error) ([]byte, error)]
+	last   atomic.Pointer[attest.Digest]
+	pieces atomic.Pointer[func([]byte, error) ([]byte, error)]
 }
 
 func newMisledPublishing(t *testing.T) (*publishing, *misleadingStore) {
@@ -283,7 +283,9 @@ func (*misleadingStore) DropFiles(context.Context) error { return nil }
 
 func (p *publishing) restoreError(t *testing.T, dir string) error {
 	t.Helper()
-	_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: dir, Add: []string{p.dir}, Restore: true})
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+	defer cancel()
+	_, err := p.client.Publish(ctx, publisher.Publication{Dir: dir, Add: []string{p.dir}, Restore: true})
 	return err
 }
 
