@@ -64,8 +64,9 @@ func TestLongAWrongFileIsWithdrawnAndRemoved(t *testing.T) {
 	s.release(t, "wrong", "1.0")
 	s.server.try(t, "reprosign withdraw wrong=1.0 --reason 'not meant for customers' --as admin --key "+adminKey).want(t, 0)
 
-	s.publisher.try(t, "reprosign publish apt").want(t, 3, "refused: pool/stable/wrong_1.0_all.deb: it was withdrawn", "--remove")
-	s.publisher.try(t, "reprosign publish apt --remove pool/stable/wrong_1.0_all.deb").want(t, 0)
+	refused := s.publisher.try(t, "reprosign publish apt").want(t, 3, "wrong_1.0_all.deb: it was withdrawn")
+	onlyVersion := s.publisher.paste(t, refused, "reprosign rollback").want(t, anyStatus, "found no earlier version of wrong")
+	s.publisher.paste(t, onlyVersion, "reprosign publish apt --remove").want(t, 0)
 
 	s.aptGet(t, "wrong").want(t, 100)
 	s.wantOffered(t, "hello", "1.0")
