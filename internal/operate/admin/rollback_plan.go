@@ -47,6 +47,7 @@ func (r *rollback) makePlans(ctx context.Context) ([]*rollbackPlan, error) {
 		}
 		first := plans[i]
 		first.given = append(first.given, p.given...)
+		first.badNumber = cmp.Or(first.badNumber, p.badNumber)
 		if first.source, err = r.readSource(ctx, first.name, first.given); err != nil {
 			return nil, err
 		}
@@ -172,6 +173,9 @@ func (r *rollback) chooseGiven(ctx context.Context, p *rollbackPlan, current *pa
 	}
 	if current != p.good {
 		p.bad = current
+	}
+	if p.bad != nil && p.badNumber != "" && !p.isBad(p.bad) {
+		return failure.Usagef("%v now lists %s %s, not %s; nothing was changed", r.index.Name(), p.name, p.bad.number, p.badNumber)
 	}
 	if p.returning, err = r.findReturning(ctx, p, p.good); err != nil {
 		return err
@@ -334,6 +338,8 @@ func (p *rollbackPlan) arguments() []string {
 		files = append(files, file.Path)
 	}
 	switch {
+	case files != nil && p.bad != nil:
+		return append([]string{p.source.names[0] + "=" + p.bad.number}, files...)
 	case files != nil:
 		return files
 	case p.bad != nil:

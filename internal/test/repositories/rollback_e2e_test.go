@@ -146,8 +146,9 @@ func TestE2ETwoAdminsRollBackAllPackagesOfASource(t *testing.T) {
 	l.shell(failure.OK, "reprosign publish www "+bad[0].path+" "+bad[1].path+" --remove "+good[0].path)
 
 	// The publisher has deleted the old library, and in this test no rebuilder delivers files.
-	l.shell(failure.OK, "reprosign rollback tool --key alice.pem", "returns: "+good[0].path, "leaves the index: "+bad[0].path)
-	begun := l.shell(failure.OK, "reprosign rollback "+good[0].path+" --dir www --key alice.pem", "needs 1 more signature from admin-2")
+	lacking := l.shell(failure.Failed, "reprosign rollback tool --dir www --key alice.pem --timeout 5s",
+		"returns: "+good[0].path, "leaves the index: "+bad[0].path, good[0].path+" is not in www")
+	begun := l.shell(failure.OK, l.quotedCommand(lacking, "reprosign rollback")+" --key alice.pem", "needs 1 more signature from admin-2")
 	l.wantInstalled(bad...)
 
 	countersign := strings.Replace(l.quotedCommand(begun, "reprosign countersign"), "KEY", "bob.pem", 1)
@@ -158,6 +159,7 @@ func TestE2ETwoAdminsRollBackAllPackagesOfASource(t *testing.T) {
 	// The rollback has not withdrawn the licence, which the next version contains too.
 	next := l.releaseOf(4, "tool")
 	l.wantPublished(next[0])
+	l.shell(failure.Usage, l.quotedCommand(begun, "reprosign rollback")+bothAdmins, "now lists tools 1.4-1, not 1.3-1")
 }
 
 func TestE2EARollbackGoesOnAfterTheBadVersionWasRemovedAndAnAdminSignedOffline(t *testing.T) {
