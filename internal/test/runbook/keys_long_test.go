@@ -90,7 +90,7 @@ func TestLongAnotherAdminReplacesALostAdminKey(t *testing.T) {
 	missing := s.server.try(t, renew+adminKey).want(t, 1, "another admin (gamma)")
 	s.server.Run(t, missing.command(t, "reprosign keygen")+" >example.pub")
 	signed := s.gamma.try(t, replaceInEditor+missing.command(t, "reprosign policy edit", "KEY", gammaAdminKey)).want(t, 0)
-	s.server.paste(t, signed, "reprosign submit --policy").want(t, 0)
+	s.server.paste(t, signed, "reprosign policy edit").want(t, 0)
 
 	s.server.try(t, renew+"example-new.pem").want(t, 0, "is accepted")
 }
