@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// signIndex stores a signed index with so many packages, and returns the digest of its decision.
-func (h *house) signIndex(previous attest.Digest, packages, covered int) attest.Digest {
+// signIndex stores a signed index with so many packages, of which one is covered. It returns the digest of its decision.
+func (h *house) signIndex(previous attest.Digest, packages int) attest.Digest {
 	h.t.Helper()
 	ctx := h.t.Context()
 	file := attest.IndexFile{SHA256: attest.SHA256(previous[:]), SHA512: sha512.Sum512(previous[:]), Size: 1}
@@ -27,13 +27,13 @@ func (h *house) signIndex(previous attest.Digest, packages, covered int) attest.
 
 	d := attest.IndexDecision{
 		Signer: h.world.Signer.Name(), Request: request.Digest(), Policy: h.world.Version.Digest, PolicySerial: 1, Suite: q.Suite, Index: q.Index, File: file,
-		Rule: attest.IndexReport, Decided: attest.At(time.Now()), Previous: previous, Counts: attest.Counts{Packages: packages, Covered: covered},
+		Rule: attest.IndexReport, Decided: attest.At(time.Now()), Previous: previous, Counts: attest.Counts{Packages: packages, Covered: 1},
 	}
 	decision := testkit.Must(d.Seal(h.world.Signer))
 	job := testkit.Must(h.writer.ClaimIndexes(ctx, 1, time.Minute))[0]
 	testkit.Check(h.t, h.writer.DecideIndex(ctx, job, coordinator.IndexDecision{
 		Envelope: decision, Decision: d, Entry: h.entry(decision, h.world.Signer),
-		Verdict: bus.IndexVerdict{Rule: d.Rule, Packages: packages, Covered: covered},
+		Verdict: bus.IndexVerdict{Rule: d.Rule, Packages: packages, Covered: 1},
 	}))
 	h.publish()
 
@@ -65,7 +65,7 @@ func TestTheLastSignedIndexIsNotGreenWhileSomethingIsWrongWithIt(t *testing.T) {
 		"expired":                   {indexhealth.OfExpiry(repository, attest.At(now)-9000, attest.At(now)-1000, now), "reprosign publish DIR"},
 	} {
 		h := newHouse(t)
-		h.signIndex(h.signIndex(attest.Digest{}, 1, 1), 1, 1)
+		h.signIndex(h.signIndex(attest.Digest{}, 1), 1)
 		testkit.Check(t, h.writer.PublishFindings(t.Context(), []health.Finding{c.finding}))
 
 		wantText(t, h.page("/"), `<b>Index</b> <a href="/indexes">`, "<code>"+c.command+"</code>")

@@ -34,7 +34,7 @@ func (h *house) tampered(version string) coordinator.NewRelease {
 // offer has an index signed that lists one file of hello, and notes it as the coordinator does.
 func (h *house) offer(previous attest.Digest, version string, file attest.Digest) standing.Index {
 	h.t.Helper()
-	x := standing.Index{Suite: evidencetest.Suite, Name: evidencetest.IndexName, Decision: h.signIndex(previous, 1, 1)}
+	x := standing.Index{Suite: evidencetest.Suite, Name: evidencetest.IndexName, Decision: h.signIndex(previous, 1)}
 	files := []standing.OfferedFile{{SHA256: file, Source: "hello", Version: version, Architecture: "amd64"}}
 	testkit.Check(h.t, h.writer.NoteOffered(h.t.Context(), x, []string{x.Suite}, files))
 	h.catalogue()
@@ -175,7 +175,7 @@ func TestThePagesSayThatAnIndexListsPackagesThatWereNeverSubmitted(t *testing.T)
 	t.Parallel()
 	h := newHouse(t)
 	h.release("1.2")
-	h.signIndex(attest.Digest{}, 10, 1)
+	h.signIndex(attest.Digest{}, 10)
 	for _, path := range []string{"/", "/suites/stable"} {
 		wantText(t, h.page(path), "lists 10 packages. When it was signed, 1 of them had been built from source.")
 	}
