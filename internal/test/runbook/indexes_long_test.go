@@ -44,3 +44,19 @@ func TestLongAWithdrawnPackageIsRemovedFromTheIndex(t *testing.T) {
 	s.server.await(t, "reprosign doctor", anyStatus, "!still lists")
 	s.server.await(t, "curl -s "+dashboard+"/", 0, "!still lists", "!package was withdrawn", "<h1>1 package was built once")
 }
+
+func TestLongAWithdrawnPackageIsRolledBackAsDoctorSays(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{confirmedBuilds: true})
+	s.release(t, "hello", "1.2")
+	s.release(t, "hello", "1.3")
+	s.server.Run(t, "reprosign withdraw hello=1.3 --as admin --reason 'loses data' --key "+adminKey)
+
+	fault := s.server.await(t, "reprosign doctor", 7, "still lists hello 1.3, which was withdrawn")
+	signed := s.server.paste(t, fault, "reprosign rollback").want(t, 0, "nothing is published yet")
+	s.server.paste(t, signed, "reprosign rollback").want(t, 0)
+
+	s.wantOffered(t, "hello", "1.2")
+	s.server.await(t, "reprosign doctor", anyStatus, "!still lists")
+	s.server.await(t, "curl -s "+dashboard+"/api/v1/packages/hello/badge.svg", 0, "reproducible: signed 1.2")
+}
