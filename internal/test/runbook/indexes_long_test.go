@@ -13,7 +13,8 @@ func TestLongAnExpiredIndexIsRenewed(t *testing.T) {
 	s.setValidity(t, "168h")
 
 	fault := s.server.await(t, "reprosign doctor", 1, "the index apt of stable expired")
-	s.aptGet(t, "hello").want(t, anyStatus, "is expired")
+	// apt still accepts the index during the second of its Valid-Until.
+	s.server.await(t, freshApt+"apt-get update --error-on=any", 100, "is expired")
 	s.server.await(t, "curl -s "+dashboard+"/indexes", 0, "</svg>expired</span>")
 
 	s.server.paste(t, fault, "reprosign publish", "DIR", "apt").want(t, 0)
