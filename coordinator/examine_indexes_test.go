@@ -147,7 +147,7 @@ func TestAWithdrawnPackageIsReportedWhileTheLastSignedIndexListsIt(t *testing.T)
 		wantIndexFault(t, e, health.Warning, "main of stable still lists hello 1.3, which was withdrawn",
 			"`reprosign rollback hello`", "`reprosign publish DIR --remove hello_1.3_amd64.deb`")
 		s.withdraw(world)
-		wantIndexFault(t, e, health.Warning, "hello 1.3 and world 2, which were withdrawn", "`reprosign rollback hello` and `reprosign rollback world`")
+		wantIndexFault(t, e, health.Warning, "hello 1.3 and world 2, which were withdrawn", "`reprosign rollback hello world`")
 		s.signIndex(t, 0)
 		wantNoIndexFault(t, e)
 	})

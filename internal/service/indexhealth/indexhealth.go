@@ -50,17 +50,13 @@ type ListedPackage struct {
 // oneOfSeveral, the commands in the advice name the index.
 func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bool) health.Finding {
 	named := packages[:min(len(packages), mostWithdrawn)]
-	var versions, rollbacks, removals []string
+	var versions, names, removals []string
 	for _, p := range named {
 		versions = appendIfNew(versions, p.Name+" "+p.Version)
 		if p.Irregular {
 			continue
 		}
-		rollback := []string{"reprosign", "rollback", p.Name}
-		if oneOfSeveral {
-			rollback = append(rollback, "--suite", r.Suite, "--index", r.Index)
-		}
-		rollbacks = appendIfNew(rollbacks, "`"+words.Shell(rollback...)+"`")
+		names = appendIfNew(names, p.Name)
 		removals = append(removals, "--remove", path.Base(p.File))
 	}
 	if more := len(packages) - len(named); more > 0 {
@@ -71,9 +67,14 @@ func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bo
 		were = "was"
 	}
 	advice := "remove the package from the repository, and have the index signed again"
-	if len(rollbacks) > 0 {
-		advice = fmt.Sprintf("an admin goes back to the previous version with %s; or the publisher removes the package with `%s`, or with the repository's own tool",
-			words.And(rollbacks), "reprosign publish DIR "+words.Shell(removals...))
+	if len(names) > 0 {
+		// One command takes all packages, because each of them alone would block the next index.
+		rollback := slices.Concat([]string{"reprosign", "rollback"}, names)
+		if oneOfSeveral {
+			rollback = append(rollback, "--suite", r.Suite, "--index", r.Index)
+		}
+		advice = fmt.Sprintf("an admin goes back to the previous version with `%s`; or the publisher removes the package with `%s`, or with the repository's own tool",
+			words.Shell(rollback...), "reprosign publish DIR "+words.Shell(removals...))
 	}
 	return health.Finding{
 		Level: health.Warning, Topic: health.Index, Name: r.withdrawnName(),
