@@ -84,7 +84,7 @@ func (c *Console) PrintJSON(v any) error {
 
 // releaseID matches an id where a message names a release, but no digest of a file, path or URL.
 // Its groups are what stays: commands take the first 12 digits too.
-var releaseID = regexp.MustCompile(`((?:^|release |reprosign (?:wait|status|explain|retry) )[0-9a-f]{12})[0-9a-f]{52}($|[ :;,])`)
+var releaseID = regexp.MustCompile("((?:^|release |reprosign (?:wait|status|explain|retry) )[0-9a-f]{12})[0-9a-f]{52}($|[ :;,`])")
 
 func (c *Console) writeLine(w io.Writer, word, text string) {
 	if c.ShortIDs && IsTerminal(w) {
