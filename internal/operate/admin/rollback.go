@@ -67,7 +67,7 @@ func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback) 
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(downloads)
+	defer func() { _ = os.RemoveAll(downloads) }() // The repository has its own copies.
 	// Nothing is signed before the old files are here, because the person may have to choose another version.
 	if err := r.fetchMissing(ctx, plans, downloads); err != nil {
 		return nil, err
