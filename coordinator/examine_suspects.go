@@ -40,8 +40,16 @@ func (e *Examiner) examineSuspects(ctx context.Context, p *policy.Policy) ([]hea
 			"`reprosign withdraw %s --only-release --reason examined --as admin --key ADMIN-KEY`", first.Release.Short())
 	}
 	return []health.Finding{{
-		Level: health.Warning, Topic: health.Releases, Name: "suspect", Text: strings.TrimSuffix(text, "."), Advice: advice,
+		Level: health.Warning, Topic: health.Releases, Name: suspectName(newest), Text: strings.TrimSuffix(text, "."), Advice: advice,
 	}}, nil
+}
+
+func suspectName(suspects []Suspect) string {
+	var releases []attest.Digest
+	for _, s := range suspects {
+		releases = append(releases, s.Release)
+	}
+	return health.SuspectName(releases)
 }
 
 func (s Suspect) title() string {

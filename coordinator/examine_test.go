@@ -27,15 +27,16 @@ import (
 type site struct {
 	coordinator.StuckReader
 
-	mu      sync.Mutex
-	down    string // a server
-	open    []coordinator.Listed
-	dissent []coordinator.LateDissent
-	files   []coordinator.Exemption
-	names   []coordinator.NameExemption
-	indexes signedIndexes
-	reports map[string]health.Report
-	seen    map[string]time.Time
+	mu       sync.Mutex
+	down     string // a server
+	open     []coordinator.Listed
+	dissent  []coordinator.LateDissent
+	suspects []coordinator.Suspect
+	files    []coordinator.Exemption
+	names    []coordinator.NameExemption
+	indexes  signedIndexes
+	reports  map[string]health.Report
+	seen     map[string]time.Time
 }
 
 func (*site) Findings() []health.Finding                              { return nil }
@@ -56,10 +57,6 @@ func (*site) Backlog(context.Context) (backlog.State, error)    { return backlog
 func (*site) Queues(context.Context) ([]backlog.Summary, error) { return nil, nil }
 
 func (*site) Queued(context.Context, backlog.Filter, int) ([]backlog.Request, error) { return nil, nil }
-
-func (*site) Suspects(context.Context, []string, time.Duration, int) ([]coordinator.Suspect, int, error) {
-	return nil, 0, nil
-}
 
 func (*site) Unsignable(context.Context, int) (coordinator.Stuck, error) {
 	return coordinator.Stuck{}, nil

@@ -61,9 +61,10 @@ func (b *Board) home(r *http.Request) (any, error) {
 		return err
 	})
 	counts, err := b.counts(ctx, now)
+	findings := b.findings(ctx)
 	var unsigned []Notice
 	if err == nil {
-		unsigned, err = b.unsigned(ctx, attest.At(now))
+		unsigned, err = b.unsigned(ctx, findings, attest.At(now))
 	}
 	if err == nil {
 		h.Newest, err = b.listed(ctx, coordinator.Filter{LastTries: true}, newestReleases)
@@ -75,7 +76,7 @@ func (b *Board) home(r *http.Request) (any, error) {
 		return nil, err
 	default:
 		h.Level = ifInsecure(o.policy, level.Of(o.policy))
-		h.Insecure, h.Attention = o.policy.Insecure, append(attention(o, c, b.findings(ctx), attest.At(now)), unsigned...)
+		h.Insecure, h.Attention = o.policy.Insecure, append(attention(o, c, findings, attest.At(now)), unsigned...)
 	}
 	h.Suites = sharesOf(counts)
 	h.Shown, err = b.publishedParts(ctx, h.Suites, versionsOnHome)

@@ -51,6 +51,11 @@ func stopped(findings []health.Finding) []Notice {
 
 // noticeOf returns a finding as a notice. serial is the serial number of the newest policy.
 func noticeOf(f health.Finding, serial uint64) Notice {
+	if releases := f.SuspectReleases(); len(releases) > 0 {
+		// The notice has no advice, because `explain --dashboard` prints every notice that has some.
+		// Its text begins with the name of a package, which must keep its case.
+		return Notice{What: "Suspected machine", Text: f.Text + ".", Link: "/releases/" + releases[0].String()}
+	}
 	n := Notice{What: capital(strings.ReplaceAll(string(f.Topic), "-", " ")), Text: capital(f.Text) + ".", Link: "/log"}
 	if f.Advice != "" {
 		n.Advice = capital(f.Advice) + "."

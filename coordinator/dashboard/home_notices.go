@@ -70,7 +70,12 @@ func (b *Board) concerns(ctx context.Context) (*concerns, error) {
 }
 
 // unsigned points to the packages whose newest version was opened lately, and differs or failed.
-func (b *Board) unsigned(ctx context.Context, now attest.Time) ([]Notice, error) {
+// It leaves out the releases that a finding about a suspected machine names.
+func (b *Board) unsigned(ctx context.Context, findings []health.Finding, now attest.Time) ([]Notice, error) {
+	var named []attest.Digest
+	for _, f := range findings {
+		named = append(named, f.SuspectReleases()...)
+	}
 	var recent []coordinator.Standing
 	var sources []string
 	for _, result := range []coordinator.Result{coordinator.ResultDiffers, coordinator.ResultFailed} {
@@ -79,7 +84,7 @@ func (b *Board) unsigned(ctx context.Context, now attest.Time) ([]Notice, error)
 			return nil, err
 		}
 		for _, s := range found {
-			if s.Opened.Add(noticesLast) > now {
+			if s.Opened.Add(noticesLast) > now && !slices.Contains(named, s.Release) {
 				recent = append(recent, s)
 				sources = append(sources, s.Source)
 			}
@@ -94,13 +99,17 @@ func (b *Board) unsigned(ctx context.Context, now attest.Time) ([]Notice, error)
 	}
 	var notices []Notice
 	for _, s := range recent {
-		notices = append(notices, unsignedNotice(s, published))
+		view, err := b.reader.View(ctx, s.Release)
+		if err != nil {
+			return nil, err
+		}
+		notices = append(notices, unsignedNotice(s, view.Diagnosis.Text, published))
 	}
 	return notices, nil
 }
 
 // unsignedNotice says why the newest version of a package was not signed, and which version users get instead.
-func unsignedNotice(s coordinator.Standing, published []standing.PublishedVersion) Notice {
+func unsignedNotice(s coordinator.Standing, diagnosis string, published []standing.PublishedVersion) Notice {
 	var own standing.PublishedVersion
 	for _, v := range published {
 		if v.Release == s.Release || v.Refused.Release == s.Release {
@@ -119,12 +128,18 @@ func unsignedNotice(s coordinator.Standing, published []standing.PublishedVersio
 	case rating == standing.RatedPublisherDiffers:
 		what, why = "Publisher's build differs", "was rebuilt, but the publisher built different files"
 	}
-	n := Notice{What: what, Text: fmt.Sprintf("%s %s (%s) %s.", s.Source, s.Version, s.Architecture, why), Link: "/releases/" + s.Release.String()}
-	if isRefused {
-		n.What = "Refused"
-		n.Text += " It was not signed."
+	title := fmt.Sprintf("%s %s (%s)", s.Source, s.Version, s.Architecture)
+	n := Notice{What: what, Text: title + " " + why + ".", Link: "/releases/" + s.Release.String()}
+	if !isRefused {
+		return n
 	}
-	if isRefused && own.Version != "" {
+	n.What = "Refused"
+	if diagnosis == "" {
+		n.Text += " It was not signed."
+	} else {
+		n.Text = title + " was not signed. " + diagnosis
+	}
+	if own.Version != "" {
 		n.Text += " The published version is " + own.Version + "."
 	}
 	return n

@@ -21,10 +21,11 @@ func sayPackages(suites []SuiteShare) string {
 	if len(suites) == 0 {
 		return "There are no packages yet"
 	}
-	var reproduced, rated, once, notRebuilt, withdrawn int
+	var reproduced, rated, publisherDiffers, once, notRebuilt, withdrawn int
 	for _, s := range suites {
 		reproduced += s.Published.Reproduced
 		rated += s.Published.Rated()
+		publisherDiffers += s.Published.PublisherDiffers
 		once += s.Published.BuiltOnce
 		notRebuilt += s.Published.NotRebuilt
 		withdrawn += s.Published.Withdrawn
@@ -35,7 +36,11 @@ func sayPackages(suites []SuiteShare) string {
 		if reproduced == 1 || rated == 1 {
 			verb = "is"
 		}
-		clauses = append(clauses, fmt.Sprintf("%d of %s %s reproducible", reproduced, plural(rated, "package", "packages"), verb))
+		rate := fmt.Sprintf("%d of %s %s reproducible", reproduced, plural(rated, "package", "packages"), verb)
+		if publisherDiffers > 0 { // The source of such a package may well be reproducible.
+			rate += " as published"
+		}
+		clauses = append(clauses, rate)
 	}
 	for _, other := range []ratingCount{{standing.RatedWithdrawn, withdrawn}, {standing.RatedNotRebuilt, notRebuilt}, {standing.RatedBuiltOnce, once}} {
 		switch {

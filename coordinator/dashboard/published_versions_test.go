@@ -77,7 +77,7 @@ func TestABuildAndARefusedReleaseChangeNoRate(t *testing.T) {
 		wantText(t, page, "<b>100 %</b>", "was refused: publisher's build differs", "1 refused release", "1 release that is not decided yet")
 		refuseText(t, page, "not reproduced", "Not reproduced")
 	}
-	wantText(t, h.page("/"), "hello 1.5 (amd64) was rebuilt, but the publisher built different files. It was not signed. The published version is 1.4.")
+	wantText(t, h.page("/"), "hello 1.5 (amd64) was not signed. The rebuilders of ", "or it is compromised. The published version is 1.4.")
 	wantText(t, h.page("/releases?published=refused"), refused.ID.String())
 	wantText(t, h.page("/releases?published=reproduced"), signed.ID.String())
 	files := h.page("/api/v1/export?published=true")
@@ -122,13 +122,13 @@ func TestAnImportedVersionCountsAlthoughItIsNotSigned(t *testing.T) {
 	h.release("1.4")
 	shipped := claimOfFiles(build(t, "shipped", "libhello_1.5_amd64.deb"))
 	h.settle(h.claim("hello", "1.5", shipped), h.buildOf("1.5"), 0, 1, 2)
-	h.wantPublished("1.5", "0 of 1 package is reproducible", "publisher's build differs: 1.5")
+	h.wantPublished("1.5", "0 of 1 package is reproducible as published", "publisher's build differs: 1.5")
 	wantText(t, h.badge("libhello"), "publisher's build differs: 1.5")
 	refuseText(t, h.page("/"), "refused")
 
 	h.try("hello", "1.5", "again")
 	h.catalogue()
-	h.wantPublished("1.5", "0 of 1 package is reproducible", "publisher's build differs: 1.5")
+	h.wantPublished("1.5", "0 of 1 package is reproducible as published", "publisher's build differs: 1.5")
 }
 
 func TestThePublishedVersionFollowsTheIndex(t *testing.T) {
@@ -148,6 +148,8 @@ func TestThePublishedVersionFollowsTheIndex(t *testing.T) {
 	h.catalogue()
 	h.wantPublished("1.3", "1 package was withdrawn", "withdrawn 1.3")
 	wantText(t, h.badge("libhello"), "withdrawn 1.3")
+	wantText(t, h.page("/"), "Withdrawn packages do not count in the rate")
+	refuseText(t, h.page("/"), "No package was compared")
 
 	x = h.offer(x.Decision, "1.2", old)
 	h.wantPublished("1.2", reproducible, "reproducible: signed 1.2")

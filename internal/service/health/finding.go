@@ -10,6 +10,7 @@ package health
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -114,9 +115,39 @@ func (f Finding) ForEverybody() bool {
 }
 
 // ForDashboard reports whether the dashboard shows the finding. Visitors also learn what is wrong with
-// a repository index. Commands do not warn of that, because they may be about to replace the index.
+// a repository index, and which machines are suspected. Commands do not warn of either, because they
+// may be about to replace the index or the refused release.
 func (f Finding) ForDashboard() bool {
-	return f.ForEverybody() || f.Topic == Index && f.Level.AtLeast(Warning)
+	return f.ForEverybody() || f.Topic == Index && f.Level.AtLeast(Warning) || len(f.SuspectReleases()) > 0
+}
+
+const suspectPrefix = "suspect/"
+
+// SuspectName returns the name of the finding that a machine built something else for some releases.
+// The name carries their ids, so that the dashboard need not read them from the text.
+func SuspectName(releases []attest.Digest) string {
+	var ids []string
+	for _, release := range releases {
+		ids = append(ids, release.String())
+	}
+	return suspectPrefix + strings.Join(ids, "/")
+}
+
+// SuspectReleases returns the releases that were passed to [SuspectName]. Other findings have none.
+func (f Finding) SuspectReleases() []attest.Digest {
+	ids, ok := strings.CutPrefix(f.Name, suspectPrefix)
+	if !ok || f.Topic != Releases {
+		return nil
+	}
+	var releases []attest.Digest
+	for id := range strings.SplitSeq(ids, "/") {
+		release, err := attest.ParseDigest(id)
+		if err != nil {
+			return nil
+		}
+		releases = append(releases, release)
+	}
+	return releases
 }
 
 // WithoutDetails returns a copy of findings that may leave the machine.
