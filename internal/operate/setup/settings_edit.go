@@ -48,7 +48,7 @@ func readSettings(path string) (*settingsFile, error) {
 }
 
 func (f *settingsFile) parse(saved []byte) {
-	text := savedtext.Decode(saved) // the file keeps its line ends
+	text := savedtext.Normalize(saved)
 	f.text = text
 	f.values = nil
 	// The parser below checks only the syntax.

@@ -20,7 +20,7 @@ func TestASettingIsChangedInEveryFormThatTOMLHas(t *testing.T) {
 	for before, want := range map[string]string{
 		"url = 'top'\n[nats] # bus\n# where\nurl = \"a\" # old\n\n[log]\n": "url = 'top'\n[nats] # bus\n# where\nurl = 'b' # old\nca = 'c'\n\n[log]\n",
 		"[nats]\nca = ''\n\"url\" = \"\"\"a\"\"\"":                         "[nats]\nca = 'c'\n\"url\" = 'b'",
-		"nats . url = 'a'\r\nname = 'n'\r\n":                               "nats . url = 'b'\nnats . ca = 'c'\r\nname = 'n'\r\n",
+		"nats . url = 'a'\r\nname = 'n'\r\n":                               "nats . url = 'b'\nnats . ca = 'c'\nname = 'n'\n",
 		"nats = { url = 'a', replicas = 1 }\n":                             "nats = { url = 'b', replicas = 1, ca = 'c' }\n",
 	} {
 		f := settingsOf(before)
