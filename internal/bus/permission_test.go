@@ -303,7 +303,7 @@ func TestUnknownKeyIsToldWhatToDo(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = bus.Connect(within(t), bus.Config{URL: h.URL, SeedFile: path, Identity: alpha, Logger: quiet})
-	wantKind(t, err, bus.KindDenied, public, "rebuilder alpha", "policy")
+	wantKind(t, err, bus.KindDenied, public, "rebuilder alpha", "replaced", "not added yet")
 	if strings.Contains(err.Error(), string(seed)) {
 		t.Error("the seed is in the error")
 	}
