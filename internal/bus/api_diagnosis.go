@@ -20,5 +20,5 @@ const (
 	RebuilderDiffers DiagnosisKind = "rebuilder-differs" // one operator differs from all other builds, which are equal
 	NotReproducible  DiagnosisKind = "not-reproducible"  // no two builds are equal
 	SplitBuilds      DiagnosisKind = "split"             // some builds are equal, but more than one party differs from them
-	TooFewBuilds     DiagnosisKind = "too-few"           // two builds differ, and no third build shows which is wrong
+	TooFewBuilds     DiagnosisKind = "too-few"           // no two builds are equal, but there are too few to blame the source
 )

@@ -30,8 +30,8 @@ func Of(c policy.Case) bus.Diagnosis {
 		return bus.Diagnosis{Kind: bus.RebuilderDiffers, Text: b.describeOperator()}
 	case b.groups[0].size() > 1:
 		return bus.Diagnosis{Kind: bus.SplitBuilds, Text: b.describeSplit()}
-	case len(b.groups) == 2 && (b.publisherIsAlone() || len(b.silent) > 0):
-		return bus.Diagnosis{Kind: bus.TooFewBuilds, Text: b.describePair(), Pending: len(b.silent) > 0}
+	case b.areTooFew():
+		return bus.Diagnosis{Kind: bus.TooFewBuilds, Text: b.describeTooFew(), Pending: len(b.silent) > 0}
 	}
 	return bus.Diagnosis{Kind: bus.NotReproducible, Text: b.describeAll()}
 }
@@ -56,6 +56,16 @@ func (b builds) oneOperatorIsOutvoted() bool {
 		return false
 	}
 	return b.groups[0].without(odd[0]).size() > 1
+}
+
+// areTooFew reports of builds that all differ whether they may still point at a machine. That is so if only
+// one rebuilder has built, or if the silent operators could still form a majority with one of the others.
+func (b builds) areTooFew() bool {
+	rebuilds := len(b.groups)
+	if b.publisherIsAlone() {
+		rebuilds--
+	}
+	return rebuilds == 1 || 1+len(b.silent) > rebuilds-1
 }
 
 func (b builds) describePublisher() string {
@@ -93,9 +103,9 @@ func (b builds) describeSplit() string {
 		len(groups), strings.Join(groups, "; "))
 }
 
-func (b builds) describePair() string {
-	text := fmt.Sprintf("The builds of %s differ, and two builds are too few to tell which is wrong. "+
-		"The build may vary, or one of the two machines has another toolchain or is compromised.", words.And(b.parties()))
+func (b builds) describeTooFew() string {
+	text := fmt.Sprintf("The builds of %s differ, and they are too few to tell which is wrong. "+
+		"The build may vary, or one of these machines has another toolchain or is compromised.", words.And(b.parties()))
 	if len(b.silent) > 0 {
 		text += " There is no answer yet from " + words.And(b.silent) + "."
 	}
