@@ -152,6 +152,8 @@ func (d *Release) Advice() string {
 	case d.State == "held":
 		return fmt.Sprintf("operators disagree more than the policy allows; so that no rebuilder can copy a result, who differs stays secret until the release has ended; "+
 			"to end it now, run `reprosign withdraw %v --only-release --reason dissent --as publisher`; then `reprosign explain %[1]v` says who differs", d.Release)
+	case d.State == "withdrawn" && d.Log == nil && d.Diagnosis.Kind != "":
+		return reason.Ended{Release: d.Release, Withdrawn: true, Diagnosis: d.Diagnosis, Git: d.Git != nil, Differences: d.Differences}.NextStep()
 	case d.State == "withdrawn":
 		return "a withdrawn release cannot be retried; submit another version, or use submit --again if the admins have lifted the withdrawal or it covers no files"
 	case d.Final:

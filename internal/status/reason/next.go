@@ -14,12 +14,14 @@ import (
 // AfterTheft is the next step for a release that rests on a stolen key, in the form of [Ended.NextStep].
 const AfterTheft = "do not use its files; have other keys confirm them with `reprosign submit --again`, or withdraw the release and remove its files from each repository"
 
-// Ended is a release that is in conflict or has expired, and that no attempt follows.
+// Ended is a release that is in conflict or has expired, and that no attempt follows. It can also be a
+// release whose builds differ, and that was withdrawn before a decision.
 type Ended struct {
 	Release     attest.Digest
 	Reason      string
 	Code        policy.ReasonCode
-	Diagnosis   bus.Diagnosis    // zero if no builds differ, and for a release of an earlier version
+	Diagnosis   bus.Diagnosis // zero if no builds differ, and for a release of an earlier version
+	Withdrawn   bool
 	Git         bool             // it is built from a Git tag
 	Differences *bus.Differences // nil if they are not known
 }
@@ -40,7 +42,7 @@ func (e Ended) NextStep() string {
 		return "submit it again, and pass all files of your own build to `--claim`, including the files that the reason names"
 	case code.Kind == policy.ReasonSuiteRefuses, code.Kind == policy.ReasonFileBlocked:
 		return "these files cannot be signed in this suite; change what the reason names, and submit that"
-	case code.Kind == policy.ReasonClaimDiffers, code.Kind == policy.ReasonPublishedDiffers, code.Differ:
+	case code.Kind == policy.ReasonClaimDiffers, code.Kind == policy.ReasonPublishedDiffers, code.Differ, e.Withdrawn:
 		return e.afterDifference(code, found)
 	case found.Advice != "":
 		return strings.TrimSuffix(found.Advice, ".")
@@ -79,7 +81,12 @@ func NoDownloads(files []bus.DifferingFile) string {
 
 func built(b bus.BuildOf) bool { return b.Outcome == attest.Built }
 
-func (e Ended) retry() string { return fmt.Sprintf("`reprosign retry %v`", e.Release) }
+func (e Ended) retry() string {
+	if e.Withdrawn {
+		return "the same `reprosign submit` command with `--again`"
+	}
+	return fmt.Sprintf("`reprosign retry %v`", e.Release)
+}
 
 func (e Ended) newVersion() string {
 	if e.Git {

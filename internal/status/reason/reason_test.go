@@ -73,6 +73,7 @@ func TestRetryIsRecommendedOnlyWhereItCanHelp(t *testing.T) {
 		"equal builds, old reason": {reason.Ended{Reason: firstVote, Differences: &bus.Differences{RetryUseless: true}}, false, "publisher's machine"},
 		"the publisher differs":    {reason.Ended{Reason: claimed, Diagnosis: bus.Diagnosis{Kind: bus.PublisherDiffers}}, false, "as compromised"},
 		"a rebuilder differs":      {reason.Ended{Reason: split, Diagnosis: bus.Diagnosis{Kind: bus.RebuilderDiffers}}, true, "as stolen"},
+		"held, and then withdrawn": {reason.Ended{Withdrawn: true, Diagnosis: bus.Diagnosis{Kind: bus.RebuilderDiffers}}, false, "--again"},
 		"a vote is outstanding":    {reason.Ended{Reason: claimed, Diagnosis: bus.Diagnosis{Kind: bus.TooFewBuilds, Pending: true}}, false, "reprosign explain"},
 		"builds differ":            {reason.Ended{Reason: split}, true, "if a rebuilder was at fault"},
 		"only some cannot build":   {reason.Ended{Reason: broken, Differences: oneBuilt}, true, "fix the cause"},
