@@ -133,6 +133,8 @@ func (c *Coordinator) find(ctx context.Context, r bus.StatusRequest) (*View, err
 		if id, err = c.reader.ByArtifact(ctx, r.Artifact); errors.Is(err, ErrNotFound) {
 			err = c.undecided(ctx, r.Artifact)
 		}
+	case !r.Contradicted.IsZero():
+		id, err = c.store.Contradicting(ctx, r.Contradicted)
 	case r.Source != "":
 		return c.viewOfSource(ctx, r.Source)
 	default:

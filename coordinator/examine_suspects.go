@@ -18,7 +18,6 @@ type Suspect struct {
 	Release   attest.Digest
 	Source    string
 	Version   string
-	State     State
 	Diagnosis bus.Diagnosis
 }
 
@@ -34,11 +33,8 @@ func (e *Examiner) examineSuspects(ctx context.Context, p *policy.Policy) ([]hea
 	if count > 1 {
 		text += " " + describeOthers(newest[1:], count-1)
 	}
-	advice := fmt.Sprintf("`reprosign explain %s` shows what differs, and what to do", first.Release.Short())
-	if first.State != Withdrawn {
-		advice += fmt.Sprintf("; when the cause is known, an admin ends this warning with "+
-			"`reprosign withdraw %s --only-release --reason examined --as admin --key ADMIN-KEY`", first.Release.Short())
-	}
+	advice := fmt.Sprintf("`reprosign explain %s` shows what differs, and what to do; when the cause is known, an admin ends this warning with "+
+		"`reprosign withdraw %[1]s --only-release --reason examined --as admin --key ADMIN-KEY`", first.Release.Short())
 	return []health.Finding{{
 		Level: health.Warning, Topic: health.Releases, Name: suspectName(newest), Text: strings.TrimSuffix(text, "."), Advice: advice,
 	}}, nil

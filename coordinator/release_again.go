@@ -7,13 +7,15 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ClaimStore is the part of the store that lets a publisher request something
-// again without the claim: the coordinator alone has it.
+// ClaimStore is the part of the store that reads claims, which the coordinator alone has.
 type ClaimStore interface {
 	// EarlierClaim returns the claim that opens the salted digest in a request, if
 	// the same publisher brought it with an earlier request for the same release;
 	// else ErrNotFound.
 	EarlierClaim(ctx context.Context, r attest.Request) (*attest.Claim, error)
+	// Contradicting returns the newest release whose embargo is over, whose claim names a file, and in which
+	// rebuilders built only other files; else ErrNotFound.
+	Contradicting(ctx context.Context, file attest.Digest) (attest.Digest, error)
 }
 
 // withTask adds to an answer what its release was opened with. Both envelopes are

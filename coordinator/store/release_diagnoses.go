@@ -44,20 +44,34 @@ func (d *diagnoses) write(ctx context.Context, tx pgx.Tx) error {
 func (w *Writer) Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []coordinator.Suspect, count int, err error) {
 	// One rebuilder that differs from a published package is an everyday result of an import.
 	rows, err := w.pool.Query(ctx, `
-		SELECT r.id, r.source, r.version, r.state, d.diagnosis, count(*) OVER ()
+		SELECT r.id, r.source, r.version, d.diagnosis, count(*) OVER ()
 		  FROM diagnoses d JOIN public_face.releases r ON r.id = d.release
 		 WHERE d.at > now() - $2::interval AND r.suite = ANY($1) AND r.embargo_over AND r.logged_at IS NULL AND r.id = r.newest
 		   AND (d.diagnosis ->> 'kind' IN ($3, $4) OR d.diagnosis ->> 'kind' = $5 AND r.claimed AND r.blind)
-		   AND NOT EXISTS (
-		       SELECT FROM withdrawals w
-		        WHERE w.release = r.id
-		          AND convert_from(decode(convert_from(w.envelope, 'UTF8')::jsonb ->> 'payload', 'base64'), 'UTF8')::jsonb #>> '{predicate,role}' = 'admin')
+		   AND NOT EXISTS (SELECT FROM withdrawals w WHERE w.release = r.id AND `+byAdmin+`)
 		 ORDER BY d.at DESC, r.id LIMIT $6`,
 		suites, within, bus.PublisherDiffers, bus.RebuilderDiffers, bus.TooFewBuilds, limit)
 	newest, err = collect(rows, err, func(row pgx.CollectableRow) (coordinator.Suspect, error) {
 		var s coordinator.Suspect
-		err := row.Scan(digest{&s.Release}, &s.Source, &s.Version, &s.State, &s.Diagnosis, &count)
+		err := row.Scan(digest{&s.Release}, &s.Source, &s.Version, &s.Diagnosis, &count)
 		return s, err
 	})
 	return newest, count, wrap("looking for builds that differ from all others", err)
+}
+
+// Contradicting implements coordinator.ClaimStore. It reads only the claims of releases with a diagnosis,
+// which are few. A list of files is JSON, and has each SHA-256 in hexadecimal.
+func (w *Writer) Contradicting(ctx context.Context, file attest.Digest) (attest.Digest, error) {
+	var release attest.Digest
+	err := w.pool.QueryRow(ctx, `
+		SELECT d.release
+		  FROM diagnoses d
+		  JOIN openings o ON o.id = d.release
+		  JOIN claims c ON c.request = o.request
+		 WHERE position($1::bytea IN c.files) > 0
+		   AND (SELECT e.over FROM embargoes e WHERE e.release = d.release)
+		   AND NOT EXISTS (SELECT FROM statements s JOIN artifact_sets l ON l.digest = s.set_digest
+		                    WHERE s.release = d.release AND position($1::bytea IN l.list) > 0)
+		 ORDER BY o.opened_at DESC, o.id LIMIT 1`, []byte(`"sha256":"`+file.String()+`"`)).Scan(digest{&release})
+	return release, wrap("looking for a claim of file "+file.Short(), err)
 }

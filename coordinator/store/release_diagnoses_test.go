@@ -1,10 +1,12 @@
 package store_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -93,20 +95,45 @@ func TestWebhooksHearOfAConflictAgainWhenALateVoteChangesItsDiagnosis(t *testing
 
 func TestOnlyAnAdminsWithdrawalEndsTheWarningOfASuspect(t *testing.T) {
 	t.Parallel()
-	for role, want := range map[attest.Role]int{attest.RoleAdmin: 0, attest.RolePublisher: 1} {
-		t.Run(string(role), func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t)
-			release := w.diagnosed(coordinator.Conflict, publisherDiffers)
-			if n := w.suspects(); n != 1 {
-				t.Fatalf("before the withdrawal: %d suspects, want 1", n)
-			}
-			_, err := w.withdraw(attest.Withdrawal{Release: release, Role: role, By: "publisher-1", OnlyRelease: true})
-			testkit.Check(t, err)
-			if n := w.suspects(); n != want {
-				t.Errorf("after the withdrawal: %d suspects, want %d", n, want)
-			}
-		})
+	w := newWorld(t)
+	release := w.diagnosed(coordinator.Conflict, publisherDiffers)
+
+	_, err := w.withdraw(attest.Withdrawal{Release: release, Role: attest.RolePublisher, By: "publisher-1", OnlyRelease: true})
+	testkit.Check(t, err)
+	if n := w.suspects(); n != 1 {
+		t.Errorf("after the publisher's withdrawal: %d suspects, want 1", n)
+	}
+
+	_, err = w.withdraw(attest.Withdrawal{Release: release, Role: attest.RoleAdmin, By: "admin", OnlyRelease: true})
+	testkit.Check(t, err)
+	if n := w.suspects(); n != 0 {
+		t.Errorf("after an admin's withdrawal: %d suspects, want none", n)
+	}
+}
+
+func TestAClaimedFileIsFoundIfNoRebuilderBuiltItAndTheEmbargoIsOver(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	rebuilt := build(t, "content", "a.deb", "b.deb")
+	claimed := attest.Artifacts{rebuilt.artifacts[0], build(t, "planted", "b.deb").artifacts[0]}
+	s := w.submission("hello", "1.0", evidencetest.PartialClaim(t, claimed))
+	_, _, err := w.writer.Submit(t.Context(), s, 100)
+	testkit.Check(t, err)
+	r := w.newRelease(s, rules{invited: operators("alpha", "beta"), threshold: 1})
+	testkit.Check(t, w.writer.Open(t.Context(), r))
+	w.ingest(w.vote(r.ID, "alpha", rebuilt))
+	_, err = w.writer.EvaluateDue(t.Context(), 10, judging(coordinator.Held, tooFewBuilds))
+	testkit.Check(t, err)
+	if _, err := w.writer.Contradicting(t.Context(), claimed[1].SHA256); !errors.Is(err, coordinator.ErrNotFound) {
+		t.Errorf("under the embargo: %v", err)
+	}
+
+	w.withdrawAsAdmin(r.ID)
+	if got := testkit.Must(w.writer.Contradicting(t.Context(), claimed[1].SHA256)); got != r.ID {
+		t.Errorf("got release %v, want %v", got, r.ID)
+	}
+	if _, err := w.writer.Contradicting(t.Context(), claimed[0].SHA256); !errors.Is(err, coordinator.ErrNotFound) {
+		t.Errorf("a file that the rebuilder built too: %v", err)
 	}
 }
 

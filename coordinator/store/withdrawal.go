@@ -76,14 +76,17 @@ func dropWorkOfWithdrawn(b *pgx.Batch, request attest.Digest) {
 		                                          WHERE o.request = $1 AND r.state = 'withdrawn')`, request[:])
 }
 
-// adds reports whether a withdrawal stops anything that is not stopped. One that is
+// byAdmin is the condition that an admin has signed the row w of the table withdrawals.
+const byAdmin = `convert_from(decode(convert_from(w.envelope, 'UTF8')::jsonb ->> 'payload', 'base64'), 'UTF8')::jsonb #>> '{predicate,role}' = 'admin'`
+
+// adds reports whether a withdrawal stops anything that is not stopped, or is the first by an admin. One that is
 // stored adds nothing, even if it was lifted: anybody can deliver it again. Lost withdrawals do not
 // count, because repositories and older signers need a signed statement.
 func adds(ctx context.Context, tx pgx.Tx, d attest.Digest, w attest.Withdrawal, request attest.Digest) (more bool, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT NOT EXISTS (SELECT FROM withdrawals WHERE digest = $1)
 		       AND ((SELECT state FROM releases WHERE id = $2) <> 'withdrawn'
-		            OR NOT EXISTS (SELECT FROM withdrawals w JOIN openings o ON o.id = w.release WHERE o.request = $4)
+		            OR NOT EXISTS (SELECT FROM withdrawals w JOIN openings o ON o.id = w.release WHERE o.request = $4 AND ($5 <> 'admin' OR `+byAdmin+`))
 		            OR NOT $3 AND EXISTS (
 		               SELECT FROM openings o JOIN artifacts a ON a.release = o.id
 		                WHERE o.request = $4 AND NOT EXISTS (

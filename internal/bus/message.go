@@ -209,6 +209,9 @@ type StatusRequest struct {
 	// ExemptName asks instead for the newest exemption of this package name in each suite, even if it
 	// has ended. Older coordinators refuse it, as [KindInvalid].
 	ExemptName string `json:"exemptName,omitzero"`
+	// Contradicted asks instead for the newest release in which the file with this SHA-256 was claimed, and no
+	// rebuilder built it. Older coordinators refuse it, as [KindInvalid].
+	Contradicted attest.Digest `json:"contradicted,omitzero"`
 	// LastIndex asks instead for the last signed version of an index. Older coordinators refuse it, as [KindInvalid].
 	LastIndex *IndexName `json:"lastIndex,omitzero"`
 	// Evidence asks for the bundle too, if there is one.

@@ -86,7 +86,9 @@ func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, erro
 			return nil, err
 		}
 	}
-	return c.serving(ctx, p.Dir, t.Suite.Name, func(c *Client) (*IndexResult, error) { return c.publish(ctx, p, fields, t, format) })
+	result, err := c.serving(ctx, p.Dir, t.Suite.Name, func(c *Client) (*IndexResult, error) { return c.publish(ctx, p, fields, t, format) })
+	c.warnOfContradicted(ctx, p.Add, result)
+	return result, err
 }
 
 // checkMayCreate refuses a run before it creates its directory, so that a mistyped name leaves nothing behind.

@@ -148,6 +148,17 @@ func (x *Explanation) findUndecided(ctx context.Context, conn *bus.Conn, t Targe
 	if err := x.findNameExemptions(ctx, conn, d.Name); err != nil {
 		return nil, err
 	}
+	contradicting, err := findContradicting(ctx, conn, t.Digest)
+	if err != nil {
+		return nil, err
+	}
+	if contradicting != nil && namesake == nil {
+		x.notef("This file was claimed, and no rebuilder built it:")
+		return contradicting, nil
+	}
+	if contradicting != nil {
+		x.notef("This file was claimed in release %v, and no rebuilder built it. %s", contradicting.Release.Short(), contradicting.Diagnosis.Text)
+	}
 	if namesake != nil || d.Source == "" {
 		return namesake, nil
 	}

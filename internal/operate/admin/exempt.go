@@ -56,6 +56,9 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 		} else {
 			c.Warn("%s is withdrawn, which no exemption overrides; see reprosign withdraw lift", name)
 		}
+		if err := query.WarnIfContradicted(ctx, conn, file, name, c.Warn); err != nil {
+			return nil, nil, err
+		}
 		if err := c.supersede(ctx, conn, a, file, name); err != nil {
 			return nil, nil, err
 		}

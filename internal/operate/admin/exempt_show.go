@@ -31,7 +31,7 @@ func (c Client) showExemption(ctx context.Context, conn *bus.Conn, a *Approval, 
 			}
 			names[file] = name
 		}
-		c.showExempted(file, names[file], "the server has never seen it")
+		c.showExempted(file, names[file], "no decision and no index has it")
 	}
 	c.showTerms(a)
 	return nil

@@ -96,7 +96,7 @@ func TestLongAVoteThatComesMuchLaterShowsWhoDiffers(t *testing.T) {
 func TestLongATamperedCIBuildIsRaisedWithOneRebuilderToo(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, options{ciPublisher: true, confirmedBuilds: true})
-	const diagnosis = "one of the two machines has another toolchain or is compromised"
+	const diagnosis = "one of these machines has another toolchain or is compromised"
 
 	refusal := s.publisher.try(t, s.tamperedBuild(t)).want(t, 3, diagnosis, plantedMember, "!not reproducible")
 
@@ -129,4 +129,17 @@ func TestLongPackagesAreRebuiltForAHigherThresholdUnderConfirmedBuilds(t *testin
 	s.publisher.paste(t, warning, "reprosign submit", "SOURCE", "hello_1.0.dsc").want(t, 0, "signed, verified")
 
 	s.publisher.try(t, "reprosign publish apt").want(t, 0, "!--again")
+}
+
+func TestLongNobodyShipsATamperedFileWithoutAWarning(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{secondAdmin: true, ciPublisher: true, confirmedBuilds: true})
+	s.publisher.try(t, s.tamperedBuild(t)).want(t, 3, publisherDiffers)
+	const warning = "was claimed for hello 1.1 amd64 (stable), and no rebuilder built this file. " + publisherDiffers
+
+	refusal := s.publisher.try(t, "reprosign publish apt hello_1.1_all.deb").want(t, 3, warning)
+	s.server.try(t, `reprosign index exempt hello_1.1_all.deb --until "$(date -I -d '9 days')" --reason urgent --out e.json --key `+adminKey).want(t, anyStatus, warning)
+	s.gamma.try(t, "reprosign countersign e.json --key "+gammaAdminKey).want(t, anyStatus, warning)
+
+	s.publisher.paste(t, refusal.after(warning), "reprosign explain").want(t, 0, publisherDiffers)
 }

@@ -1,0 +1,35 @@
+package query
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// findContradicting returns the newest release in which a file was claimed, and no rebuilder built it.
+// It returns nil if there is none, or if the coordinator is too old to tell.
+func findContradicting(ctx context.Context, conn *bus.Conn, file attest.Digest) (*bus.ReleaseStatus, error) {
+	reply, err := conn.Status(ctx, bus.StatusRequest{Contradicted: file})
+	if kind := bus.KindOf(err); kind == bus.KindNotFound || kind == bus.KindInvalid {
+		return nil, nil
+	}
+	return reply.Release, err
+}
+
+// WarnIfContradicted warns if the rebuilders have built something else than a file that a publisher has
+// claimed. Whoever is about to ship that file without a rebuild must know that it may have been tampered with.
+func WarnIfContradicted(ctx context.Context, conn *bus.Conn, file attest.Digest, name string, warn func(format string, args ...any)) error {
+	status, err := findContradicting(ctx, conn, file)
+	if err != nil {
+		return fmt.Errorf("asking whether rebuilders have contradicted %s: %w", name, err)
+	}
+	if status == nil {
+		return nil
+	}
+	d := Describe(status)
+	warn("%s was claimed for %s, and no rebuilder built this file. %s Do not ship it until you know why; `reprosign explain %s` says more",
+		name, d.Title(), d.Diagnosis.Text, d.Release.Short())
+	return nil
+}
