@@ -29,7 +29,10 @@ func (e Ended) afterDifference(code policy.ReasonCode, found *bus.Differences) s
 		return strings.TrimSuffix(found.Advice, ".")
 	case published:
 		return "the same request would give the same files again; submit the .buildinfo of the published file if another environment was used, or else " + e.newVersion()
-	case e.Diagnosis.Pending:
+	case e.Diagnosis.Kind == bus.SplitBuilds:
+		return fmt.Sprintf("find out what the machines of each group have in common, which `reprosign explain %v` helps with; "+
+			"repair those machines and use %s, or %s", e.Release, e.retry(), e.newVersion())
+	case e.Diagnosis.Pending && !e.Withdrawn: // nobody builds a withdrawn release
 		return fmt.Sprintf("when another rebuilder has answered, `reprosign explain %v` says who differs and what to do", e.Release)
 	case onlyClaimDiffers:
 		return fmt.Sprintf("%s shows whether the build varies; if it does not, and %s", e.localBuild(), suspectPublisher)

@@ -74,6 +74,8 @@ func TestRetryIsRecommendedOnlyWhereItCanHelp(t *testing.T) {
 		"the publisher differs":    {reason.Ended{Reason: claimed, Diagnosis: bus.Diagnosis{Kind: bus.PublisherDiffers}}, false, "as compromised"},
 		"a rebuilder differs":      {reason.Ended{Reason: split, Diagnosis: bus.Diagnosis{Kind: bus.RebuilderDiffers}}, true, "as stolen"},
 		"held, and then withdrawn": {reason.Ended{Withdrawn: true, Diagnosis: bus.Diagnosis{Kind: bus.RebuilderDiffers}}, false, "--again"},
+		"two against two":          {reason.Ended{Reason: claimed, Diagnosis: bus.Diagnosis{Kind: bus.SplitBuilds}}, true, "each group"},
+		"withdrawn after one vote": {reason.Ended{Withdrawn: true, Diagnosis: bus.Diagnosis{Kind: bus.TooFewBuilds, Pending: true}}, false, "--again"},
 		"a vote is outstanding":    {reason.Ended{Reason: claimed, Diagnosis: bus.Diagnosis{Kind: bus.TooFewBuilds, Pending: true}}, false, "reprosign explain"},
 		"builds differ":            {reason.Ended{Reason: split}, true, "if a rebuilder was at fault"},
 		"only some cannot build":   {reason.Ended{Reason: broken, Differences: oneBuilt}, true, "fix the cause"},
