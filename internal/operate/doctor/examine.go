@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/box"
 	"github.com/reprosign/reprosign/internal/operate/setup"
@@ -132,10 +133,23 @@ func stops(findings []health.Finding, role health.Role) bool {
 	return slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Role == role && f.Level == health.Stopped })
 }
 
+// errNothingToExamine names the installations directly below the current directory, because operators
+// choose their own name for the directory in which they join.
+func errNothingToExamine() error {
+	err := failure.Usagef("found neither an installation nor a configuration for the bus")
+	nearby, _ := filepath.Glob(filepath.Join("*", setup.ProcessesFile)) // The pattern is valid.
+	if len(nearby) == 0 {
+		return failure.Advise(err, "name the directory of the installation, or pass your configuration file with --config")
+	}
+	for _, file := range slices.Backward(nearby) { // The outermost advice is printed first.
+		err = failure.Advise(err, "there is an installation nearby; run: reprosign doctor %s", words.Shell("./"+filepath.Dir(file)))
+	}
+	return err
+}
+
 func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
 	if o.Connect == nil {
-		return nil, failure.Advise(failure.Usagef("found neither an installation nor a configuration for the bus"),
-			"name the directory of the installation, or pass your configuration file with --config")
+		return nil, errNothingToExamine()
 	}
 	findings := askCoordinator(ctx, o.Connect)
 	if o.Trust != "" && !osfile.NameExists(o.Trust) {

@@ -29,7 +29,10 @@ func TestLongAStoppedRebuilderIsFoundAndStarted(t *testing.T) {
 	s.publisher.await(t, command+" --timeout 1s", 124, "waiting for gamma")
 
 	onServer := s.server.await(t, "reprosign doctor", 1, "offline or without a valid key: gamma", "ask their operators")
-	onGamma := s.gamma.try(t, onServer.command(t, "reprosign doctor")+" "+gammaDir).want(t, 1, "no process of the installation runs")
+	// The operator works in the directory from which it has joined.
+	s.gamma.Run(t, "ln -s "+gammaDir+" gamma")
+	unnamed := s.gamma.paste(t, onServer, "reprosign doctor").want(t, 2, "there is an installation nearby")
+	onGamma := s.gamma.paste(t, unnamed, "reprosign doctor").want(t, 1, "no process of the installation runs")
 	s.gamma.Start(t, onGamma.command(t, "reprosign run"))
 
 	s.publisher.try(t, command).want(t, 0, "signed, verified")
