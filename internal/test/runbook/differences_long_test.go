@@ -44,9 +44,11 @@ func (s *site) releaseFromCleanCI(t *testing.T, refusal result) {
 func (s *site) endWarningOfSuspect(t *testing.T, diagnosis string) {
 	t.Helper()
 	warning := s.server.await(t, "reprosign doctor", 7, diagnosis).after(diagnosis)
+	s.server.await(t, "curl -s "+dashboard+"/", 0, "<b>Suspected machine</b>")
 	s.server.paste(t, warning, "reprosign explain").want(t, 0, diagnosis)
 	s.server.paste(t, warning, "reprosign withdraw", "ADMIN-KEY", adminKey).want(t, 0)
 	s.server.await(t, "reprosign doctor", 0)
+	s.server.await(t, "curl -s "+dashboard+"/", 0, "!Suspected machine")
 }
 
 func TestLongATamperedCIBuildIsBlamedOnCIInEachOrderOfVotes(t *testing.T) {
