@@ -116,18 +116,18 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 
 // adviseCleanBuild adds the commands that release a .dsc without the files that the rebuilders contradict.
 // They are safe on any machine, because the rebuilders check the new files too.
-func (w afterSubmit) adviseCleanBuild(r publisher.WaitResult) error {
+func (s *afterSubmit) adviseCleanBuild(r publisher.WaitResult) error {
 	d := r.Release
-	if w.dsc == "" || d == nil || d.State != "conflict" || d.Code.Kind != policy.ReasonClaimDiffers {
+	if s.dsc == "" || d == nil || d.State != "conflict" || d.Code.Kind != policy.ReasonClaimDiffers {
 		return r.Err
 	}
 	built := "built-" + d.Version
-	build := []string{"reprosign", "build", w.dsc, "--out", built}
-	submit := []string{"reprosign", "submit", w.dsc, "--suite", d.Suite, "--claim", built, "--wait"}
-	if w.OutDir != "" {
-		submit = append(submit, "--out", w.OutDir)
+	build := []string{"reprosign", "build", s.dsc, "--out", built}
+	submit := []string{"reprosign", "submit", s.dsc, "--suite", d.Suite, "--claim", built, "--wait"}
+	if s.OutDir != "" {
+		submit = append(submit, "--out", s.OutDir)
 	}
-	if w.noEnvironment {
+	if s.noEnvironment {
 		build = append(build, "--no-environment")
 		submit = append(submit, "--no-environment")
 	} else {

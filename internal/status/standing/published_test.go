@@ -33,7 +33,7 @@ func packageWith(versions ...string) standing.Package {
 	for i, kinds := range versions {
 		version := fmt.Sprint(i + 1)
 		p.Versions = append(p.Versions, version)
-		for _, kind := range strings.Fields(kinds) {
+		for kind := range strings.FieldsSeq(kinds) {
 			try := kindsOfTries[kind]
 			try.Version = version
 			try.Release = attest.SHA256([]byte(version + kind))
