@@ -75,11 +75,11 @@ func (b builds) describePublisher() string {
 	if len(odd) == 0 && !b.published {
 		text += ", so the source is reproducible"
 	}
-	machine := "The publisher's machine built"
 	if b.published {
-		machine = "The machine that made the published files built"
+		text += ". The machine that made the published files built something else: either the build depends on its date or toolchain, or it is compromised."
+	} else {
+		text += ". The publisher's machine built something else: " + twoCauses + "."
 	}
-	text += fmt.Sprintf(". %s something else: %s.", machine, twoCauses)
 	if len(odd) > 0 {
 		text += " Other files also came from " + words.And(odd) + "."
 	}
@@ -104,8 +104,11 @@ func (b builds) describeSplit() string {
 }
 
 func (b builds) describeTooFew() string {
-	text := fmt.Sprintf("The builds of %s differ, and they are too few to tell which is wrong. "+
-		"The build may vary, or one of these machines has another toolchain or is compromised.", words.And(b.parties()))
+	text := fmt.Sprintf("The builds of %s differ, and they are too few to tell which is wrong.", words.And(b.parties()))
+	// One rebuild that differs from an old package is an everyday result, and no ground for suspicion.
+	if !b.published {
+		text += " The build may vary, or one of these machines has another toolchain or is compromised."
+	}
 	if len(b.silent) > 0 {
 		text += " There is no answer yet from " + words.And(b.silent) + "."
 	}

@@ -106,6 +106,15 @@ func TestAgreeingRebuildersDoNotShowThatAPublishedSourceIsReproducible(t *testin
 	}
 }
 
+func TestOneRebuildOfAPublishedPackageCastsNoSuspicion(t *testing.T) {
+	t.Parallel()
+	c := caseOf(t, "y", "x")
+	c.Request.ClaimPublic = true
+	if got := diagnosis.Of(c); strings.Contains(got.Text, "compromised") {
+		t.Errorf("got %q", got.Text)
+	}
+}
+
 // forRandomCases calls test with seeded cases of up to four operators.
 func forRandomCases(t *testing.T, test func(c policy.Case, random *rand.Rand)) {
 	t.Helper()
