@@ -121,6 +121,20 @@ func TestLongARebuilderThatDiffersFromAllOthersIsNamed(t *testing.T) {
 	s.endWarningOfSuspect(t, diagnosis)
 }
 
+func TestLongABuildThatVariesIsCalledNotReproducible(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{secondOperator: true, confirmedBuilds: true})
+	const stamped = `sed -i 's|^\tdpkg-gencontrol|\tdate +%s%N >debian/tmp/usr/bin/built-at\n&|' debian/rules`
+	dsc := s.writeSource(t, "hello", "1.1", stamped)
+
+	command := submit(dsc) + " --claim " + s.buildInCI(t, "hello", "1.1")
+	s.publisher.try(t, command).want(t, 3, "all differ, so the build is not reproducible", "usr/bin/built-at", "!compromised")
+	s.publisher.try(t, "reprosign build "+dsc+" --no-environment").want(t, 3, "usr/bin/built-at")
+
+	s.release(t, "hello", "1.2")
+	s.server.await(t, "reprosign doctor", 0)
+}
+
 func TestLongPackagesAreRebuiltForAHigherThresholdUnderConfirmedBuilds(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, options{confirmedBuilds: true})
