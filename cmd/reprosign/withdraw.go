@@ -121,6 +121,7 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	switch {
 	case w.OnlyRelease:
 		a.Hintf("its files may be signed in other releases")
+	case w.Undecided: // It has no files that the withdrawal could cover.
 	case w.Role == attest.RolePublisher:
 		a.Hintf("if it was decided, its files will not be signed in other releases that %s requests", w.By)
 	default:
@@ -128,6 +129,10 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	}
 	if !w.OnlyRelease {
 		a.Hintf("the files of an undecided release are unknown, so another request can still have them signed; an admin who has the files can block each of them with --only-file")
+	}
+	if w.Undecided {
+		a.Hintf("nothing was signed for this release")
+		return
 	}
 	a.hintUnpublishing(w, "if it is signed already, those signatures stay valid", "remove its files from every repository, and publish again")
 }

@@ -36,6 +36,8 @@ type Withdrawn struct {
 	Stopped  []string // for people: each release, approval or exemption; empty if the bytes are unknown
 	Approved string   // the file or tag, if the bytes are approved
 	Unopened bool     // the request had no release, so nothing of it was decided
+	// Undecided says that no attempt at the release has a decision in the log, so nothing of it was signed.
+	Undecided bool
 	// Rollback has the arguments with which reprosign rollback takes the package out of an index. It is
 	// empty unless the withdrawal is known to be about a package for apt or pacman.
 	Rollback []string
@@ -114,6 +116,7 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) 
 		return nil, err
 	}
 	result := w.result()
+	result.Undecided = w.isUndecided(ctx)
 	result.Rollback = w.findRollbackArguments(ctx)
 	return result, nil
 }
@@ -263,7 +266,7 @@ func (d *withdrawalDraft) result() *Withdrawn {
 			r.Approved = words.Plain(item.Title)
 		}
 		if item.Kind == bus.ItemApproval || item.Kind == bus.ItemRelease || item.Kind == bus.ItemFile {
-			r.Stopped = append(r.Stopped, fmt.Sprintf("%s, which was %s", query.Title(item), words.Plain(item.State)))
+			r.Stopped = append(r.Stopped, fmt.Sprintf("%s, which %s", query.Title(item), describeFormerState(item.State)))
 		}
 	}
 	if r.File.IsZero() {
@@ -285,6 +288,18 @@ func (d *withdrawalDraft) result() *Withdrawn {
 		d.Warn("no decided release, no approval and no exemption has the bytes of %s; they are withdrawn, but check that you meant this file", d.target.Given)
 	}
 	return r
+}
+
+// describeFormerState continues a sentence about an item after "which".
+func describeFormerState(state string) string {
+	switch state {
+	case "conflict":
+		return "had ended in a conflict"
+	case "expired":
+		return "had expired"
+	default:
+		return "was " + words.Plain(state)
+	}
 }
 
 func (d *withdrawalDraft) release(ctx context.Context, id attest.Digest) error {

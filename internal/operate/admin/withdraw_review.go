@@ -67,6 +67,26 @@ func (d *withdrawalDraft) reviewFile(ctx context.Context, file reachedFile) erro
 	return d.confirm(ctx, "Stop all these releases?")
 }
 
+// isUndecided returns [Withdrawn].Undecided. It returns false if the coordinator does not tell.
+func (d *withdrawalDraft) isUndecided(ctx context.Context) bool {
+	if d.statement.Release.IsZero() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, reviewTime)
+	defer cancel()
+	attempts, err := attemptsAt(ctx, d.conn, d.statement.Release)
+	if err != nil {
+		return false
+	}
+	for _, attempt := range attempts {
+		s, err := statusOf(ctx, d.conn, attempt)
+		if err != nil || s.LogIndex != nil || len(s.Artifacts) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // findRollbackArguments returns [Withdrawn].Rollback. The withdrawal is complete without it, so errors are ignored.
 func (d *withdrawalDraft) findRollbackArguments(ctx context.Context) []string {
 	if d.statement.OnlyRelease {
