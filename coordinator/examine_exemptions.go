@@ -40,13 +40,22 @@ func (e *Examiner) examineExemptions(ctx context.Context, p *policy.Policy, now 
 
 	var findings []health.Finding
 	if len(files) > 0 {
-		advice := "listed files stay; the admins need `reprosign index exempt` again only for files that are not listed yet"
-		if !keepsAllExempted(p) { // Even the rule report then refuses a file that has returned.
-			advice += "; without keep_exempted, a version that a rollback has brought back is refused until `reprosign rollback` renews its exemption"
-		}
-		findings = append(findings, ofEndingExemptions(p, "file", len(files), files[0].Until, advice))
+		findings = append(findings, ofEndingFiles(p, files))
 	}
 	return append(findings, ofNameExemptions(p, names, now)...), nil
+}
+
+// ofEndingFiles is a warning only if the end of the exemptions can block an index.
+func ofEndingFiles(p *policy.Policy, ending []Exemption) health.Finding {
+	advice := "listed files stay; the admins need `reprosign index exempt` again only for files that are not listed yet"
+	if keepsAllExempted(p) {
+		f := ofEndingExemptions(p, "file", len(ending), ending[0].Until, advice)
+		f.Level = health.Note
+		return f
+	}
+	// Even the rule report refuses a file that has returned.
+	advice += "; without keep_exempted, a version that a rollback has brought back is refused until `reprosign rollback` renews its exemption"
+	return ofEndingExemptions(p, "file", len(ending), ending[0].Until, advice)
 }
 
 // renewNames ends the advice about exemptions by name.

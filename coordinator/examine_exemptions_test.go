@@ -25,7 +25,7 @@ func (s *site) RecentNameExemptions(context.Context, time.Duration) ([]coordinat
 	return slices.Clone(s.names), nil
 }
 
-func TestDoctorIsWarnedTwoWeeksBeforeAnExemptionEnds(t *testing.T) {
+func TestDoctorIsToldTwoWeeksBeforeAnExemptionEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, e := newSite(t, withExemptNames(t))
@@ -39,9 +39,9 @@ func TestDoctorIsWarnedTwoWeeksBeforeAnExemptionEnds(t *testing.T) {
 
 		told := e.Answering(nil).(bus.HealthAPI).Health(t.Context(), bus.HealthRequest{}).Findings
 
-		told = slices.DeleteFunc(told, func(f health.Finding) bool { return f.Topic != health.Exemption || f.Level != health.Warning })
+		told = slices.DeleteFunc(told, func(f health.Finding) bool { return f.Topic != health.Exemption })
 		if len(told) != 2 {
-			t.Fatalf("got the warnings %+v, want one about files and one about names", told)
+			t.Fatalf("got the findings %+v, want one about files and one about names", told)
 		}
 		for i, want := range []string{"of 1 file ends within two weeks", "of 2 package names ends within two weeks"} {
 			if !strings.Contains(told[i].Text, want) {
@@ -49,6 +49,30 @@ func TestDoctorIsWarnedTwoWeeksBeforeAnExemptionEnds(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAnEndingExemptionIsAWarningOnlyIfItCanBlockSomething(t *testing.T) {
+	t.Parallel()
+	for keepExempted, ofFiles := range map[bool]health.Level{true: health.Note, false: health.Warning} {
+		synctest.Test(t, func(t *testing.T) {
+			s, e := newSite(t, withExemptNames(t), func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = keepExempted })
+			soon := attest.At(time.Now()).Add(24 * time.Hour)
+			s.files = []coordinator.Exemption{{Until: soon}}
+			s.names = []coordinator.NameExemption{{Suite: evidencetest.Suite, Packages: []string{"linux"}, Until: soon}}
+
+			levels := map[string]health.Level{}
+			for _, f := range e.Answering(nil).(bus.HealthAPI).Health(t.Context(), bus.HealthRequest{}).Findings {
+				levels[f.Name] = f.Level
+			}
+
+			if levels["file"] != ofFiles {
+				t.Errorf("keep_exempted is %t: got %q for files, want %q", keepExempted, levels["file"], ofFiles)
+			}
+			if levels["package name"] != health.Warning {
+				t.Errorf("keep_exempted is %t: got %q for names, want a warning", keepExempted, levels["package name"])
+			}
+		})
+	}
 }
 
 // withExemptNames gives the suite an index that has exempt_names and keep_exempted.

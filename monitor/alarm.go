@@ -89,6 +89,7 @@ const (
 	LooserIndex Kind = "looser-index"
 	// ExemptionEnds: the admins' approval to list files in indexes ends soon. The alarm
 	// ends with the approval, or when each of its files has a newer one or is withdrawn.
+	// It is not raised for single files if every index has keep_exempted.
 	ExemptionEnds Kind = "exemption-ends"
 	// IndexDiffers: the packages of a published index differ from its decision, or may
 	// not be listed.

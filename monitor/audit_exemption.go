@@ -2,10 +2,12 @@ package monitor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
@@ -36,6 +38,9 @@ func (w *watch) exemptions() {
 		if x.until <= now || x.until > now.Add(exemptionNotice) {
 			continue
 		}
+		if len(x.packages) == 0 && keepsAllExempted(w.auditor.follower.Chain().Newest()) {
+			continue
+		}
 		if files := x.permits(w.auditor.follower); len(files) > 0 {
 			cause := x.approval.String()
 			ending = append(ending, cause)
@@ -44,6 +49,13 @@ func (w *watch) exemptions() {
 		}
 	}
 	w.over(ExemptionEnds, ending...)
+}
+
+// keepsAllExempted reports whether every index keeps its listed files when their exemptions end.
+func keepsAllExempted(p *policy.Version) bool {
+	return !slices.ContainsFunc(p.Suites, func(s policy.Suite) bool {
+		return slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return !x.KeepExempted })
+	})
 }
 
 // permits names the files of an approval that are not withdrawn, and that no newer one names.

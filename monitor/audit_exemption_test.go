@@ -38,6 +38,19 @@ func TestTheAlarmNamesTheEndThatCountsAndNoWithdrawnFile(t *testing.T) {
 	s.quiet(t)
 }
 
+func TestTheEndOfAFilesExemptionIsNoAlarmIfEveryIndexKeepsTheFile(t *testing.T) {
+	t.Parallel()
+	certificate := evidencetest.Certify(t, "archive").Fingerprint()
+	l := monitortest.New(t, evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) {
+		p.Suites[0].Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: attest.IndexAll, Publishers: []string{"publisher"}, KeepExempted: true}}
+		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: certificate, Use: policy.UseIndex, Index: "main"})
+	}}))
+	s := newScene(t, l, nil)
+	const day = 86400
+	s.exempt(t, s.now, s.now+day, attest.Digest{1})
+	s.quiet(t)
+}
+
 func TestAnIndexOfASignerThatIgnoresWithdrawnFilesIsAnAlarm(t *testing.T) {
 	t.Parallel()
 	p := publish(t, attest.IndexReport)

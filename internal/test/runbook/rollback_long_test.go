@@ -19,6 +19,7 @@ func TestLongABadReleaseIsRolledBack(t *testing.T) {
 	signed := s.server.paste(t, withdrawn, "reprosign rollback").want(t, 0, "from 1.3 to 1.2", "nothing is published yet")
 	s.server.paste(t, signed, "reprosign rollback").want(t, 0, "machines that have installed 1.3 do not downgrade")
 	s.wantOffered(t, "hello", "1.2")
+	s.server.await(t, "reprosign doctor", 0, "note: the exemption of 1 file ends")
 
 	s.release(t, "hello", "1.4")
 	s.wantOffered(t, "hello", "1.4")
