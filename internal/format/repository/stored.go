@@ -44,7 +44,8 @@ func ReadPackage(kind policy.IndexFormat, path string) (Package, error) {
 }
 
 // Stored returns all versions of some packages that the pool of an index in dir contains, listed or not. index
-// is the name for [Open]. Stored takes no lock, and passes over damaged files.
+// is the name for [Open]. Stored takes no lock, and passes over damaged files. packages may also
+// contain the names of single files.
 func Stored(dir string, kind policy.IndexFormat, index string, packages []string) ([]Package, error) {
 	r, err := locate(dir, kind, index)
 	if err != nil {
@@ -62,7 +63,7 @@ func Stored(dir string, kind policy.IndexFormat, index string, packages []string
 			continue
 		}
 		p, err := ReadPackage(kind, filepath.Join(pool, e.Name()))
-		if err == nil && slices.Contains(packages, p.Name) {
+		if err == nil && (slices.Contains(packages, p.Name) || slices.Contains(packages, e.Name())) {
 			stored = append(stored, p)
 		}
 	}

@@ -139,10 +139,10 @@ func (r *rollback) fetchMissing(ctx context.Context, plans []*rollbackPlan, dir 
 
 // sign asks the person, and signs what is missing. It reports whether the admins have now signed everything.
 func (r *rollback) sign(ctx context.Context, plans []*rollbackPlan, s *rollbackStatements) (isComplete bool, err error) {
-	if s.isEmpty() {
+	if s.count() == 0 {
 		return true, nil
 	}
-	reason := r.reasonFor(plans)
+	reason := r.reasonFor(s.plans)
 	if len(reason) > attest.MaxReason {
 		return false, failure.Usagef("--reason is too long: with the names of the packages it has %d bytes, at most %d allowed", len(reason), attest.MaxReason)
 	}
@@ -160,13 +160,12 @@ func (r *rollback) sign(ctx context.Context, plans []*rollbackPlan, s *rollbackS
 	if err := r.withdrawAll(ctx, s, key, reason); err != nil {
 		return false, err
 	}
-	file := "rollback-" + plans[0].name + ".json"
-	pending, err := r.exemptAll(ctx, s, reason, file)
+	pending, err := r.exemptAll(ctx, s, reason)
 	if err != nil {
 		return false, err
 	}
 	if pending != nil {
-		r.hintMissingSignatures(plans, pending, file)
+		r.hintMissingSignatures(plans, pending, s.file)
 		return false, nil
 	}
 	r.Hint("the coordinator has accepted the admins' signatures")

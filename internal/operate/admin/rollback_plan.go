@@ -56,8 +56,20 @@ func (r *rollback) makePlans(ctx context.Context) ([]*rollbackPlan, error) {
 		if err := r.chooseVersions(ctx, p); err != nil {
 			return nil, err
 		}
+		p.preferSourceName()
 	}
 	return plans, nil
+}
+
+// preferSourceName renames the plan after its source, if that name leads to the same plan. The server
+// still finds releases by that name when the binary package has left the repository.
+func (p *rollbackPlan) preferSourceName() {
+	renamed := *p
+	renamed.name = p.source.names[0]
+	isReleased := len(p.good.releases) > 0 && p.good.releases[0].Source == renamed.name
+	if isReleased && renamed.findListedVersion() == p.findListedVersion() {
+		p.name = renamed.name
+	}
 }
 
 // parsePackage reads NAME, NAME=VERSION or the path of a package file.

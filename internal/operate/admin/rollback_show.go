@@ -45,7 +45,12 @@ func listFiles(files []*packageFile) string { return words.Plain(strings.Join(fi
 func (r *rollback) hintMissingSignatures(plans []*rollbackPlan, pending *Approval, file string) {
 	r.Warn("the rollback is not finished: it needs %s", pending.Tally)
 	r.Hint("send them %[1]s; each runs `reprosign countersign %[1]s --key KEY`", words.Shell(file))
-	r.Hint("when they have signed, finish here with `%s`", r.command(r.Dir, r.argumentsOf(plans)...))
+	finish := r.command(r.guessDir(), r.argumentsOf(plans)...)
+	if r.Dir != "" {
+		r.Hint("when they have signed, finish here with `%s`", finish)
+	} else {
+		r.Hint("when they have signed, finish with `%s` on the machine that has the repository; if another tool manages it, leave out --dir", finish)
+	}
 	var bad []*packageFile
 	for _, p := range plans {
 		bad = append(bad, p.bad.listed()...)

@@ -30,15 +30,19 @@ type rollbackStatements struct {
 	exempt   []*packageFile
 	// notBefore is after the earlier exemptions of these files, so that the new exemption counts.
 	notBefore attest.Time
+
+	plans []*rollbackPlan // that the statements are about
+	// file is where the exemption waits for further admins. It is named after the first package that
+	// is exempted, so that a later run finds the signatures in it.
+	file string
 }
 
-func (s *rollbackStatements) isEmpty() bool {
-	return len(s.releases) == 0 && len(s.withdraw) == 0 && len(s.exempt) == 0
-}
+func (s *rollbackStatements) count() int { return len(s.releases) + len(s.withdraw) + len(s.exempt) }
 
 func (r *rollback) findMissingStatements(ctx context.Context, plans []*rollbackPlan) (*rollbackStatements, error) {
 	s := &rollbackStatements{}
 	for _, p := range plans {
+		before := s.count()
 		if p.bad != nil {
 			if err := r.addWithdrawals(ctx, s, p.bad); err != nil {
 				return nil, err
@@ -46,6 +50,12 @@ func (r *rollback) findMissingStatements(ctx context.Context, plans []*rollbackP
 		}
 		if err := r.addExemptions(ctx, s, p.good, p.returning); err != nil {
 			return nil, err
+		}
+		if s.count() > before {
+			s.plans = append(s.plans, p)
+		}
+		if s.file == "" && len(s.exempt) > 0 {
+			s.file = "rollback-" + p.name + ".json"
 		}
 	}
 	return s, nil
@@ -128,8 +138,8 @@ func (r *rollback) withdrawAll(ctx context.Context, s *rollbackStatements, key a
 	return nil
 }
 
-// exemptAll signs the exemptions. If an exemption lacks signatures, it is saved in file, and returned.
-func (r *rollback) exemptAll(ctx context.Context, s *rollbackStatements, reason, file string) (*Approval, error) {
+// exemptAll signs the exemptions. If an exemption lacks signatures, it is saved in s.file, and returned.
+func (r *rollback) exemptAll(ctx context.Context, s *rollbackStatements, reason string) (*Approval, error) {
 	period := r.exemptionPeriod(s)
 	for files := range slices.Chunk(s.exempt, attest.MaxApproved) {
 		exemption := attest.Approval{Kind: attest.ApprovalListing, Reason: reason, At: period.At, Until: period.Until}
@@ -140,7 +150,7 @@ func (r *rollback) exemptAll(ctx context.Context, s *rollbackStatements, reason,
 		if err != nil {
 			return nil, err
 		}
-		if begun := parseApproval(file); begun != nil && begun.standsFor(a, s.notBefore) {
+		if begun := parseApproval(s.file); begun != nil && begun.standsFor(a, s.notBefore) {
 			a = begun // with the signatures that it has collected
 		}
 		a.Effect = "exempt"
@@ -148,7 +158,7 @@ func (r *rollback) exemptAll(ctx context.Context, s *rollbackStatements, reason,
 			return nil, err
 		}
 		if a.Tally.Missing > 0 {
-			return a, a.Save(file)
+			return a, a.Save(s.file)
 		}
 	}
 	return nil, nil

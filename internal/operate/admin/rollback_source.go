@@ -55,6 +55,9 @@ func (r *rollback) readSource(ctx context.Context, name string, given []reposito
 		}
 	}
 	packages := []string{name}
+	for _, v := range s.versions { // The index may no longer list any package of the source.
+		packages = append(packages, fileNames(v.files)...)
+	}
 	for i, e := range r.listed {
 		if slices.Contains(s.names, e.Source) || s.findFile(e.SHA256) != nil {
 			s.addFile(e.SourceVersion, path.Base(e.File), e.SHA256).entry = &r.listed[i]

@@ -177,6 +177,24 @@ func TestE2EARollbackGoesOnAfterTheBadVersionWasRemovedAndAnAdminSignedOffline(t
 	l.wantInstalled(good)
 }
 
+func TestE2EARollbackByTheNameOfANewBinaryPackageGoesOnAfterItsRemoval(t *testing.T) {
+	t.Parallel()
+	l := newRollbackLife(t, policy.IndexApt, func(p *policy.Policy) {
+		p.Suites[0].Kinds = []string{packaging.Deb, packaging.File}
+	})
+	good := l.releaseOf(2, "tool")
+	bad := l.releaseOf(3, "newtool", "tool")
+	l.wantPublished(good[0])
+	l.shell(failure.OK, "reprosign publish www "+bad[0].path+" "+bad[1].path)
+
+	begun := l.shell(failure.OK, "reprosign rollback newtool --dir www --key alice.pem")
+	l.shell(failure.OK, l.quotedCommand(begun, "reprosign publish"))
+	l.shell(failure.OK, strings.Replace(l.quotedCommand(begun, "reprosign countersign"), "KEY", "bob.pem", 1))
+
+	l.shell(failure.OK, l.quotedCommand(begun, "reprosign rollback"))
+	l.wantInstalled(good[0])
+}
+
 func TestE2EFilesThatWereNeverRebuiltAreRolledBackUnderEveryRule(t *testing.T) {
 	t.Parallel()
 	for _, rule := range []attest.IndexRule{attest.IndexReport, attest.IndexNew, attest.IndexAll} {
@@ -238,6 +256,22 @@ func TestE2ETwoWithdrawnPackagesGoBackInOneIndex(t *testing.T) {
 
 	refused := l.shell(failure.Refused, "reprosign rollback alpha --dir www"+bothAdmins)
 	l.shell(failure.OK, l.quotedCommand(refused, "reprosign rollback")+bothAdmins)
+	l.wantInstalled(good...)
+}
+
+func TestE2ETheOtherAdminsAreAskedOnlyAboutPackagesThatStillGoBack(t *testing.T) {
+	t.Parallel()
+	l := newRollbackLife(t, policy.IndexApt)
+	good := []*packageFile{l.rebuilt("alpha", 1), l.rebuilt("beta", 1)}
+	l.shell(failure.OK, "reprosign publish www "+good[0].path+" "+good[1].path)
+	l.shell(failure.OK, "reprosign publish www "+l.rebuilt("alpha", 2).path+" "+l.rebuilt("beta", 2).path)
+	l.shell(failure.OK, "reprosign rollback alpha --dir www"+bothAdmins)
+
+	begun := l.shell(failure.OK, "reprosign rollback alpha beta --key alice.pem", "send them rollback-beta.json")
+	l.shell(failure.OK, "reprosign countersign rollback-beta.json --key bob.pem", "rollback of beta from 1.2-1 to 1.1-1")
+
+	_, finish, _ := strings.Cut(begun, "when they have signed")
+	l.shell(failure.OK, l.quotedCommand(finish, "reprosign rollback"))
 	l.wantInstalled(good...)
 }
 
