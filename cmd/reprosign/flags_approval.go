@@ -91,7 +91,7 @@ func (a *app) printApproval(f approvalFlags, approval *admin.Approval, explain f
 func (a *app) hintMissingSignatures(approval *admin.Approval, file string) {
 	a.Hintf("nothing is %s yet: it needs %s", approval.Effect, approval.Tally)
 	if file == "" {
-		a.Hintf("save the output as a file, and send it to them; each runs `reprosign countersign FILE --key KEY`")
+		a.Hintf("save the output as a file, or repeat the command with --out FILE, and send the file to them; each runs `reprosign countersign FILE --key KEY`")
 		return
 	}
 	a.Hintf("send them %s; each runs `reprosign countersign %s --key KEY`", shellPath(file), shellPath(filepath.Base(file)))

@@ -63,6 +63,7 @@ func (a *app) signedAlready(admin string) { a.Warnf("%s has signed already", adm
 // The policy before may be nil.
 func missingSignatures(d policyedit.Draft, before *policyedit.Draft) (lines []string) {
 	var replaced []string
+	var last policyedit.Tally
 	if before != nil {
 		replaced = replacedAdmins(before.Admins, d.Admins)
 	}
@@ -76,6 +77,11 @@ func missingSignatures(d policyedit.Draft, before *policyedit.Draft) (lines []st
 				t.Pending[i] += " (with the " + which + " key)"
 			}
 		}
+		// The admins usually stay the same, and one signature then counts for both groups.
+		if last.Missing == t.Missing && slices.Equal(last.Pending, t.Pending) {
+			return
+		}
+		last = t
 		lines = append(lines, fmt.Sprintf("%s from %s: %s", words.Count(t.Missing, "more signature"), whose, strings.Join(t.Pending, ", ")))
 	}
 	add(d.Admins, "its own admins", "new")

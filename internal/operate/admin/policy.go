@@ -36,12 +36,24 @@ func (c Client) SubmitPolicy(ctx context.Context, file, publisher string) (*poli
 	switch {
 	case bus.KindOf(err) == bus.KindUnavailable:
 		return nil, failure.Advise(err, "it is safe to submit the same policy again")
+	case bus.KindOf(err) == bus.KindDenied && isOvertaken(ctx, conn, p):
+		return nil, policyedit.AdviseOvertaken(err, file)
 	case err != nil:
 		return nil, err
 	case accepted != p.Digest:
 		return nil, fmt.Errorf("the coordinator accepted policy %v, expected %v", accepted, p.Digest)
 	}
 	return p, nil
+}
+
+// isOvertaken reports whether another policy is in force that has the serial of p, or a higher serial.
+func isOvertaken(ctx context.Context, conn *bus.Conn, p *policy.Version) bool {
+	known, err := allPolicies(ctx, conn)
+	if err != nil {
+		return false
+	}
+	current := known[len(known)-1]
+	return current.Serial >= p.Serial && current.Digest != p.Digest
 }
 
 // TryPolicy is [Client.SubmitPolicy] without the submission. It returns the policy in force too.

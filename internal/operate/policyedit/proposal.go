@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // Validity is how long a new policy is in force.
@@ -127,11 +128,22 @@ func (p Proposal) Continue(ctx context.Context, file string) (Result, error) {
 	if next.Envelope != nil && next.Envelope.Digest() == p.Current.Digest {
 		return Result{Draft: next, State: Submitted, File: file, Unchanged: true}, nil
 	}
+	if next.Serial <= p.Current.Serial {
+		err := fmt.Errorf("%s has policy %d, but another policy is in force already, with the serial %d", file, next.Serial, p.Current.Serial)
+		return Result{}, AdviseOvertaken(err, file)
+	}
 	if err := next.follows(p.Current.Serial, p.Current.Digest); err != nil {
 		return Result{}, err
 	}
 	p.Out = cmp.Or(p.Out, file)
 	return p.complete(ctx, next)
+}
+
+// AdviseOvertaken adds the next step to the refusal of a policy file whose serial is taken. The file
+// must go, because a party that gets two signed policies with one serial takes them for an attack.
+func AdviseOvertaken(err error, file string) error {
+	return failure.Advise(err, "nothing was changed; delete %s and its copies; if its change is still needed, repeat the command that created it, and have the new file signed",
+		words.Shell(file))
 }
 
 // InForce returns the result for a change that the policy in force has already.
