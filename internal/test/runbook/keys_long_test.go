@@ -53,6 +53,20 @@ func TestLongALostPublisherKeyIsReplaced(t *testing.T) {
 	s.release(t, "hello", "1.0")
 }
 
+func TestLongAnAdminConnectsAgainAfterTheRebuildersKeysWereReplaced(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{secondOperator: true, secondAdmin: true})
+	s.release(t, "hello", "1.0")
+	s.server.Run(t, "reprosign invite >new-invitation.json")
+	s.gamma.Run(t, "reprosign join new-invitation.json --name gamma --dir gamma-new")
+	s.editPolicy(t, "--replace-key gamma-new/request.txt --key "+s.gamma.hostPath("private/admin/gamma.pem"))
+
+	const withdraw = "unset REPROSIGN_CONFIG; reprosign withdraw hello=1.0 --reason alarm --as admin --key " + gammaAdminKey
+	s.gamma.await(t, withdraw, 4, "may have been replaced")
+	s.gamma.Run(t, "mv gamma-new/private/rebuilder/* "+gammaDir+"/private/rebuilder/")
+	s.gamma.try(t, withdraw).want(t, 0, "withdrawn by admin gamma")
+}
+
 const renew = "reprosign policy edit --renew --key "
 
 func TestLongALostAdminKeyComesBackFromTheBackup(t *testing.T) {
