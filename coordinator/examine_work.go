@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/program/about"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -119,7 +120,11 @@ func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]Work
 			findings = append(findings, ofAgent(name, a, status(a), online[name] > 0, now))
 		}
 	}
-	findings = append(findings, health.OfRebuilders(p, func(name string) bool { return online[name] > 0 }, now.Time())...)
+	isOnline := func(name string) bool { return online[name] > 0 }
+	isUpToDate := func(name string) bool {
+		return slices.ContainsFunc(work[name].Agents, func(a AgentView) bool { return a.Version == about.Version() })
+	}
+	findings = append(findings, health.OfRebuilders(p, isOnline, isUpToDate, now.Time())...)
 	for i, f := range findings {
 		if f.Topic != health.RebuilderKey {
 			findings[i] = reports.Excuse(f)

@@ -1,10 +1,14 @@
 package coordinator
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/program/about"
 )
 
 func TestAllStuckReleasesAreNamedOrCounted(t *testing.T) {
@@ -25,6 +29,23 @@ func TestAnAgentWithAWrongKeyIsNotOnlineAndEverybodyIsTold(t *testing.T) {
 	}
 	if said := Absence([]string{"alpha"}, work, now); said != "alpha is running with the policy's key" {
 		t.Error(said)
+	}
+}
+
+func TestOnlyAStoppedRebuilderOfAnotherVersionMayBeTooOld(t *testing.T) {
+	t.Parallel()
+	const now = evidencetest.Opened
+	p := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt}).Version.Policy
+	p.Suites[0].Indexes[0].KeepExempted = true // This requires a later format.
+	for version, want := range map[string]bool{about.Version(): false, "v0.0.1": true} {
+		work := map[string]WorkView{}
+		for _, r := range p.Rebuilders {
+			work[r.Key.Name()] = WorkView{Agents: []AgentView{{Seen: now, Stopped: true, Version: version}}}
+		}
+		told := fmt.Sprint(ofRebuilders(&p, health.Reports{}, work, now))
+		if got := strings.Contains(told, "too old"); got != want {
+			t.Errorf("version %s is suspected: got %t, want %t in %s", version, got, want, told)
+		}
 	}
 }
 

@@ -97,6 +97,8 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 	x, err := a.inquiry(conn).Explain(ctx, t)
 	switch {
 	case err != nil:
+	case x.Release != nil && x.Release.State == "building":
+		a.warnOfMissingAgents(ctx, conn, x.Release)
 	case x.DiffersFrom != nil:
 		x.Comparison = archivediff.Describe(a.compareWithSigned(ctx, conn, x, t.File))
 	case t.File != "" && x.Release != nil && x.Release.ContradictsClaim():
@@ -106,6 +108,14 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 		}
 	}
 	return x, err
+}
+
+// warnOfMissingAgents names the stopped or missing processes that a release waits for.
+func (a *app) warnOfMissingAgents(ctx context.Context, conn *bus.Conn, d *query.Release) {
+	reply, err := conn.Status(ctx, bus.StatusRequest{Release: d.Release})
+	if err == nil && reply.Release != nil { // The explanation is complete without the warning.
+		new(query.MissingAgents).Warn(ctx, conn, reply.Release, a.Warnf)
+	}
 }
 
 // compareWithRebuilt says how a claimed file differs from the rebuilders' file.

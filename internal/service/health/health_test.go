@@ -87,7 +87,8 @@ func TestRebuildersCountOncePerOperatorAndArchitecture(t *testing.T) {
 		Suites: []policy.Suite{{Name: "stable", Threshold: 2, Rebuilders: []string{"a1", "a2", "b", "c", "lapsed"}}},
 	}
 	for online, want := range map[string]health.Level{"a2 b": health.Note, "a1 a2": health.Problem, "a1 b c": health.Problem, "a2 lapsed": health.Problem} {
-		if f := health.OfRebuilders(p, func(name string) bool { return strings.Contains(" "+online+" ", " "+name+" ") }, now)[0]; f.Level != want {
+		isOnline := func(name string) bool { return strings.Contains(" "+online+" ", " "+name+" ") }
+		if f := health.OfRebuilders(p, isOnline, isOnline, now)[0]; f.Level != want {
 			t.Errorf("%s online: %+v, want %s", online, f, want)
 		}
 	}

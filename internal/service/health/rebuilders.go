@@ -12,16 +12,17 @@ import (
 )
 
 // OfRebuilders reports for each suite whether enough operators have a rebuilder that is online
-// and may vote, for every architecture that enough of them build.
-func OfRebuilders(p *policy.Policy, online func(rebuilder string) bool, now time.Time) []Finding {
+// and may vote, for every architecture that enough of them build. upToDate reports whether a
+// rebuilder's program is known to read the policy.
+func OfRebuilders(p *policy.Policy, online, upToDate func(rebuilder string) bool, now time.Time) []Finding {
 	findings := make([]Finding, len(p.Suites))
 	for i := range p.Suites {
-		findings[i] = ofRebuilders(p, &p.Suites[i], online, attest.At(now))
+		findings[i] = ofRebuilders(p, &p.Suites[i], online, upToDate, attest.At(now))
 	}
 	return findings
 }
 
-func ofRebuilders(p *policy.Policy, s *policy.Suite, online func(string) bool, now attest.Time) Finding {
+func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(string) bool, now attest.Time) Finding {
 	var away []string
 	operators := map[string]map[string]bool{} // by architecture, whether each is online
 	for i := range p.Rebuilders {
@@ -57,7 +58,9 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online func(string) bool, n
 	if fewest < s.Threshold {
 		f.Level = Problem
 		f.Advice = "ask their operators to run `reprosign doctor`; releases wait until their deadline"
-		if format := p.Format(); format > 1 {
+		// A rebuilder that halts tells the coordinator only that it has stopped.
+		mayBeTooOld := slices.ContainsFunc(away, func(name string) bool { return !upToDate(name) })
+		if format := p.Format(); format > 1 && mayBeTooOld {
 			f.Advice += fmt.Sprintf("; a rebuilder that is too old for policy format %d halts, and needs an upgrade", format)
 		}
 	}
