@@ -27,7 +27,7 @@ func TestLongAReleaseWithADeadURLIsReplaced(t *testing.T) {
 	withdraw := pending.command(t, "reprosign withdraw")
 	s.server.await(t, "reprosign doctor", 7, "cannot be signed", withdraw)
 
-	s.server.try(t, withdraw).want(t, 0)
+	s.server.try(t, withdraw).want(t, 0, "nothing was signed for this release")
 	s.server.try(t, submit(dsc)).want(t, 0, "signed, verified")
 	s.server.await(t, "reprosign doctor", 0)
 }

@@ -43,9 +43,14 @@ func TestLongAFurtherAdminSignsEverythingWithOneCommand(t *testing.T) {
 	s := newSite(t, options{secondOperator: true, secondAdmin: true})
 	s.release(t, "hello", "1.0")
 
+	s.editPolicy(t, "--renew --out late.json")
 	enabled := s.server.try(t, "reprosign approvals enable --suite stable --files --key "+adminKey).want(t, 0)
 	signed := s.countersign(t, enabled).want(t, 0, "only a publisher can submit it")
+	s.gamma.Run(t, "reprosign countersign late.json --key "+gammaAdminKey)
 	s.server.paste(t, signed, "reprosign policy edit").want(t, 0, "is accepted")
+	// Only one of two policies with the same serial can come into force.
+	s.server.try(t, "reprosign countersign late.json").want(t, 1, "delete late.json")
+	s.server.try(t, "reprosign submit --policy late.json").want(t, 4, "delete late.json")
 
 	approved := s.server.try(t, "echo image >image.iso; reprosign approve image.iso --suite stable --reason image --out a.json --key "+adminKey).want(t, 0)
 	s.countersign(t, approved).want(t, 0, "file image.iso: signed, verified")
