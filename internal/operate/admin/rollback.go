@@ -84,7 +84,8 @@ func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback) 
 }
 
 func (r *rollback) readIndex(ctx context.Context) (err error) {
-	if r.index, err = r.publisher.FindIndex(r.Index, r.Dir); err != nil {
+	r.index, err = r.publisher.FindIndex(r.Index, r.Dir)
+	if err != nil {
 		return err
 	}
 	if r.Dir != "" && !r.index.IsPublishedIn(r.Dir) {
@@ -92,7 +93,8 @@ func (r *rollback) readIndex(ctx context.Context) (err error) {
 		err = failure.Advise(err, "if another tool manages the repository, leave out --dir")
 		return failure.Advise(err, "check the name of the directory; if the repository is lost, first run `%s publish %s --restore`", r.Program, words.Shell(r.Dir))
 	}
-	if r.format, err = indexformat.Lookup(r.index.Index.Format); err != nil {
+	r.format, err = indexformat.Lookup(r.index.Index.Format)
+	if err != nil {
 		return err
 	}
 	last, err := r.publisher.LastSigned(ctx, r.index)

@@ -37,7 +37,8 @@ func (r *rollback) makePlans(ctx context.Context) ([]*rollbackPlan, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p.source, err = r.readSource(ctx, p.name, p.given); err != nil {
+		p.source, err = r.readSource(ctx, p.name, p.given)
+		if err != nil {
 			return nil, err
 		}
 		i := slices.IndexFunc(plans, func(other *rollbackPlan) bool { return slices.Contains(other.source.names, p.source.names[0]) })
@@ -48,7 +49,8 @@ func (r *rollback) makePlans(ctx context.Context) ([]*rollbackPlan, error) {
 		first := plans[i]
 		first.given = append(first.given, p.given...)
 		first.badNumber = cmp.Or(first.badNumber, p.badNumber)
-		if first.source, err = r.readSource(ctx, first.name, first.given); err != nil {
+		first.source, err = r.readSource(ctx, first.name, first.given)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -189,7 +191,8 @@ func (r *rollback) chooseGiven(ctx context.Context, p *rollbackPlan, current *pa
 	if p.bad != nil && p.badNumber != "" && !p.isBad(p.bad) {
 		return failure.Usagef("%v now lists %s %s, not %s; nothing was changed", r.index.Name(), p.name, p.bad.number, p.badNumber)
 	}
-	if p.returning, err = r.findReturning(ctx, p, p.good); err != nil {
+	p.returning, err = r.findReturning(ctx, p, p.good)
+	if err != nil {
 		return err
 	}
 	isWithdrawn, err := r.isAnyWithdrawn(ctx, slices.Concat(p.returning, p.good.listed()))
