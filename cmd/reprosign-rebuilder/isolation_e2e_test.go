@@ -32,7 +32,7 @@ func TestE2EAgentAndCheckSayWhatAMachineAllowsAndWhy(t *testing.T) {
 	const (
 		noWarning = `\Aerror: .*seed`
 		complete  = `ok +isolation: bwrap\nok +build environments`
-		noSandbox = `no isolation works on this host: level userns: .*namespace.*; .*run this as root`
+		noSandbox = `no isolation works on this host: level userns: .*namespace.*(; |\nhint: )run this as root`
 	)
 	for name, c := range map[string]struct {
 		machine      sandboxtest.Machine
