@@ -26,6 +26,10 @@ import (
 // ten seconds for right.
 const maxAhead = 5 * time.Second
 
+// maxRedates bounds how often a run writes its index again with the next second's date. That is enough to
+// pass the date of another run's index, which can be maxAhead in the future.
+const maxRedates = int(maxAhead/time.Second) + 1
+
 // checkTimeout bounds the check of an index that is published already. The signer takes at most 50 seconds.
 const checkTimeout = time.Minute
 
@@ -152,7 +156,7 @@ func (c *Client) publish(ctx context.Context, p Publication, fields []deb822.Fie
 	}()
 	fields = append(continued.inheritedFields(ctx), fields...)
 	before := continued.listed()
-	for again := false; ; again = true {
+	for redates := 0; ; redates++ {
 		if supersedes {
 			r.Renew() // even without a change, this directory must get the last signed index
 		}
@@ -182,11 +186,13 @@ func (c *Client) publish(ctx context.Context, p Publication, fields []deb822.Fie
 		if err == nil {
 			signed.Left = before.Left(r.Current(), c.Progress.Warnf)
 		}
-		if again || !errors.Is(err, ErrRefused) || reason.OfError(err) != bus.CodeLaterDate {
+		if redates == maxRedates || !errors.Is(err, ErrRefused) || reason.OfError(err) != bus.CodeLaterDate {
 			return signed, err
 		}
 		// finish has waited for the next second.
-		c.Progress.Warnf("another run or directory has published %v with this Date or a later one, or the policy has changed; retrying", t.Name())
+		if redates == 0 {
+			c.Progress.Warnf("another run or directory has published %v with this Date or a later one, or the policy has changed; retrying", t.Name())
+		}
 	}
 }
 

@@ -131,6 +131,25 @@ func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {
 	}
 }
 
+func TestE2EACopySupersedesAnIndexWhoseDateIsSecondsAhead(t *testing.T) {
+	t.Parallel()
+	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	var packages []string
+	for i := range 7 {
+		packages = append(packages, builtDeb(t, fmt.Sprint("p", i), "1"))
+	}
+	p.publish(t, nil, packages[0])
+	stale := copyOf(t, p.dir, `cp -a "$0"/. "$1"`)
+	for _, file := range packages[1:] { // Each index takes the next second, however fast they follow each other.
+		p.publish(t, nil, file)
+	}
+
+	p.dir = stale
+	_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Supersede: true})
+	testkit.Check(t, err)
+	wantListed(t, p.releaseFile(), "p0 1")
+}
+
 func TestE2EOnlyOneOfTwoSimultaneousJobsIsSigned(t *testing.T) {
 	t.Parallel()
 	a := harness.StartRepository(t, attest.IndexReport, harness.Options{})
