@@ -103,14 +103,18 @@ func TestPublishStartsNoRepositoryUnnoticed(t *testing.T) {
 	}
 }
 
-func TestPublishTriesOnceMoreIfItsDateIsTaken(t *testing.T) {
+func TestPublishTriesTheNextSecondsIfItsDateIsTaken(t *testing.T) {
 	t.Parallel()
-	for late, status := range map[int]int{1: failure.OK, 2: failure.Refused} {
+	const mostTries = 7
+	for late, status := range map[int]int{2: failure.OK, mostTries: failure.Refused} {
 		p := newPublisher(t, policy.IndexApt)
 		p.signing.with(func(s *indexSigner) { s.late = late })
 		out := p.run(t, status, "publish", p.dir, p.deb(t, "hello"))
-		if p.signing.made() != 2 || strings.Contains(out, "asking") {
-			t.Errorf("%d different indexes were requested, want 2:\n%s", p.signing.made(), out)
+		if want := min(late+1, mostTries); p.signing.made() != want {
+			t.Errorf("%d different indexes were requested, want %d:\n%s", p.signing.made(), want, out)
+		}
+		if strings.Contains(out, "asking") {
+			t.Errorf("it asks for a refused index again:\n%s", out)
 		}
 		if status == failure.OK {
 			p.signedSuite(t, filepath.Join(p.dir, "dists/stable"), "hello")
