@@ -51,7 +51,8 @@ func sayPackages(suites []SuiteShare) string {
 			clauses = append(clauses, plural(other.N, "more was ", "more were ")+lookOfRating(other.Rating).Word)
 		}
 	}
-	switch last := len(clauses) - 1; {
+	last := len(clauses) - 1
+	switch {
 	case last < 0:
 		return "No package is published yet"
 	case last > 0:
