@@ -70,7 +70,8 @@ func TestMorePackagesThanADecisionCanListCannotLeaveAtOnce(t *testing.T) {
 	if _, err := d.Encode(); err == nil || !strings.Contains(err.Error(), "several steps") {
 		t.Errorf("%d packages: %v", len(d.Barred), err)
 	}
-	if d.Barred = d.Barred[:40_000]; d.Check() != nil {
+	d.Barred = d.Barred[:40_000]
+	if d.Check() != nil {
 		t.Fatal(d.Check())
 	}
 	if _, err := d.Encode(); err != nil {

@@ -130,7 +130,8 @@ func (c *Coordinator) find(ctx context.Context, r bus.StatusRequest) (*View, err
 	case !r.Request.IsZero():
 		return c.viewOfRequest(ctx, r.Request)
 	case !r.Artifact.IsZero():
-		if id, err = c.reader.ByArtifact(ctx, r.Artifact); errors.Is(err, ErrNotFound) {
+		id, err = c.reader.ByArtifact(ctx, r.Artifact)
+		if errors.Is(err, ErrNotFound) {
 			err = c.undecided(ctx, r.Artifact)
 		}
 	case !r.Contradicted.IsZero():

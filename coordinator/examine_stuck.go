@@ -70,7 +70,8 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 		if release.State != Held && expected >= suite.Threshold {
 			continue
 		}
-		if stuck.Count++; len(stuck.Releases) == stuckListed {
+		stuck.Count++
+		if len(stuck.Releases) == stuckListed {
 			continue
 		}
 		why := ""
@@ -99,7 +100,8 @@ func releaseIDs(releases []Listed) []attest.Digest {
 
 // oldestAndNewest returns open releases, and whether there may be others.
 func oldestAndNewest(ctx context.Context, r StuckReader) (open []Listed, more bool, err error) {
-	if open, err = r.NextDeadlines(ctx, stuckExamined); err != nil || len(open) < stuckExamined {
+	open, err = r.NextDeadlines(ctx, stuckExamined)
+	if err != nil || len(open) < stuckExamined {
 		return open, false, err
 	}
 	newest, err := r.Listing(ctx, Filter{State: Building}, stuckExamined)

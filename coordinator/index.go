@@ -199,7 +199,8 @@ func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q bus.I
 		return nil, err
 	}
 	out := &bus.IndexSubmitted{Request: q.Request.Digest()}
-	if out.Missing, err = c.store.MissingFiles(ctx, q.Files); err != nil || len(out.Missing) > 0 {
+	out.Missing, err = c.store.MissingFiles(ctx, q.Files)
+	if err != nil || len(out.Missing) > 0 {
 		return out, err
 	}
 	if err := c.namesAll(ctx, rules, request.File, q.Files); err != nil {

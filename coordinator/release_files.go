@@ -86,7 +86,8 @@ func checkFiles(files []bus.RepositoryFile) error {
 		if f.Size < 1 {
 			return bus.Errorf(bus.KindInvalid, "file %s of the request has %d bytes; leave out empty files", f.SHA256, f.Size)
 		}
-		if left -= f.Size; left < 0 {
+		left -= f.Size
+		if left < 0 {
 			return bus.Errorf(bus.KindInvalid, "the files of the request have more than %d MiB together; give large sources a URL", MaxRequestFiles>>20)
 		}
 	}

@@ -71,7 +71,8 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 		return none, 0, bus.Errorf(bus.KindDenied, "%v", err)
 	}
 	if r.Claim == nil && !request.Claim.IsZero() {
-		if r.Claim, err = c.store.EarlierClaim(ctx, request); err != nil && !errors.Is(err, ErrNotFound) {
+		r.Claim, err = c.store.EarlierClaim(ctx, request)
+		if err != nil && !errors.Is(err, ErrNotFound) {
 			return none, 0, err
 		}
 	}

@@ -282,7 +282,8 @@ func head(text []byte) string {
 		if out.Len() > 0 && !strings.HasSuffix(line, "\n") || strings.Count(out.String(), "\n") == headLines {
 			break // it was cut
 		}
-		if line = strings.TrimRight(line, "\r\n"); line != "" {
+		line = strings.TrimRight(line, "\r\n")
+		if line != "" {
 			line = attest.CleanReason(strings.ReplaceAll(line, "\t", "    "))
 		}
 		out.WriteString(line + "\n")

@@ -80,7 +80,8 @@ func TestRestoresCauseNoAlarmWheneverTheMonitorLooks(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := honest(t, true)
-		if h.settle(); len(h.alarms) > 0 {
+		h.settle()
+		if len(h.alarms) > 0 {
 			t.Errorf("alarms without a secret signature: %v", h.alarms)
 		}
 	})
@@ -91,7 +92,8 @@ func TestASecretSignatureAfterTheLastRestoreIsFoundWheneverTheMonitorLooked(t *t
 	rapid.Check(t, func(t *rapid.T) {
 		h := honest(t, false)
 		h.count++
-		if h.settle(); len(h.alarms) != 1 {
+		h.settle()
+		if len(h.alarms) != 1 {
 			t.Errorf("got %v, expected one alarm", h.alarms)
 		}
 	})
@@ -104,7 +106,8 @@ func TestASecretSignatureThatWasSeenIsFoundAfterAnyRestore(t *testing.T) {
 		h.count++
 		h.look()
 		h.restore(t)
-		if h.settle(); len(h.alarms) != 1 {
+		h.settle()
+		if len(h.alarms) != 1 {
 			t.Errorf("got %v, expected one alarm", h.alarms)
 		}
 	})

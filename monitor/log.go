@@ -230,7 +230,8 @@ func (l *Log) tile(ctx context.Context, t tlog.Tile) ([]byte, error) {
 	path, want := translog.TilePath(t.L, t.N, t.W), t.W*tlog.HashSize
 	data, err := l.source.Get(ctx, path, tileBytes)
 	if errors.Is(err, ErrMissing) && t.W < translog.TileWidth {
-		if data, err = l.source.Get(ctx, translog.TilePath(t.L, t.N, translog.TileWidth), tileBytes); err == nil && len(data) > want {
+		data, err = l.source.Get(ctx, translog.TilePath(t.L, t.N, translog.TileWidth), tileBytes)
+		if err == nil && len(data) > want {
 			data = data[:want]
 		}
 	}

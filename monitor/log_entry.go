@@ -34,7 +34,8 @@ func (l *Log) complete(ctx context.Context, e *translog.Entry) error {
 	if err != nil {
 		return nil //nolint:nilerr // a leaf of others: the follower says so
 	}
-	if e.Envelope, err = l.present(ctx, digest); err != nil || e.Envelope == nil {
+	e.Envelope, err = l.present(ctx, digest)
+	if err != nil || e.Envelope == nil {
 		return err
 	}
 	for _, named := range translog.BodiesOf(e.Envelope) {

@@ -79,7 +79,8 @@ func (l *Log) searchPolicies(ctx context.Context, newest *policy.Version, claime
 			if next == nil {
 				continue
 			}
-			if err = chain.Add(next); errors.Is(err, policy.ErrUnreadable) {
+			err = chain.Add(next)
+			if errors.Is(err, policy.ErrUnreadable) {
 				return err
 			}
 			if err == nil && found(chain) {

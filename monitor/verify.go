@@ -177,7 +177,8 @@ func (v *verification) witnessed(ctx context.Context, signed []byte) error {
 		return nil
 	}
 	var lacking error
-	if v.report.Witnesses, lacking = cosigned(signed, v.cosigners); lacking == nil || !v.trust.Witnesses.IsZero() {
+	v.report.Witnesses, lacking = cosigned(signed, v.cosigners)
+	if lacking == nil || !v.trust.Witnesses.IsZero() {
 		return lacking
 	}
 	err := v.log.searchPolicies(ctx, v.pinned, v.report.Checkpoint, 0, func(later *policy.Chain) bool {

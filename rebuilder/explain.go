@@ -37,7 +37,8 @@ func (a *Agent) explain(ctx context.Context) error {
 	for {
 		now := time.Now()
 		recent := a.Spool.recent(last, now)
-		if last = now; a.allAreDue(now.Sub(all)) {
+		last = now
+		if a.allAreDue(now.Sub(all)) {
 			if err := a.explainOnce(ctx); err != nil && ctx.Err() == nil {
 				a.metrics.failures.WithLabelValues("explain").Inc()
 				a.Log.InfoContext(ctx, "uploading build logs failed, retrying; older coordinators do not accept them", slog.Any("reason", err))
@@ -172,7 +173,8 @@ func (a *Agent) uploadKept(ctx context.Context, f bus.BuildFile) error {
 	if err != nil {
 		return err
 	}
-	if f.File.Size = info.Size(); f.File.Size > f.Limit() {
+	f.File.Size = info.Size()
+	if f.File.Size > f.Limit() {
 		return fmt.Errorf("the file has %d bytes, the limit is %d", f.File.Size, f.Limit())
 	}
 	return a.explainClient().UploadBuildFile(ctx, f, file)

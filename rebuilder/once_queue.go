@@ -68,7 +68,8 @@ func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
 		if err != nil {
 			return nil, err
 		}
-		if q.others = max(backlog.Delivered-int(q.held.Load()), 0); backlog.New+q.others == 0 {
+		q.others = max(backlog.Delivered-int(q.held.Load()), 0)
+		if backlog.New+q.others == 0 {
 			return takeAny(&q.tried), nil
 		}
 		m, err := q.Bus.TakeTask(ctx, q.Name)

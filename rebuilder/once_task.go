@@ -173,7 +173,8 @@ func (r *run) send(ctx context.Context, release attest.Digest) error {
 	var published time.Time
 	for pauses := (retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}); ; {
 		if time.Since(published) > resendPause {
-			if err = r.Bus.PublishVote(ctx, r.Name, v); err == nil {
+			err = r.Bus.PublishVote(ctx, r.Name, v)
+			if err == nil {
 				published = time.Now()
 			}
 		}

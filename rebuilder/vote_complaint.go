@@ -108,7 +108,8 @@ func (a *Agent) dispute(release attest.Digest) error {
 		Receipt: receipt.Digest(), Issued: attest.At(time.Now()),
 	}
 	q := bus.ComplainRequest{Receipt: receipt, Statement: v.Envelope}
-	if q.Complaint, err = c.Seal(a.Key); errors.Is(err, sshagent.ErrUnavailable) {
+	q.Complaint, err = c.Seal(a.Key)
+	if errors.Is(err, sshagent.ErrUnavailable) {
 		a.undisputed.Store(true)
 		a.metrics.failures.WithLabelValues("key").Inc()
 		a.Log.Warn("waiting for ssh-agent to sign a complaint", slog.Any("release", release), slog.Any("reason", err))

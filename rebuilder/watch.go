@@ -197,7 +197,8 @@ func (r *reading) compare(newest translog.Checkpoint) error {
 	if r.tree.Root() != r.next.Root {
 		return alarm("checkpoint of size %d does not match the entries that were served; save it and show it to the admins", r.next.Size)
 	}
-	if r.next = newest; newest.Size == r.tree.Size() {
+	r.next = newest
+	if newest.Size == r.tree.Size() {
 		r.next = translog.Checkpoint{}
 		if newest.Root != r.tree.Root() {
 			return alarm("two checkpoints of size %d are signed over different entries; save them and show them to the admins", newest.Size)

@@ -50,7 +50,8 @@ func TestACoordinatorGetsNoOtherSignatureOverADerivedValue(t *testing.T) {
 	const at = evidencetest.AuthenticodeAt
 	only := func(member int, openPGP bool) func(*testing.T, *bench, *bus.SignRequest) {
 		return func(_ *testing.T, b *bench, req *bus.SignRequest) {
-			if req.Only = []string{req.Artifacts[member].Name}; openPGP {
+			req.Only = []string{req.Artifacts[member].Name}
+			if openPGP {
 				req.Certificate = b.Certificate.Fingerprint()
 			}
 		}

@@ -222,7 +222,8 @@ func (w *Witness) cosign(l *watched, r translog.AddCheckpoint, c translog.Checkp
 	if err != nil {
 		return nil, err
 	}
-	if note = append(note, line...); len(note) > translog.MaxCheckpoint {
+	note = append(note, line...)
+	if len(note) > translog.MaxCheckpoint {
 		return nil, fmt.Errorf("%w: checkpoint leaves no room for a cosignature", ErrMalformed)
 	}
 	l.loaded = false // until the disk has it

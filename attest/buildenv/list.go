@@ -139,7 +139,8 @@ func (l List) Check() error {
 		if err := p.check(l, f); err != nil {
 			return malformed("package %d: %w", i, err)
 		}
-		if left -= p.Size; left < 0 {
+		left -= p.Size
+		if left < 0 {
 			return malformed("packages of more than %d bytes together", int64(MaxBytes))
 		}
 		if i > 0 && l.Packages[i-1].order() >= p.order() {

@@ -22,7 +22,8 @@ func (r *Reader) scan() ([]byte, error) {
 		return nil, io.EOF
 	}
 	line := r.lines.Bytes()
-	if r.line++; r.line == 1 {
+	r.line++
+	if r.line == 1 {
 		line = bytes.TrimPrefix(line, []byte("\ufeff"))
 	}
 	return bytes.TrimRight(line, blanks), nil

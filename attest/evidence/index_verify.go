@@ -127,7 +127,8 @@ func (v *indexVerifier) rule() (string, error) {
 	}
 	v.report.notReproduced = v.whyNotReproduced()
 	detail := fmt.Sprintf("%s: %d of %d %s, %d exempt, %d kept", d.Rule, c.Covered, c.Packages, coveredAs(v.report.Reproduced()), c.Exempt, c.Kept)
-	if v.report.Relations = v.rules.Relations; v.rules.Relations {
+	v.report.Relations = v.rules.Relations
+	if v.rules.Relations {
 		detail += fmt.Sprintf("; relations of %d compared", c.Covered-c.Uncompared)
 	}
 	return detail, nil

@@ -58,10 +58,14 @@ func (p *path) checkPinnedPolicy() (string, error) {
 	}
 	p.pinned = p.chain.Newest()
 	whose := ""
-	if p.trusted = p.trust.Witnesses; !p.trusted.IsZero() {
+	p.trusted = p.trust.Witnesses
+	if !p.trusted.IsZero() {
 		whose = fmt.Sprintf("; %d of the verifier's own %d witnesses must have seen the log", p.trusted.Quorum, len(p.trusted.Keys))
-	} else if p.trusted = p.pinned.Witnesses; !p.trusted.IsZero() {
-		whose = fmt.Sprintf("; %d of its %d witnesses must have seen the log", p.trusted.Quorum, len(p.trusted.Keys))
+	} else {
+		p.trusted = p.pinned.Witnesses
+		if !p.trusted.IsZero() {
+			whose = fmt.Sprintf("; %d of its %d witnesses must have seen the log", p.trusted.Quorum, len(p.trusted.Keys))
+		}
 	}
 	return fmt.Sprintf("policy %d is pinned and signed by its admins%s", p.pinned.Serial, whose), nil
 }
@@ -94,7 +98,8 @@ func (p *path) follow(policies []*attest.Envelope, claimed under) (*policy.Versi
 		return nil, "", fmt.Errorf("the chain does not end with policy %d, which the %s was %s under", claimed.serial, claimed.what, claimed.done)
 	}
 	var found bool
-	if p.own, found = p.chain.ByDigest(claimed.policy); !found {
+	p.own, found = p.chain.ByDigest(claimed.policy)
+	if !found {
 		return nil, "", p.unlinked(policies, claimed)
 	}
 	p.mark()
@@ -128,7 +133,8 @@ func (p *path) forwards(policies []*attest.Envelope) error {
 		if next.Serial <= before {
 			return malformed("policy %d is out of order", next.Serial)
 		}
-		if before = next.Serial; next.Serial < p.pinned.Serial {
+		before = next.Serial
+		if next.Serial < p.pinned.Serial {
 			continue
 		}
 		if err := p.chain.Add(e); err != nil {

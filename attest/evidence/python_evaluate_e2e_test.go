@@ -67,7 +67,8 @@ func TestE2EIndependentEvaluationAgreesOnRandomCases(t *testing.T) {
 		c, q, at, seen := randomCase(t, random, releases[n])
 		want := policy.Evaluate(c, at)
 		var known bool
-		if q.Artifacts, known = c.Lists[want.Set]; !known { // then none makes it agreed
+		q.Artifacts, known = c.Lists[want.Set]
+		if !known { // then none makes it agreed
 			sets := slices.Collect(maps.Keys(c.Lists))
 			attest.SortDigests(sets)
 			q.Artifacts = c.Lists[sets[random.IntN(len(sets))]]

@@ -201,7 +201,8 @@ func changes(t *testing.T, data []byte, stride int) [][]byte {
 	testkit.Check(t, decode.Decode(&root))
 	made := 0
 	emit := func() {
-		if made++; made%stride != 0 {
+		made++
+		if made%stride != 0 {
 			return
 		}
 		changed, err := attest.MarshalCanonical(numbers(root))

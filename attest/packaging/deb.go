@@ -48,7 +48,8 @@ func readDeb(r io.ReaderAt, size int64) (Description, deb822.Paragraph, error) {
 		if m == nil {
 			return Description{}, nil, fmt.Errorf("%s: control: field Source is %.80q, not a name and a version in parentheses", name, source)
 		}
-		if d.Source = m[1]; m[2] != "" {
+		d.Source = m[1]
+		if m[2] != "" {
 			d.SourceVersion = m[2]
 		}
 	}
@@ -84,7 +85,8 @@ func debMember(r io.ReaderAt, size int64, wanted string) (member *io.SectionRead
 			return nil, "", fmt.Errorf("header of member %d: %w", i+1, noEOF(err))
 		}
 		length, err := strconv.ParseInt(strings.TrimRight(string(header[48:58]), " "), 10, 64)
-		if at += headerSize; err != nil || length < 0 || length > size-at {
+		at += headerSize
+		if err != nil || length < 0 || length > size-at {
 			return nil, "", fmt.Errorf("member %d has an invalid size", i+1)
 		}
 		found := strings.TrimSuffix(strings.TrimRight(string(header[:16]), " "), "/")

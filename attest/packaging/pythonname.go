@@ -59,7 +59,8 @@ func projectVersion(version string) string {
 
 // number drops leading zeros; a missing number is 0.
 func number(digits string) string {
-	if digits = strings.TrimLeft(digits, "0"); digits == "" {
+	digits = strings.TrimLeft(digits, "0")
+	if digits == "" {
 		return "0"
 	}
 	return digits

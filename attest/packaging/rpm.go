@@ -46,7 +46,8 @@ func readRPMHeader(r io.ReaderAt, at, size int64) (rpmHeader, error) {
 	}
 	h := rpmHeader{entries: at + rpmIntro}
 	h.data = h.entries + entries*rpmEntry
-	if h.end = h.data + data; h.end > size {
+	h.end = h.data + data
+	if h.end > size {
 		return rpmHeader{}, fmt.Errorf("header at byte %d: %w", at, io.ErrUnexpectedEOF)
 	}
 	return h, nil

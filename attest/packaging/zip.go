@@ -21,7 +21,8 @@ type budget struct {
 
 // ReadAt implements io.ReaderAt.
 func (b *budget) ReadAt(p []byte, at int64) (int, error) {
-	if b.left -= int64(len(p)); b.left < 0 {
+	b.left -= int64(len(p))
+	if b.left < 0 {
 		return 0, fmt.Errorf("zip file: more than %d bytes would have to be read", maxZipRead)
 	}
 	return b.r.ReadAt(p, at)

@@ -19,7 +19,8 @@ func TestAPolicySaysInSentencesWhatItChanges(t *testing.T) {
 	}
 	after.Rebuilders = slices.Clone(before.Rebuilders)
 	after.Rebuilders[0].NATS = before.Rebuilders[1].NATS
-	if _, _, keys = after.Changes(&before); len(keys) != 1 || !strings.HasSuffix(keys[0], ", for the bus") {
+	_, _, keys = after.Changes(&before)
+	if len(keys) != 1 || !strings.HasSuffix(keys[0], ", for the bus") {
 		t.Errorf("replaced keys: %q", keys)
 	}
 }

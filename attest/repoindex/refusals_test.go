@@ -299,7 +299,8 @@ func (e *endless) Read(p []byte) (int, error) {
 		e.left = e.next(e.n)
 	}
 	n := copy(p, e.left)
-	if e.left, e.limit = e.left[n:], e.limit-n; e.limit < 0 {
+	e.left, e.limit = e.left[n:], e.limit-n
+	if e.limit < 0 {
 		return 0, errors.New("read on past the limit")
 	}
 	return n, nil

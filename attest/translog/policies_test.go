@@ -83,7 +83,8 @@ func years(tb testing.TB, random *rand.Rand) ([]translog.Entry, []*attest.Envelo
 	var policies []*attest.Envelope
 	var index attest.Digest
 	for now := range worlds {
-		if policies = append(policies, worlds[now].Envelope); now > 0 {
+		policies = append(policies, worlds[now].Envelope)
+		if now > 0 {
 			log.Add(tb, successions[now-1])
 		}
 		for range 16 {

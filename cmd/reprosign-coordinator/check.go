@@ -82,7 +82,8 @@ func checkDatabase(ctx context.Context, c *program.Checkup, s settings.Coordinat
 	} else {
 		within, cancel := context.WithTimeout(ctx, program.CheckTime)
 		defer cancel()
-		if w, err = store.OpenWriter(within, s.Database.DSN, p.Log); err == nil {
+		w, err = store.OpenWriter(within, s.Database.DSN, p.Log)
+		if err == nil {
 			defer w.Close()
 			err = w.CheckSchema(within)
 		}

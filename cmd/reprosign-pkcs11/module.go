@@ -97,7 +97,8 @@ func (m *module) tokens() ([]cryptoki.Token, error) {
 	var tokens []cryptoki.Token
 	for _, slot := range slots {
 		var info pkcs11.TokenInfo
-		if info, err = m.api.GetTokenInfo(slot); err == nil {
+		info, err = m.api.GetTokenInfo(slot)
+		if err == nil {
 			tokens = append(tokens, cryptoki.Token{
 				Slot: slot, Label: text(info.Label), Manufacturer: text(info.ManufacturerID),
 				Model: text(info.Model), Serial: text(info.SerialNumber), Flags: info.Flags,

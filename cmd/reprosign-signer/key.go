@@ -158,7 +158,8 @@ private/revocations when it creates a key.`,
   reprosign-signer key revoke certificates/stable.asc --revocation private/revocations/stable.asc`,
 		Args: cobra.ExactArgs(1),
 		RunE: k.run(func(ctx context.Context, y signingkey.Ceremony, args []string) (err error) {
-			if r.Certificate = args[0]; list {
+			r.Certificate = args[0]
+			if list {
 				return y.ListSigned(r.Certificate)
 			}
 			if r.Stored == "" {

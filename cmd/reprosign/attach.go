@@ -59,7 +59,8 @@ Other files are left alone, so run verify --dir afterwards.`,
 		if dir != "" {
 			return a.attachAll(ctx, dir, output)
 		}
-		if q.File = args[0]; len(args) > 1 {
+		q.File = args[0]
+		if len(args) > 1 {
 			q.Evidence = args[1]
 		} else if q.Evidence, err = verify.EvidenceBeside(q.File, ""); err != nil {
 			return err

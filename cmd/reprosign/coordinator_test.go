@@ -295,7 +295,8 @@ func (c *coordinator) Submit(_ context.Context, _ string, q bus.SubmitRequest) b
 		return bus.SubmitReply{Error: bus.Errorf(bus.KindInvalid, "the claim does not open the salted digest")}
 	}
 	var missing []attest.Digest
-	if c.signing.with(func(s *indexSigner) { missing = s.missing(q.Files) }); len(missing) > 0 {
+	c.signing.with(func(s *indexSigner) { missing = s.missing(q.Files) })
+	if len(missing) > 0 {
 		return bus.SubmitReply{Missing: missing}
 	}
 	c.mu.Lock()

@@ -45,7 +45,8 @@ func (a *app) withHSM(f signerFlags, work func(*hsm.Device) error) error {
 		return err
 	}
 	defer d.Close()
-	if err = work(d); errors.Is(err, key.ErrUnavailable) {
+	err = work(d)
+	if errors.Is(err, key.ErrUnavailable) {
 		return failure.New(failure.Unavailable, err)
 	}
 	return err

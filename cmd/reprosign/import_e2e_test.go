@@ -199,7 +199,8 @@ func (p *archiveUser) untilLook(t *testing.T, n int) context.Context {
 	p.coordinator.mu.Lock()
 	defer p.coordinator.mu.Unlock()
 	p.coordinator.onStatus = func() {
-		if n--; n == 0 {
+		n--
+		if n == 0 {
 			interrupt()
 		}
 	}

@@ -89,7 +89,8 @@ func (c *coordinator) SubmitIndex(_ context.Context, _ string, q bus.IndexSubmis
 		s.away--
 	}
 	if q.Check {
-		if out.Verdict = s.verdict(); s.withdrawn {
+		out.Verdict = s.verdict()
+		if s.withdrawn {
 			out.Verdict.Refused, out.Verdict.Problems = 1, []string{"a.deb: it was withdrawn"}
 		}
 		return out, nil

@@ -89,7 +89,8 @@ func newTurning(t testing.TB) *turning {
 	l.coordinator = startCoordinator(t, w)
 	l.coordinator.policies = []*attest.Envelope{w.Envelope}
 	l.coordinator.onPolicy = func(e *attest.Envelope) {
-		if l.next = e; !l.slow {
+		l.next = e
+		if !l.slow {
 			l.follow(t)
 		}
 	}

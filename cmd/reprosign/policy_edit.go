@@ -77,7 +77,8 @@ func (e *editFlags) parseSince() (err error) {
 	if (e.since == "") != (e.theft.Keys == nil) {
 		return failure.Usagef("--stolen NAME and --since ENTRY must be used together")
 	}
-	if e.theft.Since, err = strconv.ParseInt(cmp.Or(e.since, "0"), 10, 64); err != nil || e.theft.Since < 0 {
+	e.theft.Since, err = strconv.ParseInt(cmp.Or(e.since, "0"), 10, 64)
+	if err != nil || e.theft.Since < 0 {
 		return failure.Usagef("--since is %q, must be the number of an entry of the log, counted from 0", e.since)
 	}
 	return nil

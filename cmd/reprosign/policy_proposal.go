@@ -90,8 +90,11 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 	p = a.newProposal(f)
 	if f.current != "" {
 		err = p.ReadCurrent(f.current, "--policy")
-	} else if err = a.adoptSettings(f.keys); err == nil {
-		err = a.askCoordinator(ctx, f, &p)
+	} else {
+		err = a.adoptSettings(f.keys)
+		if err == nil {
+			err = a.askCoordinator(ctx, f, &p)
+		}
 	}
 	if err == nil && f.ownKey && p.Keys == nil {
 		p.Keys = a.ownAdminKeys(p.Current)
@@ -146,7 +149,8 @@ func (a *app) adoptSettings(keys []string) error {
 	if a.settings.NATS.URL != "" || a.config != "" || len(keys) == 0 {
 		return nil
 	}
-	if a.config = setup.SettingsOfKey(keys[0]); a.config == "" {
+	a.config = setup.SettingsOfKey(keys[0])
+	if a.config == "" {
 		return nil
 	}
 	return a.loadSettings()
@@ -157,7 +161,8 @@ func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit
 	conn, err := a.connect(ctx)
 	if bus.KindOf(err) == bus.KindDenied && f.continued && a.settings.Role == string(bus.RoleRebuilder) {
 		// The policy that admits a new admin to the bus may need that admin's signature.
-		if err = p.ReadCurrent(a.settings.Trust, "trust"); err == nil {
+		err = p.ReadCurrent(a.settings.Trust, "trust")
+		if err == nil {
 			a.Hintf("the bus does not admit %s yet, so the changes are shown relative to policy %d, which you trust", a.settings.Name, p.Current.Serial)
 		}
 		return err

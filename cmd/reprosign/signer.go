@@ -124,7 +124,8 @@ again after an interruption: it continues.`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
 			k, next := a.newKey(f), "reprosign suite add or reprosign index add"
-			if k.Approved = approved; approved {
+			k.Approved = approved
+			if approved {
 				next = "reprosign approvals enable"
 			}
 			c, err := a.installer(f.signer.hsm).AddKey(ctx, args[0], k)

@@ -133,7 +133,8 @@ func TestALocalSourceIsBuiltWithTheArchivesOfItsSuite(t *testing.T) {
 		}
 	}
 	status, _, stderr = p.submit(t, dsc, "--no-environment")
-	if requests = p.requested(t); status != failure.OK || len(requests[0].Recipe.Sources) != 2 || strings.Contains(stderr, "only rebuilders that can read") {
+	requests = p.requested(t)
+	if status != failure.OK || len(requests[0].Recipe.Sources) != 2 || strings.Contains(stderr, "only rebuilders that can read") {
 		t.Errorf("status %d, requests %v\n%s", status, requests, stderr)
 	}
 }

@@ -46,7 +46,8 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 			if err := git.read(); err != nil {
 				return err
 			}
-			if git.Suite = args[0]; !fromGit && !git.IsZero() {
+			git.Suite = args[0]
+			if !fromGit && !git.IsZero() {
 				return failure.Usagef("--debian, --tag-key, --signed-tags-only and --image require --git")
 			}
 			if rpm && !fromGit {

@@ -114,7 +114,8 @@ func approvedFilterOf(q query) (f coordinator.ApprovedFilter, err error) {
 		f.SHA256 = sum.String()
 	}
 	if q["before"] != "" {
-		if f.Before, err = strconv.ParseInt(q["before"], 10, 64); err != nil || f.Before < 1 {
+		f.Before, err = strconv.ParseInt(q["before"], 10, 64)
+		if err != nil || f.Before < 1 {
 			return f, badRequest("The list cannot be continued from there.")
 		}
 	}

@@ -92,7 +92,8 @@ func (c *pageCache) find(r *http.Request) (f *cachedPage, mine bool) {
 		return nil, false
 	}
 	url := urlOf(r)
-	if f = c.pages[url]; f != nil && time.Since(f.since) < keepFor {
+	f = c.pages[url]
+	if f != nil && time.Since(f.since) < keepFor {
 		return f, false
 	}
 	if len(c.pages) >= maxKept {

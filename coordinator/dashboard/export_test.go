@@ -74,7 +74,8 @@ type counting struct {
 }
 
 func (c *counting) Packages(ctx context.Context, f coordinator.PackageFilter, limit int) ([]coordinator.PackageView, error) {
-	if c.lists++; c.fails != nil && f.After.Name != "" {
+	c.lists++
+	if c.fails != nil && f.After.Name != "" {
 		return nil, c.fails
 	}
 	return c.Reader.Packages(ctx, f, limit)

@@ -69,7 +69,8 @@ func (b *Board) home(r *http.Request) (any, error) {
 	if err == nil {
 		h.Newest, err = b.listed(ctx, coordinator.Filter{LastTries: true}, newestReleases)
 	}
-	switch err = cmp.Or(err, parts.Wait()); {
+	err = cmp.Or(err, parts.Wait())
+	switch {
 	case errors.Is(err, errNoPolicyYet): // programs ask this page whether the dashboard works
 		h.Attention = []Notice{{What: "Policy", Text: errNoPolicyYet.Text, Link: "/log"}}
 	case err != nil:

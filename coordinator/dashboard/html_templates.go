@@ -260,7 +260,8 @@ func size(n int64) string {
 	}
 	value, unit := float64(n), ""
 	for _, unit = range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if value /= step; value < step {
+		value /= step
+		if value < step {
 			break
 		}
 	}

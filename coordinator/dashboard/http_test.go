@@ -55,7 +55,8 @@ func TestUnchangedAnswersAreNotSentAgain(t *testing.T) {
 		var again answer
 		for range 20 { // a page shows the second in which it was read
 			tag = h.get(path).header.Get("ETag")
-			if again = h.get(path, "If-None-Match", tag); again.status != http.StatusOK {
+			again = h.get(path, "If-None-Match", tag)
+			if again.status != http.StatusOK {
 				break
 			}
 		}

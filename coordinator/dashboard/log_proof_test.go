@@ -231,10 +231,12 @@ func TestAnUpdateAddsTheProofAndReplacesAnOutdatedOne(t *testing.T) {
 				t.Fatalf("before the update: %v", err)
 			}
 			after, updated, err := y.update(saved[i], trust)
-			if err = errors.Join(err, verifies(after, newest)); err != nil || !updated {
+			err = errors.Join(err, verifies(after, newest))
+			if err != nil || !updated {
 				t.Fatalf("updated: %t, %v", updated, err)
 			}
-			if saved[i], updated, err = y.update(after, trust); err != nil || updated {
+			saved[i], updated, err = y.update(after, trust)
+			if err != nil || updated {
 				t.Errorf("the second time, updated: %t, %v", updated, err)
 			}
 		}

@@ -60,7 +60,8 @@ func (b *Board) signature(r *http.Request) (any, error) {
 	name, armored := strings.CutSuffix(r.PathValue("file"), endArmored)
 	if !armored {
 		var ok bool
-		if name, ok = strings.CutSuffix(name, endBinary); !ok {
+		name, ok = strings.CutSuffix(name, endBinary)
+		if !ok {
 			return nil, errNoPage
 		}
 	}

@@ -231,7 +231,8 @@ func parsePosition(text string) (coordinator.Position, error) {
 		return coordinator.Position{}, badRequest("The list cannot be continued from there.")
 	}
 	p := coordinator.Position{Opened: attest.Time(opened)}
-	if p.Release, err = attest.ParseDigest(id); err != nil || formatPosition(p) != text {
+	p.Release, err = attest.ParseDigest(id)
+	if err != nil || formatPosition(p) != text {
 		return coordinator.Position{}, badRequest("The list cannot be continued from there.")
 	}
 	return p, nil

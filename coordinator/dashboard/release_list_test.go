@@ -35,7 +35,8 @@ func TestListGoesThroughAllReleasesOnce(t *testing.T) {
 		if has := strings.Contains(page, ">Older</a>"); has != (l.Next != "") {
 			t.Errorf("page %q has a link to older releases: %v, JSON %q", query, has, l.Next)
 		}
-		if query = l.Next; query == "" {
+		query = l.Next
+		if query == "" {
 			break
 		}
 	}

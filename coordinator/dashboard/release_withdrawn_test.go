@@ -33,7 +33,8 @@ func TestAWithdrawnFileIsShownAsSuchAndNotAsExempt(t *testing.T) {
 	page := h.get("/artifacts/" + file.String()).header.Get("Location")
 	wantText(t, h.page(page), "This file was withdrawn", "Admin admin-1 gave this reason: "+w.Reason)
 	a := h.get("/api/v1/artifacts/" + file.String())
-	if wantText(t, a.body, "This file was withdrawn by admin admin-1"); a.status != http.StatusNotFound {
+	wantText(t, a.body, "This file was withdrawn by admin admin-1")
+	if a.status != http.StatusNotFound {
 		t.Errorf("status %d", a.status)
 	}
 	for _, other := range []attest.Digest{{}, {1}} {

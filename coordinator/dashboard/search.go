@@ -83,7 +83,8 @@ func digestOf(text string) string {
 	apart := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 	digits := ""
 	for word := range strings.FieldsFuncSeq(strings.ToLower(text), apart) {
-		if digits += word; len(digits) > digestDigits {
+		digits += word
+		if len(digits) > digestDigits {
 			digits = word
 		}
 		if strings.Trim(digits, "0123456789abcdef") != "" {
@@ -201,7 +202,8 @@ func (b *Board) findDigest(r *http.Request, page Search, digest attest.Digest) (
 		return answer, err
 	}
 	var err error
-	if page.Withdrawn, err = b.withdrawalOf(r.Context(), digest); page.Withdrawn != nil || err != nil {
+	page.Withdrawn, err = b.withdrawalOf(r.Context(), digest)
+	if page.Withdrawn != nil || err != nil {
 		return page, err
 	}
 	if f, err := b.reader.DifferingFile(r.Context(), digest); !errors.Is(err, coordinator.ErrNotFound) {

@@ -13,7 +13,8 @@ import (
 // filters in turn, and returns nil if none finds anything.
 func (b *Board) findApproved(ctx context.Context, page Search, filters ...coordinator.ApprovedFilter) (answer any, err error) {
 	for _, f := range filters {
-		switch page.Approvals, err = b.listApproved(ctx, f, pageSize); {
+		page.Approvals, err = b.listApproved(ctx, f, pageSize)
+		switch {
 		case err != nil:
 			return nil, err
 		case len(page.Approvals) == 1:

@@ -178,14 +178,16 @@ func TestARefusalDoesNotEndAnApprovalThatCameWithOtherSignatures(t *testing.T) {
 	testkit.Check(t, a.envelope.AddSignature(ed(t, "bob")))
 	testkit.Check(t, w.deliverApproval(a))
 	testkit.Check(t, w.writer.RefuseApproved(t.Context(), j, "alice was removed"))
-	if j = w.claimApproval(a); len(j.Envelope.Signatures) != 2 || !j.Decision.IsZero() || j.Decisions != 1 {
+	j = w.claimApproval(a)
+	if len(j.Envelope.Signatures) != 2 || !j.Decision.IsZero() || j.Decisions != 1 {
 		t.Errorf("job with %d signatures, decision %v of %d", len(j.Envelope.Signatures), j.Decision, j.Decisions)
 	}
 	testkit.Check(t, w.writer.RefuseApproved(t.Context(), j, "bob was removed"))
 	w.expectApproval(a, bus.ApprovedRefused, "bob was removed")
 
 	testkit.Check(t, w.deliverApproval(a))
-	if j = w.claimApproval(a); !bytes.Equal(j.State, a.state) || j.Attempts != 1 || j.Decisions != 0 {
+	j = w.claimApproval(a)
+	if !bytes.Equal(j.State, a.state) || j.Attempts != 1 || j.Decisions != 0 {
 		t.Errorf("the refused approval does not begin again: %+v", j)
 	}
 }

@@ -24,7 +24,8 @@ func TestReleaseGoesThroughTheWholeCycle(t *testing.T) {
 		t.Fatalf("unpublished tasks %+v, want the release", tasks)
 	}
 	testkit.Check(t, w.writer.TasksPublished(t.Context(), []attest.Digest{r.ID}))
-	if tasks, err = w.writer.UnpublishedTasks(t.Context(), 10); err != nil || len(tasks) != 0 {
+	tasks, err = w.writer.UnpublishedTasks(t.Context(), 10)
+	if err != nil || len(tasks) != 0 {
 		t.Fatalf("after publication: tasks %v, %v", tasks, err)
 	}
 
@@ -118,7 +119,8 @@ func assertEvents(t *testing.T, w *world, release attest.Digest, want ...coordin
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
 	testkit.Check(t, w.writer.EventsPublished(t.Context(), sequences))
-	if events, err = w.writer.UnpublishedEvents(t.Context(), 1000); err != nil || len(events) != 0 {
+	events, err = w.writer.UnpublishedEvents(t.Context(), 1000)
+	if err != nil || len(events) != 0 {
 		t.Errorf("events after publication: %v, %v", events, err)
 	}
 }

@@ -42,7 +42,8 @@ func (w *Writer) mark(ctx context.Context, what string, do func(pgx.Tx) error) e
 func (w *Writer) begin(ctx context.Context, what string, o pgx.TxOptions, do func(pgx.Tx) error) error {
 	var err error
 	for range txTries {
-		if err = w.try(ctx, o, do); !again(err) {
+		err = w.try(ctx, o, do)
+		if !again(err) {
 			break
 		}
 	}

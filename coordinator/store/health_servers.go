@@ -65,7 +65,8 @@ func probeServer(ctx context.Context, config *pgx.ConnConfig) health.Server {
 	// This role may not read pg_stat_replication, which also lists a frozen standby for a minute.
 	_, err = conn.Exec(ctx, awaitStandby)
 	_, cancelled := conn.PgConn().CustomData()[waitCancelled]
-	if s.Unconfirmed = cancelled || pgconn.Timeout(err); !s.Unconfirmed {
+	s.Unconfirmed = cancelled || pgconn.Timeout(err)
+	if !s.Unconfirmed {
 		s.Err = err
 	}
 	return s

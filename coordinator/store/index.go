@@ -81,7 +81,8 @@ func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, last 
 				return err
 			}
 		}
-		if missing, err = missingFiles(ctx, tx, n.Files); err != nil || len(missing) > 0 {
+		missing, err = missingFiles(ctx, tx, n.Files)
+		if err != nil || len(missing) > 0 {
 			return err
 		}
 		var waiting int

@@ -91,7 +91,8 @@ func (w *Writer) compare(ctx context.Context, f bus.RepositoryFile) (wrong bool,
 		if _, err := pgx.ForEachRow(rows, []any{&piece}, func() error { _, err := hash.Write(piece); return err }); err != nil {
 			return err
 		}
-		if wrong = attest.Digest(hash.Sum(nil)) != f.SHA256; wrong {
+		wrong = attest.Digest(hash.Sum(nil)) != f.SHA256
+		if wrong {
 			_, err = tx.Exec(ctx, `DELETE FROM index_files WHERE sha256 = $1 AND size = $2`, f.SHA256[:], f.Size)
 			return err
 		}

@@ -101,11 +101,13 @@ func TestAWrongPieceBlocksNobody(t *testing.T) {
 	forged := f.piece(0)
 	forged.Data = randomFile(bus.MaxPiece)
 	wrong, err := w.writer.StorePiece(t.Context(), "publisher-2", forged)
-	if testkit.Check(t, err); wrong {
+	testkit.Check(t, err)
+	if wrong {
 		t.Fatal("wrong before the file is whole")
 	}
 	wrong, err = w.writer.StorePiece(t.Context(), "publisher-1", f.piece(1))
-	if testkit.Check(t, err); !wrong {
+	testkit.Check(t, err)
+	if !wrong {
 		t.Fatal("the file is taken with a piece of another one")
 	}
 	if n := w.count(`SELECT count(*) FROM index_pieces`); n != 0 {
@@ -182,7 +184,8 @@ func (w *world) request(index file, lists ...file) coordinator.NewIndex {
 	w.bring(append(lists, index)...)
 	n := w.newIndex(index, lists...)
 	missing, err := w.writer.RequestIndex(w.t.Context(), n)
-	if testkit.Check(w.t, err); missing != nil {
+	testkit.Check(w.t, err)
+	if missing != nil {
 		w.t.Fatalf("%v is missing", missing)
 	}
 	return n

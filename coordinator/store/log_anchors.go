@@ -59,7 +59,8 @@ func (w *Writer) findUnanchored(ctx context.Context) error {
 				return err
 			}
 			to := min(from+anchorScan, published)
-			if more = to < published; to <= from {
+			more = to < published
+			if to <= from {
 				return nil
 			}
 			b := &pgx.Batch{}

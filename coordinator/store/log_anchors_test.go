@@ -52,7 +52,8 @@ func TestDecisionsAreAnchoredOnceTheLogShowsThem(t *testing.T) {
 		t.Error("a leased decision is leased again")
 	}
 	testkit.Check(t, w.writer.RetryAnchor(t.Context(), release, "the log is away", 0))
-	if u = w.unanchored(0); len(u) != 1 || u[0].Attempts != 2 {
+	u = w.unanchored(0)
+	if len(u) != 1 || u[0].Attempts != 2 {
 		t.Fatalf("after an attempt that failed: %+v", u)
 	}
 	if _, err := w.reader.Anchor(t.Context(), release); !errors.Is(err, coordinator.ErrNotFound) {
@@ -69,7 +70,8 @@ func TestDecisionsAreAnchoredOnceTheLogShowsThem(t *testing.T) {
 	testkit.Check(t, w.writer.RetryAnchor(t.Context(), release, "late news", 0))
 	got, err := w.reader.Anchor(t.Context(), release)
 	testkit.Check(t, err)
-	if first.At = got.At; got.At.IsZero() || !cmp.Equal(*got, first) {
+	first.At = got.At
+	if got.At.IsZero() || !cmp.Equal(*got, first) {
 		t.Errorf("stored %+v, want the first anchor", got)
 	}
 	if u := w.unanchored(0); len(u) != 0 {

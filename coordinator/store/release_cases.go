@@ -101,7 +101,8 @@ func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinat
 		if k == nil {
 			return nil, errMissing("opening", id)
 		}
-		if out[i] = *k; k.Claim != nil && k.Claim.Files != nil {
+		out[i] = *k
+		if k.Claim != nil && k.Claim.Files != nil {
 			compared = append(compared, *k)
 		}
 	}

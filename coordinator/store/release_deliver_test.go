@@ -146,7 +146,8 @@ func TestOneRebuilderOfTheAgreedSetIsAskedAndTheNextIfItFails(t *testing.T) {
 		t.Error("beta is asked while alpha uploads")
 	}
 	d.changeCopies(`begun_at = now() - interval '1 minute'`)
-	if d.request(); !d.asked(beta) {
+	d.request()
+	if !d.asked(beta) {
 		t.Error("beta is not asked although alpha is slow")
 	}
 
@@ -173,7 +174,8 @@ func TestOneRebuilderOfTheAgreedSetIsAskedAndTheNextIfItFails(t *testing.T) {
 func TestAnUploadHasStoppedOnlyWhenItsPieceIsOverdue(t *testing.T) {
 	t.Parallel()
 	d := newWorld(t).toDeliver("1.0").sign()
-	if d.request(); !d.asked(d.offered("alpha", false, false)) {
+	d.request()
+	if !d.asked(d.offered("alpha", false, false)) {
 		t.Fatal("alpha is not asked")
 	}
 	for silence, stopped := range map[string]bool{"4 seconds": false, "21 seconds": true} {
@@ -187,7 +189,8 @@ func TestAnUploadHasStoppedOnlyWhenItsPieceIsOverdue(t *testing.T) {
 func TestUploadsUnderTheEmbargoTellNobodyWhatOthersBuilt(t *testing.T) {
 	t.Parallel()
 	d := newWorld(t).toDeliver("1.0")
-	if d.request(); d.asked(d.offered("alpha", false, true)) || d.asked(d.offered("alpha", true, false)) || d.asked(d.offered("delta", true, true)) {
+	d.request()
+	if d.asked(d.offered("alpha", false, true)) || d.asked(d.offered("alpha", true, false)) || d.asked(d.offered("delta", true, true)) {
 		t.Error("under the embargo, a file is accepted from an agent that stays, is not from Git, or has no vote")
 	}
 	d.upload(d.offered("alpha", true, true), d.agreed)
@@ -231,7 +234,8 @@ func TestCopiesStayUntilTheirTimeAndThoseFromGitAreNotDisplacedByOthers(t *testi
 		t.Error("another copy was removed than the one that was used least recently")
 	}
 	w.changeCopies(`until = now()`)
-	if w.wantCopies(1<<30, 0); w.count(`SELECT count(*) FROM delivery_pieces`) != 0 {
+	w.wantCopies(1<<30, 0)
+	if w.count(`SELECT count(*) FROM delivery_pieces`) != 0 {
 		t.Error("pieces stay without their copy")
 	}
 }

@@ -80,7 +80,8 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 			if p, ok := problems[moves[i].release]; ok {
 				views := moves[i].Views
 				moves[i].Transition = p.transition(attest.At(now))
-				if moves[i].Views = views; moves[i].State == coordinator.Building {
+				moves[i].Views = views
+				if moves[i].State == coordinator.Building {
 					moves[i].Reason = nameTaken
 				}
 			}

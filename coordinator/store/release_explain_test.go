@@ -165,7 +165,8 @@ func TestNoFileOfABuildIsWantedOrShownWhileAnotherAttemptFollows(t *testing.T) {
 	if n := w.count(`SELECT count(*) FROM build_files`); n != 2 {
 		t.Errorf("%d files are wanted, want those of one release", n)
 	}
-	if found, err = w.writer.Unexplained(t.Context(), []attest.Digest{over}); err != nil || len(found) != 0 {
+	found, err = w.writer.Unexplained(t.Context(), []attest.Digest{over})
+	if err != nil || len(found) != 0 {
 		t.Errorf("a release whose files are listed: %+v, %v", found, err)
 	}
 }

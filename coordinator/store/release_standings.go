@@ -46,7 +46,8 @@ func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
 		}
 		rows, err := tx.Query(ctx, `DELETE FROM unranked WHERE ctid = ANY(ARRAY(SELECT ctid FROM unranked LIMIT $1)) RETURNING release`, limit)
 		changed, err := collect(rows, err, scanDigest)
-		if n = len(changed); err != nil || n == 0 {
+		n = len(changed)
+		if err != nil || n == 0 {
 			return err
 		}
 		packages, err := loadVersions(ctx, tx, changed)

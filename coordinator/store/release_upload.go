@@ -159,7 +159,8 @@ func (w *Writer) StoreArtifactPiece(ctx context.Context, rebuilder string, p bus
 			return err
 		}
 		b := &pgx.Batch{}
-		if wrong = last && sum != f.File.SHA256; wrong {
+		wrong = last && sum != f.File.SHA256
+		if wrong {
 			exec(b, `DELETE FROM delivery_pieces WHERE copy = $1`, id)
 			exec(b, `UPDATE delivery_copies SET state = 'failed', used_at = now() WHERE id = $1`, id)
 			return send(ctx, tx, b)

@@ -48,7 +48,8 @@ func (w *Writer) Complain(ctx context.Context, c coordinator.Complaint, entry co
 			c.Decision[:], c.Statement[:]).Scan(&there); err != nil {
 			return err
 		}
-		if created = !there; there {
+		created = !there
+		if there {
 			return nil
 		}
 		leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})

@@ -31,7 +31,8 @@ func (w *Writer) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (
 		if err != nil {
 			return err
 		}
-		if stored, err = statedBy(ctx, tx, rebuilder, d.Release); err != nil || stored.Answered {
+		stored, err = statedBy(ctx, tx, rebuilder, d.Release)
+		if err != nil || stored.Answered {
 			return err
 		}
 		if len(d.Sealed) > 0 {

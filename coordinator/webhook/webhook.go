@@ -74,7 +74,8 @@ func New(c Config) (*Sender, error) {
 	var public *url.URL
 	if c.Public != "" {
 		var err error
-		if public, err = url.Parse(c.Public); err != nil || public.Host == "" || public.Scheme != "https" && public.Scheme != "http" {
+		public, err = url.Parse(c.Public)
+		if err != nil || public.Host == "" || public.Scheme != "https" && public.Scheme != "http" {
 			return nil, fmt.Errorf("public address %q is not of the form https://host", c.Public)
 		}
 	}

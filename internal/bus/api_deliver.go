@@ -114,7 +114,8 @@ func (c *Conn) OpenArtifact(ctx context.Context, publisher string, release attes
 func (c *Conn) submitToNewer(ctx context.Context, publisher string, q SubmitRequest) (r SubmitReply, err error) {
 	const tries, pause = 32, 5 * time.Millisecond
 	for range tries {
-		if r, err = c.submit(ctx, publisher, requestTimeout, q); KindOf(err) != KindInvalid || retry.Sleep(ctx, pause) != nil {
+		r, err = c.submit(ctx, publisher, requestTimeout, q)
+		if KindOf(err) != KindInvalid || retry.Sleep(ctx, pause) != nil {
 			break
 		}
 	}

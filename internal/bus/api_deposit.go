@@ -87,7 +87,8 @@ func (q receiptsQuestion) dispatch(ctx context.Context, api API, rebuilder strin
 		r.Error = Errorf(KindInvalid, "deposit of %d bytes, at most %d allowed", len(q.Deposit.Sealed), MaxDeposit)
 	default:
 		var d Deposited
-		if d, r.Error = api.Deposit(ctx, rebuilder, *q.Deposit); r.Error == nil {
+		d, r.Error = api.Deposit(ctx, rebuilder, *q.Deposit)
+		if r.Error == nil {
 			r.Deposited = &d
 		}
 	}

@@ -191,7 +191,8 @@ type ExplainAPI interface {
 
 // Dispatch calls the method of api that the request is for, unless the request is invalid.
 func (q ExplainRequest) Dispatch(ctx context.Context, api ExplainAPI, rebuilder string) (r ExplainReply) {
-	switch r.Error = q.check(); {
+	r.Error = q.check()
+	switch {
 	case r.Error != nil:
 	case q.Piece != nil:
 		r.Error = api.UploadBuildPiece(ctx, rebuilder, *q.Piece)

@@ -86,7 +86,8 @@ func (c *Conn) ServeLog(ctx context.Context, api LogAPI) error {
 
 // Dispatch calls the method of api that the request is for, unless the request is invalid.
 func (q LogRequest) Dispatch(ctx context.Context, api LogAPI) (r LogReply) {
-	switch r.Error = q.check(); {
+	r.Error = q.check()
+	switch {
 	case r.Error != nil:
 	case q.Piece != nil:
 		r.Piece, r.Error = api.DownloadPiece(ctx, *q.Piece)

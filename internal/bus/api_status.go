@@ -36,7 +36,8 @@ type StatusAPI interface {
 
 // Dispatch calls the method of api that the request is for, unless the request is invalid.
 func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusReply) {
-	switch r.Error = q.check(); {
+	r.Error = q.check()
+	switch {
 	case r.Error != nil:
 	case q.Health != nil:
 		r.Health, r.Error = q.Health.dispatch(ctx, api)
@@ -172,7 +173,8 @@ func await[S any](ctx context.Context, c *Conn, what string, ask func(waitSecond
 			return status, nil
 		}
 		pauses.Reset()
-		if wait = min(2*wait, pollSeconds); reason != reported {
+		wait = min(2*wait, pollSeconds)
+		if reason != reported {
 			wait = 1
 			reported = reason
 		}

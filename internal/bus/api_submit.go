@@ -30,7 +30,8 @@ type SubmitAPI interface {
 
 // Dispatch calls the method of api that the request is for, unless the request is invalid.
 func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher string) (r SubmitReply) {
-	switch r.Error = q.check(); {
+	r.Error = q.check()
+	switch {
 	case r.Error != nil:
 	case q.Policy != nil:
 		r.Policy, r.Error = api.SubmitPolicy(ctx, publisher, q.Policy)

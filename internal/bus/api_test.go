@@ -196,7 +196,8 @@ func TestPoliciesAreAskedForUntilAllAreThere(t *testing.T) {
 	var all []*attest.Envelope
 	for serial := range uint64(5) {
 		p := w.Policy
-		if p.Serial = serial + 1; serial > 0 {
+		p.Serial = serial + 1
+		if serial > 0 {
 			p.Previous = all[serial-1].Digest()
 		}
 		if serial%2 == 0 {

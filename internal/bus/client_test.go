@@ -35,7 +35,8 @@ func TestAQuestionIsRepeatedUntilTheDeadlineWithTheReason(t *testing.T) {
 	}
 	wantKind(t, ask(time.Now()), bus.KindUnavailable)
 	err = ask(time.Now().Add(patience))
-	if wantKind(t, err, bus.KindDenied); len(told) != 2 || !bus.Answered(err) {
+	wantKind(t, err, bus.KindDenied)
+	if len(told) != 2 || !bus.Answered(err) {
 		t.Errorf("told %q, answered %v", told, bus.Answered(err))
 	}
 	if _, err := c.Submit(within(t), "somebody-else", bus.SubmitRequest{}); bus.KindOf(err) != bus.KindDenied || bus.Answered(err) {
@@ -60,7 +61,8 @@ func TestAQuestionEndsWhenItsConnectionIsLost(t *testing.T) {
 	receive(t, asked)
 	h.NATS.Shutdown()
 	err := receive(t, ended)
-	if wantKind(t, err, bus.KindUnavailable, "connection to NATS was lost"); errors.Is(err, context.DeadlineExceeded) {
+	wantKind(t, err, bus.KindUnavailable, "connection to NATS was lost")
+	if errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("it waited for its time-out: %v", err)
 	}
 }

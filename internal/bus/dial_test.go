@@ -87,7 +87,8 @@ func (c *closedAfterLogin) Dial(network, address string) (_ net.Conn, err error)
 
 func (c *closedAfterLogin) Write(p []byte) (int, error) {
 	const login = 3 // the HTTP request, and header and content of a frame
-	if c.writes++; c.writes > login {
+	c.writes++
+	if c.writes > login {
 		return 0, &net.OpError{Op: "write", Err: syscall.EPIPE}
 	}
 	return c.Conn.Write(p)

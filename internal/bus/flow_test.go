@@ -374,7 +374,8 @@ func TestReceiptsReachTheirRebuilderAlone(t *testing.T) {
 	tries := 0
 	run(t, func(ctx context.Context) error {
 		return r.Receipts(ctx, "beta", func(e *attest.Envelope) error {
-			if tries++; tries == 1 {
+			tries++
+			if tries == 1 {
 				return errAway // handed over again, in order
 			}
 			got <- string(e.Payload)

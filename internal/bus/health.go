@@ -28,7 +28,8 @@ func (p prober) probe(ctx context.Context, address string) health.Server {
 	if u, err := url.Parse(address); err == nil && u.Hostname() != "" {
 		s.Host = u.Hostname()
 	}
-	if s.Err = ctx.Err(); s.Err != nil {
+	s.Err = ctx.Err()
+	if s.Err != nil {
 		return s
 	}
 	options := []nats.Option{

@@ -39,7 +39,8 @@ func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOpti
 			r.Err = saved[r.Report.Release].Err
 		default:
 			saved[r.Report.Release] = r
-			if r.Files, r.Err = c.saveRelease(ctx, r, o, local); ctx.Err() != nil && r.Err != nil {
+			r.Files, r.Err = c.saveRelease(ctx, r, o, local)
+			if ctx.Err() != nil && r.Err != nil {
 				r.Err = failure.Advise(failure.Newf(failure.Interrupted, "interrupted"), "run the command again to continue")
 			} else if r.Err != nil {
 				r.Err = fmt.Errorf("getting the files of %s: %w", r.Release.Title(), r.Err)
@@ -244,7 +245,8 @@ func (r *progressReader) Read(b []byte) (int, error) {
 	const step = 4 << 20
 	n, err := r.from.Read(b)
 	before := r.done
-	if r.done += int64(n); n > 0 && (before == 0 || before/step != r.done/step) {
+	r.done += int64(n)
+	if n > 0 && (before == 0 || before/step != r.done/step) {
 		r.progress.Transfer(r.what, r.done, r.size)
 	}
 	return n, err

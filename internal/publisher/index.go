@@ -53,7 +53,8 @@ func ReadIndex(path string) (*Index, error) {
 	}
 	stored := repositoryFile(data)
 	x := &Index{path: path, stored: stored, files: []File{{RepositoryFile: stored, Path: path}}}
-	if x.format, err = indexformat.Detect(data); err == nil {
+	x.format, err = indexformat.Detect(data)
+	if err == nil {
 		x.parsed, err = indexfile.Parse(x.format, data)
 	}
 	if err != nil {

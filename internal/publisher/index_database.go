@@ -69,7 +69,8 @@ func (x *Index) filesBeside() (*filesDatabase, error) {
 	if err == nil {
 		_, err = index.database()
 	}
-	if f.unreadable = err; err != nil {
+	f.unreadable = err
+	if err != nil {
 		return f, nil //nolint:nilerr // the signer could not read it either, which must not hold back the database
 	}
 	if !listing.SamePackages(index.listing) {

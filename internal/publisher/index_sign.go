@@ -155,7 +155,8 @@ func (q *indexRequest) sign(ctx context.Context, decide func(*filesDatabase) (*b
 	if err != nil {
 		return result, err
 	}
-	if result.Written, err = q.write(ctx, packagesKind); err != nil || files == nil {
+	result.Written, err = q.write(ctx, packagesKind)
+	if err != nil || files == nil {
 		return result, err
 	}
 	written, err := q.signFiles(ctx, files)
@@ -203,7 +204,8 @@ func (q *indexRequest) signFiles(ctx context.Context, files *filesDatabase) ([]s
 			return nil, err
 		}
 		// A signature from an earlier time is as good: the packages are the same.
-		if _, refused = next.resume(ctx); refused == nil {
+		_, refused = next.resume(ctx)
+		if refused == nil {
 			return next.write(ctx, filesKind)
 		}
 		if !errors.Is(refused, ErrRefused) {

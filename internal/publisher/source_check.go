@@ -113,7 +113,8 @@ func (s *SourceCheck) probe(ctx context.Context, sources []attest.Source, progre
 func (s *SourceCheck) warn(progress Progress, p sourceProblem) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch s.warned++; {
+	s.warned++
+	switch {
 	case s.warned <= maxSourceWarnings:
 		progress.Warnf("source %s cannot be downloaded from this machine, and the rebuilders may fail too: %s", p.name, p.responses())
 	case s.warned == maxSourceWarnings+1:

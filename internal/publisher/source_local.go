@@ -61,7 +61,8 @@ func directoryOf(recipe string) string {
 func checkUploadSize(sources []attest.Source) error {
 	left := int64(maxUploads)
 	for _, s := range sources {
-		if left -= s.Size; left < 0 {
+		left -= s.Size
+		if left < 0 {
 			return failure.Advise(failure.Usagef("with %s, the sources to upload have more than %d MiB", s.Name, maxUploads>>20), "give large files a URL")
 		}
 	}

@@ -57,7 +57,8 @@ func (c *Client) Submit(ctx context.Context, r Request) (Submitted, error) {
 	if r.Claim, err = claimOf(c.Key, r.Statement, *r.Claim.Files, false); err != nil {
 		return Submitted{}, err
 	}
-	if s, err = c.submit(ctx, r); err == nil {
+	s, err = c.submit(ctx, r)
+	if err == nil {
 		c.Progress.Warnf("an older coordinator accepts only claims about all files: if the rebuilders build further files, the release ends in conflict")
 	}
 	return s, err

@@ -199,7 +199,8 @@ func localSources(r *attest.Recipe) []File {
 		if file == "" {
 			continue
 		}
-		if left -= s.Size; left < 0 {
+		left -= s.Size
+		if left < 0 {
 			return nil
 		}
 		sources[i].URLs = nil

@@ -22,7 +22,8 @@ func (c *Client) Retry(ctx context.Context, release attest.Digest) (Submitted, e
 	if err == nil && old.status.Newest != release {
 		// Whichever attempt is named, the new request is the same.
 		named := old
-		if old, err = fetchOpened(ctx, c.Conn, old.status.Newest); err == nil && old.request.Digest() != named.request.Digest() {
+		old, err = fetchOpened(ctx, c.Conn, old.status.Newest)
+		if err == nil && old.request.Digest() != named.request.Digest() {
 			err = errors.New("the coordinator returned a release of another request as the newest attempt")
 		}
 	}

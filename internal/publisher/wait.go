@@ -91,7 +91,8 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 		if r.Report == nil || r.Err != nil {
 			continue
 		}
-		if r.Err = r.saveSignature(o, c.preferred(r.Report)); r.Err == nil && o.EvidenceDir != "" {
+		r.Err = r.saveSignature(o, c.preferred(r.Report))
+		if r.Err == nil && o.EvidenceDir != "" {
 			r.Err = r.saveEvidence(o.EvidenceDir)
 		}
 		if dir := o.completed(r.Target.File); dir != "" && r.Err == nil {

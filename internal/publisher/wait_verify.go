@@ -139,7 +139,8 @@ func (c *Client) WithProof(ctx context.Context, data []byte, check func(data []b
 		if err != nil {
 			return "", failure.New(failure.Unverified, err)
 		}
-		if err = check(data); errors.Is(err, evidence.ErrNeedsProof) && c.Trust.Witnesses.IsZero() {
+		err = check(data)
+		if errors.Is(err, evidence.ErrNeedsProof) && c.Trust.Witnesses.IsZero() {
 			return unpublished, nil
 		}
 		return "", verify.Explain(err)

@@ -63,7 +63,8 @@ func golangJob(t *testing.T, depSum func(right string) string) (backend.GolangCo
 	const depMod = "module example.org/dep\n\ngo 1.21\n"
 	_, sum := p.add("example.org/dep", "v1.0.0", map[string]string{"go.mod": depMod, "lib.go": "package dep\n\nconst Word = \"hello\"\n"})
 	goSum := ""
-	if sum = depSum(sum); sum != "" {
+	sum = depSum(sum)
+	if sum != "" {
 		goSum = "example.org/dep v1.0.0 " + sum + "\n"
 	}
 	content, _ := p.add("example.org/hello", "v1.2.3", map[string]string{

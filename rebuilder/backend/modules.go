@@ -158,7 +158,8 @@ func copyModules(download, proxy string) (Inputs, error) {
 			return err
 		}
 		inputs = append(inputs, in)
-		if total += in.Size; total > gomodules.MaxBytes || len(inputs) > gomodules.MaxFiles {
+		total += in.Size
+		if total > gomodules.MaxBytes || len(inputs) > gomodules.MaxFiles {
 			return failure(attest.FetchFailed, "the modules exceed the limit of %d files or %d bytes", gomodules.MaxFiles, int64(gomodules.MaxBytes))
 		}
 		return nil

@@ -126,7 +126,8 @@ func (w *Worker) Run(ctx context.Context) error {
 func (w *Worker) next(ctx context.Context) (found bool, err error) {
 	c := w.interrupted()
 	if c == nil {
-		if c, err = w.coordinators().ClaimComparison(ctx); err != nil || c == nil {
+		c, err = w.coordinators().ClaimComparison(ctx)
+		if err != nil || c == nil {
 			return false, err
 		}
 		w.remember(ctx, c)

@@ -44,7 +44,8 @@ func (d *desk) Explain(_ context.Context, _ string, q bus.ExplainRequest) (bus.E
 		if q.Piece.File != d.result.TextFile() {
 			return bus.ExplainReply{}, errors.New("this file is not wanted")
 		}
-		if d.text = append(d.text, q.Piece.Data...); int64(len(d.text)) == d.result.Text.Size {
+		d.text = append(d.text, q.Piece.Data...)
+		if int64(len(d.text)) == d.result.Text.Size {
 			d.done()
 		}
 	}

@@ -92,7 +92,8 @@ func (f *files) pin(l buildenv.List) (unpin func()) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		for d := range wanted {
-			if f.pinned[d]--; f.pinned[d] == 0 {
+			f.pinned[d]--
+			if f.pinned[d] == 0 {
 				delete(f.pinned, d)
 			}
 		}

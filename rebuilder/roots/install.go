@@ -94,7 +94,8 @@ func (i *installation) step(ctx context.Context, dir string, packages []buildenv
 	if err != nil {
 		return err
 	}
-	if err = i.format.install(ctx, &step{installation: i, packages: packages, dir: dir, first: first, slot: slot}); err == nil {
+	err = i.format.install(ctx, &step{installation: i, packages: packages, dir: dir, first: first, slot: slot})
+	if err == nil {
 		err = sandbox.CheckLayout(dir)
 	}
 	if unsafe, ok := errors.AsType[*sandbox.LayoutError](err); ok {

@@ -106,7 +106,8 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m mark, fill func(dir str
 	if err := os.Chmod(dir, 0o755); err != nil {
 		return errors.Join(err, os.Remove(dir))
 	}
-	if err = fill(dir); err == nil {
+	err = fill(dir)
+	if err == nil {
 		err = os.Rename(dir, s.rootDir(r.key))
 	}
 	if err == nil {

@@ -137,7 +137,8 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s.lock = lock
-	if s.files, err = openFiles(filepath.Join(cfg.Dir, "packages"), cfg.Limit, s.metrics); err == nil {
+	s.files, err = openFiles(filepath.Join(cfg.Dir, "packages"), cfg.Limit, s.metrics)
+	if err == nil {
 		err = s.findRoots(ctx)
 	}
 	if err != nil {
@@ -177,7 +178,8 @@ func (s *Store) Root(ctx context.Context, w Wanted, log io.Writer) (*Root, error
 func (s *Store) use(digest attest.Digest) (r *root, release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r = s.roots[digest]; r == nil {
+	r = s.roots[digest]
+	if r == nil {
 		r = newRootEntry(digest)
 		s.roots[digest] = r
 	}

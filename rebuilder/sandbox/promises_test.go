@@ -123,7 +123,8 @@ func TestABuildHasNoNetworkAndAFetchHas(t *testing.T) {
 			}
 			spec := s.spec(connect, port)
 			spec.Network = true
-			if s.run(t.Context(), spec); s.log.String() != "connected\n" {
+			s.run(t.Context(), spec)
+			if s.log.String() != "connected\n" {
 				t.Errorf("a command with the network granted could not connect: %q", s.log.String())
 			}
 		})

@@ -40,7 +40,8 @@ func (l *listener) hear(p []byte) {
 		return
 	}
 	edge := append(l.rest, p[:min(len(p), longestSymptom)]...)
-	if l.heard = symptomIn(edge); l.heard == "" {
+	l.heard = symptomIn(edge)
+	if l.heard == "" {
 		l.heard = symptomIn(p)
 	}
 	if len(p) >= longestSymptom {
@@ -53,7 +54,8 @@ func (l *listener) hear(p []byte) {
 func symptomIn(p []byte) attest.Cause {
 	for _, s := range symptoms {
 		for rest, found := p, true; found; {
-			if _, rest, found = bytes.Cut(rest, []byte(s.words)); found && (len(rest) == 0 || !bytes.ContainsRune([]byte(`"'\`), rune(rest[0]))) {
+			_, rest, found = bytes.Cut(rest, []byte(s.words))
+			if found && (len(rest) == 0 || !bytes.ContainsRune([]byte(`"'\`), rune(rest[0]))) {
 				return s.cause
 			}
 		}

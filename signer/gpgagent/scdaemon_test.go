@@ -153,7 +153,8 @@ func (s *scdaemon) sign(in *bufio.Scanner, out io.Writer, digest []byte) string 
 			return "ERR 100663573 IPC call has been cancelled <SCD>"
 		}
 		c.PINs++
-		if c.Verified = pin == cmp.Or(c.PIN, cardPIN); c.Verified {
+		c.Verified = pin == cmp.Or(c.PIN, cardPIN)
+		if c.Verified {
 			c.Tries = 3
 		} else if len(pin) >= len(cardPIN) {
 			c.Tries--

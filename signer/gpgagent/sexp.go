@@ -37,7 +37,8 @@ func parameters(data []byte) (map[string][]byte, error) {
 				}
 				values[string(atoms[0])] = atoms[1]
 			}
-			if open, data = open[:top], data[1:]; top == 0 {
+			open, data = open[:top], data[1:]
+			if top == 0 {
 				// Some versions send the terminator of their buffer too.
 				if len(bytes.TrimLeft(data, "\x00")) > 0 {
 					return nil, malformed

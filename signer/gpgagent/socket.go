@@ -45,7 +45,8 @@ func redirected(path string) (string, error) {
 	}
 	data, err := userfile.ReadFile(path, maxRedirect)
 	target, found := strings.CutPrefix(string(data), "%Assuan%\nsocket=")
-	if target = strings.TrimSuffix(target, "\n"); err != nil || !found || target == "" || strings.Contains(target, "\n") {
+	target = strings.TrimSuffix(target, "\n")
+	if err != nil || !found || target == "" || strings.Contains(target, "\n") {
 		return "", fmt.Errorf("%s is neither a socket nor a readable file that names one; gpgconf --list-dirs agent-socket prints the right path", path)
 	}
 	return os.ExpandEnv(target), nil

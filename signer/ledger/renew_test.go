@@ -162,7 +162,8 @@ func TestAPolicyThatAnEarlierVersionSkippedIsInForceAfterTheUpgrade(t *testing.T
 		if !bytes.Contains(line, []byte(`"kind":"policy"`)) {
 			return line
 		}
-		if skipped++; skipped == 1 {
+		skipped++
+		if skipped == 1 {
 			return line
 		}
 		return regexp.MustCompile(`,"record":.*\n`).ReplaceAll(line, []byte(`,"problem":"unknown object member name"}}`+"\n"))

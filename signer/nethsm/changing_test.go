@@ -49,7 +49,8 @@ func TestOfTwoPassphrasesTheAcceptedOneIsUsedAndRefusedOnesAreSentOnceAMinute(t 
 					logins++
 					return &nethsmtest.Fault{Status: http.StatusUnauthorized}
 				})
-				if refusals(300); logins > 6 {
+				refusals(300)
+				if logins > 6 {
 					t.Errorf("%d logins in five minutes, expected at most 6", logins)
 				}
 				s.SetFault(nil)

@@ -33,7 +33,8 @@ func (w *wire) RoundTrip(r *http.Request) (response *http.Response, err error) {
 	}
 	defer func() {
 		if recovered := recover(); recovered != nil {
-			if response, err = nil, r.Context().Err(); err == nil {
+			response, err = nil, r.Context().Err()
+			if err == nil {
 				err = errCut
 			}
 		}

@@ -208,7 +208,8 @@ func (d *Device) withSession(writable bool, work func(*session) error) error {
 	if d.session, err = d.connect(d.life, writable); err != nil {
 		return err
 	}
-	if err = work(d.session); spoilsSession(err) {
+	err = work(d.session)
+	if spoilsSession(err) {
 		d.disconnect()
 	}
 	return err

@@ -203,7 +203,8 @@ func TestSigningGoesOnAfterTheModuleHasFailed(t *testing.T) {
 	expect(t, err, key.ErrMisconfigured, "not permitted to sign")
 	f.order(t, "garble", 1)
 	signature, err := k.Sign(t.Context(), digest)
-	if expect(t, err, key.ErrWrongSignature, "release"); signature != nil {
+	expect(t, err, key.ErrWrongSignature, "release")
+	if signature != nil {
 		t.Error("a wrong signature was returned")
 	}
 }

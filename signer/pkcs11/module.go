@@ -60,7 +60,8 @@ func (d *Device) startModule(ctx context.Context) (*module, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", key.ErrUnavailable, errors.Join(err, requests.Close(), answers.Close()))
 	}
-	if _, err = m.call(ctx, "loading the module", cryptoki.Request{Call: cryptoki.Load, Module: c.URI.Module}); err == nil {
+	_, err = m.call(ctx, "loading the module", cryptoki.Request{Call: cryptoki.Load, Module: c.URI.Module})
+	if err == nil {
 		d.outputLogged = false
 		return m, nil
 	}

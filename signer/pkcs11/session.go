@@ -36,7 +36,8 @@ func (d *Device) connect(ctx context.Context, writable bool) (*session, error) {
 		return nil, err
 	}
 	s := &session{module: m, writable: writable, found: map[string]bool{}}
-	if s.token, err = m.findToken(ctx, d.config.URI); err == nil {
+	s.token, err = m.findToken(ctx, d.config.URI)
+	if err == nil {
 		err = s.open(ctx)
 	}
 	if err == nil && (len(secret) > 0 || s.token.Flags&ckfLoginRequired != 0) {

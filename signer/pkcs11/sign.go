@@ -65,7 +65,8 @@ func (k *tokenKey) sign(ctx context.Context, s *session, mechanism uint, message
 	}
 	if o.alwaysAuthenticate {
 		// Somebody else may have used up tries since the session began.
-		if s.token, err = s.findToken(ctx, k.device.config.URI); err == nil {
+		s.token, err = s.findToken(ctx, k.device.config.URI)
+		if err == nil {
 			err = k.device.login(ctx, s, ckuContextSpecific, k.device.signaturePIN)
 		}
 		if err != nil {

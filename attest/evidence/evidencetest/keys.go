@@ -101,7 +101,8 @@ func NATSUser(what string) string {
 		crc ^= uint16(b) << 8
 		for range 8 {
 			carry := crc&0x8000 != 0
-			if crc <<= 1; carry {
+			crc <<= 1
+			if carry {
 				crc ^= polynomial
 			}
 		}

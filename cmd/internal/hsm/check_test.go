@@ -37,7 +37,8 @@ func (s *backedUpSigner) tamper(t *testing.T, requests ...string) {
 			r, answer := httptest.NewRequest(parts[0], "/api/v1/"+parts[1], strings.NewReader(parts[2])), httptest.NewRecorder()
 			r.Header.Set("Content-Type", "application/json")
 			r.SetBasicAuth(user, passphrases[0])
-			if s.first.ServeHTTP(answer, r); answer.Code >= 300 {
+			s.first.ServeHTTP(answer, r)
+			if answer.Code >= 300 {
 				t.Fatalf("%s: status %d %s", text, answer.Code, answer.Body)
 			}
 		}
@@ -99,7 +100,8 @@ func TestACheckOnlyReadsAndSaysWhatItCouldNotSee(t *testing.T) {
 		return nil
 	})
 	r, err := s.check(t, "first", "third")
-	if expectFindings(t, r, err); len(r.Unchecked) > 0 {
+	expectFindings(t, r, err)
+	if len(r.Unchecked) > 0 {
 		t.Errorf("with shares it did not check %q", r.Unchecked)
 	}
 	r, err = s.check(t)
@@ -173,7 +175,8 @@ func TestACheckReportsTheKnownFaultsOfAFirmware(t *testing.T) {
 		"2.0": {"warning: .*copies that key"}, "2.2": {"copies that key", "TPM"}, "3.0": {"RSA", "TPM"}, "3.1": {"TPM"}, "4.0": nil, "10.0": nil,
 	} {
 		r, err := newBackedUpSigner(t, nethsmtest.WithVersion(version)).check(t, "first", "second")
-		if expectFindings(t, r, err, expected...); (len(r.Unchecked) > 0) != (version == "10.0") {
+		expectFindings(t, r, err, expected...)
+		if (len(r.Unchecked) > 0) != (version == "10.0") {
 			t.Errorf("firmware %s: it did not check %q", version, r.Unchecked)
 		}
 	}

@@ -37,7 +37,8 @@ func crashAtEachRequest(t *testing.T, start func(*testing.T) *site, work func(co
 				ctx, crash := context.WithCancel(t.Context())
 				defer crash()
 				s.device.SetFault(func(*http.Request) *nethsmtest.Fault {
-					if seen++; seen != n+1 {
+					seen++
+					if seen != n+1 {
 						return nil
 					}
 					crash()

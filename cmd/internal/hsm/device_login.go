@@ -75,7 +75,8 @@ func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Adm
 	list = slices.Concat(list, d.exposure.Former[kind])
 	var c *nethsm.Admin
 	accepted, err := tryEach(ctx, list, key.ErrUnauthorized, func(passphrase string) (err error) {
-		if c, err = d.client(user, passphrase); err == nil {
+		c, err = d.client(user, passphrase)
+		if err == nil {
 			_, err = c.ListUsers(ctx)
 		}
 		return err
@@ -93,7 +94,8 @@ func (d *Device) logIn(ctx context.Context, user string, kind Kind) (*nethsm.Adm
 // tryEach returns the first passphrase for which try does not fail with the error wrong.
 func tryEach(ctx context.Context, list []string, wrong error, try func(passphrase string) error) (passphrase string, err error) {
 	for _, passphrase = range list {
-		if err = retryThrottled(ctx, func() error { return try(passphrase) }); !errors.Is(err, wrong) {
+		err = retryThrottled(ctx, func() error { return try(passphrase) })
+		if !errors.Is(err, wrong) {
 			break
 		}
 	}

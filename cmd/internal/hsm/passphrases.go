@@ -74,7 +74,8 @@ func (d *Device) passphrases(ctx context.Context, kind Kind, isNew bool) ([]stri
 		if err != nil {
 			return nil, err
 		}
-		if list = v.all(kind); d.access.Files[kind] == "" {
+		list = v.all(kind)
+		if d.access.Files[kind] == "" {
 			return list, nil
 		}
 	}

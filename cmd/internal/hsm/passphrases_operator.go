@@ -81,7 +81,8 @@ func (d *Device) readOperatorFile(ctx context.Context, file string) (current, ne
 	if err != nil {
 		return "", "", err
 	}
-	if current, next = nethsm.SplitChanging(string(secrettext.Whole(saved))); next != "" {
+	current, next = nethsm.SplitChanging(string(secrettext.Whole(saved)))
+	if next != "" {
 		return current, next, nil
 	}
 	possible := secrettext.ForNetHSM(saved)

@@ -65,7 +65,8 @@ func (d *Device) warnOfOtherUsers(ctx context.Context) error {
 		space := ceremony.Namespace(user)
 		return space != "" && space != w.Namespace || slices.Contains([]string{administrator, w.NamespaceAdmin, w.Operator, w.BackupUser}, user)
 	})
-	if slices.Sort(others); len(others) > 0 {
+	slices.Sort(others)
+	if len(others) > 0 {
 		d.access.Warn("the HSM has other users, whose passphrases stay: %s; reprosign hsm setup --remove-user removes a user", strings.Join(others, ", "))
 	}
 	return nil

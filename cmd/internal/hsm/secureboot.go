@@ -36,7 +36,8 @@ func (d *Device) CertifyX509(ctx context.Context, id string, selfSign setup.Self
 	case !signingkey.LooksLikeX509(stored):
 		err = errOpenPGPKey(id)
 	default:
-		if c, err = signingkey.ParseX509("its certificate in the HSM", stored); err == nil {
+		c, err = signingkey.ParseX509("its certificate in the HSM", stored)
+		if err == nil {
 			_, err = d.FindX509(ctx, id, c)
 		}
 	}

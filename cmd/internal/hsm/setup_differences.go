@@ -199,7 +199,8 @@ func (s *survey) identity(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.isNew = state == unprovisioned; !s.isNew && state != operational {
+	s.isNew = state == unprovisioned
+	if !s.isNew && state != operational {
 		return s.stateError(state)
 	}
 	if s.asAdmin && !s.isNew {
@@ -277,7 +278,8 @@ func (s *survey) boot(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if has = attended; on {
+		has = attended
+		if on {
 			has = unattended
 		}
 	}

@@ -279,7 +279,8 @@ func TestSetupSaysThatTheDeviceIsBusyAndCreatesOneKeyLater(t *testing.T) {
 				return nil
 			})
 			err := s.setup(hsm.SetupOptions{}, s.withHolders)
-			if s.refused(err, reason); !errors.Is(err, key.ErrUnavailable) {
+			s.refused(err, reason)
+			if !errors.Is(err, key.ErrUnavailable) {
 				t.Errorf("got %v, expected that the device is unavailable", err)
 			}
 			s.device.SetFault(nil)

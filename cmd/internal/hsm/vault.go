@@ -72,7 +72,8 @@ func (v *vault) write(path string, seal func(content []byte) error) error {
 		return errors.New("sealing the HSM's passphrases: one of them is not UTF-8") // err may quote it
 	}
 	defer clear(content)
-	if err = seal(content); err == nil {
+	err = seal(content)
+	if err == nil {
 		err = v.Save(path)
 	}
 	if err != nil {

@@ -138,7 +138,8 @@ func (m *machine) buildTwice(ctx context.Context, src *source, shipped []Shipped
 		return nil, err
 	}
 	r = &Result{Provisional: src.copy != nil}
-	if r.Same, r.Different = split(first.Artifacts, second.Artifacts); len(r.Different) > 0 {
+	r.Same, r.Different = split(first.Artifacts, second.Artifacts)
+	if len(r.Different) > 0 {
 		r.Dir = dir
 		m.explain(ctx, r.Different, firstDir, secondDir)
 		listMembers(ctx, r.Different, firstDir, secondDir, dir)

@@ -67,7 +67,8 @@ func (m *machine) explain(ctx context.Context, different []Difference, firstDir,
 		if d.First.IsZero() || d.Second.IsZero() {
 			continue
 		}
-		if compared++; compared > maxCompared || ctx.Err() != nil {
+		compared++
+		if compared > maxCompared || ctx.Err() != nil {
 			return
 		}
 		first, second := filepath.Join(firstDir, d.Name), filepath.Join(secondDir, d.Name)

@@ -73,7 +73,8 @@ func lockMachine(ctx context.Context, o Options) (_ *machine, err error) {
 		return nil, err
 	}
 	m.scratch = filepath.Join(m.dir, scratchDir)
-	if err = os.MkdirAll(m.dir, 0o700); err == nil {
+	err = os.MkdirAll(m.dir, 0o700)
+	if err == nil {
 		m.lock, err = durable.Lock(ctx, m.dir, durable.Directory, func() { o.Progress.Wait("another reprosign build uses " + m.dir) })
 	}
 	if err != nil {

@@ -58,7 +58,8 @@ func (p Program) verify(ctx context.Context, f *flags, args []string) error {
 	switch {
 	case f.dir != "":
 		gate, err := verify.Directory(f.dir, trust, f.options.Expected, f.options.Approvals)
-		if p.Progress.Idle(); ctx.Err() != nil {
+		p.Progress.Idle()
+		if ctx.Err() != nil {
 			return failure.Newf(failure.Interrupted, "interrupted")
 		}
 		if err != nil {
@@ -87,7 +88,8 @@ func (p Program) verifyFiles(ctx context.Context, f *flags, args []string, trust
 		return failure.Usagef("--name and --signature are for one file; you passed %d", len(files))
 	}
 	results := verify.Files(files, args[last], trust, f.options)
-	if p.Progress.Idle(); ctx.Err() != nil {
+	p.Progress.Idle()
+	if ctx.Err() != nil {
 		return failure.Newf(failure.Interrupted, "interrupted")
 	}
 	return p.printVerified(results, args[last], len(files) > 1, f.output)

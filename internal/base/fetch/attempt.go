@@ -62,7 +62,8 @@ func (b *body) Read(p []byte) (int, error) {
 	b.stall.Reset(stallTimeout)
 	n, err := b.stream.Read(p)
 	b.stall.Stop()
-	switch b.done += int64(n); {
+	b.done += int64(n)
+	switch {
 	case b.done > b.limit:
 		n -= int(b.done - b.limit)
 		b.err = fmt.Errorf("%w: more than %d bytes", ErrMismatch, b.limit)

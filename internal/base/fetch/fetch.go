@@ -128,7 +128,8 @@ type progressWriter struct {
 // Write implements [io.Writer].
 func (m *progressWriter) Write(p []byte) (int, error) {
 	before := m.done
-	if m.done += int64(len(p)); m.done>>20 != before>>20 {
+	m.done += int64(len(p))
+	if m.done>>20 != before>>20 {
 		m.report(m.done)
 	}
 	return len(p), nil

@@ -130,7 +130,10 @@ func TestAFileIsNotMissingWhileItsURLWithALiteralPlusMayWork(t *testing.T) {
 		simulated(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.RequestURI != "/g++" {
 				w.WriteHeader(refusal)
-			} else if literal++; literal == 1 {
+				return
+			}
+			literal++
+			if literal == 1 {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 		}, func(t *testing.T, c fetch.Client) {
@@ -146,7 +149,8 @@ func TestAHostThatAsksForAPauseGetsNoRequestUntilItEnds(t *testing.T) {
 	t.Parallel()
 	var events []string
 	simulated(t, func(w http.ResponseWriter, r *http.Request) {
-		if events = append(events, r.URL.Path); len(events) == 1 {
+		events = append(events, r.URL.Path)
+		if len(events) == 1 {
 			w.Header().Set("Retry-After", "30")
 			w.WriteHeader(http.StatusTooManyRequests)
 		}

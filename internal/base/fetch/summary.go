@@ -48,7 +48,8 @@ func Summarize(err error) (Summary, bool) {
 	var all []string
 	for _, err := range f.errs {
 		what, reached := describe(err)
-		if s.Reached = s.Reached && reached; !slices.Contains(all, what) {
+		s.Reached = s.Reached && reached
+		if !slices.Contains(all, what) {
 			all = append(all, what)
 		}
 	}

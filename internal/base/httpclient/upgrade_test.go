@@ -18,7 +18,8 @@ func TestAHostThatIsBlockedAtPort80IsAskedAtPort443FromThenOn(t *testing.T) {
 	client := New(Options{Upgrade: true, TLS: server.Client().Transport.(*http.Transport).TLSClientConfig})
 	var dialed []string
 	client.Transport.(*upgrader).next.DialContext = func(_ context.Context, network, address string) (net.Conn, error) {
-		if dialed = append(dialed, address); address != "example.com:443" {
+		dialed = append(dialed, address)
+		if address != "example.com:443" {
 			return nil, &net.OpError{Op: "dial", Err: syscall.ENETUNREACH}
 		}
 		return net.Dial(network, server.Listener.Addr().String())

@@ -113,7 +113,8 @@ func Dial(ctx context.Context, via *url.URL, target string) (*Tunnel, error) {
 	t := &Tunnel{Conn: conn}
 	var status int
 	err = t.handshake(ctx, func() (err error) {
-		if err = connectRequest(via.User, target).Write(conn); err == nil {
+		err = connectRequest(via.User, target).Write(conn)
+		if err == nil {
 			status, t.received, err = readAnswer(conn)
 		}
 		return err

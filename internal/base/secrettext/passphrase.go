@@ -57,7 +57,8 @@ func asGPG(saved []byte) []byte {
 // Try calls use with each of [Passphrases] while its error wraps wrong, and returns the last error.
 func Try(saved []byte, wrong error, use func(passphrase []byte) error) (err error) {
 	for _, passphrase := range Passphrases(saved) {
-		if err = use(passphrase); !errors.Is(err, wrong) {
+		err = use(passphrase)
+		if !errors.Is(err, wrong) {
 			break
 		}
 	}

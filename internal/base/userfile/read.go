@@ -30,7 +30,8 @@ func Open(path string) (*os.File, error) {
 	err = os.Remove(kept.Name()) // it lives as long as it is open
 	if err == nil {
 		var n int64
-		if n, err = io.Copy(kept, io.LimitReader(f, maxPiped+1)); err == nil && n > maxPiped {
+		n, err = io.Copy(kept, io.LimitReader(f, maxPiped+1))
+		if err == nil && n > maxPiped {
 			err = fmt.Errorf("more than %d bytes in the pipe", int64(maxPiped))
 		}
 	}

@@ -260,7 +260,8 @@ func (r *AttachResult) removeDetached(path string, bundle *evidence.Bundle) {
 // other people's signatures are not ours to remove.
 func (r *AttachResult) noteRefusals(path string, report *evidence.Report) {
 	here := r.Artifact // a release may have these bytes under two names
-	if here.Name = verify.DecidedName(report, filepath.Base(path)); here.Name == "" || report.Covers(here) != nil {
+	here.Name = verify.DecidedName(report, filepath.Base(path))
+	if here.Name == "" || report.Covers(here) != nil {
 		r.Caveats = append(r.Caveats, fmt.Sprintf("verify --dir accepts this file only under the name %s; check it with reprosign verify --name", outputname.Short(r.Artifact.Name)))
 	}
 	for _, ending := range []string{verify.ArmoredEnding, verify.BinaryEnding} {

@@ -89,7 +89,8 @@ func TestBadInputIsRefusedWithItsCauseAndNothingChanges(t *testing.T) {
 		t.Helper()
 		before := beside(q.File)
 		_, err := export.Attach(t.Context(), q)
-		if wantError(t, err, status, cause); !maps.Equal(beside(q.File), before) {
+		wantError(t, err, status, cause)
+		if !maps.Equal(beside(q.File), before) {
 			t.Errorf("%s: the directory has changed", cause)
 		}
 	}

@@ -127,7 +127,8 @@ func TestDerivedValuesAreNeitherShownNorExtractedAsFiles(t *testing.T) {
 	}
 	extracted := map[string][]byte{}
 	for _, f := range testkit.Must(export.Evidence(r.Bundle, nil)) {
-		if extracted[f.Name] = f.Data; r.Files[filepath.Dir(f.Name)] != nil {
+		extracted[f.Name] = f.Data
+		if r.Files[filepath.Dir(f.Name)] != nil {
 			t.Errorf("%s is extracted", f.Name)
 		}
 	}

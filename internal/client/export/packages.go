@@ -48,7 +48,8 @@ type edition struct {
 func (p *packages) add(to *collection, before edition) edition {
 	now := edition{p.name, p.leastVersion(), p.content()}
 	if !now.Version.after(before.Version) {
-		if now.Version = before.Version; now.Content != before.Content {
+		now.Version = before.Version
+		if now.Content != before.Content {
 			now.Version.Revision++
 		}
 	}

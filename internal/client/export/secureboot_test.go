@@ -60,7 +60,8 @@ func TestCertificatesForSecureBootFollowThePolicies(t *testing.T) {
 	if _, err := a.try(export.Options{}, next.DER()); !strings.Contains(fmt.Sprint(err), "belongs to no suite") {
 		t.Errorf("a certificate that the policy lacks: got %v", err)
 	}
-	if a.export(); !strings.Contains(a.warnings, old.Fingerprint()+" for Secure Boot is missing") {
+	a.export()
+	if !strings.Contains(a.warnings, old.Fingerprint()+" for Secure Boot is missing") {
 		t.Errorf("warnings: %s", a.warnings)
 	}
 	bundle, err := a.world.Release(t, 1).Bundle(t).Encode()

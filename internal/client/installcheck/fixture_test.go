@@ -158,7 +158,8 @@ func (f *fixture) foreign(serial uint64) *attest.Envelope {
 	thieves.Admins = []attest.SigningKey{evidencetest.Ed25519Key(f.t, "thief", "one"), evidencetest.Ed25519Key(f.t, "thief", "two")}
 	p := f.Policy
 	p.Admins.Keys = []attest.VerifierKey{thieves.Admins[0].VerifierKey, thieves.Admins[1].VerifierKey}
-	if p.Serial = serial; serial > 1 {
+	p.Serial = serial
+	if serial > 1 {
 		p.Previous = f.Version.Digest
 	}
 	return thieves.Seal(f.t, p)

@@ -142,7 +142,8 @@ func (f Filter) collect(nextPage func() (page []Listed, more bool, err error)) (
 				return all, nil
 			}
 			r.clean()
-			if all = append(all, r); len(all) == f.Limit {
+			all = append(all, r)
+			if len(all) == f.Limit {
 				return all, nil
 			}
 		}

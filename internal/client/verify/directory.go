@@ -217,7 +217,8 @@ func (d *directory) checkArtifact(f *GateFile) error {
 	f.Comparison = result.Comparison
 	f.Signatures = result.Signatures
 	f.Caveats = result.Caveats
-	if f.Attached = result.Attached; f.Attached != "" {
+	f.Attached = result.Attached
+	if f.Attached != "" {
 		for _, detached := range []*GateFile{armored, binary} {
 			if detached != nil && detached.Kind == KindSignature {
 				detached.err = failure.Advise(errDetached(name), "remove the detached signature")
@@ -352,7 +353,8 @@ func (d *directory) findMissing(r *GateRelease) {
 			present[outputname.Short(DecidedName(r.report, path.Base(f.name)))] = true
 		default:
 			a := *f.Artifact
-			if a.Name = outputname.Short(a.Name); r.report.Covers(a) == nil {
+			a.Name = outputname.Short(a.Name)
+			if r.report.Covers(a) == nil {
 				present[a.Name] = true
 			}
 		}

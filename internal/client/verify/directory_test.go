@@ -32,7 +32,8 @@ func dist(t *testing.T, r *evidencetest.Release, changes map[string][]byte) stri
 		files[a.Name], files[a.Name+".asc"] = r.Files[i], openpgp.Armor(r.Signatures[i])
 	}
 	for name, data := range changes {
-		if files[name] = data; data == nil {
+		files[name] = data
+		if data == nil {
 			delete(files, name)
 		}
 	}

@@ -30,12 +30,14 @@ func (g *Gate) end(dir string) {
 	failed := 0
 	status := failure.Failed
 	for _, f := range g.Files {
-		if f.Verified = f.err == nil; f.Verified {
+		f.Verified = f.err == nil
+		if f.Verified {
 			continue
 		}
 		f.Error = words.Plain(f.err.Error())
 		f.err = fmt.Errorf("%s: %w", words.Plain(filepath.Join(dir, f.name)), f.err)
-		if failed++; failure.StatusOf(f.err) == failure.Unverified {
+		failed++
+		if failure.StatusOf(f.err) == failure.Unverified {
 			status = failure.Unverified
 		}
 	}
@@ -45,7 +47,8 @@ func (g *Gate) end(dir string) {
 	case failed > 0:
 		g.err = failure.Newf(status, "%s is not verified: %d of %s failed; do not upload it", dir, failed, words.Count(len(g.Files), "file"))
 	}
-	if g.Verified = g.err == nil; !g.Verified {
+	g.Verified = g.err == nil
+	if !g.Verified {
 		g.Error = words.Plain(g.err.Error())
 	}
 }

@@ -64,7 +64,8 @@ func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 		}
 		var line []byte
 		for number := 1; ; number++ {
-			if line, err = readLine(from, line[:0]); err != nil && !errors.Is(err, io.EOF) {
+			line, err = readLine(from, line[:0])
+			if err != nil && !errors.Is(err, io.EOF) {
 				yield(Entry{}, err)
 				return
 			}
@@ -130,11 +131,13 @@ func (p parser) parse(line string) (Entry, bool) {
 // entryOf reports false unless digest is one, in hexadecimal or base64.
 func entryOf(file, digest string) (Entry, bool) {
 	var e Entry
-	if file, _, _ = strings.Cut(file, "\x00"); file != "" && file != "-" && file != "stdin" {
+	file, _, _ = strings.Cut(file, "\x00")
+	if file != "" && file != "-" && file != "stdin" {
 		e.Name = path.Base(file)
 	}
 	var err error
-	if e.Digest, err = hex.DecodeString(digest); err == nil {
+	e.Digest, err = hex.DecodeString(digest)
+	if err == nil {
 		const shortest, longest = 16, 64 // b2sum --length gives all sizes between
 		return e, len(e.Digest) >= shortest && len(e.Digest) <= longest
 	}

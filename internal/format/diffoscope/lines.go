@@ -85,7 +85,8 @@ func (r *report) examine(s section, f *file) bool {
 			second = append(second, line)
 			continue
 		}
-		if r.budget -= len(line); r.budget < 0 {
+		r.budget -= len(line)
+		if r.budget < 0 {
 			r.incomplete = true
 			return false
 		}

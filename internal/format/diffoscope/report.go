@@ -95,7 +95,8 @@ func (r *report) read(text string) {
 			s.lines = append(s.lines, rest)
 		}
 	}
-	if s.leaf = true; s.titles != nil {
+	s.leaf = true
+	if s.titles != nil {
 		r.take(s)
 	}
 }

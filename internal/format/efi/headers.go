@@ -157,7 +157,8 @@ func (h *headers) checkSections(size int64) (end int64, err error) {
 		case start > end:
 			return 0, malformed("there is a gap of %d bytes between %s and %s, which a signature would not cover", start-end, previous, name)
 		}
-		if end, previous = end+int64(s.SizeOfRawData), name; end > size {
+		end, previous = end+int64(s.SizeOfRawData), name
+		if end > size {
 			return 0, truncated(name, end, size)
 		}
 	}

@@ -79,7 +79,8 @@ func unreadFormat(head []byte) string {
 	} {
 		for i := 0; i+longestHeader <= len(head); i++ {
 			next := bytes.Index(head[i+f.offset:], []byte(f.magic))
-			if i += next; next < 0 || i > 0 && !f.inside || i+longestHeader > len(head) {
+			i += next
+			if next < 0 || i > 0 && !f.inside || i+longestHeader > len(head) {
 				break
 			}
 			if i == 0 && f.offset == 0 || f.fits(head[i:]) {

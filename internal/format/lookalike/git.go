@@ -26,7 +26,8 @@ func checkGit(r *bufio.Reader) error {
 			if tagger && bytes.IndexByte(part, '<') >= 0 {
 				return refuse(`a line of its first paragraph is like "tagger NAME <ADDRESS>"`)
 			}
-			if long = errors.Is(err, bufio.ErrBufferFull); bytes.IndexByte(part, 0) >= 0 || !long && !bytes.HasSuffix(part, []byte("\n")) {
+			long = errors.Is(err, bufio.ErrBufferFull)
+			if bytes.IndexByte(part, 0) >= 0 || !long && !bytes.HasSuffix(part, []byte("\n")) {
 				return nil
 			}
 		}

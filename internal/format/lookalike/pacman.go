@@ -107,7 +107,8 @@ func (s *search) buffer(r io.Reader) *bufio.Reader {
 }
 
 func (s *search) spend(n int) error {
-	if s.left -= int64(n); s.left < 0 {
+	s.left -= int64(n)
+	if s.left < 0 {
 		return fmt.Errorf("it unpacks to more than %d GiB", maxUnpacked>>30)
 	}
 	return s.ctx.Err()

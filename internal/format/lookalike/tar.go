@@ -75,7 +75,8 @@ func nextTarMember(r *bufio.Reader) (m tarMember, err error) {
 			_, err := r.Discard(tarBlock)
 			return m, err
 		}
-		if left -= tarBlock + size; left < 0 {
+		left -= tarBlock + size
+		if left < 0 {
 			return m, errUnusual
 		}
 		extension := make([]byte, tarBlock+padded(size))

@@ -98,7 +98,8 @@ func (u URL) checkDistro(a Archive) (doubt string, err error) {
 		return "", nil
 	}
 	for _, name := range []string{a.Release, a.Suite, a.Codename} {
-		if name = strings.ToLower(name); release == name || release == firstWord(name) {
+		name = strings.ToLower(name)
+		if release == name || release == firstWord(name) {
 			return "", nil
 		}
 	}

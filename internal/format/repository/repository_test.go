@@ -418,7 +418,8 @@ func TestPacmanInstallsWhatIsListed(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
-	if out, err = client("pacman", "-Sl", "stable"); err != nil || out != "stable sesame 1:2.3-1 [installed]\n" {
+	out, err = client("pacman", "-Sl", "stable")
+	if err != nil || out != "stable sesame 1:2.3-1 [installed]\n" {
 		t.Errorf("%v, pacman lists:\n%s", err, out)
 	}
 	other := t.TempDir()
@@ -452,7 +453,8 @@ func TestPacmanInstallsWhatIsListed(t *testing.T) {
 		}
 	}
 	change(t, dir, policy.IndexPacman, s, nil, "sesame-1:2.3-1-x86_64.pkg.tar.zst")
-	if out, err = client("pacman", "-Syyl"); err != nil || strings.Contains(out, "sesame") {
+	out, err = client("pacman", "-Syyl")
+	if err != nil || strings.Contains(out, "sesame") {
 		t.Errorf("an empty repository: %v, pacman lists:\n%s", err, out)
 	}
 }

@@ -112,7 +112,8 @@ func TestRemovingTheSignatureHidesNoOtherChange(t *testing.T) {
 		}
 		for i := range signed {
 			changed := bytes.Clone(signed)
-			if changed[i] ^= 1; hidden(changed) {
+			changed[i] ^= 1
+			if hidden(changed) {
 				t.Errorf("a change of byte %d is hidden", i)
 			}
 		}

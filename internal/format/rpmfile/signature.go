@@ -135,7 +135,8 @@ func cutValue(data []byte, e entry) (v []byte, ok bool) {
 	if e.Type == typeString || e.Type == typeStrings {
 		rest := data
 		for range e.Count {
-			if _, rest, ok = bytes.Cut(rest, []byte{0}); !ok {
+			_, rest, ok = bytes.Cut(rest, []byte{0})
+			if !ok {
 				return nil, false
 			}
 		}

@@ -101,7 +101,8 @@ func (d Dir) NewestIntact(skipped func(error)) (Stored, error) {
 		if !s.complete {
 			continue
 		}
-		if err = s.Check(); err == nil {
+		err = s.Check()
+		if err == nil {
 			return s, nil
 		}
 		skipped(err)

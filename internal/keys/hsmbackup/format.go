@@ -48,7 +48,8 @@ func countEntries(data []byte) (int, error) {
 		return 0, nil
 	}
 	format := formats[rest[0]]
-	if rest, ok = bytes.CutSuffix(rest[1:], []byte(format.end)); !ok {
+	rest, ok = bytes.CutSuffix(rest[1:], []byte(format.end))
+	if !ok {
 		return 0, fmt.Errorf("%w: the mark at its end is missing", errDamaged)
 	}
 	fields := 0

@@ -81,7 +81,8 @@ func (g *Guard) Begin(ctx context.Context, pin []byte, left int) (*Try, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch err = g.check(pin); {
+	err = g.check(pin)
+	switch {
 	case err != nil:
 	case g.excused != nil && left < g.excused.left && same(g.excused.pin, pin):
 		err = g.refuse(pin)

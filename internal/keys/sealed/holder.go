@@ -29,7 +29,8 @@ func (f *File) DecryptShare(key *PrivateKey) (holder string, line []byte, err er
 			"reprosign share list shows the holders and their keys; if yours should be there, compare the fingerprint")
 	}
 	holder = f.Holders[i].Name
-	if line, err = decrypt(f.shares[i], key.identities...); err == nil {
+	line, err = decrypt(f.shares[i], key.identities...)
+	if err == nil {
 		err = f.isShareOf(holder, line)
 	}
 	if err != nil {

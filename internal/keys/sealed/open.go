@@ -97,7 +97,8 @@ func (c *collection) read(path string) {
 		c.add(path, text) // one complaint, not one for each line
 	default:
 		for line := range bytes.Lines(text) {
-			if line = bytes.TrimSpace(line); len(line) > 0 && line[0] != '#' {
+			line = bytes.TrimSpace(line)
+			if len(line) > 0 && line[0] != '#' {
 				c.add(path, line)
 			}
 		}

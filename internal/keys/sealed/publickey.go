@@ -98,7 +98,8 @@ func parseKeys(text string) (keys []string, unusable []error, err error) {
 		return nil, nil, failure.Advise(errors.New("it is not in OpenSSH's format"), "convert it with ssh-keygen -i -f FILE")
 	}
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		switch key, err := parseKey(line); {

@@ -54,7 +54,8 @@ func scopeOf(reason string) (s scope, err error) {
 	if m == nil {
 		return scope{}, nil
 	}
-	if s.target, err = userfile.ParseDigest(m[1]); err != nil || m[2] == "" {
+	s.target, err = userfile.ParseDigest(m[1])
+	if err != nil || m[2] == "" {
 		return s, err
 	}
 	s.derived, err = userfile.ParseDigest(m[2])

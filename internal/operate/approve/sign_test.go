@@ -38,7 +38,8 @@ type coordinator struct {
 func (c *coordinator) SubmitApproved(context.Context, bus.ApprovedSubmission) *bus.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.delivered++; c.meanwhile != nil {
+	c.delivered++
+	if c.meanwhile != nil {
 		c.meanwhile()
 	}
 	return nil

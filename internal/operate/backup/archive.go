@@ -95,7 +95,8 @@ type pieces struct {
 
 // Write implements [io.Writer].
 func (p *pieces) Write(data []byte) (int, error) {
-	if p.held = append(p.held, data...); len(p.held) >= pieceSize {
+	p.held = append(p.held, data...)
+	if len(p.held) >= pieceSize {
 		return len(data), p.flush()
 	}
 	return len(data), nil

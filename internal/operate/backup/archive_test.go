@@ -83,7 +83,8 @@ func FuzzReadArchive(f *testing.F) {
 		left := int64(len(data))
 		read := func(r io.Reader) error {
 			n, err := io.Copy(io.Discard, io.LimitReader(r, left+1))
-			if left -= n; left < 0 {
+			left -= n
+			if left < 0 {
 				t.Fatal("the archive yields more bytes than it has")
 			}
 			return err

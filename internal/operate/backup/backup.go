@@ -98,7 +98,8 @@ func Write(ctx context.Context, o Options) (w Written, err error) {
 		w.Log = b.policies.Newest().Log.Origin
 	}
 	w.Entries = b.manifest.Entries
-	if w.Device = b.in.Device(); w.Device != "" {
+	w.Device = b.in.Device()
+	if w.Device != "" {
 		w.DeviceBackup = b.device.Time
 	}
 	return w, errors.Join(w.store(b.in.Data), b.target.prune(o.Keep))

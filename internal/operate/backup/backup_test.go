@@ -154,7 +154,8 @@ func TestAnInstallationMovesOnlyWhileStoppedAndOnlyToOnePlace(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	state, there := filepath.Join(f.Dir, "state/coordinator"), t.TempDir()
-	if f.MoveTo = testkit.Must(Prepare(t.Context(), RestoreOptions{Dir: there})); f.MoveTo != testkit.Must(Prepare(t.Context(), RestoreOptions{Dir: there})) {
+	f.MoveTo = testkit.Must(Prepare(t.Context(), RestoreOptions{Dir: there}))
+	if f.MoveTo != testkit.Must(Prepare(t.Context(), RestoreOptions{Dir: there})) {
 		t.Error("the ticket has changed")
 	}
 	signer := testkit.Must(durable.OpenAppend(filepath.Join(f.Dir, "state/signer/promises.jsonl"), 0o600))

@@ -39,7 +39,8 @@ func (r *restore) checkDatabase(ctx context.Context) (err error) {
 	if errors.Is(err, pgserver.ErrOccupied) && r.progress.Loads {
 		// Only the server that an interrupted call has filled knows the new passwords.
 		passwords, unread := r.result.DatabasePasswords()
-		if r.loaded = unread == nil && r.admin.Check(ctx, passwords) == nil; r.loaded {
+		r.loaded = unread == nil && r.admin.Check(ctx, passwords) == nil
+		if r.loaded {
 			return nil
 		}
 	}

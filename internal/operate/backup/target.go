@@ -36,7 +36,8 @@ func targetOf(o Options, place setup.Place, now time.Time) (t target, err error)
 		return t, err
 	}
 	info, err := os.Stat(t.file)
-	if t.dated = err == nil && info.IsDir(); t.dated {
+	t.dated = err == nil && info.IsDir()
+	if t.dated {
 		t.file = filepath.Join(t.file, now.Format(datedName))
 	}
 	switch {

@@ -44,7 +44,8 @@ func OpenCluster(ctx context.Context, dir string) (*Cluster, error) {
 	if p.programs, _, err = findPrograms(ctx, major); err != nil {
 		return nil, err
 	}
-	if p.lock, err = lockDir(dir); errors.Is(err, errLocked) {
+	p.lock, err = lockDir(dir)
+	if errors.Is(err, errLocked) {
 		return &Cluster{p: p, Shared: true}, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("locking %s: %w", dir, err)

@@ -103,7 +103,8 @@ func examineHSMBackupContent(s *setup.Signer) []health.Finding {
 	if err != nil { // see ExamineHSMBackup
 		return nil
 	}
-	if err = last.Check(); err == nil || errors.Is(err, fs.ErrPermission) {
+	err = last.Check()
+	if err == nil || errors.Is(err, fs.ErrPermission) {
 		return nil
 	}
 	return []health.Finding{{

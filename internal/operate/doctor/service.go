@@ -47,7 +47,8 @@ func askAll(ctx context.Context, services []service) []answer {
 	answers := make([]answer, len(services))
 	var all sync.WaitGroup
 	for i, s := range services {
-		if answers[i].service = s; !s.absent {
+		answers[i].service = s
+		if !s.absent {
 			all.Go(func() { answers[i].state, answers[i].err = observe.Ask(ctx, s.address) })
 		}
 	}

@@ -41,7 +41,8 @@ func Watch(ctx context.Context, dir string, programs []process.Kept, ready func(
 			if ctx.Err() != nil {
 				return
 			}
-			if w.take(answers, time.Now()); !w.saidReady && !w.saidStopped {
+			w.take(answers, time.Now())
+			if !w.saidReady && !w.saidStopped {
 				pauses.Reset() // somebody waits for the first word
 			}
 			if pauses.Wait(ctx) != nil {

@@ -41,7 +41,8 @@ func TestWatchSaysWhatLastsOnceAndReadyAfterEachRepair(t *testing.T) {
 		{0, with(), []string{"ready"}},
 	} {
 		said, now = nil, now.Add(step.after)
-		if w.take([]answer{step.answer}, now); !slices.Equal(said, step.want) {
+		w.take([]answer{step.answer}, now)
+		if !slices.Equal(said, step.want) {
 			t.Errorf("step %d: said %q, want %q", i, said, step.want)
 		}
 	}

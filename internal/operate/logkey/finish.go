@@ -45,7 +45,8 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 		signed, err := s.Checkpoint(ctx)
 		var old translog.Checkpoint
 		if err == nil {
-			if _, err = openUnder(s.next, signed); err == nil {
+			_, err = openUnder(s.next, signed)
+			if err == nil {
 				return signed, nil
 			}
 			old, _ = openUnder(s.before, signed)

@@ -55,7 +55,8 @@ func (s *change) compare(ctx context.Context, first []byte) (*record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.Continues = root == r.Last.Root; !r.Continues {
+	r.Continues = root == r.Last.Root
+	if !r.Continues {
 		return r, nil
 	}
 	others, err := dropped(ctx, tree, r.First.Size, s.seen)

@@ -141,7 +141,8 @@ func (s site) list(ctx context.Context, state string) ([]release, error) {
 			return nil, err
 		}
 		all = append(all, page.Releases...)
-		if query = page.Next; query == "" {
+		query = page.Next
+		if query == "" {
 			return all, nil
 		}
 		if !strings.HasPrefix(query, "?") {

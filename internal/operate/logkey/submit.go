@@ -158,7 +158,8 @@ func ChangedBy(ctx context.Context, conn *bus.Conn, next policy.Policy) (bool, e
 		if err != nil {
 			return false, err
 		}
-		if known = reply.Policies; len(known) > 0 {
+		known = reply.Policies
+		if len(known) > 0 {
 			break
 		}
 	}

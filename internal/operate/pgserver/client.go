@@ -106,7 +106,8 @@ func passfileInMemory(password string) (*os.File, error) {
 		return nil, err
 	}
 	file := os.NewFile(uintptr(fd), fmt.Sprintf("/proc/self/fd/%d", fd))
-	if err = file.Chmod(0o600); err == nil {
+	err = file.Chmod(0o600)
+	if err == nil {
 		_, err = fmt.Fprintf(file, "*:*:*:*:%s\n", escapeField(password))
 	}
 	if err != nil {

@@ -89,7 +89,8 @@ func TestAPolicyIsInsecureOnlyWhileOneApproverIsEnough(t *testing.T) {
 		rule     string
 		insecure bool
 	}{{"file=1:", true}, {"file", false}} {
-		if apply(t, p, policyedit.Approvals{Set: []string{c.rule}}.Apply); p.Insecure != c.insecure {
+		apply(t, p, policyedit.Approvals{Set: []string{c.rule}}.Apply)
+		if p.Insecure != c.insecure {
 			t.Errorf("with %s, insecure is %t", c.rule, p.Insecure)
 		}
 	}

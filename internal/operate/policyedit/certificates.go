@@ -71,7 +71,8 @@ func checkSuccessor(s *policy.Suite, old policy.Certificate, canSign func(string
 		if c.Use != old.Use || c.Index != old.Index || c.Fingerprint == old.Fingerprint {
 			continue
 		}
-		if err = canSign(c.Fingerprint); err == nil {
+		err = canSign(c.Fingerprint)
+		if err == nil {
 			return nil
 		}
 		err = failure.Usagef("--remove-certificate: nothing could sign %s any more: %w", what, err)

@@ -242,7 +242,8 @@ func removeImage(s *policy.Suite, image string) error {
 
 // without is [slices.DeleteFunc] for a list that a policy leaves out if it is empty.
 func without[T any](list []T, remove func(T) bool) []T {
-	if list = slices.DeleteFunc(list, remove); len(list) == 0 {
+	list = slices.DeleteFunc(list, remove)
+	if len(list) == 0 {
 		return nil
 	}
 	return list

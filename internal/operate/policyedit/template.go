@@ -83,7 +83,8 @@ func (t Template) fill(now attest.Time) (templateData, error) {
 	if err != nil {
 		return f, err
 	}
-	if f.Witnesses = witnesses.Keys; len(f.Witnesses) > 0 && t.LogOperator == "" {
+	f.Witnesses = witnesses.Keys
+	if len(f.Witnesses) > 0 && t.LogOperator == "" {
 		return f, failure.Usagef("--witness requires --log-operator, which shows which witnesses are independent of the log")
 	}
 	for _, role := range []struct {

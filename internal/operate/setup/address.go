@@ -106,7 +106,8 @@ type move struct {
 // openMove reads the installation in a directory.
 func openMove(dir string) (m *move, err error) {
 	m = &move{}
-	if m.Place, err = placeOf(dir); err == nil {
+	m.Place, err = placeOf(dir)
+	if err == nil {
 		m.Answers, err = readAnswers(m.Place)
 	}
 	if errors.Is(err, fs.ErrNotExist) {

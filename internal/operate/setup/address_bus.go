@@ -31,7 +31,8 @@ func (m *move) planServers(caFile string) (err error) {
 	if m.certificate, err = m.readBusCA(caFile); err != nil {
 		return err
 	}
-	if m.ca = m.busCertificate(); m.ca != "" {
+	m.ca = m.busCertificate()
+	if m.ca != "" {
 		m.files = append(m.files, content{Path: m.ca, Data: m.certificate, Mode: public})
 	}
 	clients, err := m.readExisting(m.busClients())

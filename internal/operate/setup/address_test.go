@@ -87,7 +87,8 @@ func TestAnInterruptedMoveEndsAtAnyAddressAndTheWayBackLosesNoEdit(t *testing.T)
 		if invitation.CA != moved["bus.pem"] || !certifies([]byte(invitation.CA), "2001:db8::1") || !strings.HasSuffix(moved["private/coordinator/bus.pem"], invitation.CA) {
 			t.Errorf("after %d files: the invitation has the wrong certificate", stop)
 		}
-		if moveTo(t, in, "2001:db8::1"); !maps.Equal(moved, contents(t, in.Dir)) {
+		moveTo(t, in, "2001:db8::1")
+		if !maps.Equal(moved, contents(t, in.Dir)) {
 			t.Errorf("after %d files: a second move has changed something", stop)
 		}
 		moveTo(t, in, in.Address)

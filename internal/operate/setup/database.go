@@ -131,7 +131,8 @@ func (p Place) switchDatabase(ctx context.Context, d databaseAccess) error {
 			return err
 		}
 		for _, f := range found {
-			if f.setDSN(p.dsn(d.Address, process)); f.err != nil {
+			f.setDSN(p.dsn(d.Address, process))
+			if f.err != nil {
 				return f.err
 			}
 			files = append(files, f.content())

@@ -234,7 +234,8 @@ func RepositoryChoices() string {
 // hostName returns this machine's name if it can be the log's.
 func hostName() string {
 	name, err := os.Hostname()
-	if name = strings.ToLower(name); err != nil || checkLogName(name) != nil {
+	name = strings.ToLower(name)
+	if err != nil || checkLogName(name) != nil {
 		return "reprosign"
 	}
 	return name

@@ -49,7 +49,8 @@ func TestFlagsCorrectTheDeviceUntilThereIsAKey(t *testing.T) {
 			err = os.WriteFile(in.Public(AnswersFile), data, private)
 		}
 		if file := in.certificateOf(in.Keys()[0].ID); test.hasKey && err == nil {
-			if err = os.Mkdir(filepath.Dir(file), privateDir); err == nil {
+			err = os.Mkdir(filepath.Dir(file), privateDir)
+			if err == nil {
 				err = os.WriteFile(file, nil, private)
 			}
 		}

@@ -164,7 +164,8 @@ func (g guest) join(ctx context.Context, m member) (j Joined, err error) {
 	if err != nil {
 		return j, err
 	}
-	if j.Outcome.Missing, err = j.Outcome.Plan.Missing(); err != nil || g.options.DryRun {
+	j.Outcome.Missing, err = j.Outcome.Plan.Missing()
+	if err != nil || g.options.DryRun {
 		return j, err
 	}
 	if err := g.checkMachine(m); err != nil {

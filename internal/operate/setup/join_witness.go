@@ -74,7 +74,8 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 	w.trusted = newest
 	j.Trusted = newest
 	j.Outcome.Plan = w.plan()
-	if j.Outcome.Missing, err = j.Outcome.Plan.Missing(); err != nil || o.DryRun {
+	j.Outcome.Missing, err = j.Outcome.Plan.Missing()
+	if err != nil || o.DryRun {
 		return j, err
 	}
 	if place.System() {
@@ -202,7 +203,8 @@ func (w *cosigner) chooseAddresses(ctx context.Context, bus string) error {
 	if !given {
 		host := loopback
 		if w.url == "" {
-			if host = addressTowards(ctx, bus); host == "" {
+			host = addressTowards(ctx, bus)
+			if host == "" {
 				return failure.Usagef("the witness's address is not known; pass --address HOST, or --url with the address of a proxy")
 			}
 		}
@@ -319,7 +321,8 @@ func (w cosigner) accept(offered *policy.Chain) (pinned, newest *policy.Version,
 				"nothing was changed; if it belongs to the same installation, first run this command with the trust.json of reprosign trust export, which has the policies between")
 		}
 	}
-	if newest = own.Newest(); newest.Digest == pinned.Digest {
+	newest = own.Newest()
+	if newest.Digest == pinned.Digest {
 		return pinned, pinned, nil
 	}
 	return pinned, newest, w.checkDescent(pinned, offered)
@@ -340,7 +343,8 @@ func (w cosigner) follow(pinned *policy.Version, offered *policy.Chain) (changed
 		f.exclude("logs", key.String())
 	}
 	pin, err := encodePolicy(w.trusted.Envelope)
-	if err = cmp.Or(f.err, err); err == nil {
+	err = cmp.Or(f.err, err)
+	if err == nil {
 		changed, err = rewrite(f.content())
 	}
 	if err == nil {

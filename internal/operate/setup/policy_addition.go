@@ -318,7 +318,8 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *signing
 
 // signer returns the signer's settings, or nil if there are none, and whether it is on this machine.
 func (a Addition) signer() (s *Signer, here bool, err error) {
-	if s, err = ReadSigner(a.Signer); err == nil {
+	s, err = ReadSigner(a.Signer)
+	if err == nil {
 		here, err = s.here()
 	}
 	if err != nil && (a.SignerIsHere || !errors.Is(err, fs.ErrNotExist)) {

@@ -110,7 +110,8 @@ func addTagKeysBeside(p *policy.Policy, c *openpgp.Certificate, old string) erro
 // admitting tags, even if its key was stolen.
 func (r Rotation) removeTagKeys(p *policy.Policy, old string) error {
 	for _, k := range signingkey.TagKeys(p, old) {
-		if k.Rule.Keys = slices.DeleteFunc(k.Rule.Keys, k.Key.Equal); len(k.Rule.Keys) == 0 {
+		k.Rule.Keys = slices.DeleteFunc(k.Rule.Keys, k.Key.Equal)
+		if len(k.Rule.Keys) == 0 {
 			return failure.Advise(failure.Usagef("--remove-certificate: %s is the only tag key for %s in suite %s", old, k.Rule.Source, k.Suite),
 				"first add another key with --suite %[1]s --tag-key '%[2]s=FILE', or remove the rule with --suite %[1]s --remove-tag-rule '%[2]s'", k.Suite, k.Rule.Source)
 		}

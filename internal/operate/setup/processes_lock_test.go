@@ -22,7 +22,8 @@ func TestAProcessMayRunIfItIsLockedOrWasStartedWithItsSettings(t *testing.T) {
 	if !p.MayRun(dir) {
 		t.Error("the lock is not seen")
 	}
-	if release(); p.MayRun(dir) {
+	release()
+	if p.MayRun(dir) {
 		t.Error("it may run although nothing started it")
 	}
 

@@ -97,7 +97,8 @@ func describe(p Place, texts map[string][]byte) (e Existing, err error) {
 	e = Existing{Installation: Installation{Place: p}, Data: p.DefaultData(), files: map[string]*settingsFile{}}
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		f := &settingsFile{path: p.Public(name)}
-		if f.parse(texts[name]); f.err != nil {
+		f.parse(texts[name])
+		if f.err != nil {
 			return e, f.err
 		}
 		e.files[name] = f

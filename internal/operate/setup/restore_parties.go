@@ -19,7 +19,8 @@ func (p Place) edit(name string, change func(*settingsFile)) error {
 	if err != nil {
 		return osfile.IgnoreMissing(err)
 	}
-	if change(f); f.err != nil {
+	change(f)
+	if f.err != nil {
 		return f.err
 	}
 	return Rewrite(f.content())

@@ -59,7 +59,8 @@ func FuzzAnEditedSettingIsReadBack(f *testing.F) {
 	f.Add("[nats]\nurl = 'a'\n", "\x93\n")
 	f.Fuzz(func(t *testing.T, text, value string) {
 		s := settingsOf(text)
-		if s.set("nats.ca", value); s.err != nil {
+		s.set("nats.ca", value)
+		if s.err != nil {
 			return
 		}
 		if err := toml.Unmarshal(s.text, &map[string]any{}); err != nil || s.get("nats.ca") != value {

@@ -279,7 +279,8 @@ func (s *Signer) SaveDevice() error {
 		return fmt.Errorf("reading the signer's configuration: %w", err)
 	}
 	f.set("nethsm.url", s.NetHSM.URL)
-	if f.set("nethsm.trust", s.NetHSM.Trust); f.err != nil {
+	f.set("nethsm.trust", s.NetHSM.Trust)
+	if f.err != nil {
 		return f.err
 	}
 	return Rewrite(f.content())

@@ -59,7 +59,8 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 		}
 	}
 	imported := ""
-	if k.Imported = old != nil; k.Imported {
+	k.Imported = old != nil
+	if k.Imported {
 		imported = old.Certificate().Fingerprint()
 		if err := s.Uses().CheckOpenPGP(k.ID, old.Certificate().SigningKey()); err != nil { // before its test signature
 			return Certificate{}, err

@@ -70,7 +70,8 @@ func (u *update) makeRoom(path string) {
 // the next one from them.
 func encodeNewest(n repoevidence.Notices) (data []byte, omitted int, err error) {
 	for {
-		if data, err = n.Encode(); err == nil || len(n.Withdrawals) == 0 {
+		data, err = n.Encode()
+		if err == nil || len(n.Withdrawals) == 0 {
 			return data, omitted, err
 		}
 		oldest := 1 + len(n.Withdrawals)/10

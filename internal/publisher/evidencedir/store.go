@@ -29,7 +29,8 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 	var verified []byte
 	_, err := u.Prove(ctx, data, func(data []byte) (err error) {
 		var f *evidencefile.File
-		if f, verified, err = withShortProof(data); err == nil {
+		f, verified, err = withShortProof(data)
+		if err == nil {
 			found, err = u.verify(f, files)
 		}
 		return err

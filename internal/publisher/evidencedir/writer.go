@@ -154,7 +154,8 @@ func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) er
 	if err := u.followPolicies(ctx); err != nil {
 		return err
 	}
-	if err = u.writeNotices(ctx); err == nil {
+	err = u.writeNotices(ctx)
+	if err == nil {
 		err = do(u)
 	}
 	if errors.Is(err, bus.ErrNoListedAPI) {

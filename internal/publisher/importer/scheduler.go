@@ -47,7 +47,8 @@ func (r *scheduler) run(ctx context.Context, sources []source) (*Result, error) 
 		return nil, err
 	}
 	result := &Result{}
-	if err = r.poll(ctx); err == nil {
+	err = r.poll(ctx)
+	if err == nil {
 		err = r.requestAll(ctx, sources, result)
 	}
 	if err == nil {
@@ -152,7 +153,8 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 			r.open = append(r.open, submitted)
 		}
 		requested = append(requested, cmp.Or(request.Try.Packages, archive.Together))
-		if err = r.saveOpen(); err == nil {
+		err = r.saveOpen()
+		if err == nil {
 			err = r.state.addPart(s, requested[i])
 		}
 		if err != nil {

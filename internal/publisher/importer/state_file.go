@@ -56,7 +56,8 @@ func openStateFile(path string) (sf *stateFile, fresh bool, err error) {
 		line, err := durable.ReadLine(lines, maxLine)
 		if errors.Is(err, durable.ErrTorn) {
 			// A crash cut it off. Without its last word it would stand for both builds.
-			if _, err = file.WriteString(markTorn + "\n"); err == nil {
+			_, err = file.WriteString(markTorn + "\n")
+			if err == nil {
 				err = io.EOF
 			}
 		}
@@ -119,7 +120,8 @@ func stateKey(s source) string { return s.Name + " " + s.Version + s.Rebuild }
 // all architectures as they are.
 func (sf *stateFile) hasBuild(s source, b archive.Packages) bool {
 	if plain := s; b == archive.Independent && s.Rebuild != "" {
-		if plain.Rebuild = ""; sf.hasBuild(plain, b) {
+		plain.Rebuild = ""
+		if sf.hasBuild(plain, b) {
 			return true
 		}
 	}
@@ -168,7 +170,8 @@ const tryFormat = "%q %q %q %q %q"
 
 func parseOpenRelease(line string) (s publisher.Submitted, err error) {
 	release, try, _ := strings.Cut(strings.TrimSpace(line), " ")
-	if s.Release, err = attest.ParseDigest(release); err == nil && try != "" { // earlier versions wrote no try
+	s.Release, err = attest.ParseDigest(release)
+	if err == nil && try != "" { // earlier versions wrote no try
 		t := &s.Try
 		_, err = fmt.Sscanf(try, tryFormat, &t.Name, &t.Version, &t.Packages, &t.Options, &t.Way)
 	}

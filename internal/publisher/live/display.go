@@ -117,7 +117,8 @@ func (d *Display) lines() []string {
 		lines = append(lines, d.activity)
 	}
 	for _, r := range d.releases {
-		if lines = append(lines, r.lines(width)...); len(lines) >= height {
+		lines = append(lines, r.lines(width)...)
+		if len(lines) >= height {
 			lines = append(lines[:height-2], "… "+words.Count(len(d.releases), "release")+" in all")
 			break
 		}

@@ -84,7 +84,8 @@ func (h *Hook) Aptly(ctx context.Context, staging, published, distribution strin
 }
 
 func openAptly(staging, published, distribution string) (*aptly, error) {
-	if distribution = filepath.Clean(distribution); !filepath.IsLocal(distribution) || distribution[0] == '.' {
+	distribution = filepath.Clean(distribution)
+	if !filepath.IsLocal(distribution) || distribution[0] == '.' {
 		return nil, fmt.Errorf("%w: %q is not the name of a distribution", ErrUsage, distribution)
 	}
 	published, err := filepath.Abs(published)

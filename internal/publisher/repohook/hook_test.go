@@ -78,7 +78,8 @@ func (s *signer) Resume(_ context.Context, index, _ string) error {
 	}
 	if len(s.faults) > 0 {
 		fault := s.faults[0]
-		if s.faults = s.faults[1:]; fault != nil {
+		s.faults = s.faults[1:]
+		if fault != nil {
 			return fault
 		}
 	}
@@ -155,7 +156,8 @@ func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		if all[path], _ = os.Readlink(path); err == nil && e.Type().IsRegular() {
+		all[path], _ = os.Readlink(path)
+		if err == nil && e.Type().IsRegular() {
 			all[path] = fmt.Sprintf("%s %v", signature(read(t, path)), modified(t, path))
 		}
 		return err

@@ -85,7 +85,8 @@ func TestE2EAnInterruptedChangeOfADatabaseIsFinishedOrCancelled(t *testing.T) {
 		o.serves("core", "a-1-1")
 		o.signer.lost = nil
 		o.want(next(), errRefused)
-		if o.serves("core", "a-2-1"); exists(one) {
+		o.serves("core", "a-2-1")
+		if exists(one) {
 			o.t.Error("-R was forgotten")
 		}
 

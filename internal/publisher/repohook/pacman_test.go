@@ -50,7 +50,8 @@ func (o *operator) serves(name string, entries ...string) {
 				got = append(got, entry)
 			}
 		}
-		if slices.Sort(got); !slices.Equal(got, entries) {
+		slices.Sort(got)
+		if !slices.Equal(got, entries) {
 			o.t.Errorf("%s has %q, want %q:\n%s", file, got, entries, &o.said)
 		}
 	}

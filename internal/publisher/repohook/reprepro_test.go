@@ -33,7 +33,8 @@ func TestEachExportGetsALaterDateAlsoAfterAnInterruptedOne(t *testing.T) {
 		write(o.t, served, nil)
 		o.want(os.Chtimes(served, ahead, ahead), nil)
 		release, err := o.export("", nil)
-		if o.want(err, nil); !release.Date.After(ahead) || !strings.Contains(o.said.String(), "dated in the future") {
+		o.want(err, nil)
+		if !release.Date.After(ahead) || !strings.Contains(o.said.String(), "dated in the future") {
 			o.t.Errorf("dated %v after a file of %v:\n%s", release.Date, ahead, &o.said)
 		}
 		if at := modified(o.t, o.path("dists/stable/updates/InRelease.new")); !at.Equal(release.Date) {
@@ -51,7 +52,8 @@ func TestAReleaseFileStaysValidAsLongAsToolAndPolicyAllow(t *testing.T) {
 		}{{"", 0, 0}, {day, 0, 24 * time.Hour}, {day, 48 * time.Hour, 24 * time.Hour}, {day, time.Hour, time.Hour}, {"", time.Hour, time.Hour}} {
 			o.signer.validity = c.policy
 			release, err := o.export(c.field, nil)
-			if o.want(err, nil); max(release.ValidUntil.Sub(release.Date), 0) != c.want {
+			o.want(err, nil)
+			if max(release.ValidUntil.Sub(release.Date), 0) != c.want {
 				o.t.Errorf("%+v: valid from %v until %v", c, release.Date, release.ValidUntil)
 			}
 		}

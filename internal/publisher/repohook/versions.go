@@ -157,7 +157,8 @@ func (p publication) change(ctx context.Context, write func(dir string) error) e
 	if err != nil {
 		return fmt.Errorf("copying the index: %w", err)
 	}
-	if err = write(dir); err == nil {
+	err = write(dir)
+	if err == nil {
 		err = durable.ReplaceLink(p.versions.path(pending), filepath.Base(dir))
 	}
 	if err != nil {

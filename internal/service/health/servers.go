@@ -43,7 +43,8 @@ func Probe[T any](ctx context.Context, targets []T, probe func(context.Context, 
 	var all sync.WaitGroup
 	for i, target := range targets {
 		all.Go(func() {
-			if servers[i] = attempt(target); !servers[i].Works() || servers[i].Unconfirmed {
+			servers[i] = attempt(target)
+			if !servers[i].Works() || servers[i].Unconfirmed {
 				servers[i] = attempt(target)
 			}
 		})

@@ -47,7 +47,8 @@ func TestAnErrorCannotMoveTheCursor(t *testing.T) {
 	var said bytes.Buffer
 	cmd.SetErr(&said)
 	cmd.SetArgs([]string{"--config", file})
-	if program.Main(cmd); !strings.HasSuffix(said.String(), `no such setting: na\x1b[31mme`+"\n") {
+	program.Main(cmd)
+	if !strings.HasSuffix(said.String(), `no such setting: na\x1b[31mme`+"\n") {
 		t.Errorf("got %q", said.String())
 	}
 }

@@ -83,7 +83,8 @@ func (p *Plan) Request(like attest.Request) (attest.Request, error) {
 func (p *Plan) Download(ctx context.Context, dir string) ([]string, error) {
 	paths := make([]string, len(p.Published))
 	for i, f := range p.Published {
-		if paths[i] = f.Path; f.Path != "" {
+		paths[i] = f.Path
+		if f.Path != "" {
 			continue
 		}
 		paths[i] = filepath.Join(dir, f.Name)

@@ -60,7 +60,8 @@ func (c cache) trim(limit int64) error {
 	slices.SortFunc(files, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
 	const block = 4096 // what a small file takes on a disk
 	for _, f := range files {
-		if limit -= max(f.Size(), block); limit >= 0 {
+		limit -= max(f.Size(), block)
+		if limit >= 0 {
 			continue
 		}
 		if err := os.Remove(filepath.Join(string(c), f.Name())); osfile.IgnoreMissing(err) != nil {

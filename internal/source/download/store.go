@@ -94,7 +94,8 @@ func (f File) write(path string, content io.Reader) (written buildenv.File, err 
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return written, err
 	}
-	if err = f.Verify(file); errors.Is(err, fetch.ErrMismatch) && (written.Size == 0 || isWebPage(file)) {
+	err = f.Verify(file)
+	if errors.Is(err, fetch.ErrMismatch) && (written.Size == 0 || isWebPage(file)) {
 		return written, ErrNoFile
 	}
 	return written, err

@@ -42,7 +42,8 @@ func (f *fetcher) downloadCommit(ctx context.Context, url, commit string) (*repo
 	r, err := f.download(ctx, url, formatOf(commit), env, commit)
 	if gitFailedWith(err, "unadvertised object", "not our ref") {
 		// This server hands out only branches and tags.
-		if err = r.fetch(ctx, "--", url, allBranches, allTags); err == nil && !r.has(ctx, commit) {
+		err = r.fetch(ctx, "--", url, allBranches, allTags)
+		if err == nil && !r.has(ctx, commit) {
 			return nil, failure.Advise(failure.Usagef("%s has no commit %s", redactedURL(url), commit), "Push the commit of the submodule.")
 		}
 	}

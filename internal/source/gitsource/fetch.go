@@ -146,7 +146,8 @@ func (f *fetcher) open(ctx context.Context, t Target) (r *repository, name strin
 	name = filepath.Base(t.Dir)
 	if t.URL != "" {
 		var ok bool
-		if name, ok = publicAddress(t.URL); !ok {
+		name, ok = publicAddress(t.URL)
+		if !ok {
 			return nil, "", failure.Advise(failure.Usagef("the URL of the repository is invalid"), "If the URL contains a password, store the password in a credential helper of git instead.")
 		}
 	}
@@ -155,12 +156,14 @@ func (f *fetcher) open(ctx context.Context, t Target) (r *repository, name strin
 	case t.Dir == "":
 		r, err = f.downloadTag(ctx, t.URL, t.Tag)
 	case isCheckout(t.Dir):
-		if r, err = openCheckout(ctx, t.Dir); err == nil {
+		r, err = openCheckout(ctx, t.Dir)
+		if err == nil {
 			origin = r.url
 		}
 	default:
 		// Git may refuse to work in a bare repository (safe.bareRepository), but it fetches from one.
-		if r, err = f.downloadTag(ctx, fileURL(t.Dir), t.Tag); err == nil {
+		r, err = f.downloadTag(ctx, fileURL(t.Dir), t.Tag)
+		if err == nil {
 			origin, err = r.output(ctx, "config", "--file", filepath.Join(t.Dir, "config"), "--default=", "--get", "remote.origin.url")
 		}
 	}

@@ -45,7 +45,8 @@ func tryFetch(t *testing.T, arg string, o gitsource.Options) (fetched, error) {
 		return fetched{}, err
 	}
 	f := fetched{dir: t.TempDir()}
-	if f.Source, err = gitsource.Fetch(t.Context(), target, f.dir, o); err == nil {
+	f.Source, err = gitsource.Fetch(t.Context(), target, f.dir, o)
+	if err == nil {
 		t.Cleanup(func() { f.Close() })
 	}
 	return f, err

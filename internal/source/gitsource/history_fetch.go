@@ -87,7 +87,8 @@ func (f *fetcher) complete(ctx context.Context, r *repository, want packRequest)
 		return nil, r.adviseOnHistory(ctx, downloadError(url, err))
 	}
 	// Only now, or git would take the commits of r for complete.
-	if whole.alternate, err = r.output(ctx, "rev-parse", "--git-path", "objects"); !filepath.IsAbs(whole.alternate) {
+	whole.alternate, err = r.output(ctx, "rev-parse", "--git-path", "objects")
+	if !filepath.IsAbs(whole.alternate) {
 		whole.alternate = filepath.Join(r.dir, whole.alternate)
 	}
 	return whole, err

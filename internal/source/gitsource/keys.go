@@ -131,7 +131,8 @@ func CheckKey(k policy.TagKey) (end time.Time, err error) {
 		_, err = parseSSHKey(k.SSH)
 	} else {
 		var key *openpgp.PersonalKey
-		if key, err = openpgp.ParsePersonalKey(k.OpenPGP); err == nil {
+		key, err = openpgp.ParsePersonalKey(k.OpenPGP)
+		if err == nil {
 			end, err = key.End()
 		}
 	}

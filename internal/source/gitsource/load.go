@@ -103,8 +103,11 @@ func (l *loader) load(ctx context.Context, selector Selector) error {
 	var selection Selection
 	if selector != nil {
 		selection, err = l.selected(ctx, selector)
-	} else if err = l.loadSubmodules(ctx, nil); err == nil {
-		err = checkLinks(t.top)
+	} else {
+		err = l.loadSubmodules(ctx, nil)
+		if err == nil {
+			err = checkLinks(t.top)
+		}
 	}
 	if err != nil {
 		return err
@@ -253,7 +256,8 @@ func (l *loader) loadSubmodules(ctx context.Context, skip []string) error {
 }
 
 func (l *loader) submodule(ctx context.Context, dir *node, path string, at position) error {
-	if at.nesting++; at.nesting > maxNesting {
+	at.nesting++
+	if at.nesting > maxNesting {
 		return malformed("submodule %q is nested in more than %d repositories", path, maxNesting)
 	}
 	if err := l.submodules.spend(1); err != nil {

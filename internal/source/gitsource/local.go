@@ -80,7 +80,8 @@ func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (re
 	if objectKind == kindTag.String() {
 		p.tagObject = id
 	}
-	if p.commit, err = r.commitOf(ctx, id); gitFailedWith(err, "dereferences to") {
+	p.commit, err = r.commitOf(ctx, id)
+	if gitFailedWith(err, "dereferences to") {
 		return resolvedTag{}, contradiction("tag %q does not name a commit", p.tag)
 	} else if err != nil {
 		return resolvedTag{}, fmt.Errorf("reading tag %q: %w", p.tag, err)

@@ -26,7 +26,8 @@ func (t *Tree) CheckProject(dir string) error {
 	}
 	n := t.top
 	for name := range strings.SplitSeq(dir, "/") {
-		switch n = n.child(name); {
+		n = n.child(name)
+		switch {
 		case n == nil || !n.mode.IsDir():
 			return contradiction("commit %s has no directory %q; name a directory that is committed and is not a link", t.Commit, dir)
 		case n.gitlink != "":

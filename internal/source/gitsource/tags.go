@@ -49,7 +49,8 @@ func OpenLocal(ctx context.Context, dir string) (*Local, error) {
 		return nil, failure.Advise(failure.Usagef("looking for the repository: %w", err), "run the command in the repository of the tag")
 	}
 	l := &Local{git: repository{dir: gitDir, byGitDir: true}}
-	if l.Dir, err = find("--show-toplevel"); err != nil || l.Dir == "" {
+	l.Dir, err = find("--show-toplevel")
+	if err != nil || l.Dir == "" {
 		l.Dir = gitDir
 		l.Bare = true
 	}

@@ -97,7 +97,8 @@ func parseTarget(text string) (Target, error) {
 	}
 	t := Target{Dir: dir}
 	if !isCheckout(dir) && !osfile.Exists(filepath.Join(dir, "HEAD")) {
-		if t = targetAbove(dir); t.Dir == "" {
+		t = targetAbove(dir)
+		if t.Dir == "" {
 			return Target{}, failure.Advise(failure.Usagef("%q is not in a Git repository", dir),
 				"Name a directory of a checkout, or make one with git init and commit the files.")
 		}
@@ -117,7 +118,8 @@ func targetAbove(dir string) Target {
 	}
 	for below := ""; err == nil && dir != filepath.Dir(dir); {
 		below = path.Join(filepath.Base(dir), below)
-		if dir = filepath.Dir(dir); isCheckout(dir) {
+		dir = filepath.Dir(dir)
+		if isCheckout(dir) {
 			return Target{Dir: dir, Subdirectory: below}
 		}
 	}

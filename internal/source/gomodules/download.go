@@ -141,7 +141,8 @@ func (d Downloader) toolchain(ctx context.Context, name, goroot, proxy string) (
 	f := File{Module: module.Version{Path: "golang.org/toolchain", Version: "v0.0.1-" + name + ".linux-" + runtime.GOARCH}, Zip: true}
 	path := filepath.Join(proxy, f.Name())
 	var stored Stored
-	if f.Sum, err = d.sumOf(ctx, f.Module); err == nil {
+	f.Sum, err = d.sumOf(ctx, f.Module)
+	if err == nil {
 		stored, err = d.save(ctx, f, path)
 	}
 	if fetch.All(err, fetch.ErrNotFound) {

@@ -117,7 +117,8 @@ func (b *budget) readStart(tree fs.FS, name string, n int) ([]byte, error) {
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, int64(n)))
-	if b.used += len(data); b.used > b.limit {
+	b.used += len(data)
+	if b.used > b.limit {
 		return nil, fmt.Errorf("the %s are larger than %d MiB together", b.kind, b.limit>>20)
 	}
 	return data, err

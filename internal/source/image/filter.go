@@ -72,7 +72,8 @@ func (f *filter) advance(scratch []byte) error {
 	case err != nil:
 		return unreadable(err)
 	}
-	if f.tree.entries++; f.tree.entries > maxEntries {
+	f.tree.entries++
+	if f.tree.entries > maxEntries {
 		return refuse("it has more than %d entries", maxEntries)
 	}
 	return f.pass(h)
@@ -102,7 +103,8 @@ func (f *filter) pass(h *tar.Header) error {
 		plain.Typeflag = tar.TypeReg
 		plain.Size = h.Size
 	case tar.TypeSymlink: // its target is only text here, and is never followed
-		if plain.Linkname = h.Linkname; h.Linkname == "" || len(h.Linkname) > maxPath {
+		plain.Linkname = h.Linkname
+		if h.Linkname == "" || len(h.Linkname) > maxPath {
 			return refuse("link %.100q: expected a target of 1 to %d bytes", name, maxPath)
 		}
 	case tar.TypeLink:
@@ -159,7 +161,8 @@ func (f *filter) whiteout(name string) error {
 	if err := f.writeParents(name); err != nil {
 		return err
 	}
-	if target = path.Join(path.Dir(name), target); f.written[target] { // the library would remove this layer's files too
+	target = path.Join(path.Dir(name), target)
+	if f.written[target] { // the library would remove this layer's files too
 		if info, err := f.lstat(target); err != nil || !info.IsDir() {
 			return nil // either way, nothing of a lower layer is left there
 		}

@@ -90,7 +90,8 @@ func (h httpsOnly) RoundTrip(request *http.Request) (*http.Response, error) {
 // read downloads a small document from "manifests" or "blobs".
 func (r *repository) read(ctx context.Context, kind string, want attest.Digest) (data []byte, err error) {
 	err = r.get(ctx, kind, want, maxDocument, func(body io.Reader) (err error) {
-		if data, err = io.ReadAll(body); err == nil && attest.SHA256(data) != want {
+		data, err = io.ReadAll(body)
+		if err == nil && attest.SHA256(data) != want {
 			return fmt.Errorf("%w: its SHA-256 is %v", fetch.ErrMismatch, attest.SHA256(data))
 		}
 		return err

@@ -46,7 +46,8 @@ type network http.HandlerFunc
 func (n network) RoundTrip(request *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	w.Code = 0
-	if n(w, request); w.Code == 0 {
+	n(w, request)
+	if w.Code == 0 {
 		return nil, errors.New("connection refused")
 	}
 	response := w.Result()
@@ -111,7 +112,8 @@ func TestOnlyTheCredentialsForAnImageAreSent(t *testing.T) {
 			status(http.StatusUnauthorized, "WWW-Authenticate", `Basic realm="a"`)(w, request)
 		})
 		_, _, err := unpack(t, c, remote)
-		if wantDownloadError(t, err, "requires credentials"); user != want {
+		wantDownloadError(t, err, "requires credentials")
+		if user != want {
 			t.Errorf("%s: logged in as %q", entries, user)
 		}
 	}

@@ -131,7 +131,8 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 		return err
 	}
 	var ok bool
-	if p.digest, ok = parseIntegrity(r.integrity); !ok {
+	p.digest, ok = parseIntegrity(r.integrity)
+	if !ok {
 		return r.place.refuse("%s has no valid integrity; remove node_modules and the lock file, and run npm install", name)
 	}
 	if r.optional {

@@ -111,7 +111,8 @@ func (p *PythonPackage) addFile(t *table, prefix string) error {
 		return err
 	}
 	var ok bool
-	if f.digest, ok = parseSHA256(t.values[prefix+"hashes.sha256"]); !ok {
+	f.digest, ok = parseSHA256(t.values[prefix+"hashes.sha256"])
+	if !ok {
 		return f.place.refuse("a file of %s has no valid sha256; %s", p.Name, lockAgain)
 	}
 	if !p.owns(f.filename) {

@@ -134,7 +134,8 @@ func (r *requirementsReader) readOption(p *PythonPackage, name, value string) er
 		r.indexes[0] = value
 		return entry{place: at, name: "the index", url: below(value, "")}.checkURL()
 	case "--extra-index-url":
-		if r.indexes = append(r.indexes, value); len(r.indexes) > maxIndexes {
+		r.indexes = append(r.indexes, value)
+		if len(r.indexes) > maxIndexes {
 			return at.refuse("more than %d indexes; use pylock.toml, which has the URL of each file", maxIndexes)
 		}
 		return entry{place: at, name: "the index", url: below(value, "")}.checkURL()

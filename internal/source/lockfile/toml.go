@@ -48,8 +48,11 @@ func (t *text) parseTOML() (*table, error) {
 		var err error
 		if e := p.Expression(); e.Kind == unstable.KeyValue {
 			err = t.storePair(current, e)
-		} else if current, err = t.follow(cursor{table: top}, e); e.Kind == unstable.ArrayTable {
-			current = cursor{table: current.table.appendTo(current.key, current.place)}
+		} else {
+			current, err = t.follow(cursor{table: top}, e)
+			if e.Kind == unstable.ArrayTable {
+				current = cursor{table: current.table.appendTo(current.key, current.place)}
+			}
 		}
 		if err != nil {
 			return nil, err

@@ -51,7 +51,8 @@ func (f *buildFile) addLock(name string) error {
 func (f *buildFile) resolveLocks(subdirectory string) error {
 	for _, names := range [][]string{f.locks, f.goLocks} {
 		for i, name := range names {
-			if names[i] = path.Join(subdirectory, name); !fs.ValidPath(names[i]) {
+			names[i] = path.Join(subdirectory, name)
+			if !fs.ValidPath(names[i]) {
 				return fmt.Errorf("%s: locks: %s is outside the repository", FileName, name)
 			}
 		}

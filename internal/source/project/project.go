@@ -204,7 +204,8 @@ func (p *Project) addGo(top fs.FS, f buildFile) error {
 	if err != nil {
 		return err
 	}
-	if p.GoPrograms = len(m.Programs) > 0; p.GoPrograms || f.command != "" {
+	p.GoPrograms = len(m.Programs) > 0
+	if p.GoPrograms || f.command != "" {
 		p.Go = m
 	}
 	return nil

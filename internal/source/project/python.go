@@ -190,7 +190,8 @@ func iniValue(file, section, key string) string {
 			inValue = false
 		default:
 			end := strings.IndexAny(content, "=:")
-			if inValue = inSection && end > 0 && strings.TrimSpace(content[:end]) == key; inValue {
+			inValue = inSection && end > 0 && strings.TrimSpace(content[:end]) == key
+			if inValue {
 				value.WriteString(content[end+1:] + "\n")
 			}
 		}

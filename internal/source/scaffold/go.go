@@ -68,7 +68,8 @@ func draftGo(t *tree) (*draft, error) {
 // findGoreleaser returns the files that show that a project uses goreleaser, and its configuration.
 // That is empty if CI runs it with its defaults.
 func findGoreleaser(t *tree) (files []string, config string) {
-	if files = goreleaserFiles(t); files != nil {
+	files = goreleaserFiles(t)
+	if files != nil {
 		return files, t.text(files[0])
 	}
 	for _, name := range t.ciFiles() {

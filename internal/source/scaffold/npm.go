@@ -83,7 +83,8 @@ var (
 func buildSteps(scripts string) (steps []string, all bool) {
 	all = true
 	for step := range strings.SplitSeq(strings.ReplaceAll(scripts, "\n", "&&"), "&&") {
-		if step = strings.TrimSpace(step); npmChore.MatchString(step) {
+		step = strings.TrimSpace(step)
+		if npmChore.MatchString(step) {
 			all = false
 		} else if step != "" {
 			steps = append(steps, step)

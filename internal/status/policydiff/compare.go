@@ -165,7 +165,8 @@ func names(list reflect.Value) []string {
 	seen := map[string]int{}
 	for i := range all {
 		name := nameOf(list.Index(i), i)
-		if seen[name]++; seen[name] > 1 {
+		seen[name]++
+		if seen[name] > 1 {
 			name = fmt.Sprintf("%s (%d)", name, seen[name])
 		}
 		all[i] = name

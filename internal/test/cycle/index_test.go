@@ -84,7 +84,8 @@ func TestAnIndexThatBreaksItsRuleIsRefusedByName(t *testing.T) {
 	}
 	a.WantLogged(t, approval.Digest())
 	s = a.AwaitIndex(t, a.RequestIndex(t, x), bus.IndexSigned)
-	if a.WantSigned(t, x, s); s.Verdict.Exempt != 1 {
+	a.WantSigned(t, x, s)
+	if s.Verdict.Exempt != 1 {
 		t.Errorf("verdict %+v, want the package exempt", s.Verdict)
 	}
 }

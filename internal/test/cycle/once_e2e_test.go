@@ -510,7 +510,8 @@ func TestE2EOnceUploadsTheLogOfAFailedBuildEvenIfOutputsAreRefused(t *testing.T)
 		t.Errorf("run ended with %v and %q", r.err, r.output)
 	}
 	var log []byte
-	if s.sql(t, `SELECT data FROM reprosign.build_pieces`, &log); !bytes.Contains(log, []byte("syntax error")) {
+	s.sql(t, `SELECT data FROM reprosign.build_pieces`, &log)
+	if !bytes.Contains(log, []byte("syntax error")) {
 		t.Errorf("uploaded log: %q", log)
 	}
 }

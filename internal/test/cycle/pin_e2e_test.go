@@ -49,7 +49,8 @@ func TestE2EAnOldExemptionCountsUnderALaterPin(t *testing.T) {
 	a.Use(t, second)
 	unchanged := harness.WriteIndex(1, hello)
 	s := a.AwaitIndex(t, a.RequestIndex(t, unchanged), bus.IndexSigned)
-	if a.WantSigned(t, unchanged, s); s.Verdict.Exempt != 1 {
+	a.WantSigned(t, unchanged, s)
+	if s.Verdict.Exempt != 1 {
 		t.Errorf("verdict %+v, want the package exempt", s.Verdict)
 	}
 }

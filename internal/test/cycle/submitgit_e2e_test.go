@@ -174,7 +174,8 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		for range 2 { // nothing else makes the second of these requests differ from the first
 			u.fail(t, release)
 			failed := release
-			if release = u.submit(t, failure.OK, "requesting a new release", r.Dir); release == failed {
+			release = u.submit(t, failure.OK, "requesting a new release", r.Dir)
+			if release == failed {
 				t.Fatal("no release follows the failed one")
 			}
 		}

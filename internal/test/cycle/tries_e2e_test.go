@@ -207,7 +207,8 @@ func TestE2EAPublishedPackageIsTriedInOtherWaysAfterAConflict(t *testing.T) {
 			if err != nil || slices.Contains(releases, release) {
 				continue
 			}
-			if releases = append(releases, release); len(releases) == 1 {
+			releases = append(releases, release)
+			if len(releases) == 1 {
 				u.allBuild(t, release, u.other, coordinator.Conflict)
 			} else {
 				u.allBuild(t, release, u.published, coordinator.Signed)

@@ -72,7 +72,8 @@ func newNeighbouredEstate(t *testing.T, programs string, anchored bool) *estate 
 	t.Cleanup(e.Reader.Close)
 
 	e.Dir = e.mkdir(t, "streams", 0o700)
-	if e.StartNATS(t, boxtest.Address(t), &e.Policy); t.Failed() {
+	e.StartNATS(t, boxtest.Address(t), &e.Policy)
+	if t.Failed() {
 		t.FailNow()
 	}
 	n.bus = newValve(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(e.URL, "nats://")))

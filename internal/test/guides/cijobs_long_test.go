@@ -204,11 +204,13 @@ func (c *ciService) listen(t *testing.T) (listener net.Listener) {
 	go func() {
 		defer close(done)
 		runtime.LockOSThread() // and the thread ends with the goroutine
-		if err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err == nil {
+		err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET)
+		if err == nil {
 			listener, err = net.Listen("tcp", "127.0.0.1:0")
 		}
 	}()
-	if <-done; err != nil {
+	<-done
+	if err != nil {
 		t.Fatal(err)
 	}
 	return listener
@@ -362,7 +364,8 @@ func (c *ciService) zuul(t *testing.T, tag, claim string) string {
 	readJob(t, "zuul/jobs.yaml", &items)
 	secret, vars := items[0].Secret, items[1].Job.Vars
 	for name, value := range c.settings {
-		if name = "reprosign_" + strings.ToLower(name); vars[name] != nil {
+		name = "reprosign_" + strings.ToLower(name)
+		if vars[name] != nil {
 			vars[name] = value
 		}
 	}

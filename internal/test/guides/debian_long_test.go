@@ -51,7 +51,8 @@ func TestLongRecentDebianPackagesAreRebuiltWithTheSameBytes(t *testing.T) {
 					return
 				}
 				t.Log(results)
-				if tried++; tried == tries {
+				tried++
+				if tried == tries {
 					break
 				}
 			}

@@ -242,7 +242,8 @@ func debianArchives(t *testing.T) []policy.Archive {
 		label := map[string]string{"stable": "Debian", "stable-security": "Debian-Security"}[a.Name]
 		a.URLs = run("apt-get", "indextargets", "--format", "$(SITE)", "Created-By: Packages", "Label: "+label)
 		slices.Sort(a.URLs)
-		if a.URLs = slices.Compact(a.URLs); a.URLs[0] == "" {
+		a.URLs = slices.Compact(a.URLs)
+		if a.URLs[0] == "" {
 			t.Fatalf("apt on this machine knows no mirror of %s; run apt-get update", label)
 		}
 	}

@@ -46,7 +46,8 @@ func (p examined) runSays(t *testing.T, text string) (said string) {
 	t.Helper()
 	testkit.Await(t, "a line of reprosign run", func() error {
 		data, err := os.ReadFile(p.Logs[len(p.Logs)-1])
-		if said = string(data); err == nil && !strings.Contains(said, text) {
+		said = string(data)
+		if err == nil && !strings.Contains(said, text) {
 			err = fmt.Errorf("reprosign run does not say %q:\n%s", text, said)
 		}
 		return err

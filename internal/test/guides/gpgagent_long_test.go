@@ -17,7 +17,8 @@ func TestLongAKeyOfGPGAgentSignsAsThePageSays(t *testing.T) {
 	const again = "reprosign init --name log.example.org --hsm gpg-agent --dir ./reprosign "
 	blocks := 0
 	_, printed := g.Follow(t, "operate/other-devices.md#gpg-agent-and-cards", func(*harness.Machine, string) {
-		switch blocks++; blocks {
+		blocks++
+		switch blocks {
 		case 2: // before init, which starts the agent and does not store a wrong PIN
 			harness.Expect(t, one.Run(t, `(umask 077 && echo wrong >wrong)
 gpgconf --kill gpg-agent

@@ -35,7 +35,8 @@ func TestE2EAnExpiredInstallationIsRenewedAndStartsWithEveryPin(t *testing.T) {
 	harness.Expect(t, one.Run(t, submit), "signed, verified")
 	for _, program := range []string{"coordinator", "signer", "rebuilder"} {
 		said := one.Run(t, "env -u REPROSIGN_CONFIG reprosign-"+program+" check --config reprosign/"+program+".toml || true")
-		if harness.Expect(t, said, "policy 2 is the newest"); strings.Contains(said, "expired") {
+		harness.Expect(t, said, "policy 2 is the newest")
+		if strings.Contains(said, "expired") {
 			t.Errorf("check of the %s:\n%s", program, said)
 		}
 	}

@@ -119,7 +119,8 @@ func Start(t *testing.T, o Options) *Installation {
 	if h.DSN == "" {
 		h.DSN = boxtest.Database(t, Migrate)
 	}
-	if h.StartNATS(t, boxtest.Address(t), &h.Policy); t.Failed() {
+	h.StartNATS(t, boxtest.Address(t), &h.Policy)
+	if t.Failed() {
 		t.FailNow()
 	}
 	if h.Reader, err = store.OpenReader(t.Context(), h.DSN); err != nil {

@@ -22,7 +22,8 @@ func (h *Installation) EvidenceOf(t *testing.T, release attest.Digest) *evidence
 	var data []byte
 	testkit.Eventually(t, "the evidence is public", func() bool {
 		var err error
-		if data, err = h.Reader.Evidence(t.Context(), release); err != nil && !errors.Is(err, coordinator.ErrNotFound) {
+		data, err = h.Reader.Evidence(t.Context(), release)
+		if err != nil && !errors.Is(err, coordinator.ErrNotFound) {
 			t.Fatal(err)
 		}
 		return err == nil

@@ -30,7 +30,8 @@ func (h *Installation) Await(t *testing.T, release attest.Digest, what string, o
 			return err
 		}
 		testkit.Check(t, err)
-		if status = reply.Release; !ok(status) {
+		status = reply.Release
+		if !ok(status) {
 			return fmt.Errorf("its status is %+v", status)
 		}
 		return nil

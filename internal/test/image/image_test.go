@@ -89,7 +89,8 @@ func (s *site) wantSigning(t *testing.T, g *guest, version string) {
 	}
 	s.releases++
 	harness.Expect(t, s.coordinator.In(t, installation, fmt.Sprint("release 1.", s.releases)), "signed, verified")
-	if s.promises = s.coordinator.Run(t, count); s.promises == before {
+	s.promises = s.coordinator.Run(t, count)
+	if s.promises == before {
 		t.Errorf("after a release, the signer still has %q", before)
 	}
 }

@@ -186,7 +186,8 @@ func (l *life) repair() {
 	if l.random.IntN(2) == 0 {
 		l.addRebuilt()
 	}
-	if forbidden = l.forbidden(l.listed); len(forbidden) > 0 {
+	forbidden = l.forbidden(l.listed)
+	if len(forbidden) > 0 {
 		l.try(edit{remove: forbidden})
 	}
 }
@@ -275,7 +276,8 @@ func (l *life) changePolicy() {
 	validity := pick[policy.Seconds](l, 0, 24*3600, 7*24*3600)
 	l.t.Logf("  rule %s, validity %v", l.rule, validity)
 	l.nextPolicy(func(x *policy.Index) {
-		if x.Rule = l.rule; x.Format == policy.IndexApt {
+		x.Rule = l.rule
+		if x.Format == policy.IndexApt {
 			x.Validity = validity
 		}
 	})

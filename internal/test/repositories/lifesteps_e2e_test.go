@@ -164,7 +164,8 @@ func (l *life) approve(a attest.Approval) {
 // withdrawFile withdraws the release of a file, or the file itself.
 func (l *life) withdrawFile(f *packageFile) {
 	w := attest.Withdrawal{Role: attest.RoleAdmin, By: l.Admins[0].Name(), Reason: "malware", At: attest.At(time.Now())}
-	if w.Release = pick(l, f.release, attest.Digest{}); w.Release.IsZero() {
+	w.Release = pick(l, f.release, attest.Digest{})
+	if w.Release.IsZero() {
 		w.File = attest.SHA256(l.read(f.path))
 	}
 	sealed, err := w.Seal(l.Admins[0])

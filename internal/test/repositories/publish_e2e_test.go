@@ -107,7 +107,8 @@ func wantListed(t *testing.T, index string, want ...string) {
 		got = append(got, e.Name+" "+e.Version)
 		return nil
 	})
-	if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+	slices.Sort(got)
+	if err != nil || !slices.Equal(got, want) {
 		t.Fatalf("%s lists %q, %v; want %q", index, got, err, want)
 	}
 }
@@ -126,7 +127,8 @@ func filesBelow(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
 	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error {
-		if files[path] = ""; err == nil && e.Type().IsRegular() {
+		files[path] = ""
+		if err == nil && e.Type().IsRegular() {
 			var data []byte
 			data, err = fs.ReadFile(os.DirFS(dir), path)
 			files[path] = fmt.Sprintf("%x", sha256.Sum256(data))

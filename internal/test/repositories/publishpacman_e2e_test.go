@@ -82,7 +82,8 @@ func TestE2EPacmanFindsTheFilesOfPublishedPackages(t *testing.T) {
 		}
 	}
 	p.publish(t, nil)
-	if p.wantFilesForPacman(t, "sesame"); len(p.notices) != 1 || !strings.Contains(p.notices[0], "starting a new repository") {
+	p.wantFilesForPacman(t, "sesame")
+	if len(p.notices) != 1 || !strings.Contains(p.notices[0], "starting a new repository") {
 		t.Errorf("notices: %q", p.notices)
 	}
 }

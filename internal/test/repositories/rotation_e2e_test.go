@@ -129,7 +129,8 @@ func TestE2EAptClientsWithEitherKeyFollowAnUnchangedRepository(t *testing.T) {
 
 			k.changePolicy(t, func(*policy.Suite) {})
 			made := k.devices[1].Made.Load()
-			if sign(t, k); k.devices[1].Made.Load() != made {
+			sign(t, k)
+			if k.devices[1].Made.Load() != made {
 				t.Errorf("the index was signed again, although keys and rules are the same: %q", k.notices)
 			}
 

@@ -153,7 +153,8 @@ func index(s *scene, round int) *job {
 			if reply.Error != nil {
 				return reply
 			}
-			if reply.Made = reply.Index.Decision; reply.Made == nil {
+			reply.Made = reply.Index.Decision
+			if reply.Made == nil {
 				reply.Error = bus.Errorf(bus.KindDenied, "%v", reply.Index.Verdict.Problems)
 			}
 			return reply

@@ -170,7 +170,8 @@ func beforeTheDecision(s *scene, j *job, happen func()) (signer, verifier string
 	reply := p.askDecision()
 	if reply.Error == nil {
 		p.logDecision(reply, *s.Log)
-		if reply = p.askSignature(s.state); reply.Error != nil {
+		reply = p.askSignature(s.state)
+		if reply.Error != nil {
 			return word(reply), "–"
 		}
 		return signs, s.verify(p.logSignature(reply))

@@ -290,7 +290,8 @@ func (u *upgraded) status(t *testing.T, release attest.Digest) shownRelease {
 func (u *upgraded) await(t *testing.T, release attest.Digest, what string, ok func(shownRelease) bool) (s shownRelease) {
 	t.Helper()
 	testkit.Await(t, "the state of a release", func() error {
-		if s = u.status(t, release); !ok(s) {
+		s = u.status(t, release)
+		if !ok(s) {
 			return fmt.Errorf("release %s is not %s: %+v", release.Short(), what, s)
 		}
 		return nil

@@ -55,7 +55,8 @@ func TestACeremonyContinuesWhereItStoppedAndMakesOneCertificate(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := 0
 		d.Step = func(string) {
-			if done++; done == stop {
+			done++
+			if done == stop {
 				cancel()
 			}
 		}

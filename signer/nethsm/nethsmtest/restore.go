@@ -32,7 +32,8 @@ func restore(c *call) reply {
 	}
 	var at time.Time
 	if request.Time != nil {
-		if at, refusal = parseTime(*request.Time); refusal != nil {
+		at, refusal = parseTime(*request.Time)
+		if refusal != nil {
 			return *refusal
 		}
 	}
@@ -78,7 +79,8 @@ func (c *call) restoreParts() (arguments, file []byte, refusal *reply) {
 	if len(arguments) > maxArgumentBytes {
 		return nil, nil, new(message(http.StatusBadRequest, "Meta data is too large."))
 	}
-	if file, err = next(); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
+	file, err = next()
+	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, nil, new(message(http.StatusBadRequest, "Backup data cannot be empty."))
 	}
 	return arguments, file, nil
@@ -140,7 +142,8 @@ func (r *backupReader) header(s *Server, given *string) (unlock passphrase) {
 		r.refuse("Not a NetHSM backup file")
 		return unlock
 	}
-	if r.version = start[len(backupMagic)]; r.version > s.backupVersion() {
+	r.version = start[len(backupMagic)]
+	if r.version > s.backupVersion() {
 		expected := "0"
 		if s.backupVersion() > 0 {
 			expected = fmt.Sprintf("one of [ 0 %d]", s.backupVersion())

@@ -149,7 +149,8 @@ func (r *route) match(segments []string) (map[string]string, bool) {
 	for i, pattern := range patterns {
 		segment := segments[i]
 		if rest, ok := strings.CutSuffix(pattern, "}*"); ok {
-			if segment, ok = strings.CutSuffix(segment, "*"); !ok {
+			segment, ok = strings.CutSuffix(segment, "*")
+			if !ok {
 				return nil, false
 			}
 			pattern = rest + "}"

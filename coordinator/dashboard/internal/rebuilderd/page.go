@@ -127,7 +127,8 @@ func pageOf[T record](all []T, q url.Values) (resultPage[T], error) {
 	value := func(*T) string { return "" }
 	if sort != "" && sort != "id" {
 		var ok bool
-		if value, ok = column[T](sort); !ok {
+		value, ok = column[T](sort)
+		if !ok {
 			return page, badRequest("These records have no member %q to sort by.", sort)
 		}
 	}

@@ -68,7 +68,8 @@ func (m *mirrors) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (m *mirrors) count(r request) request {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.requests++; m.requests == 1 {
+	m.requests++
+	if m.requests == 1 {
 		m.first = time.Now()
 	}
 	r.number, r.since = m.requests, time.Since(m.first)

@@ -88,7 +88,8 @@ func (c natsClient) line(t *testing.T) string {
 	for {
 		line, err := c.in.ReadString('\n')
 		testkit.Check(t, err)
-		if line = strings.TrimSpace(line); line != "PING" {
+		line = strings.TrimSpace(line)
+		if line != "PING" {
 			return line
 		}
 		c.send(t, "PONG\r\n")

@@ -84,7 +84,8 @@ func section(page *strings.Builder, heading string, cmd *cobra.Command) {
 
 // verbatim adds text that keeps its lines.
 func verbatim(page *strings.Builder, text string) {
-	if text = strings.TrimRight(text, "\n"); text != "" {
+	text = strings.TrimRight(text, "\n")
+	if text != "" {
 		fmt.Fprintf(page, ".PP\n.nf%s\n.fi\n", roff.Replace("\n"+text))
 	}
 }

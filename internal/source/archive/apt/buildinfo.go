@@ -61,7 +61,8 @@ func ReadBuildInfo(data []byte) (*BuildInfo, error) {
 		return nil, fmt.Errorf("this .buildinfo describes a cross build for %.20q, which cannot be repeated", host)
 	}
 	name, version, versioned := strings.Cut(p.Get("Source"), " (")
-	if b.Source = name; versioned {
+	b.Source = name
+	if versioned {
 		b.Version = strings.TrimSuffix(version, ")")
 	}
 	if b.Packages, err = builtFor(strings.Fields(p.Get("Architecture"))); err != nil {

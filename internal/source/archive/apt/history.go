@@ -122,7 +122,8 @@ func (h *history) takeFrom(x *index) (*findings, error) {
 			if h.source != nil || s.name != h.info.Source {
 				continue
 			}
-			if f.note(sourceKey, packaging.CompareVersions(s.version, h.info.Version)); s.version == h.info.Version {
+			f.note(sourceKey, packaging.CompareVersions(s.version, h.info.Version))
+			if s.version == h.info.Version {
 				h.source = s
 			}
 		}

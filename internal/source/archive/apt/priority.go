@@ -79,7 +79,8 @@ func (p *pool) upgraded(cause error) (*pool, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p, cause = next, next.install(p.always); cause == nil {
+		p, cause = next, next.install(p.always)
+		if cause == nil {
 			return p, nil
 		}
 	}

@@ -180,7 +180,8 @@ func (r record) read(data []byte) (*BuildInfo, error) {
 	if err := info.checkRebuild(); err != nil {
 		return nil, err
 	}
-	if info.restrictTo(r.kind); len(info.Files) == 0 {
+	info.restrictTo(r.kind)
+	if len(info.Files) == 0 {
 		return nil, errors.New("it lists no such packages")
 	}
 	listed := 0

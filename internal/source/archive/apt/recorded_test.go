@@ -227,7 +227,8 @@ func TestTheRecordOfThePublishedBuildIsFoundAmongOthers(t *testing.T) {
 	r.record(t, together, "no .buildinfo")
 	r.record(t, together+".0", strings.Replace(r.buildinfo, "\nArchitecture: amd64", "\nArchitecture: all amd64 source", 1))
 	p := r.plan(t, archive.Target{Name: "libfoo"})
-	if r.wantRecorded(t, p); p.Recipe.Parameters["build"] != "any" {
+	r.wantRecorded(t, p)
+	if p.Recipe.Parameters["build"] != "any" {
 		t.Errorf("parameters %v", p.Recipe.Parameters)
 	}
 }

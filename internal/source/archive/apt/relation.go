@@ -69,7 +69,8 @@ func (r relation) admits(version string) bool {
 func parseRelations(field, architecture string) ([]alternatives, error) {
 	var all []alternatives
 	for text := range strings.SplitSeq(field, ",") {
-		if text = strings.TrimSpace(text); text == "" { // a comma at the end is usual
+		text = strings.TrimSpace(text)
+		if text == "" { // a comma at the end is usual
 			continue
 		}
 		var some alternatives

@@ -52,7 +52,8 @@ func (a *Catalog) download(ctx context.Context, service, path string, limit int6
 	limited, cancel := context.WithTimeoutCause(ctx, serviceTimeout, fmt.Errorf("no answer within %v", serviceTimeout))
 	defer cancel()
 	err = a.cache.client.Get(limited, fetch.URLs([]string{service}, path), limit, func(_ string, body io.Reader) (err error) {
-		if data, err = io.ReadAll(body); err == nil && bytes.HasPrefix(bytes.TrimSpace(data), []byte("<")) {
+		data, err = io.ReadAll(body)
+		if err == nil && bytes.HasPrefix(bytes.TrimSpace(data), []byte("<")) {
 			return errors.New("it sent a web page") // as services do that keep robots away
 		}
 		return err

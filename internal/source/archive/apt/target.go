@@ -30,7 +30,8 @@ func CompleteTarget(t *archive.Target, arg string) error {
 	case packaging.Independent:
 		t.Build.Packages = archive.Independent
 	default:
-		if t.Machine = cmp.Or(t.Machine, arch); packaging.Architecture(t.Machine) != arch {
+		t.Machine = cmp.Or(t.Machine, arch)
+		if packaging.Architecture(t.Machine) != arch {
 			return failure.Usagef("--arch is %s, but %s names a package for %s", t.Machine, arg, t.Architecture)
 		}
 		t.Build.Packages = archive.Dependent

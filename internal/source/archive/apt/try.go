@@ -17,7 +17,8 @@ func (a *Catalog) Next(ctx context.Context, last archive.Try) (*archive.Plan, er
 		return nil, archive.ErrLastTry
 	}
 	recorded := last.Build
-	switch recorded.Way = archive.RecordedWithoutTests; last.Way {
+	recorded.Way = archive.RecordedWithoutTests
+	switch last.Way {
 	case archive.Recorded:
 		return nil, archive.ErrLastTry
 	case archive.RecordedWithoutTests:

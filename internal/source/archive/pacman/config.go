@@ -68,7 +68,8 @@ func (p *planner) findDevtools(ctx context.Context, build packaging.BuildInfo) (
 	err := fmt.Errorf("devtools %q: %w", build.ToolVersion, errNoPackage)
 	if version, ok := strings.CutSuffix(build.ToolVersion, "-any"); ok && !strings.Contains(version, "/") {
 		var found buildenv.Package
-		if found, err = find(version); !errors.Is(err, errNoPackage) {
+		found, err = find(version)
+		if !errors.Is(err, errNoPackage) {
 			return found, err
 		}
 	}
@@ -136,7 +137,8 @@ func readDevtoolsConfig(dir, architecture string, dropIns bool) ([]byte, error) 
 		if err != nil {
 			return nil, err
 		}
-		if text = append(append(text, part...), '\n'); len(text) > maxConfig {
+		text = append(append(text, part...), '\n')
+		if len(text) > maxConfig {
 			return nil, fmt.Errorf("its settings have more than %d bytes", maxConfig)
 		}
 	}

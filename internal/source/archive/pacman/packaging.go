@@ -70,7 +70,8 @@ func unpackInside(members *tar.Reader, dir string, choose func(name string) (str
 			continue
 		}
 		const block = 4096 // an empty file needs room too
-		if left -= max(h.Size, block); left < 0 {
+		left -= max(h.Size, block)
+		if left < 0 {
 			return fmt.Errorf("it unpacks to more than %d bytes", maxPackaging)
 		}
 		if h.Typeflag == tar.TypeLink {

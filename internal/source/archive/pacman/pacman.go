@@ -82,7 +82,8 @@ func (a *Catalog) readKeys() error {
 		keys := all // reading Arch's keyring takes a third of a second, and most archives share their keys
 		if slices.ContainsFunc(fingerprints, func(f string) bool { return !slices.Contains(repo.Keys, f) }) {
 			// An archive without any key in the file fails only if one of its packages is required.
-			if keys, err = openpgp.ReadKeyring(data, repo.Keys); err != nil && !errors.Is(err, openpgp.ErrNotVouched) {
+			keys, err = openpgp.ReadKeyring(data, repo.Keys)
+			if err != nil && !errors.Is(err, openpgp.ErrNotVouched) {
 				return fmt.Errorf("%s: %w", file, err)
 			}
 		}

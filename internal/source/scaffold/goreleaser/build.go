@@ -90,7 +90,8 @@ func (t *translator) planPrograms(s scope, builds []*node) []*plan {
 				return nil
 			}
 			p := cmp.Or(plans[target], &plan{target: target, scope: s.with(target.fields())})
-			if t.planProgram(p, b, target.environment(variables)); p.programs != nil {
+			t.planProgram(p, b, target.environment(variables))
+			if p.programs != nil {
 				plans[target] = p
 			}
 		}

@@ -147,7 +147,8 @@ func (l *loop) variableFor(v values, name string) string {
 			c.usual = text
 		}
 	}
-	if maps.DeleteFunc(cases, func(_, text string) bool { return text == c.usual }); len(cases) == 0 {
+	maps.DeleteFunc(cases, func(_, text string) bool { return text == c.usual })
+	if len(cases) == 0 {
 		return c.usual
 	}
 	for _, other := range l.choices {

@@ -65,7 +65,8 @@ func (l *loop) body() []string {
 		if condition != "" && condition != open {
 			lines = append(lines, "  "+condition, "  esac")
 		}
-		if open = condition; open == "" {
+		open = condition
+		if open == "" {
 			lines = append(lines, l.t.render(b, "  ")...)
 		} else {
 			lines = slices.Insert(lines, len(lines)-1, l.t.render(b, "    ")...)

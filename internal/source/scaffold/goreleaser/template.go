@@ -149,7 +149,8 @@ func (t *translator) freeName(stem string) string {
 			n++
 		}
 	}
-	if t.spend(len(t.variables)); n == 1 {
+	t.spend(len(t.variables))
+	if n == 1 {
 		return stem
 	}
 	return fmt.Sprint(stem, n)

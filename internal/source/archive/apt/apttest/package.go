@@ -47,7 +47,8 @@ func (a *Archive) Add(tb testing.TB, p Package) (name string, deb []byte) {
 		{"data.tar.gz", packed(tb, p.Files)},
 	} {
 		deb = fmt.Appendf(deb, "%-16s%-12d%-6d%-6d%-8s%-10d`\n", m.name, 0, 0, 0, "100644", len(m.data))
-		if deb = append(deb, m.data...); len(m.data)%2 == 1 {
+		deb = append(deb, m.data...)
+		if len(m.data)%2 == 1 {
 			deb = append(deb, '\n')
 		}
 	}

@@ -109,7 +109,8 @@ func (r *Repository) installedFiles(name, architecture string) []File {
 		r.must(err)
 		inside := strings.TrimPrefix(path, "/")
 		if top, rest, _ := strings.Cut(inside, "/"); slices.Contains([]string{"bin", "lib", "lib64", "sbin"}, top) {
-			if inside = "usr/" + top; rest != "" {
+			inside = "usr/" + top
+			if rest != "" {
 				inside += "/" + rest
 			} else {
 				info, err = os.Stat(path)
@@ -127,7 +128,8 @@ func (r *Repository) installedFiles(name, architecture string) []File {
 		}
 		h, err := tar.FileInfoHeader(info, target)
 		r.must(err)
-		if h.Name = filepath.ToSlash(inside); info.IsDir() {
+		h.Name = filepath.ToSlash(inside)
+		if info.IsDir() {
 			h.Name += "/"
 		}
 		h.Uid = 0
