@@ -39,7 +39,7 @@ func (s *site) WithdrawnSince(context.Context, attest.Digest) ([]attest.Digest, 
 
 func (s *site) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
 	s.indexes.reads.Add(1)
-	<-time.After(s.indexes.readTime) // The clock is that of synctest.
+	<-time.After(s.indexes.readTime) // synctest simulates the clock.
 	content, stored := s.indexes.files[p.File.SHA256]
 	if !stored {
 		return nil, coordinator.ErrNotFound
@@ -75,7 +75,7 @@ func (s *site) withdraw(packages ...evidencetest.Package) {
 // indexFaults returns what a new examination finds wrong with indexes.
 func indexFaults(t *testing.T, e *coordinator.Examiner) []health.Finding {
 	t.Helper()
-	<-time.After(time.Second) // The clock is that of synctest. The last result is too old after this time.
+	<-time.After(time.Second) // synctest simulates the clock. The last result is too old after this time.
 	return slices.DeleteFunc(e.Findings(t.Context()), func(f health.Finding) bool { return f.Topic != health.Index || f.Level == health.OK })
 }
 

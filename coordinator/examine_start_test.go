@@ -53,7 +53,7 @@ func TestASignerHasTimeToConnectAfterTheCoordinatorStarts(t *testing.T) {
 		if alarms() {
 			t.Error("there is an alarm just after the start")
 		}
-		<-time.After(health.SilentAfter) // The clock is that of synctest.
+		<-time.After(health.SilentAfter) // synctest simulates the clock.
 		if !alarms() {
 			t.Error("there is no alarm about a signer that never came")
 		}
@@ -69,7 +69,7 @@ func TestASignerThatStopsSoonAfterTheStartIsReportedAtOnce(t *testing.T) {
 			t.Error("there is an alarm about a signer that answers")
 		}
 		b.runs = false
-		<-time.After(time.Second) // The clock is that of synctest.
+		<-time.After(time.Second) // synctest simulates the clock.
 		if !alarms() {
 			t.Error("there is no alarm")
 		}

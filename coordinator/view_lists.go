@@ -37,7 +37,7 @@ type PackageView struct {
 type PackageFilter struct {
 	Suite, Source, File, Name, Version, Architecture string
 	Newest                                           bool // only the newest of each
-	Published                                        bool // only those of published versions
+	Published                                        bool // only what belongs to published versions
 	// Reverse lists from the end: of one package, the file that was added last comes first.
 	Reverse bool
 	// After continues a list behind its last package.

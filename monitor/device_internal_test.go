@@ -38,7 +38,7 @@ func (h *history) settle() {
 }
 
 // restore replaces the device by one with any count, also a higher one: a restore may follow
-// that of an older backup.
+// the restore of an older backup.
 func (h *history) restore(t *rapid.T) {
 	h.now = h.now.Add(time.Duration(rapid.IntRange(1, 48*3600).Draw(t, "seconds without a device")) * time.Second)
 	h.count = rapid.Int64Range(0, h.count+20).Draw(t, "count of the backup")

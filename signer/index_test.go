@@ -348,8 +348,8 @@ func TestWhatMayStayUncheckedInOneIndexIsReadInAnother(t *testing.T) {
 	b.wantRefused(t, text, "pool/world_1.0-1_amd64.deb", "no decision")
 }
 
-// A request names the index by two digests, and both must be those of the file, also
-// of one that is remembered: the signature is promised for one of them.
+// A request names the index by two digests, and both must match the file, even if the signer
+// remembers the index: the signature is promised for one of the digests.
 func TestBothDigestsOfAnIndexAreCompared(t *testing.T) {
 	b := newIndexBench(t, attest.IndexReport)
 	text := b.archive.release(b.clock, hello1)

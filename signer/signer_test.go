@@ -63,7 +63,7 @@ type bench struct {
 	state   string           // the directory of the book
 	looked  func()           // called after each look of the signer's at the log, unless nil
 	now     func() time.Time // the clock of the signer
-	// certificates are those beside the world's own, and files those of repositories.
+	// The signer has these certificates beside the world's own, and reads these files of repositories.
 	certificates []signer.Certificate
 	files        signer.Files
 	linkKey      attest.SigningKey

@@ -45,7 +45,7 @@ func debianMirror(tb testing.TB) (site, suite string) {
 
 // debian fetches the index of this machine's own Debian release through apt,
 // with its mirror and keys but lists of its own. It has the named components
-// and, beside Debian's usual lists, those of the installer, packed as ending.
+// and, beside Debian's usual lists, the installer's lists, packed as ending.
 func debian(tb testing.TB, ending, components string) (*repoindex.Release, func(repoindex.File) (io.ReadCloser, error)) {
 	tb.Helper()
 	dir := tb.TempDir()

@@ -27,7 +27,7 @@ func publishWithTools(t *testing.T, control string) string {
 	return dir
 }
 
-// Both keep the blanks and empty values of a package, and aptly those of its own options.
+// Both tools keep the blanks and empty values of a package. aptly also keeps them in its own options.
 func TestIndexesOfRepositoryToolsAreRead(t *testing.T) {
 	t.Parallel()
 	dir := publishWithTools(t, "Package: foo\nVersion: 1:1\nArchitecture: amd64\nSection: misc\nPriority: optional\nMaintainer: A <a@example.org>\nHomepage: \nDescription: a \n b \n")

@@ -66,7 +66,7 @@ func replace(tb testing.TB, w *evidencetest.World, role int) func(*policy.Policy
 }
 
 // years returns a log with six policies, and these. Most entries are made by the parties in
-// force, others by those of earlier or later policies.
+// force, others by the parties of earlier or later policies.
 func years(tb testing.TB, random *rand.Rand) ([]translog.Entry, []*attest.Envelope) {
 	tb.Helper()
 	w := withIndex(tb)
@@ -124,7 +124,7 @@ func years(tb testing.TB, random *rand.Rand) ([]translog.Entry, []*attest.Envelo
 	return log.Entries, policies
 }
 
-// pinning returns a follower that has pinned a policy, and knows those of others that it leads back to.
+// pinning returns a follower that has pinned a policy, and knows the other policies that it leads back to.
 func pinning(tb testing.TB, pinned *attest.Envelope, others ...*attest.Envelope) *translog.Follower {
 	tb.Helper()
 	f := newFollower(tb, pinned)

@@ -181,7 +181,7 @@ func (c *coordinator) IndexStatus(_ context.Context, request attest.Digest, _ in
 		s.late--
 		status.State, status.Verdict = bus.IndexRefused, nil
 		status.Reason = "asking the signer about the index: asking signer.v1.sign: its Date is taken; write the index again, with a later Date"
-		if s.late > 0 { // the last refusal is that of a released coordinator
+		if s.late > 0 { // the last refusal comes from a released coordinator
 			status.Reason = "reworded"
 			status.Code = bus.CodeLaterDate
 		}

@@ -109,7 +109,7 @@ func (r *rekor) RoundTrip(q *http.Request) (*http.Response, error) {
 		<-q.Context().Done()
 		return nil, q.Context().Err()
 	}
-	// Not w.Result(), whose header is that of the unspoiled answer.
+	// Not w.Result(), which has the header of the unspoiled answer.
 	return &http.Response{StatusCode: w.Code, Header: w.Header(), Body: io.NopCloser(w.Body), Request: q}, nil
 }
 

@@ -45,8 +45,8 @@ func (h *house) approvePackages() (fix, age approval) {
 	return fix, age
 }
 
-// expectUnchangedByApprovals compares answers with those of a dashboard that starts after the
-// approvals, and so has kept nothing.
+// expectUnchangedByApprovals compares the answers with the answers of a dashboard that starts after
+// the approvals, and so has kept nothing.
 func expectUnchangedByApprovals(t *testing.T, paths ...string) *house {
 	t.Helper()
 	h, before := unreproducible(t), map[string]string{}

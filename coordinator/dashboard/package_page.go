@@ -31,7 +31,7 @@ type PackagePage struct {
 	Releases  []PackageBuild `json:"releases"`
 	Truncated bool           `json:"truncated,omitzero"` // there are older ones
 	More      bool           `json:"-"`                  // there are more binary packages
-	// PublishedVersions are those of the source, in each suite and architecture.
+	// PublishedVersions are the source's versions in each suite and architecture.
 	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"`
 }
 

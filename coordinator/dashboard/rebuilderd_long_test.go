@@ -19,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// The rebuildctl of trixie speaks version 0 of the API, that of forky version 1.
+// The rebuildctl of trixie speaks version 0 of the API, and the rebuildctl of forky speaks version 1.
 func TestLongProgramsForRebuilderdWork(t *testing.T) {
 	t.Parallel()
 	for _, suite := range []string{"trixie", "forky"} {

@@ -38,8 +38,8 @@ func archive(t testing.TB) (h *house, signed, split, open coordinator.NewRelease
 	return h, signed, split, open
 }
 
-// brief writes an answer's members as text, those of each record in a line, without those
-// that are another in each run.
+// brief writes an answer's members as text, one line for each record. It leaves out the members
+// that differ in each run.
 func brief(t testing.TB, body string, members ...string) string {
 	t.Helper()
 	var all []map[string]any

@@ -49,7 +49,7 @@ func (k *keeper) DownloadPiece(_ context.Context, p bus.PieceOf) ([]byte, *bus.E
 func TestAgentsReadWholeFilesOfTheCoordinators(t *testing.T) {
 	t.Parallel()
 	h := startHouse(t)
-	// The first answers are those of a coordinator that stops, and of one that is too old.
+	// The first answers come from a coordinator that stops, and from a coordinator that is too old.
 	k := &keeper{file: make([]byte, 9*bus.MaxPiece+7), forged: -1, refuses: []bus.Kind{bus.KindUnavailable, bus.KindInvalid}}
 	_, _ = rand.Read(k.file)
 	c, agent := h.Connect(t, one), h.Connect(t, alpha)

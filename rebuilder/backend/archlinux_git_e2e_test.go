@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// gitPKGBUILD uses its repositories as those of Arch Linux do. The arguments are three URLs, the commit of the
+// gitPKGBUILD uses its repositories as Arch Linux's recipes do. The arguments are three URLs, the commit of the
 // manual, and a later fix.
 const gitPKGBUILD = `pkgbase=sesame
 pkgname=(sesame sesame-doc)

@@ -15,5 +15,5 @@ func WithoutProbe(cfg Config, level attest.Isolation) (*Sandbox, error) {
 	return newSandbox(cfg, level), err
 }
 
-// Strike kills those of the processes that have the uid, as when no helper can be started.
+// Strike kills each of the processes that has the uid, as when no helper can be started.
 func Strike(uid uint32, pids []int) { uidTree{uid}.strike(pids) }

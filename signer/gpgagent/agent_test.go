@@ -91,7 +91,7 @@ func (a *agent) run(program string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// config returns that of a signer with a PIN, which may be empty. All have the same state.
+// config returns a signer's configuration with a PIN, which may be empty. All signers have the same state.
 func (a *agent) config(pin string) gpgagent.Config {
 	return gpgagent.Config{Socket: a.socket, State: a.path("state"), PIN: func() ([]byte, error) { return []byte(pin), nil }}
 }

@@ -59,7 +59,7 @@ func softHSM(tb testing.TB, options ...nethsmtest.Option) *nethsmtest.Server {
 	return s
 }
 
-// config is that of the operator of a device at url.
+// config returns the configuration for the operator of a device at url.
 func config(tb testing.TB, url, trust string) nethsm.Config {
 	tb.Helper()
 	parsed, err := nethsm.ParseTrust(trust)

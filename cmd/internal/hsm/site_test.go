@@ -31,7 +31,7 @@ import (
 const (
 	sealedFile     = "private/hsm/secrets.sealed"
 	passphraseFile = "private/signer/passphrase"
-	// knownPassphrase is that of every user of a site that an earlier version prepared.
+	// knownPassphrase is the passphrase of every user of a site that an earlier version prepared.
 	knownPassphrase = "known to the administrators"
 )
 

@@ -22,7 +22,7 @@ type system struct {
 }
 
 // scratch precedes each script. Each command has its own line, so that sh -e stops at a failure.
-// Debian's pacman-key reads another directory than that of Arch Linux.
+// pacman-key reads a different directory on Debian than on Arch Linux.
 const scratch = `mount --make-rprivate /
 for d in etc usr var; do
 	mkdir -p $d $d.work

@@ -97,7 +97,7 @@ func (c Client) SignExemptionOffline(ctx context.Context, file string, copies, k
 	return a, nil
 }
 
-// readExemption returns the exemption in a file, and the names of those of its files of which the admin has copies.
+// readExemption returns the exemption in a file, and the names of the admin's copies of the exempted files.
 func readExemption(file string, copies []string) (*Approval, map[attest.Digest]string, error) {
 	a, err := readApproval(file, attest.ApprovalListing, kindNames)
 	if err != nil {

@@ -95,7 +95,7 @@ func (f *forge) write(t *testing.T, commit string) string {
 	return writePack(t, commit, sealed(f.body()))
 }
 
-// open opens packs as those of the tag v1.
+// open opens packs as the packs of the tag v1.
 func open(t *testing.T, commit string, packs ...string) (*gitsource.Tree, error) {
 	t.Helper()
 	tree, err := gitsource.Open(t.Context(), commit, "v1", packs, nil)

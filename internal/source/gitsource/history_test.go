@@ -21,7 +21,7 @@ var (
 	withFullHistory = selecting(gitsource.Selection{History: true, Full: true})
 )
 
-// forgedHistory is that of the third commit of a repository, with the tag v1.
+// forgedHistory is the history of the third commit of a repository, with the tag v1.
 type forgedHistory struct {
 	forge
 	own                     forge

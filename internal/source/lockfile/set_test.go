@@ -16,7 +16,7 @@ import (
 
 type files = lockfiletest.Files
 
-// read reads those of the files that are lock files.
+// read reads the lock files in a tree, and ignores its other files.
 func read(tree files) (lockfile.Set, error) {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(tree)), func(name string) bool { return !lockfile.Known(name) })
 	return lockfile.Read(lockfiletest.Tree(tree), names)

@@ -26,7 +26,8 @@ func peakMemory(pid int) int64 {
 	return kibibytes << 10
 }
 
-// Agent, bus and coordinator run in this process, so its peak bounds that of each. It needs 8 GiB of disk.
+// Agent, bus and coordinator run in this process, so none of them uses more memory than its peak.
+// The test needs 8 GiB of disk.
 func TestBenchTwoGibibytesReachThePublisherInConstantMemory(t *testing.T) {
 	const allowed = 256 << 20
 	d := newDepot(t, harness.Options{})

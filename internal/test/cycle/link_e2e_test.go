@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// The requests are those of repro-threshold.
+// The test sends the same requests as repro-threshold.
 func TestE2EASignedPackageHasAnAttestationUntilItIsWithdrawn(t *testing.T) {
 	t.Parallel()
 	key := harness.LinkKey(t)

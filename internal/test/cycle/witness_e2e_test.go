@@ -53,7 +53,7 @@ func TestE2EADecisionThatItsWitnessesSawTooLateExpiresAndIsTriedAgain(t *testing
 	}
 }
 
-// The second attempt is carried by keys that last. Its bytes are those of the
+// The second attempt is carried by keys that last. It has the same bytes as the
 // first decision, which is in the log and came too late.
 func TestE2EAfterADecisionThatCameTooLateTheNextAttemptIsSigned(t *testing.T) {
 	t.Parallel()

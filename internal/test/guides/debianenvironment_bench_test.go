@@ -110,7 +110,7 @@ func outputIn(t *testing.T, dir, name string, args ...string) string {
 	return string(out)
 }
 
-// spent is the time that something took. CPU time includes that of child processes.
+// spent is the time that something took. CPU time includes the time of child processes.
 type spent struct{ wall, cpu time.Duration }
 
 func (s spent) String() string {

@@ -83,7 +83,7 @@ func (w *debianBuilder) tryAll(t *testing.T, p sources.Plan) rebuilt {
 	return w.tryAll(t, *next)
 }
 
-// lastUpdates chooses n updates at random: first among those of the last week, then of the week
+// lastUpdates chooses n updates at random: first from the last week, then from the week
 // before, and so on.
 func (w *debianBuilder) lastUpdates(t *testing.T, n int) []update {
 	t.Helper()

@@ -35,7 +35,7 @@ git clone -q . ~/source`)
 	// The signed list leaves out rpm packages, because a signature in them would change them.
 	signed := one.Run(t, "cd dist\nsha256sum *.rpm | sort -k 2 - SHA256SUMS")
 	own := one.Run(t, "cat source/dist/SHA256SUMS")
-	// The one program with cgo also depends on the C compiler, and rebuilders have that of Debian 12.
+	// The one program with cgo also depends on the C compiler, and rebuilders have Debian 12's compiler.
 	const compiler = "tar -xzOf dist/reprosign-pkcs11_*_amd64.tar.gz --wildcards '*/compiler'"
 	if one.Run(t, compiler) != one.Run(t, "cd source\n"+compiler) {
 		t.Log("this machine has another C compiler, so only the names of reprosign-pkcs11 are compared")

@@ -36,7 +36,7 @@ age-keygen -y identity.txt >identity.pub`)
 	}
 }
 
-// The machine is lost, and a copy of the signer's state turns up later, as that of a second signer would.
+// The machine is lost, and a copy of the signer's state turns up later, as a second signer's state would.
 func TestE2EAfterARestoreOpenReleasesWaitAndASignerLogsWhatOnlyItKnows(t *testing.T) {
 	t.Parallel()
 	m, run := newRestoreSite(t)

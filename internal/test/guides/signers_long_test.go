@@ -16,7 +16,7 @@ import (
 
 const signerKeys = "for who in first second third signer1 signer2; do age-keygen -o $who.key; age-keygen -y $who.key >$who.pub; done"
 
-// noSettings is for commands that must not read those of a publisher.
+// noSettings is for commands that must not read a publisher's settings.
 const noSettings = "unset REPROSIGN_CONFIG\n"
 
 // awaitExport waits until trust export on a machine has a text in the file of some key.

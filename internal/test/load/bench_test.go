@@ -388,7 +388,7 @@ func (h *benchHouse) cpu(t *testing.T) map[string]time.Duration {
 	return out
 }
 
-// processTime reads user and system time, with that of children waited for.
+// processTime reads user and system time, including the time of children that the process has waited for.
 func processTime(t *testing.T, pid int) time.Duration {
 	t.Helper()
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))

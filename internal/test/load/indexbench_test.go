@@ -63,8 +63,8 @@ func writeRepository(t *testing.T, dir, list string, date time.Time) string {
 	return filepath.Join(dir, "Release")
 }
 
-// peakUntil returns the peak memory of a short process in MiB, as it was last seen. What
-// the system says of it at its end is that of the test, from which it was forked.
+// peakUntil returns the peak memory of a short process in MiB, as it was last seen. When
+// the process ends, the system reports the peak of the test, from which the process was forked.
 func peakUntil(pid int, ended <-chan struct{}) (peak float64) {
 	ticker := time.NewTicker(25 * time.Millisecond) // at 5 ms, looking takes 4% of a core
 	defer ticker.Stop()

@@ -38,7 +38,7 @@ type measurement struct {
 // fillers are the entries with which the checked index and the other repository's index begin.
 type fillers struct{ name, checked, other string }
 
-// timings are those of one machine.
+// timings are the times measured on one machine.
 type timings struct{ update, install []time.Duration }
 
 func (m *measurement) packPackages() {

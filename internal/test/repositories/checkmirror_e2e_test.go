@@ -75,7 +75,7 @@ func localMirror(c *trial) *thief {
 	return x
 }
 
-// unsignedDatabase is a repository like those of Arch Linux, which signs only its packages.
+// unsignedDatabase is a repository that signs only its packages, as Arch Linux does.
 func unsignedDatabase(c *trial) *thief {
 	x := c.newThief(c.t, c.site, "distribution", "core", c.otherKey)
 	x.source.signed = signedPackages

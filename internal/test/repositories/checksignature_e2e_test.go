@@ -87,7 +87,7 @@ func (x *thief) signatures(kind byte, data []byte, style signatureStyle) []byte 
 	return own
 }
 
-// These numbers are those of RFC 9580.
+// RFC 9580 defines these numbers.
 const (
 	binarySignature = 0
 	textSignature   = 1

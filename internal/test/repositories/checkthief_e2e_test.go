@@ -26,8 +26,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// thief writes a repository. It has the OpenPGP keys, and those of signer, coordinator, log and
-// publisher. So its evidence of an index is valid, and that of a package lacks only the votes.
+// thief writes a repository. It has the OpenPGP keys, and the keys of signer, coordinator, log and
+// publisher. So its evidence of an index is valid, and its evidence of a package lacks only the votes.
 type thief struct {
 	*history
 

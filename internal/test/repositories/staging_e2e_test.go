@@ -35,7 +35,7 @@ func addStaging(p *policy.Policy, core, staging policy.Archive) {
 	suite.Backends = append([]string{"archlinux"}, suite.Backends...)
 }
 
-// The steps are those of docs/guides/debian-and-arch.md. The rebuilders' votes are simulated.
+// The test follows docs/guides/debian-and-arch.md. The rebuilders' votes are simulated.
 func TestE2EALibraryAndItsUserLeaveStagingTogether(t *testing.T) {
 	t.Parallel()
 	programs := t.TempDir()

@@ -117,7 +117,7 @@ type progress struct {
 	*job
 
 	s        *scene
-	policies []*attest.Envelope // up to that of the decision
+	policies []*attest.Envelope // up to the decision's policy
 	key      attest.VerifierKey // of the signer that was asked last
 	decision evidence.Logged
 }

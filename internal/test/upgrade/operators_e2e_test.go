@@ -111,8 +111,8 @@ func (u *upgraded) awaitCutOffBuilds(t *testing.T, then released) {
 	}
 }
 
-// wantVerified checks a signed release as those do who kept its files and its
-// evidence, with the signatures that are published now. It returns those of then.
+// wantVerified checks a signed release as users do who kept its files and its
+// evidence, with the signatures that are published now. It returns the original signatures.
 func (u *upgraded) wantVerified(t *testing.T, release attest.Digest, kept []byte) []evidence.Signature {
 	t.Helper()
 	u.reprosign(t, "wait", release.String(), "--timeout=0") // verifies what the coordinator has
@@ -127,7 +127,7 @@ func (u *upgraded) wantVerified(t *testing.T, release attest.Digest, kept []byte
 }
 
 // renew has the admins sign the next policy, with a new key and its certificate:
-// one day those of then will have expired. Its indexes have this rule.
+// one day the original key and certificate will have expired. Its indexes have this rule.
 func (u *upgraded) renew(t *testing.T, then released, rule attest.IndexRule) {
 	t.Helper()
 	u.awaitCutOffBuilds(t, then)

@@ -36,7 +36,7 @@ func (r storedRepository) file(pkg string) string {
 	return strings.Replace(pkg, " ", r.joint, 1) + r.ending
 }
 
-// arguments returns those of publish. Words with a blank are packages.
+// arguments returns the arguments of publish. Words with a blank are packages.
 func (r storedRepository) arguments(words ...string) []string {
 	args := []string{"publish", r.dir, "--timeout", testkit.Patience.String()}
 	for _, word := range words {

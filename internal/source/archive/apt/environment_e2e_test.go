@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 )
 
-// Whatever the archive offers, the choice is that of apt on a builder.
+// Whatever the archive offers, a build gets the packages that apt would choose on a builder.
 func TestE2EBuildsHaveThePackagesThatAptChooses(t *testing.T) {
 	t.Parallel()
 	a := apttest.Stocked(t, "trixie")
