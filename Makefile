@@ -55,6 +55,12 @@ dist: ## Build packages, tarballs and a container image into dist/, for amd64 an
 	@rm -rf dist
 	@GO="$(GO)" .ci/dist dist
 
+.PHONY: site
+site: static ## Build the manual as a web site into site/
+	@.ci/setup site
+	@rm -rf site
+	@GO="$(GO)" .ci/site bin site
+
 .PHONY: image
 image: ## As root: build the system for the signer's host into image/, without signing it
 	@.ci/setup image
