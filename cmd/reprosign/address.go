@@ -102,7 +102,7 @@ func (a *app) explainMoved(m setup.Moved) {
 	switch {
 	case m.Bus == "": // it has not moved
 	case m.Local() && m.OwnBus():
-		a.Hintf("other machines cannot reach this address, so their rebuilders cannot vote")
+		a.Notef("other machines cannot reach this address, so their rebuilders cannot vote")
 	default:
 		a.Printf("")
 		a.Printf("Send %s to new and existing operators. Existing operators run the following, with the", shellPath(m.InvitationFile()))

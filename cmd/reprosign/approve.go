@@ -156,7 +156,7 @@ func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy
 		p, err = policyedit.Newest(ctx, conn, trust.Policy)
 	}
 	if err != nil {
-		a.Hintf("working offline, with policy %d of your trust file: %v", chain.Newest().Serial, err)
+		a.Notef("working offline, with policy %d of your trust file: %v", chain.Newest().Serial, err)
 		return chain.Newest(), false, nil
 	}
 	return p, true, nil

@@ -76,9 +76,9 @@ func (a *app) explainBackup(w backup.Written, moved bool) {
 	}
 	a.PrintStep("ok", fmt.Sprintf("wrote %s: %d bytes, %s", w.File, w.Bytes, what))
 	if !w.DeviceBackup.IsZero() {
-		a.Hintf("it contains the HSM's own backup of %s; reprosign hsm backup makes a newer one", w.DeviceBackup.Format(time.RFC3339))
+		a.Notef("it contains the HSM's own backup of %s; reprosign hsm backup makes a newer one", w.DeviceBackup.Format(time.RFC3339))
 	} else if w.Device != "" {
-		a.Hintf("the signing keys stay in the HSM at %s, which needs its own backup", w.Device)
+		a.Notef("the signing keys stay in the HSM at %s, which needs its own backup", w.Device)
 	}
 	if moved {
 		a.Hintf("this installation does not start again; copy the file to the new machine, and run reprosign restore there")

@@ -87,7 +87,7 @@ func (n netHSM) open(s *setup.Signer) (*hsm.Device, error) {
 	return hsm.Open(s, hsm.Access{
 		Files:  map[hsm.Kind]string{hsm.Admin: f.admin, hsm.Unlock: f.unlock, hsm.Backup: f.backup, hsm.NamespaceAdmin: f.namespace},
 		Shares: n.shares(f.shares), Holders: n.holders(), NewSignerPassphrase: f.newSignerPassphrase,
-		Read: readPassphrase, Sealed: n.explainSealed, Step: n.step, Hint: n.Hintf, Warn: n.Warnf,
+		Read: readPassphrase, Sealed: n.explainSealed, Step: n.step, Note: n.Notef, Hint: n.Hintf, Warn: n.Warnf,
 	})
 }
 

@@ -81,7 +81,7 @@ func (t pkcs11Token) Open(_ context.Context, at setup.Attachment) (setup.HSM, er
 		return nil, err
 	}
 	if at.Place.System() && !at.Stored {
-		t.Hintf("the signer loads the module as the user reprosign-signer, without access to USB devices and home directories; see docs/operate/other-devices.md if the module needs more")
+		t.Notef("the signer loads the module as the user reprosign-signer, without access to USB devices and home directories; see docs/operate/other-devices.md if the module needs more")
 	}
 	generate := func(ctx context.Context, name string, kind setup.KeyType) (string, error) {
 		return name, t.generate(ctx, device, name, kind)

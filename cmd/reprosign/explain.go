@@ -80,7 +80,7 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 		for _, f := range dashboard.Findings(ctx) {
 			a.printWarning(f)
 		}
-		if t, err = t.Resolve(ctx, dashboard, query.ToShow, a.Hintf); err != nil {
+		if t, err = t.Resolve(ctx, dashboard, query.ToShow, a.Notef); err != nil {
 			return query.Explanation{}, err
 		}
 		return dashboard.Explain(ctx, t)
@@ -91,7 +91,7 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 	}
 	defer conn.Close()
 	defer a.watchHealth(ctx, conn)()
-	if t, err = t.Resolve(ctx, conn, query.ToShow, a.Hintf); err != nil {
+	if t, err = t.Resolve(ctx, conn, query.ToShow, a.Notef); err != nil {
 		return query.Explanation{}, err
 	}
 	x, err := a.inquiry(conn).Explain(ctx, t)

@@ -54,7 +54,7 @@ The files come from a rebuilder that built them, through the coordinators. The f
 				a.Warnf("a signature may be by a retired key, because the newest policy is unavailable: %v", err)
 			}
 			defer a.watchHealth(ctx, c.Conn)()
-			if targets, err = query.ResolveAll(ctx, targets, c.Conn, query.ToWait, a.Hintf); err != nil {
+			if targets, err = query.ResolveAll(ctx, targets, c.Conn, query.ToWait, a.Notef); err != nil {
 				return err
 			}
 			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets, w.WaitOptions)))

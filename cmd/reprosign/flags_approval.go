@@ -14,7 +14,7 @@ import (
 )
 
 func (a *app) admin() admin.Client {
-	return admin.Client{Connect: a.connect, Newest: a.newestPolicy, Hint: a.Hintf, Warn: a.Warnf}
+	return admin.Client{Connect: a.connect, Newest: a.newestPolicy, Done: a.Donef, Note: a.Notef, Hint: a.Hintf, Warn: a.Warnf}
 }
 
 // askingAdmin is [app.admin] for commands that ask on a terminal, unless the person gave --yes.
@@ -95,7 +95,7 @@ func (a *app) printApproval(f approvalFlags, approval *admin.Approval, explain f
 
 // hintMissingSignatures says who must still sign the approval in a file, and how. file is empty for standard output.
 func (a *app) hintMissingSignatures(approval *admin.Approval, file string) {
-	a.Hintf("nothing is %s yet: it needs %s", approval.Effect, approval.Tally)
+	a.Notef("nothing is %s yet: it needs %s", approval.Effect, approval.Tally)
 	if file == "" {
 		a.Hintf("save the output as a file, or repeat the command with --out FILE, and send the file to them; each runs `reprosign countersign FILE --key KEY`")
 		return

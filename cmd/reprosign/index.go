@@ -304,9 +304,9 @@ func (a *app) explainExemption(approval *admin.Approval, listable []string) {
 	case until <= attest.At(time.Now()):
 		a.Warnf("the approval is accepted, but it ended at %v: none of its files is exempt", until)
 	case len(listable) == 0:
-		a.Hintf("the approval is accepted; it has an effect if the withdrawals are lifted before %v", until)
+		a.Donef("the approval is accepted; it has an effect if the withdrawals are lifted before %v", until)
 	default:
-		a.Hintf("exempt until %v: indexes may list %s", until, strings.Join(listable, ", "))
-		a.Hintf("machines with reprosign-verify get the exemption when you next publish each repository")
+		a.Donef("exempt until %v: indexes may list %s", until, strings.Join(listable, ", "))
+		a.Notef("machines with reprosign-verify get the exemption when you next publish each repository")
 	}
 }

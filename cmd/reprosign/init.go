@@ -83,7 +83,7 @@ fingerprint, or the key's user id and type.`,
 					return nil, err
 				}
 				if urls := in.Services.URLs(); len(urls) > 0 && len(outcome.Missing) > 0 {
-					a.Hintf("to rebuild published Debian packages, publishers and rebuilders download from %s; to turn this off, run reprosign policy edit --snapshots none", strings.Join(urls, " and "))
+					a.Notef("to rebuild published Debian packages, publishers and rebuilders download from %s; to turn this off, run reprosign policy edit --snapshots none", strings.Join(urls, " and "))
 				}
 				if o.DryRun {
 					a.printPlan(in.Place, outcome)
@@ -136,7 +136,7 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 		KeyPassphrase: func(ctx context.Context, file, question string) ([]byte, error) {
 			return readPassphrase(ctx, file, "--import-passphrase", question, false)
 		},
-		Hint: a.Hintf, Warn: a.Warnf, Output: a.Stderr,
+		Note: a.Notef, Hint: a.Hintf, Warn: a.Warnf, Output: a.Stderr,
 		Created: func(files []setup.File) {
 			if len(files) > 0 {
 				a.Printf("Created %s:", words.Count(len(files), "file"))
@@ -146,7 +146,7 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 		KeyRead: func(k *signingkey.Existing) { k.Describe(a.Stderr) },
 		KeyImported: func(k *signingkey.Existing) {
 			if !k.HasSecret() {
-				a.Hintf("the device signs with key %s; whoever else can use this key can sign anything, and the log does not show it", k.Certificate().Fingerprint())
+				a.Notef("the device signs with key %s; whoever else can use this key can sign anything, and the log does not show it", k.Certificate().Fingerprint())
 				return
 			}
 			fmt.Fprintln(a.Stderr, "The HSM signs with the imported key now. What you have to do:")

@@ -89,7 +89,7 @@ dashboard. To verify a package file and its evidence, use reprosign verify.`,
 				return err
 			}
 			if report.Unrelated && len(args) == 0 {
-				a.Hintf("nothing is known about any installed package; is this the dashboard of your distribution?")
+				a.Notef("nothing is known about any installed package; is this the dashboard of your distribution?")
 			}
 			return a.printInstalled(report, output)
 		}),

@@ -19,5 +19,5 @@ func (a *app) explainJoinedBus(j setup.Joined) {
 	a.Printf("")
 	a.Printf("Replace the accounts and users in the configuration of your NATS server by this line, and restart the server:")
 	a.Printf("  include %q", "../.."+j.BusAccounts())
-	a.Hintf("NATS reads that path from the directory of its configuration, here /etc/nats")
+	a.Notef("NATS reads that path from the directory of its configuration, here /etc/nats")
 }

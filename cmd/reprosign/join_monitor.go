@@ -14,5 +14,5 @@ func (f *joinFlags) defineMonitor(cmd *cobra.Command) {
 }
 
 func (a *app) explainJoinedMonitor(setup.Joined) {
-	a.Hintf("the monitor checks the log from its start; once the admins have added it, reprosign doctor shows its alarms on every machine")
+	a.Notef("the monitor checks the log from its start; once the admins have added it, reprosign doctor shows its alarms on every machine")
 }

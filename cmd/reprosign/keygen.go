@@ -61,10 +61,10 @@ and pass its .pub file to --public, and wherever else a key or an nkey seed is n
 			}
 			a.Printf("%s", public)
 			if out != "" {
-				a.Hintf("%s contains the private key; the line on standard output is for the policy", out)
+				a.Donef("%s contains the private key; the line on standard output is for the policy", out)
 			}
 			if checksum != "" {
-				a.Hintf("the key's checksum is %s; admins see it when they sign a policy that adds the key", checksum)
+				a.Notef("the key's checksum is %s; admins see it when they sign a policy that adds the key", checksum)
 			}
 			return nil
 		}),

@@ -142,7 +142,7 @@ func (a *app) listFrom(ctx context.Context, list query.Lister, filter query.Filt
 func (a *app) hintAtSuites(suite string) {
 	serial, suites := mistake.Command{Trust: a.settings.Trust}.Suites()
 	if len(suites) > 0 && !slices.Contains(suites, suite) {
-		a.Hintf("policy %d has these suites: %s", serial, strings.Join(suites, ", "))
+		a.Notef("policy %d has these suites: %s", serial, strings.Join(suites, ", "))
 	}
 }
 
@@ -158,7 +158,7 @@ func (a *app) hintAtQueue(ctx context.Context, list query.Lister, filter query.F
 	if len(queued) == filter.Limit {
 		count = "at least " + count
 	}
-	a.Hintf("not shown: %s in the queue; see reprosign list --state queued", count)
+	a.Notef("not shown: %s in the queue; see reprosign list --state queued", count)
 }
 
 func (a *app) printList(releases []query.Listed, output string) error {
@@ -187,7 +187,7 @@ func (a *app) printList(releases []query.Listed, output string) error {
 		a.Printf("%v  %-9s  %s %s %s (%s)%s  %v", r.Opened, r.State, r.Source, r.Version, r.Architecture, r.Suite, mark, r.Release)
 	}
 	if len(releases) == 0 {
-		a.Hintf("no release matches")
+		a.Notef("no release matches")
 	}
 	return nil
 }
@@ -209,7 +209,7 @@ func (a *app) listResting(ctx context.Context, q admin.Reliance, since, output s
 		return err
 	}
 	if len(items) == 0 {
-		a.Hintf("nothing that matches still depends on these keys")
+		a.Notef("nothing that matches still depends on these keys")
 	}
 	return a.printItems(items, output)
 }

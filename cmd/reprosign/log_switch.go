@@ -109,7 +109,7 @@ func (a *app) printSwitchProgress(kind logkey.Kind, what, output string) {
 	case kind == logkey.Lost:
 		a.Warnf("%s", what)
 	default:
-		a.Hintf("%s", what)
+		a.Notef("%s", what)
 	}
 }
 

@@ -267,12 +267,12 @@ func (a *app) signPolicy(ctx context.Context, file string, s policySigning) erro
 	if c.Keys.Refusal != nil {
 		return c.Keys.Refusal
 	}
-	loaded, err := c.LoadKeys(s.keys, c.Before, a.Hintf)
+	loaded, err := c.LoadKeys(s.keys, c.Before, a.Notef)
 	if err != nil {
 		return err
 	}
 	if s.dryRun {
-		a.hintDryRun()
+		a.noteDryRun()
 		return nil
 	}
 	if s.confirm != nil {
@@ -302,7 +302,7 @@ func (a *app) signPolicy(ctx context.Context, file string, s policySigning) erro
 func (a *app) hintSignatures(d policyedit.Draft, before *policyedit.Draft, previousFlag string) {
 	missing := missingSignatures(d, before)
 	for _, line := range missing {
-		a.Hintf("policy %d needs %s", d.Serial, line)
+		a.Notef("policy %d needs %s", d.Serial, line)
 	}
 	switch {
 	case missing != nil:
@@ -310,6 +310,6 @@ func (a *app) hintSignatures(d policyedit.Draft, before *policyedit.Draft, previ
 	case d.Serial > 1 && before == nil:
 		a.Hintf("policy %d is signed by its own admins; pass %s to check the admins of the previous policy too", d.Serial, previousFlag)
 	default:
-		a.Hintf("policy %d has the signatures that it needs; its digest is %v", d.Serial, d.Envelope.Digest())
+		a.Donef("policy %d has the signatures that it needs; its digest is %v", d.Serial, d.Envelope.Digest())
 	}
 }

@@ -51,7 +51,7 @@ func dryRunFlag(cmd *cobra.Command, to *bool) {
 	cmd.Flags().BoolVar(to, "dry-run", false, "show the change of the policy and whose key would be used, and change nothing")
 }
 
-func (a *app) hintDryRun() { a.Hintf("dry run: nothing was created, signed or submitted") }
+func (a *app) noteDryRun() { a.Notef("dry run: nothing was created, signed or submitted") }
 
 // editDocument tells programs how far the next policy has come.
 type editDocument struct {
@@ -66,7 +66,7 @@ const schemaPolicyEdit = "reprosign/policy-edit/v1"
 // reportDryRun shows what a signed policy would change, and returns the result for programs.
 func (a *app) reportDryRun(current, next *policy.Version) editDocument {
 	a.explainChanges(a.Stdout, current.Policy, next.Policy)
-	a.hintDryRun()
+	a.noteDryRun()
 	return editDocument{Schema: schemaPolicyEdit, Serial: next.Serial, State: policyedit.Shown}
 }
 
@@ -106,7 +106,7 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 // newProposal returns a proposal that talks to the person. It lacks the policy in force, and submits nothing.
 func (a *app) newProposal(f proposalFlags) policyedit.Proposal {
 	return policyedit.Proposal{
-		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Hint: a.Hintf, Warn: a.Warnf, SignedAlready: a.signedAlready, Confirm: a.confirmPolicy(f.yes),
+		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Note: a.Notef, Warn: a.Warnf, SignedAlready: a.signedAlready, Confirm: a.confirmPolicy(f.yes),
 		Review: func(before, after policy.Policy) { a.explainChanges(a.Stdout, before, after) },
 	}
 }
@@ -163,7 +163,7 @@ func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit
 		// The policy that admits a new admin to the bus may need that admin's signature.
 		err = p.ReadCurrent(a.settings.Trust, "trust")
 		if err == nil {
-			a.Hintf("the bus does not admit %s yet, so the changes are shown relative to policy %d, which you trust", a.settings.Name, p.Current.Serial)
+			a.Notef("the bus does not admit %s yet, so the changes are shown relative to policy %d, which you trust", a.settings.Name, p.Current.Serial)
 		}
 		return err
 	}
@@ -198,7 +198,7 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 		if len(p.Keys) == 0 {
 			a.Hintf("no key would sign; name one with --key %s", a.adminKey(f))
 		}
-		a.hintDryRun()
+		a.noteDryRun()
 	case r.State == policyedit.Unsigned:
 		state := "is not signed"
 		if r.Unchanged {
@@ -240,12 +240,12 @@ func (a *app) warnDismissedSigners(before, after policy.Policy) {
 // hintConsequences says what else is to be done under a policy that has come into force.
 func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyedit.Result) {
 	if policyedit.PartiesDiffer(before, r.Policy) {
-		a.hintSeparateBus()
+		a.noteSeparateBus()
 	}
 	if policyedit.IndexKeysDiffer(before, r.Policy) {
 		a.Hintf("the certificates of an index have changed; run reprosign publish, or your hook, once for each repository")
 	} else if slices.ContainsFunc(before.Suites, func(s policy.Suite) bool { return len(s.Indexes) > 0 }) {
-		a.Hintf("machines with reprosign-verify get this policy when you next publish each repository")
+		a.Notef("machines with reprosign-verify get this policy when you next publish each repository")
 	}
 	var keys strings.Builder
 	since := int64(math.MaxInt64)

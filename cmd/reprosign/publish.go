@@ -84,7 +84,7 @@ If the policy sets published_as for the index, use that value in place of SUITE 
 			p.Confirm = a.asker(yes)
 			result, err := c.Publish(ctx, p)
 			if result == nil && err == nil {
-				a.Hintf("%s lists these packages already; only the evidence for clients was updated, where necessary", args[0])
+				a.Donef("%s lists these packages already; only the evidence for clients was updated, where necessary", args[0])
 			}
 			return errors.Join(a.printIndex(result, output), err)
 		}),

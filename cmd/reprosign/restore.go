@@ -18,7 +18,7 @@ import (
 )
 
 func (a *app) restoreCommand() *cobra.Command {
-	o := backup.RestoreOptions{Hint: a.Hintf, Warn: a.Warnf}
+	o := backup.RestoreOptions{Note: a.Notef, Hint: a.Hintf, Warn: a.Warnf}
 	var inPlace, prepare, resume bool
 	var output string
 	cmd := &cobra.Command{

@@ -37,7 +37,7 @@ Only the publisher who made the old request can do this, with the same key. A wi
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			if t, err = t.Resolve(ctx, c.Conn, query.ToChange, a.Hintf); err != nil {
+			if t, err = t.Resolve(ctx, c.Conn, query.ToChange, a.Notef); err != nil {
 				return err
 			}
 			s, err := c.Retry(ctx, t.Digest)

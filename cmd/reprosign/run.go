@@ -41,9 +41,9 @@ The file processes.toml in the directory lists the processes. Name some of them 
 			if err != nil {
 				return err
 			}
-			a.Hintf("starting %s; Ctrl-C stops all of them", words.Count(len(programs), "process"))
+			a.Notef("starting %s; Ctrl-C stops all of them", words.Count(len(programs), "process"))
 			if console.IsTerminal(a.Stdout) {
-				a.Hintf("their logs are in %s", filepath.Dir(string(setup.LogOf(args[0], programs[0].Name))))
+				a.Notef("their logs are in %s", filepath.Dir(string(setup.LogOf(args[0], programs[0].Name))))
 				for i, p := range programs {
 					programs[i].Log = setup.LogOf(args[0], p.Name)
 				}

@@ -95,7 +95,7 @@ func (a *app) reportSigned(asked *approve.Approval, signed *approve.Signed) *sig
 		a.Printf("wrote %s", file)
 	}
 	if r.ID != asked.Envelope.Digest() {
-		a.Hintf("these bytes were signed before, so the signature and the evidence belong to the earlier approval: %s for the suite %s, of %v, with the reason %q",
+		a.Notef("these bytes were signed before, so the signature and the evidence belong to the earlier approval: %s for the suite %s, of %v, with the reason %q",
 			r.Approval.Subject(), r.Approval.Suite, r.Approval.At, r.Approval.Reason)
 	}
 	a.PrintNotes(r.Caveats())
@@ -103,7 +103,7 @@ func (a *app) reportSigned(asked *approve.Approval, signed *approve.Signed) *sig
 		a.Hintf("the tag is in this repository; publish it with: git push origin tag %s", words.Shell(asked.Name))
 	}
 	if a.settings.Dashboard != "" {
-		a.Hintf("its page is %s/approvals/%v", strings.TrimRight(a.settings.Dashboard, "/"), r.ID)
+		a.Notef("its page is %s/approvals/%v", strings.TrimRight(a.settings.Dashboard, "/"), r.ID)
 	}
 	return &signDocument{
 		"reprosign/sign/v1", r.ID, asked.Kind, asked.Name, asked.SHA256,

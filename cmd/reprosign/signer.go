@@ -65,7 +65,8 @@ Run it again after an interruption, with the same passphrases: it continues.`,
 			return a.withHSM(f, func(d *hsm.Device) error {
 				err := d.Setup(ctx, hsm.SetupOptions{UsersOnly: true})
 				if err == nil {
-					a.Hintf("the HSM is ready; reprosign signer add-key creates a signing key")
+					a.Donef("the HSM is ready")
+					a.Hintf("to create a signing key, run `reprosign signer add-key`")
 				}
 				return err
 			})

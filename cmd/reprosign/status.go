@@ -79,7 +79,7 @@ This command prints what the coordinator answers. To verify the evidence, use re
 func (a *app) statusOfAll(ctx context.Context, conn *bus.Conn, t query.Target, output string) (err error) {
 	targets := []query.Target{t}
 	if output == "text" { // JSON is one document, about one release
-		if targets, err = query.ResolveAll(ctx, targets, conn, query.ToShow, a.Hintf); err != nil {
+		if targets, err = query.ResolveAll(ctx, targets, conn, query.ToShow, a.Notef); err != nil {
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func (a *app) statusOfAll(ctx context.Context, conn *bus.Conn, t query.Target, o
 }
 
 func (a *app) status(ctx context.Context, conn *bus.Conn, t query.Target, output string) error {
-	r, err := t.Show(ctx, conn, a.Hintf)
+	r, err := t.Show(ctx, conn, a.Notef)
 	if err != nil {
 		return err
 	}

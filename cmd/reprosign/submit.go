@@ -176,7 +176,7 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterSubmit)
 func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 	err := a.sendPolicy(ctx, a.admin(), file, output)
 	if err == nil && output == "text" {
-		a.hintSeparateBus()
+		a.noteSeparateBus()
 	}
 	return err
 }
@@ -192,10 +192,10 @@ func (a *app) tryPolicy(ctx context.Context, file, output string) error {
 	})
 }
 
-// hintSeparateBus says nothing where the coordinator is known to run the bus itself.
-func (a *app) hintSeparateBus() {
+// noteSeparateBus says nothing where the coordinator is known to run the bus itself.
+func (a *app) noteSeparateBus() {
 	if settings, _ := a.configFile(); setup.DirOfSettings(settings) == "" {
-		a.Hintf("a separate bus updates its accounts automatically if its hosts have run reprosign join --role bus")
+		a.Notef("a separate bus updates its accounts automatically if its hosts have run reprosign join --role bus")
 	}
 }
 
@@ -227,6 +227,6 @@ func (a *app) sendPolicy(ctx context.Context, client admin.Client, file, output 
 		return a.PrintJSON(submitDocument{Schema: schemaSubmit, Policy: p.Digest})
 	}
 	a.Printf("%v", p.Digest)
-	a.Hintf("policy %d is accepted", p.Serial)
+	a.Donef("policy %d is accepted", p.Serial)
 	return nil
 }

@@ -156,12 +156,12 @@ func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, u
 		return release.NotSigned()
 	case output == "json":
 	case release != nil && release.State == bus.StateQueued:
-		a.Hintf("%s is queued: %s", release.Title(), release.Reason)
+		a.Donef("%s is queued: %s", release.Title(), release.Reason)
 		a.Hintf("%s", release.Advice())
 	case release != nil && release.State != "building":
-		a.Hintf("%s is %s; %s", release.Title(), release.State, release.Advice())
+		a.Notef("%s is %s; %s", release.Title(), release.State, release.Advice())
 	case release != nil || errors.Is(unknown, query.ErrUnknown): // opened a moment ago, and not shown yet
-		a.Hintf("attempt %d at %s %s %s is open; reprosign wait %v returns when it is signed",
+		a.Donef("attempt %d at %s %s %s is open; reprosign wait %v returns when it is signed",
 			s.Attempt, s.Statement.Source, s.Statement.Version, s.Statement.Architecture, s.Release)
 	default:
 		a.Warnf("submitted, but the state of the release is not known: %v", unknown)

@@ -143,6 +143,8 @@ func (a *app) showProgress() publisher.Progress {
 			if e.Release != nil {
 				a.display.Remove(e.Release)
 			}
+		case publisher.Note:
+			a.Notef("%s", e.Text)
 		case publisher.Hint:
 			a.Hintf("%s", e.Text)
 		case publisher.Warning:

@@ -123,7 +123,7 @@ Distribute these files over a channel that people already trust, and never toget
 		if err := a.printExported(to, filesDocument{Policy: r.Policy.Serial, Version: r.Version}, r.Files); err != nil {
 			return err
 		}
-		a.Hintf("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
+		a.Donef("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
 		if r.Version != "" {
 			a.Hintf("the keyring packages have version %s; if that is new, build and publish them", r.Version)
 		}
@@ -142,7 +142,7 @@ Distribute these files over a channel that people already trust, and never toget
 // hintUsers prints the lines for users without a prefix, so that they can be pasted. They go to standard
 // error, because scripts read the list of files.
 func (a *app) hintUsers(users enrol.Instructions) {
-	a.Hintf("%s", users.Checksum)
+	a.Notef("%s", users.Checksum)
 	if len(users.Repositories) == 0 {
 		return
 	}

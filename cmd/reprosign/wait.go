@@ -67,7 +67,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 				return err
 			}
 			if len(targets.Skipped) > 0 {
-				a.Hintf("skipped files are not verified; --all waits for every file")
+				a.Notef("skipped files are not verified; --all waits for every file")
 			}
 			w.Directories = targets.Directories
 			if err := a.connectClient(ctx, c, false); err != nil {
@@ -75,7 +75,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			if targets.List, err = query.ResolveAll(ctx, targets.List, c.Conn, query.ToWait, a.Hintf); err != nil {
+			if targets.List, err = query.ResolveAll(ctx, targets.List, c.Conn, query.ToWait, a.Notef); err != nil {
 				return err
 			}
 			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets.List, w.WaitOptions)))

@@ -101,37 +101,37 @@ type withdrawDocument struct {
 func (a *app) printWithdrawn(w *admin.Withdrawn) {
 	a.Printf("%v", cmp.Or(w.File, w.Release))
 	for _, what := range w.Stopped {
-		a.Hintf("stopped: %s", what)
+		a.Notef("stopped: %s", what)
 	}
 	if w.Approved != "" {
-		a.Hintf("the %s is withdrawn by %s %s; it cannot be signed under any approval, and reprosign sign refuses it", w.Approved, w.Role, w.By)
+		a.Donef("the %s is withdrawn by %s %s; it cannot be signed under any approval, and reprosign sign refuses it", w.Approved, w.Role, w.By)
 		a.Hintf("if it is signed already, copies of that signature stay valid: remove it wherever it is published, and withdraw what was released from it, which list --source NAME shows")
 		return
 	}
 	if !w.File.IsZero() {
-		a.Hintf("the file with this SHA-256 is withdrawn by %s %s; no index may list it, and no release with it is signed", w.Role, w.By)
+		a.Donef("the file with this SHA-256 is withdrawn by %s %s; no index may list it, and no release with it is signed", w.Role, w.By)
 		a.hintUnpublishing(w, "indexes that were signed before stay valid", "remove the file from every repository, and publish again")
 		return
 	}
 	if w.Unopened {
-		a.Hintf("the request is withdrawn by %s %s before it left the queue; none of its files is signed, and another request can still have the same files signed", w.Role, w.By)
+		a.Donef("the request is withdrawn by %s %s before it left the queue; none of its files is signed, and another request can still have the same files signed", w.Role, w.By)
 		return
 	}
-	a.Hintf("withdrawn by %s %s; it gets no further signature and no further attempt", w.Role, w.By)
+	a.Donef("withdrawn by %s %s; it gets no further signature and no further attempt", w.Role, w.By)
 	switch {
 	case w.OnlyRelease:
-		a.Hintf("its files may be signed in other releases")
+		a.Notef("its files may be signed in other releases")
 	case w.Undecided: // It has no files that the withdrawal could cover.
 	case w.Role == attest.RolePublisher:
-		a.Hintf("if it was decided, its files will not be signed in other releases that %s requests", w.By)
+		a.Notef("if it was decided, its files will not be signed in other releases that %s requests", w.By)
 	default:
-		a.Hintf("if it was decided, its files will not be signed in any other release")
+		a.Notef("if it was decided, its files will not be signed in any other release")
 	}
 	if !w.OnlyRelease {
-		a.Hintf("the files of an undecided release are unknown, so another request can still have them signed; an admin who has the files can block each of them with --only-file")
+		a.Notef("the files of an undecided release are unknown, so another request can still have them signed; an admin who has the files can block each of them with --only-file")
 	}
 	if w.Undecided {
-		a.Hintf("nothing was signed for this release")
+		a.Notef("nothing was signed for this release")
 		return
 	}
 	a.hintUnpublishing(w, "if it is signed already, those signatures stay valid", "remove its files from every repository, and publish again")
@@ -147,7 +147,7 @@ func (a *app) hintUnpublishing(w *admin.Withdrawn, staysValid, removal string) {
 	if w.Role == attest.RoleAdmin {
 		command += " --key " + shellPath(a.settings.Key)
 	}
-	a.Hintf("%s, so if the package is published, clients can still install it", staysValid)
+	a.Notef("%s, so if the package is published, clients can still install it", staysValid)
 	a.Hintf("to go back to the previous version, an admin runs `%s`", command)
 }
 
@@ -191,5 +191,5 @@ the releases that have a freed file. On a terminal, it then asks. A withdrawal t
 }
 
 func (a *app) explainLift() {
-	a.Hintf("lifted; the freed files may be signed again in new releases or by approval, and listed in indexes; withdrawn releases stay withdrawn")
+	a.Donef("lifted; the freed files may be signed again in new releases or by approval, and listed in indexes; withdrawn releases stay withdrawn")
 }

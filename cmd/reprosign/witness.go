@@ -33,7 +33,7 @@ who run the log. Create the state directory once, with reprosign witness init, a
 				return err
 			}
 			a.Printf("%v", key)
-			a.Hintf("%s now belongs to this key; never restore it from a backup", s.State)
+			a.Donef("%s now belongs to this key; never restore it from a backup", s.State)
 			return nil
 		})
 	begin.Example = `  reprosign witness init --config witness.toml`

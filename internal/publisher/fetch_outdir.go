@@ -230,7 +230,7 @@ func (o *outDir) finish() (paths []string, err error) {
 			return nil, err
 		}
 		if outdated {
-			o.progress.Hintf("%s was from an earlier download, and is replaced", filepath.Join(o.path, f.Name))
+			o.progress.Notef("%s was from an earlier download, and is replaced", filepath.Join(o.path, f.Name))
 		}
 	}
 	for _, a := range o.artifacts {

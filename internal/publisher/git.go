@@ -146,9 +146,9 @@ func (w waitingLines) Write(text []byte) (int, error) {
 // admitGit says what will be built, and refuses it if the policy does.
 func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.Suite, g *recipe.Git, noEnvironment bool) error {
 	source := g.Checked
-	c.Progress.Hintf("repository %s, tag %s, commit %s", source.Repository, source.Tag, source.Commit)
+	c.Progress.Notef("repository %s, tag %s, commit %s", source.Repository, source.Tag, source.Commit)
 	if source.Subdirectory != "" {
-		c.Progress.Hintf("the project is the subdirectory %s", source.Subdirectory)
+		c.Progress.Notef("the project is the subdirectory %s", source.Subdirectory)
 	}
 	for _, warning := range source.Warnings {
 		c.Progress.Warnf("%s", warning)
@@ -179,13 +179,13 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 			return failure.Advise(err, "sign the tag (git tag --sign) with %s; the admins add another key with: reprosign policy edit --suite %s --tag-key SOURCE=FILE --key KEY",
 				anyOf(keys), suite.Name)
 		}
-		c.Progress.Hintf("the tag is signed by %v", key)
+		c.Progress.Notef("the tag is signed by %v", key)
 		chosen := project.Choices{Source: q.Source, Version: q.Version, Tag: source.Tag, Subdirectory: source.Subdirectory, OnHosts: noEnvironment && g.Image == ""}
 		if err := c.checkChoices(ctx, suite, g, chosen); err != nil {
 			return failure.Newf(failure.Denied, "suite %s has tag keys for %s: %w", suite.Name, q.Source, err)
 		}
 	}
-	c.Progress.Hintf("%s %s: rebuilders for %s build %s", q.Source, q.Version, q.Architecture, g.Builds)
+	c.Progress.Notef("%s %s: rebuilders for %s build %s", q.Source, q.Version, q.Architecture, g.Builds)
 	return checkUploadSize(source.Packs)
 }
 
@@ -199,7 +199,7 @@ func (c *Client) checkChoices(ctx context.Context, suite *policy.Suite, g *recip
 		c.Progress.Warnf("the build does not see %s, such as %s: an earlier tag must be a plain version or be signed by a tag key", words.Count(len(hidden), "earlier tag"), hidden[0])
 	}
 	if len(blanked) > 0 {
-		c.Progress.Hintf("the build does not see the tagger and message of %s, such as %s: they are shown only for tags signed by a tag key", words.Count(len(blanked), "earlier tag"), blanked[0])
+		c.Progress.Notef("the build does not see the tagger and message of %s, such as %s: they are shown only for tags signed by a tag key", words.Count(len(blanked), "earlier tag"), blanked[0])
 	}
 	return err
 }

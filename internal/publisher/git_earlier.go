@@ -87,11 +87,11 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	}
 	failed := slices.DeleteFunc(all, func(e earlierRelease) bool { return !query.Describe(e.status).EndedUnsigned() })
 	if len(failed) > 0 && failed[0].status.State == "stolen" {
-		c.Progress.Hintf("release %v of this commit depends on a stolen key; requesting a new release", failed[0].status.Release)
+		c.Progress.Notef("release %v of this commit depends on a stolen key; requesting a new release", failed[0].status.Release)
 	} else if len(failed) > 0 {
-		c.Progress.Hintf("release %v of this commit was not signed (%s); requesting a new release", failed[0].status.Release, failed[0].status.State)
+		c.Progress.Notef("release %v of this commit was not signed (%s); requesting a new release", failed[0].status.Release, failed[0].status.State)
 	} else if len(outdated) > 0 {
-		c.Progress.Hintf("release %v of this commit lacks a derived value or a signature that the policy now has; requesting a new release", outdated[0].status.Release)
+		c.Progress.Notef("release %v of this commit lacks a derived value or a signature that the policy now has; requesting a new release", outdated[0].status.Release)
 	}
 	replaced := slices.Concat(failed, outdated)
 	r.Statement.Inputs = tries[slices.IndexFunc(tries, func(inputs attest.Digest) bool {
@@ -108,7 +108,7 @@ func (c *Client) resume(ctx context.Context, e earlierRelease, claim *attest.Cla
 			return nil, err
 		}
 	}
-	c.Progress.Hintf("this commit was requested at %v; continuing with that release", s.Opened)
+	c.Progress.Notef("this commit was requested at %v; continuing with that release", s.Opened)
 	if s.State == "withdrawn" && s.LogIndex == nil {
 		c.Progress.Hintf("it was withdrawn before its decision; to request the commit again, add --again")
 	}

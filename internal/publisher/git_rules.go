@@ -35,7 +35,7 @@ func (c *Client) planGit(ctx context.Context, s Source, suite *policy.Suite, t g
 	if err := errors.Join(err, g.Close()); err != nil {
 		return nil, err
 	}
-	c.Progress.Hintf("this commit has a release with version %v of the built-in rules, so that version is used", s.Rules)
+	c.Progress.Notef("this commit has a release with version %v of the built-in rules, so that version is used", s.Rules)
 	s.Commit = g.Checked.Commit
 	return c.planGit(ctx, s, suite, t, dir)
 }

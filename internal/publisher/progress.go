@@ -17,7 +17,9 @@ const (
 	Activity EventKind = iota
 	// Waiting says why the work waits. The same reason may come many times.
 	Waiting
-	// Hint is information that may help the user.
+	// Note is information that may help the user.
+	Note
+	// Hint says what the user may do next.
 	Hint
 	// Warning is a problem that does not stop the work.
 	Warning
@@ -82,6 +84,9 @@ func (p Progress) Wait(reason string) { p.send(Waiting, "", reason) }
 
 // WaitOn sends a [Waiting] event for one thing.
 func (p Progress) WaitOn(what, reason string) { p.send(Waiting, what, reason) }
+
+// Notef sends a [Note].
+func (p Progress) Notef(format string, args ...any) { p.send(Note, "", fmt.Sprintf(format, args...)) }
 
 // Hintf sends a [Hint].
 func (p Progress) Hintf(format string, args ...any) { p.send(Hint, "", fmt.Sprintf(format, args...)) }

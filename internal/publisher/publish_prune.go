@@ -32,10 +32,10 @@ func (c *Client) prune(r *repository.Repository, p Publication, format *indexfor
 	}
 	deleted, waiting, err := r.Prune(listed, time.Now(), *p.Prune)
 	for _, file := range deleted {
-		c.Progress.Hintf("deleted %s, which no index lists", words.Plain(file))
+		c.Progress.Notef("deleted %s, which no index lists", words.Plain(file))
 	}
 	if waiting > 0 {
-		c.Progress.Hintf("kept %s for clients with an older index; a later run with --prune deletes files that have been out of the index for long enough", words.Count(waiting, "unlisted file"))
+		c.Progress.Notef("kept %s for clients with an older index; a later run with --prune deletes files that have been out of the index for long enough", words.Count(waiting, "unlisted file"))
 	}
 	return err
 }

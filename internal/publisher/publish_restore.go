@@ -189,7 +189,7 @@ func (c *Client) restoreFiles(ctx context.Context, r *repository.Repository, p P
 		}
 	}
 	if restored > 0 {
-		c.Progress.Hintf("restored %s in %s", words.Count(restored, "package file"), p.Dir)
+		c.Progress.Notef("restored %s in %s", words.Count(restored, "package file"), p.Dir)
 	}
 	if len(missing) > 0 {
 		return missingFilesError(p, missing)

@@ -104,7 +104,7 @@ func (c *Client) submitPlans(ctx context.Context, template attest.Request, plans
 	}
 	releases := make([]Submitted, len(plans))
 	for i, p := range plans {
-		c.Progress.Hintf("%v: installs %s, must reproduce %s", &p, words.Count(len(p.List.Packages), "package"), words.Count(len(p.Published), "published file"))
+		c.Progress.Notef("%v: installs %s, must reproduce %s", &p, words.Count(len(p.List.Packages), "package"), words.Count(len(p.Published), "published file"))
 		requests[i].again = again
 		if releases[i], err = c.Submit(ctx, requests[i]); err != nil {
 			return nil, err
@@ -126,7 +126,7 @@ func (c *Client) RequestsFor(ctx context.Context, template attest.Request, plans
 			return nil, err
 		}
 		if p.Why != "" {
-			c.Progress.Hintf("%v: uses %s", &p, p.Why)
+			c.Progress.Notef("%v: uses %s", &p, p.Why)
 		}
 		r := Request{Statement: statement, Files: uploadsOf(p.Files), Try: p.Try}
 		if len(p.Published) > 0 {

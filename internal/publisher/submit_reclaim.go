@@ -46,7 +46,7 @@ func (c *Client) repeatClaim(ctx context.Context, s Source, q *attest.Request) e
 	if i < 0 {
 		return refuseUnclaimed(s)
 	}
-	c.Progress.Hintf("claiming the same files as for release %v", all[i].status.Release)
+	c.Progress.Notef("claiming the same files as for release %v", all[i].status.Release)
 	q.Claim = all[i].request.Claim
 	q.ClaimPublic = all[i].request.ClaimPublic
 	return nil

@@ -60,7 +60,7 @@ func (c *Client) followRetries(ctx context.Context, s Submitted) Submitted {
 		if !ok {
 			break
 		}
-		c.Progress.Hintf("release %v was not signed, and was retried; continuing with the retry", s.Release)
+		c.Progress.Notef("release %v was not signed, and was retried; continuing with the retry", s.Release)
 		s = next
 	}
 	return s
@@ -213,12 +213,12 @@ func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, al
 	s, err := c.signAndSubmit(ctx, statement, r.Claim, nil)
 	switch {
 	case bus.KindOf(err) == bus.KindInvalid, errors.Is(err, ErrSourceMissing):
-		c.Progress.Hintf("the files of release %v are gone; building with today's packages", newest.status.Release)
+		c.Progress.Notef("the files of release %v are gone; building with today's packages", newest.status.Release)
 		return nil, nil
 	case err != nil:
 		return nil, err
 	}
-	c.Progress.Hintf("building again with the packages of release %v", newest.status.Release)
+	c.Progress.Notef("building again with the packages of release %v", newest.status.Release)
 	return &s, nil
 }
 

@@ -95,7 +95,7 @@ func (c *Client) upload(ctx context.Context, files []File) error {
 	}
 	for _, f := range files {
 		if f.isSource {
-			c.Progress.Hintf("uploading %s to the coordinators", f.Path)
+			c.Progress.Notef("uploading %s to the coordinators", f.Path)
 		}
 	}
 	var done atomic.Int64

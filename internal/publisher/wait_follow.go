@@ -105,9 +105,9 @@ func (f *follower) await(ctx context.Context) error {
 // announce says why a new attempt is followed, and its id.
 func (f *follower) announce(ctx context.Context) {
 	if f.known == f.last.Request {
-		f.client.Progress.Hintf("request %v has left the queue, and is release %v", f.known, f.last.Release)
+		f.client.Progress.Notef("request %v has left the queue, and is release %v", f.known, f.last.Release)
 	} else {
-		f.client.Progress.Hintf("release %v %s; attempt %d is release %v", f.known, f.ending(ctx), f.last.Attempt, f.last.Release)
+		f.client.Progress.Notef("release %v %s; attempt %d is release %v", f.known, f.ending(ctx), f.last.Attempt, f.last.Release)
 	}
 	if f.target.Digest == f.known {
 		f.target = Submitted{Release: f.last.Release, Request: f.last.Request, Build: f.target.Build}.Target()

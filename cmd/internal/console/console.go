@@ -51,7 +51,13 @@ func (c *Console) Say(word, text string) {
 // Warnf tells of something that does not stop the command.
 func (c *Console) Warnf(format string, args ...any) { c.Say("warning", fmt.Sprintf(format, args...)) }
 
-// Hintf tells what to do next.
+// Donef tells what the command has achieved.
+func (c *Console) Donef(format string, args ...any) { c.Say("ok", fmt.Sprintf(format, args...)) }
+
+// Notef gives information that is neither the result nor a next step.
+func (c *Console) Notef(format string, args ...any) { c.Say("note", fmt.Sprintf(format, args...)) }
+
+// Hintf tells what the user may do next.
 func (c *Console) Hintf(format string, args ...any) { c.Say("hint", fmt.Sprintf(format, args...)) }
 
 // Printf writes a line of the result. What it prints came from others:

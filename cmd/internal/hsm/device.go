@@ -69,8 +69,9 @@ type Access struct {
 
 	// Sealed is called when a file has new shares.
 	Sealed func(path string, f *sealed.File)
-	// Step is told each change of the device.
-	Step, Hint, Warn func(format string, args ...any)
+	// Step is told each change of the device. Note gets other information, Hint what the person may do
+	// next, and Warn what is wrong.
+	Step, Note, Hint, Warn func(format string, args ...any)
 }
 
 // Device is the NetHSM of a signer. It is not safe for concurrent use.

@@ -31,7 +31,7 @@ func (d *Device) awaitLock(ctx context.Context, file string) error {
 	waited := false
 	lock, err := durable.Lock(ctx, file, privateMode, func() {
 		waited = true
-		d.access.Hint("waiting for another reprosign command that changes the HSM; it has locked %s", file)
+		d.access.Note("waiting for another reprosign command that changes the HSM; it has locked %s", file)
 	})
 	if err != nil {
 		return err

@@ -162,7 +162,7 @@ func (d *Device) finishOperator(ctx context.Context, next string) error {
 		case err != nil:
 			return fmt.Errorf("restarting the signer, which still signs with its old passphrase: %w", err)
 		default:
-			d.access.Hint("a running signer restarts, because it reads its credentials only when it starts")
+			d.access.Note("a running signer restarts, because it reads its credentials only when it starts")
 		}
 	}
 	if err := d.setOperator(ctx, next); err != nil {

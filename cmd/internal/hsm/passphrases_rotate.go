@@ -77,7 +77,7 @@ func (d *Device) nextHolders() (sealed.Group, error) {
 	holders := d.vault.File.Group
 	if next := d.vault.Next; next != nil {
 		holders = *next
-		d.access.Hint("continuing a rotation that was begun for %v", holders)
+		d.access.Note("continuing a rotation that was begun for %v", holders)
 	}
 	if d.access.Holders == nil {
 		return holders, nil

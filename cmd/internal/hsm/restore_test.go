@@ -76,7 +76,7 @@ func (s *backedUpSigner) command(t *testing.T, work func(*Device) error, holders
 	settings, err := setup.ReadSigner(s.path(setup.SignerFile))
 	succeed(t, err)
 	a := Access{
-		Step: t.Logf, Hint: t.Logf, Sealed: func(string, *sealed.File) {},
+		Step: t.Logf, Note: t.Logf, Hint: t.Logf, Sealed: func(string, *sealed.File) {},
 		Warn: func(format string, args ...any) { s.warned = append(s.warned, fmt.Sprintf(format, args...)) },
 		Read: func(_ context.Context, _, flag, _ string, _ bool) ([]byte, error) {
 			return nil, errors.New("asked for " + flag)

@@ -233,7 +233,7 @@ func TestASecondChangeWaitsAndSaysWhy(t *testing.T) {
 		s.must(first.Lock(ctx))
 		s.unchanged(func() {
 			err := s.command(func(d *hsm.Device) error { return d.Setup(ctx, hsm.SetupOptions{}) }, s.withHolders, func(a *hsm.Access) {
-				a.Hint = func(format string, _ ...any) { s.said = append(s.said, format); giveUp() }
+				a.Note = func(format string, _ ...any) { s.said = append(s.said, format); giveUp() }
 			})
 			s.refused(err, "taking the lock")
 		})
@@ -256,7 +256,7 @@ func TestAChangeThatWaitedForARestoreLeavesTheOldDeviceAlone(t *testing.T) {
 	s.must(s.command(func(first *hsm.Device) error {
 		s.must(first.Lock(t.Context()))
 		s.refused(s.setup(hsm.SetupOptions{}, s.withHolders, func(a *hsm.Access) {
-			a.Hint = func(string, ...any) {
+			a.Note = func(string, ...any) {
 				s.edit(s.url, s.url+"/")
 				first.Close()
 			}

@@ -31,7 +31,7 @@ func (s *survey) removals(context.Context) error {
 		case space != "" && space != s.Wanted.Namespace:
 			return failure.Usagef("user %s is in the namespace of another installation", user)
 		case !s.has(user):
-			s.access.Hint("the HSM has no user %s", user)
+			s.access.Note("the HSM has no user %s", user)
 			continue
 		case space != "" && s.namespace:
 			logIn = s.NamespaceAdmin

@@ -218,7 +218,7 @@ func (s *site) command(work func(*hsm.Device) error, flags ...func(*hsm.Access))
 	s.said = nil
 	say := func(format string, args ...any) { s.said = append(s.said, fmt.Sprintf(format, args...)) }
 	access := hsm.Access{
-		Step: say, Hint: say, Warn: say, Sealed: func(string, *sealed.File) {},
+		Step: say, Note: say, Hint: say, Warn: say, Sealed: func(string, *sealed.File) {},
 		Read: func(_ context.Context, file, flag, _ string, _ bool) ([]byte, error) {
 			if file == "" {
 				return nil, fmt.Errorf("%s is required", flag)

@@ -82,8 +82,8 @@ type Searcher interface {
 }
 
 // Resolve is [Target.Identify] for a command that requires a release. For other items it returns a [*NoReleaseError].
-func (t Target) Resolve(ctx context.Context, s Searcher, purpose Purpose, hint func(format string, args ...any)) (Target, error) {
-	t, err := t.Identify(ctx, s, purpose, hint)
+func (t Target) Resolve(ctx context.Context, s Searcher, purpose Purpose, note func(format string, args ...any)) (Target, error) {
+	t, err := t.Identify(ctx, s, purpose, note)
 	if err != nil {
 		return t, err
 	}
@@ -97,12 +97,12 @@ func (t Target) checkRelease() error {
 	return &NoReleaseError{t.Given, *t.Item}
 }
 
-// Identify returns the target with the digest that it means, and tells hint which release that is.
+// Identify returns the target with the digest that it means, and tells the callback which release that is.
 // Evidence, signatures and approvals mean what they are about. Other files and unknown digests stay as
 // they are. If nothing matches a name, the error wraps [ErrUnknown]. If several things match, it is a usage
 // error that lists them.
-func (t Target) Identify(ctx context.Context, s Searcher, purpose Purpose, hint func(format string, args ...any)) (Target, error) {
-	resolved, err := t.resolve(ctx, s, purpose, false, hint)
+func (t Target) Identify(ctx context.Context, s Searcher, purpose Purpose, note func(format string, args ...any)) (Target, error) {
+	resolved, err := t.resolve(ctx, s, purpose, false, note)
 	if err != nil {
 		return t, err
 	}
@@ -111,10 +111,10 @@ func (t Target) Identify(ctx context.Context, s Searcher, purpose Purpose, hint 
 
 // ResolveAll is [Target.Resolve] for a command that takes several releases. A name may also mean
 // both builds of a Debian source, any and all, as it does for submit. It stops at the first error.
-func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpose, hint func(format string, args ...any)) ([]Target, error) {
+func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpose, note func(format string, args ...any)) ([]Target, error) {
 	var all []Target
 	for _, t := range targets {
-		resolved, err := t.resolve(ctx, s, purpose, purpose != ToChange, hint)
+		resolved, err := t.resolve(ctx, s, purpose, purpose != ToChange, note)
 		if err == nil {
 			err = resolved[0].checkRelease()
 		}
@@ -127,10 +127,10 @@ func ResolveAll(ctx context.Context, targets []Target, s Searcher, purpose Purpo
 }
 
 // resolve returns one target, or with bothParts perhaps more.
-func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, hint func(format string, args ...any)) ([]Target, error) {
+func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, note func(format string, args ...any)) ([]Target, error) {
 	switch {
 	case t.Unresolved():
-		return t.search(ctx, s, purpose, bothParts, hint)
+		return t.search(ctx, s, purpose, bothParts, note)
 	case purpose == ToWait:
 		return []Target{t}, nil
 	}
@@ -139,7 +139,7 @@ func (t Target) resolve(ctx context.Context, s Searcher, purpose Purpose, bothPa
 }
 
 // search is [Target.resolve] for a name or a short id. Releases come before other items.
-func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, hint func(format string, args ...any)) ([]Target, error) {
+func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothParts bool, note func(format string, args ...any)) ([]Target, error) {
 	found, err := s.Search(ctx, t.query.String())
 	if bus.KindOf(err) == bus.KindInvalid {
 		return nil, failure.Advise(fmt.Errorf("%s: the coordinator is older than this program, and knows only ids of 64 digits", t.Given),
@@ -162,7 +162,7 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothPar
 		return nil, withNotes(err, found.Notes)
 	}
 	if matches[0].Doubtful {
-		hint("%s", words.Plain(strings.Join(found.Notes, "; ")))
+		note("%s", words.Plain(strings.Join(found.Notes, "; ")))
 	}
 	var resolved []Target
 	for _, m := range matches {
@@ -170,7 +170,7 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothPar
 			return nil, fmt.Errorf("%s: the server answered with another digest, %v", t.Given, m.Digest)
 		}
 		if purpose == ToChange || m.By == bus.MatchedOther {
-			hint("%s is %s", t.Given, candidate(m))
+			note("%s is %s", t.Given, candidate(m))
 		}
 		if len(matches) > 1 {
 			t.Build = words.Plain(m.Part)
@@ -178,13 +178,13 @@ func (t Target) search(ctx context.Context, s Searcher, purpose Purpose, bothPar
 		resolved = append(resolved, t.matching(m, purpose))
 	}
 	if purpose == ToShow && t.query.Version != "" {
-		t.mentionOthers(found.Matches, matches, hint)
+		t.mentionOthers(found.Matches, matches, note)
 	}
 	return resolved, nil
 }
 
 // mentionOthers names the newest release of each other request that has matched.
-func (t Target) mentionOthers(all, chosen []bus.Match, hint func(format string, args ...any)) {
+func (t Target) mentionOthers(all, chosen []bus.Match, note func(format string, args ...any)) {
 	named := slices.Clone(chosen)
 	var others []bus.Match
 	for _, m := range all {
@@ -194,10 +194,10 @@ func (t Target) mentionOthers(all, chosen []bus.Match, hint func(format string, 
 		}
 	}
 	for _, m := range others[:min(len(others), maxOthers)] {
-		hint("%s also matches %s", t.Given, candidate(m))
+		note("%s also matches %s", t.Given, candidate(m))
 	}
 	if len(others) > maxOthers {
-		hint("%s has further matches; reprosign list --source %s shows them", t.Given, words.Plain(others[maxOthers].Source))
+		note("%s has further matches; reprosign list --source %s shows them", t.Given, words.Plain(others[maxOthers].Source))
 	}
 }
 
@@ -220,8 +220,8 @@ func (t Target) matching(m bus.Match, purpose Purpose) Target {
 }
 
 // Show resolves a target and finds its release, for a command that only shows it.
-func (t Target) Show(ctx context.Context, conn *bus.Conn, hint func(format string, args ...any)) (*bus.ReleaseStatus, error) {
-	t, err := t.Resolve(ctx, conn, ToShow, hint)
+func (t Target) Show(ctx context.Context, conn *bus.Conn, note func(format string, args ...any)) (*bus.ReleaseStatus, error) {
+	t, err := t.Resolve(ctx, conn, ToShow, note)
 	if err != nil {
 		return nil, err
 	}
@@ -231,7 +231,7 @@ func (t Target) Show(ctx context.Context, conn *bus.Conn, hint func(format strin
 	}
 	// Only the search knows files that were not agreed on. Its errors say no more than err.
 	whole := Target{Given: t.Given, query: search.Query{Prefix: t.Digest.String()}}
-	if other, unknown := whole.Identify(ctx, conn, ToShow, hint); unknown == nil {
+	if other, unknown := whole.Identify(ctx, conn, ToShow, note); unknown == nil {
 		if err := other.checkRelease(); err != nil {
 			return nil, err
 		}

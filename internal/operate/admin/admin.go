@@ -27,8 +27,10 @@ type Client struct {
 	Connect func(context.Context) (*bus.Conn, error)
 	// Newest returns the newest policy that follows from the one that the person trusts.
 	Newest func(context.Context, *bus.Conn) (*policy.Version, error)
-	// Hint and Warn report what the person is about to sign, and what stands against it.
-	Hint, Warn func(format string, args ...any)
+	// Note and Warn report what the person is about to sign, and what stands against it.
+	Note, Warn func(format string, args ...any)
+	// Done reports a result, and Hint what the person may do next.
+	Done, Hint func(format string, args ...any)
 	// Confirm asks the person a question before a key signs. If it is nil, nobody is asked.
 	Confirm func(ctx context.Context, question string) (bool, error)
 }

@@ -76,10 +76,10 @@ func (c Client) supersede(ctx context.Context, conn *bus.Conn, a *Approval, file
 		return err
 	}
 	if before.Until <= attest.At(time.Now()) {
-		c.Hint("%s had an exemption, which ended at %v", name, before.Until)
+		c.Note("%s had an exemption, which ended at %v", name, before.Until)
 	} else {
 		a.Effect = "changed"
-		c.Hint("so far %s has an exemption until %v", name, before.Until)
+		c.Note("so far %s has an exemption until %v", name, before.Until)
 	}
 	if a.Envelope == nil { // it must be the newer one, also in the same second or by a slower clock
 		a.At = max(a.At, before.At.Add(time.Second))

@@ -163,7 +163,7 @@ func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy
 	}
 	if len(changed) > 0 {
 		a.Effect = "changed"
-		c.Hint("this sets a new end for %s in suite %s: %s", words.Count(len(changed), "exempt package"), x.Suite, strings.Join(changed, " "))
+		c.Note("this sets a new end for %s in suite %s: %s", words.Count(len(changed), "exempt package"), x.Suite, strings.Join(changed, " "))
 	}
 	c.warnOfExemptedNames(x)
 	if err := c.confirm(ctx, "Sign this exemption?"); err != nil {

@@ -40,19 +40,19 @@ func (c Client) showExemption(ctx context.Context, conn *bus.Conn, a *Approval, 
 // showExempted shows one file. whyUnnamed explains an empty name.
 func (c Client) showExempted(file attest.Digest, name, whyUnnamed string) {
 	if name != "" {
-		c.Hint("this exempts %s, SHA-256 %v", name, file)
+		c.Note("this exempts %s, SHA-256 %v", name, file)
 		return
 	}
-	c.Hint("this exempts the file with SHA-256 %v", file)
+	c.Note("this exempts the file with SHA-256 %v", file)
 	c.Warn("%s, so you have only the first admin's word for what this file is; to check it, get the file, and pass it to reprosign countersign after the exemption", whyUnnamed)
 }
 
 func (c Client) showTerms(a *Approval) {
-	c.Hint("until %v; the reason that others signed: %s", a.Until, a.Reason)
+	c.Note("until %v; the reason that others signed: %s", a.Until, a.Reason)
 }
 
 func (c Client) showExemptedNames(suite string, packages []string) {
-	c.Hint("this exempts all versions of %s in suite %s: %s", words.Count(len(packages), "package"), suite, strings.Join(packages, " "))
+	c.Note("this exempts all versions of %s in suite %s: %s", words.Count(len(packages), "package"), suite, strings.Join(packages, " "))
 }
 
 func (c Client) warnOfExemptedNames(x *attest.NameExemption) {

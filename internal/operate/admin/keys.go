@@ -40,7 +40,7 @@ func (c Client) findKeys(ctx context.Context, conn *bus.Conn, names []string) (f
 	for _, name := range names {
 		role, key, err := policyedit.FindKey(name, known)
 		if err == nil {
-			c.Hint("%s is the %s key %v", name, role, key)
+			c.Note("%s is the %s key %v", name, role, key)
 			c.noteSignedPolicies(key, known)
 			keys.all.Parties = append(keys.all.Parties, key.String())
 			switch role {

@@ -71,7 +71,7 @@ type lift struct {
 func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string) (*lift, error) {
 	t, err := query.ParseRelease(what)
 	if err == nil {
-		t, err = t.Identify(ctx, conn, query.ToChange, c.Hint)
+		t, err = t.Identify(ctx, conn, query.ToChange, c.Note)
 	}
 	if err != nil {
 		return nil, err
@@ -199,7 +199,7 @@ func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *
 		}
 		l.withdrawals = append(l.withdrawals, found.Withdrawals[0])
 	}
-	c.Hint("the reason that others signed: %s", a.Reason)
+	c.Note("the reason that others signed: %s", a.Reason)
 	limit, err := scopeOf(a.Reason)
 	if err != nil {
 		return nil, err
@@ -226,9 +226,9 @@ func (c Client) showLifted(e *attest.Envelope) error {
 		return err
 	}
 	if w.File.IsZero() {
-		c.Hint("this lifts what %s %s withdrew at %v with release %v: %s", w.Role, w.By, w.At, w.Release, w.Reason)
+		c.Note("this lifts what %s %s withdrew at %v with release %v: %s", w.Role, w.By, w.At, w.Release, w.Reason)
 	} else {
-		c.Hint("this lifts the withdrawal of the file with SHA-256 %v by %s %s at %v: %s", w.File, w.Role, w.By, w.At, w.Reason)
+		c.Note("this lifts the withdrawal of the file with SHA-256 %v by %s %s at %v: %s", w.File, w.Role, w.By, w.At, w.Reason)
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func (c Client) addLostItem(ctx context.Context, conn *bus.Conn, l *lift, id att
 	}
 	for _, n := range lost.Names {
 		if n.ID() == id {
-			c.Hint("this lets the name %s in suite %s get another content than SHA-256 %v, which it had before a restore", n.Name, n.Suite, n.SHA256)
+			c.Note("this lets the name %s in suite %s get another content than SHA-256 %v, which it had before a restore", n.Name, n.Suite, n.SHA256)
 			return true, nil
 		}
 	}
@@ -107,11 +107,11 @@ func (c Client) addLostItem(ctx context.Context, conn *bus.Conn, l *lift, id att
 
 func (c Client) showLost(w attest.LostWithdrawal) {
 	if w.Request.IsZero() {
-		c.Hint("this lifts the withdrawal of a file by %s %s before a restore", w.Role, w.By)
+		c.Note("this lifts the withdrawal of a file by %s %s before a restore", w.Role, w.By)
 	} else {
-		c.Hint("this lifts what %s %s withdrew before a restore with the release of request %v", w.Role, w.By, w.Request)
+		c.Note("this lifts what %s %s withdrew before a restore with the release of request %v", w.Role, w.By, w.Request)
 		// The restore may have lost the release too, and then only the ID can name all its files.
-		c.Hint("the ID %v names all files of that withdrawal", w.ID())
+		c.Note("the ID %v names all files of that withdrawal", w.ID())
 	}
 }
 

@@ -206,7 +206,7 @@ func (c Client) showEffect(e liftEffect) {
 	c.showSharers("this affects", e.freed.sharers(), e.freed)
 	c.showFiles("stays withdrawn", e.staying())
 	if len(e.unnamed) > 0 {
-		c.Hint("your key first withdraws each file that would be freed without being named; to free all files of a release, lift the release")
+		c.Note("your key first withdraws each file that would be freed without being named; to free all files of a release, lift the release")
 	}
 }
 

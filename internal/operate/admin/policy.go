@@ -31,7 +31,7 @@ func (c Client) SubmitPolicy(ctx context.Context, file, publisher string) (*poli
 	if err := c.reviewKeys(ctx, conn, p); err != nil {
 		return nil, err
 	}
-	c.Hint("%s", policyedit.DescribeSubmission(p, publisher))
+	c.Note("%s", policyedit.DescribeSubmission(p, publisher))
 	accepted, err := conn.SubmitPolicy(ctx, publisher, p.Envelope)
 	switch {
 	case bus.KindOf(err) == bus.KindUnavailable:
@@ -78,7 +78,7 @@ func (c Client) TryPolicy(ctx context.Context, file, publisher string) (current,
 	if err := c.reviewKeys(ctx, conn, next); err != nil {
 		return nil, nil, err
 	}
-	c.Hint("%s", policyedit.DescribeSubmission(next, publisher))
+	c.Note("%s", policyedit.DescribeSubmission(next, publisher))
 	return current, next, checkSameLogKey(ctx, conn, next, file)
 }
 

@@ -149,14 +149,14 @@ func (c Client) showFiles(label string, files reach) {
 		if attest.IsDerived(f.name) && slices.ContainsFunc(files, func(other reachedFile) bool { return other.name == name }) {
 			continue
 		}
-		c.Hint("%s: %v", label, f)
+		c.Note("%s: %v", label, f)
 	}
 }
 
 // showSharers prints the releases that have one of the files, and warns where the list is not complete.
 func (c Client) showSharers(label string, sharers []sharer, files reach) {
 	for _, s := range sharers {
-		c.Hint("%s: %v", label, s)
+		c.Note("%s: %v", label, s)
 	}
 	for _, f := range files {
 		if len(f.Holders) >= bus.MaxHolders {

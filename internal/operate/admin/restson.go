@@ -67,7 +67,7 @@ func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 		}
 	}
 	if holding > 0 {
-		c.Hint("not listed: %s with enough other votes or approvers", words.Count(holding, "decision"))
+		c.Note("not listed: %s with enough other votes or approvers", words.Count(holding, "decision"))
 	}
 	slices.SortStableFunc(resting, func(a, b bus.Item) int { return cmp.Compare(b.At, a.At) })
 	return resting, nil

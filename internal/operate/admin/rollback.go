@@ -170,7 +170,7 @@ func (r *rollback) sign(ctx context.Context, plans []*rollbackPlan, s *rollbackS
 		r.hintMissingSignatures(plans, pending, s.file)
 		return false, nil
 	}
-	r.Hint("the coordinator has accepted the admins' signatures")
+	r.Done("the coordinator has accepted the admins' signatures")
 	return true, nil
 }
 
@@ -198,7 +198,7 @@ func (r *rollback) publish(ctx context.Context, plans []*rollbackPlan) (*publish
 	// Even without a change, this finishes a run that was interrupted after its index was signed.
 	result, err := r.publisher.PublishRollback(ctx, change)
 	if err == nil {
-		r.hintResult(plans)
+		r.reportResult(plans)
 		return result, nil
 	}
 	if errors.Is(err, publisher.ErrStale) {

@@ -209,7 +209,7 @@ func (r *rollback) chooseEarlier(ctx context.Context, p *rollbackPlan, from int)
 			p.returning = returning
 			return nil
 		}
-		r.Hint("%s %s is passed over, because it is withdrawn", p.name, v.number)
+		r.Note("%s %s is passed over, because it is withdrawn", p.name, v.number)
 		candidates = slices.DeleteFunc(candidates, func(other *packageVersion) bool { return other == v })
 	}
 }

@@ -15,29 +15,29 @@ func (r *rollback) showPlans(plans []*rollbackPlan, s *rollbackStatements) {
 			continue
 		}
 		if p.keepsNewest() {
-			r.Hint("this takes %v out of %v; %s stays the newest version", p, r.index.Name(), words.Plain(p.good.number))
+			r.Note("this takes %v out of %v; %s stays the newest version", p, r.index.Name(), words.Plain(p.good.number))
 		} else {
-			r.Hint("this takes %v in %v", p, r.index.Name())
+			r.Note("this takes %v in %v", p, r.index.Name())
 		}
 		for _, f := range p.leaving() {
-			r.Hint("  leaves the index: %s", words.Plain(f.name))
+			r.Note("  leaves the index: %s", words.Plain(f.name))
 		}
 		for _, f := range p.returning {
-			r.Hint("  returns: %s", words.Plain(f.name))
+			r.Note("  returns: %s", words.Plain(f.name))
 		}
 	}
 	if len(s.withdraw) > 0 {
-		r.Hint("this withdraws %s", listFiles(s.withdraw))
+		r.Note("this withdraws %s", listFiles(s.withdraw))
 	}
 	for _, release := range s.releases {
-		r.Hint("this withdraws release %s: %s", release.Release.Short(),
+		r.Note("this withdraws release %s: %s", release.Release.Short(),
 			titleOf(bus.Holder{Source: release.Source, Version: release.Version, Architecture: release.Architecture, Suite: release.Suite}))
 	}
 	if len(s.exempt) == 0 {
 		return
 	}
 	until := r.exemptionPeriod(s).Until
-	r.Hint("this exempts %s until %v, which requires %s", listFiles(s.exempt), until, words.Count(r.publisher.Policy.Admins.Threshold, "admin"))
+	r.Note("this exempts %s until %v, which requires %s", listFiles(s.exempt), until, words.Count(r.publisher.Policy.Admins.Threshold, "admin"))
 	if !r.index.Index.KeepExempted {
 		r.Warn("the index lacks keep_exempted, so it is refused if it still lists the old version after %v; by then, publish a higher version, "+
 			"repeat this command, or run `%s policy edit --keep-exempted on --key %s`, which requires policy format 5", until, r.Program, r.keyArgument())
@@ -68,7 +68,7 @@ func (r *rollback) hintMissingSignatures(plans []*rollbackPlan, pending *Approva
 func (r *rollback) hintPublishing(plans []*rollbackPlan) {
 	changing := slices.DeleteFunc(slices.Clone(plans), func(p *rollbackPlan) bool { return !p.changesIndex() })
 	if len(changing) == 0 {
-		r.hintResult(plans)
+		r.reportResult(plans)
 		return
 	}
 	r.Warn("nothing is published yet")
@@ -88,12 +88,12 @@ func (r *rollback) hintPublishing(plans []*rollbackPlan) {
 	r.warnOfInstalled(changing)
 }
 
-func (r *rollback) hintResult(plans []*rollbackPlan) {
+func (r *rollback) reportResult(plans []*rollbackPlan) {
 	for _, p := range plans {
 		if p.changesIndex() {
-			r.Hint("%s now offers %s %s", r.Dir, words.Plain(p.source.names[0]), words.Plain(p.good.number))
+			r.Done("%s now offers %s %s", r.Dir, words.Plain(p.source.names[0]), words.Plain(p.good.number))
 		} else {
-			r.Hint("nothing to roll back: %v lists %s %s", r.index.Name(), p.name, words.Plain(p.good.number))
+			r.Done("nothing to roll back: %v lists %s %s", r.index.Name(), p.name, words.Plain(p.good.number))
 		}
 	}
 	r.warnOfInstalled(plans)

@@ -63,8 +63,8 @@ func (q *Withdrawal) checkFile(does string) error {
 }
 
 // identify finds out what the target is, and whether only a file is withdrawn.
-func (q *Withdrawal) identify(ctx context.Context, conn *bus.Conn, hint func(string, ...any)) (err error) {
-	if q.Target, err = q.Target.Identify(ctx, conn, query.ToChange, hint); err != nil {
+func (q *Withdrawal) identify(ctx context.Context, conn *bus.Conn, note func(string, ...any)) (err error) {
+	if q.Target, err = q.Target.Identify(ctx, conn, query.ToChange, note); err != nil {
 		return err
 	}
 	switch t := q.Target; {
@@ -102,7 +102,7 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) 
 		return nil, err
 	}
 	defer conn.Close()
-	if err := q.identify(ctx, conn, c.Hint); err != nil {
+	if err := q.identify(ctx, conn, c.Note); err != nil {
 		return nil, err
 	}
 	key, err := c.author(ctx, conn, q, private)
@@ -196,7 +196,7 @@ func (d *withdrawalDraft) holder(ctx context.Context) error {
 		return err
 	}
 	h := d.chooseHolder(ctx, candidates)
-	d.Hint("%s is in release %v: %s", d.target.Given, h.Release, titleOf(h))
+	d.Note("%s is in release %v: %s", d.target.Given, h.Release, titleOf(h))
 	if d.items, err = query.Items(ctx, d.conn, h.Release.String()); err != nil {
 		return err
 	}

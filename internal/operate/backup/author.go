@@ -24,7 +24,7 @@ func (r *restore) checkAuthor() error {
 	}
 	author, unverified := r.findAuthor(trusted)
 	if unverified == nil {
-		r.Hint("the backup is signed by %s, whose key is in policy %d", author, trusted.Serial)
+		r.Note("the backup is signed by %s, whose key is in policy %d", author, trusted.Serial)
 		return nil
 	}
 	if r.SignedBy != "" {

@@ -101,6 +101,7 @@ func (f *signedFixture) restore(archive []byte, o RestoreOptions) (string, error
 	f.t.Helper()
 	var said strings.Builder
 	o.Warn = func(format string, args ...any) { fmt.Fprintf(&said, format+"\n", args...) }
+	o.Note = o.Warn
 	o.Hint = o.Warn
 	o.Dir = filepath.Join(shortDir(f.t), "new")
 	o.Identities = []string{put(f.t, filepath.Join(f.t.TempDir(), "identity"), []byte(f.identity.String()))}
@@ -215,7 +216,7 @@ func TestABackupThatIsReplacedAfterTheCheckInstallsNothing(t *testing.T) {
 	forged, _ := f.forge("settings/forged", 0o755, "#!/bin/sh")
 	o := RestoreOptions{Dir: t.TempDir(), Trust: f.trust(f.sealed), SignedBy: f.key.Name(), Warn: t.Logf}
 	o.Identities = []string{put(t, filepath.Join(t.TempDir(), "identity"), []byte(f.identity.String()))}
-	o.Hint = func(format string, _ ...any) {
+	o.Note = func(format string, _ ...any) {
 		if format == "restoring the backup" {
 			put(t, f.File, f.encrypt(forged))
 		}

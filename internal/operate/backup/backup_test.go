@@ -203,7 +203,7 @@ func TestBadInputOfARestoreIsRefusedBeforeAnythingChanges(t *testing.T) {
 		"a policy after a gap": {whole, func(o *RestoreOptions) { o.Trust = file(testkit.Must(f.world.Seal(t, gap).Encode())) }, "does not follow policy 1"},
 	} {
 		dir := filepath.Join(t.TempDir(), "new")
-		o := RestoreOptions{Dir: dir, Identities: file([]byte(f.identity.String())), Hint: t.Logf, Warn: t.Logf}
+		o := RestoreOptions{Dir: dir, Identities: file([]byte(f.identity.String())), Note: t.Logf, Hint: t.Logf, Warn: t.Logf}
 		test.change(&o)
 		_, err := Restore(t.Context(), file(test.backup)[0], o)
 		if failure.StatusOf(err) != failure.Usage || !strings.Contains(err.Error(), test.want) || len(failure.Advice(err)) == 0 {

@@ -92,7 +92,7 @@ func (r *restore) replacePrivate(ctx context.Context, in setup.Existing) error {
 	if err := osfile.IgnoreMissing(err); err != nil {
 		return err
 	}
-	r.Hint("restoring the database; all other files stay as they are")
+	r.Note("restoring the database; all other files stay as they are")
 	load := func(dump io.Reader) error { return loadPrivate(ctx, dir, dump) }
 	if err := r.readAgain(ctx, load, func(entry) error { return nil }); err != nil {
 		return err

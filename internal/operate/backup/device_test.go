@@ -61,7 +61,7 @@ func TestARestoreWarnsOfADamagedBackupOfTheHSM(t *testing.T) {
 		}
 		warned := false
 		r := &restore{file: file, identities: []age.Identity{f.identity}}
-		r.Hint, r.Warn = t.Logf, func(string, ...any) { warned = true }
+		r.Note, r.Hint, r.Warn = t.Logf, t.Logf, func(string, ...any) { warned = true }
 		if _, err := r.verify(t.Context()); err != nil || warned != (cut > 0) {
 			t.Errorf("%d bytes are missing: got error %v, warned: %v", cut, err, warned)
 		}

@@ -146,7 +146,7 @@ func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database,
 	r.Lost.Withdrawals = describeWithdrawals(lost.Withdrawals, decisions)
 	r.Lost.CarriedOver = lost.Len()
 	if lost.Len() > 0 {
-		o.Hint("the next log begins with %s and %s that the database lacks", words.Count(len(lost.Names), "name"), words.Count(len(lost.Withdrawals), "withdrawal"))
+		o.Note("the next log begins with %s and %s that the database lacks", words.Count(len(lost.Names), "name"), words.Count(len(lost.Withdrawals), "withdrawal"))
 	}
 	return lostnames.AddLost(r.Public(""), lost)
 }

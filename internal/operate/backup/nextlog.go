@@ -245,7 +245,7 @@ func beginLog(next *policy.Policy, key crypto.PublicKey) error {
 
 // loadKeys returns the keys that sign the policy of the next log, and says whose they are.
 func (o RestoreOptions) loadKeys(p setup.Place, before policyedit.Draft) ([]attest.SigningKey, error) {
-	return before.LoadKeys(slices.Concat(adminKeys(p, before.Admins), o.Keys), &before, o.Hint)
+	return before.LoadKeys(slices.Concat(adminKeys(p, before.Admins), o.Keys), &before, o.Note)
 }
 
 // adminKeys returns the files of the installation that have the key of one of these admins.

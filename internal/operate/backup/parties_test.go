@@ -33,7 +33,7 @@ func newParty(t *testing.T, name, text string) *fixture {
 // restored backs up the machine, and restores or moves it to a new directory.
 func (f *fixture) restored(t *testing.T, move bool) Restored {
 	t.Helper()
-	o := RestoreOptions{Dir: t.TempDir(), Identities: []string{put(t, filepath.Join(t.TempDir(), "identity"), []byte(f.identity.String()))}, Hint: t.Logf, Warn: t.Logf}
+	o := RestoreOptions{Dir: t.TempDir(), Identities: []string{put(t, filepath.Join(t.TempDir(), "identity"), []byte(f.identity.String()))}, Note: t.Logf, Hint: t.Logf, Warn: t.Logf}
 	if move {
 		f.MoveTo = testkit.Must(Prepare(t.Context(), o))
 	}

@@ -45,8 +45,9 @@ type RestoreOptions struct {
 	AcceptUnverified string
 	// DryRun checks the backup and the options, and changes nothing.
 	DryRun bool
-	// Hint gets the step that begins, and Warn what could not be found out. Both are required.
-	Hint, Warn func(format string, args ...any)
+	// Note gets the step that begins, Hint what the person may do next, and Warn what could not be
+	// found out. All three are required.
+	Note, Hint, Warn func(format string, args ...any)
 }
 
 // Restored is the result of a restore.
@@ -246,7 +247,7 @@ func (r *restore) readIdentities(place setup.Place) (string, error) {
 
 // verify reads the backup without storing it, and returns its settings files by their names.
 func (r *restore) verify(ctx context.Context) (texts map[string][]byte, err error) {
-	r.Hint("checking the backup")
+	r.Note("checking the backup")
 	device := hsmbackup.Copies{}
 	r.manifest, err = r.read(ctx, skipDump, func(e entry) (err error) {
 		switch e.area {

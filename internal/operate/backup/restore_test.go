@@ -30,7 +30,7 @@ func TestARestoreThatChoseANextLogNeverBecomesAMove(t *testing.T) {
 			put(t, filepath.Join(f.Dir, "policy.json"), testkit.Must(sealed.Encode()))
 			put(t, filepath.Join(f.Dir, setup.ProcessesFile), []byte("[[process]]\nname = 'coordinator'\nprogram = 'reprosign-coordinator'\n"))
 			put(t, filepath.Join(f.Dir, "coordinator.toml"), fmt.Appendf(nil, "policy = %q\n", filepath.Join(f.Dir, "policy.json")))
-			o := RestoreOptions{Dir: shortDir(t), Hint: t.Logf, Warn: t.Logf}
+			o := RestoreOptions{Dir: shortDir(t), Note: t.Logf, Hint: t.Logf, Warn: t.Logf}
 			f.MoveTo = testkit.Must(Prepare(t.Context(), RestoreOptions{Dir: o.Dir}))
 			file := testkit.Must(Write(t.Context(), f.Options)).File
 			if begunAsMove {

@@ -48,7 +48,7 @@ func TestARestoreCarriesOverTheRevocationsThatAreInForce(t *testing.T) {
 			testkit.Check(t, os.MkdirAll(filepath.Join(top, "machine/private"), 0o700))
 			testkit.Check(t, os.Chmod(put(t, filepath.Join(top, test.file), test.content), test.mode))
 			r, err := Restore(t.Context(), backup, RestoreOptions{
-				Dir: filepath.Join(top, "machine"), Evidence: []string{filepath.Join(top, "evidence")}, Hint: t.Logf, Warn: t.Logf,
+				Dir: filepath.Join(top, "machine"), Evidence: []string{filepath.Join(top, "evidence")}, Note: t.Logf, Hint: t.Logf, Warn: t.Logf,
 				Identities: []string{put(t, filepath.Join(top, "identity"), []byte(f.identity.String()))},
 				Trust:      []string{put(t, filepath.Join(top, "export/trust.json"), testkit.Must(f.world.Envelope.Encode()))},
 			})

@@ -99,7 +99,7 @@ func (r *restore) checkSurvivor(ctx context.Context, here setup.Existing) error 
 func (r *restore) loadSeparate(ctx context.Context, in setup.Existing) error {
 	db := separateDatabase(r.admin.Owner())
 	if !r.loaded {
-		r.Hint("restoring the database to %s", r.admin.Address.Host)
+		r.Note("restoring the database to %s", r.admin.Address.Host)
 		if err := in.UseDatabase(ctx, r.admin); err != nil {
 			return err
 		}

@@ -68,7 +68,7 @@ func (r *restore) unpackFiles(ctx context.Context, in setup.Existing) error {
 	if err := r.rescueRevocations(in); err != nil {
 		return err
 	}
-	r.Hint("restoring the backup")
+	r.Note("restoring the backup")
 	err := r.readAgain(ctx, load, func(e entry) error {
 		if dir, wanted := dirs[e.area]; wanted {
 			return e.extract(dir)

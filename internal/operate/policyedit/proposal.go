@@ -73,8 +73,8 @@ type Proposal struct {
 	Review func(before, after policy.Policy)
 	// Warn gets the warnings of [ReviewKeys], after Review. It may be nil.
 	Warn func(format string, args ...any)
-	// Hint is told whose key each of Keys is, before Confirm is called.
-	Hint func(format string, args ...any)
+	// Note is told whose key each of Keys is, before Confirm is called.
+	Note func(format string, args ...any)
 	// Confirm asks whether to sign. If it is nil, nobody is asked.
 	Confirm func(ctx context.Context, serial uint64) (bool, error)
 	// SignedAlready gets each admin in Keys whose signature the policy has.
@@ -243,7 +243,7 @@ func (p Proposal) complete(ctx context.Context, next Draft) (Result, error) {
 	if err := p.reviewKeys(&next.Policy); err != nil {
 		return Result{}, err
 	}
-	keys, err := next.LoadKeys(p.Keys, new(p.current()), p.Hint)
+	keys, err := next.LoadKeys(p.Keys, new(p.current()), p.Note)
 	if err != nil {
 		return Result{}, err
 	}

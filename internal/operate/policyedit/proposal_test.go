@@ -28,7 +28,7 @@ func newProposal(t *testing.T) (p policyedit.Proposal, admins []string) {
 	}
 	return policyedit.Proposal{
 		Current: evidencetest.New(t, evidencetest.Options{}).Version, Out: filepath.Join(dir, "next.json"),
-		Review: func(_, _ policy.Policy) {}, Hint: t.Logf, SignedAlready: func(string) {},
+		Review: func(_, _ policy.Policy) {}, Note: t.Logf, SignedAlready: func(string) {},
 	}, admins
 }
 

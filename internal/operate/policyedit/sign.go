@@ -81,8 +81,8 @@ func KeyOf(file string, private crypto.Signer, owners []attest.VerifierKey) (att
 }
 
 // LoadKeys reads files with admins' keys. Each key must belong to an admin of the draft or of the
-// policy before, which may be nil. LoadKeys tells hint who owns each key.
-func (d Draft) LoadKeys(files []string, before *Draft, hint func(format string, args ...any)) ([]attest.SigningKey, error) {
+// policy before, which may be nil. LoadKeys tells the callback who owns each key.
+func (d Draft) LoadKeys(files []string, before *Draft, note func(format string, args ...any)) ([]attest.SigningKey, error) {
 	admins := d.Admins.Keys
 	advice := "an admin of the previous policy signs with --previous"
 	if before != nil {
@@ -99,7 +99,7 @@ func (d Draft) LoadKeys(files []string, before *Draft, hint func(format string, 
 		if err != nil {
 			return nil, err
 		}
-		hint("using the key of admin %s in %s", key.Name(), file)
+		note("using the key of admin %s in %s", key.Name(), file)
 		keys = append(keys, key)
 	}
 	return keys, nil

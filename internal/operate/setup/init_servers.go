@@ -81,7 +81,7 @@ func (i Installer) createDatabase(ctx context.Context, in Installation, admin pg
 	if in.OwnDatabase() {
 		return nil
 	}
-	i.Hint("creating the database on %s", in.Database.Host)
+	i.Note("creating the database on %s", in.Database.Host)
 	if err := in.access.create(ctx, admin); err != nil {
 		return err
 	}

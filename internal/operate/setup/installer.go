@@ -19,7 +19,8 @@ type Installer struct {
 	// KeyPassphrase returns the passphrase of a key that is imported. If file is empty, it asks.
 	KeyPassphrase func(ctx context.Context, file, question string) ([]byte, error)
 
-	Hint, Warn func(format string, args ...any)
+	// Note gets information, Hint what the person may do next, and Warn what is wrong.
+	Note, Hint, Warn func(format string, args ...any)
 	// Created gets the files that were created, even if an error follows.
 	Created func([]File)
 	// KeyRead is called before a key is imported, and KeyImported when the HSM signs with it.

@@ -103,7 +103,7 @@ func (o *Operator) checkFurtherRebuilder(g guest) error {
 	}
 	others := fleet.Of(&g.trusted.Policy, o.Owner)
 	if others == nil { // the invitation may be older than the operator
-		g.installer.Hint("policy %d of the invitation has no operator %s; the admins can add this rebuilder only if their newest policy has that operator", g.trusted.Serial, o.Owner)
+		g.installer.Note("policy %d of the invitation has no operator %s; the admins can add this rebuilder only if their newest policy has that operator", g.trusted.Serial, o.Owner)
 	}
 	for _, other := range others {
 		if other.Key.Name() != o.Name && slices.Contains(other.Architectures, o.Architecture) {

@@ -54,7 +54,7 @@ func planRebuilder(ctx context.Context, g guest) (m member, err error) {
 			"to add a machine to it, see docs/start/run-a-rebuilder.md, \"Further machines\"; otherwise join under another name", o.Name)
 	}
 	if o.Instance != "" {
-		g.installer.Hint("the rebuilder for %s is the service %s, with its own keys in %s", o.Instance, o.RebuilderUnit(), o.Public(""))
+		g.installer.Note("the rebuilder for %s is the service %s, with its own keys in %s", o.Instance, o.RebuilderUnit(), o.Public(""))
 	}
 	m = o.member()
 	if o.Admin { // earlier versions wrote no settings for an admin

@@ -41,7 +41,7 @@ func (g *guest) reachFromOutside(ctx context.Context) error {
 	reached, err := bus.Reach(ctx, invited, []byte(g.invitation.CA))
 	if err == nil {
 		if reached != invited {
-			g.installer.Hint("this machine does not reach %s, so it uses %s", invited, reached)
+			g.installer.Note("this machine does not reach %s, so it uses %s", invited, reached)
 		}
 		g.invitation.Bus = reached
 		return nil
@@ -93,7 +93,7 @@ func (g guest) keepProxy(j *Joined) error {
 	if len(j.Outcome.Missing) == 0 {
 		j.Changed = append(j.Changed, changed...)
 	} else if err == nil {
-		g.installer.Hint("the %s keeps your proxy, in %s", j.Role, g.ProxyFile(j.Role))
+		g.installer.Note("the %s keeps your proxy, in %s", j.Role, g.ProxyFile(j.Role))
 	}
 	return err
 }

@@ -59,6 +59,7 @@ func nextLog(t *testing.T, in Installation, key attest.VerifierKey) string {
 	current, err := config.LoadPolicy(in.PolicyFile())
 	testkit.Check(t, err)
 	p := policyedit.Proposal{
+		Note:    t.Logf,
 		Hint:    t.Logf,
 		Current: current.Newest(), Keys: []string{in.AdminKey()}, Out: filepath.Join(t.TempDir(), "next.json"), Review: func(_, _ policy.Policy) {},
 	}

@@ -91,7 +91,7 @@ func (p Place) departure() (Departure, error) {
 
 // Leave stops a rebuilder, and deletes its keys, settings and state.
 func (i Installer) Leave(ctx context.Context, d Departure) error {
-	i.Hint("stopping the rebuilder, which may first finish its builds")
+	i.Note("stopping the rebuilder, which may first finish its builds")
 	streams := process.Streams{Stdout: i.Output, Stderr: i.Output}
 	if err := process.Run(ctx, streams, "systemctl", append([]string{"disable", "--now"}, d.Units...)...); err != nil {
 		return failure.Advise(err, "nothing was deleted; run this command as root")

@@ -240,7 +240,7 @@ func (i Installer) previewKey(a Addition, it item, given Certificate) Certificat
 			return c
 		}
 	}
-	i.Hint(wouldCreate, id)
+	i.Note(wouldCreate, id)
 	return Certificate{}
 }
 

@@ -126,7 +126,7 @@ func (i Installer) localArchives(suite string) ([]policy.Archive, error) {
 		i.Warn("the policy has no apt archives, so suite %s builds only in an image, or with submit --no-environment; "+
 			"for lists of packages, install debian-archive-keyring and run: reprosign policy edit --suite %[1]s --debian trixie", suite)
 	default:
-		i.Hint("the policy has no apt archives, so suite %s gets the archives of this machine's Debian release; --debian chooses another", suite)
+		i.Note("the policy has no apt archives, so suite %s gets the archives of this machine's Debian release; --debian chooses another", suite)
 	}
 	return tools.Archives, nil
 }

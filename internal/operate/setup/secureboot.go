@@ -90,13 +90,13 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 		if c.Certificate != nil {
 			return c.Fingerprint(), nil
 		}
-		i.Hint(wouldCreate, k.ID)
+		i.Note(wouldCreate, k.ID)
 		return noX509, nil
 	}
 	if c, err = i.holdX509(ctx, s, k, c); err != nil {
 		return "", err
 	}
-	i.Hint("the certificate is in %s; reprosign trust export writes it for firmware and mokutil", c.File)
+	i.Note("the certificate is in %s; reprosign trust export writes it for firmware and mokutil", c.File)
 	return c.Fingerprint(), nil
 }
 

@@ -96,7 +96,7 @@ func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint strin
 	defer cancel()
 	switch err := s.awaitCertificate(within, fingerprint); {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		i.Hint("the signer is not running; it reads the certificate when it starts")
+		i.Note("the signer is not running; it reads the certificate when it starts")
 	case err != nil && ctx.Err() == nil:
 		i.Warn("the signer has not loaded the certificate (%v); its log says why, and an older version needs a restart", err)
 	}

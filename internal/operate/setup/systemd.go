@@ -46,7 +46,7 @@ func (i Installer) startServices(ctx context.Context, plan Plan) error {
 	if err := i.launch(ctx, units); err != nil {
 		return err
 	}
-	i.Hint("waiting until the services are ready")
+	i.Note("waiting until the services are ready")
 	waiting, stop := context.WithTimeout(ctx, servicesTimeout)
 	defer stop()
 	if err := i.systemctl(waiting, append([]string{"start"}, units...)...); err != nil && ctx.Err() == nil {

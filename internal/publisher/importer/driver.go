@@ -45,7 +45,7 @@ func (e tryError) Unwrap() error { return e.error }
 func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline time.Time) error {
 	for {
 		if !deadline.IsZero() {
-			d.client.Progress.Hintf("waiting for the builds of release %v; if this is interrupted, run the command again", s.Release)
+			d.client.Progress.Notef("waiting for the builds of release %v; if this is interrupted, run the command again", s.Release)
 		}
 		status, err := d.client.Follow(ctx, s.Target(), d.until, deadline)
 		if err != nil {
@@ -151,9 +151,9 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 		case s.Earlier:
 			c.Progress.Hintf("if this is interrupted, continue with reprosign wait %v", s.Release)
 		case s.Try.Name == "" && s.Release == s.Request:
-			c.Progress.Hintf("queued as request %v; if this is interrupted, continue with reprosign wait %[1]v", s.Request)
+			c.Progress.Notef("queued as request %v; if this is interrupted, continue with reprosign wait %[1]v", s.Request)
 		case s.Try.Name == "":
-			c.Progress.Hintf("submitted as release %v; if this is interrupted, continue with reprosign wait %[1]v", s.Release)
+			c.Progress.Notef("submitted as release %v; if this is interrupted, continue with reprosign wait %[1]v", s.Release)
 		default:
 			all.Go(func() error {
 				switch err := d.drive(driving, &releases[i], c.Deadline); {

@@ -40,11 +40,11 @@ func newSharedLicense(t *testing.T, o harness.Options) *sharedLicense {
 	s.badPackage = evidencetest.Package{Name: "hello", Version: "2.0", Content: string(b.Files[1])}
 
 	s.admins = newAdminClient(t, s.Installation)
-	var hints []string
-	s.admins.Hint = func(format string, args ...any) { hints = append(hints, fmt.Sprintf(format, args...)) }
+	var notes []string
+	s.admins.Note = func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 	s.admins.Confirm = func(context.Context, string) (bool, error) {
-		s.shown = hints
-		hints = nil
+		s.shown = notes
+		notes = nil
 		return true, nil
 	}
 	return s

@@ -21,14 +21,14 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// showNamed does what reprosign status does, and also returns the hints.
-func showNamed(t *testing.T, h *harness.Installation, name string) (s *bus.ReleaseStatus, hints string) {
+// showNamed does what reprosign status does, and also returns the notes.
+func showNamed(t *testing.T, h *harness.Installation, name string) (s *bus.ReleaseStatus, notes string) {
 	t.Helper()
 	target, err := query.ParseName(name)
 	testkit.Check(t, err)
-	s, err = target.Show(t.Context(), h.PublisherConn, func(format string, args ...any) { hints += fmt.Sprintf(format, args...) })
+	s, err = target.Show(t.Context(), h.PublisherConn, func(format string, args ...any) { notes += fmt.Sprintf(format, args...) })
 	testkit.Check(t, err)
-	return s, hints
+	return s, notes
 }
 
 func TestE2ERequestsThatThePolicyNoLongerAdmitsAreStillFoundAndListed(t *testing.T) {
@@ -107,9 +107,9 @@ func TestE2EStatusMentionsAnotherRequestForTheSameVersion(t *testing.T) {
 		h.Publish(t, key.Name(), h.Statement(t, conflict, key, harness.Build(t, "1.0", key.Name())))
 	}
 	h.AwaitState(t, conflict, coordinator.Conflict)
-	s, hints := showNamed(t, h, "hello=1.0")
+	s, notes := showNamed(t, h, "hello=1.0")
 	other := slices.DeleteFunc([]attest.Digest{stuck, conflict}, func(id attest.Digest) bool { return id == s.Release })[0]
-	if !strings.Contains(hints, "also matches release "+other.Short()) {
-		t.Errorf("the hints are %q", hints)
+	if !strings.Contains(notes, "also matches release "+other.Short()) {
+		t.Errorf("the notes are %q", notes)
 	}
 }

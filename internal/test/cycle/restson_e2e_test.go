@@ -42,6 +42,8 @@ func newAdminClient(t *testing.T, h *harness.Installation) *adminClient {
 			return h.Connect(t, bus.Identity{Role: bus.RolePublisher, Name: h.Publisher.Name()}), nil
 		},
 		Newest: func(context.Context, *bus.Conn) (*policy.Version, error) { return h.Version, nil },
+		Done:   func(string, ...any) {},
+		Note:   func(string, ...any) {},
 		Hint:   func(string, ...any) {},
 		Warn:   func(format string, args ...any) { c.warnings = append(c.warnings, fmt.Sprintf(format, args...)) },
 	}

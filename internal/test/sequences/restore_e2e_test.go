@@ -44,7 +44,7 @@ func (in *installation) backUp() {
 }
 
 func (in *installation) restoreOptions(dir string) backup.RestoreOptions {
-	return backup.RestoreOptions{Dir: dir, Hint: func(string, ...any) {}, Warn: in.t.Logf}
+	return backup.RestoreOptions{Dir: dir, Note: func(string, ...any) {}, Hint: func(string, ...any) {}, Warn: in.t.Logf}
 }
 
 // restore follows "After an old copy was put back" and "Tell the other machines" in docs/operate/backup.md.

@@ -139,7 +139,7 @@ func (in *installation) admins() admin.Client {
 			return bus.Connect(ctx, in.ConnConfig(bus.Identity{Role: bus.RolePublisher, Name: in.Publisher.Name()}))
 		},
 		Newest: func(context.Context, *bus.Conn) (*policy.Version, error) { return in.Version, nil },
-		Hint:   ignore, Warn: ignore,
+		Done:   ignore, Note: ignore, Hint: ignore, Warn: ignore,
 	}
 }
 
