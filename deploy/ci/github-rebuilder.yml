@@ -1,5 +1,5 @@
 # Runs a rebuilder every hour. Copy it to .github/workflows/rebuilder.yml in a repository of the
-# operator, and set the values under env. docs/guides/ci.md explains them.
+# operator, and set the values under env. docs/reference/scheduled-rebuilders.md explains them.
 #
 # Store the secrets ATTESTATION_KEY and NATS_SEED in the environment "rebuilder". Allow only the default
 # branch to use that environment, because whoever can change this file can vote.

@@ -1,5 +1,5 @@
 # Runs a rebuilder. Copy it to .gitlab-ci.yml in a project of the operator, set the variables, and
-# add a pipeline schedule. docs/guides/ci.md explains them.
+# add a pipeline schedule. docs/reference/scheduled-rebuilders.md explains them.
 #
 # ATTESTATION_KEY and NATS_SEED are protected variables of the type File, for the environment
 # "rebuilder". Whoever can change this file on a protected branch can vote.

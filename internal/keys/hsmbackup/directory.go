@@ -1,7 +1,7 @@
 // Package hsmbackup stores the backups of a NetHSM, and checks that they are complete.
 //
 // [Dir.Store] adds a backup to a directory, [Dir.Newest] finds the last one, and [Read] reads one
-// for a restore. docs/operate/backup.md describes the commands.
+// for a restore. docs/operate/hsm-backup.md describes the commands.
 //
 // A backup is the file that the device wrote, so the maker's tools can restore it too. The device
 // has encrypted it. Its [Description] is in a second file beside it:

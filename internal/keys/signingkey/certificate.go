@@ -168,5 +168,5 @@ func AfterRevocation(fingerprint string) string {
 // AfterLoss returns the next steps for a certificate that the policy names, and whose key no signer has.
 func AfterLoss(fingerprint string) string {
 	return "run `reprosign signer add-key ID --user-id TEXT`, then `" + ReplaceCommand("ID.asc", fingerprint) +
-		"` (docs/operate/backup.md#a-signing-key-is-lost)"
+		"` (docs/operate/lost-key.md#a-signing-key-is-lost)"
 }

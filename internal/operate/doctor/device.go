@@ -62,22 +62,22 @@ func isSoftware(url string) bool { return strings.HasPrefix(url, "http://") }
 // ExamineHSMBackup reports the age of the last backup of a signer's NetHSM. It warns also if there
 // is none: the device has the only copy of the keys.
 func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
-	f := health.Finding{Level: health.Warning, Topic: health.Backup, Name: "hsm", Advice: "run `reprosign hsm backup` every day (docs/operate/backup.md#back-up-the-hsm)"}
+	f := health.Finding{Level: health.Warning, Topic: health.Backup, Name: "hsm", Advice: "run `reprosign hsm backup` every day (docs/operate/hsm-backup.md)"}
 	if s.Place().Dir == setup.SystemSettings {
-		f.Advice = "enable reprosign-hsm-backup.timer (docs/operate/backup.md#back-up-the-hsm); if it is enabled, `journalctl -u reprosign-hsm-backup` says why it fails"
+		f.Advice = "enable reprosign-hsm-backup.timer (docs/operate/hsm-backup.md); if it is enabled, `journalctl -u reprosign-hsm-backup` says why it fails"
 	}
 	last, err := s.HSMBackups().Newest()
 	f.Text = "the last backup of the HSM was made on " + last.Time.UTC().Format(backupTime)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		f.Text = "the HSM has no backup on this machine"
-		f.Advice = "run `reprosign hsm backup` (docs/operate/backup.md#back-up-the-hsm)"
+		f.Advice = "run `reprosign hsm backup` (docs/operate/hsm-backup.md)"
 	case err != nil:
 		f.Text = "the time of the HSM's last backup is not known"
 		f.Detail = err.Error()
 	case osfile.NameExists(s.Place().HSMBackupDue()) && !osfile.NameExists(s.Place().HSMRotating()): // a rotation has its own finding
 		f.Text = "a change of the HSM has not been backed up"
-		f.Advice = "run `reprosign hsm setup`, which makes a backup (docs/operate/backup.md#back-up-the-hsm)"
+		f.Advice = "run `reprosign hsm setup`, which makes a backup (docs/operate/hsm-backup.md)"
 	case now.Sub(last.Time) <= oldBackup:
 		f.Level = health.OK
 		f.Advice = ""

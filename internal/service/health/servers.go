@@ -84,7 +84,7 @@ func OfDatabase(servers []Server, coordinator string, now time.Time) []Finding {
 		if i := slices.IndexFunc(servers, func(s Server) bool { return s.Empty }); i >= 0 {
 			return []Finding{{
 				Level: Stopped, Topic: Database, Name: "writes", Role: RoleDatabase, Party: servers[i].Host, Detail: servers[i].Host,
-				Text: "the server runs, but the database is gone", Advice: "run `reprosign restore` (docs/operate/backup.md#restore-the-database)",
+				Text: "the server runs, but the database is gone", Advice: "run `reprosign restore` (docs/operate/restore-large.md#restore-the-database)",
 			}}
 		}
 		return unreachable(RoleDatabase, servers, coordinator, now)

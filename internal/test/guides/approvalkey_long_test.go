@@ -39,7 +39,7 @@ reprosign approvals enable --suite stable --files
 reprosign approvals enable --suite releases --tags --tag-key-for hello --approver carol.pub --approver dave.pub`),
 		`"Example (approved, not rebuilt) <packages@example.org>"`)
 
-	_, printed := g.Follow(t, "operate/signing-key.md#keys-for-approvals", func(_ *harness.Machine, text string) {
+	_, printed := g.Follow(t, "guides/approve.md#extend-or-rotate-the-key", func(_ *harness.Machine, text string) {
 		if strings.Contains(text, "--remove-certificate") { // the old key signs until it is revoked
 			harness.Expect(t, one.Run(t, doctorSays+signTag+`tag v1
 reprosign-signer key revoke reprosign/certificates/releases_approved.asc --reason compromised --out revoked.asc

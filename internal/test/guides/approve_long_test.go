@@ -54,7 +54,7 @@ func TestLongFilesAndTagsAreSignedByApprovalAsTheGuideSays(t *testing.T) {
 	one.Ready(t)
 	one.Run(t, beforeTheGuide)
 
-	g.Others = []string{"admin"} // the last subtest disables approvals
+	g.Others = []string{"admin", "approvals"} // The last subtest disables approvals, and another test rotates the key.
 	_, printed := g.Follow(t, "guides/approve.md", func(*harness.Machine, string) {})
 	harness.Expect(t, printed, "it needs 1 more signature from", "file image.iso: signed, verified; approved by 2 of 3, not rebuilt (example, gamma)",
 		"| tag v1.2\n", `has the subject "Greet the world"`, "tag v1.2 of hello: signed, verified; approved by 2 of 2, not rebuilt (approver-1, approver-2)",

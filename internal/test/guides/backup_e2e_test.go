@@ -19,6 +19,18 @@ apt-get update --error-on=any -o APT::Sandbox::User=root -o Dir::Etc::SourceList
 	-o Dir::State::Lists=/home/client/lists -o Dir::Cache=/home/client
 `
 
+// followSections follows sections of several pages in the order in which a reader meets them, and
+// returns what their commands printed.
+func followSections(t *testing.T, g *harness.Guide, before func(*harness.Machine, string), sections ...string) string {
+	t.Helper()
+	var all strings.Builder
+	for _, section := range sections {
+		_, printed := g.Follow(t, section, before)
+		all.WriteString(printed)
+	}
+	return all.String()
+}
+
 func TestE2EAnInstallationIsRestoredMovedAndRepairedAsThePageSays(t *testing.T) {
 	t.Parallel()
 	g := harness.NewGuide(t, "admin", "old", "new", "third", "witness")
@@ -32,8 +44,7 @@ func TestE2EAnInstallationIsRestoredMovedAndRepairedAsThePageSays(t *testing.T) 
 	const edit = "reprosign policy edit --yes --key $D/private/admin/example.pem "
 	old.In(t, "/srv/reprosign", edit+"--add witness/request.txt\nrelease 1.1\npublish 1.1\ncp evidence/* first.json\n"+clientUpdates)
 
-	g.Others = []string{"signer", "holder", "first", "second"}
-	_, printed := g.Follow(t, "operate/backup.md", func(m *harness.Machine, text string) {
+	before := func(m *harness.Machine, text string) {
 		switch {
 		case strings.Contains(text, "--trust trust/trust.json"): // what the backup lacks
 			old.In(t, "/srv/reprosign", edit+"--renew\nrelease 1.2\npublish 1.2\nreprosign trust export --dir trust\n"+clientUpdates)
@@ -55,7 +66,13 @@ func TestE2EAnInstallationIsRestoredMovedAndRepairedAsThePageSays(t *testing.T) 
 			moved.Interrupt(t)
 			harness.Expect(t, moved.In(t, "/srv/moved", "rm -r $D\nmv /srv/copy $D\n"+withoutAdminKey), "needs 1 more signature from example", "waits for the policy of its next log")
 		}
-	})
+	}
+	printed := followSections(t, g, before,
+		"operate/backup.md#make-a-backup",
+		"operate/backup.md#restore-a-lost-machine",
+		"operate/restore-large.md#tell-the-witnesses",
+		"operate/backup.md#move-to-another-machine",
+		"operate/backup.md#after-going-back-to-a-snapshot")
 	harness.Expect(t, printed, "it can be restored here", "entries of the log are lost: witness witness.example.net", "InRelease.evidence.json is lost", "the log continues")
 	witness.Interrupt(t)
 	moved.Run(t, "cp /srv/moved/policy.json .")

@@ -34,11 +34,11 @@ func TestLongSeveralMachinesAreRestoredAsThePageSays(t *testing.T) {
 	s.install(t)
 	follow := func(section, want string) {
 		t.Helper()
-		_, printed := g.Follow(t, "operate/backup.md#"+section, func(*harness.Machine, string) {})
+		_, printed := g.Follow(t, "operate/"+section, func(*harness.Machine, string) {})
 		harness.Expect(t, printed, want)
 	}
 
-	follow("move-the-database", "nothing is lost")
+	follow("restore-large.md#move-the-database", "nothing is lost")
 	s.first.In(t, firstDir, "release 1.1\npublish 1.1\n"+sameLog)
 	s.addCoordinator(t)
 
@@ -46,16 +46,16 @@ func TestLongSeveralMachinesAreRestoredAsThePageSays(t *testing.T) {
 	harness.Expect(t, s.second.In(t, "/srv/other", "refused reprosign restore nightly.age -i identity.txt --database admin.dsn --dir $D\ntest ! -e $D"), "holds another installation")
 	s.second.Interrupt(t)
 	s.servers.Run(t, asSuperuser+"-c 'DROP DATABASE reprosign WITH (FORCE)'")
-	follow("restore-the-database", "ends that log")
+	follow("restore-large.md#restore-the-database", "ends that log")
 	harness.Expect(t, s.second.Run(t, "! reprosign backup old.age -R identity.pub --dir /srv/second"), "password authentication failed")
 	s.first.Run(t, "cp "+firstDir+"/policy.json .") // it is not ready while the signer halts
-	follow("tell-the-other-machines", "follows the next log")
+	follow("restore-large.md#tell-the-signers-and-coordinators", "follows the next log")
 	s.second.Ready(t)
 	s.first.In(t, firstDir, "rm $D/state/rebuilder/spool/*/out/*_1.2_all.deb\nrelease 1.2\npublish 1.2\n"+noteLog+nightly+"release 1.3")
 
 	s.first.Interrupt(t)
 	harness.Expect(t, s.first.In(t, firstDir, "refused reprosign restore --in-place\nrm -r $D"), "192.0.2.2", "stop all coordinators")
-	follow("replace-one-machine", "the log goes on")
+	follow("backup.md#replace-one-machine", "the log goes on")
 	s.replace(t, s.signer, "/srv/signer")
 	s.replace(t, s.second, "/srv/second")
 	s.first.In(t, replacedDir, "release 1.4\npublish 1.4\n"+sameLog)

@@ -3,6 +3,7 @@
 package guides_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -51,6 +52,41 @@ func followTheHolders(t *testing.T, g *harness.Guide) {
 }
 
 func TestLongASigningKeyLivesAsThePageSays(t *testing.T) {
+	t.Parallel()
+	g := harness.NewGuide(t, "one")
+	one := g.Machines["one"]
+	one.Env = []string{"GNUPGHOME=/srv/gpg", "REPROSIGN_CONFIG=/home/reprosign/config.toml", "KEYSERVER=http://127.0.0.1:11371"}
+	one.Run(t, keyring+`cp -a /srv/gpg /srv/keyserver
+reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm software --repository apt --dir ./reprosign
+cp reprosign/certificates/stable.apt.asc archive.asc`)
+	one.Start(t, "reprosign run ./reprosign")
+	one.Start(t, "env GNUPGHOME=/srv/keyserver python3 -B "+testkit.Path("internal/test/guides/testdata/keyserver.py"))
+	one.In(t, "/home/reprosign", "release 1.1\npublish 1.1")
+	follow := func(section string) string {
+		t.Helper()
+		_, printed := g.Follow(t, "operate/signing-key.md#"+section, func(*harness.Machine, string) {})
+		return printed
+	}
+	uploaded := follow("key-servers")
+	harness.Expect(t, uploaded, "Example <packages@example.org>")
+
+	follow("extend-an-expiring-or-expired-key")
+	extended := regexp.MustCompile(`expires: [\d-]+`).FindString(one.Run(t, "gpg --show-keys reprosign/certificates/stable.asc"))
+	if strings.Contains(uploaded, extended) {
+		t.Fatalf("the key server showed %q before the extension:\n%s", extended, uploaded)
+	}
+	harness.Expect(t, follow("key-servers"), extended)
+	one.Run(t, aptUpdate+"update reprosign/certificates/stable.apt.asc")
+
+	harness.Expect(t, follow("rotate"), "revokes key next if it is stolen or lost")
+	one.Run(t, aptUpdate+"update trust/stable.apt.asc\nif update archive.asc; then exit 1; fi")
+
+	follow("revoke")
+	harness.Expect(t, one.Run(t, "cat signed.txt"), "  reprosign-sample_1.1_all.deb\n")
+	harness.Expect(t, follow("key-servers"), "[revoked: ")
+}
+
+func TestLongAnOfflinePrimaryKeyLivesAsThePageSays(t *testing.T) {
 	g := harness.NewGuide(t, "one", "offline", "admin")
 	for _, m := range g.Machines {
 		m.Env = []string{"GNUPGHOME=/srv/gpg"}
@@ -62,15 +98,14 @@ func TestLongASigningKeyLivesAsThePageSays(t *testing.T) {
 	one.Env = append(one.Env, "VERIFY="+python)
 	g.Machines["admin"].Run(t, "gpg --quick-generate-key alpha@example.org ed25519\ngpg --armor --export >admins.asc")
 	followTheHolders(t, g)
-	g.Others = []string{"approvals", "secureboot"}
-	_, printed := g.Follow(t, "operate/signing-key.md", func(_ *harness.Machine, text string) {
+	before := func(_ *harness.Machine, text string) {
 		switch {
 		case strings.Contains(text, "unseal primary.sealed"):
 			g.Machines["offline"].Run(t, `test -z "$(gpg --list-secret-keys)"`)
 			g.Machines["admin"].Run(t, decryptShares+"shares primary.sealed first second third")
 		case strings.Contains(text, "unseal revocation.sealed"):
 			g.Machines["admin"].Run(t, decryptShares+"shares revocation.sealed first second")
-		case strings.Contains(text, "signer add-key"): // the index and the package are from before the extensions
+		case strings.Contains(text, "signer add-key"): // the index is from before the extension
 			one.Run(t, aptUpdate+`update reprosign/certificates/stable.apt.asc
 sqv --keyring reprosign/certificates/stable.apt.asc apt/dists/stable/Release.gpg apt/dists/stable/Release`)
 		case strings.Contains(text, "--remove-certificate"):
@@ -83,10 +118,21 @@ test $(gpg --with-colons --check-sigs | grep -c '^sig:!') = 6
 test $(served archive.asc | gpg --list-packets | grep -c 'sigclass 0x1[03]') = 2
 reprosign verify apt/dists/stable/InRelease apt/dists/stable/*.evidence.json --trust trust/trust.json
 python3 -B "$VERIFY" --trust trust/trust.json apt/dists/stable/*.evidence.json apt/dists/stable/Release`)
-		case strings.Contains(text, "--reason compromised"):
-			one.Run(t, aptUpdate+"update rotation/new.asc\nif update archive.asc; then exit 1; fi")
 		}
-	})
+	}
+	printed := followSections(t, g, before,
+		"operate/offline-key.md#create",
+		"operate/offline-key.md#seal-the-primary-key",
+		"operate/offline-key.md#attest",
+		"operate/offline-key.md#extend",
+		"operate/signing-key.md#1-create-the-new-key",
+		"operate/offline-key.md#rotate",
+		"operate/signing-key.md#2-add-the-new-key-to-the-policy",
+		"operate/signing-key.md#4-remove-the-old-key")
+	one.Run(t, aptUpdate+"update rotation/new.asc\nif update archive.asc; then exit 1; fi")
+	printed += followSections(t, g, before, "operate/offline-key.md#revoke")
+	printed += one.Run(t, `reprosign-signer key extend reprosign/certificates/stable.asc --until $(date -d '+5 years' +%F)
+reprosign-signer key revoke reprosign/certificates/next.asc --reason compromised --out next-revoked.asc`)
 	harness.Expect(t, printed, "majority: 1 of 1 administrators have attested", "revokes key next if it is stolen or lost", "signed 0 files and 2 index files")
 	harness.Expect(t, one.Run(t, "cat signed.txt"), "  stable  ", "  index apt\n")
 	harness.Expect(t, one.Run(t, "reprosign-signer key revoke reprosign/certificates/stable.asc --list"), "  reprosign-sample_1.0_all.deb\n")

@@ -66,7 +66,7 @@ func TestE2EALostHSMIsReplacedAsThePageSaysWithoutAFalseAlarm(t *testing.T) {
 	signer.Env = []string{"REPROSIGN_CONFIG=" + dir + "/config.toml", "FINGERPRINT=" + harness.StartHSM(t, g.Machines["spare"], "192.0.2.3")}
 	signer.Start(t, "reprosign run "+dir)
 
-	_, printed := g.Follow(t, "operate/backup.md#back-up-the-hsm", func(m *harness.Machine, _ string) {
+	_, printed := g.Follow(t, "operate/hsm-backup.md", func(m *harness.Machine, _ string) {
 		if m == holder {
 			signer.In(t, dir, withHolders+beforeTheLoss)
 			lost.Interrupt(t)

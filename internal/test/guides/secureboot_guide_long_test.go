@@ -20,7 +20,7 @@ func TestLongFirmwareStartsTheSignedLoaderAndRefusesTheUnsignedOne(t *testing.T)
 	testkit.Check(t, os.CopyFS(filepath.Join(one.Guide.Dir, "home", "loader"), os.DirFS("../testdata/loader")))
 	one.Run(t, "cd loader && git init -q && git add .")
 
-	one.Guide.Others = []string{"admin"} // the next test runs these
+	one.Guide.Others = []string{"admin", "secureboot"} // Other tests run these blocks.
 	_, printed := one.Guide.Follow(t, "guides/secure-boot.md", func(*harness.Machine, string) {})
 	harness.Expect(t, printed, "reprosign attach dist/loader-1.0.efi", "with a valid signature attached", ": 1 file of loader 1.0", "Signature verification OK", "Succeeded")
 	if !regexp.MustCompile(`(?s)Access Denied.*loader started, SecureBoot=1`).MatchString(printed) {

@@ -45,7 +45,7 @@ reprosign suite add testing
 	enabled += one.Run(t, `reprosign secure-boot enable --suite stable --certificate issued.crt
 reprosign secure-boot remove reprosign/certificates/stable_secureboot.crt`)
 
-	_, printed := g.Follow(t, "operate/signing-key.md#keys-for-secure-boot", func(_ *harness.Machine, text string) {
+	_, printed := g.Follow(t, "guides/secure-boot.md#rotate-the-key", func(_ *harness.Machine, text string) {
 		if strings.Contains(text, "remove issued.crt") {
 			refuses("reprosign secure-boot enable --suite stable --key-id third", "can have no more")
 		}

@@ -47,7 +47,7 @@ func (in *installation) restoreOptions(dir string) backup.RestoreOptions {
 	return backup.RestoreOptions{Dir: dir, Note: func(string, ...any) {}, Hint: func(string, ...any) {}, Warn: in.t.Logf}
 }
 
-// restore follows "After an old copy was put back" and "Tell the other machines" in docs/operate/backup.md.
+// restore follows docs/operate/backup.md#after-going-back-to-a-snapshot and docs/operate/restore-large.md#after-a-restore.
 // If the signers have survived, nobody gives evidence, so that names and revocations too depend on the signers.
 func (in *installation) restore(signersSurvive bool) {
 	in.stopAll()
