@@ -33,16 +33,23 @@ const plantedInCI = `dpkg-deb --raw-extract hello_1.2_all.deb unpacked && echo b
 mkdir planted && cp hello-doc_1.2_all.deb planted && dpkg-deb --root-owner-group --build unpacked planted
 `
 
-func TestLongAVendorReachesConfirmedBuildsAsThePageSays(t *testing.T) {
+func TestLongAVendorReachesConfirmedBuildsAndAddsAPartnerAsThePageSays(t *testing.T) {
 	t.Parallel()
-	g := harness.NewGuide(t, "one", "ci")
+	g := harness.NewGuide(t, "one", "ci", "gamma")
 	ci := g.Machines["ci"]
 	ci.Run(t, theOldKey+builtInCI+plantedInCI)
-	_, printed := g.Follow(t, "start/adopt.md", func(m *harness.Machine, text string) {
-		if strings.Contains(text, "export REPROSIGN_CONFIG=$PWD/ci") { // the bus loads a policy a moment after it is in force
-			m.Run(t, `timeout 120 sh -c 'until reprosign --config ci/config.toml list; do sleep 0.2; done'`)
-		}
-	})
+	follow := func(step string) string {
+		_, printed := g.Follow(t, "start/adopt.md#"+step, func(m *harness.Machine, text string) {
+			if strings.Contains(text, "export REPROSIGN_CONFIG=$PWD/ci") { // the bus loads a policy a moment after it is in force
+				m.Run(t, `timeout 120 sh -c 'until reprosign --config ci/config.toml list; do sleep 0.2; done'`)
+			}
+		})
+		return printed
+	}
+	printed := follow("1-check-that-your-build-reproduces")
+	printed += follow("2-move-the-key-out-of-ci")
+	printed += follow("3-sign-only-what-a-rebuild-confirms")
+	t.Log(printed)
 	harness.Expect(t, printed, "both builds made the same 1 file", "same: hello_1.0_all.deb", "policy 2 is accepted", "hello 1.1 amd64 (stable): signed, verified", "ok: ./apt",
 		"note: insecure policy: signs the publisher's build, confirmed by 1 rebuilder; missing: a second operator, a second admin, independent witnesses")
 	ci.Run(t, "gpgv --keyring /srv/users.pgp apt/dists/trixie/InRelease")
@@ -55,4 +62,11 @@ func TestLongAVendorReachesConfirmedBuildsAsThePageSays(t *testing.T) {
 	harness.Expect(t, ci.Run(t, "! reprosign publish ./apt planted/hello_1.2_all.deb"), "hello_1.2_all.deb")
 	ci.Run(t, "reprosign build hello_1.2.dsc --no-environment --out built")
 	harness.Expect(t, ci.Run(t, submit+"--claim built"), "hello 1.2 amd64 (stable): signed, verified")
+
+	printed = follow("4-add-a-partner")
+	t.Log(printed)
+	harness.Expect(t, printed, "policy 5 is accepted", "hello 1.1 amd64 (stable): signed, verified", "ok: ./apt")
+	if strings.Contains(printed, "insecure policy:") {
+		t.Errorf("a result is still marked as insecure:\n%s", printed)
+	}
 }
