@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -126,7 +125,10 @@ func (a *auditor) checkIndex(d attest.IndexDecision) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(indexformat.CheckCounts(d, rules), format.CheckDates(indexformat.DatesOf(d), rules, d.Decided)); err != nil {
+	if err := indexformat.CheckCounts(d, rules); err != nil {
+		return fmt.Errorf("decision about index %s of suite %s: %w", d.Index, d.Suite, err)
+	}
+	if err := format.CheckDates(indexformat.DatesOf(d), rules, d.Decided); err != nil {
 		return fmt.Errorf("decision about index %s of suite %s: %w", d.Index, d.Suite, err)
 	}
 	return nil

@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -41,7 +40,10 @@ func (a *auditor) stopped(on subject, certificate string) error {
 	for _, sha256 := range log.DecidedIn(on.Release) {
 		files = append(files, attest.Agreed{Name: sha256.String(), SHA256: sha256})
 	}
-	return cmp.Or(stop.Withdrawn(log, on.Release, files), stop.Tag(log, on.Release, log.Revoked))
+	if err := stop.Withdrawn(log, on.Release, files); err != nil {
+		return err
+	}
+	return stop.Tag(log, on.Release, log.Revoked)
 }
 
 // learnStolen notes the policy under which signatures are logged, if that is a later one than

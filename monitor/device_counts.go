@@ -141,7 +141,7 @@ func (r *metricsReader) whole(m *dto.Metric) int64 {
 	v := m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue()
 	const most = 1 << 53 // above it floating point skips numbers
 	if v != math.Trunc(v) || v < 0 || v > most {
-		r.err = cmp.Or(r.err, fmt.Errorf("%v is not a valid count", v))
+		r.keepFirst(fmt.Errorf("%v is not a valid count", v))
 		return 0
 	}
 	return int64(v)
@@ -158,7 +158,7 @@ func (r *metricsReader) sum(name string) (n int64) {
 func (r *metricsReader) time(name string) attest.Time {
 	t := attest.Time(r.sum(name))
 	if _, err := t.MarshalText(); err != nil && !t.IsZero() {
-		r.err = cmp.Or(r.err, fmt.Errorf("%s: %w", name, err))
+		r.keepFirst(fmt.Errorf("%s: %w", name, err))
 	}
 	return t
 }
@@ -174,7 +174,7 @@ func (r *metricsReader) byKey(name string) map[string]int64 {
 func (r *metricsReader) certificate(m *dto.Metric) string {
 	certificate := label(m, "certificate")
 	if !attest.IsX509(certificate) {
-		r.err = cmp.Or(r.err, attest.CheckFingerprint(certificate))
+		r.keepFirst(attest.CheckFingerprint(certificate))
 	}
 	return certificate
 }
@@ -186,4 +186,11 @@ func label(m *dto.Metric, name string) string {
 		}
 	}
 	return ""
+}
+
+// keepFirst records an error, which may be nil, unless there was an earlier error.
+func (r *metricsReader) keepFirst(err error) {
+	if r.err == nil {
+		r.err = err
+	}
 }

@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -55,7 +54,10 @@ func (a *auditor) check(ctx context.Context, p pending) error {
 	if err := verify(a.trustIn(f, d.policy)); err != nil {
 		return err
 	}
-	return cmp.Or(checkShown(f, p.Signatures), a.checkStolen(f, d))
+	if err := checkShown(f, p.Signatures); err != nil {
+		return err
+	}
+	return a.checkStolen(f, d)
 }
 
 // trustIn is what evidence is held against: the decision's own

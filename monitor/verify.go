@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -194,7 +193,10 @@ func (v *verification) witnessed(ctx context.Context, signed []byte) error {
 		}
 		return err == nil
 	})
-	return cmp.Or(err, lacking)
+	if err != nil {
+		return err
+	}
+	return lacking
 }
 
 // cosigned returns which witnesses cosigned a checkpoint, as many as must.

@@ -1,7 +1,6 @@
 package rebuilder
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,7 +130,10 @@ func (a *Agent) explainSome(ctx context.Context, releases []attest.Digest) error
 func (a *Agent) tryUpload(ctx context.Context, f bus.BuildFile) error {
 	err := a.upload(ctx, f)
 	if ctx.Err() != nil || bus.KindOf(err) == bus.KindUnavailable {
-		return cmp.Or(err, ctx.Err())
+		if err != nil {
+			return err
+		}
+		return ctx.Err()
 	}
 	if err != nil {
 		a.metrics.failures.WithLabelValues("explain").Inc()

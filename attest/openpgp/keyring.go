@@ -59,7 +59,11 @@ func ReadKeyring(data []byte, fingerprints []string) (Keyring, error) {
 	if len(fingerprints) > most {
 		list += fmt.Sprintf(" and %d more", len(fingerprints)-most)
 	}
-	return Keyring{}, fmt.Errorf("reading keyring: %w: %w", ErrNotVouched, cmp.Or(errors.Join(broken...), errors.New("it contains none of "+list)))
+	why := errors.Join(broken...)
+	if why == nil {
+		why = errors.New("it contains none of " + list)
+	}
+	return Keyring{}, fmt.Errorf("reading keyring: %w: %w", ErrNotVouched, why)
 }
 
 // add takes the permitted keys of a certificate. It returns why one of the fingerprints that
@@ -73,8 +77,12 @@ func (k *Keyring) add(w whole, fingerprints []string) error {
 	for _, p := range append([]part{w.primary}, w.subkeys...) {
 		name, id := nameOf(p)
 		named := slices.Contains(fingerprints, name)
-		if _, err := keyOf(p); err != nil || unreadable != nil {
-			k.others[id] = fmt.Errorf("key %s cannot be read: %w", name, cmp.Or(err, unreadable))
+		_, err := keyOf(p)
+		if err == nil {
+			err = unreadable
+		}
+		if err != nil {
+			k.others[id] = fmt.Errorf("key %s cannot be read: %w", name, err)
 			if named {
 				broken = append(broken, k.others[id])
 			}
@@ -253,7 +261,10 @@ func (k Keyring) anySignature(signatures []byte, kind pgp.SignatureType, valid f
 		if !ok || s.SigType != kind || s.IssuerKeyId == nil {
 			continue
 		}
-		why := cmp.Or(k.others[*s.IssuerKeyId], fmt.Errorf("key %s is not in the keyring", (&PersonalSignature{s}).Issuer()))
+		why := k.others[*s.IssuerKeyId]
+		if why == nil {
+			why = fmt.Errorf("key %s is not in the keyring", (&PersonalSignature{s}).Issuer())
+		}
 		for _, key := range k.permitted {
 			if key.key.KeyId != *s.IssuerKeyId {
 				continue

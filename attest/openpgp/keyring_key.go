@@ -2,7 +2,6 @@ package openpgp
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -37,10 +36,14 @@ var errNotForSigning = errors.New("is not meant for signatures")
 
 func keyOf(p part) (*pgp.PublicKey, error) {
 	parsed, err := pgp.Read(bytes.NewReader(p.raw))
-	if key, ok := parsed.(*pgp.PublicKey); ok && err == nil {
-		return key, nil
+	if err != nil {
+		return nil, err
 	}
-	return nil, cmp.Or(err, errors.New("not a public key"))
+	key, ok := parsed.(*pgp.PublicKey)
+	if !ok {
+		return nil, errors.New("not a public key")
+	}
+	return key, nil
 }
 
 func dropped(key *pgp.PublicKey, format string, args ...any) keyringKey {
@@ -191,8 +194,8 @@ func (w whole) subkey(k keyringKey, p part, key *pgp.PublicKey) keyringKey {
 func (w whole) keys(primary *pgp.PublicKey, subkeys []part) []keyringKey {
 	first, signs := w.primaryKey(primary)
 	all := []keyringKey{first}
-	if !signs {
-		all[0].refused = cmp.Or(first.refused, errNotForSigning)
+	if !signs && first.refused == nil {
+		all[0].refused = errNotForSigning
 	}
 	for _, p := range subkeys {
 		key, err := keyOf(p)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -57,16 +56,23 @@ type keyMaker struct {
 
 func (m *keyMaker) create(k setup.PartyKey, file string) string {
 	m.count++
-	m.err = cmp.Or(m.err, os.MkdirAll(filepath.Dir(file), privateDir))
+	m.keepFirst(os.MkdirAll(filepath.Dir(file), privateDir))
 	public, err := k.Create(file)
-	m.err = cmp.Or(m.err, err)
+	m.keepFirst(err)
 	return public
 }
 
 func (m *keyMaker) key(role, name, file string) attest.VerifierKey {
 	public, err := attest.ParseVerifierKey(m.create(setup.PartyKey{Role: role, Name: name}, file))
-	m.err = cmp.Or(m.err, err)
+	m.keepFirst(err)
 	return public
+}
+
+// keepFirst records an error, which may be nil, unless there was an earlier error.
+func (m *keyMaker) keepFirst(err error) {
+	if m.err == nil {
+		m.err = err
+	}
 }
 
 // party creates the key of a party and its seed for the bus.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -63,7 +62,12 @@ func serve(ctx context.Context, s settings.Rebuilder) error {
 				return err
 			}
 			policies(agent.Ready)
-			keys(func(ctx context.Context) error { return cmp.Or(agent.CheckKey(ctx), o.keyAvailable(ctx)) })
+			keys(func(ctx context.Context) error {
+				if err := agent.CheckKey(ctx); err != nil {
+					return err
+				}
+				return o.keyAvailable(ctx)
+			})
 			p.Measure(agent)
 			p.Log.InfoContext(ctx, "agent ready", slog.String("rebuilder", s.Name), slog.Any("isolation", agent.Sandbox.Level()),
 				slog.Int("slots", s.Slots), slog.Uint64("policy", agent.Trust.Newest().Serial))

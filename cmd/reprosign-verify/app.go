@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -59,7 +58,10 @@ func (a *app) execute(ctx context.Context, args []string) error {
 	// A script must not take the success of help, or of another command, for a verdict on a file
 	// of that name. Each verification has --trust, because no setting stands for it.
 	if slices.ContainsFunc(args, isTrustFlag) && (err == nil || cmd.Flags().Lookup("trust") == nil) {
-		err = failure.Advise(cmp.Or(err, errors.New("nothing was verified")), "if a file has the name of a command or a flag, write ./ before it")
+		if err == nil {
+			err = errors.New("nothing was verified")
+		}
+		err = failure.Advise(err, "if a file has the name of a command or a flag, write ./ before it")
 	}
 	return failure.New(failure.Usage, err)
 }
@@ -69,7 +71,10 @@ func isTrustFlag(arg string) bool { return arg == "--trust" || strings.HasPrefix
 // do makes a command's action of a function. What fails before it is a matter of usage.
 func (a *app) do(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		if err := cmp.Or(console.OneOf("color", a.Color, "auto", "always", "never"), console.CheckOutput(cmd)); err != nil {
+		if err := console.OneOf("color", a.Color, "auto", "always", "never"); err != nil {
+			return err
+		}
+		if err := console.CheckOutput(cmd); err != nil {
 			return err
 		}
 		a.argsParsed = true

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,8 +126,11 @@ func (n netHSM) Trust(ctx context.Context, url, given string) (string, error) {
 	}
 	n.Printf("The NetHSM presents the TLS certificate %v. Compare it with the one on the device.", trust)
 	same, err := confirm(ctx, "Is it the same?", "no")
+	if err != nil {
+		return "", err
+	}
 	if !same {
-		return "", cmp.Or(err, errors.New("the NetHSM's certificate was not confirmed; nothing was created"))
+		return "", errors.New("the NetHSM's certificate was not confirmed; nothing was created")
 	}
 	return trust.String(), nil
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
@@ -121,7 +120,10 @@ func (a *app) prepareJoin(ctx context.Context, cmd *cobra.Command, f *joinFlags)
 		f.Role = "witness"
 	}
 	f.Role = f.ChosenRole()
-	if err := cmp.Or(console.OneOf("role", f.Role, setup.JoinRoles()...), checkRoleFlags(cmd, f.Role)); err != nil {
+	if err := console.OneOf("role", f.Role, setup.JoinRoles()...); err != nil {
+		return err
+	}
+	if err := checkRoleFlags(cmd, f.Role); err != nil {
 		return err
 	}
 	if f.identity.file != "" {

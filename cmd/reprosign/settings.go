@@ -38,11 +38,15 @@ var busSettings = []string{"role", "name", "nats-url", "nats-seed", "nats-ca", "
 // defineSettings makes the flags of all settings; each command takes those it heeds.
 func (a *app) defineSettings() error {
 	a.settingFlags = pflag.NewFlagSet("settings", pflag.ContinueOnError)
-	err := config.Flags(a.settingFlags, defaults())
-	for _, name := range busSettings {
-		err = cmp.Or(err, a.settingFlags.SetAnnotation(name, busAnnotation, nil))
+	if err := config.Flags(a.settingFlags, defaults()); err != nil {
+		return err
 	}
-	return err
+	for _, name := range busSettings {
+		if err := a.settingFlags.SetAnnotation(name, busAnnotation, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // environOf returns the environment of a command with settings of its own. What

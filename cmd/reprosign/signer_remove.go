@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -41,8 +40,12 @@ interrupted, run it again, and it continues.`,
 			return nil
 		}
 		if !yes && a.interactive() {
-			if sure, err := confirm(ctx, "Has the new signer joined with the last invitation, and signed?", "no"); !sure {
-				return cmp.Or(err, errors.New("nothing was deleted"))
+			sure, err := confirm(ctx, "Has the new signer joined with the last invitation, and signed?", "no")
+			if err != nil {
+				return err
+			}
+			if !sure {
+				return errors.New("nothing was deleted")
 			}
 		}
 		if err := a.installer(hsmFlags{}).RemoveSigner(ctx, r); err != nil {

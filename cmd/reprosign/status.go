@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -59,8 +58,11 @@ This command prints what the coordinator answers. To verify the evidence, use re
 			defer conn.Close()
 			if noFile != nil {
 				newest, err := query.NewestOf(ctx, conn, args[0])
+				if newest == nil && err != nil {
+					return err
+				}
 				if newest == nil {
-					return cmp.Or(err, failure.Advise(noFile, "no source of this name has a release either"))
+					return failure.Advise(noFile, "no source of this name has a release either")
 				}
 				t = query.Submitted(newest.Release, newest.Request)
 			}

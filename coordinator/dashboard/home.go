@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +68,9 @@ func (b *Board) home(r *http.Request) (any, error) {
 	if err == nil {
 		h.Newest, err = b.listed(ctx, coordinator.Filter{LastTries: true}, newestReleases)
 	}
-	err = cmp.Or(err, parts.Wait())
+	if waitErr := parts.Wait(); err == nil {
+		err = waitErr
+	}
 	switch {
 	case errors.Is(err, errNoPolicyYet): // programs ask this page whether the dashboard works
 		h.Attention = []Notice{{What: "Policy", Text: errNoPolicyYet.Text, Link: "/log"}}

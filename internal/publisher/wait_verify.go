@@ -1,7 +1,6 @@
 package publisher
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +37,13 @@ func (c *Client) verifyRelease(ctx context.Context, t query.Target, status *bus.
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := cmp.Or(checkAllSigned(report, bundle), checkStatus(report, status), checkTarget(report, t, status)); err != nil {
+	if err := checkAllSigned(report, bundle); err != nil {
+		return nil, nil, err
+	}
+	if err := checkStatus(report, status); err != nil {
+		return nil, nil, err
+	}
+	if err := checkTarget(report, t, status); err != nil {
 		return nil, nil, err
 	}
 	return report, data, nil

@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +42,10 @@ func (f Fetcher) Sources(ctx context.Context, sources []attest.Source, dir strin
 			download = f.fromCoordinators
 		}
 		if err := download(ctx, s, filepath.Join(dir, s.Name)); err != nil {
-			return nil, cmp.Or(context.Cause(ctx), err)
+			if ctx.Err() != nil {
+				return nil, context.Cause(ctx)
+			}
+			return nil, err
 		}
 		inputs = append(inputs, Input{Name: s.Name, SHA256: s.SHA256, Size: s.Size})
 	}

@@ -62,7 +62,16 @@ func (git) Build(ctx context.Context, job Job, site *Site, log io.Writer) (sandb
 	result, err := site.run(ctx, io.MultiWriter(log, said), strings.Join(append(script, calls...), "\n"), args, func(spec *sandbox.Spec) { spec.Env = env })
 	switch {
 	case failed(result) && result.Fault.Cause == "":
-		return result, cmp.Or(missedOldFiles(site), lacking(site, c.Project, said.kept, err != nil), err, quoteLog(result, c.Project, said.kept))
+		if err := missedOldFiles(site); err != nil {
+			return result, err
+		}
+		if err := lacking(site, c.Project, said.kept, err != nil); err != nil {
+			return result, err
+		}
+		if err != nil {
+			return result, err
+		}
+		return result, quoteLog(result, c.Project, said.kept)
 	case err != nil || !result.OK():
 		return result, err
 	}

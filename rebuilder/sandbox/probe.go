@@ -1,7 +1,6 @@
 package sandbox
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -92,7 +91,10 @@ func (b *Sandbox) checkHost() error {
 			return err
 		}
 	}
-	return cmp.Or(requireTool("setpriv", "util-linux"), requireTool("prlimit", "util-linux"))
+	if err := requireTool("setpriv", "util-linux"); err != nil {
+		return err
+	}
+	return requireTool("prlimit", "util-linux")
 }
 
 // bwrapMessage finds the line with which bubblewrap ends, without its own guess at the reason.

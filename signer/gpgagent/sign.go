@@ -1,7 +1,6 @@
 package gpgagent
 
 import (
-	"cmp"
 	"context"
 	"crypto"
 	"errors"
@@ -203,7 +202,10 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 		return nil, refusal{code: codeBadPassphrase}
 	}
 	if r.holder.tries == 1 {
-		return nil, cmp.Or(withheld(r.device.guard.Check(ctx, r.secret)), errLastTry)
+		if err := withheld(r.device.guard.Check(ctx, r.secret)); err != nil {
+			return nil, err
+		}
+		return nil, errLastTry
 	}
 	if r.try == nil {
 		if r.try, err = r.device.guard.Begin(ctx, r.secret, r.holder.tries); err != nil {

@@ -94,11 +94,17 @@ func RequiresPIN(ctx context.Context, c Config) (bool, error) {
 	defer d.Close()
 	m, err := d.startModule(ctx)
 	if err != nil {
-		return false, cmp.Or(ctx.Err(), err)
+		if ctx.Err() != nil {
+			return false, ctx.Err()
+		}
+		return false, err
 	}
 	defer m.stop()
 	token, err := m.findToken(ctx, c.URI)
-	return token.Flags&ckfLoginRequired != 0, cmp.Or(ctx.Err(), err)
+	if ctx.Err() != nil {
+		return false, ctx.Err()
+	}
+	return token.Flags&ckfLoginRequired != 0, err
 }
 
 // Open implements [key.Device]. It refuses an id that several keys have.
@@ -130,7 +136,10 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	}
 	if o.alwaysAuthenticate {
 		if _, err := d.usablePIN(ctx, d.signaturePIN); err != nil {
-			return 0, cmp.Or(ctx.Err(), err)
+			if ctx.Err() != nil {
+				return 0, ctx.Err()
+			}
+			return 0, err
 		}
 	}
 	return 0, key.ErrNoCount

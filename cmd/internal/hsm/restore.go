@@ -249,7 +249,9 @@ func (d *Device) send(ctx context.Context, p restoring, backup []byte) error {
 		return err
 	})
 	if errors.Is(err, nethsm.ErrWrongPassphrase) || errors.Is(err, nethsm.ErrProvisioned) {
-		err = cmp.Or(damaged, err)
+		if damaged != nil {
+			err = damaged
+		}
 	}
 	switch {
 	case err == nil:

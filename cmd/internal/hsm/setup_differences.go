@@ -1,7 +1,6 @@
 package hsm
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,7 +107,10 @@ func (s *survey) checkSettings() error {
 		return fmt.Errorf("nethsm.user: %w", err)
 	}
 	for _, k := range s.keys() {
-		if err := cmp.Or(key.CheckID(k.Key), setup.KeyType(k.Type).Check()); err != nil {
+		if err := key.CheckID(k.Key); err != nil {
+			return fmt.Errorf("certificate %s: %w", k.File, err)
+		}
+		if err := setup.KeyType(k.Type).Check(); err != nil {
 			return fmt.Errorf("certificate %s: %w", k.File, err)
 		}
 	}

@@ -1,7 +1,6 @@
 package signerd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -120,7 +119,7 @@ func (d *deviceCounts) Collect(metrics chan<- prometheus.Metric) {
 	// without the record would look like secret signatures.
 	recorded, errRecorded := d.state.Recorded()
 	restore, errRestore := d.state.Restore()
-	if err := cmp.Or(errBefore, errRecorded, errRestore); err != nil {
+	if err := errors.Join(errBefore, errRecorded, errRestore); err != nil {
 		d.log.WarnContext(ctx, "reading the recorded signatures failed", slog.Any("reason", err))
 		return
 	}

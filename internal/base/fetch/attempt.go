@@ -35,15 +35,24 @@ func (c Client) attempt(ctx context.Context, from string, limit int64, use func(
 	stream, err := c.open(ctx, from)
 	stall.Stop()
 	if err != nil {
-		return cmp.Or(context.Cause(ctx), err)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		return err
 	}
 	defer stream.Close()
 	b := &body{stream: stream, limit: limit, stall: stall}
-	if err := use(from, b); err != nil {
+	err = use(from, b)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case b.err != nil:
 		// A parser may report a broken connection as a malformed file.
-		return cmp.Or(context.Cause(ctx), b.err, err)
+		return b.err
 	}
-	return nil
+	return err
 }
 
 // body is a download in progress.
@@ -70,7 +79,10 @@ func (b *body) Read(p []byte) (int, error) {
 	case err != nil && !errors.Is(err, io.EOF):
 		b.err = &temporaryError{error: err}
 	}
-	return n, cmp.Or(b.err, err)
+	if b.err != nil {
+		return n, b.err
+	}
+	return n, err
 }
 
 func (c Client) open(ctx context.Context, from string) (io.ReadCloser, error) {

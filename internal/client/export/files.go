@@ -4,7 +4,6 @@ package export
 
 import (
 	"bytes"
-	"cmp"
 	"embed"
 	"fmt"
 	"os"
@@ -74,8 +73,12 @@ func (c *collection) encode(name string, encode func() ([]byte, error)) {
 	c.add(name, data)
 }
 
-// fail records an error, which may be nil.
-func (c *collection) fail(err error) { c.err = cmp.Or(c.err, err) }
+// fail records an error, which may be nil, unless there was an earlier error.
+func (c *collection) fail(err error) {
+	if c.err == nil {
+		c.err = err
+	}
+}
 
 //go:embed templates
 var templateFiles embed.FS

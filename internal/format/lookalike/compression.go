@@ -3,7 +3,6 @@ package lookalike
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"compress/gzip"
 	"encoding/binary"
 	"errors"
@@ -58,8 +57,12 @@ func members(r *bufio.Reader, magic string, next func() (io.Reader, error)) io.R
 	return readFunc(func(p []byte) (int, error) {
 		for {
 			if member == nil {
-				if head, err := r.Peek(len(magic)); string(head) != magic {
-					return 0, cmp.Or(err, io.EOF)
+				head, err := r.Peek(len(magic))
+				if err != nil {
+					return 0, err
+				}
+				if string(head) != magic {
+					return 0, io.EOF
 				}
 				opened, err := next()
 				if err != nil {
@@ -125,8 +128,11 @@ func unpackLzip(r *bufio.Reader) (io.Reader, error) {
 		if _, err := r.Discard(trailer); err != nil {
 			return nil, err
 		}
-		if _, err := io.ReadFull(r, h[:]); err != nil || !at(h[:], 0, lzipMagic) {
-			return nil, cmp.Or(err, io.EOF)
+		if _, err := io.ReadFull(r, h[:]); err != nil {
+			return nil, err
+		}
+		if !at(h[:], 0, lzipMagic) {
+			return nil, io.EOF
 		}
 		trailer = 12 + 8*int(h[4]&1)
 		return decompress.Files.RawLZMA(r, 0x5d, 1<<(h[5]&0x1f))

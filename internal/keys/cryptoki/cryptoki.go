@@ -8,7 +8,6 @@ package cryptoki
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -118,7 +117,10 @@ var errMalformed = errors.New("malformed message")
 // Receive reads the next message. The error is [io.EOF] if the other side has ended.
 func (c *Conn) Receive(message any) error {
 	if !c.in.Scan() {
-		return cmp.Or(c.in.Err(), io.EOF)
+		if err := c.in.Err(); err != nil {
+			return err
+		}
+		return io.EOF
 	}
 	if json.Unmarshal(c.in.Bytes(), message, json.RejectUnknownMembers(true)) != nil {
 		return errMalformed

@@ -84,10 +84,13 @@ func (d Dir) list() ([]Stored, error) {
 // backup, the error wraps [fs.ErrNotExist].
 func (d Dir) Newest() (Stored, error) {
 	list, err := d.list()
-	if i := slices.IndexFunc(list, func(s Stored) bool { return s.complete }); i >= 0 && err == nil {
-		return list[i], nil
+	if err == nil {
+		if i := slices.IndexFunc(list, func(s Stored) bool { return s.complete }); i >= 0 {
+			return list[i], nil
+		}
+		err = fs.ErrNotExist
 	}
-	return Stored{}, fmt.Errorf("looking for a backup of the HSM in %s: %w", d, cmp.Or(err, fs.ErrNotExist))
+	return Stored{}, fmt.Errorf("looking for a backup of the HSM in %s: %w", d, err)
 }
 
 // NewestIntact returns the last backup that passes [Stored.Check], or zero if none does. It calls

@@ -124,7 +124,13 @@ func (p Approver) Join(ctx context.Context, path string, own Copy) (*Result, err
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(a.checkCopy(own.File), a.checkTerms(own), p.checkReplaced(path, own.File)); err != nil {
+	if err := a.checkCopy(own.File); err != nil {
+		return nil, err
+	}
+	if err := a.checkTerms(own); err != nil {
+		return nil, err
+	}
+	if err := p.checkReplaced(path, own.File); err != nil {
 		return nil, err
 	}
 	return p.approve(ctx, a, path, func() ([]string, error) {

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -278,7 +277,10 @@ func (r *restore) read(ctx context.Context, database func(io.Reader) error, file
 	stop := context.AfterFunc(ctx, func() { _ = r.file.Close() }) // ends the reading
 	defer stop()
 	m, err := readArchive(&steadyReader{source: archive, digests: &r.chunks}, database, file)
-	return m, cmp.Or(ctx.Err(), err)
+	if ctx.Err() != nil {
+		return m, ctx.Err()
+	}
+	return m, err
 }
 
 // lock reserves the place for this restore.
@@ -293,8 +295,12 @@ func (r *restore) lock() (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if now, err := readProgress(in.Place); err != nil || !reflect.DeepEqual(now, r.progress) {
-		return nil, errors.Join(cmp.Or(err, errors.New("another restore has used the directory since it was checked")), lock.Close())
+	now, err := readProgress(in.Place)
+	if err == nil && !reflect.DeepEqual(now, r.progress) {
+		err = errors.New("another restore has used the directory since it was checked")
+	}
+	if err != nil {
+		return nil, errors.Join(err, lock.Close())
 	}
 	return lock, nil
 }

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,7 +51,10 @@ func checkPrivate(ctx context.Context, dir string, dumpMajor int) error {
 		return err
 	}
 	major, err := box.NewestMajor(ctx)
-	return cmp.Or(err, checkMajor("this machine", major, dumpMajor))
+	if err != nil {
+		return err
+	}
+	return checkMajor("this machine", major, dumpMajor)
 }
 
 func checkVacant(ctx context.Context, admin pgserver.Admin, dumpMajor int) error {
@@ -63,7 +65,10 @@ func checkVacant(ctx context.Context, admin pgserver.Admin, dumpMajor int) error
 	if errors.Is(err, pgserver.ErrOccupied) {
 		return failure.Advise(failure.New(failure.Usage, err), "nothing was changed; name an empty server, or omit --database if the installation's own database is intact")
 	}
-	return cmp.Or(err, checkMajor("the server", major, dumpMajor))
+	if err != nil {
+		return err
+	}
+	return checkMajor("the server", major, dumpMajor)
 }
 
 func checkMajor(who string, major, dumpMajor int) error {

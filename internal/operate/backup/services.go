@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +25,10 @@ func locate(dir string) (setup.Place, error) {
 
 // checkBlocked also looks into a state directory that the settings have moved.
 func checkBlocked(in setup.Existing) error {
-	return cmp.Or(in.CheckBlocked(), config.CheckBlocked(in.Data.Coordinator))
+	if err := in.CheckBlocked(); err != nil {
+		return err
+	}
+	return config.CheckBlocked(in.Data.Coordinator)
 }
 
 // movedReason says why a machine that has moved is blocked. Programs of all versions read the sentence

@@ -69,7 +69,10 @@ func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, 
 	if err := m.plan(); err != nil {
 		return Moved{}, failure.Advise(err, "nothing was changed")
 	}
-	if err := cmp.Or(m.checkPorts(ctx), m.checkWebSocket(ctx)); err != nil {
+	if err := m.checkPorts(ctx); err != nil {
+		return Moved{}, err
+	}
+	if err := m.checkWebSocket(ctx); err != nil {
 		return Moved{}, err
 	}
 	return m.write()

@@ -1,8 +1,6 @@
 package setup
 
 import (
-	"cmp"
-
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
@@ -54,5 +52,8 @@ func (m *move) planServers(caFile string) (err error) {
 			return err
 		}
 	}
-	return cmp.Or(m.invite(), m.record())
+	if err := m.invite(); err != nil {
+		return err
+	}
+	return m.record()
 }

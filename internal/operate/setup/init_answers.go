@@ -2,7 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -84,7 +83,13 @@ func (a Answers) Check() error {
 	if a.Kind() != NetHSM && a.HSMTrust != "" {
 		return errors.New("--hsm-trust is only for a NetHSM")
 	}
-	return cmp.Or(a.KeyType.Check(), a.Services.check(), a.checkRepository())
+	if err := a.KeyType.Check(); err != nil {
+		return err
+	}
+	if err := a.Services.check(); err != nil {
+		return err
+	}
+	return a.checkRepository()
 }
 
 // Operator returns the name of the organisation in the policy: example for log.example.org.

@@ -183,7 +183,10 @@ func (i Installer) askCertificate(ctx context.Context, a Answers, k *KeyImport) 
 	if k.Certificate == answerNone {
 		k.Certificate = ""
 	}
-	return cmp.Or(err, k.readCertificate())
+	if err != nil {
+		return err
+	}
+	return k.readCertificate()
 }
 
 // askRepository asks whether an index is signed, and if so for its name and an existing key.

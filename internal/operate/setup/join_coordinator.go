@@ -141,7 +141,11 @@ func (c furtherCoordinator) update(ctx context.Context) ([]content, error) {
 			return nil, err
 		}
 	}
-	return slices.Concat(access, []content{coordinator.content(), dashboard.content()}, log), cmp.Or(coordinator.err, dashboard.err)
+	contents := slices.Concat(access, []content{coordinator.content(), dashboard.content()}, log)
+	if coordinator.err != nil {
+		return contents, coordinator.err
+	}
+	return contents, dashboard.err
 }
 
 func (c furtherCoordinator) followAddress(coordinator, dashboard *settingsFile) {

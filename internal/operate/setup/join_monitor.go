@@ -2,7 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"net"
 	"net/url"
@@ -51,7 +50,10 @@ func planMonitor(ctx context.Context, g guest) (m member, err error) {
 	if len(w.dashboards) == 0 && !osfile.NameExists(g.Public(monitorSettings)) {
 		return m, failure.Usagef("the invitation names no dashboard, where a monitor reads the log; pass --dashboard URL")
 	}
-	if err := cmp.Or(checkSources("--dashboard", w.dashboards), checkSources("--hsm-count", o.HSMCounts)); err != nil {
+	if err := checkSources("--dashboard", w.dashboards); err != nil {
+		return m, err
+	}
+	if err := checkSources("--hsm-count", o.HSMCounts); err != nil {
 		return m, err
 	}
 	if w.webhook, err = readWebhook(o.Webhook); err != nil {

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -46,7 +45,10 @@ func (g *guest) reachFromOutside(ctx context.Context) error {
 		g.invitation.Bus = reached
 		return nil
 	}
-	if err := cmp.Or(context.Cause(ctx), lasting(err)); err != nil {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err := lasting(err); err != nil {
 		return err
 	}
 	g.installer.Warn("the bus does not answer now: %s", strings.ReplaceAll(err.Error(), "\n", "; "))

@@ -53,7 +53,10 @@ func (g guest) planFurtherSigner(ctx context.Context, s *Signer) (member, error)
 	m.Files = slices.Concat(m.Files, files, []File{{s.file, "settings of reprosign-signer", public, s.encode}})
 	m.update = func(ctx context.Context) ([]content, error) {
 		stored, err := ReadSigner(s.file)
-		if err := cmp.Or(err, m.MakeDirectories()); err != nil {
+		if err != nil {
+			return nil, err
+		}
+		if err := m.MakeDirectories(); err != nil {
 			return nil, err
 		}
 		s.NATS = stored.NATS // the invitation may just have changed it

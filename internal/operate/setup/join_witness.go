@@ -343,7 +343,9 @@ func (w cosigner) follow(pinned *policy.Version, offered *policy.Chain) (changed
 		f.exclude("logs", key.String())
 	}
 	pin, err := encodePolicy(w.trusted.Envelope)
-	err = cmp.Or(f.err, err)
+	if f.err != nil {
+		err = f.err
+	}
 	if err == nil {
 		changed, err = rewrite(f.content())
 	}

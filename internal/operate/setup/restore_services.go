@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -117,5 +116,8 @@ func (e Existing) blockable() []string {
 
 // CheckBlocked returns the reason that [Existing.Block] got.
 func (p Place) CheckBlocked() error {
-	return cmp.Or(config.CheckBlocked(p.Public("")), config.CheckBlocked(p.state(coordinatorName)))
+	if err := config.CheckBlocked(p.Public("")); err != nil {
+		return err
+	}
+	return config.CheckBlocked(p.state(coordinatorName))
 }

@@ -66,7 +66,10 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 	s, here, err := a.signer()
 	switch {
 	case !here && k.Import != "":
-		return "", failure.Advise(cmp.Or(err, errors.New("the signer is not on this machine, so nothing was imported")),
+		if err == nil {
+			err = errors.New("the signer is not on this machine, so nothing was imported")
+		}
+		return "", failure.Advise(err,
 			"on its machine, run reprosign secure-boot add-key %s with --certificate and --import-key; then run this command without --import-key", k.ID)
 	case !here && c.Certificate != nil && (err == nil || !a.SignerIsHere): // an admin need not have access to the signer's files
 		i.Warn("the signer's keys cannot be checked from here; releases with an EFI program wait unless it has %s in a table [[secure_boot]]", c.File)

@@ -102,7 +102,10 @@ func (i Installer) AddSecureBootKey(ctx context.Context, signerFile string, k Se
 // changes nothing. The result has the file that the signer is to read, and no certificate if one
 // must still be made.
 func (i Installer) resolve(s *Signer, k SecureBootKey, given signingkey.X509) (SecureBootKey, signingkey.X509, error) {
-	if err := cmp.Or(i.Driver.CheckID(k.ID), s.Uses().CheckSecureBoot(k.ID, nil)); err != nil {
+	if err := i.Driver.CheckID(k.ID); err != nil {
+		return k, given, failure.New(failure.Usage, err)
+	}
+	if err := s.Uses().CheckSecureBoot(k.ID, nil); err != nil {
 		return k, given, failure.New(failure.Usage, err)
 	}
 	if given.Certificate != nil {

@@ -49,7 +49,13 @@ func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate
 
 // addKey gives a signer the old key, or a new one if that is nil.
 func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *signingkey.Existing) (Certificate, error) {
-	if err := cmp.Or(i.Driver.CheckID(k.ID), k.Type.Check(), s.Uses().CheckOpenPGP(k.ID, nil)); err != nil {
+	if err := i.Driver.CheckID(k.ID); err != nil {
+		return Certificate{}, failure.New(failure.Usage, err)
+	}
+	if err := k.Type.Check(); err != nil {
+		return Certificate{}, failure.New(failure.Usage, err)
+	}
+	if err := s.Uses().CheckOpenPGP(k.ID, nil); err != nil {
 		return Certificate{}, failure.New(failure.Usage, err)
 	}
 	for _, held := range s.Certificates {

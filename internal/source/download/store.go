@@ -3,7 +3,6 @@
 package download
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,7 +53,10 @@ type Store struct {
 // Save writes a verified file to path, from the cache or else from a server. After an error, path
 // may have any content. Errors that do not wrap [ErrFailed] are this machine's.
 func (s Store) Save(ctx context.Context, f File, path string) (saved buildenv.File, err error) {
-	if err := cmp.Or(context.Cause(ctx), os.MkdirAll(filepath.Dir(path), 0o700)); err != nil {
+	if ctx.Err() != nil {
+		return saved, context.Cause(ctx)
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return saved, err
 	}
 	if kept, err := cache(s.Dir).open(f.Key); err == nil {
@@ -87,7 +89,11 @@ func (f File) write(path string, content io.Reader) (written buildenv.File, err 
 	if err != nil {
 		return written, err
 	}
-	defer func() { err = cmp.Or(err, file.Close()) }()
+	defer func() {
+		if closeErr := file.Close(); err == nil {
+			err = closeErr
+		}
+	}()
 	if written.SHA256, written.Size, err = osfile.ReadDigest(io.TeeReader(content, file)); err != nil {
 		return written, err
 	}

@@ -1,7 +1,6 @@
 package gomodules
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,7 +75,10 @@ func (d Downloader) lookUp(ctx context.Context, db database, m module.Version) (
 	}
 	lines, err := sumdb.NewClient(lookup{key: db.key, read: read}).Lookup(m.Path, m.Version)
 	if err != nil {
-		return "", cmp.Or(unanswered, err)
+		if unanswered != nil {
+			return "", unanswered
+		}
+		return "", err
 	}
 	for f := range Sums([]byte(strings.Join(lines, "\n"))) {
 		if f.Zip && f.Module == m {

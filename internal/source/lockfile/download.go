@@ -93,7 +93,11 @@ func (d Downloader) download(ctx context.Context, s *Set, architecture, dir stri
 	}
 	// The client opens no files, since URLs come from the tree and from mirrors.
 	store := download.Store{Dir: d.Cache, Client: fetch.Client{HTTP: cmp.Or(d.HTTP, defaultHTTP)}}
-	defer func() { err = cmp.Or(err, store.Close()) }()
+	defer func() {
+		if closeErr := store.Close(); err == nil {
+			err = closeErr
+		}
+	}()
 	r := &run{d, store, platforms[packaging.Architecture(architecture)], dir}
 	for _, name := range []string{npmDir, cargoDir, pythonDir} {
 		if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
@@ -113,7 +117,10 @@ func (d Downloader) download(ctx context.Context, s *Set, architecture, dir stri
 	if err != nil {
 		return nil, err
 	}
-	return stored, cmp.Or(r.writePackuments(ctx, npm), r.writeURLs(npm))
+	if err := r.writePackuments(ctx, npm); err != nil {
+		return stored, err
+	}
+	return stored, r.writeURLs(npm)
 }
 
 // distinct returns the first file for each path.
@@ -177,5 +184,13 @@ func inParallel(ctx context.Context, n int, do func(context.Context, int) error)
 		})
 	}
 	_ = g.Wait() // errs has it
-	return cmp.Or(context.Cause(ctx), cmp.Or(errs...))
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	for _, err := range errs {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -127,7 +127,10 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 	if m := npmPublicURL.FindStringSubmatch(strings.NewReplacer("%2f", "/", "%2F", "/", "%40", "@").Replace(p.url)); m != nil {
 		p.url = npmRegistry + m[1]
 	}
-	if err := cmp.Or(p.checkURL(), s.checkRoom(r.place)); err != nil {
+	if err := p.checkURL(); err != nil {
+		return err
+	}
+	if err := s.checkRoom(r.place); err != nil {
 		return err
 	}
 	var ok bool
@@ -156,8 +159,12 @@ func (r npmReader) place() Place { return r.text.at(int(r.json.InputOffset())) }
 
 // members reads an object. read must consume the value of each member.
 func (r npmReader) members(read func(name string) error) error {
-	if token, err := r.json.ReadToken(); err != nil || token.Kind() != '{' {
-		return cmp.Or(err, errors.New("no object"))
+	token, err := r.json.ReadToken()
+	if err != nil {
+		return err
+	}
+	if token.Kind() != '{' {
+		return errors.New("no object")
 	}
 	for {
 		token, err := r.json.ReadToken()

@@ -3,7 +3,6 @@ package lockfile
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,7 +100,10 @@ func (m *manifestReader) packument(ctx context.Context, packages []npmPackage) (
 			continue
 		}
 		manifest, err := m.manifest(p)
-		if err := cmp.Or(context.Cause(ctx), err); err != nil {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		if err != nil {
 			return nil, err
 		}
 		manifest["name"] = p.name

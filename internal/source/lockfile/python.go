@@ -56,7 +56,10 @@ func (s *Set) readPylock(t *text) error {
 			continue
 		}
 		p, err := pylockPackage(locked)
-		if err := cmp.Or(err, s.checkRoom(locked.place)); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := s.checkRoom(locked.place); err != nil {
 			return err
 		}
 		if p.committed {

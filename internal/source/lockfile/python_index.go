@@ -133,8 +133,8 @@ func (l *listing) name(ctx context.Context) ([]pythonFile, error) {
 func (l *listing) find(ctx context.Context, d digest) (string, error) {
 	l.once.Do(func() {
 		for _, page := range l.pages {
-			if err := l.read(ctx, page); !errors.Is(err, fetch.ErrNotFound) {
-				l.err = cmp.Or(l.err, err)
+			if err := l.read(ctx, page); l.err == nil && !errors.Is(err, fetch.ErrNotFound) {
+				l.err = err
 			}
 		}
 	})

@@ -62,7 +62,10 @@ type Plan struct {
 func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, error) {
 	p, err := ReadIn(ctx, src, src.Subdirectory, cmp.Or(o.Rules, NewestRules))
 	if err != nil {
-		return nil, cmp.Or(context.Cause(ctx), failure.New(failure.Usage, err))
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		return nil, failure.New(failure.Usage, err)
 	}
 	if o.Rules == 0 {
 		p.Rules = p.sufficientRules(src.Tree)

@@ -1,7 +1,6 @@
 package project
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -124,5 +123,8 @@ type meteredFile struct {
 // Read implements [io.Reader].
 func (f meteredFile) Read(p []byte) (int, error) {
 	n, err := f.File.Read(p)
-	return n, cmp.Or(f.meter.spend(n, 0), err)
+	if err := f.meter.spend(n, 0); err != nil {
+		return n, err
+	}
+	return n, err
 }

@@ -118,14 +118,19 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	d, err := choose(t, o.Kind)
 	if err == nil && d == nil {
 		d, err = draftWithoutTemplate(t, o.Kind)
-		err = cmp.Or(refusal, err)
+		if refusal != nil {
+			err = refusal
+		}
 	}
 	if err == nil {
 		d.noteReleaseJobs(t)
 		d.followGoVersion(t)
 		d.askForFullHistory(t)
 	}
-	if err = cmp.Or(t.err, err); err != nil {
+	if t.err != nil {
+		err = t.err
+	}
+	if err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}
 	if d.kind == pythonKind {

@@ -1,7 +1,6 @@
 package scaffold
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"io/fs"
@@ -50,7 +49,7 @@ func (t *tree) text(name string) string {
 	}
 	data, err := t.readFile(name)
 	if err != nil {
-		t.err = cmp.Or(t.err, fmt.Errorf("reading %q: %w", name, err))
+		t.keepFirst(fmt.Errorf("reading %q: %w", name, err))
 		return ""
 	}
 	return strings.ReplaceAll(strings.TrimPrefix(string(data), "\ufeff"), "\r\n", "\n")
@@ -100,7 +99,7 @@ func (t *tree) find(patterns ...string) []string {
 		}
 		return err
 	})
-	t.err = cmp.Or(t.err, err)
+	t.keepFirst(err)
 	return paths
 }
 
@@ -128,4 +127,11 @@ func group(expression *regexp.Regexp, text string) string {
 		return m[1]
 	}
 	return ""
+}
+
+// keepFirst records an error, which may be nil, unless there was an earlier error.
+func (t *tree) keepFirst(err error) {
+	if t.err == nil {
+		t.err = err
+	}
 }

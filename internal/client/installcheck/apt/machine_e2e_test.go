@@ -3,7 +3,6 @@
 package apt
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -142,7 +141,10 @@ func (m *machine) want(location string, want map[string]string, args ...string) 
 	testkit.Check(m.t, err)
 	refused := map[*installcheck.Package]error{}
 	for _, p := range packages {
-		refused[p] = cmp.Or(p.Err, errors.New(listed))
+		refused[p] = p.Err
+		if p.Err == nil {
+			refused[p] = errors.New(listed)
+		}
 	}
 	t.Reconsider(m.t.Context(), sources, refused)
 	got := map[string]string{}

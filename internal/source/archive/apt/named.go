@@ -65,7 +65,10 @@ func choose(architecture string, lists []*list, packages []string) ([]*binary, e
 		return nil, err
 	}
 	wanted := metapackage(packages)
-	if err := cmp.Or(p.checkKnown(wanted), p.install(p.withEssential())); err != nil {
+	if err := p.checkKnown(wanted); err != nil {
+		return nil, err
+	}
+	if err := p.install(p.withEssential()); err != nil {
 		return nil, err
 	}
 	return p.forSource(wanted)

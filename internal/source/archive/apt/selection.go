@@ -1,7 +1,6 @@
 package apt
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -130,7 +129,9 @@ func (s *selection) satisfy(some alternatives, fixed bool) error {
 		if err == nil {
 			return nil
 		}
-		reason = cmp.Or(reason, err)
+		if reason == nil {
+			reason = err
+		}
 	}
 	if reason == nil {
 		reason = s.pool.holdsBack(some)

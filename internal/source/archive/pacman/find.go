@@ -81,12 +81,17 @@ func (a *Catalog) find(ctx context.Context, wanted packaging.InstalledPackage) (
 		case err == nil:
 			return p, nil
 		case errors.Is(err, errSigner):
-			refused = cmp.Or(refused, err)
+			if refused == nil {
+				refused = err
+			}
 		case !fetch.All(err, fetch.ErrNotFound):
 			return p, fmt.Errorf("package %s: %w", wanted, err)
 		}
 	}
-	return buildenv.Package{}, fmt.Errorf("package %s: %w", wanted, cmp.Or(refused, a.noPackage()))
+	if refused == nil {
+		refused = a.noPackage()
+	}
+	return buildenv.Package{}, fmt.Errorf("package %s: %w", wanted, refused)
 }
 
 // noPackage wraps errNoPackage with what the policy lacks.
