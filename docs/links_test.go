@@ -43,7 +43,7 @@ func files(t *testing.T, endings ...string) map[string]string {
 			return err
 		}
 		base := path.Base(name)
-		if entry.IsDir() && name != "." && (strings.HasPrefix(base, ".") || base == "testdata" || base == "bin") {
+		if entry.IsDir() && name != "." && (strings.HasPrefix(base, ".") || base == "testdata" || base == "bin" || name == "site") {
 			return fs.SkipDir
 		}
 		if !slices.Contains(endings, path.Ext(name)) {
@@ -95,13 +95,15 @@ func TestEveryRelativeLinkLeadsSomewhere(t *testing.T) {
 	}
 }
 
+// The site has only the pages that a table of the contents links to.
 func TestTheContentsListEveryPage(t *testing.T) {
 	all := pages(t)
+	tables := strings.Join(regexp.MustCompile(`(?m)^\| .*`).FindAllString(all["docs/README.md"], -1), "\n")
 	for name := range all {
 		// operations.md only redirects: installed units name it.
 		page, ok := strings.CutPrefix(name, "docs/")
-		if ok && page != "README.md" && page != "operations.md" && !strings.Contains(all["docs/README.md"], "]("+page+")") {
-			t.Errorf("docs/README.md has no link to %s", page)
+		if ok && page != "README.md" && page != "operations.md" && !strings.Contains(tables, "]("+page+")") {
+			t.Errorf("no table in docs/README.md links to %s", page)
 		}
 	}
 }
