@@ -29,7 +29,7 @@ var forms = []struct {
 		"internal/client/installcheck/apt",         // temporary files with passwords, which should not reach the disk
 		"internal/client/installcheck/evidence.go", // a cache, which is verified at each use
 		// These fill new directories, which are not used after a failure.
-		"cmd/internal/localbuild/job.go", "cmd/internal/localbuild/source.go", "cmd/reprosign-demo", "deploy/package",
+		"cmd/internal/localbuild/job.go", "cmd/internal/localbuild/source.go", "cmd/reprosign-demo", "deploy/package", "tools/site",
 		"internal/source/archive/pacman/packaging.go", "internal/operate/backup/unpack.go", "internal/source/gitsource/checkout.go",
 		"internal/source/gitsource/packwrite.go", "internal/source/gomodules/download.go",
 		"internal/source/download/store.go", "internal/source/lockfile/npm_cache.go",

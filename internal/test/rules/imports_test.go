@@ -50,7 +50,7 @@ var layers = []layer{
 	// These implement the parties' interfaces. Only cmd connects them.
 	{dirs: []string{"coordinator/anchor", "coordinator/dashboard", "coordinator/sequencer", "coordinator/store", "coordinator/webhook"}, apart: true},
 	{dirs: []string{"signer/gpgagent", "signer/nethsm", "signer/pkcs11", "signer/softkey"}, apart: true},
-	{dirs: []string{"cmd", "deploy/package", "docs"}},
+	{dirs: []string{"cmd", "deploy/package", "docs", "tools"}},
 }
 
 // owners lists the only packages, apart from tests, that may import a library.
