@@ -136,21 +136,28 @@ func TestTheLayoutShowsEveryInternalPackage(t *testing.T) {
 }
 
 // A party that halts at a later policy sends its operator to the changelog.
-func TestTheChangelogNamesAVersionForEachPolicyFormatAndRelease(t *testing.T) {
+func TestTheChangelogNamesAVersionForEachPolicyFormat(t *testing.T) {
 	changelog := pages(t)["CHANGELOG.md"]
 	for format := range policy.KnownFormat() {
 		if row := fmt.Sprintf("\n| %d | v", format+1); !strings.Contains(changelog, row) {
 			t.Errorf("no version reads policy format %d", format+1)
 		}
 	}
+}
+
+func TestTheUpgradePageNamesEveryReleasedVersion(t *testing.T) {
+	page := pages(t)["docs/operate/upgrade.md"]
 	released, err := fs.Glob(tree, "internal/test/testdata/released/*/source.tar.gz")
-	if err != nil || len(released) == 0 {
-		t.Fatalf("%d released versions, %v", len(released), err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(released) == 0 {
+		t.Fatal("found no released version")
 	}
 	for _, source := range released {
 		commit := path.Base(path.Dir(source))
-		if !regexp.MustCompile(`(?m)^## v.*` + commit).MatchString(changelog) {
-			t.Errorf("no heading names a version and its commit %s", commit)
+		if !strings.Contains(page, commit) {
+			t.Errorf("the page does not name the commit %s", commit)
 		}
 	}
 }
