@@ -40,9 +40,9 @@ type ApprovedReport struct {
 // the report. They are to be shown wherever the verdict is.
 func (r *ApprovedReport) Caveats() []string {
 	c := []string{"not rebuilt: only the approvers vouch for these bytes, and nothing shows from which source they were made"}
-	c = append(c, standing(r.Unwitnessed, r.Witnesses)...)
+	c = append(c, standing(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)...)
 	if r.Insecure {
-		c = append(c, insecureCaveat(level.Lacks(&r.Policy.Policy, r.Unwitnessed), r.Policy, r.Pinned))
+		c = append(c, insecureCaveat(level.Lacks(&r.Policy.Policy, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
 	}
 	if r.Policy.ApprovedUses(r.Decision.Certificate) > 1 {
 		c = append(c, "shared certificate: it signs what is approved for other suites too, and clients cannot tell by the key whose approvers have agreed")

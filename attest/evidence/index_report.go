@@ -104,9 +104,9 @@ func grouped(n int) string {
 // Caveats returns, in plain words, what a reader must know before relying on
 // the report. They are to be shown wherever the verdict is.
 func (r *IndexReport) Caveats() []string {
-	c := standing(r.Unwitnessed, r.Witnesses)
+	c := standing(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)
 	if r.Insecure {
-		c = append(c, insecureCaveat(level.Lacks(&r.Policy.Policy, r.Unwitnessed), r.Policy, r.Pinned))
+		c = append(c, insecureCaveat(level.Lacks(&r.Policy.Policy, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
 	}
 	if r.otherIndexes {
 		c = append(c, "shared certificate: it signs other indexes too, and clients cannot tell these indexes apart")

@@ -102,9 +102,9 @@ func (r *Report) Caveats() []string {
 	if r.Unsigned() {
 		c = append(c, "unsigned: nothing in this evidence is signed, and it vouches for no file; the release may be withdrawn, may have come too late, or may be signed later")
 	}
-	c = append(c, standing(r.Unwitnessed, r.Witnesses)...)
+	c = append(c, standing(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)...)
 	if r.Insecure {
-		c = append(c, insecureCaveat(level.OfSuite(&r.Policy.Policy, r.Request.Suite, r.Unwitnessed), r.Policy, r.Pinned))
+		c = append(c, insecureCaveat(level.OfSuite(&r.Policy.Policy, r.Request.Suite, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
 	}
 	c = append(c, r.builtOnce()...)
 	c = append(c, r.shared()...)
@@ -154,26 +154,46 @@ func (r *Report) shared() (c []string) {
 }
 
 // standing returns the caveats about the log, whatever the evidence is for.
-func standing(unwitnessed bool, by []translog.Cosignature) (c []string) {
-	switch {
-	case unwitnessed && len(by) == 0:
-		c = append(c, "unwitnessed: only the log's own key vouches for the log, and only the signer's clock for the time")
-	case unwitnessed:
-		c = append(c, "unwitnessed: those who cosigned the log may all be its own operator and one other")
+func standing(unwitnessed bool, by []translog.Cosignature, own, pinned *policy.Version) []string {
+	if !unwitnessed {
+		return nil
 	}
-	return c
+	caveat := "unwitnessed: those who cosigned the log may all be its own operator and one other"
+	if len(by) == 0 {
+		caveat = "unwitnessed: only the log's own key vouches for the log, and only the signer's clock for the time"
+	}
+	if own.Serial > pinned.Serial && own.Witnessed() {
+		caveat += fmt.Sprintf("; policy %d of the evidence has independent witnesses, but they count only if the trust file names them", own.Serial)
+	}
+	return []string{caveat}
+}
+
+// lacksWitnesses reports whether the report's own policy is a reason why the report is unwitnessed.
+// If only the trust file is the reason, the policy must not be blamed.
+func lacksWitnesses(unwitnessed bool, own *policy.Version) bool {
+	return unwitnessed && !own.Witnessed()
 }
 
 // insecureCaveat returns the caveat of a report that is marked as insecure. l describes the report's
 // own policy. The mark may also come from another policy on which the report depends.
+//
+// The caveat calls a protection missing only if the newer of the two policies lacks it, or else it
+// says that it describes the past.
 func insecureCaveat(l level.Level, own, pinned *policy.Version) string {
 	switch {
+	case own.Insecure && own.Serial < pinned.Serial:
+		return fmt.Sprintf("%s%v; this describes policy %d of the evidence, not the newer policy %d of the trust file", level.Mark, l, own.Serial, pinned.Serial)
 	case own.Insecure:
 		return level.Mark + l.String()
-	case pinned.Insecure:
-		return fmt.Sprintf("%spolicy %d of the trust file has this mark, policy %d of the evidence does not; %v", level.Mark, pinned.Serial, own.Serial, level.Lacks(&pinned.Policy, false))
+	case !pinned.Insecure:
+		return fmt.Sprintf("%sthe evidence depends on an earlier policy with this mark; its own policy %d does not have it", level.Mark, own.Serial)
 	}
-	return fmt.Sprintf("%sthe evidence depends on an earlier policy with this mark; its own policy %d does not have it", level.Mark, own.Serial)
+	which := fmt.Sprintf("%spolicy %d of the trust file has this mark, policy %d of the evidence does not", level.Mark, pinned.Serial, own.Serial)
+	ofPinned := level.Lacks(&pinned.Policy, false)
+	if pinned.Serial > own.Serial {
+		return which + "; " + ofPinned.String()
+	}
+	return which + "; " + ofPinned.OfOldTrustFile(pinned.Serial)
 }
 
 // NamedByPublisher returns a caveat if nobody but the publisher says of which

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,6 +73,9 @@ func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 		}
 	} else {
 		a.printWait(doc)
+		if slices.ContainsFunc(results, publisher.WaitResult.NeedsNewerTrust) {
+			a.hintReplacingTrust()
+		}
 	}
 	if w.output == "github" {
 		if err := a.writeGitHubOutput(doc); err != nil {
@@ -103,6 +107,14 @@ func (a *app) printWait(doc waitDocument) {
 			a.Warnf("%s", c)
 		}
 	}
+}
+
+// hintReplacingTrust says how a publisher gets the newest trust file. The old file cannot rule out that
+// the export is forged, so the person has to compare its checksum.
+func (a *app) hintReplacingTrust() {
+	file := shellPath(a.settings.Trust)
+	a.Hintf("to replace your trust file, run `%s trust export --trust %s --dir trust`, compare the checksum with the admins, and run `cp trust/trust.json %[2]s`", a.self(), file)
+	a.Hintf("if the trust file is part of a CI secret, then create the secret again with `%s ci-secret`", a.self())
 }
 
 // writeGitHubOutput writes the outputs of a workflow step and its summary. Nothing

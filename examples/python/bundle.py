@@ -133,7 +133,9 @@ class Bundle:
         found = self.trusted.unchecked() if self.trusted else []
         if self.unwitnessed:
             found.append("unwitnessed: no witnesses of two other operators than the log's own vouch for log and time")
-        if self.insecure:
+        if self.pinned.insecure and not self.policy.insecure and self.pinned.serial < self.policy.serial:
+            found.append(f"insecure policy: the trust file is old, and also accepts what its policy {self.pinned.serial} allows; get the newest one from the admins")
+        elif self.insecure:
             lacking = self.policy.missing() or self.pinned.missing()
             found.append("insecure policy: " + ("missing: " + ", ".join(lacking) if lacking else "a policy on which the evidence depends has this mark"))
         return found

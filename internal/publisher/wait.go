@@ -140,6 +140,19 @@ func (r WaitResult) Caveats() []string {
 	return c
 }
 
+// NeedsNewerTrust reports whether the result is marked as insecure or unwitnessed although the policy
+// of the release is not, and the trust file is older than that policy.
+func (r WaitResult) NeedsNewerTrust() bool {
+	if r.Err != nil || r.Report == nil {
+		return false
+	}
+	own := r.Report.Policy
+	if own.Serial <= r.Report.Pinned.Serial {
+		return false
+	}
+	return r.Report.Insecure && !own.Insecure || r.Report.Unwitnessed && own.Witnessed()
+}
+
 // saveSignature writes the signature of the target beside it, if the options ask for it. It keeps
 // a file that is there.
 func (r WaitResult) saveSignature(o WaitOptions, preferred []string) error {

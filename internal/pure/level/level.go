@@ -130,6 +130,16 @@ func (l Level) String() string {
 	return strings.Join(parts, "; ")
 }
 
+// OfOldTrustFile says what it means that a trust file still has the described policy, although the
+// admins have replaced it. Whoever has the keys of that policy can make evidence for such a file.
+func (l Level) OfOldTrustFile(serial uint64) string {
+	text := fmt.Sprintf("until you replace the file with the admins' newest trust.json, it also accepts what policy %d allows, and any policy that its admins sign", serial)
+	if l.Unisolated {
+		return text + "; " + unisolated
+	}
+	return text
+}
+
 // Shorten leaves out the caveat about witnesses if the line about the policy names them already.
 // It is for text; JSON keeps both caveats.
 func Shorten(caveats []string) []string {

@@ -69,8 +69,16 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 	harness.Expect(t, said, "stolen key delta is new", "rebuilder delta is removed")
 	two.Run(t, strings.Replace(printedCommand(t, said, "countersign policy-4.json --key"), "KEY", dir+"/private/admin/gamma.pem", 1))
 	one.Run(t, printedCommand(t, one.Run(t, printedCommand(t, said, `policy edit policy-4.json$`)), "list"))
-	one.Run(t, "cp policy-4.json "+dir+"/policy.json") // who trusts the insecure policy would still be warned
 	submit := "reprosign --config " + dir + "/config.toml submit " + dir + "/sample/reprosign-sample_1.0.dsc --suite stable --url-base http://192.0.2.1:8000 --wait --timeout 3m"
+	said = one.Run(t, submit)
+	harness.Expect(t, said, "signed, verified", "policy 1 of the trust file has this mark, policy 4 of the evidence does not")
+	if strings.Contains(said, "missing:") {
+		t.Errorf("the publisher is told that protections are missing: %s", said)
+	}
+	// The hint has the commands that replace the trust file.
+	for _, command := range regexp.MustCompile("`([^`]*(?:trust export|trust/trust.json)[^`]*)`").FindAllStringSubmatch(said, -1) {
+		one.Run(t, command[1])
+	}
 	if said := one.Run(t, submit); !strings.Contains(said, "signed, verified") || strings.Contains(said, "insecure") {
 		t.Errorf("the release of two operators: %s", said)
 	}
