@@ -78,18 +78,20 @@ fingerprint, or the key's user id and type.`,
 				o.PIN = hsm.pin != ""
 				installer := a.installer(hsm)
 				installer.Created = func([]setup.File) {} // --dry-run and -o json list them
+				showAdvice := postponeAdvice(&installer)
+				defer showAdvice() // after the result, and even if an error follows
 				in, outcome, err := installer.Init(ctx, o)
 				if err != nil {
 					return nil, err
-				}
-				if urls := in.Services.URLs(); len(urls) > 0 && len(outcome.Missing) > 0 {
-					a.Notef("to rebuild published Debian packages, publishers and rebuilders download from %s; to turn this off, run reprosign policy edit --snapshots none", strings.Join(urls, " and "))
 				}
 				if o.DryRun {
 					a.printPlan(in.Place, outcome)
 					a.printKeyFiles(in, outcome)
 				} else {
 					err = a.explainInstallation(in, outcome, o.Database)
+				}
+				if urls := in.Services.URLs(); len(urls) > 0 && len(outcome.Missing) > 0 {
+					a.Notef("to rebuild published Debian packages, publishers and rebuilders download from %s; to turn this off, run reprosign policy edit --snapshots none", strings.Join(urls, " and "))
 				}
 				return planDocumentOf(outcome), err
 			})
@@ -157,6 +159,24 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 		i.Ask = prompt.Line
 	}
 	return i
+}
+
+// postponeAdvice holds back what an installer says about the new keys, until show is called.
+func postponeAdvice(i *setup.Installer) (show func()) {
+	var postponed []func()
+	hint := i.Hint
+	i.Hint = func(format string, args ...any) {
+		postponed = append(postponed, func() { hint(format, args...) })
+	}
+	imported := i.KeyImported
+	i.KeyImported = func(k *signingkey.Existing) {
+		postponed = append(postponed, func() { imported(k) })
+	}
+	return func() {
+		for _, say := range postponed {
+			say()
+		}
+	}
 }
 
 // importFlags defines the flags for a key that users trust already. Secrets are only in files.

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// explainInstallation prints the result, what is weak, and what to type next. adminFile is the file
+// explainInstallation prints the result, what to type next, and what is weak. adminFile is the file
 // that the user passed with --database.
 func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminFile string) error {
 	if len(o.Missing) == 0 {
@@ -15,27 +13,29 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 	} else {
 		a.Printf("Installed %s in %s, with the suite %s.", in.Name, in.Public(""), in.Suite)
 	}
-	if adminFile != "" && adminFile != "/dev/stdin" {
-		a.Warnf("the database's admin can change any record: move %s to a separate machine; only upgrades and restores need it", shellPath(adminFile))
-	}
 	command := "reprosign"
 	if !in.System() {
 		command += " --config " + shellPath(in.PublisherSettings())
 	}
-	if !in.HasSigner() {
-		if !in.HasRebuilder() { // otherwise its signer has moved
-			a.explainJoining(in, command)
-		}
-		return nil
-	}
-	a.warnOfOneMachine(in)
-	if in.Repository != "" {
-		a.Printf("")
+	switch {
+	case in.HasSigner():
+		a.explainBusServers(in)
+		a.explainFirstRelease(in, command)
 		if err := a.explainRepository(in, command); err != nil {
 			return err
 		}
+		a.warnOfOneMachine(in)
+	case !in.HasRebuilder(): // otherwise its signer has moved
+		a.explainJoining(in, command)
 	}
-	a.explainBusServers(in)
+	if adminFile != "" && adminFile != "/dev/stdin" {
+		a.Warnf("the database's admin can change any record: move %s to a separate machine; only upgrades and restores need it", shellPath(adminFile))
+	}
+	return nil
+}
+
+// explainFirstRelease prints the commands that sign the sample package.
+func (a *app) explainFirstRelease(in setup.Installation, command string) {
 	a.Printf("")
 	if in.System() {
 		a.Printf("Next, sign the sample package, and see it at %s:", in.PagesURL())
@@ -54,7 +54,6 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 		claim = " --claim built"
 	}
 	a.Printf("  %s submit %s --suite %s%s --wait --out dist", command, shellPath(in.SampleFile()), in.Suite, claim)
-	return nil
 }
 
 func (a *app) warnOfSoftHSM(in setup.Installation) {
@@ -63,21 +62,22 @@ func (a *app) warnOfSoftHSM(in setup.Installation) {
 	}
 }
 
+// adminKeyPage says how an admin's key leaves the machine on which init has created it.
+const adminKeyPage = "docs/operate/keys-and-policy.md#move-the-admin-key-off-the-server"
+
+// warnOfOneMachine names all weaknesses of a new installation in one warning. The command doctor
+// repeats them for as long as they last.
 func (a *app) warnOfOneMachine(in setup.Installation) {
-	a.warnOfSoftHSM(in)
-	if in.ConfirmedBuilds {
-		a.Warnf("you are the only operator, so whoever controls this machine can sign anything, and every result says insecure; see docs/start/adopt.md")
-	} else {
-		a.Warnf("you are the only operator, so nobody checks your builds, and every result says insecure; see docs/start/adopt.md")
+	weak := []string{"you are the only operator and admin", "the log has no witnesses"}
+	if in.HSM == setup.SoftwareHSM {
+		weak = append(weak, "the signing key is in a file")
 	}
-	if in.ConfirmedBuilds && in.Repository != "" && in.Index().Rule == attest.IndexReport {
-		a.Warnf("under the rule report, the index can list packages that nobody confirmed; to prevent this, run reprosign index rule new")
-	}
-	a.Warnf("your admin key is on the same machine as the signer: move %s to a separate machine", shellPath(in.AdminKey()))
-	a.Warnf("the log has no witnesses, so nobody would notice if it were rewritten")
+	a.Warnf("whoever controls this machine can sign anything, and results say insecure: %s", words.And(weak))
 	if !in.Debian && len(in.Archives) == 0 && in.Go == "" {
 		a.Warnf("this machine has neither the tools for Debian packages nor Go; install build-essential or Go to build packages")
 	}
+	a.Hintf("docs/start/adopt.md adds protections step by step; `reprosign doctor` lists what is still weak")
+	a.Hintf("before real releases, move your admin key %s off this machine: %s", shellPath(in.AdminKey()), adminKeyPage)
 }
 
 // explainBusServers says how separate servers of the bus are set up.
@@ -111,30 +111,24 @@ func (a *app) explainJoining(in setup.Installation, command string) {
 		a.Printf("To invite a second coordinator, with the public SSH host key of its machine:")
 		a.Printf("  %s invite coordinator --to FILE >coordinator.age", command)
 	}
-	a.Printf("Then add their requests here, and move your admin key to a separate machine:")
+	a.Printf("Then add their requests here:")
 	a.Printf("  %s policy edit --add signer-request.txt --add request.txt --key %s", command, shellPath(in.AdminKey()))
+	a.Hintf("then move your admin key off this machine: %s", adminKeyPage)
 	a.Hintf("docs/operate/several-machines.md also shows witnesses, publishers and monitors")
 }
 
-// explainRepository says how the index is signed, and what its clients need.
+// explainRepository says how packages are published, and what the clients of the index need. It says
+// nothing if the installation has no repository.
 func (a *app) explainRepository(in setup.Installation, command string) error {
+	if in.Repository == "" {
+		return nil
+	}
 	r, err := in.FirstRepository()
 	if err != nil {
 		return err
 	}
-	a.Printf("To publish signed packages in a new repository:")
+	a.Printf("Publish signed packages (to keep your repository's own tool, see docs/guides/move-a-repository.md):")
 	a.Printf("  %s publish DIRECTORY PACKAGE…", command)
-	a.Printf("To have the index of an existing repository signed (docs/guides/move-a-repository.md):")
-	if !in.System() {
-		a.Printf("  export REPROSIGN_CONFIG=%s", words.Shell(in.PublisherSettings()))
-	}
-	for _, line := range r.HookUsage {
-		a.Printf("  %s", line)
-	}
-	if !osfile.NameExists("/usr/lib/reprosign") {
-		a.Printf("  The hooks are not installed yet. Install the package, or run as root in reprosign's source:")
-		a.Printf("    install -D -t /usr/lib/reprosign deploy/hooks/*")
-	}
 	a.explainClients(r)
 	if in.OneKey() {
 		a.Warnf("one key signs both packages and index, so clients cannot tell from the key what a signature is for; every verdict says so")

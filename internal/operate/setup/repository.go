@@ -92,13 +92,12 @@ func (a Answers) Keys() []SigningKey {
 	return []SigningKey{a.FilesKey(), a.IndexKey()}
 }
 
-// Repository is what the owner of an index needs to know about its clients and tools.
+// Repository is what the owner of an index needs to know about its clients.
 type Repository struct {
 	Index       policy.Index
 	Certificate string // file that clients need
 
 	ClientConfig []string // lines for the configuration of clients
-	HookUsage    []string // how the tools of an existing repository have the index signed
 
 	// KeepsClients says that clients which trust the key need no change.
 	KeepsClients bool
@@ -119,7 +118,7 @@ func newRepository(suite string, x policy.Index, c Certificate, existing, signsP
 	}
 	config := texts.clientConfig(client{suite, x, filepath.Base(c.File), c.PrimaryFingerprint(), signsPackages})
 	return Repository{
-		Index: x, Certificate: c.File, ClientConfig: config, HookUsage: texts.hookUsage(x.PublishedAs),
+		Index: x, Certificate: c.File, ClientConfig: config,
 		KeepsClients: existing && (signsPackages || !format.ClientsVerifyPackages),
 	}, nil
 }

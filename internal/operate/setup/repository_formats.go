@@ -14,8 +14,6 @@ type instructions struct {
 	nameQuestion string
 	// clientConfig returns the lines that users add to the configuration of their client.
 	clientConfig func(client) []string
-	// hookUsage returns how the usual tools have an index signed. Its published name may be empty.
-	hookUsage func(publishedAs string) []string
 }
 
 // client is what the configuration of a client depends on.
@@ -29,8 +27,8 @@ type client struct {
 
 // formatInstructions has one entry for each of [policy.IndexFormats].
 var formatInstructions = map[policy.IndexFormat]instructions{
-	policy.IndexApt:    {"Codename of the repository", aptConfig, aptHooks},
-	policy.IndexPacman: {"Name of the database, as in pacman.conf", pacmanConfig, pacmanHooks},
+	policy.IndexApt:    {"Codename of the repository", aptConfig},
+	policy.IndexPacman: {"Name of the database, as in pacman.conf", pacmanConfig},
 }
 
 func instructionsFor(format policy.IndexFormat) (instructions, error) {
@@ -43,13 +41,6 @@ func instructionsFor(format policy.IndexFormat) (instructions, error) {
 
 func aptConfig(c client) []string {
 	return []string{fmt.Sprintf("deb [signed-by=/etc/apt/keyrings/%s] https://repo.example.org/ %s main", c.certificate, cmp.Or(c.index.PublishedAs, c.suite))}
-}
-
-func aptHooks(publishedAs string) []string {
-	return []string{
-		"reprepro, in conf/distributions: SignWith: ! /usr/lib/reprosign/reprepro-sign",
-		"aptly: /usr/lib/reprosign/aptly-sign STAGING PUBLISHED " + cmp.Or(publishedAs, "DISTRIBUTION"),
-	}
 }
 
 func pacmanConfig(c client) []string {
@@ -67,8 +58,4 @@ func pacmanConfig(c client) []string {
 		"SigLevel = " + packages + " DatabaseRequired",
 		"Server = https://repo.example.org/",
 	}
-}
-
-func pacmanHooks(publishedAs string) []string {
-	return []string{"/usr/lib/reprosign/repo-sign repo-add DIRECTORY/" + publishedAs + ".db.tar.gz"}
 }

@@ -64,7 +64,7 @@ func TestEachFormatHasInstructionsAndOthersAreRefused(t *testing.T) {
 	c := Certificate{evidencetest.Certify(t, "index"), "/etc/reprosign/certificates/stable.asc"}
 	for _, format := range policy.IndexFormats() {
 		r, err := newRepository("stable", policy.Index{Name: "main", Format: format}, c, false, false)
-		if err != nil || len(r.ClientConfig) == 0 || len(r.HookUsage) == 0 {
+		if err != nil || len(r.ClientConfig) == 0 {
 			t.Errorf("%s: %+v, %v", format, r, err)
 		}
 	}
