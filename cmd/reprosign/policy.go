@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -28,15 +29,19 @@ func (a *app) policyCommand() *cobra.Command {
 func (a *app) policyShowCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
-		Use:   "show ENVELOPE",
-		Short: "Print a signed policy as YAML or JSON",
-		Long: `Print a signed policy in YAML, as admins write it, or in canonical JSON, which is what they sign. Signatures are not
-verified; use reprosign policy check for that.`,
-		Example: `  reprosign policy show policy.json
+		Use:   "show [FILE]",
+		Short: "Print the current policy, or a policy file, as YAML or JSON",
+		Long: `Print a policy in YAML, as admins write it, or in canonical JSON, which is what they sign.
+
+Without FILE, the command asks the coordinator for the current policy, and verifies that it follows from your trust
+file. If no bus is configured, it prints the policy of the trust file.
+
+FILE is a signed policy or a trust file. Its signatures are not verified; use reprosign policy check for that.`,
+		Example: `  reprosign policy show
   reprosign policy show policy.json -o json | sha256sum`,
-		Args: cobra.ExactArgs(1),
-		RunE: a.do(func(_ context.Context, args []string) error {
-			p, err := policyedit.Read(args[0])
+		Args: cobra.MaximumNArgs(1),
+		RunE: a.do(func(ctx context.Context, args []string) error {
+			p, err := a.policyToShow(ctx, args)
 			if err != nil {
 				return err
 			}
@@ -52,7 +57,31 @@ verified; use reprosign policy check for that.`,
 		}),
 	}
 	console.OutputFlag(cmd, &output, "yaml", "json")
+	a.addSettingFlags(cmd, append(busSettings, "trust")...)
 	return cmd
+}
+
+// policyToShow returns the policy in the file that the arguments name, or else the current policy.
+func (a *app) policyToShow(ctx context.Context, args []string) (policy.Policy, error) {
+	if len(args) > 0 {
+		d, err := policyedit.Read(args[0])
+		return d.Policy, err
+	}
+	if a.settings.NATS.URL == "" && a.settings.Trust != "" {
+		a.Notef("no bus is configured, so this is the policy of your trust file; the admins may have a newer one")
+		d, err := policyedit.Read(a.settings.Trust)
+		return d.Policy, err
+	}
+	conn, err := a.connect(ctx)
+	if err != nil {
+		return policy.Policy{}, failure.Advise(err, "without a coordinator, name a file: `reprosign policy show %s`", shellPath(cmp.Or(a.settings.Trust, "FILE")))
+	}
+	defer conn.Close()
+	newest, err := a.newestPolicy(ctx, conn)
+	if err != nil {
+		return policy.Policy{}, err
+	}
+	return newest.Policy, nil
 }
 
 // newestPolicy returns the coordinator's newest policy that follows from the trust file.
@@ -185,7 +214,7 @@ func (a *app) printCheck(c policyedit.Checked) error {
 	}
 	explainPolicy(a.Stdout, c.Policy)
 	if c.Before != nil {
-		a.explainChanges(a.Stdout, c.Before.Policy, c.Policy)
+		a.explainChanges(a.Stdout, c.Before.Policy, c.Policy, true)
 	} else {
 		a.hintPrevious(c.Policy, "--previous")
 	}
@@ -221,7 +250,7 @@ func (a *app) policySignCommand() *cobra.Command {
 one more signature for each key. The command prints how many signatures are still missing.
 
 A policy needs signatures from enough of its own admins, and from enough admins of the previous policy. Name that
-policy with --previous. The command then shows every field that changes, on standard error. Without --previous it
+policy with --previous. The command then shows what changes, on standard error. Without --previous it
 explains the whole policy there.`,
 		Example: `  reprosign policy sign policy.yaml --key admin-1.pem --out policy.json
   reprosign policy sign policy.json --key admin-2.pem --previous policy-1.json --out policy-2.json`,
@@ -256,7 +285,7 @@ func (a *app) signPolicy(ctx context.Context, file string, s policySigning) erro
 	}
 	// Standard output may be the signed policy.
 	if c.Before != nil {
-		a.explainChanges(a.Stderr, c.Before.Policy, c.Policy)
+		a.explainChanges(a.Stderr, c.Before.Policy, c.Policy, s.dryRun)
 	} else {
 		explainPolicy(a.Stderr, c.Policy)
 		a.hintPrevious(c.Policy, s.previousFlag)

@@ -48,7 +48,7 @@ func (a *app) proposalFlags(cmd *cobra.Command, p *proposalFlags) {
 
 // dryRunFlag is for each command that signs or submits a policy.
 func dryRunFlag(cmd *cobra.Command, to *bool) {
-	cmd.Flags().BoolVar(to, "dry-run", false, "show the change of the policy and whose key would be used, and change nothing")
+	cmd.Flags().BoolVar(to, "dry-run", false, "show every field that would change and whose key would be used, and change nothing")
 }
 
 func (a *app) noteDryRun() { a.Notef("dry run: nothing was created, signed or submitted") }
@@ -65,7 +65,7 @@ const schemaPolicyEdit = "reprosign/policy-edit/v1"
 
 // reportDryRun shows what a signed policy would change, and returns the result for programs.
 func (a *app) reportDryRun(current, next *policy.Version) editDocument {
-	a.explainChanges(a.Stdout, current.Policy, next.Policy)
+	a.explainChanges(a.Stdout, current.Policy, next.Policy, true)
 	a.noteDryRun()
 	return editDocument{Schema: schemaPolicyEdit, Serial: next.Serial, State: policyedit.Shown}
 }
@@ -107,7 +107,7 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 func (a *app) newProposal(f proposalFlags) policyedit.Proposal {
 	return policyedit.Proposal{
 		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Note: a.Notef, Warn: a.Warnf, SignedAlready: a.signedAlready, Confirm: a.confirmPolicy(f.yes),
-		Review: func(before, after policy.Policy) { a.explainChanges(a.Stdout, before, after) },
+		Review: func(before, after policy.Policy) { a.explainChanges(a.Stdout, before, after, f.dryRun) },
 	}
 }
 
@@ -129,7 +129,14 @@ func (a *app) policySubmitter() func(context.Context, string) error {
 	}
 	client := a.admin()
 	client.Warn = func(string, ...any) {} // The proposal has shown the same warnings.
-	return func(ctx context.Context, file string) error { return a.sendPolicy(ctx, client, file, "text") }
+	return func(ctx context.Context, file string) error {
+		p, err := a.sendPolicy(ctx, client, file)
+		if err != nil {
+			return err
+		}
+		a.reportAccepted(p)
+		return nil
+	}
 }
 
 // ownAdminKeys returns the key beside the settings, if it is one of the policy's admins and the
@@ -222,7 +229,7 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 	default:
 		a.Hintf("policy %d is in %s; write the new trust files for your users with %s trust export --dir trust", r.Serial, file, a.self())
 		if p.Current.Insecure && !r.Insecure {
-			a.Hintf("users with an old trust file still see results marked as insecure; give them the new trust.json, and also save it as your own trust file (trust in config.toml)")
+			a.Hintf("an old trust file still accepts the insecure policy, and results say so; give the new trust.json to your users and to CI, and save it as your own trust file (trust in config.toml)")
 		}
 		a.hintConsequences(f, p.Current.Policy, r)
 	}

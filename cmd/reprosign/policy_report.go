@@ -5,7 +5,9 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -13,9 +15,13 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// explainChanges shows every member in which a policy differs from the one before.
-func (a *app) explainChanges(w io.Writer, before, after policy.Policy) {
-	changes := policydiff.Compare(&before, &after)
+// explainChanges shows how a policy differs from the one before. With everyField, it also lists the
+// serials, digests and dates that change with each policy.
+func (a *app) explainChanges(w io.Writer, before, after policy.Policy, everyField bool) {
+	changes := policydiff.Summarize(&before, &after, attest.At(time.Now()))
+	if everyField {
+		changes = policydiff.Compare(&before, &after)
+	}
 	fmt.Fprintf(w, "Policy %d changes this from policy %d:\n", after.Serial, before.Serial)
 	for _, c := range changes {
 		mark := ""

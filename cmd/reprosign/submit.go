@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -174,12 +175,23 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterSubmit)
 
 // submitPolicy submits a policy without knowing what it changes.
 func (a *app) submitPolicy(ctx context.Context, file, output string) error {
-	err := a.sendPolicy(ctx, a.admin(), file, output)
-	if err == nil && output == "text" {
-		a.noteSeparateBus()
+	if err := console.OneOf("output", output, "text", "json"); err != nil {
+		return err
 	}
-	return err
+	p, err := a.sendPolicy(ctx, a.admin(), file)
+	if err != nil {
+		return err
+	}
+	if output == "json" {
+		return a.PrintJSON(submitDocument{Schema: schemaSubmit, Policy: p.Digest})
+	}
+	a.Printf("%v", p.Digest)
+	a.reportAccepted(p)
+	a.noteSeparateBus()
+	return nil
 }
+
+func (a *app) reportAccepted(p *policy.Version) { a.Donef("policy %d is accepted", p.Serial) }
 
 // tryPolicy shows what submitPolicy would change.
 func (a *app) tryPolicy(ctx context.Context, file, output string) error {
@@ -199,10 +211,8 @@ func (a *app) noteSeparateBus() {
 	}
 }
 
-func (a *app) sendPolicy(ctx context.Context, client admin.Client, file, output string) error {
-	if err := console.OneOf("output", output, "text", "json"); err != nil {
-		return err
-	}
+// sendPolicy submits the policy in a file, and warns of what is wrong once that policy is in force.
+func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) (*policy.Version, error) {
 	client.Connect = func(ctx context.Context) (*bus.Conn, error) {
 		conn, err := a.connect(ctx)
 		if err == nil {
@@ -216,17 +226,12 @@ func (a *app) sendPolicy(ctx context.Context, client admin.Client, file, output 
 	}
 	p, err := client.SubmitPolicy(ctx, file, a.settings.Name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, f := range health.OfPolicy(&p.Policy, time.Now()) {
 		if f.ForEverybody() {
 			a.printWarning(f)
 		}
 	}
-	if output == "json" {
-		return a.PrintJSON(submitDocument{Schema: schemaSubmit, Policy: p.Digest})
-	}
-	a.Printf("%v", p.Digest)
-	a.Donef("policy %d is accepted", p.Serial)
-	return nil
+	return p, nil
 }

@@ -63,7 +63,7 @@ func (c Command) explainSuite(err error) error {
 	}
 	serial, suites := c.Suites()
 	if len(suites) == 0 || slices.Contains(suites, suite) {
-		return failure.Advise(err, "reprosign policy show lists the suites; run it on the admins' newest trust file")
+		return failure.Advise(err, "reprosign policy show lists the suites")
 	}
 	return failure.Advise(err, "policy %d has these suites: %s", serial, strings.Join(suites, ", "))
 }

@@ -31,13 +31,19 @@ type Change struct {
 // Compare returns every difference between two policies, the loosening ones first.
 func Compare(before, after *policy.Policy) []Change {
 	c := comparison{before: before, after: after}
-	c.members("", reflect.ValueOf(*before), reflect.ValueOf(*after))
-	c.operators()
-	c.approvals()
-	if was, is := before.Format(), after.Format(); was != is {
-		c.changes = append(c.changes, Change{Text: fmt.Sprintf("format changes from %d to %d, which all programs must support", was, is)})
+	return c.policies()
+}
+
+// Summarize is [Compare] for a reader who is told both serials. It leaves out what changes with every
+// policy, if it changes in the usual way. The new date of expiry stays, and comes last.
+func Summarize(before, after *policy.Policy, now attest.Time) []Change {
+	c := comparison{before: before, after: after}
+	c.omit = func(e edit) bool { return e.isRoutine(now) }
+	changes := c.policies()
+	if before.Expires != after.Expires {
+		changes = append(changes, Change{Text: fmt.Sprintf("expires changes from %v to %v", before.Expires, after.Expires)})
 	}
-	return c.sorted()
+	return changes
 }
 
 // CompareIndex is [Compare] for the rules of one index.
@@ -49,7 +55,19 @@ func CompareIndex(before, after policy.Index) []Change {
 
 type comparison struct {
 	before, after *policy.Policy
+	omit          func(edit) bool // may be nil
 	changes       []Change
+}
+
+// policies compares the two policies.
+func (c *comparison) policies() []Change {
+	c.members("", reflect.ValueOf(*c.before), reflect.ValueOf(*c.after))
+	c.operators()
+	c.approvals()
+	if was, is := c.before.Format(), c.after.Format(); was != is {
+		c.changes = append(c.changes, Change{Text: fmt.Sprintf("format changes from %d to %d, which all programs must support", was, is)})
+	}
+	return c.sorted()
 }
 
 func (c *comparison) sorted() []Change {
@@ -66,6 +84,9 @@ func (c *comparison) sorted() []Change {
 
 // add notes one change of the thing at a place, such as "suite stable".
 func (c *comparison) add(place string, e edit, text string, details ...string) {
+	if c.omit != nil && c.omit(e) {
+		return
+	}
 	c.changes = append(c.changes, Change{Loosens: e.loosens(), Text: within(place, ": ", text), Details: details})
 }
 

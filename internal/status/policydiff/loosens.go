@@ -38,6 +38,23 @@ func (e edit) fromTo() string {
 	return fmt.Sprintf("%s changes from %s to %s", e.member.name(), e.member.show(e.before), e.member.show(e.after))
 }
 
+// isRoutine reports whether the edit only makes the later policy the successor of the earlier one,
+// and renews it.
+func (e edit) isRoutine(now attest.Time) bool {
+	switch e.member.id {
+	case "Policy.Serial", "Policy.Expires":
+		return true
+	case "Policy.Previous": // Another digest means that the reader does not see the policies in between.
+		encoded, err := e.earlier.Encode()
+		return err == nil && e.later.Previous == attest.SHA256(encoded)
+	case "Policy.Issued":
+		return e.earlier.Issued <= e.later.Issued && e.later.Issued <= now
+	case "Rebuilder.ValidUntil":
+		return attest.Time(e.before.Int()) >= e.earlier.Expires && attest.Time(e.after.Int()) == e.later.Expires
+	}
+	return false
+}
+
 // loosens reports whether the edit permits more than before. What is not named here does:
 // every new key, every other operator or origin, and every member of a later format.
 func (e edit) loosens() bool {
