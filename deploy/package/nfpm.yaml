@@ -38,11 +38,11 @@ overrides:
     recommends:
       - binutils # diffoscope needs it to compare executables
       - ca-certificates
-      - diffoscope-minimal
       - git # for Git tags, and for Arch packages with a Git source
-      - postgresql (>= 15)
       - reprosign-verify
-    suggests:
+    suggests: # apt would install these if they were recommended
+      - diffoscope-minimal # it recommends several gigabytes of other packages
+      - postgresql (>= 15) # it starts a service, and only the server needs it
       - python3-botocore # for the key program aws-kms
       - python3-cryptography # for importing a key with a key program
       - reprosign-pkcs11
