@@ -12,6 +12,9 @@ ARGS     ?=
 RACE     ?=
 TEST      = GO="$(GO)" RACE="$(RACE)" .ci/test
 
+# .ci/setup installs programs from conda-forge here.
+CONDA_TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/reprosign
+
 # The one program that requires cgo. Without cgo, patterns such as ./... leave it out.
 PKCS11   := ./cmd/reprosign-pkcs11
 BUILD_PKCS11 = CGO_ENABLED=1 $(GO) build -ldflags "-X main.version=$$(.ci/version)" -o bin/ $(PKCS11)
@@ -22,7 +25,7 @@ export GOFLAGS     := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
 
 .PHONY: help
 help: ## Show this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "%-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 # Without a terminal, nobody can press Ctrl-C to close the dashboard. ARGS come last, so they can override --once.
 .PHONY: demo
@@ -89,6 +92,13 @@ check: ## Check formatting, lint, and look for dead code and changed exported na
 	@# Debian's mypy comes first: it finds Debian's package cryptography.
 	PATH="/usr/bin:$$PATH" mypy --strict --no-error-summary --cache-dir=/dev/null examples/python internal/source/project/rules
 	PATH="/usr/bin:$$PATH" mypy --strict --no-error-summary --cache-dir=/dev/null --scripts-are-modules deploy/key-programs/*
+
+# This is not part of check, which must work without micromamba.
+.PHONY: check-workflows
+check-workflows: ## Check the files in .github with actionlint and zizmor
+	@.ci/setup workflows
+	PATH="$$PATH:$(CONDA_TOOLS)/actionlint/bin" actionlint
+	PATH="$$PATH:$(CONDA_TOOLS)/zizmor/bin" zizmor --offline --quiet --strict-collection --persona=pedantic .github
 
 .PHONY: test
 test: ## Run the unit tests and one signing cycle of each kind; RACE=1 adds the race detector
