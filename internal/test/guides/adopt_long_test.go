@@ -37,7 +37,7 @@ func TestLongAVendorReachesConfirmedBuildsAndAddsAPartnerAsThePageSays(t *testin
 	t.Parallel()
 	g := harness.NewGuide(t, "one", "ci", "gamma")
 	ci := g.Machines["ci"]
-	ci.Run(t, theOldKey+builtInCI+plantedInCI)
+	ci.Run(t, theOldKey+builtInCI+"build 1.3 hello\n"+plantedInCI)
 	follow := func(step string) string {
 		_, printed := g.Follow(t, "start/adopt.md#"+step, func(m *harness.Machine, text string) {
 			if strings.Contains(text, "export REPROSIGN_CONFIG=$PWD/ci") { // the bus loads a policy a moment after it is in force
@@ -49,7 +49,6 @@ func TestLongAVendorReachesConfirmedBuildsAndAddsAPartnerAsThePageSays(t *testin
 	printed := follow("1-check-that-your-build-reproduces")
 	printed += follow("2-move-the-key-out-of-ci")
 	printed += follow("3-sign-only-what-a-rebuild-confirms")
-	t.Log(printed)
 	harness.Expect(t, printed, "both builds made the same 1 file", "same: hello_1.0_all.deb", "policy 2 is accepted", "hello 1.1 amd64 (stable): signed, verified", "ok: ./apt",
 		"note: insecure policy: signs the publisher's build, confirmed by 1 rebuilder; missing: a second operator, a second admin, independent witnesses")
 	ci.Run(t, "gpgv --keyring /srv/users.pgp apt/dists/trixie/InRelease")
@@ -63,10 +62,10 @@ func TestLongAVendorReachesConfirmedBuildsAndAddsAPartnerAsThePageSays(t *testin
 	ci.Run(t, "reprosign build hello_1.2.dsc --no-environment --out built")
 	harness.Expect(t, ci.Run(t, submit+"--claim built"), "hello 1.2 amd64 (stable): signed, verified")
 
-	printed = follow("4-add-a-partner")
-	t.Log(printed)
-	harness.Expect(t, printed, "policy 5 is accepted", "hello 1.1 amd64 (stable): signed, verified", "ok: ./apt")
-	if strings.Contains(printed, "insecure policy:") {
-		t.Errorf("a result is still marked as insecure:\n%s", printed)
+	harness.Expect(t, follow("4-add-a-partner"), "policy 5 is accepted", "hello 1.1 amd64 (stable): signed, verified", "ok: ./apt")
+	printed = ci.Run(t, "reprosign submit hello_1.3.dsc --suite stable --claim hello_1.3_all.deb --wait")
+	harness.Expect(t, printed, "hello 1.3 amd64 (stable): signed, verified")
+	if strings.Contains(printed, "insecure") {
+		t.Errorf("a new release is still marked as insecure:\n%s", printed)
 	}
 }
