@@ -24,7 +24,7 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 		if err := a.explainRepository(in, command); err != nil {
 			return err
 		}
-		a.warnOfOneMachine(in)
+		a.warnOfOneMachine(in, command)
 	case !in.HasRebuilder(): // otherwise its signer has moved
 		a.explainJoining(in, command)
 	}
@@ -67,7 +67,7 @@ const adminKeyPage = "docs/operate/keys-and-policy.md#move-the-admin-key-off-the
 
 // warnOfOneMachine names all weaknesses of a new installation in one warning. The command doctor
 // repeats them for as long as they last.
-func (a *app) warnOfOneMachine(in setup.Installation) {
+func (a *app) warnOfOneMachine(in setup.Installation, command string) {
 	weak := []string{"you are the only operator and admin", "the log has no witnesses"}
 	if in.HSM == setup.SoftwareHSM {
 		weak = append(weak, "the signing key is in a file")
@@ -76,7 +76,7 @@ func (a *app) warnOfOneMachine(in setup.Installation) {
 	if !in.Debian && len(in.Archives) == 0 && in.Go == "" {
 		a.Warnf("this machine has neither the tools for Debian packages nor Go; install build-essential or Go to build packages")
 	}
-	a.Hintf("docs/start/adopt.md adds protections step by step; `reprosign doctor` lists what is still weak")
+	a.Hintf("docs/start/adopt.md adds protections step by step; `%s doctor` lists what is still weak", command)
 	a.Hintf("before real releases, move your admin key %s off this machine: %s", shellPath(in.AdminKey()), adminKeyPage)
 }
 
