@@ -78,7 +78,7 @@ fingerprint, or the key's user id and type.`,
 				o.PIN = hsm.pin != ""
 				installer := a.installer(hsm)
 				installer.Created = func([]setup.File) {} // --dry-run and -o json list them
-				showAdvice := postponeAdvice(&installer)
+				showAdvice := a.postponeAdvice(&installer)
 				defer showAdvice() // after the result, and even if an error follows
 				in, outcome, err := installer.Init(ctx, o)
 				if err != nil {
@@ -161,20 +161,16 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 	return i
 }
 
-// postponeAdvice holds back what an installer says about the new keys, until show is called.
-func postponeAdvice(i *setup.Installer) (show func()) {
-	var postponed []func()
-	hint := i.Hint
-	i.Hint = func(format string, args ...any) {
-		postponed = append(postponed, func() { hint(format, args...) })
-	}
-	imported := i.KeyImported
-	i.KeyImported = func(k *signingkey.Existing) {
-		postponed = append(postponed, func() { imported(k) })
-	}
+// postponeAdvice holds back all hints, and the advice about an imported key, until show is called.
+func (a *app) postponeAdvice(i *setup.Installer) (show func()) {
+	releaseHints := a.HoldHints()
+	advise := i.KeyImported
+	var imported []*signingkey.Existing
+	i.KeyImported = func(k *signingkey.Existing) { imported = append(imported, k) }
 	return func() {
-		for _, say := range postponed {
-			say()
+		releaseHints()
+		for _, k := range imported {
+			advise(k)
 		}
 	}
 }

@@ -1,7 +1,8 @@
 package main
 
 import (
-	"github.com/reprosign/reprosign/internal/base/words"
+	"strings"
+
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -24,6 +25,7 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 		if err := a.explainRepository(in, command); err != nil {
 			return err
 		}
+		a.Printf("")
 		a.warnOfOneMachine(in, command)
 	case !in.HasRebuilder(): // otherwise its signer has moved
 		a.explainJoining(in, command)
@@ -72,7 +74,7 @@ func (a *app) warnOfOneMachine(in setup.Installation, command string) {
 	if in.HSM == setup.SoftwareHSM {
 		weak = append(weak, "the signing key is in a file")
 	}
-	a.Warnf("whoever controls this machine can sign anything, and results say insecure: %s", words.And(weak))
+	a.Warnf("whoever controls this machine can sign anything, and results say insecure: %s", strings.Join(weak, "; "))
 	if !in.Debian && len(in.Archives) == 0 && in.Go == "" {
 		a.Warnf("this machine has neither the tools for Debian packages nor Go; install build-essential or Go to build packages")
 	}
@@ -127,6 +129,7 @@ func (a *app) explainRepository(in setup.Installation, command string) error {
 	if err != nil {
 		return err
 	}
+	a.Printf("")
 	a.Printf("Publish signed packages (to keep your repository's own tool, see docs/guides/move-a-repository.md):")
 	a.Printf("  %s publish DIRECTORY PACKAGE…", command)
 	a.explainClients(r)

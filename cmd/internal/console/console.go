@@ -35,6 +35,9 @@ type Console struct {
 	Program string
 
 	writing sync.Mutex // held for each message: several goroutines report
+
+	holding sync.Mutex // guards held
+	held    *[]string  // the hints since HoldHints; nil if hints are printed at once
 }
 
 // colors of the words that begin a line; without color the words stay.
@@ -42,10 +45,42 @@ var colors = map[string]string{"error": "31", "warning": "33", "hint": "36", "ok
 
 // Say writes one line for a person to standard error.
 func (c *Console) Say(word, text string) {
+	if word == "hint" && c.hold(text) {
+		return
+	}
 	if word == "hint" && c.RewordHint != nil {
 		text = c.RewordHint(text)
 	}
 	c.writeLine(c.Stderr, word, text)
+}
+
+// HoldHints keeps all hints back until release is called, so that they follow a command's result.
+func (c *Console) HoldHints() (release func()) {
+	var hints []string
+	c.holdIn(&hints)
+	return func() {
+		c.holdIn(nil)
+		for _, text := range hints {
+			c.Say("hint", text)
+		}
+	}
+}
+
+func (c *Console) holdIn(hints *[]string) {
+	c.holding.Lock()
+	defer c.holding.Unlock()
+	c.held = hints
+}
+
+// hold keeps a hint for later if hints are held, and reports whether they are.
+func (c *Console) hold(text string) bool {
+	c.holding.Lock()
+	defer c.holding.Unlock()
+	if c.held == nil {
+		return false
+	}
+	*c.held = append(*c.held, text)
+	return true
 }
 
 // Warnf tells of something that does not stop the command.
