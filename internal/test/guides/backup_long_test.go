@@ -49,7 +49,8 @@ func TestLongSeveralMachinesAreRestoredAsThePageSays(t *testing.T) {
 	follow("restore-large.md#restore-the-database", "ends that log")
 	harness.Expect(t, s.second.Run(t, "! reprosign backup old.age -R identity.pub --dir /srv/second"), "password authentication failed")
 	s.first.Run(t, "cp "+firstDir+"/policy.json .") // it is not ready while the signer halts
-	follow("restore-large.md#tell-the-signers-and-coordinators", "follows the next log")
+	follow("backup.md#tell-the-signer", "follows the next log")
+	g.Follow(t, "operate/restore-large.md#tell-the-other-coordinators", func(*harness.Machine, string) {})
 	s.second.Ready(t)
 	s.first.In(t, firstDir, "rm $D/state/rebuilder/spool/*/out/*_1.2_all.deb\nrelease 1.2\npublish 1.2\n"+noteLog+nightly+"release 1.3")
 
