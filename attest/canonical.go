@@ -8,6 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest/canonical"
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
 // ErrMalformed is wrapped by every error about bytes that are not a well-formed
@@ -40,7 +41,7 @@ func UnmarshalStrict(data []byte, limit int, v any) error {
 		return fmt.Errorf("%w: %d bytes, at most %d allowed", ErrMalformed, len(data), limit)
 	}
 	if err := json.Unmarshal(data, v, noUnknown); err != nil {
-		return clippedError(err)
+		return clippedError(jsonerror.Plain(err))
 	}
 	again, err := MarshalCanonical(v)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 	"github.com/reprosign/reprosign/internal/status/standing"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -129,7 +130,7 @@ func (x Export) each(visit func(exported)) error {
 			err = errors.New("it has no name or no result")
 		}
 		if err != nil {
-			return fmt.Errorf("%s is not a dashboard's export: package %d: %w", x.From, n, err)
+			return fmt.Errorf("%s is not a dashboard's export: package %d: %w", x.From, n, jsonerror.Plain(err))
 		}
 		visit(e)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -79,7 +80,7 @@ func (d Dashboard) get(ctx context.Context, path string, limit int64, into any) 
 		return err
 	}
 	if err := json.Unmarshal(data, into); err != nil {
-		return failure.Advise(fmt.Errorf("unexpected response from %s: %w", d, err), "is this the URL of a dashboard?")
+		return failure.Advise(fmt.Errorf("unexpected response from %s: %w", d, jsonerror.Plain(err)), "is this the URL of a dashboard?")
 	}
 	return nil
 }

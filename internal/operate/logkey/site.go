@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -43,7 +44,7 @@ func (s site) get(ctx context.Context, path string, into any) error {
 		return err
 	}
 	if err := json.Unmarshal(data, into); err != nil {
-		return fmt.Errorf("reading %s/%s: %w", s.source, path, err)
+		return fmt.Errorf("reading %s/%s: %w", s.source, path, jsonerror.Plain(err))
 	}
 	return nil
 }

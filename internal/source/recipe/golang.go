@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
 // GoModule describes programs of a Go module.
@@ -67,7 +68,7 @@ func downloadedZip(path, mod, version string) (string, error) {
 	}
 	var d struct{ Path, Version, Zip, Error string } // among others
 	if err := json.Unmarshal(data, &d); err != nil {
-		return "", fmt.Errorf("%s: %w", path, err)
+		return "", fmt.Errorf("%s: %w", path, jsonerror.Plain(err))
 	}
 	switch {
 	case d.Error != "":

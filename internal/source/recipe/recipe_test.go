@@ -74,7 +74,7 @@ func TestRecipesThatAreNotPlainAreRefused(t *testing.T) {
 		"no size":         {strings.Replace(recipeText, "    size: 2\n", "", 1), `source 1, "b.tar", has no size`},
 		"empty size":      {strings.Replace(recipeText, "size: 2", "size:", 1), `source 1, "b.tar", has no size`},
 		"no size, JSON":   {`{"backend": "command", "parameters": {}, "sources": [{"name": "b.tar", "sha256": "` + sourceDigest + `", "urls": []}]}`, "has no size"},
-		"unknown member":  {recipeText + "maintainer: nobody\n", `unknown object member name "maintainer"`},
+		"unknown member":  {recipeText + "maintainer: nobody\n", `unknown member "maintainer"`},
 		"deep":            {strings.Repeat("- ", maxFile/2), "YAML tokens"},
 		"binary":          {"!<arch>\n\x00", "not UTF-8 text"},
 		"nothing":         {"# no more than this\n", "empty"},

@@ -11,6 +11,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
 // npmPackage is a package.json. Members that have several forms are of type any.
@@ -45,7 +47,7 @@ func parseNPM(text string) (*npmPackage, error) {
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		return nil, fmt.Errorf("line %d: %w", 1+strings.Count(text[:min(len(text), int(syntax.ByteOffset))], "\n"), syntax.Err)
 	}
-	return p, err
+	return p, jsonerror.Plain(err)
 }
 
 func readNPM(t *tree, file string) (*npmPackage, error) {
