@@ -72,7 +72,7 @@ func (a *app) execute(ctx context.Context, args []string) error {
 	root.SetErr(a.Stderr)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err != nil {
-		return a.explainMistake(cmd, err)
+		return a.explainMistake(cmd, args, err)
 	}
 	return nil
 }

@@ -30,16 +30,55 @@ func (a *app) typed(cmd *cobra.Command) mistake.Command {
 }
 
 // explainMistake adds what only the command line knows to the error of a command.
-func (a *app) explainMistake(cmd *cobra.Command, err error) error {
+func (a *app) explainMistake(cmd *cobra.Command, line []string, err error) error {
 	if !a.argsParsed {
-		return failure.New(failure.Usage, a.typed(cmd).Explain(console.ExplainUsage(cmd, err)))
+		err = console.ExplainUsage(cmd, preferUnknownCommand(cmd, err))
+	}
+	c := a.typed(cmd)
+	c.Line = line
+	if errors.Is(err, console.ErrUnexpectedArgument) {
+		err = c.AdviseSeveralValues(err, repeatableFlags(cmd))
+	}
+	if !a.argsParsed {
+		return failure.New(failure.Usage, c.Explain(err))
 	}
 	// Somebody who only verifies files needs no configuration.
 	usesBus := cmd.Flags().Lookup("nats-url") != nil
 	if errors.Is(err, verifycmd.ErrNoTrust) && usesBus && a.unconfigured() {
 		return mistake.NoConfiguration("no trust file", "--trust FILE")
 	}
-	return a.typed(cmd).Explain(err)
+	return c.Explain(err)
+}
+
+// preferUnknownCommand returns the error about an unknown command, if there is one. cobra complains
+// first about the flags that follow it.
+func preferUnknownCommand(cmd *cobra.Command, err error) error {
+	if !cmd.HasSubCommands() {
+		return err
+	}
+	unknown := cmd.ValidateArgs(cmd.Flags().Args())
+	switch {
+	case unknown == nil:
+		return err
+	case cmd.HasParent():
+		return failure.Advise(unknown, "`%s --help` lists the commands", cmd.CommandPath())
+	}
+	return failure.Advise(unknown, "`reprosign help all` lists the commands")
+}
+
+// repeatableFlags returns the flags that may be given several times, in each of their spellings.
+func repeatableFlags(cmd *cobra.Command) []string {
+	var spellings []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if _, repeatable := f.Value.(pflag.SliceValue); !repeatable {
+			return
+		}
+		spellings = append(spellings, "--"+f.Name)
+		if f.Shorthand != "" {
+			spellings = append(spellings, "-"+f.Shorthand)
+		}
+	})
+	return spellings
 }
 
 // unconfigured reports whether there is no configuration file, and no variable or flag names a bus.

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -92,11 +93,12 @@ The serial number, the dates and the digest of the previous policy are filled in
 for a year from now. The keys of rebuilders are extended with it, unless they were set to expire before the policy.
 --renew makes no other change, and works even after the policy has expired.
 
-The command shows every field that changes. Changes that permit more come first, marked LOOSER. Then it signs with
-the keys in --key, and writes the result to a file. If enough admins have signed, it submits the policy. Otherwise
-it says whose signatures are missing. Send the file to these admins. Each of them runs reprosign countersign, or this command,
-with that FILE to see the changes and add a signature. If no configuration is found, the command uses the
-configuration in the directory where reprosign init or reprosign join created the key.
+The command shows what changes. Changes that permit more come first, marked LOOSER. --dry-run also lists the serial,
+digest and dates that change with every policy. The command signs with the keys in --key, and writes the result to a
+file. If enough admins have signed, it submits the policy. Otherwise it says whose signatures are missing. Send the
+file to these admins. Each of them runs reprosign countersign, or this command, with that FILE to see the changes and
+add a signature. If no configuration is found, the command uses the configuration in the directory where reprosign
+init or reprosign join created the key.
 
 When operators or witnesses are added or removed, more than half of them must agree from then on. A policy stays marked as
 insecure only as long as its rules require it. A new publisher may request every source and index of all suites.
@@ -152,7 +154,7 @@ func (a *app) policyEditCommand() *cobra.Command {
 	var e editFlags
 	cmd := &cobra.Command{
 		Use:   "edit [FILE]",
-		Short: "Change the policy: create the next one, sign it, and submit it when enough admins have signed",
+		Short: "Change or renew the policy: create the next one, sign it, and submit it when enough admins have signed",
 		Long:  policyEditHelp,
 		Example: `  reprosign policy edit --renew --key admin-1.pem
   reprosign policy edit --add request.txt --key admin-1.pem
@@ -177,7 +179,8 @@ func (a *app) policyEditCommand() *cobra.Command {
 			return err
 		}
 		if len(args) == 1 && !e.isZero() {
-			return failure.Usagef("%s is signed, so it cannot be changed; omit the file to create another policy", args[0])
+			err := failure.Usagef("%s is signed, so it cannot be changed; omit the file to create another policy", args[0])
+			return failure.Mark(err, console.ErrUnexpectedArgument)
 		}
 		if err := e.parseSince(); err != nil {
 			return failure.Advise(err, sinceAdvice)

@@ -84,7 +84,8 @@ queue and the quota, and rebuilders build the release next. This also works for 
 			case dryRun && policyFile == "":
 				return failure.Usagef("--dry-run requires --policy; reprosign build tries a release")
 			case len(args) == 1 && s.Name+policyFile != "":
-				return failure.Usagef("%s and %s were both passed; submit only one of them", args[0], s.Name+policyFile)
+				err := failure.Usagef("%s and %s were both passed; submit only one of them", args[0], s.Name+policyFile)
+				return failure.Mark(err, console.ErrUnexpectedArgument)
 			case len(args) == 1:
 				s.Name = args[0]
 			case dryRun:

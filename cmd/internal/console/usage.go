@@ -12,6 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
+// ErrUnexpectedArgument says that a command got an argument that it has no use for.
+var ErrUnexpectedArgument = errors.New("unexpected argument")
+
 // ExplainUsage rewords cobra's errors about arguments and flags, and says how the command is
 // used. It returns other errors as they are. cobra's errors have no types, so their texts are compared.
 func ExplainUsage(cmd *cobra.Command, err error) error {
@@ -42,7 +45,7 @@ func wrongArguments(cmd *cobra.Command) error {
 	args := cmd.Flags().Args()
 	for accepted, arg := range slices.Backward(args) {
 		if cmd.ValidateArgs(args[:accepted]) == nil {
-			return fmt.Errorf("unexpected argument %q", arg)
+			return fmt.Errorf("%w %q", ErrUnexpectedArgument, arg)
 		}
 	}
 	return errors.New("an argument is missing")

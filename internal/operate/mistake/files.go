@@ -18,8 +18,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/operate/backup"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -113,16 +115,22 @@ func (c Command) explainKey(err error) error {
 	return nil
 }
 
-// explainSubmit recognizes the directory of a source package in place of its .dsc.
-func (c Command) explainSubmit(err error) error {
-	if c.Path != "reprosign submit" || len(c.Args) == 0 || !errors.Is(err, publisher.ErrOtherDirectory) {
+// explainRequest recognizes an invitation in place of the request that answers it.
+func (c Command) explainRequest(err error) error {
+	if !errors.Is(err, policydiff.ErrNotRequest) {
 		return nil
 	}
-	sources, _ := filepath.Glob(filepath.Join(c.Args[0], "*.dsc")) // a name that is no pattern matches nothing
-	if len(sources) == 0 {
-		return failure.Advise(err, "name a .dsc, the top directory of a checkout, or git+URL@TAG")
+	for _, file := range c.splitLine() {
+		if !isRegular(file) { // a pipe cannot be read twice
+			continue
+		}
+		if role := setup.InvitedRole(file); role != "" {
+			err = replace(err, "%s is an invitation, not a request to join", file)
+			return failure.Advise(err, "the new party runs `reprosign join %s --role %s --name NAME`, and sends you the request that this writes; pass that file",
+				words.Shell(filepath.Base(file)), role)
+		}
 	}
-	return failure.Advise(err, "name the source package in it: %s", words.Shell(sources[0]))
+	return nil
 }
 
 // explainPublish recognizes what is given in place of a package.

@@ -23,6 +23,7 @@ type Command struct {
 	Path  string // such as "reprosign policy show"
 	Args  []string
 	Flags map[string]string // the values of all flags, by name
+	Line  []string          // all words after the name of the program, in their order
 
 	Config, Trust, Key string         // the files that flags or settings name; each may be empty
 	Downloaded         *policy.Policy // the coordinator's newest policy, if the command has asked for it
@@ -31,10 +32,11 @@ type Command struct {
 
 // explanations each return nil unless they recognize the mistake. The first match counts.
 var explanations = []func(Command, error) error{
+	Command.explainGuess, Command.explainDirFlag,
 	Command.explainSuite, Command.explainArchitecture, Command.explainPermission,
 	Command.explainKey, Command.explainMissingKey, Command.explainForeignAdminKey,
 	Command.explainConfig, Command.explainDirectory,
-	Command.explainSubmit, Command.explainPublish, Command.explainVerify, Command.explainRestore,
+	Command.explainSourceDirectory, Command.explainPublish, Command.explainVerify, Command.explainRestore, Command.explainRequest,
 	Command.explainMissingTrust, Command.explainExposedKeys, Command.explainReadOnly, Command.explainEmptyConfig,
 	Command.explainMissingFile, Command.explainTextArgument,
 }

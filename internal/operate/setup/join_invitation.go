@@ -76,6 +76,19 @@ func readInvitation(file string) (Invitation, *policy.Version, error) {
 	return openInvitation(file, nil)
 }
 
+// InvitedRole returns the role that an invitation is for. It returns "" if the file is no
+// invitation, or is encrypted.
+func InvitedRole(file string) string {
+	i, _, err := readInvitation(file)
+	switch {
+	case err != nil:
+		return ""
+	case i.Role == "":
+		return rebuilderName
+	}
+	return i.Role
+}
+
 func openInvitation(file string, identity *sealed.PrivateKey) (Invitation, *policy.Version, error) {
 	data, err := userfile.ReadSaved(file, maxInvitation)
 	if err != nil {

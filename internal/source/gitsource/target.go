@@ -1,6 +1,7 @@
 package gitsource
 
 import (
+	"errors"
 	"net/url"
 	"os"
 	"path"
@@ -16,6 +17,9 @@ const (
 	targetPrefix     = "git+"
 	subdirectoryMark = "#subdirectory="
 )
+
+// ErrNoRepository says that a directory belongs to no checkout.
+var ErrNoRepository = errors.New("not in a Git repository")
 
 // Target is a tag in a repository.
 type Target struct {
@@ -99,7 +103,7 @@ func parseTarget(text string) (Target, error) {
 	if !isCheckout(dir) && !osfile.Exists(filepath.Join(dir, "HEAD")) {
 		t = targetAbove(dir)
 		if t.Dir == "" {
-			return Target{}, failure.Advise(failure.Usagef("%q is not in a Git repository", dir),
+			return Target{}, failure.Advise(failure.Usagef("%q is %w", dir, ErrNoRepository),
 				"Name a directory of a checkout, or make one with git init and commit the files.")
 		}
 	}

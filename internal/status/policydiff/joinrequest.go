@@ -132,6 +132,9 @@ func (r JoinRequest) Encode() ([]byte, error) {
 	return append(data, '\n'), err
 }
 
+// ErrNotRequest says that a file is no request to join.
+var ErrNotRequest = errors.New("not a request to join; expected the file request.txt that reprosign join writes")
+
 // ParseJoinRequest reads a request. Whether its values can stand in a policy, the policy checks.
 func ParseJoinRequest(data []byte) (JoinRequest, error) {
 	var r JoinRequest
@@ -143,7 +146,7 @@ func ParseJoinRequest(data []byte) (JoinRequest, error) {
 		err = fmt.Errorf("its fields do not match the role %.40q", r.Asks())
 	}
 	if err != nil {
-		return r, errors.Join(errors.New("not a request to join; expected the file request.txt that reprosign join writes"), err)
+		return r, errors.Join(ErrNotRequest, err)
 	}
 	return r, nil
 }

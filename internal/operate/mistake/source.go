@@ -1,0 +1,66 @@
+package mistake
+
+import (
+	"errors"
+	"path/filepath"
+	"regexp"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// explainSourceDirectory recognizes a directory that build or submit was given in place of a .dsc:
+// the unpacked source package, or the directory that has the .dsc.
+func (c Command) explainSourceDirectory(err error) error {
+	submits := errors.Is(err, publisher.ErrOtherDirectory)
+	// With --init, the person wants a project in Git.
+	builds := c.Path == "reprosign build" && c.Flags["init"] == "" && errors.Is(err, gitsource.ErrNoRepository)
+	if !submits && !builds {
+		return nil
+	}
+	dir := "."
+	if len(c.Args) > 0 {
+		dir = c.Args[0]
+	}
+	if dsc := dscOfUnpacked(dir); dsc != "" {
+		return adviseDSC(replace(err, "%q is an unpacked Debian source package, but %s takes its .dsc", dir, c.Path), dir, dsc)
+	}
+	sources, _ := filepath.Glob(filepath.Join(dir, "*.dsc")) // a name that is no pattern matches nothing
+	if len(sources) > 0 {
+		return failure.Advise(err, "name the source package in it: %s", words.Shell(sources[0]))
+	}
+	if submits {
+		return failure.Advise(err, "name a .dsc, the top directory of a checkout, or git+URL@TAG")
+	}
+	return nil
+}
+
+// adviseDSC says how to get from an unpacked source package to its .dsc.
+func adviseDSC(err error, dir, dsc string) error {
+	pack := "dpkg-source --build ."
+	if filepath.Clean(dir) != "." {
+		pack = "(cd " + words.Shell(dir) + " && " + pack + ")"
+	}
+	if isRegular(dsc) {
+		return failure.Advise(err, "name %s instead; if you have changed the source since, first run `%s`", words.Shell(dsc), pack)
+	}
+	return failure.Advise(err, "run `%s`, and then name %s instead", pack, words.Shell(dsc))
+}
+
+// changelogHead matches the start of a Debian changelog, with the name and the version without its epoch.
+var changelogHead = regexp.MustCompile(`^([a-z0-9][a-z0-9+.-]+) \((?:\d+:)?([A-Za-z0-9.+~-]+)\)`)
+
+// maxChangelogHead is the number of bytes of a changelog in which dscOfUnpacked looks for the version.
+const maxChangelogHead = 512
+
+// dscOfUnpacked returns the file that dpkg-source writes for a directory, or "" if the directory is
+// no Debian source package. The file need not exist.
+func dscOfUnpacked(dir string) string {
+	head := changelogHead.FindSubmatch(readStart(filepath.Join(dir, "debian", "changelog"), maxChangelogHead))
+	if head == nil {
+		return ""
+	}
+	return filepath.Join(dir, "..", string(head[1])+"_"+string(head[2])+".dsc")
+}
