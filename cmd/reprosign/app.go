@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -66,6 +65,7 @@ func (a *app) execute(ctx context.Context, args []string) error {
 		return err
 	}
 	about.Prepare(root, args)
+	shortenHelp(root)
 	root.SetArgs(args)
 	root.SetIn(a.stdin)
 	root.SetOut(a.Stdout)
@@ -95,7 +95,10 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          program.NoArguments,
-		RunE:          func(*cobra.Command, []string) error { return failure.Usagef("no command; reprosign --help lists them") },
+		RunE: func(*cobra.Command, []string) error {
+			fmt.Fprint(a.Stderr, overview)
+			return failure.Usagef("no command")
+		},
 	}
 	root.PersistentFlags().StringVar(&a.config, "config", "", "configuration file (TOML)")
 	root.PersistentFlags().AddFlag(a.settingFlags.Lookup("color"))
@@ -115,7 +118,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
 	section(root, "For administrators of the HSM and holders of its secrets:",
 		a.hsmCommand(), a.signerCommand(), a.sealCommand(), a.unsealCommand(), a.shareCommand())
 	root.AddCommand(a.versionCommand(), exitCodesTopic())
-	separateBusFlags(root)
+	groupFlags(root)
 	a.addCompletions(root)
 	return root, nil
 }
@@ -169,11 +172,9 @@ func (a *app) addSettingFlags(cmd *cobra.Command, settings ...string) {
 // commands have a --name or a --role of their own.
 const busAnnotation = "bus"
 
-// cobra has these settings only for the whole process.
+// cobra has this setting only for the whole process.
 func init() {
 	cobra.EnableCommandSorting = false // the most used commands come first
-	cobra.AddTemplateFunc("ownFlags", func(all *pflag.FlagSet) string { return flagUsages(all, false) })
-	cobra.AddTemplateFunc("busFlags", func(all *pflag.FlagSet) string { return flagUsages(all, true) })
 }
 
 // section adds commands that the help lists under a title, in this order.
@@ -183,29 +184,6 @@ func section(root *cobra.Command, title string, commands ...*cobra.Command) {
 		cmd.GroupID = title
 	}
 	root.AddCommand(commands...)
-}
-
-// separateBusFlags gives the flags of the bus a section of their own, in the help of all commands.
-func separateBusFlags(root *cobra.Command) {
-	const (
-		together = `{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}`
-		apart    = `{{ownFlags .LocalFlags}}{{with busFlags .LocalFlags}}
-
-Bus Flags (usually set in the configuration file):
-{{.}}{{end}}`
-	)
-	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), together, apart, 1))
-}
-
-// flagUsages describes the flags of the bus, or all others.
-func flagUsages(all *pflag.FlagSet, ofBus bool) string {
-	chosen := pflag.NewFlagSet("", pflag.ContinueOnError)
-	all.VisitAll(func(f *pflag.Flag) {
-		if _, marked := f.Annotations[busAnnotation]; marked == ofBus {
-			chosen.AddFlag(f)
-		}
-	})
-	return strings.TrimRight(chosen.FlagUsages(), "\n")
 }
 
 // checkOf returns the command check of a long-running command.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/operate/mistake"
 	"github.com/reprosign/reprosign/internal/service/program/about"
+	"github.com/reprosign/reprosign/internal/service/program/about/abouttest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -49,6 +50,62 @@ func TestHelpBeginsWithPurposeUsageAndUnchangedExamples(t *testing.T) {
 		want := joined(cmd.Short + " Usage: " + cmd.UseLine() + " Examples: " + cmd.Example)
 		if got := joined(about.Help(cmd, 80)); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: help is\n%s\nwant it to begin with\n%s", path, got, want)
+		}
+	}
+}
+
+func TestOverviewFitsOneScreen(t *testing.T) {
+	t.Parallel()
+	lines := slices.Collect(strings.Lines(overview))
+	if len(lines) > 22 { // A screen has 24, and also shows an error and the prompt.
+		t.Errorf("the overview has %d lines", len(lines))
+	}
+	for _, line := range lines {
+		if len(line) > 80 {
+			t.Errorf("too long: %s", line)
+		}
+	}
+}
+
+func TestOverviewNamesCommandsThatExist(t *testing.T) {
+	t.Parallel()
+	all := allCommands(t)
+	_, table, _ := strings.Cut(overview, "commands:\n")
+	table, _, _ = strings.Cut(table, "\n\n")
+	for row := range strings.SplitSeq(table, "\n") {
+		names, _, _ := strings.Cut(strings.TrimSpace(row), "  ")
+		for name := range strings.SplitSeq(names, ", ") {
+			if all["reprosign "+name] == nil {
+				t.Errorf("there is no command %q", name)
+			}
+		}
+	}
+}
+
+func TestLongListsOfFlagsAreGrouped(t *testing.T) {
+	t.Parallel()
+	abouttest.WantShortGroups(t, allCommands(t)["reprosign"])
+}
+
+func TestGuessesAreNoCommandsAndLeadToCommandsThatExist(t *testing.T) {
+	t.Parallel()
+	for _, guess := range mistake.Guesses() {
+		all := allCommands(t)
+		for _, typed := range guess.Typed {
+			if all["reprosign "+typed] != nil {
+				t.Errorf("%s is a command", typed)
+			}
+		}
+		cmd, rest, err := all["reprosign"].Find(strings.Fields(guess.Command))
+		testkit.Check(t, err)
+		if err := cmd.ParseFlags(rest); err != nil {
+			t.Errorf("%s: %v", guess.Command, err)
+		}
+		if err := cmd.ValidateArgs(cmd.Flags().Args()); err != nil {
+			t.Errorf("%s: %v", guess.Command, err)
+		}
+		if err := cmd.ValidateRequiredFlags(); err != nil {
+			t.Errorf("%s: %v", guess.Command, err)
 		}
 	}
 }

@@ -165,9 +165,18 @@ func Flags[T any](flags *pflag.FlagSet, defaults T) error {
 		} else {
 			flags.String(s.flag(), s.text(), s.help)
 		}
+		if table, _, found := strings.Cut(s.key, "."); found {
+			flags.Lookup(s.flag()).Annotations = map[string][]string{tableAnnotation: {table}}
+		}
 	}
 	return nil
 }
+
+// tableAnnotation holds the table that the setting of a flag is in.
+const tableAnnotation = "table"
+
+// TableOf returns the outermost table of the file that has the setting of a flag, or "" if there is none.
+func TableOf(f *pflag.Flag) string { return strings.Join(f.Annotations[tableAnnotation], "") }
 
 func loadFlags(flags *pflag.FlagSet, settings []setting) error {
 	if flags == nil {

@@ -146,6 +146,7 @@ func Command[S any](environ []string, name, short string, defaults S, run func(c
 	if err := config.Flags(cmd.Flags(), defaults); err != nil {
 		panic(err) // settings are no struct, seen at the first start
 	}
+	groupSettings(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		settings, err := config.Load(config.Source{File: file, Environ: environ, Flags: cmd.Flags()}, defaults)
 		if err != nil {

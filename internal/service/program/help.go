@@ -1,9 +1,15 @@
 package program
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/service/program/about"
 )
 
 // choices are the values that the shell offers for the flags of long-running programs.
@@ -29,5 +35,18 @@ func addHelp(cmd *cobra.Command) {
 	for flag, values := range choices {
 		// This fails only if the command lacks the flag, or has its own completion for it.
 		_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+	}
+}
+
+// groupSettings has the help list the flags of settings as the configuration file does: by table.
+func groupSettings(cmd *cobra.Command) {
+	tables := map[string][]string{}
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if table := config.TableOf(f); table != "" {
+			tables[table] = append(tables[table], f.Name)
+		}
+	})
+	for _, table := range slices.Sorted(maps.Keys(tables)) {
+		about.GroupFlags(cmd, "Flags for the table ["+table+"] of the configuration file", tables[table]...)
 	}
 }

@@ -42,7 +42,7 @@ func widthOf(out io.Writer) int {
 func Help(cmd *cobra.Command, width int) string {
 	var usage, flags string
 	if cmd.Runnable() || cmd.HasSubCommands() {
-		usage = cmd.UsageString()
+		usage = groupedUsage(cmd)
 	}
 	if at := strings.Index(usage, "\n\nFlags:\n"); at >= 0 {
 		usage, flags = usage[:at], usage[at:]

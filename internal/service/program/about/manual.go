@@ -78,8 +78,13 @@ func section(page *strings.Builder, heading string, cmd *cobra.Command) {
 			fmt.Fprintf(page, ".PP%s\n", roff.Replace("\n"+paragraph))
 		}
 	}
-	verbatim(page, cmd.LocalFlags().FlagUsagesWrapped(manualWidth))
 	verbatim(page, cmd.Example)
+	for _, group := range FlagGroups(cmd) {
+		if group.Heading != usualHeading {
+			fmt.Fprintf(page, ".SS %s\n", roff.Replace(group.Heading))
+		}
+		verbatim(page, group.Flags.FlagUsagesWrapped(manualWidth))
+	}
 }
 
 // verbatim adds text that keeps its lines.

@@ -1,0 +1,73 @@
+package about
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// groupsAnnotation holds the groups of a command, one on each line: the heading, a tab, and the names
+// of the flags. The groups belong to the command, because several commands may share one flag.
+const groupsAnnotation = "flag groups"
+
+// usualHeading stands above the flags that are in no group. They come first.
+const usualHeading = "Flags"
+
+// GroupFlags has the help and the manual page list some flags of a command under a heading of their
+// own. Groups and their flags keep the order in which they are given.
+func GroupFlags(cmd *cobra.Command, heading string, names ...string) {
+	for _, name := range names {
+		if cmd.Flags().Lookup(name) == nil {
+			panic(fmt.Sprintf("%s has no flag --%s", cmd.CommandPath(), name))
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	if cmd.Annotations == nil {
+		cmd.Annotations = map[string]string{}
+	}
+	cmd.Annotations[groupsAnnotation] += heading + "\t" + strings.Join(names, " ") + "\n"
+}
+
+// FlagGroup is the flags that the help lists under one heading.
+type FlagGroup struct {
+	Heading string
+	Flags   *pflag.FlagSet
+}
+
+// FlagGroups returns the flags of a command as its help lists them, without the global flags.
+func FlagGroups(cmd *cobra.Command) []FlagGroup {
+	all := cmd.LocalFlags()
+	usual := FlagGroup{usualHeading, pflag.NewFlagSet("", pflag.ContinueOnError)}
+	groups := []FlagGroup{usual}
+	grouped := map[string]bool{}
+	for line := range strings.Lines(cmd.Annotations[groupsAnnotation]) {
+		heading, names, _ := strings.Cut(line, "\t")
+		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+		flags.SortFlags = false
+		for name := range strings.FieldsSeq(names) {
+			flags.AddFlag(all.Lookup(name))
+			grouped[name] = true
+		}
+		groups = append(groups, FlagGroup{heading, flags})
+	}
+	all.VisitAll(func(f *pflag.Flag) {
+		if !grouped[f.Name] {
+			usual.Flags.AddFlag(f)
+		}
+	})
+	return groups
+}
+
+// groupedUsage returns cobra's usage of a command, with the flags in their groups.
+func groupedUsage(cmd *cobra.Command) string {
+	var groups []string
+	for _, group := range FlagGroups(cmd) {
+		groups = append(groups, group.Heading+":\n"+group.Flags.FlagUsages())
+	}
+	together := usualHeading + ":\n" + cmd.LocalFlags().FlagUsages()
+	return strings.Replace(cmd.UsageString(), together, strings.Join(groups, "\n"), 1)
+}
