@@ -108,8 +108,10 @@ func (a *app) printSwitchProgress(kind logkey.Kind, what, output string) {
 		a.PrintStep("ok", what)
 	case kind == logkey.Lost:
 		a.Warnf("%s", what)
+	case kind == logkey.Done:
+		a.Donef("%s", what)
 	default:
-		a.Notef("%s", what)
+		a.Hintf("%s", what)
 	}
 }
 

@@ -60,7 +60,6 @@ func nextLog(t *testing.T, in Installation, key attest.VerifierKey) string {
 	testkit.Check(t, err)
 	p := policyedit.Proposal{
 		Note:    t.Logf,
-		Hint:    t.Logf,
 		Current: current.Newest(), Keys: []string{in.AdminKey()}, Out: filepath.Join(t.TempDir(), "next.json"), Review: func(_, _ policy.Policy) {},
 	}
 	r, err := p.Edit(t.Context(), func(next *policy.Policy) error {
