@@ -36,7 +36,8 @@ type Lost struct {
 	// or an evidence file. Size is zero if nobody has shown a checkpoint.
 	Size   int64  `json:"size,omitzero"`
 	SeenBy string `json:"seen_by,omitzero"`
-	// Evidence are files whose decisions are not in the restored log.
+	// Evidence are files whose decisions are not in the restored log. An index is left out if other
+	// evidence shows a later index in its place.
 	Evidence []string `json:"evidence,omitempty"`
 	// Withdrawn lists the files in Evidence that a withdrawal covers. Nobody should submit them again.
 	Withdrawn []string `json:"withdrawn,omitempty"`
@@ -48,6 +49,8 @@ type Lost struct {
 	Titles map[string]string `json:"-"`
 	// CarriedOver counts the names and withdrawals with which the next log begins.
 	CarriedOver int `json:"-"`
+
+	replaced []string // evidence files of lost indexes that a later index has replaced
 }
 
 func (l *Lost) saw(c translog.Checkpoint, by string) {
@@ -92,6 +95,7 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 	lost.Titles = map[string]string{}
 	var files []string
 	var decisions []attest.Digest
+	indexes := map[string]attest.IndexDecision{} // by file
 	for _, file := range o.evidenceFiles() {
 		decision, title, err := readDecision(file)
 		if err != nil {
@@ -102,13 +106,20 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 		lost.Titles[file] = words.Plain(title)
 		decisions = append(decisions, translog.BodyDigest(decision.Envelope))
 		lost.sawEvidence(decision, policies, file)
+		if index, err := attest.ParseIndexDecision(decision.Envelope.Payload); err == nil {
+			indexes[file] = index
+		}
 	}
 	logged, err := db.logged(ctx, decisions)
 	if err != nil {
 		return lost, err
 	}
 	for i, file := range files {
-		if !logged[decisions[i].String()] {
+		switch {
+		case logged[decisions[i].String()]:
+		case isReplacedIndex(file, indexes):
+			lost.replaced = append(lost.replaced, file)
+		default:
 			lost.Evidence = append(lost.Evidence, file)
 		}
 	}
@@ -121,13 +132,27 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 	return lost, err
 }
 
+// isReplacedIndex reports whether a file is the evidence of an index that was signed again later.
+func isReplacedIndex(file string, indexes map[string]attest.IndexDecision) bool {
+	own, isIndex := indexes[file]
+	if !isIndex {
+		return false
+	}
+	for _, other := range indexes {
+		if other.Suite == own.Suite && other.Index == own.Index && other.Decided > own.Decided {
+			return true
+		}
+	}
+	return false
+}
+
 // carryOver leaves for the coordinator the lost names, withdrawals and revocations that this machine
 // can find. The coordinator begins the next log with them.
 func (o RestoreOptions) carryOver(ctx context.Context, r *Restored, db database, chain *policy.Chain) (err error) {
 	if r.Revocations, err = o.carryRevocations(r.Existing, fingerprintsIn(chain)); err != nil {
 		return err
 	}
-	found := o.inEvidence(r.Lost.Evidence, chain)
+	found := o.inEvidence(slices.Concat(r.Lost.Evidence, r.Lost.replaced), chain) // A replaced index has signed names too.
 	if err := keepForSigner(r.Existing, found); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package backup
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -38,5 +39,24 @@ func TestASecondRestoreOfABackupStillCountsTheEntriesOfTheFirstLog(t *testing.T)
 	ofNextLog := testkit.Must(o.findLost(t.Context(), setup.Existing{}, database{}, []*policy.Version{next}))
 	if ofNextLog.Size != 0 {
 		t.Errorf("a database of the next log is compared with a checkpoint of the first: %+v", ofNextLog)
+	}
+}
+
+func TestOnlyTheNewestLostIndexMustBePublishedAgain(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexPacman})
+	dir := t.TempDir()
+	old := put(t, filepath.Join(dir, "old.evidence.json"), testkit.Must(w.NewIndex().Sign(t).Bundle(t).Encode()))
+	later := w.NewIndex()
+	later.Decision.Decided++
+	newest := put(t, filepath.Join(dir, "new.evidence.json"), testkit.Must(later.Sign(t).Bundle(t).Encode()))
+	o := RestoreOptions{Evidence: []string{dir}, Warn: t.Logf}
+
+	lost := testkit.Must(o.findLost(t.Context(), setup.Existing{}, database{}, []*policy.Version{w.Version}))
+	if !slices.Equal(lost.Evidence, []string{newest}) {
+		t.Errorf("the restore reports %q, want only the newest index", lost.Evidence)
+	}
+	if !slices.Equal(lost.replaced, []string{old}) {
+		t.Errorf("the restore also reads the names in %q, want the replaced index", lost.replaced)
 	}
 }

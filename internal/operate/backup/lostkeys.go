@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"path/filepath"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -29,4 +31,20 @@ func (o RestoreOptions) warnOfLostKeys(in setup.Existing, newest *policy.Version
 				"if no device has the key, start the installation and %s", newest.Serial, c.Fingerprint, suite.Name, signingkey.AfterLoss(c.Fingerprint))
 		}
 	}
+}
+
+// warnOfRetiredRebuilder warns if the backup has brought back a rebuilder's key that the admins have
+// since removed from the policy.
+func (o RestoreOptions) warnOfRetiredRebuilder(in setup.Existing, chain *policy.Chain) {
+	key, err := config.LoadKey(in.RebuilderKey(), string(setup.RebuilderParty))
+	if err != nil { // The machine has no rebuilder, or the rebuilder itself reports the fault.
+		return
+	}
+	isOwn := func(b policy.Rebuilder) bool { return b.Key.Fingerprint() == key.Fingerprint() }
+	hasKey := func(v *policy.Version) bool { return slices.ContainsFunc(v.Rebuilders, isOwn) }
+	if hasKey(chain.Newest()) || !slices.ContainsFunc(chain.Since(0), hasKey) {
+		return
+	}
+	o.Warn("the restored rebuilder has a key that policy %d no longer names, so its votes do not count; if the admins have replaced its keys, "+
+		"copy the newer keys to %s, or replace them again (docs/operate/stolen-key.md#the-only-rebuilder)", chain.Newest().Serial, filepath.Dir(in.RebuilderKey()))
 }

@@ -106,6 +106,7 @@ func (o RestoreOptions) nextLog(ctx context.Context, r *Restored, server string)
 		return err
 	}
 	o.warnOfLostKeys(in, r.Before)
+	o.warnOfRetiredRebuilder(in, chain)
 	if hasMoved(in) { // its witness may have run at the other place
 		if err := o.renewWitness(ctx, in); err != nil {
 			return err

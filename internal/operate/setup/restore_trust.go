@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -38,16 +39,27 @@ func (e Existing) Party() (party Party, keyFile string) {
 		{RebuilderParty, rebuilderName + "-1", "key", "attestation.pem"},
 		{PublisherParty, strings.TrimSuffix(commandSettings, settingsEnding), "key", "publisher.pem"},
 	} {
-		if !e.has(p.settings) {
-			continue
+		if e.has(p.settings) {
+			return p.party, e.keyFile(p.party, p.settings, p.name, p.stored)
 		}
-		keyFile = e.input(p.settings, p.name)
-		if strings.HasPrefix(keyFile, "credential:") { // Only the unit gets it, from this file.
-			keyFile = e.Private(string(p.party), p.stored)
-		}
-		return p.party, keyFile
 	}
 	return NoParty, ""
+}
+
+// RebuilderKey returns the file with the key of the machine's rebuilder, or "" if it has no rebuilder.
+func (e Existing) RebuilderKey() string {
+	process := strings.TrimSuffix(filepath.Base(e.rebuilderFile()), settingsEnding)
+	return e.keyFile(RebuilderParty, process, "key", "attestation.pem")
+}
+
+// keyFile returns the file that a setting of a process names. If the setting names a systemd credential,
+// keyFile returns the file from which the unit loads it. stored is the name of that file.
+func (e Existing) keyFile(party Party, process, name, stored string) string {
+	file := e.input(process, name)
+	if strings.HasPrefix(file, "credential:") {
+		return e.Private(string(party), stored)
+	}
+	return file
 }
 
 // Programs returns the parts of a settings file that run or load a program of the writer's choice.
