@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -165,6 +166,29 @@ func TestInARotationBothKeysCertifyEachOtherAndSignAnAnnouncement(t *testing.T) 
 	}
 }
 
+func TestThePrintedStepsOfARotationKeepALaterAttestation(t *testing.T) {
+	t.Parallel()
+	in := signertest.Install(t)
+	keyRun(t, "extend", in.Lapsed, "--until", inYears(1))
+	steps := keyRun(t, "rotate", in.Lapsed, in.Stable, "--out", in.Path("rotation"))
+
+	home := signertest.GPGHome(t)
+	next := signertest.Certificate(in.Stable).Fingerprint()
+	signertest.GPG(t, home, "--import", in.Stable)
+	signertest.GPG(t, home, "--passphrase", "", "--quick-generate-key", "alpha", "ed25519", "cert", "1y")
+	signertest.GPG(t, home, "--output", in.Path("admins.pgp"), "--export", "alpha")
+	signertest.GPG(t, home, "-u", "alpha", "--quick-sign-key", next)
+	signertest.GPG(t, home, "--output", in.Path("attested.pgp"), "--export", next)
+	keyRun(t, "merge", in.Stable, in.Path("attested.pgp"))
+
+	for _, step := range regexp.MustCompile(`(?m)^  reprosign-signer key (.*)$`).FindAllStringSubmatch(steps, -1) {
+		keyRun(t, strings.Fields(step[1])...)
+	}
+	signertest.WantText(t, keyRun(t, "merge", in.Stable, "--admin", in.Path("admins.pgp")), "majority: 1 of 1")
+	signertest.WantText(t, keyRun(t, "merge", in.Stable, in.Path("rotation/new.asc")), "is unchanged")
+	signertest.WantText(t, keyRun(t, "merge", in.Lapsed, in.Path("rotation/old.asc")), "is unchanged")
+}
+
 func TestOnlyValidCertificationsOfAdministratorsCountForTheMajority(t *testing.T) {
 	t.Parallel()
 	in := signertest.Install(t)
@@ -271,6 +295,29 @@ func TestThePrintedCommandsExtendAnExpiredCertificateWithAnOfflinePrimaryKey(t *
 		t.Error(err)
 	}
 	signertest.WantText(t, keyRun(t, "merge", in.Path("old.pgp"), in.Path("extended.asc")), "certificate "+k.Fingerprints[0]+" (signing subkey ")
+}
+
+func TestTheAdviceForAnOfflinePrimaryKeyShortensNoValidity(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		primary, subkey string
+		want            string // a regular expression
+	}{
+		{"60d", "never", `run:\n  gpg --quick-set-expire \w+ [-\d]+\n  gpg --armor`},
+		{"never", "60d", `run:\n  gpg --quick-set-expire \w+ [-\d]+ \w+\n  gpg --armor`},
+		{"60d", "10y", `run:\n  gpg --quick-set-expire \w+ [-\d]+\n  gpg --armor`},
+	} {
+		k := signertest.OldKey{Home: signertest.GPGHome(t)}
+		file := filepath.Join(k.Home, "old.pgp")
+		signertest.GPG(t, k.Home, "--passphrase", "", "--quick-generate-key", "Old <old@example.org>", "ed25519", "cert", c.primary)
+		k.Find(t)
+		signertest.GPG(t, k.Home, "--passphrase", "", "--quick-add-key", k.Fingerprints[0], "ed25519", "sign", c.subkey)
+		signertest.GPG(t, k.Home, "--output", file, "--export")
+		_, advice := command(t, "key", "extend", file, "--until", inYears(5))
+		if !regexp.MustCompile(c.want).MatchString(fmt.Sprint(advice)) {
+			t.Errorf("primary key %s, subkey %s: got %v", c.primary, c.subkey, advice)
+		}
+	}
 }
 
 // keyRun runs a command below "key", which must succeed, and returns all that it printed.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -54,16 +55,27 @@ func (y Ceremony) Extend(ctx context.Context, file string, until time.Time, out 
 	return nil
 }
 
-// extendOffline returns the error that says how gpg extends a certificate.
+// extendOffline returns the error that says how gpg extends a certificate. It leaves out a key that
+// does not expire before until, because gpg would shorten its validity.
 func (y Ceremony) extendOffline(c Certificate, until time.Time) error {
 	gpg := "gpg"
 	if end, expired := c.expired(y.Now); expired { // see [openpgp.Published.Extend]
 		gpg += fmt.Sprintf(" --faked-system-time '%d!'", end.Unix()-1)
 	}
+	var commands []string
+	for _, k := range openpgp.ListKeys(c.Certificate().Binary()) {
+		if k.Expires.IsZero() || !k.Expires.Before(until) {
+			continue
+		}
+		command := fmt.Sprintf("%s --quick-set-expire %s %s", gpg, c.primaryFingerprint(), date(until))
+		if k.Fingerprint != c.primaryFingerprint() {
+			command += " " + k.Fingerprint
+		}
+		commands = append(commands, command)
+	}
 	return fmt.Errorf(`certificate %[1]s can be extended only by its primary key, which is not in the HSM. Where that key is, run:
-  %[2]s --quick-set-expire %[3]s %[5]s
-  %[2]s --quick-set-expire %[3]s %[5]s %[4]s
+  %[2]s
   gpg --armor --export %[3]s >extended.asc
 Then, here:
-  reprosign-signer key merge %[1]s extended.asc`, words.Shell(c.File), gpg, c.primaryFingerprint(), c.Fingerprint(), date(until))
+  reprosign-signer key merge %[1]s extended.asc`, words.Shell(c.File), strings.Join(commands, "\n  "), c.primaryFingerprint())
 }

@@ -155,7 +155,14 @@ Then, here:
 	if y.Policy().ApprovedUses(old.Fingerprint()) > 0 {
 		steps = approvedRotationSteps
 	}
-	y.notef(steps, y.install(old), y.install(next), words.Shell(next.File), words.Shell(old.File), announcement, exportCommand)
+	y.notef(steps, y.mergeCommand(old), y.mergeCommand(next), words.Shell(next.File), words.Shell(old.File), announcement, exportCommand)
+}
+
+// mergeCommand returns the command that adds a rotation's certification to the signer's certificate. A copy
+// would drop the attestations that the signer's certificate gets after the rotation's files were written.
+func (y Ceremony) mergeCommand(c Certificate) string {
+	k, _, _ := Find(y.Keys, c.Fingerprint()) // The rotation has opened its key, so the settings list it.
+	return words.Shell("reprosign-signer", "key", "merge", k.File, c.File)
 }
 
 const rotationSteps = `Next steps (docs/operate/signing-key.md). KEY is the file with an admin's key, and REPOSITORY is each
