@@ -34,6 +34,8 @@ type Repository struct {
 	// the machine is left without it. The lines keep any entry that the machine has for the repository.
 	Lines []string
 	Notes []string // sentences
+	// Keys are the fingerprints of the keys that sign the index. The lines install their certificates.
+	Keys []string
 }
 
 // For returns the instructions for the pinned policy of a trust file. first is the earliest policy that is
@@ -66,7 +68,7 @@ type index struct {
 }
 
 func (x index) repository() Repository {
-	r := Repository{Title: fmt.Sprintf("%s, index %s of suite %s", x.Format, x.Name, x.suite.Name)}
+	r := Repository{Title: fmt.Sprintf("%s, index %s of suite %s", x.Format, x.Name, x.suite.Name), Keys: x.fingerprints()}
 	switch x.Format {
 	case policy.IndexApt:
 		r.Lines = x.aptLines()

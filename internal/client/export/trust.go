@@ -84,6 +84,7 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	if err != nil {
 		return nil, err
 	}
+	users.Repositories = k.installable(users.Repositories, o.Warn)
 	var c collection
 	k.addFiles(&c, o.LogURL, users)
 	k.addArchives(&c, o)
@@ -191,6 +192,20 @@ func newKeys(p *policies, o Options) (*keys, error) {
 	}
 	_, k.witnesses, err = k.trust.Pinned()
 	return k, err
+}
+
+// installable returns the repositories whose certificates were all found. The lines for any other
+// repository would install a keyring that is missing or incomplete.
+func (k *keys) installable(all []enrol.Repository, warn func(string, ...any)) (complete []enrol.Repository) {
+	isMissing := func(fingerprint string) bool { return k.certificates[fingerprint] == nil }
+	for _, r := range all {
+		if slices.ContainsFunc(r.Keys, isMissing) {
+			warn("%s: the lines with which users add the repository are left out while its certificate is missing", r.Title)
+			continue
+		}
+		complete = append(complete, r)
+	}
+	return complete
 }
 
 // addFiles adds all but the keyring packages.

@@ -157,6 +157,27 @@ func TestARetiredCertificateFromEvidenceMayLackItsRevocation(t *testing.T) {
 	}
 }
 
+func TestUsersGetNoLinesThatInstallAMissingCertificate(t *testing.T) {
+	t.Parallel()
+	a := newAdmins(t, evidencetest.Options{Index: policy.IndexApt})
+	release := write(t, testkit.Must(a.world.Release(t, 1).Bundle(t).Encode()))
+	exported := testkit.Must(a.try(export.Options{Bundle: release}))
+	if len(exported.Users.Repositories) > 0 {
+		t.Errorf("without the certificate of the index, users get %v", exported.Users.Repositories)
+	}
+	if strings.Contains(a.files()["README"], "install -D") {
+		t.Error("the README installs a file that was not written")
+	}
+	if !strings.Contains(a.warnings, "index main of suite stable: the lines") {
+		t.Errorf("the warnings are: %s", a.warnings)
+	}
+
+	exported = a.export(evidencetest.Certify(t, evidencetest.IndexName).Armor())
+	if n := len(exported.Users.Repositories); n != 1 {
+		t.Errorf("with the certificate, users get the lines for %d repositories, want 1", n)
+	}
+}
+
 func TestYearsOfExportsLeaveWhatOneExportWrites(t *testing.T) {
 	t.Parallel()
 	a, old, next := rotated(t, policy.IndexPacman)
