@@ -271,7 +271,11 @@ func (t Target) choose(found bus.Found, purpose Purpose, bothParts bool) ([]bus.
 func ambiguous(matches []bus.Match, format string, args ...any) error {
 	err := failure.Advise(failure.Usagef(format, args...), "name the release that you mean by its id")
 	for _, m := range slices.Backward(matches[:min(len(matches), maxCandidates)]) { // the last advice is printed first
-		err = failure.Advise(err, "%s", candidate(m))
+		line := candidate(m)
+		if m.Opened != 0 { // After submit --again, nothing else tells a person which release is which.
+			line += ", opened at " + m.Opened.String()
+		}
+		err = failure.Advise(err, "%s", line)
 	}
 	return err
 }

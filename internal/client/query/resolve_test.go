@@ -96,6 +96,21 @@ func TestAMatchThatIsNotCertainIsRefused(t *testing.T) {
 	}
 }
 
+func TestReleasesOfTheSameVersionAreListedWithTheirTimes(t *testing.T) {
+	t.Parallel()
+	first := try("first", "stable", "any")
+	first.Opened = 60
+	again := try("again", "stable", "any")
+	again.Opened = 120
+	_, err := resolve(t, "hello=1.0", finds(again, first), query.ToChange)
+	listed := strings.Join(failure.Advice(err), "\n")
+	for _, want := range []string{"opened at 1970-01-01T00:01:00Z", "opened at 1970-01-01T00:02:00Z"} {
+		if !strings.Contains(listed, want) {
+			t.Errorf("the list lacks %q:\n%s", want, listed)
+		}
+	}
+}
+
 func TestEvidenceMustBeAboutTheNameThatWasGiven(t *testing.T) {
 	t.Parallel()
 	for given, want := range map[string]bool{
