@@ -170,6 +170,9 @@ func busError(err error) *bus.Error {
 	var k *kindError
 	kind := bus.KindDenied
 	fault := key.Fault(err)
+	if errors.Is(err, context.Canceled) { // The bus cancels a request only when the signer stops.
+		fault = key.Fault(key.ErrClosed)
+	}
 	switch {
 	case errors.As(err, &k):
 		kind = k.kind

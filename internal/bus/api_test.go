@@ -326,6 +326,9 @@ func TestSignersAnswerCoordinators(t *testing.T) {
 	c := h.Connect(t, one)
 	_, err := c.Sign(within(t), bus.SignRequest{})
 	wantKind(t, err, bus.KindUnavailable, "service unavailable")
+	if strings.Contains(err.Error(), "responders") {
+		t.Errorf("a release would show the words of NATS: %v", err)
+	}
 
 	s := h.Connect(t, hsm)
 	stop := run(t, func(ctx context.Context) error { return s.ServeSigner(ctx, device{}) })

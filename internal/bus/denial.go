@@ -104,7 +104,9 @@ func (c *Conn) classify(ctx context.Context, err error, format string, args ...a
 		return wrapf(err, KindInvalid, "%s: message is too large", what)
 	case errors.As(err, &api) && api.ErrorCode == notStored && strings.Contains(api.Description, "per subject"):
 		return wrapf(err, KindUnavailable, "%s: too many votes of this rebuilder are waiting; no more are accepted until a coordinator has stored some", what)
-	case errors.Is(err, nats.ErrNoResponders), errors.Is(err, jetstream.ErrNoStreamResponse):
+	case errors.Is(err, nats.ErrNoResponders): // Its text says the same in terms of NATS, and would become a release's reason.
+		return wrapf(nil, KindUnavailable, "%s: service unavailable", what)
+	case errors.Is(err, jetstream.ErrNoStreamResponse):
 		return wrapf(err, KindUnavailable, "%s: service unavailable", what)
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		return wrapf(err, KindUnavailable, "%s", what)
