@@ -91,7 +91,7 @@ func (a *app) printFindings(findings []health.Finding, output string) error {
 	}
 	switch worst {
 	case health.Stopped:
-		return failure.Newf(failure.Failed, "nothing can be signed")
+		return failure.Newf(failure.Failed, "%s", health.Consequence(findings...))
 	case health.Problem:
 		return failure.Newf(failure.Failed, "a part of the installation does not work")
 	case health.Warning:

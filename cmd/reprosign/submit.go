@@ -214,11 +214,16 @@ func (a *app) noteSeparateBus() {
 
 // sendPolicy submits the policy in a file, and warns of what is wrong once that policy is in force.
 func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) (*policy.Version, error) {
+	var certificates []health.Finding
 	client.Connect = func(ctx context.Context) (*bus.Conn, error) {
 		conn, err := a.connect(ctx)
 		if err == nil {
 			query.WatchHealth(ctx, conn, func(f health.Finding) {
-				if !f.FromPolicy() { // these are about the policy that is being replaced
+				switch {
+				case f.FromPolicy(): // These findings are about the policy that is being replaced.
+				case f.Topic == health.Certificate: // The new policy may remove the certificate.
+					certificates = append(certificates, f)
+				default:
 					a.printWarning(f)
 				}
 			})()
@@ -229,7 +234,7 @@ func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) 
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range health.OfPolicy(&p.Policy, time.Now()) {
+	for _, f := range append(health.WithoutRetired(certificates, &p.Policy), health.OfPolicy(&p.Policy, time.Now())...) {
 		if f.ForEverybody() {
 			a.printWarning(f)
 		}

@@ -86,7 +86,7 @@ func (a *app) printWarning(f health.Finding) { a.printFinding("warning", f) }
 func (a *app) printFinding(word string, f health.Finding) {
 	text := f.Summary()
 	if f.Level == health.Stopped && f.Topic != health.Process {
-		text += "; nothing can be signed"
+		text += "; " + health.Consequence(f)
 	}
 	a.Say(word, text)
 	if f.Advice != "" {

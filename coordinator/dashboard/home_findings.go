@@ -42,7 +42,8 @@ func stopped(findings []health.Finding) []Notice {
 	for _, f := range findings {
 		if f.Level == health.Stopped {
 			notice := noticeOf(f, 0)
-			notice.What, notice.Link = "Nothing can be signed", "/"
+			notice.What = capital(health.Consequence(f))
+			notice.Link = "/"
 			notices = append(notices, notice)
 		}
 	}

@@ -3,6 +3,8 @@ package health
 import (
 	"crypto/x509"
 	"fmt"
+	"path"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -73,6 +75,18 @@ func OfPolicy(p *policy.Policy, now time.Time) []Finding {
 
 // FromPolicy reports whether [OfPolicy] makes findings of this topic.
 func (f Finding) FromPolicy() bool { return f.Topic == Policy || f.Topic == RebuilderKey }
+
+// WithoutRetired returns the findings that are not about an OpenPGP certificate which a policy no longer names.
+func WithoutRetired(findings []Finding, p *policy.Policy) []Finding {
+	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool {
+		fingerprint := path.Base(f.Name) // If there are several signers, the name may begin with one of them.
+		if f.Topic != Certificate || attest.CheckFingerprint(fingerprint) != nil {
+			return false
+		}
+		suites, indexes := p.Uses(fingerprint)
+		return suites+indexes+p.ApprovedUses(fingerprint) == 0
+	})
+}
 
 // OfTLSCertificate reports the end of a certificate of the bus or the database. Certificates with a
 // short life are renewed by programs, so the warning begins no earlier than in its last quarter.

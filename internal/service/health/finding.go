@@ -186,6 +186,15 @@ func Worst(findings []Finding) Level {
 	return worst
 }
 
+// Consequence says what follows from the findings that are [Stopped]. A certificate stops only what its own
+// key signs: a suite may still sign its files while the key of its index is faulty.
+func Consequence(findings ...Finding) string {
+	if slices.ContainsFunc(findings, func(f Finding) bool { return f.Level == Stopped && f.Topic != Certificate }) {
+		return "nothing can be signed"
+	}
+	return "no suite has all the keys that it needs"
+}
+
 // OfOwnKey reports a process whose key the newest policy does not name, so that nobody accepts what
 // it signs. lookup is a method of that policy, such as SignerKey.
 func OfOwnKey(role string, own attest.VerifierKey, lookup func(name string) (attest.VerifierKey, error)) []Finding {

@@ -135,3 +135,30 @@ func TestSlowChecksAreAnsweredWithTheResultBefore(t *testing.T) {
 		}
 	})
 }
+
+func TestAFaultyKeyAloneDoesNotMeanThatNothingCanBeSigned(t *testing.T) {
+	t.Parallel()
+	key := health.Finding{Level: health.Stopped, Topic: health.Certificate}
+	warning := health.Finding{Level: health.Warning, Topic: health.Disk}
+	if got := health.Consequence(warning, key); got != "no suite has all the keys that it needs" {
+		t.Errorf("with a faulty key: %s", got)
+	}
+	device := health.Finding{Level: health.Stopped, Topic: health.Device}
+	if got := health.Consequence(key, device); got != "nothing can be signed" {
+		t.Errorf("with a faulty device too: %s", got)
+	}
+}
+
+func TestAPolicyThatRemovesACertificateEndsOnlyTheFindingsAboutIt(t *testing.T) {
+	t.Parallel()
+	p := evidencetest.New(t, evidencetest.Options{}).Policy
+	removed := evidencetest.Certify(t, "removed").Fingerprint()
+	kept := []health.Finding{
+		{Topic: health.Certificate, Name: p.Suites[0].Certificates[0].Fingerprint},
+		{Topic: health.Certificate, Name: "damaged.asc"},
+	}
+	all := append([]health.Finding{{Topic: health.Certificate, Name: removed}, {Topic: health.Certificate, Name: "second/" + removed}}, kept...)
+	if diff := cmp.Diff(kept, health.WithoutRetired(all, &p)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}

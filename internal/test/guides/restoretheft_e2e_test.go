@@ -28,6 +28,9 @@ reprosign signer add-key stable-2 --user-id Example
 reprosign policy edit --add-certificate $D/certificates/stable-2.asc --beside revoked.asc --remove-certificate revoked.asc --key $KEY 2>&1
 reprosign trust export --dir trust --dashboard http://127.0.0.1:8080`)
 	harness.Expect(t, replaced, "will refuse the files that are signed from now on")
+	if strings.Contains(replaced, "of suite stable is revoked") {
+		t.Errorf("the policy that replaces the revoked key warns of that key:\n%s", replaced)
+	}
 	m.Interrupt(t)
 
 	restored := m.Run(t, "D="+restoreDir+`
