@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -108,7 +109,8 @@ func (a *app) explainMoved(m setup.Moved) {
 		a.Printf("Send %s to new and existing operators. Existing operators run the following, with the", shellPath(m.InvitationFile()))
 		a.Printf("--dir that they joined with, and restart their rebuilder:")
 		a.Printf("  reprosign join invitation.json")
-		a.Hintf("a signer or publisher on another machine needs nats.url = %q, and nats.ca as here, with a copy of its file; witnesses need nothing", m.Bus)
+		a.Hintf("a signer, publisher or monitor on another machine runs `reprosign join ROLE.json --role ROLE` in the same way, with its file from %s; witnesses need nothing",
+			shellPath(filepath.Dir(m.InvitationFor("signer"))))
 	}
 }
 

@@ -241,6 +241,7 @@ func TestAPassphraseFileThatTheDeviceRefusesIsReplacedOnlyOnRequest(t *testing.T
 	s.write(passphraseFile, knownPassphrase)
 	s.unchanged(func() { s.refused(s.rotate(), "first run reprosign hsm setup --new-signer-passphrase") })
 	s.must(s.setup(hsm.SetupOptions{}, withNewPassphrase))
+	s.expectSaid("if further signers use this NetHSM, they cannot sign until they join again")
 	s.refused(s.logIn("releases~signer", knownPassphrase), "401")
 	s.expectComplete()
 }

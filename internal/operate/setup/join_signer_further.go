@@ -128,7 +128,8 @@ func checkNotOlder(file string, offered []byte) error {
 	if err == nil && next.Fingerprint() == own.Fingerprint() && !next.Revoked() {
 		if err := next.Published.CheckReplaces(own.Published); err != nil {
 			return failure.Advise(failure.Usagef("the invitation has an older version of %s: %w", file, err),
-				"nothing was changed; make a new invitation, after reprosign-signer key merge with this file if only this signer has the change")
+				"nothing was changed; make a new invitation; if the key was extended or revoked only on this signer, first copy that file to the first signer, "+
+					"and run there, in the directory of its certificates: `reprosign-signer key merge %s COPY`", words.Shell(filepath.Base(file)))
 		}
 	}
 	return nil

@@ -3,18 +3,25 @@ package setup
 import (
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/nats-io/nkeys"
+
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -54,6 +61,13 @@ func wantRefusal(t *testing.T, err error, why string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), why) {
 		t.Errorf("got %v, want %q", err, why)
+	}
+}
+
+func wantAdvice(t *testing.T, err error, advice string) {
+	t.Helper()
+	if got := strings.Join(failure.Advice(err), "\n"); !strings.Contains(got, advice) {
+		t.Errorf("got %v with the advice %q, want %q", err, got, advice)
 	}
 }
 
@@ -121,6 +135,62 @@ func TestABadInvitationChangesNothingOnASigner(t *testing.T) {
 	}
 	_, err = joinSigner(t, in, in.Place, secretsOf(t, in, false))
 	wantRefusal(t, err, "has the signer signer already")
+}
+
+func TestTheAdvisedMergeLetsASignerThatHasRevokedAKeyJoinAgain(t *testing.T) {
+	t.Parallel()
+	in := installed(t)
+	p := Place{Dir: t.TempDir()}
+	testkit.Must(joinSigner(t, in, p, secretsOf(t, in, false)))
+	own := p.certificateFile("stable.asc")
+	testkit.Check(t, os.WriteFile(own, revoked(t, "stable"), public))
+	_, err := joinSigner(t, in, p, secretsOf(t, in, false))
+	wantAdvice(t, err, "`reprosign-signer key merge stable.asc COPY`")
+
+	merge := signingkey.Ceremony{Now: time.Now(), Notes: io.Discard, Policy: func() *policy.Policy { return &policy.Policy{} }}.Merge
+	testkit.Check(t, merge(signingkey.MergeOptions{Certificate: in.certificateFile("stable.asc"), Additions: []string{own}}))
+	testkit.Must(joinSigner(t, in, p, secretsOf(t, in, false)))
+	if !testkit.Must(signingkey.Read(own)).Revoked() {
+		t.Error("the invitation has undone the revocation")
+	}
+}
+
+func TestASignerWithoutASignersInvitationIsToldHowToGetOne(t *testing.T) {
+	t.Parallel()
+	_, err := joinSigner(t, installed(t), Place{Dir: t.TempDir()}, nil)
+	wantAdvice(t, err, "reprosign invite signer --to KEY")
+}
+
+func TestAFurtherSignerFollowsTheBusWithThePublicInvitation(t *testing.T) {
+	t.Parallel()
+	in := installed(t)
+	p := Place{Dir: t.TempDir()}
+	testkit.Must(joinSigner(t, in, p, secretsOf(t, in, false)))
+	moved := invitationTo(t, in)
+	mustJoin(t, moved, JoinOptions{Role: signerName, Name: "second", Dir: p.Dir})
+	if got := settingOf(t, p, SignerFile, "nats.url"); got != moved.Bus {
+		t.Errorf("the signer has the bus %s, want %s", got, moved.Bus)
+	}
+}
+
+func TestAnAdminWhoAddsAKeyIsToldHowFurtherSignersGetIt(t *testing.T) {
+	t.Parallel()
+	in := installed(t)
+	current := testkit.Must(config.LoadPolicy(in.PolicyFile())).Newest()
+	second := current.Signers[0]
+	second.Key = evidencetest.P256Key(t, "signer", "second").VerifierKey
+	second.NATS = testkit.Must(testkit.Must(nkeys.CreateUser()).PublicKey())
+	current.Signers = append(current.Signers, second)
+	addition := Addition{
+		Proposal:    policyedit.Proposal{Current: current, Out: filepath.Join(t.TempDir(), "next.json"), Review: func(_, _ policy.Policy) {}, Note: t.Logf},
+		Certificate: fileWith(t, evidencetest.Certify(t, "testing").Armor()),
+		Publishers:  []string{current.Publishers[0].Key.Name()},
+	}
+	var warnings []string
+	testkit.Must(quiet(&warnings).AddSuite(t.Context(), addition, "testing", ""))
+	if !slices.Contains(warnings, "the policy has 2 signers; "+shareKeysAdvice) {
+		t.Errorf("the warnings are %q", warnings)
+	}
 }
 
 func TestNoInvitationReplacesThePassphrasesThatAdministerTheHSM(t *testing.T) {

@@ -34,7 +34,8 @@ reprosign join monitor.json --role monitor --dashboard http://192.0.2.1:1 --dir 
 
 	one.Interrupt(t)
 	two.Interrupt(t)
-	one.Run(t, "ip addr add 192.0.2.9/24 dev eth0 && reprosign address 192.0.2.9 --dir ./reprosign")
+	moved := one.Run(t, "ip addr add 192.0.2.9/24 dev eth0 && reprosign address 192.0.2.9 --dir ./reprosign")
+	harness.Expect(t, moved, "`reprosign join ROLE.json --role ROLE`", "reprosign/invitations;")
 	one.Start(t, "reprosign run ./reprosign")
 	one.Ready(t)
 	two.Run(t, "reprosign join reprosign/invitations/monitor.json --role monitor --dir ./two")
