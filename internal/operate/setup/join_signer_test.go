@@ -52,9 +52,10 @@ func joinSigner(t *testing.T, in Installation, p Place, x *signerSecrets) ([]str
 	if err != nil {
 		return nil, err
 	}
+	moved := testkit.Must(g.followBus(m.settings))
 	_, err = g.plan(m).Make(t.Context())
 	testkit.Check(t, err)
-	return g.update(t.Context(), m, nil)
+	return g.update(t.Context(), m, moved)
 }
 
 func wantRefusal(t *testing.T, err error, why string) {
@@ -167,7 +168,8 @@ func TestAFurtherSignerFollowsTheBusWithThePublicInvitation(t *testing.T) {
 	p := Place{Dir: t.TempDir()}
 	testkit.Must(joinSigner(t, in, p, secretsOf(t, in, false)))
 	moved := invitationTo(t, in)
-	mustJoin(t, moved, JoinOptions{Role: signerName, Name: "second", Dir: p.Dir})
+	testkit.Check(t, os.WriteFile(in.InvitationFor(signerName), testkit.Must(moved.EncodeFor(signerName)), public))
+	testkit.Must(joinSigner(t, in, p, nil))
 	if got := settingOf(t, p, SignerFile, "nats.url"); got != moved.Bus {
 		t.Errorf("the signer has the bus %s, want %s", got, moved.Bus)
 	}
