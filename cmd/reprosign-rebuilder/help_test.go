@@ -6,7 +6,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program/about/abouttest"
 )
 
-func TestLongListsOfFlagsAreGrouped(t *testing.T) {
+func TestHelpGroupsLongListsOfFlags(t *testing.T) {
 	t.Parallel()
 	abouttest.WantShortGroups(t, newCommand(nil))
 }

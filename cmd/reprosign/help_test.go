@@ -82,7 +82,7 @@ func TestOverviewNamesCommandsThatExist(t *testing.T) {
 	}
 }
 
-func TestLongListsOfFlagsAreGrouped(t *testing.T) {
+func TestHelpGroupsLongListsOfFlags(t *testing.T) {
 	t.Parallel()
 	abouttest.WantShortGroups(t, allCommands(t)["reprosign"])
 }
