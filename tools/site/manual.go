@@ -32,8 +32,8 @@ func manualToMarkdown(program, manual string) (string, error) {
 		switch request {
 		case ".SH":
 			fmt.Fprintf(&page, "\n## %s\n", strings.ToLower(argument))
-		case ".SS":
-			fmt.Fprintf(&page, "\n### %s\n", argument)
+		case ".SS": // As headings, the groups of flags would bury the commands in the navigation.
+			fmt.Fprintf(&page, "\n**%s**\n", argument)
 		case ".B":
 			page.WriteString(codeBlock(argument + "\n"))
 		case ".PP", ".nf":
