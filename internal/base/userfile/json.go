@@ -7,6 +7,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
@@ -45,7 +46,7 @@ func CanonicalJSON(data []byte) ([]byte, error) {
 		return nil, err
 	}
 	if err := value.Canonicalize(); err != nil {
-		return nil, fmt.Errorf("%w: %s", attest.ErrMalformed, attest.CleanReason(err.Error()))
+		return nil, fmt.Errorf("%w: %s", attest.ErrMalformed, attest.CleanReason(jsonerror.Plain(err).Error()))
 	}
 	return value, nil
 }
