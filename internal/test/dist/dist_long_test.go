@@ -110,6 +110,15 @@ func TestLongPackages(t *testing.T) {
 		}
 	})
 
+	t.Run("MakeAptInstallNeitherPostgreSQLNorDiffoscope", func(t *testing.T) {
+		installed := harness.Succeed(t, dist, nil, "dpkg-deb", "--field", one(t, dist, "reprosign_*_amd64.deb"), "Depends", "Recommends")
+		for _, name := range []string{"diffoscope", "postgresql"} {
+			if strings.Contains(installed, name) {
+				t.Errorf("apt would install %s:\n%s", name, installed)
+			}
+		}
+	})
+
 	t.Run("HaveASmallVerifierForEachSystem", func(t *testing.T) {
 		const maxSize = 11 << 20
 		for _, system := range []string{"linux", "darwin", "windows"} {
@@ -224,7 +233,7 @@ func mains(t *testing.T) []string {
 // testdata/packages in /packages.
 func debianWithSystemd(t *testing.T, suite string) string {
 	t.Helper()
-	root := harness.InstallDebian(t, suite, "age", "init", "bubblewrap", "build-essential", "gpg-agent", "passwd", "postgresql", "uidmap", "xz-utils")
+	root := harness.InstallDebian(t, suite, "age", "init", "bubblewrap", "build-essential", "gpg", "gpg-agent", "passwd", "postgresql", "uidmap", "xz-utils")
 	harness.BuildNATS(t, root+"/usr/local/bin") // a unit names it, and only hosts of the bus install it
 	harness.Succeed(t, "", nil, "cp", "-r", "../testdata/packages", root+"/packages")
 	harness.Succeed(t, "", nil, "mv", root+"/packages/test.service", root+"/etc/systemd/system/")
@@ -291,5 +300,5 @@ func TestLongScriptsOfPackagesPassShellcheck(t *testing.T) {
 		}
 	}
 	scripts = append(scripts, testkit.Path("deploy/hooks/object-store"))
-	harness.Succeed(t, "", nil, "shellcheck", append(scripts, "../testdata/packages/debian.sh", "../testdata/packages/init.sh")...)
+	harness.Succeed(t, "", nil, "shellcheck", append(scripts, "../testdata/packages/debian.sh", "../testdata/packages/adopt.sh", "../testdata/packages/init.sh")...)
 }
