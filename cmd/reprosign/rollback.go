@@ -27,7 +27,8 @@ exempts the old files so that they may return. The exemption requires as many ad
 are missing, the command writes rollback-NAME.json for the other admins, who sign it with reprosign countersign.
 
 With --dir, the command also publishes the change in that repository, as reprosign publish does, and downloads old
-files that are no longer there. Without --dir, it says what you have to publish.
+files that are no longer there. Without --dir, it says what you have to publish. So if the repository is on another
+machine, run the command without --dir where the admin's key is, and then with --dir on that machine.
 
 It is safe to run the command again: it continues where it stopped, and does not go back a second time. To go back
 further, name the bad version as NAME=VERSION. To choose the version that returns, pass its package files instead of

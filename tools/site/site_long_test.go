@@ -43,20 +43,22 @@ func checkSearch(t *testing.T, site string) {
 		document.querySelector('#mdbook-searchresults a') ? done(true) : requestAnimationFrame(() => look(done));
 	})`)
 	for query, page := range map[string]string{
-		"backup":         "operate/backup.html",
-		"expired":        "operate/runbook.html",
-		"github actions": "guides/ci.html",
-		"install":        "start/install.html",
-		"mirror":         "guides/mirrors.html",
-		"restore":        "operate/backup.html",
-		"revoke":         "operate/signing-key.html",
-		"rollback":       "guides/repositories.html",
-		"rotate":         "operate/signing-key.html",
-		"rpm":            "guides/rpm.html",
-		"stolen":         "operate/stolen-key.html",
-		"upgrade":        "operate/upgrade.html",
-		"vault":          "operate/key-services.html",
-		"verify":         "start/verify.html",
+		"backup":              "operate/backup.html",
+		"expired":             "operate/runbook.html",
+		"github actions":      "guides/ci.html",
+		"install":             "start/install.html",
+		"mirror":              "guides/mirrors.html",
+		"restore":             "operate/backup.html",
+		"revoke":              "operate/signing-key.html",
+		"rollback":            "guides/repositories.html",
+		"rotate":              "operate/signing-key.html",
+		"rpm":                 "guides/rpm.html",
+		"show current policy": "operate/keys-and-policy.html",
+		"stolen":              "operate/stolen-key.html",
+		"undo release":        "guides/repositories.html",
+		"upgrade":             "operate/upgrade.html",
+		"vault":               "operate/key-services.html",
+		"verify":              "start/verify.html",
 	} {
 		first := evaluate[[]string](b, `{
 			const field = document.getElementById('mdbook-searchbar');

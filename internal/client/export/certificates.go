@@ -231,7 +231,8 @@ func (k *keys) review(o Options) {
 		for _, fingerprint := range slices.Concat(r.current, r.retired) {
 			c := k.certificates[fingerprint]
 			if c == nil {
-				o.Warn("suite %s: the certificate with signing key %s is missing; pass it with --certificate, or pass --dashboard URL", r.suite, fingerprint)
+				o.Warn("suite %s: the certificate with signing key %s is missing; copy the directory certificates from the signer's machine to %s, "+
+					"or pass --certificate FILE, or --dashboard URL if you trust that server", r.suite, fingerprint, filepath.Join(o.Installation, "certificates"))
 				continue
 			}
 			switch end, ends := c.Certificate().Expires(); {

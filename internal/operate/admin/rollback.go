@@ -90,8 +90,10 @@ func (r *rollback) readIndex(ctx context.Context) (err error) {
 	}
 	if r.Dir != "" && !r.index.IsPublishedIn(r.Dir) {
 		err := failure.Usagef("%s has no repository that reprosign publish has written for %v", r.Dir, r.index.Name())
-		err = failure.Advise(err, "if another tool manages the repository, leave out --dir")
-		return failure.Advise(err, "check the name of the directory; if the repository is lost, first run `%s publish %s --restore`", r.Program, words.Shell(r.Dir))
+		// A restore comes last, because on the wrong machine it signs an index that the real repository lacks.
+		err = failure.Advise(err, "only if no machine has the repository any more, first run `%s publish %s --restore`", r.Program, words.Shell(r.Dir))
+		err = failure.Advise(err, "if another tool manages the repository, leave out --dir; otherwise check the name of the directory")
+		return failure.Advise(err, "if the repository is on another machine, such as CI, leave out --dir here; the command then says how to finish there")
 	}
 	r.format, err = indexformat.Lookup(r.index.Index.Format)
 	if err != nil {

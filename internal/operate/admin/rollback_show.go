@@ -49,7 +49,7 @@ func listFiles(files []*packageFile) string { return words.Plain(strings.Join(fi
 func (r *rollback) hintMissingSignatures(plans []*rollbackPlan, pending *Approval, file string) {
 	r.Warn("the rollback is not finished: it needs %s", pending.Tally)
 	r.Hint("send them %[1]s; each runs `reprosign countersign %[1]s --key KEY`", words.Shell(file))
-	finish := r.command(r.guessDir(), r.argumentsOf(plans)...)
+	finish := r.finishCommand(plans)
 	if r.Dir != "" {
 		r.Hint("when they have signed, finish here with `%s`", finish)
 	} else {
@@ -72,7 +72,6 @@ func (r *rollback) hintPublishing(plans []*rollbackPlan) {
 		return
 	}
 	r.Warn("nothing is published yet")
-	r.Hint("if reprosign publish manages the repository, finish with `%s`", r.command(r.guessDir(), r.argumentsOf(plans)...))
 	for _, p := range changing {
 		if len(p.leaving()) > 0 {
 			r.Hint("with another tool, remove %s", listFiles(p.leaving()))
@@ -86,6 +85,18 @@ func (r *rollback) hintPublishing(plans []*rollbackPlan) {
 		}
 	}
 	r.warnOfInstalled(changing)
+	r.Hint("if reprosign publish manages the repository, finish on the machine that has it, which needs no admin key: `%s`", r.finishCommand(plans))
+}
+
+// finishCommand returns the command that publishes a rollback. If the repository is not here, the
+// command may be for another machine, so it does not name this machine's configuration.
+func (r *rollback) finishCommand(plans []*rollbackPlan) string {
+	dir := r.guessDir()
+	there := *r
+	if dir == unknownDir {
+		there.Program = "reprosign"
+	}
+	return there.command(dir, r.argumentsOf(plans)...)
 }
 
 func (r *rollback) reportResult(plans []*rollbackPlan) {
@@ -151,6 +162,9 @@ func (r *rollback) indexFlags() []string {
 	return flags
 }
 
+// unknownDir stands in a hint for a repository that was not found.
+const unknownDir = "REPOSITORY"
+
 // guessDir returns the repository for a hint: the directory that the person has named, or else the only
 // repository in the working directory. It may be a mere copy, so nothing is published there unasked.
 func (r *rollback) guessDir() string {
@@ -166,7 +180,7 @@ func (r *rollback) guessDir() string {
 	}
 	candidates = slices.DeleteFunc(candidates, func(dir string) bool { return !r.index.IsPublishedIn(dir) })
 	if len(candidates) != 1 {
-		return "REPOSITORY"
+		return unknownDir
 	}
 	return candidates[0]
 }

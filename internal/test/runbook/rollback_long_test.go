@@ -25,6 +25,19 @@ func TestLongABadReleaseIsRolledBack(t *testing.T) {
 	s.wantOffered(t, "hello", "1.4")
 }
 
+func TestLongAnAdminBeginsARollbackAndCIFinishesItWithoutTheKey(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{ciPublisher: true})
+	s.release(t, "hello", "1.2")
+	s.release(t, "hello", "1.3")
+
+	const rollback = "reprosign rollback hello --key " + adminKey
+	s.server.try(t, rollback+" --dir on-ci").want(t, 2, "suite stable\nhint: if the repository is on another machine")
+	signed := s.server.try(t, rollback).want(t, 0, "nothing is published yet")
+	s.publisher.paste(t, signed, "reprosign rollback", "REPOSITORY", "apt").want(t, 0, "apt now offers hello 1.2")
+	s.wantOffered(t, "hello", "1.2")
+}
+
 func TestLongTwoAdminsRollBackARelease(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, options{secondOperator: true, secondAdmin: true})
