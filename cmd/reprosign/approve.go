@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/approve"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/service/program"
@@ -154,6 +156,9 @@ func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy
 		deadline, _ := ctx.Deadline()
 		conn.RepeatUntil(deadline)
 		p, err = policyedit.Newest(ctx, conn, trust.Policy)
+	}
+	if errors.Is(err, bus.ErrNotAdded) { // A new admin signs the policy that adds them.
+		err = fmt.Errorf("the bus does not admit %s, which is normal until a policy adds it; if its keys have worked before, see docs/operate/lost-key.md", a.settings.Name)
 	}
 	if err != nil {
 		a.Notef("working offline, with policy %d of your trust file: %v", chain.Newest().Serial, err)

@@ -211,6 +211,7 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 		if r.Unchanged {
 			state = "has this change and is not signed"
 		}
+		a.Warnf("nothing has changed yet: no admin has signed policy %d, so policy %d stays in force", r.Serial, p.Current.Serial)
 		a.Hintf("%s %s; an admin continues with %s --out %s --key %s", file, state, a.continueCommand(f, r.File), shellPath(r.Out), a.adminKey(f))
 	case r.State == policyedit.PartlySigned:
 		for _, line := range missingSignatures(r.Draft, &policyedit.Draft{Policy: p.Current.Policy}) {

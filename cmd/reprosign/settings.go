@@ -197,7 +197,7 @@ func (a *app) awaitAdmission(ctx context.Context, c bus.Config, refusal error) (
 	defer cancel()
 	c.Once = false
 	c.Connecting = func(error) {
-		a.waitingFor(fmt.Sprintf("the bus does not know the key of %s, which may have been replaced; if the admins have just added it, that takes a few seconds", c.Identity))
+		a.waitingFor(fmt.Sprintf("the bus does not know the key of %s; if the admins have just added it, that takes a few seconds", c.Identity))
 	}
 	conn, err := bus.Connect(within, c)
 	if err != nil && ctx.Err() == nil {

@@ -3,6 +3,7 @@ package mistake
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -14,9 +15,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/publisher"
@@ -125,12 +128,52 @@ func (c Command) explainRequest(err error) error {
 			continue
 		}
 		if role := setup.InvitedRole(file); role != "" {
-			err = replace(err, "%s is an invitation, not a request to join", file)
-			return failure.Advise(err, "the new party runs `reprosign join %s --role %s --name NAME`, and sends you the request that this writes; pass that file",
-				words.Shell(filepath.Base(file)), role)
+			return failure.Advise(replace(err, "%s is an invitation, not a request to join", file), "%s; pass that file", joinAdvice(file, role))
 		}
 	}
 	return nil
+}
+
+func joinAdvice(invitation, role string) string {
+	return fmt.Sprintf("the new party runs `reprosign join %s --role %s --name NAME`, and sends you the request that this writes",
+		words.Shell(filepath.Base(invitation)), role)
+}
+
+// explainDocument recognizes a first argument that reprosign has written for another command or flag.
+func (c Command) explainDocument(err error) error {
+	signs := c.Path == "reprosign sign"
+	readsPolicy := c.Path == "reprosign policy edit" || textArguments[c.Path] == policyArgument
+	if !signs && !readsPolicy || len(c.Args) == 0 || !isRegular(c.Args[0]) || len(failure.Advice(err)) > 0 {
+		return nil
+	}
+	file := c.Args[0]
+	if request, ok := readRequest(file); ok {
+		return failure.Advise(replace(err, "%s is the request of %s to join", file, words.Plain(request.Party())),
+			"to add this party to the policy, run `reprosign policy edit --add %s --key KEY`", words.Shell(file))
+	}
+	if role := setup.InvitedRole(file); role != "" {
+		return failure.Advise(replace(err, "%s is an invitation", file), "%s; pass that file to reprosign policy edit --add", joinAdvice(file, role))
+	}
+	kind, unknown := admin.Recognize(file)
+	switch {
+	case unknown != nil:
+		return nil
+	case signs && kind != admin.ApprovalDocument:
+		err = replace(err, "%s is for the admins to sign, but it is not an approval of a file or a tag", file)
+	case readsPolicy && kind != admin.PolicyDocument:
+		err = replace(err, "%s is for the admins or approvers to sign, but it is not a policy", file)
+	default:
+		return nil
+	}
+	return failure.Advise(err, "to add your signature, run `reprosign countersign %s --key KEY`", words.Shell(file))
+}
+
+func readRequest(file string) (request policydiff.JoinRequest, ok bool) {
+	data, err := userfile.ReadSaved(file, policydiff.MaxJoinRequest)
+	if err == nil {
+		request, err = policydiff.ParseJoinRequest(data)
+	}
+	return request, err == nil
 }
 
 // explainPublish recognizes what is given in place of a package.
@@ -148,7 +191,7 @@ func (c Command) explainPublish(err error) error {
 	case !osfile.NameExists(given.File):
 		return failure.Advise(err, "no file has the name %s; check the name and the current directory", given.File)
 	}
-	return nil
+	return failure.Advise(err, "name only the packages, without evidence or signatures, for example %s/*.deb", words.Shell(filepath.Dir(given.File)))
 }
 
 // explainVerify recognizes a directory without --dir, and arguments in the wrong order.
@@ -181,6 +224,12 @@ func (c Command) explainRestore(err error) error {
 func isRegular(file string) bool {
 	info, err := os.Stat(file)
 	return err == nil && info.Mode().IsRegular()
+}
+
+func isSameFile(a, b string) bool {
+	first, firstErr := os.Stat(a)
+	second, secondErr := os.Stat(b)
+	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
 }
 
 func isDir(file string) bool {

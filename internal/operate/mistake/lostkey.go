@@ -21,6 +21,9 @@ import (
 
 const lostKeyPage = "docs/operate/lost-key.md"
 
+// movedKeyAdvice precedes the advice for a lost key, which would bring a moved key back to the server.
+const movedKeyAdvice = "if you have moved the admin key to another computer, run this command on that computer"
+
 // explainMissingKey says how to get a key back whose file does not exist, or how to replace it.
 func (c Command) explainMissingKey(err error) error {
 	missing, ok := errors.AsType[*config.MissingKeyError](err)
@@ -33,7 +36,10 @@ func (c Command) explainMissingKey(err error) error {
 	}
 	advice := []string{"check the name " + file + "; if the key is in another file, name that file"}
 	switch {
+	case c.expectsAdminKey(file) && c.unusedAdminKey() != "":
+		advice = append(advice, rightKeyAdvice(c.unusedAdminKey()))
 	case c.expectsAdminKey(file):
+		advice = slices.Insert(advice, 0, movedKeyAdvice)
 		advice = append(advice, c.lostAdminKeyAdvice(c.adminOf(file))...)
 	case c.isOwnKey(file):
 		advice = append(advice, c.backupAdvice(file), "without a backup, "+c.Owner.NewKeysAdvice())
@@ -43,16 +49,40 @@ func (c Command) explainMissingKey(err error) error {
 	return withAdvice(err, advice)
 }
 
-// explainForeignAdminKey goes on for an admin who has made a new key, because the right key is lost.
+// explainForeignAdminKey names the right key if it is here. Otherwise that key was moved, or it is lost.
 func (c Command) explainForeignAdminKey(err error) error {
 	if !errors.Is(err, policyedit.ErrNotAdmin) {
 		return nil
+	}
+	if key := c.unusedAdminKey(); key != "" {
+		return withAdvice(err, []string{rightKeyAdvice(key)})
 	}
 	advice := failure.Advice(err)
 	if len(advice) == 0 {
 		advice = []string{"pass --key with an admin's key; reprosign init puts the first one into private/admin"}
 	}
-	return withAdvice(err, append(advice, c.lostAdminKeyAdvice(c.adminOf(""))...))
+	return withAdvice(err, slices.Concat([]string{movedKeyAdvice}, advice, c.lostAdminKeyAdvice(c.adminOf(""))))
+}
+
+// unusedAdminKey returns the file beside the settings that has the key of one of the policy's admins.
+// It returns "" if there is no such file, or if the command line names that file already.
+func (c Command) unusedAdminKey() string {
+	p := c.policy()
+	if p == nil || c.Config == "" {
+		return ""
+	}
+	file := setup.KeyOfSettings(c.Config)
+	if _, err := policyedit.LoadKeyOf(file, p.Admins.Keys); err != nil {
+		return ""
+	}
+	if slices.ContainsFunc(c.splitLine(), func(word string) bool { return isSameFile(word, file) }) {
+		return ""
+	}
+	return file
+}
+
+func rightKeyAdvice(file string) string {
+	return "your admin key is on this machine; pass --key " + words.Shell(file)
 }
 
 // withAdvice returns the text and the status of an error, with other advice in this order.

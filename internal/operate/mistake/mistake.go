@@ -36,9 +36,9 @@ var explanations = []func(Command, error) error{
 	Command.explainSuite, Command.explainArchitecture, Command.explainPermission,
 	Command.explainKey, Command.explainMissingKey, Command.explainForeignAdminKey,
 	Command.explainConfig, Command.explainDirectory,
-	Command.explainSourceDirectory, Command.explainPublish, Command.explainVerify, Command.explainRestore, Command.explainRequest,
+	Command.explainSourceDirectory, Command.explainBuiltFile, Command.explainPublish, Command.explainVerify, Command.explainRestore, Command.explainRequest,
 	Command.explainMissingTrust, Command.explainExposedKeys, Command.explainReadOnly, Command.explainEmptyConfig,
-	Command.explainMissingFile, Command.explainTextArgument,
+	Command.explainMissingFile, Command.explainDocument, Command.explainTextArgument,
 }
 
 // Explain improves the error of a command, and keeps its exit status.

@@ -37,6 +37,16 @@ func (c Command) explainSourceDirectory(err error) error {
 	return nil
 }
 
+// explainBuiltFile recognizes a package that build was given in place of its source.
+func (c Command) explainBuiltFile(err error) error {
+	// With --compare, further packages may stand among the arguments.
+	if c.Path != "reprosign build" || c.Flags["compare"] != "[]" || len(c.Args) == 0 || !isBinary(c.Args[0]) {
+		return nil
+	}
+	return failure.Advise(replace(err, "%s is a package or another binary file, not a source", c.Args[0]),
+		"name the .dsc or the Git checkout that it was built from, and add --compare %s", words.Shell(c.Args[0]))
+}
+
 // adviseDSC says how to get from an unpacked source package to its .dsc.
 func adviseDSC(err error, dir, dsc string) error {
 	pack := "dpkg-source --build ."

@@ -15,16 +15,17 @@ type KeyOwner struct {
 }
 
 // UnknownKeysAdvice says what to do if the bus does not know the party. The party cannot ask why.
-// Replaced keys come first, because the steps for a new party would bring the old keys back.
+// The step for a new party states its condition first, because it would bring retired keys back.
 func (o KeyOwner) UnknownKeysAdvice() []string {
 	request := Place{Dir: o.Dir}.requestOf(o.Role)
 	if o.Dir == "" || !osfile.NameExists(request) {
 		request = "REQUEST"
 	}
 	return []string{
+		fmt.Sprintf("if %s is new, and has never been admitted, an admin adds it with `reprosign policy edit --add %s --key KEY`; "+
+			"a separate bus must also have loaded that policy", o.Name, words.Shell(request)),
 		fmt.Sprintf("if these keys have worked before, the admins have retired them: use the newer keys of %s, and do not send the old request again", o.Name),
 		"if nobody has newer keys, " + o.NewKeysAdvice(),
-		fmt.Sprintf("only if %s is new, an admin adds it with `reprosign policy edit --add %s --key KEY`; a separate bus must also have loaded that policy", o.Name, words.Shell(request)),
 	}
 }
 
