@@ -41,10 +41,15 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 		return false, b.findRestorePoint(ctx)
 	}
 	supersedes, err = b.check(ctx, b.run.Supersede)
-	if err == nil && !osfile.Exists(b.path) {
+	if err != nil || osfile.Exists(b.path) {
+		return supersedes, err
+	}
+	if neverSigned := b.accepted != nil && b.accepted.Request.IsZero(); neverSigned {
+		b.Progress.Notef("starting a new repository in %s", b.run.Dir)
+	} else {
 		b.Progress.Warnf("starting a new repository in %s; the signer tracks one repository per index, so this supersedes any earlier repository for %v", b.run.Dir, b.as)
 	}
-	return supersedes, err
+	return supersedes, nil
 }
 
 // listAhead begins to read which files the index before the next one lists, as far as they are known.

@@ -83,7 +83,7 @@ func TestE2EPacmanFindsTheFilesOfPublishedPackages(t *testing.T) {
 	}
 	p.publish(t, nil)
 	p.wantFilesForPacman(t, "sesame")
-	if len(p.notices) != 1 || !strings.Contains(p.notices[0], "starting a new repository") {
+	if len(p.notices) != 0 {
 		t.Errorf("notices: %q", p.notices)
 	}
 }
