@@ -21,8 +21,11 @@ import (
 
 const lostKeyPage = "docs/operate/lost-key.md"
 
-// movedKeyAdvice precedes the advice for a lost key, which would bring a moved key back to the server.
-const movedKeyAdvice = "if you have moved the admin key to another computer, run this command on that computer"
+// These precede the advice for a lost key, which would bring the key back to the server.
+const (
+	movedKeyAdvice   = "if you have moved the admin key to another computer, run this command on that computer"
+	deletedKeyAdvice = "if you have deleted this key on purpose, run this command on a machine that has a publisher key, such as CI or your own computer"
+)
 
 // explainMissingKey says how to get a key back whose file does not exist, or how to replace it.
 func (c Command) explainMissingKey(err error) error {
@@ -42,6 +45,9 @@ func (c Command) explainMissingKey(err error) error {
 		advice = slices.Insert(advice, 0, movedKeyAdvice)
 		advice = append(advice, c.lostAdminKeyAdvice(c.adminOf(file))...)
 	case c.isOwnKey(file):
+		if filepath.Base(file) == "publisher.pem" {
+			advice = slices.Insert(advice, 0, deletedKeyAdvice)
+		}
 		advice = append(advice, c.backupAdvice(file), "without a backup, "+c.Owner.NewKeysAdvice())
 	default:
 		return nil
