@@ -218,6 +218,7 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 		err := failure.Newf(failure.Denied, "the installation does not start yet: policy %d, which begins the next log, needs %s", next.Serial, next.Missing)
 		err = failure.Advise(err, "then, here: `reprosign restore --in-place%s`", dirFlag(r.Place))
 		err = failure.Advise(err, "an admin on another machine signs a copy of %s; store the file that comes back as %s", shellPath(next.File), shellPath(next.Signed))
+		err = failure.Advise(err, "each admin adds --trust with the newest trust.json, to see whether the backup brings back a key that was removed since")
 		if next.File != next.Signed {
 			err = failure.Advise(err, "each further admin: `reprosign countersign %s --key KEY`", shellPath(next.Signed))
 		}

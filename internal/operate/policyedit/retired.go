@@ -31,6 +31,12 @@ func ReviewKeys(known []*policy.Version, next *policy.Policy) (review KeyReview)
 		review.Warnings = append(review.Warnings, fmt.Sprintf("the policies before policy %d are not known here, and may have retired a key that policy %d adds; "+
 			"to check that, name the trust.json of reprosign trust export in place of policy %d", oldest.Serial, next.Serial, last.Serial))
 	}
+	// After a restore, an admin signs without a coordinator, and may have only an old trust file.
+	if !next.Previous.IsZero() && next.Previous != last.Digest {
+		review.Warnings = append(review.Warnings, fmt.Sprintf("policy %d does not directly follow policy %d, the newest policy that is known here; "+
+			"a key that a later policy removed can come back without being listed as a change; "+
+			"before you sign, compare with the admins' newest trust.json, by passing it with --trust", next.Serial, last.Serial))
+	}
 	return review
 }
 

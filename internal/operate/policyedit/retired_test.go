@@ -83,6 +83,23 @@ func TestEveryAdminIsWarnedOfARetiredKey(t *testing.T) {
 	}
 }
 
+func TestAnAdminWhoLacksThePreviousPolicyIsToldThatChangesCanBeMissing(t *testing.T) {
+	t.Parallel()
+	const warning = "does not directly follow"
+	p, _, _ := withReplacedPublisher(t)
+	known := testkit.Must(p.Known())
+	newest := &p.Current.Policy
+
+	withGap := policyedit.ReviewKeys(known[:len(known)-2], newest)
+	if said := fmt.Sprint(withGap.Warnings); !strings.Contains(said, warning) {
+		t.Errorf("with an old trust file, the admin was told %s", said)
+	}
+	complete := policyedit.ReviewKeys(known[:len(known)-1], newest)
+	if said := fmt.Sprint(complete.Warnings); strings.Contains(said, warning) {
+		t.Errorf("with the previous policy, the admin was told %s", said)
+	}
+}
+
 func TestAStolenKeyDoesNotReturnEvenIfItsDeclarationIsDeleted(t *testing.T) {
 	t.Parallel()
 	p, old, _ := withReplacedPublisher(t)
