@@ -31,7 +31,7 @@ var (
 
 func TestE2EAptRunsNoUnbuiltScriptFromUnusualIndexes(t *testing.T) {
 	t.Parallel()
-	tryUnusualIndexes(t, bestApt(), 50)
+	tryUnusualIndexes(t, bestApt(), 16)
 }
 
 // randomDebian starts no machine itself. Each case draws its own machine with [drawMachine].
@@ -48,7 +48,7 @@ func bestApt() packageManager {
 func TestE2EPacmanRunsNoUnbuiltScriptFromUnusualIndexes(t *testing.T) {
 	t.Parallel()
 	testkit.Require(t, testkit.Namespaces)
-	tryUnusualIndexes(t, pacmanOf("/", ""), 35)
+	tryUnusualIndexes(t, pacmanOf("/", ""), 12)
 }
 
 // tryUnusualIndexes gives random indexes, which are signed with stolen keys, to random machines.

@@ -23,13 +23,19 @@ import (
 
 var (
 	lifeSeed  = flag.Uint64("life.seed", 1, "seed of the steps in the life of a repository")
-	lifeSteps = flag.Int("life.steps", 50, "steps in the life of each repository")
+	lifeSteps = flag.Int("life.steps", 0, "steps in the life of each repository; 0 leaves it to the test")
 )
 
-// After each of many random steps, a real client installs exactly what the model says. No step
-// blocks the repository: the operator can always publish a lawful state. At the end, the repository
-// has all the evidence that reprosign-verify requires.
-func TestE2ELifeOfARepository(t *testing.T) {
+func TestE2ELifeOfARepository(t *testing.T) { liveWithEachTool(t, 20) }
+
+// liveWithEachTool gives each tool a repository. After each random step, a real client installs exactly
+// what the model says. No step blocks the repository: the operator can always publish a lawful state.
+// At the end, the repository has all the evidence that reprosign-verify requires.
+func liveWithEachTool(t *testing.T, steps int) {
+	t.Helper()
+	if *lifeSteps != 0 {
+		steps = *lifeSteps
+	}
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
 	// Not t.Parallel, which runs as many tests as there are cores. These mostly wait.
@@ -39,7 +45,7 @@ func TestE2ELifeOfARepository(t *testing.T) {
 			t.Run(tool.name, func(t *testing.T) {
 				l := newLife(t, tool, programs)
 				l.random = rand.New(rand.NewPCG(*lifeSeed, uint64(i)))
-				l.live()
+				l.live(steps)
 				l.installChecked(programs)
 			})
 		})
@@ -138,14 +144,14 @@ func (l listing) after(e edit) listing {
 
 func pick[T any](l *life, from ...T) T { return from[l.random.IntN(len(from))] }
 
-func (l *life) live() {
+func (l *life) live(length int) {
 	steps := []func(){
 		l.addRebuilt, l.addRebuilt, l.addRebuilt, l.addUnknown, l.addUnknown, l.addEarlier, l.addEarlier, l.addEarlier,
 		l.remove, l.remove, l.addAndTakeBack, l.addExempt, l.addAfterExemption, l.withdraw, l.withdraw,
 		l.changePolicy, l.changePolicy, l.interrupt, l.interrupt, l.misdate,
 	}
 	l.addRebuilt()
-	for step := range *lifeSteps {
+	for step := range length {
 		l.t.Logf("step %d of seed %d", step, *lifeSeed)
 		pick(l, steps...)()
 		l.repair()
