@@ -25,7 +25,7 @@ jobs:
         target: [test-long, test-portable, test-future, test-image]
         include:
           - target: test-e2e
-            race: 1
+            race: all
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
