@@ -53,7 +53,8 @@ func (a *app) explainMistake(cmd *cobra.Command, line []string, err error) error
 // preferUnknownCommand returns the error about an unknown command, if there is one. cobra complains
 // first about the flags that follow it.
 func preferUnknownCommand(cmd *cobra.Command, err error) error {
-	if !cmd.HasSubCommands() {
+	needsArguments := cmd.ValidateArgs(nil) != nil // Then its first argument is not the name of a command.
+	if !cmd.HasSubCommands() || needsArguments {
 		return err
 	}
 	unknown := cmd.ValidateArgs(cmd.Flags().Args())
