@@ -155,8 +155,9 @@ func (c Command) explainDocument(err error) error {
 		return failure.Advise(replace(err, "%s is an invitation", file), "%s; pass that file to reprosign policy edit --add", joinAdvice(file, role))
 	}
 	kind, unknown := admin.Recognize(file)
+	recognized := unknown == nil
 	switch {
-	case unknown != nil:
+	case !recognized:
 		return nil
 	case signs && kind != admin.ApprovalDocument:
 		err = replace(err, "%s is for the admins to sign, but it is not an approval of a file or a tag", file)

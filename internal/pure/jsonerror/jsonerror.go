@@ -68,6 +68,7 @@ func kindName(kind jsontext.Kind) string {
 		return "an array"
 	case jsontext.KindBeginObject:
 		return "an object"
+	default:
+		return "this value"
 	}
-	return "this value"
 }
