@@ -186,13 +186,16 @@ func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 	if output == "json" {
 		return a.PrintJSON(submitDocument{Schema: schemaSubmit, Policy: p.Digest})
 	}
-	a.Printf("%v", p.Digest)
 	a.reportAccepted(p)
 	a.noteSeparateBus()
 	return nil
 }
 
-func (a *app) reportAccepted(p *policy.Version) { a.Donef("policy %d is accepted", p.Serial) }
+// reportAccepted prints the policy's digest for scripts, and the result for people.
+func (a *app) reportAccepted(p *policy.Version) {
+	a.Printf("%v", p.Digest)
+	a.Donef("policy %d is accepted", p.Serial)
+}
 
 // tryPolicy shows what submitPolicy would change.
 func (a *app) tryPolicy(ctx context.Context, file, output string) error {
