@@ -20,7 +20,7 @@ var builds = flag.String("image.dir", "", "directory in which keys and images st
 const (
 	page = "operate/signer-host.md"
 	// lastRelease is the newest released commit that has an image.
-	lastRelease = "c276df5c"
+	lastRelease = "db5da784"
 )
 
 func TestMain(m *testing.M) {

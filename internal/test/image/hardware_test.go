@@ -56,13 +56,8 @@ func TestImageOfTheLastReleaseUpdatesAndKeepsItsState(t *testing.T) {
 	s.wantSigning(t, g, "1")
 	g.powerOff()
 
-	// The released console reads shares in plain text.
-	s.host.Run(t, "cp -r "+signedImages(t)+`/image/2/update medium/
-for holder in first third; do reprosign share decrypt var.sealed --identity $holder.key --out medium/$holder.share; done`)
-	g = s.boot(t)
-	g.administer("1")
-	g.expect(`press Enter\. `)
-	g.press("\n")
+	s.host.Run(t, "cp -r "+signedImages(t)+"/image/2/update medium/")
+	g = s.open(t, "1", "#administer")
 	g.run(harness.Block(t, page+"#update", "console"))
 	g.leave()
 	s.wantSigning(t, g, "2")
