@@ -256,14 +256,16 @@ func TestE2EABuildOutlastsTheDeadlineOfAnAttempt(t *testing.T) {
 
 func TestE2EAfterDissentTheNextAttemptIsBuiltAnew(t *testing.T) {
 	t.Parallel()
-	s := newScheduled(t, harness.Options{Change: func(p *policy.Policy) { p.Suites[0].Deadline = 8 }})
+	s := newScheduled(t, harness.Options{})
 	first := s.open(t, "1.0")
-	s.Publish(t, "rebuilder-2", s.Statement(t, first, s.Rebuilders[1], harness.Build(t, "1.0", "")))
-	s.startPermanent(t)
+	dissent := s.Statement(t, first, s.Rebuilders[1], harness.Build(t, "1.0", ""))
+	s.Deliver(t, harness.Message(t, "rebuilder-2", dissent))
+	s.startPermanent(t).awaitHandled(t)
+	s.awaitVote(t, first, false)
+
+	s.PassDeadline(t, first)
 	s.awaitVote(t, first, true)
-	if n := s.backend.builds.Load(); n < 2 {
-		t.Errorf("%d builds, want a second one", n)
-	}
+	s.wantBuilds(t, 2)
 }
 
 func TestE2EOpenReleasesAreBuiltBeforeSignedOnes(t *testing.T) {

@@ -122,8 +122,12 @@ func TestE2EALateDissenterIsWaitedForUntilTheAdminsRemoveIt(t *testing.T) {
 
 func TestE2EAfterAHeldAttemptExpiresASilentDissenterIsWaitedForUntilTheNextDeadline(t *testing.T) {
 	t.Parallel()
-	h := harness.Start(t, harness.Options{Change: func(p *policy.Policy) { p.Suites[0].Deadline = 10 }})
-	release := nextAttempt(t, h, heldRelease(t, h))
+	h := harness.Start(t, harness.Options{})
+	held := heldRelease(t, h)
+	h.PassDeadline(t, held)
+	release := nextAttempt(t, h, held)
 	wantNotOutrun(t, h, release)
+
+	h.PassDeadline(t, release)
 	h.AwaitState(t, release, coordinator.Signed)
 }

@@ -202,7 +202,7 @@ func TestE2EARequestThatThePolicyDoesNotAdmitIsDenied(t *testing.T) {
 func TestE2EDissentHoldsAReleaseUntilItsDeadlineAndNothingIsSigned(t *testing.T) {
 	t.Parallel()
 	h := harness.Start(t, harness.Options{Rebuilders: 4, Threshold: 3, Change: func(p *policy.Policy) {
-		p.Suites[0].Deadline, p.Suites[0].Retries = 10, 0
+		p.Suites[0].Retries = 0
 	}})
 	release := h.Submit(t, h.Request(t, "1.0", nil))
 	h.Publish(t, "rebuilder-4", h.Statement(t, release, h.Rebuilders[3], harness.Build(t, "1.0", "different")))
@@ -218,6 +218,7 @@ func TestE2EDissentHoldsAReleaseUntilItsDeadlineAndNothingIsSigned(t *testing.T)
 	if !strings.Contains(s.Reason, "more operators differ than the suite allows") {
 		t.Errorf("reason %q does not tell of the dissent", s.Reason)
 	}
+	h.PassDeadline(t, release)
 	s = h.AwaitState(t, release, coordinator.Expired)
 	if !s.Final || h.Device.Made.Load() != 0 {
 		t.Errorf("final %v, %d signatures made", s.Final, h.Device.Made.Load())

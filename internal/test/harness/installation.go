@@ -51,6 +51,7 @@ type Installation struct {
 	busSerial     atomic.Uint64 // the last of them
 
 	faulty          func(coordinator.Store) coordinator.Store
+	deadlines       Deadlines
 	unsignedAfter   time.Duration
 	retryAfter      time.Duration
 	also            []signer.Certificate

@@ -31,7 +31,7 @@ func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *
 	testkit.Check(t, err)
 	h.Tap = &Tap{Conn: conn, handle: make(chan func(context.Context, []bus.Message) error, 1)}
 	c, err := coordinator.New(coordinator.Config{
-		Store: h.faulty(writer), Reader: h.Reader, Bus: h.Tap, Prover: seq, Trust: trust, Key: h.Coordinator, UnsignedAfter: h.unsignedAfter, RetryAfter: h.retryAfter, Log: Logger(t),
+		Store: h.faulty(h.deadlines.Store(writer)), Reader: h.Reader, Bus: h.Tap, Prover: seq, Trust: trust, Key: h.Coordinator, UnsignedAfter: h.unsignedAfter, RetryAfter: h.retryAfter, Log: Logger(t),
 		Unable: conn.Unable,
 		OnPolicy: func(_ context.Context, v *policy.Version) error {
 			// The coordinator calls again if the restart cost it a request.

@@ -3,14 +3,11 @@
 package sequences_test
 
 import (
-	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/signer"
 )
 
@@ -23,7 +20,7 @@ const shortTime = signer.MaxClockSkew - time.Minute
 type clock struct {
 	skippedTo atomic.Int64 // in Unix time
 	shortEnd  attest.Time  // of all short exemptions that last now
-	overdue   sync.Map     // of releases
+	deadlines harness.Deadlines
 }
 
 // now is the signers' time. After a skip it stands still until the real time has caught up.
@@ -42,20 +39,4 @@ func (c *clock) endOfShortExemption() attest.Time {
 func (c *clock) skipToShortEnd() {
 	c.skippedTo.Store(int64(c.endOfShortExemption()))
 	c.shortEnd = 0
-}
-
-// clockedStore has the coordinator judge an overdue release as if its deadline had just passed.
-type clockedStore struct {
-	*store.Writer
-
-	clock *clock
-}
-
-func (s clockedStore) EvaluateDue(ctx context.Context, limit int, judge func(coordinator.Case, attest.Time) coordinator.Transition) (int, error) {
-	return s.Writer.EvaluateDue(ctx, limit, func(k coordinator.Case, now attest.Time) coordinator.Transition {
-		if _, isOverdue := s.clock.overdue.Load(k.Release); isOverdue {
-			now = k.Opening.Deadline.Add(coordinator.ReportTime + time.Second)
-		}
-		return judge(k, now)
-	})
 }

@@ -247,7 +247,7 @@ func (in *installation) startCoordinator() {
 	seq, err := sequencer.Open(sequencer.Config{Store: writer, Key: in.logKey, Trust: trust, Log: log})
 	testkit.Check(t, err)
 	c, err := coordinator.New(coordinator.Config{
-		Store: clockedStore{writer, &in.clock}, Reader: reader, Bus: conn, Prover: seq, Trust: trust, Key: in.Coordinator, Log: log,
+		Store: in.clock.deadlines.Store(writer), Reader: reader, Bus: conn, Prover: seq, Trust: trust, Key: in.Coordinator, Log: log,
 	})
 	testkit.Check(t, err)
 	testkit.Check(t, c.Prepare(ctx))

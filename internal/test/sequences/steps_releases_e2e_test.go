@@ -206,9 +206,7 @@ func (in *installation) passDeadline(number int, want verdict) {
 	if want == sign {
 		in.signatures.allow(id)
 	}
-	in.clock.overdue.Store(id, true)
-	in.query(`WITH due AS (UPDATE reprosign.releases SET due_at = now() WHERE id = $1 AND due_at IS NOT NULL)
-		SELECT pg_notify('reprosign', 'evaluate')`, id, nil)
+	in.clock.deadlines.Pass(in.t, in.DSN, id)
 	if want != wait {
 		in.awaitResult(id, want)
 		return
