@@ -55,7 +55,7 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 	one.Start(t, printedCommand(t, moved, "run"))
 	three.Interrupt(t)
 	two.Interrupt(t)
-	two.Start(t, printedCommand(t, two.Run(t, printedCommand(t, moved, "join")+" --dir "+dir), "run"))
+	two.Start(t, printedCommand(t, two.Run(t, printedCommand(t, moved, "join invitation.json")+" --dir "+dir), "run"))
 	one.Start(t, "python3 -u -m http.server --directory "+dir+"/sample --bind 192.0.2.1 8000")
 	one.Ready(t)
 	two.Ready(t)
