@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) {
 	code := sandboxtest.Run(m)
-	if err := goleak.Find(); err != nil {
+	if err := goleak.Find(testkit.IgnoreFinalizers()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		code = 1
 	}

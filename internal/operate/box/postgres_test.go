@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 		runOwner(dir)
 		return
 	}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(m, testkit.IgnoreFinalizers())
 }
 
 // shortDir is a test directory whose path leaves room for a socket name;

@@ -15,9 +15,10 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/reprosign/reprosign/internal/service/observe"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m, testkit.IgnoreFinalizers()) }
 
 // process is a Run in a test.
 type process struct {

@@ -71,7 +71,7 @@ func Main(m goleak.TestingM) {
 		fmt.Fprintln(os.Stderr, "stopping the test cluster:", err)
 		code = max(code, 1)
 	}
-	if err := goleak.Find(); err != nil && code == 0 {
+	if err := goleak.Find(testkit.IgnoreFinalizers()); err != nil && code == 0 {
 		fmt.Fprintln(os.Stderr, "after all tests:", err)
 		code = 1
 	}

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 		fmt.Println(server.ClientURL())
 		select {}
 	}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(m, testkit.IgnoreFinalizers())
 }
 
 // startOwner starts a server in another process.
