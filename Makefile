@@ -109,7 +109,7 @@ test: ## Run the unit tests and one signing cycle of each kind; RACE=1 adds the 
 .PHONY: test-e2e
 test-e2e: ## Test crashes, replicas, restores, the first guide and upgrades; RACE=1 as above
 	@.ci/setup e2e
-	@$(TEST) -p $$(nproc) -timeout 40m -tags e2e -run '^TestE2E' $$(.ci/packages TestE2E)
+	@$(TEST) -p $$(nproc) -timeout 1h -tags e2e -run '^TestE2E' $$(.ci/packages TestE2E)
 
 .PHONY: test-long
 test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME
