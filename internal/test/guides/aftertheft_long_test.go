@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package guides_test
 
@@ -32,7 +32,7 @@ func (p examined) newestRelease(t *testing.T) string {
 	return strings.TrimSpace(p.Run(t, "reprosign list -o ids | sed -n 1p"))
 }
 
-func TestE2ETheOnlyRebuilderIsReplacedAfterATheftAsDoctorAndThePageSay(t *testing.T) {
+func TestLongTheOnlyRebuilderIsReplacedAfterATheftAsDoctorAndThePageSay(t *testing.T) {
 	t.Parallel()
 	const section = "operate/stolen-key.md#the-only-rebuilder"
 	p := startOneMachine(t)
@@ -67,7 +67,7 @@ func TestE2ETheOnlyRebuilderIsReplacedAfterATheftAsDoctorAndThePageSay(t *testin
 	p.says(t, "reprosign doctor", "the key of rebuilder example on this machine is declared stolen", section)
 }
 
-func TestE2EAllCommandsGiveTheSameStepsAfterARevocationAndTheyWork(t *testing.T) {
+func TestLongAllCommandsGiveTheSameStepsAfterARevocationAndTheyWork(t *testing.T) {
 	t.Parallel()
 	p := startOneMachine(t)
 	printed := p.Run(t, `reprosign-signer key revoke reprosign/certificates/stable.asc --reason compromised --out revoked.asc
@@ -109,7 +109,7 @@ reprosign policy edit --exempt-names on --suite stable --key alice.pem
 reprosign index exempt --suite stable --package kern --until "$(date -I -d '30 days')" --reason differs --key alice.pem
 reprosign publish ./apt kern_1.0_all.deb`
 
-func TestE2ETheStepsForAStolenPublisherKeyRemoveTheThiefsFileUnderAnExemptName(t *testing.T) {
+func TestLongTheStepsForAStolenPublisherKeyRemoveTheThiefsFileUnderAnExemptName(t *testing.T) {
 	t.Parallel()
 	p := startOneMachine(t)
 	p.Guide.Machines["one"] = p.Machine

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package guides_test
 
@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
-func TestE2EARestoreAfterAKeyTheftSaysWhatIsRevokedWithdrawnAndLost(t *testing.T) {
+func TestLongARestoreAfterAKeyTheftSaysWhatIsRevokedWithdrawnAndLost(t *testing.T) {
 	t.Parallel()
 	m, run := newRestoreSite(t)
 	m.Start(t, "reprosign run "+restoreDir)

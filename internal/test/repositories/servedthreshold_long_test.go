@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -52,7 +52,7 @@ func (s *servedSuite) inventoryPath() string {
 	return filepath.Join(s.dir, repoevidence.Directory("stable"), ".inventory.json")
 }
 
-func TestE2EPackagesBelowARaisedThresholdAreNamedUntilRebuiltOrExempt(t *testing.T) {
+func TestLongPackagesBelowARaisedThresholdAreNamedUntilRebuiltOrExempt(t *testing.T) {
 	t.Parallel()
 	s := newGrowingSuite(t)
 	old := s.decideByTwo("aa", "bb")
@@ -77,7 +77,7 @@ func TestE2EPackagesBelowARaisedThresholdAreNamedUntilRebuiltOrExempt(t *testing
 	s.wantWarning("")
 }
 
-func TestE2EARunWithARefusedIndexNamesPackagesBelowTheThreshold(t *testing.T) {
+func TestLongARunWithARefusedIndexNamesPackagesBelowTheThreshold(t *testing.T) {
 	t.Parallel()
 	s := newGrowingSuite(t)
 	s.decideByTwo("aa")
@@ -88,7 +88,7 @@ func TestE2EARunWithARefusedIndexNamesPackagesBelowTheThreshold(t *testing.T) {
 	s.wantWarning("refuse 1 package of index main: aa_1.0_amd64.deb.")
 }
 
-func TestE2EARunWithARefusedIndexRepeatsNoWarningWhoseCauseIsFixed(t *testing.T) {
+func TestLongARunWithARefusedIndexRepeatsNoWarningWhoseCauseIsFixed(t *testing.T) {
 	t.Parallel()
 	s := newGrowingSuite(t)
 	s.decideByTwo("aa")
@@ -102,7 +102,7 @@ func TestE2EARunWithARefusedIndexRepeatsNoWarningWhoseCauseIsFixed(t *testing.T)
 	s.wantOperators("aa", 3)
 }
 
-func TestE2EAWarningNamesTwentyPackagesAndCountsTheOthers(t *testing.T) {
+func TestLongAWarningNamesTwentyPackagesAndCountsTheOthers(t *testing.T) {
 	t.Parallel()
 	s := newGrowingSuite(t)
 	var names []string
@@ -115,7 +115,7 @@ func TestE2EAWarningNamesTwentyPackagesAndCountsTheOthers(t *testing.T) {
 	s.wantWarning("_1.0_amd64.deb and 3 more. ")
 }
 
-func TestE2EAnEarlierDecisionIsServedIfOnlyItHasEnoughOperators(t *testing.T) {
+func TestLongAnEarlierDecisionIsServedIfOnlyItHasEnoughOperators(t *testing.T) {
 	t.Parallel()
 	s := newServedSuite(t, harness.Options{Rebuilders: 3, Threshold: 3})
 	byThree := s.decide("stable", "signed", "aa")
@@ -130,7 +130,7 @@ func TestE2EAnEarlierDecisionIsServedIfOnlyItHasEnoughOperators(t *testing.T) {
 	s.wantWarning("")
 }
 
-func TestE2EOperatorsAreCountedAlthoughTheInventoryLacksThem(t *testing.T) {
+func TestLongOperatorsAreCountedAlthoughTheInventoryLacksThem(t *testing.T) {
 	t.Parallel()
 	s := newGrowingSuite(t)
 	s.decideByTwo("aa")
@@ -160,7 +160,7 @@ func TestE2EOperatorsAreCountedAlthoughTheInventoryLacksThem(t *testing.T) {
 	s.wantWarning("")
 }
 
-func TestE2EARunWithNothingNewReadsOnlyTheEvidenceThatItNames(t *testing.T) {
+func TestLongARunWithNothingNewReadsOnlyTheEvidenceThatItNames(t *testing.T) {
 	t.Parallel()
 	s := newGrowingSuite(t)
 	s.decideByTwo("old")

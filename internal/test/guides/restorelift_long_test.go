@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package guides_test
 
@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestE2EAFileWhoseDecisionIsLostIsShownAsWithdrawnUntilALiftFreesItWithItsDerivedValue(t *testing.T) {
+func TestLongAFileWhoseDecisionIsLostIsShownAsWithdrawnUntilALiftFreesItWithItsDerivedValue(t *testing.T) {
 	t.Parallel()
 	for name, hasNames := range map[string]bool{"with the release's evidence": true, "with only the notices": false} {
 		t.Run(name, func(t *testing.T) {
@@ -69,7 +69,7 @@ reprosign publish apt || true`)
 	}
 }
 
-func TestE2EARestoreWithoutEvidenceTakesNoWithdrawalAndNoLiftFromTheRepository(t *testing.T) {
+func TestLongARestoreWithoutEvidenceTakesNoWithdrawalAndNoLiftFromTheRepository(t *testing.T) {
 	t.Parallel()
 	m, run := newRestoreSite(t)
 	m.Start(t, "reprosign run "+restoreDir)

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -41,7 +41,7 @@ func (l *life) listedStems() string {
 	return strings.Join(slices.Compact(stems), " ")
 }
 
-func TestE2EARollbackChangesOnlyTheMachinesThatGetTheBadVersion(t *testing.T) {
+func TestLongARollbackChangesOnlyTheMachinesThatGetTheBadVersion(t *testing.T) {
 	t.Parallel()
 	l := newRollbackLife(t, policy.IndexApt, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexReport })
 	// Each case has its own package, and leaves the index empty for the next case.
@@ -89,7 +89,7 @@ func TestE2EARollbackChangesOnlyTheMachinesThatGetTheBadVersion(t *testing.T) {
 	}
 }
 
-func TestE2ETwoArchitecturesGoBackFromDifferentWithdrawnVersions(t *testing.T) {
+func TestLongTwoArchitecturesGoBackFromDifferentWithdrawnVersions(t *testing.T) {
 	t.Parallel()
 	l := newRollbackLife(t, policy.IndexApt, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexReport })
 	for _, stems := range []string{"a_1_amd64 a_1_arm64", "a_2_amd64 a_2_arm64", "a_3_amd64"} {
@@ -104,7 +104,7 @@ func TestE2ETwoArchitecturesGoBackFromDifferentWithdrawnVersions(t *testing.T) {
 	}
 }
 
-func TestE2EARollbackOverAKeptVersionGoesOnAfterTheBadVersionWasRemoved(t *testing.T) {
+func TestLongARollbackOverAKeptVersionGoesOnAfterTheBadVersionWasRemoved(t *testing.T) {
 	t.Parallel()
 	l := newRollbackLife(t, policy.IndexApt)
 	good := l.rebuilt("hello", 1)

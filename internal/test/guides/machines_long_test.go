@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package guides_test
 
@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
-func TestE2EAnOperatorAddsMachinesAsThePageSaysAndKeepsOneVote(t *testing.T) {
+func TestLongAnOperatorAddsMachinesAsThePageSaysAndKeepsOneVote(t *testing.T) {
 	t.Parallel()
 	g := harness.NewGuide(t, "one", "gamma", "second", "arm")
 	one, gamma, arm := g.Machines["one"], g.Machines["gamma"], g.Machines["arm"]

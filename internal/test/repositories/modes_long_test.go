@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build long
 
 package repositories_test
 
@@ -20,7 +20,7 @@ import (
 
 // Each tool publishes with strict umasks, in a closed copy, and for a group. After each run, another
 // user must be able to read what is served, and nothing else.
-func TestE2EAWebServerCanReadWhatEachWriterPublishes(t *testing.T) {
+func TestLongAWebServerCanReadWhatEachWriterPublishes(t *testing.T) {
 	testkit.Require(t, testkit.Root)
 	programs := t.TempDir()
 	harness.BuildCommand(t, programs)
