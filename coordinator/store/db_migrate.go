@@ -2,6 +2,8 @@ package store
 
 import (
 	"context"
+	"database/sql/driver"
+	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -22,14 +24,22 @@ const versionTable = "schema_version"
 // that is up to date is not changed.
 func Migrate(ctx context.Context, dsn string) error {
 	return withMigrations(ctx, dsn, ownerTimeouts, func(p *goose.Provider) error {
-		// A step can deadlock with a running coordinator, and PostgreSQL then cancels one of them.
 		const attempts = 5
 		for n := 1; ; n++ {
-			if _, err := p.Up(ctx); !again(err) || n == attempts {
+			_, err := p.Up(ctx)
+			if !isInterruptedStep(err) || n == attempts {
 				return err
 			}
 		}
 	})
+}
+
+// isInterruptedStep reports whether PostgreSQL has stopped a step that may succeed at the next
+// attempt. The server cancels a step that deadlocks with a running coordinator. It also ends a
+// session that is silent for too long, which happens on an overloaded machine while goose parses
+// the files. goose keeps the parsed files, and each step is one transaction, so it is safe to repeat.
+func isInterruptedStep(err error) bool {
+	return again(err) || errors.Is(err, driver.ErrBadConn)
 }
 
 // AdmitReader makes a login that may read the public views and nothing else,

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/migrations"
 )
 
 func TestE2EMigrationsGoUpDownAndUpAgain(t *testing.T) {
@@ -50,6 +51,34 @@ func TestE2EMigrationOfReferencesWaitsForARunningCoordinatorWithoutDeadlock(t *t
 		write(order[1])
 		testkit.Check(t, tx.Commit(t.Context()))
 		testkit.Check(t, <-migrated)
+	}
+}
+
+func TestE2EAMigrationContinuesWhenTheServerEndsItsSession(t *testing.T) {
+	t.Parallel()
+	const waiting = ` FROM pg_stat_activity
+		WHERE datname = current_database() AND application_name = 'reprosign-migrate' AND wait_event_type = 'Lock'`
+	newest, err := migrations.Newest()
+	testkit.Check(t, err)
+	w := newPrivateWorld(t)
+	testkit.Check(t, store.Unmigrate(t.Context(), w.dsn, newest-1))
+
+	// This lock stops the last step just before it is recorded.
+	tx, err := w.connect("").Begin(t.Context())
+	testkit.Check(t, err)
+	_, err = tx.Exec(t.Context(), `LOCK TABLE schema_version IN SHARE MODE`)
+	testkit.Check(t, err)
+	migrated := make(chan error, 1)
+	go func() { migrated <- store.Migrate(t.Context(), w.dsn) }()
+	w.await(`SELECT count(*)`+waiting, 1)
+	_, err = w.owner.Exec(t.Context(), `SELECT pg_terminate_backend(pid, 60000)`+waiting)
+	testkit.Check(t, err)
+	testkit.Check(t, tx.Commit(t.Context()))
+
+	testkit.Check(t, <-migrated)
+	version := w.count(`SELECT max(version_id) FROM schema_version`)
+	if int64(version) != newest {
+		t.Errorf("the schema has version %d, want %d", version, newest)
 	}
 }
 
