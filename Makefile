@@ -105,11 +105,12 @@ test: ## Run the unit tests and one signing cycle of each kind; RACE=1 adds the 
 	@.ci/setup test
 	@$(TEST) -timeout 10m ./...
 
-# One package for each core: each runs several installations, whose requests time out without CPU.
+# Each test runs an installation, whose requests time out without CPU. So only one package runs for
+# each core, with two tests at a time.
 .PHONY: test-e2e
 test-e2e: ## Test crashes, replicas, restores, the first guide and upgrades; RACE=1 as above
 	@.ci/setup e2e
-	@$(TEST) -p $$(nproc) -timeout 1h -tags e2e -run '^TestE2E' $$(.ci/packages TestE2E)
+	@$(TEST) -p $$(nproc) -parallel 2 -timeout 1h -tags e2e -run '^TestE2E' $$(.ci/packages TestE2E)
 
 .PHONY: test-long
 test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME
