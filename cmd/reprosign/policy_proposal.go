@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -107,7 +108,22 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 func (a *app) newProposal(f proposalFlags) policyedit.Proposal {
 	return policyedit.Proposal{
 		Keys: f.keys, Out: f.out, DryRun: f.dryRun, Note: a.Notef, Warn: a.Warnf, SignedAlready: a.signedAlready, Confirm: a.confirmPolicy(f.yes),
-		Review: func(before, after policy.Policy) { a.explainChanges(a.Stdout, before, after, f.dryRun) },
+		Review: func(before, after policy.Policy) {
+			a.explainChanges(a.Stdout, before, after, f.dryRun)
+			a.warnOwnRemoval(before, after)
+		},
+	}
+}
+
+// warnOwnRemoval warns an admin who removes the publisher through which they reach the bus.
+func (a *app) warnOwnRemoval(before, after policy.Policy) {
+	if a.settings.Role != string(bus.RolePublisher) {
+		return
+	}
+	isOwn := func(p policy.Publisher) bool { return p.Key.Name() == a.settings.Name }
+	if slices.ContainsFunc(before.Publishers, isOwn) && !slices.ContainsFunc(after.Publishers, isOwn) {
+		a.Warnf("policy %d removes publisher %s, as which you connect; another publisher must submit your later policies (docs/operate/lost-key.md#your-own-publisher-was-removed)",
+			after.Serial, a.settings.Name)
 	}
 }
 
@@ -131,6 +147,10 @@ func (a *app) policySubmitter() func(context.Context, string) error {
 	client.Warn = func(string, ...any) {} // The proposal has shown the same warnings.
 	return func(ctx context.Context, file string) error {
 		p, err := a.sendPolicy(ctx, client, file)
+		if errors.Is(err, bus.ErrNotAdded) {
+			return failure.Advise(err, "%s has enough signatures; you can send it to another publisher, who runs `reprosign policy edit %s`",
+				shellPath(file), shellPath(filepath.Base(file)))
+		}
 		if err != nil {
 			return err
 		}

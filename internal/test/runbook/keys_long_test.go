@@ -38,6 +38,20 @@ func TestLongAPublisherWithRetiredKeysDoesNotGetThemBack(t *testing.T) {
 	s.wantOffered(t, "hello", "1.1")
 }
 
+func TestLongAnAdminWhoRemovedTheirOwnPublisherSubmitsThroughAnother(t *testing.T) {
+	t.Parallel()
+	const edit = "reprosign policy edit --key " + adminKey
+	s := newSite(t, options{ciPublisher: true})
+	s.server.try(t, edit+" --remove-publisher ci --dry-run").want(t, 0, "!as which you connect")
+	s.server.try(t, edit+" --remove-publisher publisher --out removal.json").want(t, 0, "removes publisher publisher, as which you connect")
+	s.server.await(t, "! reprosign list", 0, "replaced or removed")
+
+	s.server.Run(t, "reprosign join publisher.json --role publisher --name laptop --dir ./laptop")
+	failed := s.server.try(t, edit+" --add laptop/publisher-request.txt --policy removal.json").want(t, anyStatus, "has enough signatures")
+	s.publisher.paste(t, failed, "reprosign policy edit policy-").want(t, 0, "is accepted")
+	s.server.await(t, "reprosign --config laptop/config.toml list", 0)
+}
+
 func TestLongALostPublisherKeyIsReplaced(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, options{ciPublisher: true})
