@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"io/fs"
 
 	"github.com/spf13/cobra"
 
@@ -30,10 +29,7 @@ func (a *app) hsmCommand() *cobra.Command {
 
 // withHSM calls work with the NetHSM of the signer's settings.
 func (a *app) withHSM(f signerFlags, work func(*hsm.Device) error) error {
-	s, err := setup.ReadSigner(a.signerFile(f))
-	if errors.Is(err, fs.ErrNotExist) {
-		return failure.Advise(err, "run this command on the signer's machine; if the signer was installed with --dir DIR, pass --signer-config DIR/signer.toml")
-	}
+	s, err := setup.RequireSigner(a.signerFile(f))
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func ownerOf(signerFile string) string {
 // AddSecureBootKey gives the signer with the settings in a file a certificate for Secure Boot, and
 // waits until a running signer has loaded it. It can be called again after an interruption.
 func (i Installer) AddSecureBootKey(ctx context.Context, signerFile string, k SecureBootKey) (signingkey.X509, error) {
-	s, err := ReadSigner(signerFile)
+	s, err := RequireSigner(signerFile)
 	if err != nil {
 		return signingkey.X509{}, err
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -54,6 +55,15 @@ func ReadSigner(file string) (*Signer, error) {
 		return nil, fmt.Errorf("%s names no HSM: set %s, or pass the signer's configuration file", file, words.Or(hsmSettings()))
 	}
 	return s, nil
+}
+
+// RequireSigner is [ReadSigner] for a command that works only on a signer's machine.
+func RequireSigner(file string) (*Signer, error) {
+	s, err := ReadSigner(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, failure.Advise(err, "run this command on the signer's machine; if the signer was installed with --dir DIR, pass --signer-config DIR/signer.toml")
+	}
+	return s, err
 }
 
 // hsmSettings returns the settings for the location of each device that init can set up.

@@ -35,7 +35,7 @@ type NewKey struct {
 // AddKey has the HSM of the signer on this machine create or import a key with an id, adds its
 // certificate to the signer's settings, and waits until a running signer has loaded it.
 func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate, error) {
-	s, err := ReadSigner(k.Signer)
+	s, err := RequireSigner(k.Signer)
 	if err != nil {
 		return Certificate{}, err
 	}

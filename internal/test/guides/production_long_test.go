@@ -58,4 +58,7 @@ func TestLongAVendorSignsOnTwoMachinesAndTheServerAloneCannot(t *testing.T) {
 
 	harness.Expect(t, admin.Run(t, "reprosign withdraw hello=1.1 --reason test --as admin --key reprosign/private/admin/example.pem"), "withdrawn by admin")
 	harness.Expect(t, admin.Run(t, "! reprosign suite add testing"), "reprosign signer add-key testing")
+	const addKey = "reprosign signer add-key testing --user-id Example"
+	harness.Expect(t, admin.Run(t, "! "+addKey), "run this command on the signer's machine")
+	signer.Run(t, addKey)
 }
