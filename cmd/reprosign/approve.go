@@ -162,6 +162,7 @@ func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy
 	}
 	if err != nil {
 		a.Notef("working offline, with policy %d of your trust file: %v", chain.Newest().Serial, err)
+		a.Hintf("if a newer policy is in force, get a current trust file from another admin, and pass it with --trust")
 		return chain.Newest(), false, nil
 	}
 	return p, true, nil

@@ -72,7 +72,14 @@ func TestLongAFurtherAdminSignsEverythingWithOneCommand(t *testing.T) {
 	lifted := s.server.try(t, "reprosign withdraw lift hello=1.0 --reason 'false alarm' --out lift.json --key "+adminKey).want(t, 0)
 	s.countersign(t, lifted).want(t, 0, "this frees: hello_1.0_all.deb", "lifted;")
 
+	s.server.Run(t, "reprosign trust export --dir trust")
+	s.server.try(t, `reprosign index exempt dist/hello_1.0_all.deb --until "$(date -I -d '9 days')" --reason urgent --out e.json --key `+adminKey).want(t, anyStatus, "countersign")
 	s.server.Interrupt(t)
+	// Gamma's own trust file is from before gamma was an admin.
+	const offline = "reprosign countersign e.json --key " + gammaAdminKey
+	s.gamma.try(t, offline).want(t, 1, "belongs to no admin", "pass it with --trust")
+	s.gamma.try(t, offline+" --trust trust/trust.json").want(t, 0)
+
 	restored := s.server.try(t, "reprosign restore --in-place --dir "+serverDir).want(t, anyStatus, "needs 1 more signature from gamma")
 	s.server.Run(t, "cp "+serverDir+"/next-policy.json .")
 	command := strings.Replace(restored.command(t, "reprosign countersign", "KEY", gammaAdminKey), serverDir+"/", "", 1) // Gamma signs a copy.
