@@ -47,7 +47,7 @@ func (h *Installation) Submit(t *testing.T, r bus.SubmitRequest) attest.Digest {
 // Ask asks until a coordinator is there to answer: one may be starting.
 func (h *Installation) Ask(t *testing.T, r bus.SubmitRequest) (reply bus.SubmitReply) {
 	t.Helper()
-	testkit.Eventually(t, "submitted", func() bool {
+	testkit.Await(t, "submitted", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), AnswerPatience)
 		defer cancel()
 		var err error
@@ -55,7 +55,7 @@ func (h *Installation) Ask(t *testing.T, r bus.SubmitRequest) (reply bus.SubmitR
 		if err != nil && bus.KindOf(err) != bus.KindUnavailable {
 			t.Fatalf("submitting: %v", err)
 		}
-		return err == nil
+		return err
 	})
 	return reply
 }
