@@ -56,7 +56,8 @@ func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, n
 	case len(names) == 0:
 		return []health.Finding{{
 			Level: e.withoutSigner(), Topic: health.Signer, Text: "the policy has no signer yet",
-			Advice: "run `reprosign join invitations/signer.json --role signer` on the signer's machine; an admin adds its request with `reprosign policy edit --add FILE`",
+			Advice: "take invitations/signer.json to the signer's machine, and run `reprosign join signer.json --role signer --name NAME --user-id TEXT --hsm URL` there; " +
+				"an admin adds its request with `reprosign policy edit --add FILE`",
 		}}
 	case !reports.Replicated(health.RoleSigner, names): // its answer is newer than its report
 		findings, answered := e.askSigner(ctx)
