@@ -131,7 +131,8 @@ func (h Held) at(fingerprint, users string, now time.Time) health.Finding {
 	switch {
 	case h.Revoked:
 		f.Text = what + " is revoked"
-		f.Advice = signingkey.AfterRevocation(fingerprint)
+		f.Advice = fmt.Sprintf("if the policy has the next key already, run `reprosign policy edit --remove-certificate %s --key KEY`, and publish; otherwise %s",
+			fingerprint, signingkey.AfterRevocation(fingerprint))
 		return f
 	case !expires:
 		f.Level = health.OK

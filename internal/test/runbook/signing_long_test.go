@@ -66,3 +66,25 @@ printf '[[certificate]]\nfile = "%s/certificates/next.asc"\nkey = "stable"\n' "$
 
 	s.server.await(t, "reprosign doctor", 0)
 }
+
+func TestLongAKeyThatIsRevokedDuringARotationIsOnlyRemoved(t *testing.T) {
+	t.Parallel()
+	const (
+		old  = serverDir + "/certificates/stable.apt.asc"
+		next = serverDir + "/certificates/next.asc"
+	)
+	s := newSite(t, options{})
+	s.release(t, "hello", "1.0")
+	s.server.Run(t, "reprosign signer add-key next --user-id Next")
+	s.editPolicy(t, "--add-certificate "+next+" --beside "+old)
+	s.server.Run(t, "reprosign-signer key revoke "+old+" --reason compromised --out revoked.asc")
+	s.server.Run(t, "cp revoked.asc "+old)
+
+	found := s.server.await(t, "! reprosign doctor", 0, "stable.apt.asc of suite stable is revoked")
+	s.server.paste(t, found, "reprosign policy edit --remove-certificate", "KEY", adminKey).want(t, 0)
+	s.server.Run(t, "reprosign publish apt")
+
+	s.server.Run(t, "gpg --dearmor <"+next+" >next.pgp")
+	s.server.Run(t, "gpgv --keyring ./next.pgp apt/dists/*/InRelease")
+	s.server.await(t, "reprosign doctor", 0)
+}
