@@ -31,6 +31,10 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	if r.UrgentFor != "" {
 		return c.urgentFor(ctx, r.UrgentFor)
 	}
+	if r.Revocations {
+		revocations, err := c.reader.Revocations(ctx)
+		return bus.StatusReply{Revocations: revocations, Error: answer(err)}
+	}
 	if r.Items != nil {
 		items, err := c.items(ctx, *r.Items)
 		return bus.StatusReply{Items: items, Error: answer(err)}

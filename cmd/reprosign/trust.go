@@ -97,8 +97,8 @@ On standard error the command prints the checksum of the trust file. For each in
 which users add the repository and enable reprosign-verify. The README has the same lines.
 
 The command exports the newest policy that a chain of signed policies links to your trust file. It asks the
-dashboard or the coordinator for that policy, if either is configured. It also reads earlier policies from files
-named policy*.json, in the current directory and beside the trust file.
+dashboard or the coordinator for that policy and for revocations, if either is configured. It also reads earlier
+policies from files named policy*.json, in the current directory and beside the trust file.
 
 A policy contains only the fingerprints of certificates. The command finds them in certificates/ beside the trust
 file and on the dashboard. Pass other certificates as files (--certificate), or as evidence of a release or an index (--bundle).
@@ -175,15 +175,27 @@ func (a *app) exportTrust(ctx context.Context, o export.Options) (*export.Export
 		o.Dashboard = &dashboard
 	}
 	if a.settings.NATS.URL != "" {
-		o.Coordinator = func(ctx context.Context) ([]*attest.Envelope, error) {
-			conn, err := a.connect(ctx)
-			if err != nil {
-				return nil, err
-			}
-			defer conn.Close()
-			reply, err := conn.Policies(ctx, bus.PolicyRequest{})
-			return reply.Policies, err
-		}
+		o.Coordinator = a.askForPolicies
+		o.Revocations = a.askForRevocations
 	}
 	return export.Trust(ctx, trust, o)
+}
+
+func (a *app) askForPolicies(ctx context.Context) ([]*attest.Envelope, error) {
+	conn, err := a.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	reply, err := conn.Policies(ctx, bus.PolicyRequest{})
+	return reply.Policies, err
+}
+
+func (a *app) askForRevocations(ctx context.Context) ([][]byte, error) {
+	conn, err := a.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return conn.Revocations(ctx)
 }

@@ -20,3 +20,10 @@ func (c *Conn) LogRevocation(ctx context.Context, r Revocation) error {
 	reply, err := askOnce[PolicyReply](ctx, c, subjectPolicy, reportTimeout, PolicyRequest{Revocation: &r})
 	return replyError(err, reply.Error)
 }
+
+// Revocations returns the revocations that the coordinators have stored, as binary OpenPGP signatures.
+// The caller must verify them. Older coordinators refuse with [KindInvalid].
+func (c *Conn) Revocations(ctx context.Context) ([][]byte, error) {
+	reply, err := c.statusOnce(ctx, StatusRequest{Revocations: true})
+	return reply.Revocations, err
+}

@@ -214,6 +214,8 @@ type StatusRequest struct {
 	Contradicted attest.Digest `json:"contradicted,omitzero"`
 	// LastIndex asks instead for the last signed version of an index. Older coordinators refuse it, as [KindInvalid].
 	LastIndex *IndexName `json:"lastIndex,omitzero"`
+	// Revocations asks instead for the revocations of all signing keys; see [Conn.Revocations].
+	Revocations bool `json:"revocations,omitzero"`
 	// Evidence asks for the bundle too, if there is one.
 	Evidence bool `json:"evidence,omitzero"`
 	// Task asks for the envelopes that the release was opened with. Older
@@ -273,6 +275,7 @@ type StatusReply struct {
 	Urgent      []attest.Digest  `json:"urgent,omitempty"`     // if it was asked for
 	ExemptIn    []ExemptIn       `json:"exemptIn,omitempty"`   // if it was asked for
 	Revoked     [][]byte         `json:"revoked,omitempty"`    // binary certificates with their revocations, if they were asked for
+	Revocations [][]byte         `json:"revocations,omitzero"` // binary OpenPGP signatures, if they were asked for
 	Error       *Error           `json:"error,omitzero"`
 }
 

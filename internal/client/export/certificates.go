@@ -85,9 +85,25 @@ func (k *keys) takeKey(raw []byte, fingerprint string, source map[string]bool) (
 	return nil
 }
 
-// shareRevocations gives each certificate its revocations, in whichever file they were found.
-func (k *keys) shareRevocations() {
-	var revocations openpgp.Revocations
+// askForRevocations returns the coordinator's revocations, which an admin's copy of the signer's certificates
+// may lack. It does not ask if there is a dashboard, whose certificates contain the same revocations.
+func askForRevocations(ctx context.Context, o Options) (openpgp.Revocations, error) {
+	if o.Revocations == nil || o.Dashboard != nil {
+		return nil, nil
+	}
+	revocations, err := o.Revocations(ctx)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		o.Warn("the export may lack a revocation, because the coordinator did not list them: %v; "+
+			"if you have revoked a key, pass its revoked certificate with --certificate", err)
+	}
+	return revocations, nil
+}
+
+// shareRevocations gives each certificate its revocations, from the given list and from all files that were read.
+func (k *keys) shareRevocations(revocations openpgp.Revocations) {
 	for _, raw := range k.found {
 		revocations.Collect(raw)
 	}

@@ -40,6 +40,8 @@ type Options struct {
 	Coordinator func(context.Context) ([]*attest.Envelope, error)
 	// RequireServer makes a failure of either an error. Otherwise it is a warning.
 	RequireServer bool
+	// Revocations returns the coordinator's revocations. It is called after Coordinator has answered.
+	Revocations func(context.Context) ([][]byte, error)
 
 	// Keyring is the prefix of the names of the keyring packages and their files. The default is the
 	// prefix of the previous export, or else the origin of the first policy's log.
@@ -135,8 +137,9 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 		if o.RequireServer || ctx.Err() != nil {
 			return nil, err
 		}
-		o.Warn("%v; there may be a newer policy than the exported one", err)
+		o.Warn("%v; there may be a newer policy than the exported one, and the export may lack a revocation", err)
 		o.Dashboard = nil
+		o.Revocations = nil
 	}
 	k, err := newKeys(p, o)
 	if err != nil {
@@ -161,7 +164,11 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	if err := k.findSecureBoot(ctx, o); err != nil {
 		return nil, err
 	}
-	k.shareRevocations()
+	revocations, err := askForRevocations(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	k.shareRevocations(revocations)
 	k.review(o)
 	k.reviewApproved(o.Warn)
 	return k, nil

@@ -324,6 +324,56 @@ func TestAnExportHasTheRevocationsThatARestoreHasCarriedOver(t *testing.T) {
 	}
 }
 
+// withRevocations returns the options for a coordinator that gives this answer about revocations.
+func (a *admins) withRevocations(revocations [][]byte, err error) export.Options {
+	return export.Options{
+		Coordinator: a.coordinator,
+		Revocations: func(context.Context) ([][]byte, error) { return revocations, err },
+	}
+}
+
+func TestAnOutdatedCertificateGetsItsRevocationFromTheCoordinator(t *testing.T) {
+	t.Parallel()
+	a, _, next := rotated(t, policy.IndexApt)
+	signature, want := revocationOfIndexKey(t, next)
+	_, err := a.try(a.withRevocations([][]byte{signature}, nil), next.Armor())
+	testkit.Check(t, err)
+	if a.files()["stable.main.pgp"] != string(want.Binary()) {
+		t.Error("the export lacks the revocation")
+	}
+}
+
+func TestACoordinatorCannotForgeARevocation(t *testing.T) {
+	t.Parallel()
+	a, _, next := rotated(t, policy.IndexApt)
+	before := a.files()
+	forged, _ := revocationOfIndexKey(t, next)
+	forged[len(forged)-2] ^= 1
+	_, err := a.try(a.withRevocations([][]byte{forged, nil, []byte("no packet")}, nil))
+	testkit.Check(t, err)
+	if diff := cmp.Diff(before, a.files()); diff != "" {
+		t.Errorf("the export has changed:\n%s", diff)
+	}
+}
+
+func TestAnExportWarnsIfTheCoordinatorDoesNotListRevocations(t *testing.T) {
+	t.Parallel()
+	a, _, next := rotated(t, policy.IndexApt)
+	refusing := a.withRevocations(nil, errors.New("refused"))
+	_, err := a.try(refusing)
+	testkit.Check(t, err)
+	if !strings.Contains(a.warnings, "pass its revoked certificate with --certificate") {
+		t.Errorf("warnings: %s", a.warnings)
+	}
+
+	_, want := revocationOfIndexKey(t, next)
+	_, err = a.try(refusing, want.Armor())
+	testkit.Check(t, err)
+	if a.files()["stable.main.pgp"] != string(want.Binary()) {
+		t.Error("after the advised step, the export lacks the revocation")
+	}
+}
+
 func TestNoPackageIsWrittenThatLacksAKeyInUse(t *testing.T) {
 	t.Parallel()
 	a := newAdmins(t, evidencetest.Options{Index: policy.IndexApt})

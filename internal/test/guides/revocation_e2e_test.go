@@ -32,11 +32,17 @@ reprosign backup before.age -R backup.pub`)
 	// The key is revoked while no coordinator is reachable.
 	printed := first.Run(t, "reprosign-signer key revoke /srv/reprosign/certificates/stable.asc --reason compromised --out revoked.asc")
 	harness.Expect(t, printed, "Other signers keep signing with the key until the log has it", "While no coordinator is reachable")
+	first.Run(t, "cp /srv/reprosign/certificates/stable.asc outdated.asc")
 	first.Run(t, "cp revoked.asc /srv/reprosign/certificates/stable.asc")
 	harness.Expect(t, first.Run(t, list), "other signers may still sign with the key")
 	awaitOutput(t, first, "reprosign doctor "+dir, "is not in the log yet")
 	coordinator.Start(t, run)
 	awaitOutput(t, first, list, "The revocation is in the log")
+
+	// The admin's copy of the certificate is from before the revocation.
+	printed = coordinator.Run(t, reprosign+`trust export --dashboard '' --certificate outdated.asc --dir from-copy
+gpg --with-colons --show-keys from-copy/stable.asc`)
+	harness.Expect(t, printed, "pub:r:")
 
 	// Only the second signer runs, and nobody has given it the revoked certificate.
 	first.Interrupt(t)
