@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/keys/revoked"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
@@ -95,8 +96,11 @@ func askForRevocations(ctx context.Context, o Options) (openpgp.Revocations, err
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+	if bus.KindOf(err) == bus.KindInvalid {
+		err = errors.New("it runs an earlier version of reprosign")
+	}
 	if err != nil {
-		o.Warn("the export may lack a revocation, because the coordinator did not list them: %v; "+
+		o.Warn("the export may lack a revocation, because the coordinator did not send its revocations: %v; "+
 			"if you have revoked a key, pass its revoked certificate with --certificate", err)
 	}
 	return revocations, nil

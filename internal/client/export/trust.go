@@ -137,7 +137,7 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 		if o.RequireServer || ctx.Err() != nil {
 			return nil, err
 		}
-		o.Warn("%v; there may be a newer policy than the exported one, and the export may lack a revocation", err)
+		o.Warn("%v; there may be a newer policy than the exported policy, and the export may lack a revocation", err)
 		o.Dashboard = nil
 		o.Revocations = nil
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/keys/revoked"
@@ -359,9 +360,12 @@ func TestACoordinatorCannotForgeARevocation(t *testing.T) {
 func TestAnExportWarnsIfTheCoordinatorDoesNotListRevocations(t *testing.T) {
 	t.Parallel()
 	a, _, next := rotated(t, policy.IndexApt)
-	refusing := a.withRevocations(nil, errors.New("refused"))
+	refusing := a.withRevocations(nil, bus.Errorf(bus.KindInvalid, "unknown member"))
 	_, err := a.try(refusing)
 	testkit.Check(t, err)
+	if !strings.Contains(a.warnings, "it runs an earlier version") {
+		t.Errorf("the warning does not name the cause: %s", a.warnings)
+	}
 	if !strings.Contains(a.warnings, "pass its revoked certificate with --certificate") {
 		t.Errorf("warnings: %s", a.warnings)
 	}
