@@ -16,7 +16,8 @@ func (a *app) ciSecretCommand() *cobra.Command {
 It contains the publisher's two keys, the configuration, the trusted policy and the certificate of the bus, and no other file.
 The line is not encrypted, so whoever has it can publish.
 
-A job unpacks the line into any directory, with base64 -d | tar -xz -C DIR, and passes --config DIR/config.toml to reprosign.
+A job unpacks the line into any directory, with tr -cd 'A-Za-z0-9+/=' | base64 -d | tar -xz -C DIR, and passes
+--config DIR/config.toml to reprosign.
 
 The job follows later policies by itself. Create the secret again after you have replaced the trust file or have run join
 again; docs/guides/ci.md says when that is necessary.`,

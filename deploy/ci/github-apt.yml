@@ -94,7 +94,8 @@ jobs:
           : "${PUBLISHER_SECRET:?is not set in the environment release}" "${STORE_CONFIG:?is not set in the environment release}"
           umask 077
           mkdir "$RUNNER_TEMP/ci"
-          printenv PUBLISHER_SECRET | base64 -d | tar -xz -C "$RUNNER_TEMP/ci"
+          # tr drops the spaces and line ends that pasting adds.
+          printenv PUBLISHER_SECRET | tr -cd 'A-Za-z0-9+/=' | base64 -d | tar -xz -C "$RUNNER_TEMP/ci"
           printenv STORE_CONFIG >"$RUNNER_TEMP/ci/rclone.conf"
 
       # If other people can download the artifacts of this repository, add --claim-public.

@@ -68,7 +68,8 @@ publish-deb:
       fi
     - install -d -m 700 ci
     - trap 'rm -rf "$work/ci"' EXIT
-    - base64 -d "$PUBLISHER_SECRET" | tar -xz -C ci
+    # tr drops the spaces and line ends that pasting adds.
+    - tr -cd 'A-Za-z0-9+/=' <"$PUBLISHER_SECRET" | base64 -d | tar -xz -C ci
     - install -m 600 "$STORE_CONFIG" ci/rclone.conf
     - clean() ( export -n $(compgen -e | grep -viEx 'PATH|(https?|no)_proxy'); exec env HOME="$work" "$@" )
     - reprosign() { clean bin/reprosign --config ci/config.toml "$@"; }

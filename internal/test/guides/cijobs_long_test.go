@@ -3,6 +3,7 @@
 package guides_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -225,6 +226,9 @@ func readJob(t *testing.T, file string, into any) {
 	testkit.Check(t, err)
 }
 
+// pasted returns a secret as a CI service may have stored it, with a space and CRLF after each line.
+func pasted(secret string) string { return strings.ReplaceAll(secret+"\n", "\n", " \r\n") }
+
 func exports(variables map[string]string) (script string) {
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		script += "export " + name + "=" + words.ShellQuote(variables[name]) + "\n"
@@ -287,7 +291,7 @@ func (c *ciService) github(t *testing.T, file, ref, commit string, changes map[s
 		expressions := []string{"${{ runner.temp }}", dir + "/temp", "${{ github.token }}", ciToken, "${{ env.CLAIM }}", env["CLAIM"]}
 		for name, value := range c.secrets {
 			if name, ok := strings.CutPrefix(name, job.Environment+"/"); ok {
-				expressions = append(expressions, "${{ secrets."+name+" }}", value)
+				expressions = append(expressions, "${{ secrets."+name+" }}", pasted(value))
 			}
 		}
 		expand := strings.NewReplacer(expressions...).Replace
@@ -340,7 +344,7 @@ func (c *ciService) gitlab(t *testing.T, file, ref, commit string, changes map[s
 		for name, value := range c.secrets {
 			if name, ok := strings.CutPrefix(name, job.Environment+"/"); ok {
 				env[name] = dir + "/temp/" + name
-				script += fmt.Sprintf("printf %%s %s >%s\nchmod 666 %[2]s\n", words.ShellQuote(value), env[name])
+				script += fmt.Sprintf("printf %%s %s >%s\nchmod 666 %[2]s\n", words.ShellQuote(pasted(value)), env[name])
 			}
 		}
 		script += "(\n" + exports(env) + "bash -eo pipefail -c " + words.ShellQuote(strings.Join(job.Script, "\n")) + "\n)\n"
@@ -370,9 +374,9 @@ func (c *ciService) zuul(t *testing.T, tag, claim string) string {
 		}
 	}
 	for name := range secret.Data {
-		secret.Data[name] = c.secrets["release/"+strings.ToUpper(name)] + "\n"
+		secret.Data[name] = pasted(c.secrets["release/"+strings.ToUpper(name)])
 	}
-	secret.Data["netrc"] = "machine 127.0.0.1 login zuul password " + ciToken
+	secret.Data["netrc"] = pasted("machine 127.0.0.1 login zuul password " + ciToken)
 	maps.Copy(vars, map[string]any{
 		secret.Name: secret.Data, "reprosign_repository": "file:///home/hello", "reprosign_upload_url": c.address + "/tarballs/", "reprosign_claim": claim,
 		"ansible_python_interpreter": "/usr/bin/python3",
@@ -380,7 +384,7 @@ func (c *ciService) zuul(t *testing.T, tag, claim string) string {
 			"tag": tag, "newrev": strings.TrimSpace(c.Run(t, "git -C hello rev-parse "+tag)), "project": map[string]string{"src_dir": "/home/hello"},
 		},
 	})
-	encoded, err := yaml.Marshal(vars)
+	encoded, err := json.Marshal(vars)
 	playbook, errRead := os.ReadFile(testkit.Path("deploy/ci/zuul/release.yaml"))
 	if err != nil || errRead != nil {
 		t.Fatal(err, errRead)
@@ -388,8 +392,8 @@ func (c *ciService) zuul(t *testing.T, tag, claim string) string {
 	_, script, _ := c.runner(nil, nil)
 	return script + fmt.Sprintf(`cp /home/hello/.ci/reprosign/* .
 printf %%s %s >release.yaml
-printf %%s %s >vars.yaml
-ANSIBLE_PIPELINING=1 ansible-playbook -v -i node, -c local -e @vars.yaml release.yaml`, words.ShellQuote(string(playbook)), words.ShellQuote(string(encoded)))
+printf %%s %s >vars.json
+ANSIBLE_PIPELINING=1 ansible-playbook -v -i node, -c local -e @vars.json release.yaml`, words.ShellQuote(string(playbook)), words.ShellQuote(string(encoded)))
 }
 
 // release runs a release job, and the job of the rebuilder as often as it takes. It returns what they printed.
