@@ -45,11 +45,22 @@ jobs:
         with:
           persist-credentials: false
 
+      # as-root is sudo with the runner's proxy. It sends the variables through a pipe, because Ubuntu's
+      # sudo-rs ignores -E, and sudo would log the proxy's password if they were listed.
+      - name: Keep the proxy for root
+        run: |
+          cat >"$RUNNER_TEMP/as-root" <<'END'
+          #!/bin/bash
+          declare -p {http,https,no}_proxy {HTTP,HTTPS,NO}_PROXY 2>/dev/null |
+            sudo bash -c 'eval "$(cat)"; exec "$@"' as-root "$@"
+          END
+          chmod +x "$RUNNER_TEMP/as-root"
+
       - name: Install reprosign
         working-directory: ${{ runner.temp }}
         run: |
-          sudo -E apt-get -q update
-          sudo -E apt-get -q -y install bubblewrap ca-certificates curl git uidmap xz-utils
+          "$RUNNER_TEMP/as-root" apt-get -q update
+          "$RUNNER_TEMP/as-root" apt-get -q -y install bubblewrap ca-certificates curl git uidmap xz-utils
           curl --fail --silent --show-error --location --retry 3 --output reprosign.tar.gz "$INSTALL_URL"
           echo "$INSTALL_SHA256  reprosign.tar.gz" | sha256sum --check --strict
           sudo install -d -m 711 "$STATE"
@@ -61,15 +72,15 @@ jobs:
           ATTESTATION_KEY: ${{ secrets.ATTESTATION_KEY }}
           NATS_SEED: ${{ secrets.NATS_SEED }}
         run: |
+          # A killed run leaves its keys behind, and Ubuntu's install cannot replace a file from a pipe.
+          sudo rm -f "$STATE/attestation.pem" "$STATE/nats.seed"
           printenv ATTESTATION_KEY | sudo install -m 600 /dev/stdin "$STATE/attestation.pem"
           printenv NATS_SEED | sudo install -m 600 /dev/stdin "$STATE/nats.seed"
 
       # As root the rebuilder gives each build a user of its own, which cannot read the runner's files.
-      # -E keeps the runner's proxy. If the variables were listed instead, sudo would log the proxy's
-      # password.
       - name: Build what is waiting
         run: |
-          sudo -E "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 4h --drain 0s --debian-enabled \
+          "$RUNNER_TEMP/as-root" "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 4h --drain 0s --debian-enabled \
             --name "$REBUILDER" --policy "$POLICY" --key "$STATE/attestation.pem" \
             --nats-url "$NATS_URL" --nats-ca "$NATS_CA" --nats-seed "$STATE/nats.seed" \
             --spool "$STATE/spool" --packages-dir "$STATE/packages" --sandbox-work-dir "$STATE/work" --sandbox-level bwrap

@@ -51,7 +51,7 @@ type ciService struct {
 }
 
 // ciPrograms are in the archive that the jobs install. Each notes what it was given.
-const ciPrograms = `mkdir -p reprosign_linux/bin reprosign_linux/lib/reprosign shims uploads
+const ciPrograms = `mkdir -p reprosign_linux/bin reprosign_linux/lib/reprosign uploads
 cp object-store reprosign_linux/lib/reprosign
 for program in reprosign reprosign-rebuilder; do
 	cat >reprosign_linux/bin/$program <<END
@@ -60,7 +60,6 @@ for program in reprosign reprosign-rebuilder; do
 exec $(command -v $program) "\$@"
 END
 done
-printf '#!/bin/sh\nif [ "$1" = -E ]; then shift; exec "$@"; fi\nexec env -i PATH="$PATH" "$@"\n' >shims/sudo
 cat >shims/apt-get <<'END'
 #!/bin/sh
 for word; do case $word in -* | update | upgrade | install | build-dep | ./) ;; *) dpkg-query -W "$word" || exit ;; esac; done
@@ -124,6 +123,7 @@ func (c *ciService) offerPrograms(t *testing.T) {
 	t.Helper()
 	script := testkit.Must(os.ReadFile(testkit.Path("deploy/hooks/object-store")))
 	testkit.Check(t, os.WriteFile(filepath.Join(c.home, "object-store"), script, 0o755))
+	testkit.Check(t, os.CopyFS(filepath.Join(c.home, "shims"), os.DirFS(testkit.Path("internal/test/testkit/testdata/ubuntu"))))
 	c.settings = map[string]string{"INSTALL_URL": c.address + "/reprosign.tar.gz", "INSTALL_SHA256": c.Run(t, ciPrograms)}
 }
 
