@@ -37,12 +37,39 @@ cp honest/xz-5.6.0.tar.gz xz-5.4.6.tar.gz; touch other.zip`)
 	build("--compare", filepath.Join(dir, "built")).expect(t, failure.OK, "same: "+path("built"))
 	planted := testkit.Must(os.ReadFile(path("planted")))
 	build("--out", filepath.Join(dir, "planted"), "--compare", path("planted"), path("honest"), filepath.Join(dir, "xz-5.4.6.tar.gz"), filepath.Join(dir, "other.zip")).
-		expect(t, failure.Refused, "1 added, 0 missing, 0 changed\n  added: xz-5.6.0/m4/build-to-host.m4\n", "they differ only in times",
+		expect(t, failure.Refused, "1 added, 0 missing, 0 changed\n  added: xz-5.6.0/m4/build-to-host.m4; not in the commit\n", "they differ only in times",
 			"xz-5.4.6.tar.gz, compared with the built xz-5.6.0.tar.gz", "not built: ", "does not reproduce 4 files")
 	if string(testkit.Must(os.ReadFile(path("planted")))) != string(planted) {
 		t.Error("--out has replaced the file that differs")
 	}
 	build("--compare", path("absent")).expect(t, failure.Usage, "--compare: ")
+}
+
+func TestLongBuildTellsAPlantedFileFromACommittedFile(t *testing.T) {
+	t.Parallel()
+	const buildFile = "name: tiny\noutputs: [tiny-1.0.tar]\ncommand: git archive --prefix=tiny-1.0/ -o tiny-1.0.tar HEAD main.c"
+	r := gitsourcetest.New(t, map[string]string{".reprosign.yaml": buildFile, "main.c": "int main;\n", "extra.sh": "echo committed\n"})
+	r.Tag("v1.0")
+	shipped := filepath.Join(t.TempDir(), "tiny-1.0.tar")
+	compare := func(args ...string) localBuild {
+		r.Git(append([]string{"archive", "--prefix=tiny-1.0/", "-o", shipped}, args...)...)
+		return buildLocally(t.Context(), t, io.Discard, r.Dir, "--compare", shipped)
+	}
+
+	b := compare("HEAD", "main.c", "extra.sh")
+	b.expect(t, failure.Refused, "added: tiny-1.0/extra.sh; same as in the commit", "pack them too")
+	if strings.Contains(b.said, "compromised") {
+		t.Errorf("a committed file is called suspect:\n%s", b.said)
+	}
+
+	// The build uses an uncommitted build file, which must not pass for the commit's file.
+	testkit.Check(t, os.WriteFile(filepath.Join(r.Dir, ".reprosign.yaml"), []byte(buildFile+" # planted"), 0o644))
+	testkit.Check(t, os.WriteFile(filepath.Join(r.Dir, "extra.sh"), []byte("echo planted\n"), 0o644))
+	compare("--add-file=.reprosign.yaml", "--add-file=extra.sh", "HEAD", "main.c").expect(t, failure.Refused,
+		".reprosign.yaml (content); differs from the commit", "extra.sh (content); differs from the commit", "may be compromised")
+
+	r.Commit(map[string]string{".reprosign.yaml": buildFile + " extra.sh"})
+	compare("HEAD", "main.c", "extra.sh").expect(t, failure.OK, "same: "+shipped)
 }
 
 func TestLongBuildComparesATarballOfAnotherNameWithGeneratedPages(t *testing.T) {
@@ -61,11 +88,11 @@ tar -czf ../fuse-3.1.tar.gz -C .. fuse-3.1`)
 
 	b := buildLocally(t.Context(), t, io.Discard, r.Dir, "--compare", filepath.Join(dir, "fuse-3.1.tar.gz"))
 	b.expect(t, failure.Refused, "the name differs: the built file is named libfuse3-3.1.tar.gz", "the top directory is named fuse-3.1/ instead of libfuse3-3.1/",
-		"added: fuse-3.1/html/ (the whole directory, with 300 files)\n  added: fuse-3.1/m4/planted.m4\n", "reprosign's build file",
+		"added: fuse-3.1/html/ (the whole directory, with 300 files); not in the commit\n  added: fuse-3.1/m4/planted.m4; not in the commit\n", "reprosign's build file",
 		"| -old\n    | +new\n", "may be compromised", "read the full list in "+b.cache)
 	_, rest, _ := strings.Cut(b.said, "read the full list in ")
 	list, _, _ := strings.Cut(rest, "\n")
-	if !strings.Contains(string(testkit.Must(os.ReadFile(list))), "added: fuse-3.1/html/300.html\n") {
+	if !strings.Contains(string(testkit.Must(os.ReadFile(list))), "added: fuse-3.1/html/300.html; not in the commit\n") {
 		t.Error("the full list lacks a page")
 	}
 	buildLocally(t.Context(), t, io.Discard, r.Dir, "--compare", filepath.Join(dir, "copy-3.1.tar.gz")).

@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/archivediff"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
@@ -51,6 +52,7 @@ type job struct {
 	plan      *project.Plan      // nil for a Debian source package
 	findings  []scaffold.Finding // about the tree
 	committed time.Time
+	commit    *archivediff.Commit // as in [source]
 }
 
 // prepare makes the recipe as submit does.
@@ -73,8 +75,9 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 	if g.Checked.Dirty {
 		m.Progress.Warnf(notBuilt)
 	}
-	if src.copy == nil { // else its original has given them
+	if src.copy == nil { // For a copy, openSource has done this with the original.
 		m.warnOfHistory(g.Checked)
+		src.commit = m.readCommit(ctx, g.Checked)
 	}
 	from := fmt.Sprintf("tag %s, commit %.12s", g.Checked.Tag, g.Checked.Commit)
 	if src.copy != nil {
@@ -93,7 +96,7 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 	}
 	m.files.add(g.Files)
 	work := backend.Job{Source: g.Source, Version: g.Version, Architecture: g.Architecture, Recipe: g.Recipe, Archives: archives}
-	return &job{m, work, g.Plan, m.review(g, src), g.Checked.Time}, nil
+	return &job{m, work, g.Plan, m.review(g, src), g.Checked.Time, src.commit}, nil
 }
 
 // addEnvironment pins the packages of a build, if it has any, and returns their archives.

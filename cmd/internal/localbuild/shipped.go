@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/format/archivediff"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
 // Shipped is a file of [Options.Compare], and how it differs from the built file.
@@ -52,6 +53,19 @@ func hashShipped(patterns []string) ([]Shipped, error) {
 		all = append(all, Shipped{Path: path, SHA256: digest})
 	}
 	return all, nil
+}
+
+// readCommit returns the files in which added members are looked up, or nil if nothing is compared.
+// Without them every added member counts as suspect, so a failure is only a warning.
+func (o Options) readCommit(ctx context.Context, s *gitsource.Source) *archivediff.Commit {
+	if len(o.Compare) == 0 {
+		return nil
+	}
+	commit, err := archivediff.ReadCommit(ctx, s.Project())
+	if err != nil {
+		o.Progress.Warnf("--compare cannot look up added members in the commit: %v", err)
+	}
+	return commit
 }
 
 // compareShipped compares each file with its counterpart among the built files in dir. Full lists
@@ -98,6 +112,9 @@ func (j *job) compareWithBuilt(ctx context.Context, s *Shipped, built attest.Art
 		s.Lines = append(s.Lines, archivediff.Describe(nil, err)...)
 		s.Advice = append(s.Advice, adviceOnChanges(s.Path, builtPath))
 		return
+	}
+	if j.commit != nil {
+		found.LookUpAdded(j.commit)
 	}
 	s.Lines = append(s.Lines, found.Report(results)...)
 	s.Advice = append(s.Advice, j.adviceOn(found, s.Path, builtPath)...)

@@ -47,9 +47,14 @@ func (j *job) adviceOn(d *archivediff.Difference, path, built string) (advice []
 	if d.SameMembers() {
 		return []string{"only the packing differs; ship the built file, or pack yours as the build does (docs/guides/release-from-git.md#make-your-own-tarball-match)"}
 	}
-	if len(d.Added) > 0 {
+	committed := d.CountCommitted()
+	if len(d.Added) > committed {
 		advice = append(advice, "find out what made each added member; if a step of your release did, add that step to "+j.instructions()+
 			"; if none did, do not ship the file, because the machine that made it may be compromised")
+	}
+	if committed > 0 {
+		advice = append(advice, "the build leaves out committed files that you ship; if you ship them on purpose, have "+j.instructions()+
+			" pack them too; if not, find out what added them")
 	}
 	if d.LacksOnlyBuildFile() {
 		advice = append(advice, "your next release will have "+project.FileName+" too, if you pack it from Git")

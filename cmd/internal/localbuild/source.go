@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/archivediff"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
@@ -26,6 +27,8 @@ type source struct {
 	copy   *repository // nil if the user's tag is built
 	// guessedVersion is set if neither a tag nor the user gave the version.
 	guessedVersion bool
+	// commit is the user's commit, without the uncommitted files that a copy has. It may be nil; see [Options.readCommit].
+	commit *archivediff.Commit
 }
 
 func openSource(ctx context.Context, o Options, scratch string) (*source, error) {
@@ -79,6 +82,7 @@ func openSource(ctx context.Context, o Options, scratch string) (*source, error)
 		}
 	}
 	s := &source{target: gitsource.Target{Dir: r.dir, Tag: head.Tag, Subdirectory: subdirectory}, copy: r, guessedVersion: head.Tag == "" && o.Version == ""}
+	s.commit = o.readCommit(ctx, head)
 	if head.Tag != "" {
 		return s, r.tag(ctx, head.Tag)
 	}

@@ -39,6 +39,10 @@ type Difference struct {
 	Tools []Tool
 
 	patches []patch
+	// addedMembers has the modes and digests of Added, by name.
+	addedMembers map[string]member
+	// sourceTop is the file's directory that stands for the reference's top directory, or "".
+	sourceTop string
 }
 
 // Member is a member that differs in more than metadata.
@@ -50,6 +54,7 @@ type Member struct {
 
 	// within is the outermost directory around the member that the other archive lacks, or "".
 	within string
+	origin origin // of an added member
 }
 
 // Compare reads two files whose bytes differ. If each has all members in one directory, as
@@ -105,7 +110,7 @@ func whole(f *os.File) (*io.SectionReader, error) {
 type pair struct{ name, referenceName string }
 
 func compareListings(got, want *listing) (d *Difference, rewritten []pair) {
-	d = &Difference{}
+	d = &Difference{addedMembers: map[string]member{}}
 	top := got.topDirectory()
 	referenceTop := want.topDirectory()
 	if top == "" || referenceTop == "" {
@@ -115,6 +120,7 @@ func compareListings(got, want *listing) (d *Difference, rewritten []pair) {
 		want.renameTop(referenceTop, top)
 		d.Top, d.ReferenceTop = top, referenceTop
 	}
+	d.sourceTop = want.topDirectory()
 	names := slices.Sorted(maps.Keys(got.members))
 	referenceNames := slices.Sorted(maps.Keys(want.members))
 	metadata := map[string]bool{}
@@ -122,7 +128,8 @@ func compareListings(got, want *listing) (d *Difference, rewritten []pair) {
 		m := got.members[name]
 		other, found := want.members[name]
 		if !found {
-			d.Added = append(d.Added, Member{name, m.peculiarity(name), directoryOutside(name, referenceNames)})
+			d.Added = append(d.Added, Member{Name: name, Remark: m.peculiarity(name), within: directoryOutside(name, referenceNames)})
+			d.addedMembers[name] = m
 			continue
 		}
 		if what := m.changesFrom(other); what != nil {
@@ -139,7 +146,7 @@ func compareListings(got, want *listing) (d *Difference, rewritten []pair) {
 		if _, found := got.members[name]; found {
 			continue
 		}
-		m := Member{name, want.members[name].peculiarity(name), directoryOutside(name, names)}
+		m := Member{Name: name, Remark: want.members[name].peculiarity(name), within: directoryOutside(name, names)}
 		if m.Remark == "" && name == top+buildFile {
 			m.Remark = buildFileRemark
 		}

@@ -113,7 +113,7 @@ func (l *listing) addTarMember(ctx context.Context, prefix string, h *tar.Header
 			m.content = digestOf(h.Linkname)
 		}
 	case tar.TypeSymlink:
-		m.content = digestOf(h.Linkname)
+		m.content = attest.SHA256([]byte(h.Linkname)) // as in a zip file and in a commit
 	case tar.TypeChar, tar.TypeBlock:
 		m.content = digestOf(h.Devmajor, h.Devminor)
 	default:

@@ -68,12 +68,9 @@ func (d *Difference) text(list func([]Member) []string, patches []patch) string 
 	if d.Top != "" {
 		add("the top directory is named " + quote(d.Top) + " instead of " + quote(d.ReferenceTop))
 	}
-	for _, kind := range []struct {
-		name    string
-		members []Member
-	}{{"added", d.Added}, {"missing", d.Missing}, {"changed", d.Changed}} {
-		for _, line := range list(kind.members) {
-			add(kind.name + ": " + line)
+	for _, s := range d.sections() {
+		for _, line := range list(s.members) {
+			add(s.prefix + line + s.suffix)
 		}
 	}
 	if len(d.Metadata) > 0 && !d.SameMembers() {
@@ -95,6 +92,28 @@ func (d *Difference) text(list func([]Member) []string, patches []patch) string 
 		add("an attacker can fake a version, or hide a change behind it; build with the same versions, and compare again")
 	}
 	return out.String()
+}
+
+// section is a list of members, with the words around each of its lines.
+type section struct {
+	prefix, suffix string
+	members        []Member
+}
+
+// sections returns the lists in the order of the report. Each list is summarized by itself, so that
+// no line counts a planted file together with committed files.
+func (d *Difference) sections() []section {
+	added := func(o origin) section {
+		return section{prefix: "added: ", suffix: "; " + string(o), members: d.addedWith(o)}
+	}
+	return []section{
+		{prefix: "added: ", members: d.addedWith(notLookedUp)},
+		added(differsFromCommit),
+		added(notInCommit),
+		{prefix: "missing: ", members: d.Missing},
+		{prefix: "changed: ", members: d.Changed},
+		added(sameAsCommit),
+	}
 }
 
 func (d *Difference) headline() string {
