@@ -77,6 +77,21 @@ AC_OUTPUT
 	m.build().expect(t, failure.Failed, "missing-tool")
 }
 
+func TestLongBuildNamesAProgramThatMakeDistLacksAndItsAdviceHelps(t *testing.T) {
+	m := newMaintainer(t, map[string]string{
+		"configure.ac": "AC_INIT([tiny], [1.0])\nAM_INIT_AUTOMAKE([foreign])\noptional-tool --version\nAC_CONFIG_FILES([Makefile])\nAC_OUTPUT\n",
+		"Makefile.am":  "dist-hook:\n\thello >$(distdir)/ChangeLog; echo footer >>$(distdir)/ChangeLog\n",
+	})
+	m.Tag("v1.0")
+	m.build("--init").expect(t, failure.OK)
+	m.build().expect(t, failure.OK, "warning: both builds", "warning: the build did not find the program hello", "to packages in .reprosign.yaml")
+
+	path := filepath.Join(m.Dir, ".reprosign.yaml")
+	fixed := strings.Replace(string(testkit.Must(os.ReadFile(path))), "packages: [", "packages: [hello, ", 1)
+	testkit.Check(t, os.WriteFile(path, []byte(fixed), 0o644))
+	m.build().expect(t, failure.OK, "ok: both builds")
+}
+
 func TestLongInitGivesTranslationsTheTimeOfTheCommit(t *testing.T) {
 	m := newMaintainer(t, map[string]string{
 		"configure.ac": `AC_INIT([hello], [1.0])

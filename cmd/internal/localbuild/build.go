@@ -147,8 +147,11 @@ func (m *machine) buildTwice(ctx context.Context, src *source, shipped []Shipped
 		return r, nil
 	}
 	m.warnOfNames(r.Same, b.work)
+	if r.Findings, err = b.inspectLog(firstDir + logEnding); err != nil {
+		return nil, err
+	}
 	if b.plan != nil {
-		r.Findings = b.inspect(src, r.Same, firstDir, first.Finished)
+		r.Findings = append(r.Findings, b.inspect(src, r.Same, firstDir, first.Finished)...)
 	}
 	r.Shipped = b.compareShipped(ctx, shipped, r.Same, firstDir, dir)
 	if r.ShippedDiffer() > 0 {

@@ -148,7 +148,7 @@ func (j *job) run(ctx context.Context, slot *sandbox.Slot, dir string) (_ backen
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return backend.Report{}, err
 	}
-	file, err := os.Create(dir + ".log")
+	file, err := os.Create(dir + logEnding)
 	if err != nil {
 		return backend.Report{}, err
 	}
@@ -177,8 +177,9 @@ func (j *job) run(ctx context.Context, slot *sandbox.Slot, dir string) (_ backen
 }
 
 const (
-	endLines = 25      // of a log are shown
-	maxLog   = 1 << 30 // bytes of a log are kept
+	logEnding = ".log"
+	endLines  = 25      // of a log are shown
+	maxLog    = 1 << 30 // bytes of a log are kept
 )
 
 // advise says what a developer can do. A report's remedy is for the operator of a rebuilder.

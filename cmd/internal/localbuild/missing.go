@@ -1,0 +1,112 @@
+package localbuild
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/source/scaffold"
+)
+
+// maxMissing bounds the missing programs that are named.
+const maxMissing = 20
+
+// programName admits only characters that are safe to print, because a source can write anything to the log.
+const programName = `([\w./+-]+)`
+
+// complaints match the lines in which a caller says that it has not found a program.
+var complaints = []*regexp.Regexp{
+	// dash, bash and BusyBox
+	regexp.MustCompile(`(?:sh|: (?:line )?\d+): (?:exec: |eval: )?` + programName + `: (?:command |cannot execute: required file )?not found$`),
+	regexp.MustCompile(`: ` + programName + `: bad interpreter: No such file`),
+	// bash has the same words for a failed redirection, so only the directory shows that a path is a program.
+	regexp.MustCompile(`: line \d+: ([\w./+-]*/s?bin/[\w.+-]+): No such file`),
+	regexp.MustCompile(`\b(?:g?make(?:\[\d+\])?|env|nice|xargs): ['‘]?` + programName + `['’]?: (?:No such file|Command not found)`),
+	// Perl, BusyBox's tools, and coreutils such as timeout
+	regexp.MustCompile(`(?:Can't exec|can't execute|failed to run command) ["'‘]` + programName + `["'’]: No such file`),
+}
+
+var (
+	// probe matches the output of configure, which tries programs that a build can do without.
+	probe = regexp.MustCompile(`^checking |(?:^|/)configure(?:\.lineno)?: `)
+	// makeStopped matches the line with which make gives up after a command that was not found.
+	makeStopped = regexp.MustCompile(`^g?make(?:\[\d+\])?: \*\*\* .* Error 127$`)
+)
+
+// missingProgramIn returns the program that a line of a log calls missing, or "".
+func missingProgramIn(line string) string {
+	// Logs can be long, and these searches are much faster than the expressions.
+	if !strings.Contains(line, "not found") && !strings.Contains(line, "No such file") {
+		return ""
+	}
+	if probe.MatchString(line) {
+		return ""
+	}
+	for _, complaint := range complaints {
+		if m := complaint.FindStringSubmatch(line); m != nil {
+			return m[1]
+		}
+	}
+	return ""
+}
+
+// missingPrograms returns the first maxMissing programs that a successful build has called in vain.
+func missingPrograms(log io.Reader) ([]string, error) {
+	var programs []string
+	addedRelativePath := false // by the previous line
+	lines := &lineWriter{line: func(line string) {
+		// If make dist stops at one of the project's own programs, the template builds that program and tries again.
+		if addedRelativePath && makeStopped.MatchString(line) {
+			programs = programs[:len(programs)-1]
+		}
+		addedRelativePath = false
+		program := missingProgramIn(line)
+		if program != "" && len(programs) < maxMissing && !slices.Contains(programs, program) {
+			programs = append(programs, program)
+			addedRelativePath = strings.IndexByte(program, '/') > 0
+		}
+	}}
+	_, err := io.Copy(lines, log)
+	lines.flush()
+	return programs, err
+}
+
+// inspectLog names the programs that a successful build lacked. A shell goes on after such a call, so
+// both builds can agree on an incomplete file.
+func (j *job) inspectLog(path string) ([]scaffold.Finding, error) {
+	log, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	programs, err := missingPrograms(log)
+	if err != nil {
+		return nil, err
+	}
+	var found []scaffold.Finding
+	for _, program := range programs {
+		found = append(found, scaffold.Finding{
+			Text:   fmt.Sprintf("the build did not find the program %.100s and went on without it, so the files may be incomplete", program),
+			Advice: j.adviceOnMissingProgram() + "; build --verbose shows where it is called",
+		})
+	}
+	return found, nil
+}
+
+func (j *job) adviceOnMissingProgram() string {
+	list := "packages in " + project.FileName
+	if j.plan == nil {
+		list = "Build-Depends in debian/control"
+	}
+	switch {
+	case j.plan != nil && j.plan.Image != "":
+		return "name an image that has the program in " + project.FileName
+	case j.Environment.None:
+		return "install the program on this machine, and add its Debian package to " + list
+	}
+	return "add the program's Debian package to " + list
+}
