@@ -43,7 +43,7 @@ type Source struct {
 	// Dirty says that the commit is the HEAD of a checkout with uncommitted changes or untracked
 	// files. These are not in the packs.
 	Dirty bool
-	// Warnings say how the history may differ from what the user expects.
+	// Warnings say how the tag and the history may differ from what the user expects.
 	Warnings []string
 }
 
@@ -99,6 +99,11 @@ func (f *fetcher) fetch(ctx context.Context, t Target) (*Source, error) {
 	if f.Commit != "" && f.Commit != resolved.commit {
 		return nil, failure.Advise(contradiction("tag %q names commit %s, not the expected %s: the tag was moved, or the expected commit is wrong", resolved.tag, resolved.commit, f.Commit),
 			"Find out who moved the tag. Release another commit under a new tag.")
+	}
+	if resolved.isLightweight() && top.isCheckoutWithOrigin() {
+		if resolved.tagObject, err = f.originalTagObject(ctx, top, resolved); err != nil {
+			return nil, err
+		}
 	}
 	s := &Source{Repository: name, Subdirectory: t.Subdirectory, Name: projectName(name), Dirty: top.dirty(ctx, resolved.commit)}
 	if t.Subdirectory != "" {

@@ -76,6 +76,7 @@ func TestACheckoutIsNamedByItsOriginAndPackedWithoutItsChanges(t *testing.T) {
 	}
 
 	r.Git("remote", "add", "origin", "https://ci:secret@example.org/team/greeter.git")
+	r.Git("config", "protocol.https.allow", "never") // Fetch asks the origin about a lightweight tag
 	r.Git("tag", "v1")
 	writeFile(t, filepath.Join(r.Dir, "new"), "")
 	dirty := fetch(t, r.Dir)

@@ -39,6 +39,9 @@ func (f *fetcher) writeHistory(ctx context.Context, want packRequest, release re
 	}
 	tags := f.chooseTags(all, newTagRules(want, release.tag, ancestors))
 	if want.path == "" {
+		if release.replaces(all[release.tag]) { // the origin did not answer when it was asked for the tag
+			return attest.Source{}, given.adviseOnReplacedTag(ctx, replacedTagError(release.tag))
+		}
 		f.warnOfTags(r, release, tags)
 	}
 	content := packContent{name: want.name(), format: formatOf(want.commit), stored: slices.Concat(ancestors, contents), limits: limits}
@@ -121,11 +124,16 @@ func (r *repository) adviseOnHistory(ctx context.Context, err error) error {
 	if r.temporary {
 		return err
 	}
+	return failure.Advise(err, "to complete the checkout, run: %s", r.completingCommand(ctx))
+}
+
+// completingCommand returns the command that gives a checkout the history and the tags of its origin.
+func (r *repository) completingCommand(ctx context.Context) string {
 	command := []string{"git", "-C", r.dir, "fetch", "--force", "--tags"}
 	if r.isShallow(ctx) {
 		command = append(command, "--unshallow")
 	}
-	return failure.Advise(err, "to complete the checkout, run: %s", words.Shell(command...))
+	return words.Shell(command...)
 }
 
 // listHistory returns the ancestors of a pack's commit, and the objects of these ancestors that the pack lacks:
@@ -201,14 +209,13 @@ func (f *fetcher) chooseTags(all map[string]earlierTag, rules *tagRules) []earli
 	return tags
 }
 
-// warnOfTags points out what the checkout of a CI job often does to tags. Only the origin could
-// tell for sure, and a checkout that is not shallow must work offline.
+// warnOfTags points out tags that may give the build another version than the user expects.
 func (f *fetcher) warnOfTags(r *repository, release resolvedTag, earlier []earlierTag) {
 	switch {
-	case len(earlier) == 0 && !r.temporary && r.url != r.dir:
+	case len(earlier) == 0 && r.isCheckoutWithOrigin():
 		f.warnf("the checkout has no earlier tags; if the project has some, run git fetch --tags, so that the build sees them")
-	case len(earlier) > 0 && release.tag != "" && release.tagObject == "" && !slices.ContainsFunc(earlier, func(t earlierTag) bool { return t.object == nil }):
-		f.warnf("tag %s is lightweight, unlike the earlier tags, so git describe names an earlier tag; in a CI job, run git fetch --force --tags first", release.tag)
+	case len(earlier) > 0 && release.isLightweight() && !slices.ContainsFunc(earlier, func(t earlierTag) bool { return t.object == nil }):
+		f.warnf("tag %s is lightweight, unlike the earlier tags, so git describe names an earlier tag; create release tags with git tag --annotate", release.tag)
 	}
 }
 

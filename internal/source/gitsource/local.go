@@ -37,8 +37,12 @@ func (r *repository) origin(ctx context.Context) (string, error) {
 	return r.output(ctx, "config", "--default=", "--get", "remote."+origin+".url")
 }
 
+func (r *repository) isCheckoutWithOrigin() bool { return !r.temporary && r.url != r.dir }
+
 // resolvedTag is a commit with its tag. tagObject is empty for a lightweight tag.
 type resolvedTag struct{ commit, tag, tagObject string }
+
+func (t resolvedTag) isLightweight() bool { return t.tag != "" && t.tagObject == "" }
 
 // resolve looks up a tag. For an empty one it takes the only tag of HEAD, or with untagged none.
 func (r *repository) resolve(ctx context.Context, tag string, untagged bool) (resolvedTag, error) {

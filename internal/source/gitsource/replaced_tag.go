@@ -1,0 +1,92 @@
+package gitsource
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// originalTagObject returns the id of the annotated tag that a checkout has replaced by a lightweight
+// tag, and lets r read that object. It returns "" if the tag is to stay lightweight.
+//
+// CI services fetch a commit by its id, and store it under the tag's name. The tag then has no
+// signature, and git describe passes over it, so a build would get the wrong version.
+func (f *fetcher) originalTagObject(ctx context.Context, r *repository, local resolvedTag) (string, error) {
+	f.announce("the id of tag "+local.tag, r.url)
+	// Only an annotated tag has such a line. Within the checkout, git has the credentials of a CI job.
+	line, err := r.output(ctx, "ls-remote", "--tags", "--", r.url, "refs/tags/"+local.tag+"^{}")
+	if err != nil {
+		return "", f.checkTagOffline(ctx, r, local)
+	}
+	if line == "" {
+		return "", nil
+	}
+	if !strings.HasPrefix(line, local.commit) {
+		f.warnf("tag %s is lightweight, and the origin has an annotated tag of this name for another commit; the checkout's tag is used", local.tag)
+		return "", nil
+	}
+	download, err := f.downloadTag(ctx, r.url, local.tag)
+	if err != nil {
+		return "", r.adviseOnReplacedTag(ctx, fmt.Errorf("%w: %w", replacedTagError(local.tag), err))
+	}
+	tags := map[string]earlierTag{}
+	if err := download.listTags(ctx, tags); err != nil {
+		return "", err
+	}
+	original := tags[local.tag]
+	if !local.replaces(original) {
+		return "", nil
+	}
+	r.alternate = filepath.Join(download.dir, "objects")
+	return original.id(), nil
+}
+
+// replaces reports whether t is a lightweight tag in the place of an annotated tag that could be
+// released. The object of a renamed tag or of the tag of a tag cannot; listTags gives such a tag new data.
+func (t resolvedTag) replaces(other earlierTag) bool {
+	isReleasable := other.object != nil && other.object.data == nil
+	return t.isLightweight() && isReleasable && other.commit == t.commit
+}
+
+// checkTagOffline refuses a lightweight tag if the checkout still has the object of the annotated
+// tag, as it does if it fetched all tags first. Otherwise it only warns, because a real lightweight tag
+// must work offline.
+func (f *fetcher) checkTagOffline(ctx context.Context, r *repository, local resolvedTag) error {
+	if id := r.findTagObject(ctx, local); id != "" {
+		// The user decides, because the object may also be left from a tag that was deleted on purpose.
+		return failure.Advise(replacedTagError(local.tag), "the origin does not answer; to restore the annotated tag, run: %s",
+			words.Shell("git", "-C", r.dir, "update-ref", "refs/tags/"+local.tag, id))
+	}
+	f.warnf("tag %s is lightweight, and the origin does not answer; if the tag is annotated there, first run: %s", local.tag, r.completingCommand(ctx))
+	return context.Cause(ctx)
+}
+
+// findTagObject returns the id of a stored tag object with the name and commit of t. It returns "" if
+// there is none, or if the repository has too many objects to list.
+func (r *repository) findTagObject(ctx context.Context, t resolvedTag) string {
+	all, _ := r.output(ctx, "cat-file", "--batch-all-objects", "--unordered", "--batch-check=%(objecttype) %(objectname)")
+	referenced, _ := r.output(ctx, "for-each-ref", "--format=%(objectname)", "refs/tags")
+	header := fmt.Sprintf("object %s\ntype commit\ntag %s\n", t.commit, t.tag)
+	for line := range strings.SplitSeq(all, "\n") {
+		id, isTag := strings.CutPrefix(line, "tag ")
+		if !isTag || strings.Contains(referenced, id) {
+			continue
+		}
+		if text, _ := r.output(ctx, "cat-file", "tag", id); strings.HasPrefix(text, header) {
+			return id
+		}
+	}
+	return ""
+}
+
+func replacedTagError(tag string) error {
+	return failure.Usagef("the checkout has replaced the annotated tag %q by a lightweight tag", tag)
+}
+
+func (r *repository) adviseOnReplacedTag(ctx context.Context, err error) error {
+	return failure.Advise(err, "to get the annotated tag, run: %s", r.completingCommand(ctx))
+}
