@@ -15,6 +15,7 @@ import (
 // Whoever has written a build file, or repeats a release, has decided already.
 func (c *Client) reviewGit(ctx context.Context, s Source, t gitsource.Target, g *recipe.Git) error {
 	source := scaffold.SourceOf(g.Checked)
+	source.Version = g.Version
 	findings := scaffold.Review(source, g.Summary(), t.ProjectDir())
 	c.Progress.Report(findings)
 	if s.Confirm == nil || s.Again || source.HasBuildFile() || !scaffold.Doubtful(findings) {

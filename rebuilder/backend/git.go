@@ -87,7 +87,7 @@ func (git) Check(job Job) error {
 	if err := checkGitSources(job.Recipe.Sources, p["commit"]); err != nil {
 		return err
 	}
-	if err := gitsource.CheckVersion(p["tag"], job.Version); err != nil {
+	if err := project.CheckTagVersion(project.RulesOf(job.Recipe), p["tag"], job.Version); err != nil {
 		return refuseSource(err)
 	}
 	if dir, ok := p[project.ParamSubdirectory]; ok {

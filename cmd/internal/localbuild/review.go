@@ -13,6 +13,7 @@ import (
 // review says what the tree shows to be wrong with the release.
 func (m *machine) review(g *recipe.Git, src *source) []scaffold.Finding {
 	s := scaffold.SourceOf(g.Checked)
+	s.Version = g.Version
 	if src.guessedVersion {
 		s.Version = ""
 	}

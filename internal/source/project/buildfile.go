@@ -33,6 +33,7 @@ const (
 // buildFile is what the file says. The zero value stands for a tree without one.
 type buildFile struct {
 	name      string
+	tagSuffix string
 	packages  []string
 	image     string
 	command   string
@@ -130,6 +131,9 @@ func (f *buildFile) settings(rules Rules) map[string]reader {
 	known["history"] = func(n ast.Node) error { return f.readHistory(n, rules) }
 	known["skip_submodules"] = texts("skip_submodules", &f.skipSubmodules, checkRelative)
 	known["subdirectories"] = f.readSubdirectories
+	if rules >= Rules5 {
+		known["tag_suffix"] = text(&f.tagSuffix, checkTagSuffix)
+	}
 	return known
 }
 

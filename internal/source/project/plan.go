@@ -68,11 +68,11 @@ func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, erro
 		return nil, failure.New(failure.Usage, err)
 	}
 	if o.Rules == 0 {
-		p.Rules = p.sufficientRules(src.Tree)
+		p.Rules = p.sufficientRules(src.Tree, o.Version)
 	}
 	plan := &Plan{
 		Source:       cmp.Or(o.Source, p.Name(), src.Name),
-		Version:      cmp.Or(o.Version, gitsource.TagVersion(src.Tag)),
+		Version:      cmp.Or(o.Version, versionOf(src.Tag, p.tagSuffix)),
 		Architecture: o.Architecture,
 		Image:        p.Image, Packages: p.Packages(), Builds: p.builds(), project: p,
 		Recipe: attest.Recipe{
@@ -81,7 +81,7 @@ func NewPlan(ctx context.Context, src *gitsource.Source, o Options) (*Plan, erro
 			Sources:    slices.Clone(src.Packs),
 		},
 	}
-	if err := gitsource.CheckVersion(src.Tag, plan.Version); err != nil {
+	if err := CheckTagVersion(p.Rules, src.Tag, plan.Version); err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}
 	if err := p.CheckRelease(plan.Source, plan.Version); err != nil {
@@ -112,7 +112,8 @@ func adviseOnContradiction(err error, tag string) error {
 	case !ok:
 		return err
 	case c.What == "version":
-		return failure.Advise(err, "the version in %s must match the tag %q: fix one of them, and tag again", c.File, tag)
+		usual := fmt.Sprintf("the version in %s must match the tag %q: fix one of them, and tag again", c.File, tag)
+		return failure.Advise(err, "%s", versionAdvice(c, usual))
 	}
 	return failure.Advise(err, "leave out --source, or change the name in %s", c.File)
 }

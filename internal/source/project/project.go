@@ -43,8 +43,9 @@ type Project struct {
 	// name is what the tree calls itself, in the file namedIn. Without one, likelyName may be a guess.
 	name, namedIn, likelyName string
 
-	converted bool // as in [buildFile]
-	chosen    bool // see [Summary]
+	tagSuffix string // as in [buildFile]
+	converted bool   // as in [buildFile]
+	chosen    bool   // see [Summary]
 	tarball   bool
 	python    *python // nil unless the built-in rule builds it
 	// pythonRequires are the build requirements of a Python project, even if a command builds it.
@@ -89,7 +90,7 @@ func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 	p := &Project{
 		Rules: rules, Subdirectory: subdirectory, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName, chosen: f.chooses(),
 		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs, checksums: f.checksums, normalize: f.normalize,
-		FullHistory: f.fullHistory, converted: f.converted,
+		FullHistory: f.fullHistory, converted: f.converted, tagSuffix: f.tagSuffix,
 	}
 	if err := f.resolveLocks(subdirectory); err != nil {
 		return nil, err

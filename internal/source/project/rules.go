@@ -20,7 +20,8 @@ const (
 	Rules2
 	Rules3
 	Rules4
-	NewestRules = Rules4
+	Rules5
+	NewestRules = Rules5
 )
 
 // String returns the value of [ParamRules].
@@ -36,10 +37,12 @@ func (r Rules) Check() error {
 
 // sufficientRules returns the rules for a publisher who names none. It returns version 2, which more
 // rebuilders have, unless the project uses something that came later.
-func (p *Project) sufficientRules(top *gitsource.Tree) Rules {
+func (p *Project) sufficientRules(top *gitsource.Tree, version string) Rules {
 	// For a signed tag, rebuilders also read the build file at the top, and report its faults.
 	atTop, _ := readBuildFile(top, NewestRules)
 	switch {
+	case p.tagSuffix != "" || atTop.tagSuffix != "" || dropsSuffix(gitsource.TagVersion(top.Tag), version):
+		return Rules5
 	case len(top.LFS) > 0 || p.converted || atTop.converted:
 		return Rules4
 	case p.FullHistory || atTop.fullHistory || p.Locks.UsesRules3():

@@ -25,10 +25,11 @@ type Choices struct {
 // archives are the suite's archives. CheckSignedRelease does not check the signature.
 func CheckSignedRelease(c Choices, archives []policy.Archive) error {
 	version := gitsource.TagVersion(c.Tag)
+	short, _ := SplitTagSuffix(version) // RestrictSignedTree allows only one of the two
 	switch {
 	case !c.isOwnTag(c.Tag):
 		return fmt.Errorf("the tag %q may be meant for another source than %s; sign a tag such as %q or %q", c.Tag, c.Source, "v"+version, c.Source+"-"+version)
-	case c.Version != version: // the spelling goes into the files and their names
+	case c.Version != version && c.Version != short: // the spelling goes into the files and their names
 		return fmt.Errorf("the signed tag spells the version %q, not %q; leave out --version", version, c.Version)
 	case c.OnHosts && slices.ContainsFunc(archives, func(a policy.Archive) bool { return a.Format == policy.IndexApt }):
 		return errors.New("a signed tag must be built with the packages that its tree requires, or in its image; leave out --no-environment")
@@ -40,10 +41,13 @@ func CheckSignedRelease(c Choices, archives []policy.Archive) error {
 var plainVersion = regexp.MustCompile(`(?i)\A\d{1,8}([._-]\d{1,8}){0,4}([._-]?(a|b|c|p|rc|alpha|beta|pre|post|dev)[._-]?\d{0,8}){0,2}\z`)
 
 // RestrictSignedTree is the part of [CheckSignedRelease] that requires the tree. It refuses a
-// directory that the tree does not give the source. Of earlier tags that none of keys has signed,
+// directory or a version that the tree does not give the source. Of earlier tags that none of keys has signed,
 // it leaves only version numbers. It returns the results of [gitsource.Tree.RestrictTags].
 func RestrictSignedTree(ctx context.Context, tree *gitsource.Tree, rules Rules, c Choices, keys []policy.TagKey) (hidden, blanked []string, err error) {
 	if err := checkSignedDirectory(tree, rules, c.Source, c.Subdirectory); err != nil {
+		return nil, nil, err
+	}
+	if err := checkSignedVersion(tree, rules, c); err != nil {
 		return nil, nil, err
 	}
 	return tree.RestrictTags(ctx, keys, func(tag string) bool {

@@ -1,0 +1,82 @@
+package project
+
+import (
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/pep440"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
+)
+
+// SplitTagSuffix separates -RELEASE or -final from the end of a tag's version. A release may drop only
+// these suffixes, because any other could mark a version that is not final. Without one, suffix is empty.
+func SplitTagSuffix(version string) (short, suffix string) {
+	at := strings.LastIndexByte(version, '-')
+	if at <= 0 || checkTagSuffix(version[at:]) != nil {
+		return version, ""
+	}
+	return version[:at], version[at:]
+}
+
+func checkTagSuffix(s string) error {
+	if s != "-RELEASE" && s != "-final" {
+		return fmt.Errorf("%.100q cannot be dropped from a version; expected -RELEASE or -final", s)
+	}
+	return nil
+}
+
+// dropsSuffix reports whether version is the version of a tag without its suffix.
+func dropsSuffix(tagged, version string) bool {
+	short, suffix := SplitTagSuffix(tagged)
+	return suffix != "" && pep440.Equal(short, version)
+}
+
+// CheckTagVersion is [gitsource.CheckVersion], but from [Rules5] on the version may lack the tag's suffix.
+func CheckTagVersion(rules Rules, tag, version string) error {
+	if rules >= Rules5 && dropsSuffix(gitsource.TagVersion(tag), version) {
+		return nil
+	}
+	return gitsource.CheckVersion(tag, version)
+}
+
+// versionOf returns the version of a tag in a project with this setting tag_suffix, which may be empty.
+func versionOf(tag, tagSuffix string) string {
+	return strings.TrimSuffix(gitsource.TagVersion(tag), tagSuffix)
+}
+
+// checkSignedVersion requires the one version that the signed tree gives its tag. Otherwise a publisher
+// could release the tag 1.0-final twice, or in the place of the tag 1.0.
+func checkSignedVersion(top fs.FS, rules Rules, c Choices) error {
+	tree, err := within(top, c.Subdirectory)
+	if err != nil {
+		return err
+	}
+	f, err := readBuildFile(tree, rules)
+	if err != nil {
+		return err
+	}
+	signed := versionOf(c.Tag, f.tagSuffix)
+	if signed == c.Version {
+		return nil
+	}
+	advice := "leave out --version"
+	if dropsSuffix(signed, c.Version) {
+		advice = tagSuffixAdvice(signed)
+	}
+	return fmt.Errorf("the signed tag has the version %q, not %q; %s", signed, c.Version, advice)
+}
+
+func tagSuffixAdvice(tagged string) string {
+	_, suffix := SplitTagSuffix(tagged)
+	return fmt.Sprintf("write tag_suffix: %s into %s, and tag again", suffix, FileName)
+}
+
+// versionAdvice returns the usual advice, unless the two versions differ only by the tag's suffix.
+func versionAdvice(c *packaging.Contradiction, usual string) string {
+	if !dropsSuffix(c.Requested, c.Found) {
+		return usual
+	}
+	return tagSuffixAdvice(c.Requested) + "; or, for a source without tag keys, pass --version " + c.Found
+}
