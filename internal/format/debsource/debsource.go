@@ -5,11 +5,12 @@ package debsource
 import (
 	"archive/tar"
 	"bytes"
-	"compress/gzip"
 	"crypto/md5" //nolint:gosec // G501: dpkg-source requires it beside the SHA-256
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/klauspost/compress/gzip"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -39,6 +40,7 @@ func (p Package) DSCName() string { return p.Name + "_" + p.Version + ".dsc" }
 func (p Package) Archive() ([]byte, error) {
 	var out bytes.Buffer
 	zipped := gzip.NewWriter(&out)
+	zipped.ModTime = p.Changed
 	archive := tar.NewWriter(zipped)
 	for _, f := range p.Files {
 		header := &tar.Header{Name: p.Name + "-" + p.Version + "/" + f.Name, Mode: f.Mode, Size: int64(len(f.Text)), ModTime: p.Changed}

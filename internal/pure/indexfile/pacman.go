@@ -2,9 +2,11 @@ package indexfile
 
 import (
 	"bytes"
-	"compress/gzip"
 	"errors"
 	"io"
+	"time"
+
+	"github.com/klauspost/compress/gzip"
 
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
@@ -42,6 +44,7 @@ func renewDatabase(x *Index) ([]byte, error) {
 	}
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
+	w.ModTime = time.Unix(0, 0) // In gzip, this means that the file has no date.
 	_, err = io.Copy(w, io.MultiReader(plain, bytes.NewReader(zeros)))
 	err = errors.Join(err, w.Close())
 	return packed.Bytes(), err

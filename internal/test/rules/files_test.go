@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// forms lists code that a package of internal/base replaces, and the files and directories that may
+// forms lists code that a library or a package of internal/base replaces, and the files and directories that may
 // have it nevertheless.
 var forms = []struct {
 	call    *regexp.Regexp
@@ -55,6 +55,11 @@ var forms = []struct {
 		"internal/base/process",
 		"internal/operate/box", "rebuilder/sandbox", // run programs as another user
 	}},
+	// What Go's own compressors write changes with the version of Go, but go.mod fixes the version of a library.
+	{regexp.MustCompile(`(?s)"(compress/\w+|archive/zip)".*\b(gzip|zlib|flate|zip)\.NewWriter`), "github.com/klauspost/compress", []string{
+		"coordinator/dashboard", "internal/operate/setup/publisher_secret.go", // nobody signs or compares these bytes
+		"deploy/package/image", // the programs in the image depend on the version of Go anyway
+	}},
 	{regexp.MustCompile(`<<min\(`), "retry.Backoff", nil},
 	{regexp.MustCompile(` \*= 2\b`), "retry.Backoff", []string{"internal/base/retry"}},
 	{regexp.MustCompile(`"'", .'\\`), "words.Shell", []string{"internal/base/words"}},
@@ -77,7 +82,7 @@ func TestHelpersOfBaseAreNotWrittenAgain(t *testing.T) {
 		for _, rule := range forms {
 			excepted := slices.ContainsFunc(rule.except, func(parent string) bool { return under(name, parent) })
 			if call := rule.call.Find(text); call != nil && !excepted {
-				t.Errorf("%s has %q: use %s", name, call, rule.instead)
+				t.Errorf("%s has %.40q: use %s", name, call, rule.instead)
 			}
 		}
 		return err
