@@ -35,7 +35,8 @@ func (d *demo) plan(ctx context.Context) error {
 		"if at least three of them get the same files. Every party runs on this machine, as a process with its own keys.\n" +
 		"The first column shows the seconds since the start.")
 	if box.Level() == attest.IsolationUID {
-		d.leaveOut("network isolation", fmt.Errorf("builds run as separate users but can use the network, because namespaces do not work here (%s)", box.Report().Cause()))
+		why := fmt.Errorf("builds run as separate users but can use the network, because the full sandbox does not work here (%s)", box.Report().Cause())
+		d.leaveOut("network isolation", failure.Advise(why, "%s", box.Report().Advice()))
 	} else {
 		d.screen.event("sandbox", "works on this machine: builds get no network and cannot read any key")
 	}

@@ -32,6 +32,7 @@ func TestE2EAgentAndCheckSayWhatAMachineAllowsAndWhy(t *testing.T) {
 	const (
 		noWarning = `\Aerror: .*seed`
 		complete  = `ok +isolation: bwrap\nok +build environments`
+		confined  = `denied their capabilities.*bwrap-userns-restrict.*administrator`
 		noSandbox = `no isolation works on this host: level userns: .*namespace.*(; |\nhint: )run this as root`
 	)
 	for name, c := range map[string]struct {
@@ -45,6 +46,12 @@ func TestE2EAgentAndCheckSayWhatAMachineAllowsAndWhy(t *testing.T) {
 		"user without subordinate ids": {
 			sandboxtest.UserWithoutSubordinateIDs, noWarning, `ok +isolation: userns\nFAILED +build environments: .*usermod .* nobody`,
 		},
+		"root under AppArmor": {
+			sandboxtest.ConfinedRoot,
+			`WARN.*isolation is reduced.*` + confined,
+			`ok +isolation: uid, .*\nFAILED +build environments: .*` + confined,
+		},
+		"user under AppArmor": {sandboxtest.ConfinedUser, noWarning, `ok +isolation: userns\nFAILED +build environments: .*` + confined},
 		"root without namespaces": {
 			sandboxtest.RootWithoutNamespaces,
 			`WARN.*isolation is reduced.*level bwrap: .*namespace.*--privileged`,

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/observe"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
@@ -69,6 +70,8 @@ func serve(ctx context.Context, s settings.Rebuilder) error {
 				return o.keyAvailable(ctx)
 			})
 			p.Measure(agent)
+			findings := backends.ExamineSandbox(ctx, s, agent.Sandbox)
+			p.Diagnose(func(context.Context) []health.Finding { return findings })
 			p.Log.InfoContext(ctx, "agent ready", slog.String("rebuilder", s.Name), slog.Any("isolation", agent.Sandbox.Level()),
 				slog.Int("slots", s.Slots), slog.Uint64("policy", agent.Trust.Newest().Serial))
 			ready()

@@ -87,7 +87,7 @@ func classifyRoot(err error) error {
 	case errors.As(err, &machine):
 		return Fault(machine.Cause, machine.Remedy, err)
 	case errors.Is(err, sandbox.ErrNoRoots):
-		return Fault(attest.CauseConfiguration, "run the rebuilder where it can use namespaces; reprosign-rebuilder check says what is missing", err)
+		return Fault(attest.CauseConfiguration, "the machine does not allow build environments; reprosign-rebuilder check says what to change", err)
 	case errors.Is(err, attest.ErrMalformed), errors.Is(err, buildenv.ErrUnvouched), errors.Is(err, roots.ErrInstall):
 		return &Failure{Outcome: attest.BuildFailed, Err: fmt.Errorf("recipe: %w", err)}
 	case errors.Is(err, sandbox.ErrNoShell):

@@ -14,6 +14,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/image"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -60,10 +61,10 @@ func (s *Store) ensureImage(ctx context.Context, r *root, key attest.Digest, ref
 		return unpacked, context.Cause(ctx)
 	}
 	defer r.making.Release(1)
+	if err := s.cfg.Sandbox.CheckRoots(ctx); err != nil {
+		return unpacked, failure.InlineAdvice(err)
+	}
 	if !r.ready {
-		if err := s.cfg.Sandbox.CheckRoots(ctx); err != nil {
-			return unpacked, err
-		}
 		began := time.Now()
 		if err := s.makeRoot(ctx, r, mark{}, func(dir string) error { return s.unpackImage(ctx, ref, dir, log) }); err != nil {
 			return unpacked, err

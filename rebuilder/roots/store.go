@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -212,10 +213,9 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wante
 	if err != nil {
 		return err
 	}
-	if !r.ready { // before packages are downloaded in vain
-		if err := s.cfg.Sandbox.CheckRoots(ctx); err != nil {
-			return err
-		}
+	// This comes before any download. Even an installed environment may have become unusable, after an upgrade of the machine.
+	if err := s.cfg.Sandbox.CheckRoots(ctx); err != nil {
+		return failure.InlineAdvice(err)
 	}
 	defer s.files.pin(list)()
 	if !r.ready && format.signedPackages {

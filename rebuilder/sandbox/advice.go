@@ -27,9 +27,29 @@ func requireTool(program, pkg string) error {
 	return &advisedError{fmt.Errorf("%s is not installed", program), "install the package " + pkg}
 }
 
-// An AppArmor profile for bubblewrap alone would not do: unshare creates the user namespaces of build environments.
-const appArmorAdvice = "AppArmor restricts user namespaces: allow them for all programs until the next boot with " +
-	"`sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`, or run this as root"
+// packagedProfile is where reprosign's packages put deploy/apparmor/reprosign. AppArmor does not load it from there.
+const packagedProfile = "/usr/share/apparmor/extra-profiles/reprosign"
+
+// appArmorRemedy says how to install reprosign's AppArmor profile. The sandbox never works around the
+// confinement: only the machine's administrator may lift it.
+func (h host) appArmorRemedy() string {
+	const manual = `docs/reference/rebuilder-machine.md, "AppArmor"`
+	if h.programDir == "/usr/bin" && h.exists(packagedProfile) {
+		return "the machine's administrator can exempt reprosign with `sudo cp " + packagedProfile +
+			" /etc/apparmor.d/ && sudo apparmor_parser -r /etc/apparmor.d/reprosign`; see " + manual
+	}
+	return "the machine's administrator can install reprosign's own profile for the programs in " + h.programDir + "; see " + manual
+}
+
+// capabilityAdvice names the profile without looking for it, because it also confines a privileged
+// container, which cannot see the host's profiles.
+func (h host) capabilityAdvice() string {
+	return "the usual cause is Ubuntu's AppArmor profile bwrap-userns-restrict: " + h.appArmorRemedy()
+}
+
+func (h host) restrictedNamespacesAdvice() string {
+	return "AppArmor restricts user namespaces, with the profiles unprivileged_userns and bwrap-userns-restrict: " + h.appArmorRemedy()
+}
 
 func (h host) restrictedByAppArmor() bool {
 	return h.read("/proc/sys/kernel/apparmor_restrict_unprivileged_userns") == "1"
@@ -46,7 +66,7 @@ func (h host) namespaceAdvice(message string) string {
 		// A container shows the kernel's settings too, but changing them would not lift its own limits.
 		return "run this as root of the container; for build environments, also start it with --privileged"
 	case h.restrictedByAppArmor():
-		return appArmorAdvice
+		return h.restrictedNamespacesAdvice()
 	case h.read("/proc/sys/kernel/unprivileged_userns_clone") == "0":
 		return "user namespaces are turned off: allow them with `sudo sysctl kernel.unprivileged_userns_clone=1`, or run this as root"
 	case h.read("/proc/sys/user/max_user_namespaces") == "0":
@@ -69,7 +89,7 @@ func (h host) subordinateAdvice() string {
 		return fmt.Sprintf("add an unused range to /etc/subuid and /etc/subgid, for example with "+
 			"`sudo usermod --add-subuids %v --add-subgids %v %s`", example, example, h.user)
 	case h.restrictedByAppArmor():
-		return appArmorAdvice
+		return h.restrictedNamespacesAdvice()
 	}
 	return "find out why `unshare --map-auto --map-root-user true` fails, or run this as root"
 }

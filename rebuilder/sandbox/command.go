@@ -3,7 +3,6 @@ package sandbox
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 )
 
 // Names of the fixed world inside (publishing reference §1: what must be equal for outputs to be equal).
@@ -22,7 +22,7 @@ const (
 	// Home is the home directory of a build. It exists when /build is a writable mount and the caller made it.
 	Home = "/build/home"
 	// unprivilegedUID is what a build sees itself as inside a user namespace unless Spec.RootInside is set.
-	unprivilegedUID = 1000
+	unprivilegedUID = bubblewrap.BuildUID
 )
 
 // Descriptors the child inherits. bubblewrap closes the first two itself.
@@ -55,9 +55,6 @@ func baseEnvironment(spec Spec) map[string]string {
 	}
 	return env
 }
-
-// systemLinks are the directories beside /usr that hold programs and libraries.
-var systemLinks = []string{"/bin", "/lib", "/lib32", "/lib64", "/libx32", "/sbin"}
 
 // systemEtc are the files of /etc that compilers and packaging tools read. The rest of /etc stays out of sight.
 var systemEtc = []string{
@@ -184,7 +181,7 @@ func (s *Slot) bwrapArgs(spec Spec) []string {
 		args = append(args, "--unshare-user", "--disable-userns", "--unshare-cgroup-try", "--uid", id, "--gid", id)
 	}
 
-	args = append(args, systemArgs()...)
+	args = append(args, bubblewrap.SystemArgs()...)
 	visible := slices.Concat(systemEtc, systemState, s.box.cfg.ReadOnly)
 	if spec.Network {
 		visible = append(visible, networkEtc...)
@@ -205,20 +202,6 @@ func (s *Slot) bwrapArgs(spec Spec) []string {
 	)
 	args = append(append(args, processArgs("")...), mountArgs("", spec.Mounts)...)
 	return append(args, "--remount-ro", "/", "--chdir", "/", "--")
-}
-
-// systemArgs show the host's programs and libraries.
-func systemArgs() []string {
-	args := []string{"--ro-bind", "/usr", "/usr"}
-	for _, dir := range systemLinks {
-		// Merged-usr systems have symbolic links here, older ones directories.
-		if target, err := os.Readlink(dir); err == nil {
-			args = append(args, "--symlink", target, dir)
-		} else {
-			args = append(args, "--ro-bind-try", dir, dir)
-		}
-	}
-	return args
 }
 
 // processArgs mount /proc and /dev. Here and below, top is where bubblewrap puts what the command sees as its root

@@ -5,12 +5,12 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"os"
 	"os/exec"
 	"slices"
 	"syscall"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 )
 
 // Scripts for [overRoots]. Their arguments are the new root directory, and the one that it is made from.
@@ -89,9 +89,7 @@ func listed(list []byte) iter.Seq2[[]byte, []byte] {
 // overRoots runs a program of the host that may read and change root directories, and returns its output. Their files
 // belong to several users, so an ordinary user runs it in a user namespace.
 func overRoots(ctx context.Context, input []byte, argv ...string) ([]byte, error) {
-	if os.Geteuid() != 0 {
-		argv = slices.Concat(asRoot, argv)
-	}
+	argv = bubblewrap.AsRoot(argv...)
 	var said bytes.Buffer
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env, cmd.Dir = []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}, "/"

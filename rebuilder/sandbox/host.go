@@ -15,6 +15,8 @@ type host struct {
 	has    func(program string) bool
 	exists func(file string) bool
 	read   func(file string) string // empty if it cannot be read
+
+	programDir string // contains the running program
 }
 
 func thisHost() host {
@@ -33,6 +35,9 @@ func thisHost() host {
 	}
 	if u, err := user.Current(); err == nil {
 		h.user = u.Username
+	}
+	if program, err := os.Executable(); err == nil {
+		h.programDir = filepath.Dir(program)
 	}
 	return h
 }

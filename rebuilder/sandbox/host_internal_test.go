@@ -33,7 +33,7 @@ func TestAdviceOnNamespacesFitsTheMachine(t *testing.T) {
 		want    string
 	}{
 		{1000, "Unknown option --disable-userns", nil, "bubblewrap 0.8"},
-		{1000, "", files{appArmor: "1"}, "apparmor_restrict_unprivileged_userns=0"},
+		{1000, "", files{appArmor: "1"}, "install reprosign's own profile"},
 		{1000, "", files{appArmor: "1", "/.dockerenv": "x"}, "root of the container"},
 		{0, "", files{appArmor: "1"}, "CAP_SYS_ADMIN"},
 		{1000, "", files{"/proc/sys/kernel/unprivileged_userns_clone": "0"}, "unprivileged_userns_clone=1"},
@@ -62,6 +62,19 @@ func TestAdviceOnSubordinateIDsFitsTheMachine(t *testing.T) {
 	} {
 		if got := hostWith(1000, c.missing, c.files).subordinateAdvice(); !strings.Contains(got, c.want) {
 			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
+func TestThePackagedProfileIsAdvisedOnlyForThePackagedPrograms(t *testing.T) {
+	for dir, want := range map[string]string{
+		"/usr/bin":           "sudo cp " + packagedProfile,
+		"/opt/reprosign/bin": "for the programs in /opt/reprosign/bin",
+	} {
+		h := hostWith(0, "", files{packagedProfile: "x"})
+		h.programDir = dir
+		if got := h.capabilityAdvice(); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

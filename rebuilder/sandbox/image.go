@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 )
 
 // ErrNoShell means that a container image cannot run any command.
@@ -86,7 +87,7 @@ func (s *Slot) enterImage(spec Spec) []string {
 
 // besideImage are the arguments of bubblewrap for what the host's programs need, and for an empty imageDir.
 func besideImage() []string {
-	return append(systemArgs(),
+	return append(bubblewrap.SystemArgs(),
 		"--ro-bind-try", "/etc/ld.so.cache", "/etc/ld.so.cache",
 		"--symlink", imageDir+"/proc", "/proc",
 		"--perms", "0755", "--tmpfs", imageDir,
@@ -111,7 +112,7 @@ func (b *Sandbox) PrepareImage(ctx context.Context, dir string) error {
 		return err
 	}
 	// In a user namespace the agent's files would seem to be the build's own.
-	argv := append(slices.Clone(asRoot), "/bin/chown", "-hR", "0:0", "--", dir)
+	argv := bubblewrap.AsRoot("/bin/chown", "-hR", "0:0", "--", dir)
 	if out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
 		return fmt.Errorf("changing the owner of %s: %w: %s", dir, err, out)
 	}

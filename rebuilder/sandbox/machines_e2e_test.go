@@ -3,6 +3,7 @@
 package sandbox_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
@@ -37,4 +38,12 @@ func TestE2EPromisesHoldForUniformCommands(t *testing.T) {
 	t.Run("end", TestNoProcessOutlivesTheBuild)
 	t.Run("timeout", TestATimeoutEndsEveryProcess)
 	t.Run("processes", TestTheNumberOfProcessesIsBounded)
+}
+
+func TestE2ETestsSkipOnlyWhatAConfinedBubblewrapCannotDo(t *testing.T) {
+	t.Parallel()
+	const testOfProbe = "TestProbeNamesWhatTheKernelRefuses"
+	tests := strings.Join([]string{testOfProbe, testOfKey, testOfNetwork, testOfRoots}, "|")
+	sandboxtest.ConfinedRoot.RunTests(t, tests, testOfProbe, testOfKey+"/uid")
+	sandboxtest.ConfinedUser.RunTests(t, tests, testOfProbe, testOfKey+"/userns", testOfNetwork+"/userns")
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 )
 
 // probeTimeout bounds one level's probe. It takes some 50 ms where it works.
@@ -109,12 +110,40 @@ func explainSetup(err error) error {
 	return &advisedError{errors.New(match[1]), thisHost().namespaceAdvice(match[1])}
 }
 
+// probePrivileges runs a privileged step inside bubblewrap. If the step fails, the error says which
+// of its programs failed, and has advice.
+func (b *Sandbox) probePrivileges(ctx context.Context) error {
+	argv := bubblewrap.AsRoot(bubblewrap.PrivilegedStep(b.tools.bwrap, b.tools.setpriv)...)
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd.Env = []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}
+	cmd.Dir = "/"
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		return nil
+	}
+	said, _, _ := strings.Cut(string(out), "\n")
+	err = fmt.Errorf("%w: %s", err, said)
+	switch {
+	case strings.HasPrefix(said, "setpriv: "):
+		return &advisedError{fmt.Errorf("programs inside bubblewrap are denied their capabilities (%s)", said), thisHost().capabilityAdvice()}
+	case b.level == attest.IsolationBwrap, bwrapMessage.MatchString(said):
+		return explainSetup(err)
+	}
+	return &advisedError{fmt.Errorf("this user cannot use subordinate user and group ids (%w)", err), thisHost().subordinateAdvice()}
+}
+
 func probeLevel(ctx context.Context, box *Sandbox) error {
 	if err := box.checkHost(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+	// At the level userns, only build environments require privileges.
+	if box.level == attest.IsolationBwrap {
+		if err := box.probePrivileges(ctx); err != nil {
+			return err
+		}
+	}
 
 	// The bait stands for the agent's key file: same owner, same mode, in a place of the agent's own.
 	secret := rand.Text()

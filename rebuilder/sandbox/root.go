@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 	"github.com/reprosign/reprosign/internal/base/workdir"
 )
 
@@ -35,13 +36,6 @@ var (
 	installing    = append([]string{"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL", "CAP_SETFCAP", "CAP_SYS_CHROOT"}, becomeUser...)
 )
 
-// asRoot makes an ordinary user root of a new user namespace, in which the user's own files belong to the uid that builds
-// have. All other uids come from the user's subordinate ones, so that a root directory can have files of several users.
-var asRoot = []string{
-	"/usr/bin/unshare", "--user", "--map-auto", "--map-user=" + strconv.Itoa(unprivilegedUID), "--map-group=" + strconv.Itoa(unprivilegedUID),
-	"--setuid=0", "--setgid=0", "--",
-}
-
 // inRoot composes the command line up to the command's own limits, for a command in a root directory.
 func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	if !namespaces(s.box.level) {
@@ -52,13 +46,12 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	}
 	var argv []string
 	if s.box.level == attest.IsolationUserns {
-		argv = append(argv, asRoot...)
 		// As --disable-userns of bubblewrap: a build has no use for further namespaces, but may attack the kernel with them.
 		further := "0"
 		if spec.Uniform {
 			further = "1" // the one that it runs in
 		}
-		argv = append(argv, "/bin/sh", "-c", "echo "+further+` >/proc/sys/user/max_user_namespaces && exec "$@"`, "sh")
+		argv = bubblewrap.AsRoot("/bin/sh", "-c", "echo "+further+` >/proc/sys/user/max_user_namespaces && exec "$@"`, "sh")
 	}
 	argv = append(argv, s.newNamespaces(spec)...)
 	argv = append(argv, "--cap-drop", "ALL")
@@ -168,12 +161,9 @@ func (b *Sandbox) CheckRoots(ctx context.Context) error {
 			return fmt.Errorf("%w: %w", ErrNoRoots, err)
 		}
 	}
-	if b.level == attest.IsolationBwrap {
-		return nil
-	}
-	_, err := overRoots(ctx, nil, "/bin/true")
+	err := b.probePrivileges(ctx)
 	if err == nil || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return &advisedError{fmt.Errorf("%w: they require subordinate user and group ids (%w)", ErrNoRoots, err), thisHost().subordinateAdvice()}
+	return fmt.Errorf("%w: %w", ErrNoRoots, err)
 }

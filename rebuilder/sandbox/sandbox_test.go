@@ -21,7 +21,7 @@ func isolated(t *testing.T) []attest.Isolation {
 	t.Helper()
 	sandboxtest.RequireIsolation(t)
 	switch {
-	case testkit.Mount.Granted():
+	case testkit.Root.Granted() && testkit.Namespaces.Granted():
 		return []attest.Isolation{attest.IsolationBwrap, attest.IsolationUID}
 	case testkit.Root.Granted():
 		return []attest.Isolation{attest.IsolationUID}
@@ -37,7 +37,7 @@ func TestProbeNamesWhatTheKernelRefuses(t *testing.T) {
 	}
 	granted := testkit.Namespaces.Granted()
 	if report.Level.AtLeast(attest.IsolationUserns) != granted {
-		t.Errorf("unshare creates namespaces: %v; the probe found %v (%v)", granted, report.Level, report.Err())
+		t.Errorf("bubblewrap works: %v; the probe found %v (%v)", granted, report.Level, report.Err())
 	}
 	if cause := report.Cause(); (cause == "") != granted || (report.Advice() == "") != granted || strings.Contains(cause, "\n") {
 		t.Errorf("level %v has the cause %q and the advice %q", report.Level, cause, report.Advice())

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 )
 
 // checkSockets returns an error if a command could connect to one of Config.Sockets. It looks at
@@ -39,7 +40,7 @@ func (b *Sandbox) checkSockets(spec Spec) error {
 
 // visible returns the paths of the host that a command in namespaces may see.
 func (b *Sandbox) visible(spec Spec) []string {
-	paths := slices.Concat([]string{"/usr"}, systemLinks, systemEtc, networkEtc, systemState, b.cfg.ReadOnly)
+	paths := slices.Concat([]string{"/usr"}, bubblewrap.SystemLinks, systemEtc, networkEtc, systemState, b.cfg.ReadOnly)
 	if spec.Root != "" {
 		paths = append(paths, spec.Root)
 	}

@@ -1,5 +1,6 @@
 // Package backends holds the one list of build back-ends. The rebuilder makes its back-ends from
-// it, and reprosign checks policies and recipes against it.
+// it, and reprosign checks policies and recipes against it. The package also reports what the sandbox of
+// the back-ends lacks.
 //
 // It is below cmd because only programs may connect the rebuilder with other parts.
 package backends

@@ -11,5 +11,6 @@ import (
 func TestE2ERootIsWarnedAndAUserAdvisedWithoutNamespaces(t *testing.T) {
 	const test = "TestMissingNamespacesAreNamedBeforeAnyBuild"
 	sandboxtest.RootWithoutNamespaces.RunTests(t, test, test)
+	sandboxtest.ConfinedRoot.RunTests(t, test, test)
 	sandboxtest.UserWithoutNamespaces.RunTests(t, test, test)
 }

@@ -13,7 +13,7 @@ import (
 
 func TestMissingNamespacesAreNamedBeforeAnyBuild(t *testing.T) {
 	var warning string
-	m, err := openMachine(t.Context(), Options{Cache: t.TempDir(), Progress: func(e publisher.Event) { warning = e.Text }})
+	m, err := openMachine(t.Context(), Options{Cache: t.TempDir(), Progress: func(e publisher.Event) { warning += e.Text }})
 	namespaces := testkit.Namespaces.Granted()
 	if !namespaces && !testkit.Root.Granted() {
 		if !errors.Is(err, sandbox.ErrInsecure) || len(failure.Advice(err)) != 1 {
@@ -25,5 +25,8 @@ func TestMissingNamespacesAreNamedBeforeAnyBuild(t *testing.T) {
 	testkit.Check(t, m.close())
 	if strings.Contains(warning, "level bwrap: ") == namespaces {
 		t.Errorf("level %s has the warning %q", m.box.Level(), warning)
+	}
+	if advice := m.box.Report().Advice(); !strings.Contains(warning, advice) {
+		t.Errorf("the warning %q lacks the advice %q", warning, advice)
 	}
 }

@@ -166,7 +166,10 @@ func (m *machine) openSandbox(ctx context.Context) (err error) {
 	}
 	m.work = cfg.WorkDir
 	if err == nil && m.box.Level() == attest.IsolationUID {
-		m.Progress.Warnf("namespaces are unavailable (%s), so the builds can use the network, which the rebuilders' builds cannot", m.box.Report().Cause())
+		m.Progress.Warnf("the full sandbox does not work here (%s), so the builds can use the network, which the rebuilders' builds cannot", m.box.Report().Cause())
+		if advice := m.box.Report().Advice(); advice != "" {
+			m.Progress.Hintf("%s", advice)
+		}
 	}
 	return err
 }

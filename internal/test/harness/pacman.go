@@ -21,7 +21,7 @@ type Pacman struct {
 // NewPacman returns a machine without repositories.
 func NewPacman(t *testing.T) *Pacman {
 	t.Helper()
-	testkit.Require(t, testkit.Namespaces)
+	testkit.Require(t, testkit.Capabilities)
 	p := &Pacman{System: "/"}
 	p.Dir = t.TempDir()
 	p.Environ = []string{"PATH=/usr/local/bin:/usr/bin", "HOME=/root", "LC_ALL=C"}

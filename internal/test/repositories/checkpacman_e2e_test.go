@@ -15,7 +15,7 @@ import (
 
 func TestE2EPacmanInstallsOnlyWhatTheOperatorsBuilt(t *testing.T) {
 	t.Parallel()
-	testkit.Require(t, testkit.Namespaces)
+	testkit.Require(t, testkit.Capabilities)
 	checkInstalls(t, pacmanOf("/", ""))
 }
 

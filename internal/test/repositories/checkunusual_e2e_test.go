@@ -47,7 +47,7 @@ func bestApt() packageManager {
 
 func TestE2EPacmanRunsNoUnbuiltScriptFromUnusualIndexes(t *testing.T) {
 	t.Parallel()
-	testkit.Require(t, testkit.Namespaces)
+	testkit.Require(t, testkit.Capabilities)
 	tryUnusualIndexes(t, pacmanOf("/", ""), 12)
 }
 

@@ -17,6 +17,6 @@ func TestLongAptRunsNoUnbuiltScriptFromUnusualIndexes(t *testing.T) {
 }
 
 func TestLongPacmanRunsNoUnbuiltScriptFromUnusualIndexes(t *testing.T) {
-	testkit.Require(t, testkit.Namespaces)
+	testkit.Require(t, testkit.Capabilities)
 	tryUnusualIndexes(t, pacmanOf("/", ""), longUnusualCases)
 }

@@ -35,7 +35,7 @@ func TestE2EAKernelThatIsExemptByNameReachesUsersUntilTheAdminsEndThat(t *testin
 	harness.Expect(t, l.Run(t, 0, "reprosign", "explain", l.packed("kernel", 4).path), "have exempted the name kernel in suite stable", "needs no release")
 
 	t.Run("with the check", func(t *testing.T) {
-		testkit.Require(t, testkit.Namespaces)
+		testkit.Require(t, testkit.Capabilities)
 		m := pacmanOf("/", "").start(t, l.machineSetup(programs, []*packageFile{l.packed("kernel", 0)}, l.source(l.server)))
 		refusing := m.verifier(append(l.enable(l.server), "--refuse-exempt", "names")...)
 		out, err := m.shell(refusing + "\n" + m.update + "\n" + m.upgrade).CombinedOutput()

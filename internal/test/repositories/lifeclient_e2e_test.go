@@ -132,7 +132,7 @@ func (l *life) installChecked(programs string) {
 	l.t.Run("with the check", func(t *testing.T) {
 		manager := hostApt
 		if l.tool.format == policy.IndexPacman {
-			testkit.Require(t, testkit.Namespaces)
+			testkit.Require(t, testkit.Capabilities)
 			manager = pacmanOf("/", "")
 		}
 		m := manager.start(t, l.machineSetup(programs, first, l.source(l.server)))

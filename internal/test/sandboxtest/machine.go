@@ -26,6 +26,17 @@ const (
 	asNobody      = `exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@"`
 )
 
+// confineBubblewrap stands in for Ubuntu's AppArmor profile bwrap-userns-restrict, which this kernel may
+// not be able to load. bubblewrap itself works, but the programs that it starts have no capabilities.
+const confineBubblewrap = `cp /usr/bin/bwrap .
+cat >wrapper <<END
+#!/bin/sh
+for a; do shift; [ "\$a" != --cap-add ] || a=--cap-drop; set -- "\$@" "\$a"; done
+exec $PWD/bwrap --cap-drop ALL "\$@"
+END
+chmod +x wrapper; mount --bind wrapper /usr/bin/bwrap
+`
+
 // The machines that differ in what a sandbox can do.
 var (
 	// SmallContainer is root in an unprivileged container of LXC.
@@ -40,6 +51,10 @@ var (
 	UserWithoutSubordinateIDs = Machine{UID: nobody, script: `mount --bind /dev/null /etc/subuid; ` + asNobody}
 	// UserWithoutNamespaces has no sandbox at all. The limit is the container's own.
 	UserWithoutNamespaces = Machine{UID: containerRoot + nobody, container: true, script: `echo 0 >/proc/sys/user/max_user_namespaces; ` + asNobody}
+	// ConfinedRoot is root on Ubuntu 25.04 or newer.
+	ConfinedRoot = Machine{script: confineBubblewrap + `exec "$@"`}
+	// ConfinedUser is a [User] on Ubuntu 25.04 or newer.
+	ConfinedUser = Machine{UID: nobody, script: confineBubblewrap + User.script}
 	// IdleTunnels has the devices that tunnel drivers add to each network namespace. A wrapper of bubblewrap stands in for
 	// the drivers, because loading them would change the whole machine.
 	IdleTunnels = Machine{script: `cp /usr/bin/bwrap .

@@ -38,8 +38,7 @@ func RequireIsolation(t testing.TB) {
 // RequireEnvironments skips the test unless this user may install build environments.
 func RequireEnvironments(t testing.TB) {
 	t.Helper()
-	testkit.Require(t, testkit.Namespaces)
-	testkit.Require(t, testkit.SubordinateIDs)
+	testkit.Require(t, testkit.Capabilities)
 }
 
 // Dir is a temporary directory that the users of builds can read. It may hold build environments.

@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"sync"
 	"testing"
+
+	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 )
 
 // Privilege is something that a machine may not allow the user who runs the tests.
@@ -20,28 +23,33 @@ var (
 	Root = Privilege{"root", isRoot}
 	// Mount is root's right to create namespaces and to mount file systems in them.
 	Mount = Privilege{"root with CAP_SYS_ADMIN", sync.OnceValue(func() bool {
-		return isRoot() && canUnshare()
+		return isRoot() && succeeds("unshare", "--net", "--pid", "--fork", "--mount-proc", "true")
 	})}
-	// Namespaces is the right to create namespaces: as root, or else inside a user namespace.
-	Namespaces = Privilege{"the right to create namespaces", sync.OnceValue(func() bool {
+	// Namespaces is the right to build inside bubblewrap. Root must be able to become another user there.
+	Namespaces = Privilege{"the right to build in namespaces" + seeNeeds, sync.OnceValue(func() bool {
 		if isRoot() {
-			return canUnshare()
+			return Capabilities.Granted()
 		}
-		return canUnshare("--map-root-user")
+		return succeeds(slices.Concat([]string{"bwrap", "--unshare-all", "--proc", "/proc"}, bubblewrap.SystemArgs(), []string{"/bin/true"})...)
 	})}
-	// SubordinateIDs is the right to act as several users inside a user namespace.
-	SubordinateIDs = Privilege{"a range of ids in /etc/subuid", sync.OnceValue(func() bool {
-		Must(exec.LookPath("newuidmap"))
-		return isRoot() || canUnshare("--map-auto", "--map-root-user")
+	// Capabilities is the right to act as root inside bubblewrap, as the installation of packages does.
+	Capabilities = Privilege{"capabilities inside bubblewrap" + seeNeeds, sync.OnceValue(func() bool {
+		requireProgram("newuidmap")
+		step := bubblewrap.PrivilegedStep(requireProgram("bwrap"), requireProgram("setpriv"))
+		return succeeds(bubblewrap.AsRoot(step...)...)
 	})}
 )
 
+const seeNeeds = ` (docs/develop/tests.md, "Other machines")`
+
 func isRoot() bool { return os.Geteuid() == 0 }
 
-func canUnshare(flags ...string) bool {
-	// Without the program nothing is known about the privilege, and no test may be skipped.
-	unshare := Must(exec.LookPath("unshare"))
-	return exec.Command(unshare, append(flags, "--net", "--pid", "--fork", "--mount-proc", "true")...).Run() == nil
+// requireProgram returns the path of a program. Without the program nothing is known about a
+// privilege, and no test may be skipped.
+func requireProgram(name string) string { return Must(exec.LookPath(name)) }
+
+func succeeds(command ...string) bool {
+	return exec.Command(requireProgram(command[0]), command[1:]...).Run() == nil
 }
 
 // Granted reports whether this process has the privilege.
