@@ -83,6 +83,7 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 		})
 	}
 	_ = all.Wait() // the errors are in the results
+	c.warnOfRenamedAssets(results)
 	if o.OutDir != "" {
 		c.saveFiles(ctx, results, o)
 	}

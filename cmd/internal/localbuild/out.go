@@ -30,8 +30,9 @@ func checkOut(dir string) error {
 // dottedNumber is what most versions look like.
 var dottedNumber = regexp.MustCompile(`\d\.\d`)
 
-// warnOfNames warns of the first file whose name lacks the version, if that does harm.
+// warnOfNames warns of names that GitHub changes, and of the first file whose name lacks the version, if that does harm.
 func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
+	m.Progress.WarnOfRenamedAssets(job.Recipe, files)
 	q := attest.Request{Source: job.Source, Version: job.Version, Architecture: job.Architecture, Recipe: job.Recipe}
 	likeRelease := regexp.MustCompile(`\A` + regexp.QuoteMeta(job.Source) + `[-_]v?\d+\.\d`)
 	for _, a := range files {

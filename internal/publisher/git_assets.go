@@ -1,0 +1,50 @@
+package publisher
+
+import (
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// WarnOfRenamedAssets warns of the files of a Git tag that a release on GitHub would offer under
+// other names. A signed list of checksums then no longer fits the downloads.
+func (p Progress) WarnOfRenamedAssets(recipe attest.Recipe, files attest.Artifacts) {
+	if recipe.Backend != attest.GitBackend {
+		return
+	}
+	warned := false
+	for _, a := range files {
+		// The rebuilders' lists of checksums leave out rpm packages.
+		if attest.IsDerived(a.Name) || strings.HasSuffix(a.Name, ".rpm") {
+			continue
+		}
+		name := outputname.Short(a.Name)
+		asset := strings.TrimSuffix(outputname.Asset(name), ".") // GitHub also drops a dot at the end
+		if asset != name {
+			p.Warnf("a release on GitHub renames %s to %s, so sha256sum --check would not find the download", name, asset)
+			warned = true
+		}
+	}
+	if warned {
+		p.Hintf("if you publish there, have the command in %s rename such files: use letters, digits and . _ + -, "+
+			"and spell the version as the tag does; users check a release that is already signed with reprosign verify", project.FileName)
+	}
+}
+
+// warnOfRenamedAssets warns once for each release that was verified.
+func (c *Client) warnOfRenamedAssets(results []WaitResult) {
+	seen := map[attest.Digest]bool{}
+	for _, r := range results {
+		if r.Report == nil || seen[r.Report.Release] {
+			continue
+		}
+		seen[r.Report.Release] = true
+		var files attest.Artifacts
+		for _, a := range r.Report.Decision.Artifacts {
+			files = append(files, attest.Artifact{Name: a.Name})
+		}
+		c.Progress.WarnOfRenamedAssets(r.Report.Request.Recipe, files)
+	}
+}
