@@ -23,15 +23,15 @@ func TestE2EAClientOfAReleasedVersionKeepsItsSettings(t *testing.T) {
 	t.Parallel()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
-	eachWithMachines(t, func(t *testing.T, then released) {
-		c := servedClient(t, then, today, then.outside(t))
-		before := then.read(t, "status.json")
-		now := []byte(c.Run(t, 0, "reprosign-verify", "status", "--output", "json"))
-		wiretest.WantMembers(t, "status", before, now)
-		if diff := cmp.Diff(enabledIn(t, before), enabledIn(t, now)); diff != "" {
-			t.Errorf("enabled repositories (-then +now):\n%s", diff)
-		}
-	})
+	for _, installation := range []string{"machines", "rollback"} {
+		t.Run(installation, func(t *testing.T) {
+			t.Parallel()
+			eachWith(t, installation, func(t *testing.T, then released) {
+				c := servedClient(t, then, today, then.outside(t))
+				c.wantStatus(t, then.read(t, "status.json"))
+			})
+		})
+	}
 }
 
 func TestE2EAClientOfAReleasedVersionVerifiesItsNextPackage(t *testing.T) {
@@ -107,7 +107,7 @@ func eachManager(t *testing.T, test func(t *testing.T, c client, m manager)) {
 	t.Helper()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
-	eachWithMachines(t, func(t *testing.T, then released) {
+	eachWith(t, "machines", func(t *testing.T, then released) {
 		for _, m := range managers {
 			t.Run(m.name, func(t *testing.T) {
 				t.Parallel()
@@ -158,6 +158,16 @@ func (c client) served(m manager, name string) string {
 	return filepath.Join(c.outside, "www", m.name, "reprosign/releases", name)
 }
 
+// wantStatus checks that status prints the settings and the last refusal that it printed before.
+func (c client) wantStatus(t *testing.T, before []byte) {
+	t.Helper()
+	now := []byte(c.Run(t, 0, "reprosign-verify", "status", "--output", "json"))
+	wiretest.WantMembers(t, "status", before, now)
+	if diff := cmp.Diff(enabledIn(t, before), enabledIn(t, now)); diff != "" {
+		t.Errorf("enabled repositories (-then +now):\n%s", diff)
+	}
+}
+
 // wantUpgraded checks that the newest package is verified and installed, and has this version.
 func (c client) wantUpgraded(t *testing.T, m manager, version string) {
 	t.Helper()
@@ -190,7 +200,7 @@ func (c client) wantRefused(t *testing.T, m manager, reason string) {
 	c.wantInstalled(t, m, "1.1")
 }
 
-// wantInstalled checks the file of the package. Its first two words come from the locked dependencies.
+// wantInstalled checks the file of the package. In machines, its first two words come from the locked dependencies.
 func (c client) wantInstalled(t *testing.T, m manager, version string) {
 	t.Helper()
 	want := "hello world " + version + "\n"

@@ -25,11 +25,7 @@ import (
 func TestE2ETheDatabaseOfAReleasedVersionIsReadWhole(t *testing.T) {
 	t.Parallel()
 	eachReleased(t, func(t *testing.T, then released) {
-		postgres := boxtest.Postgres(t)
-		dsn := then.restore(t, postgres)
-		stored := rows(t, postgres, allTables)
-		testkit.Check(t, harness.Migrate(dsn))
-		wantKept(t, stored, rows(t, postgres, allTables))
+		dsn := then.wantMigrated(t)
 		tellAnew(t, dsn)
 		now, err := store.OpenReader(t.Context(), dsn)
 		testkit.Check(t, err)
@@ -63,6 +59,22 @@ func TestE2ETheDatabaseOfAReleasedVersionIsReadWhole(t *testing.T) {
 			t.Errorf("%s of the log is not what it was: %v", path, err)
 		}
 	})
+}
+
+func TestE2EMigrationsKeepTheRollbackAndDiagnosesOfAReleasedVersion(t *testing.T) {
+	t.Parallel()
+	eachWith(t, "rollback", func(t *testing.T, then released) { then.wantMigrated(t) })
+}
+
+// wantMigrated restores the database, and checks that today's migrations keep all its rows.
+func (r released) wantMigrated(t *testing.T) (dsn string) {
+	t.Helper()
+	postgres := boxtest.Postgres(t)
+	dsn = r.restore(t, postgres)
+	stored := rows(t, postgres, allTables)
+	testkit.Check(t, harness.Migrate(dsn))
+	wantKept(t, stored, rows(t, postgres, allTables))
+	return dsn
 }
 
 // tellAnew does what a coordinator does first on the database of an older one: it

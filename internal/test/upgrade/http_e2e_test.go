@@ -25,11 +25,11 @@ func TestE2ETheDashboardAnswersAsThatOfAReleasedVersion(t *testing.T) {
 	eachReleased(t, wantAnswers)
 	t.Run("suites", func(t *testing.T) {
 		t.Parallel()
-		eachWithSuites(t, wantAnswers)
+		eachWith(t, "suites", wantAnswers)
 	})
 	t.Run("queue", func(t *testing.T) {
 		t.Parallel()
-		eachWithQueue(t, wantAnswers)
+		eachWith(t, "queue", wantAnswers)
 	})
 }
 

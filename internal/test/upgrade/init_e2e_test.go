@@ -22,8 +22,7 @@ func TestE2EWhatInitOfAReleasedVersionInstalledGoesOn(t *testing.T) {
 	t.Parallel()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
-	eachLaterReleased(t, func(t *testing.T, then released) {
-		then = then.part("init")
+	eachWith(t, "init", func(t *testing.T, then released) {
 		u := layState(t, then, "config.toml")
 		u.prepare(t, then, today)
 		u.placeAnswers(t)

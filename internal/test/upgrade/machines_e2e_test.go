@@ -16,7 +16,7 @@ func TestE2EEachSignerOfAReleasedVersionGoesOnAlone(t *testing.T) {
 	t.Parallel()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
-	eachWithMachines(t, func(t *testing.T, then released) {
+	eachWith(t, "machines", func(t *testing.T, then released) {
 		s := site{vendor{upgraded: layState(t, then, siteSettings), today: today, outside: then.outside(t)}}
 		s.machine("coordinator").prepare(t, then, today)
 		s.startAllButSigners(t)
@@ -32,7 +32,7 @@ func TestE2EBackupsOfAReleasedVersionReplaceEveryMachine(t *testing.T) {
 	t.Parallel()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
-	eachWithMachines(t, func(t *testing.T, then released) {
+	eachWith(t, "machines", func(t *testing.T, then released) {
 		s := site{vendor{upgraded: &upgraded{dir: installationDir(t), settings: siteSettings}, today: today, outside: then.outside(t)}}
 		s.shell(t, restoreMachines, testkit.Must(filepath.Abs(filepath.Join(then.dir, "backups"))))
 		s.now = s.place(t)

@@ -15,7 +15,7 @@ import (
 
 func TestFilesFromBeforeDuringAndAfterARotationOfAReleasedVersionVerify(t *testing.T) {
 	t.Parallel()
-	eachWithSuites(t, func(t *testing.T, then released) {
+	eachWith(t, "suites", func(t *testing.T, then released) {
 		dir := then.outside(t)
 		var keys [][]string
 		for _, release := range []string{"text-1.0", "text-1.1", "text-1.2"} {
@@ -43,7 +43,7 @@ func TestFilesFromBeforeDuringAndAfterARotationOfAReleasedVersionVerify(t *testi
 
 func TestAttachGivesTheBytesOfAReleasedVersion(t *testing.T) {
 	t.Parallel()
-	eachWithSuites(t, func(t *testing.T, then released) {
+	eachWith(t, "suites", func(t *testing.T, then released) {
 		dir := then.outside(t)
 		for release, name := range map[string]string{"rpm-1.0": "rpm-1.0-1.noarch.rpm", "boot-1.0": "boot-1.0.efi"} {
 			_, err := export.Attach(t.Context(), export.AttachOptions{
@@ -62,7 +62,7 @@ func TestAttachGivesTheBytesOfAReleasedVersion(t *testing.T) {
 
 func TestAnApprovedFileOfAReleasedVersionVerifies(t *testing.T) {
 	t.Parallel()
-	eachWithSuites(t, func(t *testing.T, then released) {
+	eachWith(t, "suites", func(t *testing.T, then released) {
 		dir := then.outside(t)
 		bundle, err := evidence.ParseApproved(contentOf(t, dir, "image.iso.evidence.json"))
 		testkit.Check(t, err)
@@ -75,7 +75,7 @@ func TestAnApprovedFileOfAReleasedVersionVerifies(t *testing.T) {
 
 func TestASealedFileOfAReleasedVersionOpens(t *testing.T) {
 	t.Parallel()
-	eachWithSuites(t, func(t *testing.T, then released) {
+	eachWith(t, "suites", func(t *testing.T, then released) {
 		dir := then.outside(t)
 		file, err := sealed.Read(filepath.Join(dir, "secret.sealed"))
 		testkit.Check(t, err)

@@ -19,7 +19,7 @@ func TestE2EQueueAndExemptNamesOfAReleasedVersionGoOn(t *testing.T) {
 	t.Parallel()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
-	eachWithQueue(t, func(t *testing.T, then released) {
+	eachWith(t, "queue", func(t *testing.T, then released) {
 		b := busy{vendor{upgraded: layState(t, then, "config.toml"), today: today, outside: then.outside(t)}}
 		b.prepare(t, then, today)
 		b.run(t)
@@ -32,7 +32,7 @@ func TestE2EASignedBackupOfAReleasedVersionRestoresItsQueueAndExemptNames(t *tes
 	t.Parallel()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
-	eachWithQueue(t, func(t *testing.T, then released) {
+	eachWith(t, "queue", func(t *testing.T, then released) {
 		b := busy{vendor{upgraded: &upgraded{dir: installationDir(t), settings: "config.toml"}, today: today, outside: then.outside(t)}}
 		b.shell(t, restoreSigned, testkit.Must(filepath.Abs(filepath.Join(then.dir, "backup.age"))))
 		testkit.Check(t, os.Symlink(today, b.path("bin")))

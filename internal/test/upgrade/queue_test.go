@@ -13,7 +13,7 @@ import (
 
 func TestAConfirmedBuildOfAReleasedVersionVerifiesAsReproduced(t *testing.T) {
 	t.Parallel()
-	eachWithQueue(t, func(t *testing.T, then released) {
+	eachWith(t, "queue", func(t *testing.T, then released) {
 		dir := then.outside(t)
 		wantConfirmed(t, dir, "tool-1.0", trustOf(t, dir, "trust/trust.json"), "tool_1.0-1_amd64.deb", "tool-1.0-1-x86_64.pkg.tar.zst")
 	})
@@ -21,7 +21,7 @@ func TestAConfirmedBuildOfAReleasedVersionVerifiesAsReproduced(t *testing.T) {
 
 func TestAnIndexOfAReleasedVersionWithAnExemptNameVerifies(t *testing.T) {
 	t.Parallel()
-	eachWithQueue(t, func(t *testing.T, then released) {
+	eachWith(t, "queue", func(t *testing.T, then released) {
 		dir := then.outside(t)
 		want := attest.Counts{Packages: 2, Covered: 1, Exempt: 1}
 		for _, index := range []string{"repositories/apt/dists/stable/InRelease", "repositories/pacman/core.db"} {

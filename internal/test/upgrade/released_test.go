@@ -13,7 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/mod/zip"
+
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -27,6 +30,30 @@ func TestReleasedVersionsAreSortedFromTheOldestToTheNewest(t *testing.T) {
 	want := []string{"39ce7ac", "871aa3f", "c581744a", "c276df5c"}
 	if !slices.Equal(names[:len(want)], want) {
 		t.Errorf("the versions are %q, want %q first", names, want)
+	}
+}
+
+// The script record reads the commands from the programs' help, and misses them if the help gets another layout.
+func TestEachReleasedVersionHasRecordedAsManyFlagsAsTheVersionBefore(t *testing.T) {
+	t.Parallel()
+	before := 0
+	for _, then := range allReleased(t) {
+		lines := bytes.Count(then.read(t, "cli.txt"), []byte("\n"))
+		if lines < before {
+			t.Errorf("%s has %d commands and flags, want at least %d", then.dir, lines, before)
+		}
+		before = lines
+	}
+}
+
+func TestUsersOfTheModuleDoNotDownloadTheReleasedVersions(t *testing.T) {
+	t.Parallel()
+	files, err := zip.CheckDir(testkit.Path("internal/test/testdata"))
+	testkit.Check(t, err)
+	for _, name := range files.Valid {
+		if strings.Contains(name, "/testdata/released/") {
+			t.Fatalf("the module contains %s", name)
+		}
 	}
 }
 
@@ -45,52 +72,33 @@ type storedRelease struct {
 	votes                  []string // as they are shown, by the rebuilder's name
 }
 
-// eachReleased runs a test on what each released version of this tier stored, in parallel.
+// releasesFile lists the releases of the first installation, which has three rebuilders. That
+// installation has no directory of its own.
+const releasesFile = "releases.txt"
+
+// eachReleased runs a test on each recording of the first installation in this tier, in parallel.
 func eachReleased(t *testing.T, test func(t *testing.T, then released)) {
 	t.Helper()
-	runOn(t, releasedOfTier(t), test)
+	runOn(t, releasedWith(t, releasesFile), test)
 }
 
 // eachLaterReleased is [eachReleased] without the first version.
 func eachLaterReleased(t *testing.T, test func(t *testing.T, then released)) {
 	t.Helper()
-	runOn(t, slices.DeleteFunc(releasedOfTier(t), released.first), test)
+	runOn(t, slices.DeleteFunc(releasedWith(t, releasesFile), released.first), test)
 }
 
-// eachWithSuites runs a test on the directory suites of the versions that have one.
-func eachWithSuites(t *testing.T, test func(t *testing.T, then released)) {
+// eachWith is [eachReleased] for a further installation, such as "suites".
+func eachWith(t *testing.T, installation string, test func(t *testing.T, then released)) {
 	t.Helper()
-	runOn(t, slices.DeleteFunc(releasedOfTier(t), released.early), func(t *testing.T, then released) {
-		test(t, then.part("suites"))
+	runOn(t, releasedWith(t, installation), func(t *testing.T, then released) {
+		test(t, released{dir: filepath.Join(then.dir, installation)})
 	})
 }
 
-// eachWithMachines runs a test on the directory machines of the versions that have one.
-func eachWithMachines(t *testing.T, test func(t *testing.T, then released)) {
-	t.Helper()
-	runOn(t, slices.DeleteFunc(releasedOfTier(t), released.beforeMachines), func(t *testing.T, then released) {
-		test(t, then.part("machines"))
-	})
-}
-
-// eachWithQueue runs a test on the directory queue of the versions that have one.
-func eachWithQueue(t *testing.T, test func(t *testing.T, then released)) {
-	t.Helper()
-	runOn(t, slices.DeleteFunc(releasedOfTier(t), released.beforeQueue), func(t *testing.T, then released) {
-		test(t, then.part("queue"))
-	})
-}
-
-// part returns a further installation of the version.
-func (r released) part(name string) released { return released{dir: filepath.Join(r.dir, name)} }
-
-// beforeQueue reports whether this is one of the first four versions. They had no queue, no
-// exemptions by name, no confirmed builds and no signed backups.
-func (r released) beforeQueue() bool { return r.beforeMachines() || filepath.Base(r.dir) == "c276df5c" }
-
-// beforeMachines reports whether this is one of the first three versions. They had no signers
-// that join, no lock files, no evidence in repositories and no checks at install time.
-func (r released) beforeMachines() bool { return r.early() || filepath.Base(r.dir) == "c581744a" }
+// has reports whether the recording has a file or directory. A version records only the
+// installations whose stored form it has changed.
+func (r released) has(name string) bool { return osfile.Exists(filepath.Join(r.dir, name)) }
 
 // early reports whether this is one of the first two versions. They had no releases from Git tags,
 // approvals, revocation certificates, backups or signed lists of files for pacman.
@@ -113,30 +121,32 @@ func runOn(t *testing.T, versions []released, test func(t *testing.T, then relea
 	}
 }
 
-// releasedOfTier returns the versions that the running tier tests. Starting an installation is
-// slow, so make test-e2e takes the same time however many versions there are.
-func releasedOfTier(t *testing.T) []released {
+// releasedWith returns the versions that have recorded a file or directory, and that the running
+// tier tests. Starting an installation is slow, so make test-e2e takes only the first version and
+// the newest recording, however many versions there are.
+func releasedWith(t *testing.T, name string) []released {
 	t.Helper()
-	all := allReleased(t)
-	if onlyOldestAndNewest {
-		return []released{all[0], all[len(all)-1]}
+	recorded := slices.DeleteFunc(allReleased(t), func(r released) bool { return !r.has(name) })
+	var tested []released
+	for i, then := range recorded {
+		newest := i == len(recorded)-1
+		if !onlyOldestAndNewest || then.first() || newest {
+			tested = append(tested, then)
+		}
 	}
-	return all
+	return tested
 }
 
 // allReleased returns all released versions, the oldest first.
 func allReleased(t *testing.T) (all []released) {
 	t.Helper()
-	lists, err := filepath.Glob("../testdata/released/*/releases.txt")
+	sources, err := filepath.Glob("../testdata/released/*/source.tar.gz")
 	testkit.Check(t, err)
-	for _, list := range lists {
-		then := released{dir: filepath.Dir(list)}
+	for _, source := range sources {
+		then := released{dir: filepath.Dir(source)}
 		then.committed = commitTime(t, then.read(t, "source.tar.gz"))
-		for line := range strings.Lines(string(then.read(t, "releases.txt"))) {
-			words := strings.Fields(line)
-			id, err := attest.ParseDigest(words[0])
-			testkit.Check(t, err)
-			then.releases = append(then.releases, storedRelease{id, words[1], words[2], words[3], words[4:]})
+		if then.has(releasesFile) {
+			then.releases = parseReleases(t, then.read(t, releasesFile))
 		}
 		all = append(all, then)
 	}
@@ -145,6 +155,17 @@ func allReleased(t *testing.T) (all []released) {
 	}
 	slices.SortFunc(all, func(a, b released) int { return a.committed.Compare(b.committed) })
 	return all
+}
+
+func parseReleases(t *testing.T, list []byte) (releases []storedRelease) {
+	t.Helper()
+	for line := range strings.Lines(string(list)) {
+		words := strings.Fields(line)
+		id, err := attest.ParseDigest(words[0])
+		testkit.Check(t, err)
+		releases = append(releases, storedRelease{id, words[1], words[2], words[3], words[4:]})
+	}
+	return releases
 }
 
 // commitTime returns the time of the commit that git archive has packed. Git gives that time to every file.

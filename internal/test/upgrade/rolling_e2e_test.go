@@ -31,11 +31,23 @@ func upgradeInOrder(t *testing.T, order ...string) {
 	t.Helper()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
-	eachReleased(t, func(t *testing.T, then released) {
-		r := startReleased(t, then, then.build(t), today)
+	runOn(t, releasedWith(t, "source.tar.gz"), func(t *testing.T, version released) {
+		then := version.lastRecorded(t)
+		r := startReleased(t, then, version.build(t), today)
 		r.renew(t, then, attest.IndexAll)
 		r.upgrade(t, then, order)
 	})
+}
+
+// lastRecorded returns the newest version up to this version that has recorded the first installation.
+func (r released) lastRecorded(t *testing.T) (last released) {
+	t.Helper()
+	for _, then := range allReleased(t) {
+		if then.has(releasesFile) && !then.committed.After(r.committed) {
+			last = then
+		}
+	}
+	return last
 }
 
 // rolling is the installation of a released version on several machines: with a
@@ -58,6 +70,9 @@ func startReleased(t *testing.T, then released, before, today string) *rolling {
 	r.install(t, filepath.Join(before, "reprosign"), "reprosign")
 	r.install(t, filepath.Join(before, "reprosign-signer"), "reprosign-signer")
 	r.startServers(t, then)
+	// An earlier version may have recorded the database.
+	r.install(t, filepath.Join(before, "reprosign-coordinator"), "reprosign-migrate")
+	r.types(t, "reprosign-migrate", "migrate", "--owner", "owner.dsn")
 	board := boxtest.Address(t)
 	r.url = "http://" + board
 	for name, args := range map[string][]string{

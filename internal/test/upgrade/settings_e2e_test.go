@@ -19,7 +19,7 @@ func TestE2ESettingsOfAReleasedVersionMeanWhatTheyDid(t *testing.T) {
 	t.Parallel()
 	bin := t.TempDir()
 	harness.BuildPrograms(t, bin)
-	eachReleased(t, func(t *testing.T, then released) {
+	runOn(t, releasedWith(t, "settings"), func(t *testing.T, then released) {
 		for name, command := range map[string]string{
 			"coordinator": "reprosign-coordinator", "dashboard": "reprosign-dashboard", "rebuilder": "reprosign-rebuilder",
 			"signer": "reprosign-signer", "witness": "reprosign witness", "monitor": "reprosign log monitor",
@@ -44,7 +44,7 @@ func TestE2ESettingsOfAReleasedVersionMeanWhatTheyDid(t *testing.T) {
 		}
 
 		// This one does not print its settings. It says which file of trust it misses.
-		bundles, err := filepath.Glob(filepath.Join(then.dir, "evidence/*"))
+		bundles, err := filepath.Glob(filepath.Join(then.lastRecorded(t).dir, "evidence/*"))
 		if err != nil || len(bundles) == 0 {
 			t.Fatalf("no evidence: %v", err)
 		}

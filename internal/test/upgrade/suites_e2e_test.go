@@ -17,7 +17,7 @@ func TestE2ESuitesOfAReleasedVersionGoOnSigning(t *testing.T) {
 	t.Parallel()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
-	eachWithSuites(t, func(t *testing.T, then released) {
+	eachWith(t, "suites", func(t *testing.T, then released) {
 		v := vendor{upgraded: layState(t, then, "config.toml"), today: today, outside: then.outside(t)}
 		v.prepare(t, then, today)
 		v.placeAnswers(t)
@@ -32,7 +32,7 @@ func TestE2EBackupsOfAReleasedVersionReplaceMachineAndHSM(t *testing.T) {
 	t.Parallel()
 	today := t.TempDir()
 	harness.BuildPrograms(t, today)
-	eachWithSuites(t, func(t *testing.T, then released) {
+	eachWith(t, "suites", func(t *testing.T, then released) {
 		v := vendor{upgraded: &upgraded{dir: installationDir(t), settings: "config.toml"}, today: today, outside: then.outside(t)}
 		v.shell(t, restoreMachine, testkit.Must(filepath.Abs(filepath.Join(then.dir, "backup.age"))))
 		testkit.Check(t, os.Symlink(today, v.path("bin")))

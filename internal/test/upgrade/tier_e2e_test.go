@@ -2,5 +2,5 @@
 
 package upgrade_test
 
-// onlyOldestAndNewest limits make test-e2e to two released versions.
+// onlyOldestAndNewest limits make test-e2e to the first version, and the newest recording of each installation.
 const onlyOldestAndNewest = true
