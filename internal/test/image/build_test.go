@@ -17,11 +17,7 @@ import (
 
 var builds = flag.String("image.dir", "", "directory in which keys and images stay for the next run")
 
-const (
-	page = "operate/signer-host.md"
-	// lastRelease is the newest released commit that has an image.
-	lastRelease = "db5da784"
-)
+const page = "operate/signer-host.md"
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -84,7 +80,7 @@ make sign-image SECTOR_SIZE=4096 ROOT_HASH=$(cat $built/image/1/roothash)`)
 	return filepath.Join(dir, "image", "1", "signer.raw")
 }
 
-// releasedImage returns a checkout of the last release, with its programs and its version 1.
+// releasedImage returns the source of the last release, with its programs and its version 1.
 func releasedImage(t *testing.T) string {
 	t.Helper()
 	built := signedImages(t)
@@ -93,9 +89,8 @@ func releasedImage(t *testing.T) string {
 		return dir
 	}
 	testkit.Check(t, os.RemoveAll(dir))
-	harness.Succeed(t, testkit.Path(), nil, "git", "clone", "--quiet", "--no-checkout", ".", dir)
-	harness.Succeed(t, dir, nil, "git", "checkout", "--quiet", lastRelease)
-	run(t, dir, "built="+built+"\n"+unsealKey+"make static image")
+	exports := unpackLastRelease(t, dir)
+	run(t, dir, exports+"built="+built+"\n"+unsealKey+"make static image")
 	return dir
 }
 
