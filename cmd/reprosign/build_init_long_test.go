@@ -181,3 +181,27 @@ func TestLongInitGivesTheCratesAndProgramsOfAWorkspace(t *testing.T) {
 	m.release("hello-1.2.0.crate", "hello-1.2.0/Cargo.lock", "name = \"part\"\nversion = \"1.2.0\"\nsource = \"registry+").
 		expect(t, failure.OK, "part-1.2.0.crate", "hello-v1.2.0-")
 }
+
+func TestLongTheErrorOfAMissingLockHasACommandThatWritesIt(t *testing.T) {
+	t.Parallel()
+	r := gitsourcetest.New(t, map[string]string{
+		"web/package.json":     `{"name": "a", "version": "1.0.0", "main": "a.js", "scripts": {"build": "touch a.js"}, "devDependencies": {"dep": "file:dep"}}`,
+		"web/dep/package.json": `{"name": "dep", "version": "1.0.0"}`,
+	})
+	r.Tag("v1.0.0")
+	dir := filepath.Join(r.Dir, "web")
+	buildLocally(t.Context(), t, io.Discard, dir, "--init").expect(t, failure.OK, "warning: the build requires package-lock.json")
+
+	const beforeCommand = "run this in the directory of .reprosign.yaml: "
+	b := buildLocally(t.Context(), t, io.Discard, dir)
+	b.expect(t, failure.Usage, beforeCommand)
+	_, rest, _ := strings.Cut(b.said, beforeCommand)
+	command, _, _ := strings.Cut(rest, "\n")
+	sh := exec.CommandContext(t.Context(), "sh", "-c", command)
+	sh.Dir = dir
+	sh.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "npm_config_offline=true", "npm_config_update_notifier=false"}
+	if said, err := sh.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, said)
+	}
+	buildLocally(t.Context(), t, io.Discard, dir).expect(t, failure.OK, "a-1.0.0.tgz")
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
 // GitOptions say which commit is expected, and what is known about its release.
@@ -38,6 +39,7 @@ func FromGit(ctx context.Context, t gitsource.Target, dir string, o GitOptions) 
 	}
 	g := &Git{Checked: source}
 	if g.Plan, err = project.NewPlan(ctx, source, o.Plan); err != nil {
+		err = scaffold.AdviseOnMissingLocks(ctx, scaffold.SourceOf(source), err)
 		return nil, errors.Join(err, source.Close())
 	}
 	for _, pack := range source.Packs {

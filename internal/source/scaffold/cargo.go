@@ -16,7 +16,7 @@ func passedOverCargo(t *tree) string {
 }
 
 func draftCargo(t *tree) (*draft, error) {
-	if err := t.checkNoMember("Cargo.toml", "Cargo.lock"); err != nil {
+	if err := t.checkNoMember("Cargo.toml", cargoLock); err != nil {
 		return nil, err
 	}
 	all, err := readCrates(t)
@@ -29,12 +29,9 @@ func draftCargo(t *tree) (*draft, error) {
 	crates = releasedTogether(t, d, crates)
 	d.name = crates[0].Package.Name
 	var locked string
-	if t.has("Cargo.lock") || slices.ContainsFunc(all, (*crate).hasDependencies) {
-		d.locks = []string{"Cargo.lock"}
+	if t.has(cargoLock) || slices.ContainsFunc(all, (*crate).hasDependencies) {
+		d.locks = []string{cargoLock}
 		locked = " --locked"
-		if !t.has("Cargo.lock") {
-			d.requireLock("Cargo.lock", "cargo generate-lockfile")
-		}
 	}
 	d.packageCrates(crates, all, locked)
 	for i, c := range crates {
@@ -110,7 +107,7 @@ var crateTools = []tool{
 
 func (d *draft) buildCrate(t *tree, c *crate, programs []string, locked string) {
 	name := c.Package.Name
-	d.installTools(crateTools, t.text("Cargo.lock"))
+	d.installTools(crateTools, t.text(cargoLock))
 	var files []string
 	for _, program := range programs {
 		files = append(files, "target/release/"+program)

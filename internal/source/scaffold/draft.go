@@ -126,11 +126,6 @@ func scalar(text string) string {
 	return strconv.Quote(text) // YAML has all of Go's escapes
 }
 
-// requireLock says how to write a lock file that the tree lacks. Libraries often have git ignore it.
-func (d *draft) requireLock(file, command string) {
-	d.warnf("the build requires %s; write it now, and commit it later with the build file: %s && git add --force %[1]s", file, command)
-}
-
 // releaseArchive adds an output that is normalized. That happens whatever version the file has, so
 // that another one than the tag's is reported as such.
 func (d *draft) releaseArchive(pattern string) {

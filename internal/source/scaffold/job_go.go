@@ -84,15 +84,22 @@ func (r *jobReader) chooseGo(at, job *yamlnode.Node, c goChoice) {
 	r.draft.goChoices = append(r.draft.goChoices, c)
 }
 
+// usesGo reports whether the build gets a Go toolchain and the module's dependencies.
+func (d *draft) usesGo(t *tree) bool {
+	if len(d.command) == 0 {
+		return t.rules.GoPrograms
+	}
+	return t.has("go.mod") && !d.withoutGo
+}
+
 // followGoVersion gives the build the version of Go that the release jobs use, or says why it cannot.
 func (d *draft) followGoVersion(t *tree) {
-	usesGo := t.rules.GoPrograms && len(d.command) == 0 || t.has("go.mod") && len(d.command) > 0
-	if !usesGo || d.withoutGo || d.toolchain != "" || len(d.goChoices) == 0 {
+	if !d.usesGo(t) || d.toolchain != "" || len(d.goChoices) == 0 {
 		return
 	}
 	module, err := t.goModule("")
 	if err != nil {
-		return // The build reports what is wrong with go.mod.
+		return // warnOfMissingLocks reports what is wrong with go.mod.
 	}
 	choices := d.goChoices
 	if slices.ContainsFunc(choices, func(c goChoice) bool { return c.builds }) {

@@ -21,7 +21,7 @@ func passedOverNPM(t *tree) string {
 }
 
 func draftNPM(t *tree) (*draft, error) {
-	if err := t.checkNoMember("package.json", "package-lock.json"); err != nil {
+	if err := t.checkNoMember("package.json", npmLock); err != nil {
 		return nil, err
 	}
 	top, packages, err := npmPackages(t)

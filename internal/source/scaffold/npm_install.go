@@ -34,22 +34,29 @@ func (d *draft) installNPMDependencies(t *tree, top *npmPackage, packages []*npm
 }
 
 func (d *draft) installFromNPMLock(t *tree) {
-	lock := t.first("npm-shrinkwrap.json", "package-lock.json")
-	other := t.first("yarn.lock", "pnpm-lock.yaml", "bun.lock", "bun.lockb")
+	d.locks = []string{cmp.Or(t.first("npm-shrinkwrap.json"), npmLock)}
+	if other := lockOfOtherManager(t); other != "" {
+		d.notef("%s cannot be used, so npm installs the dependencies, perhaps in other versions", other)
+	}
+	d.run("npm ci" + npmInstallFlags(t) + "  # install scripts tend to download")
+}
+
+// lockOfOtherManager returns the lock file that the tree has in place of npm's lock file, or "".
+func lockOfOtherManager(t *tree) string {
+	if t.first("npm-shrinkwrap.json", npmLock) != "" {
+		return ""
+	}
+	return t.first("yarn.lock", "pnpm-lock.yaml", "bun.lock", "bun.lockb")
+}
+
+// npmInstallFlags returns the flags with which npm both writes the lock and installs from it.
+func npmInstallFlags(t *tree) string {
 	flags := " --ignore-scripts"
 	// Only npm fails if peer dependencies conflict.
-	if lock == "" && other != "" || legacyPeers.MatchString(t.releaseScripts()) {
+	if lockOfOtherManager(t) != "" || legacyPeers.MatchString(t.releaseScripts()) {
 		flags += " --legacy-peer-deps"
 	}
-	d.locks = []string{cmp.Or(lock, "package-lock.json")}
-	if lock == "" {
-		if other != "" {
-			d.notef("%s cannot be used, so npm installs the dependencies, perhaps in other versions", other)
-		}
-		// npm would lock what it finds installed: without digests, or only for this machine.
-		d.requireLock(d.locks[0], "rm -rf node_modules && npm install --package-lock --package-lock-only"+flags)
-	}
-	d.run("npm ci" + flags + "  # install scripts tend to download")
+	return flags
 }
 
 // legacyPeers matches an installation of the project's own dependencies that leaves out their peers.

@@ -38,7 +38,6 @@ func (d *draft) lockPythonTools(t *tree, p *project.Project) {
 		return
 	}
 	d.locks = []string{project.PythonLock}
-	d.requireLock(project.PythonLock, p.LockCommand())
 }
 
 // pythonLock returns the smallest lock file that has all tools, or "".

@@ -104,12 +104,8 @@ type File struct {
 // Generate returns the build file for a source, whatever one it has. Errors have a [failure] status.
 func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	t := &tree{Source: s}
-	top := withoutBuildFile{s.Tree, path.Join(s.subdirectory, project.FileName)}
-	if s.top != nil {
-		top.FS = s.top
-	}
 	// The built-in rules may refuse a tree that a command can build, such as a program with cgo.
-	p, refusal := project.ReadIn(ctx, top, s.subdirectory, project.NewestRules)
+	p, refusal := s.readWithoutBuildFile(ctx)
 	if refusal == nil {
 		t.rules = p.Summary()
 		t.Name = cmp.Or(p.Name(), t.Name)
@@ -144,7 +140,17 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 			"make it with dpkg-source --build ., and check it with: reprosign build ../NAME_VERSION.dsc")
 	}
 	d.lookUpNeeds(ctx, o)
+	d.warnOfMissingLocks(ctx, t)
 	return &File{Kind: d.kind, Text: d.encode(), Notes: d.notes, Warnings: d.warnings}, context.Cause(ctx)
+}
+
+// readWithoutBuildFile returns the project as the built-in rules alone would build it.
+func (s Source) readWithoutBuildFile(ctx context.Context) (*project.Project, error) {
+	top := withoutBuildFile{s.Tree, path.Join(s.subdirectory, project.FileName)}
+	if s.top != nil {
+		top.FS = s.top
+	}
+	return project.ReadIn(ctx, top, s.subdirectory, project.NewestRules)
 }
 
 // withoutBuildFile hides a committed build file, which the user has moved away to get a new one.

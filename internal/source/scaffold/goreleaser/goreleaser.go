@@ -95,7 +95,7 @@ func Translate(text string, p Project) (*Release, error) {
 	t.addPreparations(&start)
 	start.add("export CGO_ENABLED=0", env...)
 	start = append(start, hooks...)
-	if slices.Contains(t.Locks, nfpmSums) {
+	if slices.Contains(t.Locks, NfpmLock) {
 		start.add(buildNfpm)
 	}
 	t.Script = t.script(start, plans)

@@ -12,10 +12,14 @@ import (
 // A module of its own locks nfpm, so that the project's dependencies stay as they are.
 const (
 	nfpmDir     = "tools/nfpm"
-	nfpmSums    = nfpmDir + "/go.sum"
 	nfpmPackage = "github.com/goreleaser/nfpm/v2/cmd/nfpm"
-	lockNfpm    = "mkdir -p " + nfpmDir + " && (cd " + nfpmDir + " && go mod init nfpm && go mod edit -go=1.23.0 && go get " + nfpmPackage + "@v2.41.3 toolchain@none)"
 	buildNfpm   = `GOWORK=off GOFLAGS= go build -C ` + nfpmDir + ` -trimpath -o "$out/.nfpm" ` + nfpmPackage
+
+	// NfpmLock is among [Release.Locks] if the release has packages.
+	NfpmLock = nfpmDir + "/go.sum"
+	// NfpmLockCommand writes [NfpmLock]. It can be repeated after a failed download.
+	NfpmLockCommand = "mkdir -p " + nfpmDir + " && (cd " + nfpmDir + " && (test -f go.mod || go mod init nfpm) && " +
+		"go mod edit -go=1.23.0 && go get " + nfpmPackage + "@v2.41.3 toolchain@none)"
 )
 
 var packageEndings = map[string]string{"deb": "deb", "rpm": "rpm", "apk": "apk", "ipk": "ipk", "archlinux": "pkg.tar.zst"}
@@ -62,10 +66,7 @@ func (t *translator) planPackages(p *plan) {
 }
 
 func (t *translator) planPackage(p *plan, s scope, n *node, programs []program) {
-	if !t.exists(nfpmSums) {
-		t.notef("the packages require nfpm; lock it, and commit %s: %s", nfpmDir, lockNfpm)
-	}
-	appendNew(&t.Locks, nfpmSums)
+	appendNew(&t.Locks, NfpmLock)
 	arch := p.arch + p.fields()["Arm"]
 	if arch == "loong64" {
 		t.notef("nfpm 2.41.3 writes the architecture loong64 into rpm and apk packages, which expect loongarch64; lock a later nfpm for these")
