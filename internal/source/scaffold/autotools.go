@@ -177,7 +177,9 @@ func (d *draft) bootstrap(t *tree, script string) {
 		}
 		d.install("gperf", "patch", "wget") // it checks for a program to download with, even if it downloads nothing
 		line += " --no-git --skip-po --gnulib-srcdir=" + path.Dir(gnulib)
-		d.notef("%s cannot download translations; if the tarball has any, commit them or list them as inputs", script)
+		if t.find("POTFILES*") != nil {
+			d.omitf("left out: the translations that %s downloads; commit them, or list them as inputs", script)
+		}
 	case strings.Contains(text, "NOCONFIGURE"):
 		line = "NOCONFIGURE=1 " + line
 	}
@@ -201,6 +203,7 @@ func (d *draft) addConfigureToArchive(t *tree, script string) {
 	d.run(`tar -czf "../$top.tar.gz" -C .. --exclude=autom4te.cache "$top"`)
 	d.outputs = []string{"$REPROSIGN_NAME-$REPROSIGN_VERSION.tar.gz"}
 	d.normalize = d.outputs
+	d.warnOfOtherFormats(t)
 }
 
 var autoconfError = regexp.MustCompile(`AC_MSG_(ERROR|FAILURE)`)

@@ -35,8 +35,15 @@ func draftCargo(t *tree) (*draft, error) {
 	}
 	d.packageCrates(crates, all, locked)
 	for i, c := range crates {
-		if programs := c.programs(t); programs != nil && (i == 0 || c.isPublished()) {
+		var programs []string
+		if i == 0 || c.isPublished() {
+			programs = c.programs(t)
+		}
+		if programs != nil {
 			d.buildCrate(t, c, programs, locked)
+		}
+		if others := c.programsExcept(t, programs); len(others) > 0 {
+			d.omitf("left out: these programs of %s: %s; if you ship them, add them to command", c.Package.Name, words.And(others))
 		}
 	}
 	return d, nil

@@ -21,6 +21,7 @@ type crate struct {
 	} `toml:"workspace"`
 	Bin []struct {
 		Name     string   `toml:"name"`
+		Path     string   `toml:"path"`
 		Features []string `toml:"required-features"`
 	} `toml:"bin"`
 	Dependencies      map[string]any `toml:"dependencies"`
@@ -99,6 +100,31 @@ func (c *crate) programs(t *tree) []string {
 		names = append(names, c.Package.Name)
 	}
 	return names
+}
+
+// programsExcept returns the programs that the manifest declares or cargo finds by itself, apart from the packed programs.
+func (c *crate) programsExcept(t *tree, packed []string) []string {
+	names := map[string]string{} // by the paths of their main files
+	names[path.Join(c.dir, "src/main.rs")] = c.Package.Name
+	for _, file := range t.list(path.Join(c.dir, "src/bin"), "*") {
+		name, isFile := strings.CutSuffix(path.Base(file), ".rs")
+		if !isFile {
+			file += "/main.rs"
+		}
+		names[file] = name
+	}
+	var all []string
+	for _, bin := range c.Bin {
+		delete(names, path.Join(c.dir, bin.Path))
+		all = append(all, bin.Name)
+	}
+	for file, name := range names {
+		if t.has(file) {
+			all = append(all, name)
+		}
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(name string) bool { return slices.Contains(packed, name) || !crateName.MatchString(name) })
 }
 
 var (

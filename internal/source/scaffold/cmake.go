@@ -43,7 +43,14 @@ func draftCMake(t *tree) (*draft, error) {
 	}
 	d.install("cmake", "g++", "make", "pkgconf")
 	d.needCMakePackages(text)
-	generators := slices.DeleteFunc(wordsOf(strings.ReplaceAll(group(cpackGenerators, text), ";", " ")), func(g string) bool { return cpackEndings[g] == "" })
+	var generators []string
+	for _, g := range wordsOf(strings.ReplaceAll(group(cpackGenerators, text), ";", " ")) {
+		if cpackEndings[g] == "" {
+			d.omitf("left out: the source package of CPack's generator %.40q; add it to command and outputs", g)
+			continue
+		}
+		generators = append(generators, g)
+	}
 	if len(generators) == 0 {
 		generators = []string{"TGZ"}
 	}
@@ -58,6 +65,7 @@ func draftCMake(t *tree) (*draft, error) {
 	for _, g := range generators {
 		d.releaseArchive("_packed/*$REPROSIGN_VERSION" + suffix + cpackEndings[g])
 	}
+	d.warnOfOtherFormats(t)
 	d.notef("the release has CPack's source package; if that should have generated files, such as manuals, build them before cpack")
 	return d, nil
 }

@@ -38,7 +38,7 @@ type draft struct {
 	goChoices []goChoice
 	notes     []string // see [File.Notes]
 	warnings  []string // see [File.Warnings]
-	// omissions are the notes about what the build leaves out. The file has them as comments.
+	// omissions are the warnings about what the build leaves out. The file has them as comments.
 	omissions []string
 }
 
@@ -51,18 +51,12 @@ func (d *draft) notef(format string, args ...any) {
 	d.notes = append(d.notes, fmt.Sprintf(format, args...))
 }
 
-// omitf adds a note about something that the build leaves out.
-func (d *draft) omitf(format string, args ...any) {
-	d.notef(format, args...)
-	d.omissions = append(d.omissions, fmt.Sprintf(format, args...))
-}
-
 func (d *draft) warnf(format string, args ...any) {
 	d.warnings = append(d.warnings, fmt.Sprintf(format, args...))
 }
 
-// warnOfOmissionf is omitf for a whole part of the project's way to release.
-func (d *draft) warnOfOmissionf(format string, args ...any) {
+// omitf warns of something that the project ships or does for a release, and that the build leaves out.
+func (d *draft) omitf(format string, args ...any) {
 	d.warnf(format, args...)
 	d.omissions = append(d.omissions, fmt.Sprintf(format, args...))
 }
@@ -86,9 +80,9 @@ func (d *draft) encode() []byte {
 		b.WriteString(line + "\n")
 	}
 	b.WriteString(d.goSettings())
-	// Those who review the file have not seen the notes.
-	for _, note := range d.omissions {
-		b.WriteString("# " + words.Plain(note) + "\n")
+	// Those who review the file have not seen the warnings.
+	for _, omission := range d.omissions {
+		b.WriteString("# " + words.Plain(omission) + "\n")
 	}
 	return b.Bytes()
 }

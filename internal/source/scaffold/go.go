@@ -54,7 +54,7 @@ func draftGo(t *tree) (*draft, error) {
 	d := &draft{
 		kind: "goreleaser", packages: r.Packages, locks: r.Locks, command: r.Script,
 		outputs: []string{goreleaser.Out + "/*"}, normalize: r.Normalize, checksums: r.Checksums, copied: r.Copied,
-		notes: r.Notes, omissions: r.Omissions, toolchain: r.Toolchain,
+		notes: r.Notes, warnings: r.Warnings, omissions: r.Omissions, toolchain: r.Toolchain,
 	}
 	if r.Name != t.Name {
 		d.name = r.Name

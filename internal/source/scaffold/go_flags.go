@@ -1,12 +1,14 @@
 package scaffold
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 )
@@ -75,6 +77,10 @@ func draftGoFlags(t *tree, module string) (*draft, error) {
 		d.notef("the programs are only for Linux; add your other platforms to the command")
 	} else {
 		d.notef("the platforms are taken from %q; check them", from)
+	}
+	if rare := goRarePlatform.FindAllString(t.code(cmp.Or(from, script)), -1); rare != nil {
+		slices.Sort(rare)
+		d.omitf("left out: the programs for %s; add the platforms that you ship to the build file", words.And(slices.Compact(rare)))
 	}
 	if script == "" {
 		d.platforms = platforms

@@ -20,6 +20,8 @@ var (
 	goSystemList       = regexp.MustCompile(`\b(` + goSystems + `)([\s,"'-]+(` + goSystems + `)\b)+`)
 	goArchitectureList = regexp.MustCompile(`\b(` + goArchitectures + `)([\s,"'-]+(` + goArchitectures + `)\b)+`)
 	goCrossBuild       = regexp.MustCompile(`(?i)\b(goos|gox)\b`)
+	// goRarePlatform matches the systems and architectures that goPlatforms does not look for.
+	goRarePlatform = regexp.MustCompile(`\b(aix|android|dragonfly|illumos|ios|plan9|solaris|mips(64)?(le)?|ppc64|wasm)\b`)
 )
 
 // goPlatforms returns the first script that builds for several platforms, and those, each as GOOS/GOARCH.

@@ -39,7 +39,7 @@ func (d *draft) noteReleaseJobs(t *tree) {
 		}
 		config, err := yamlnode.Parse(top.text(file))
 		if err != nil {
-			d.notef("%s was not read, so check yourself what it does for a release: %v", words.Plain(file), err)
+			d.warnf("%s was not read, so check yourself what it does for a release: %v", words.Plain(file), err)
 			continue
 		}
 		r := newJobReader(d, top, file, t.subdirectory)
@@ -52,7 +52,7 @@ func (d *draft) noteReleaseJobs(t *tree) {
 			d.notef("not followed: %s:%d: %s", words.Plain(file), line, words.And(r.unfollowed[line]))
 		}
 		if len(r.unfollowed) > 0 {
-			d.warnOfOmissionf("left out: parts of the release job in %s; if they change the released files, add them to command", words.Plain(file))
+			d.omitf("left out: parts of the release job in %s; if they change the released files, add them to command", words.Plain(file))
 		}
 	}
 	if t.err == nil {

@@ -52,7 +52,7 @@ func draftMeson(t *tree) (*draft, error) {
 	d.checksums = "*.sha256sum" // as meson dist writes them
 	scripts := t.releaseScripts()
 	if strings.Contains(scripts, "--include-subprojects") {
-		d.notef("subprojects that Meson downloads are not in the tarball; make them submodules if the tarball must contain them")
+		d.omitf("subprojects that Meson downloads are not in the tarball; make them submodules if the tarball must contain them")
 	}
 	text := t.code(t.find("meson.build")...)
 	if !strings.Contains(text, "add_dist_script") {
@@ -76,5 +76,6 @@ func draftMeson(t *tree) (*draft, error) {
 	for _, format := range wordsOf(formats) {
 		d.releaseArchive("_build/meson-dist/*-$REPROSIGN_VERSION." + endings.Replace(format))
 	}
+	d.warnOfOtherFormats(t)
 	return d, nil
 }

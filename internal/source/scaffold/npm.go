@@ -48,7 +48,7 @@ func draftNPM(t *tree) (*draft, error) {
 		d.packNPM(p)
 	}
 	if name := group(npmRewriter, scripts); name != "" {
-		d.notef("the project uses %s, which changes package.json; npm pack leaves it as it is", name)
+		d.warnf("the project uses %s, which changes package.json; npm pack leaves it as it is", name)
 	}
 	return d, nil
 }
@@ -200,6 +200,6 @@ func (d *draft) packNPM(p *npmPackage) {
 		d.run(fmt.Sprintf("tar -tf %s-[0-9]*.tgz %s  # fails if the main file is missing", p.fileStem(), words.Shell(entry...)))
 	}
 	if p.localDependency() != "" || p.PublishConfig["main"] != nil || p.PublishConfig["exports"] != nil {
-		d.notef("pnpm or Yarn rewrite the package.json of %s when they publish it, and npm does not; add npm pkg set to the command", p.Name)
+		d.warnf("pnpm or Yarn rewrite the package.json of %s when they publish it, and npm does not; add npm pkg set to the command", p.Name)
 	}
 }

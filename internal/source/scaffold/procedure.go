@@ -133,11 +133,11 @@ func (p procedure) passedOver() string {
 func (d *draft) follow(p procedure) {
 	d.checksums = cmp.Or(p.checksums(), d.checksums)
 	if p.packer != "" {
-		d.warnOfOmissionf("left out: the steps of %q, which packs archives; the archives may contain other files than this build makes, so copy what it does into command", p.packer)
+		d.omitf("left out: the steps of %q, which packs archives; the archives may contain other files than this build makes, so copy what it does into command", p.packer)
 	}
 	if text := p.passedOver(); text != "" {
-		d.warnOfOmissionf("%s; only what you add to command and outputs is rebuilt and signed", text)
+		d.omitf("%s; only what you add to command and outputs is rebuilt and signed", text)
 	} else if p.uploads != nil {
-		d.notef("the upload in %s is not translated; check that the release has the same files", words.And(p.uploads))
+		d.warnf("the upload in %s is not translated; check that the release has the same files", words.And(p.uploads))
 	}
 }

@@ -96,7 +96,7 @@ type File struct {
 	Text []byte
 	// Notes say what could not be known, and what the maintainer has to do or check.
 	Notes []string
-	// Warnings are like Notes, but few: they say why the build is likely to fail, or to make other
+	// Warnings say why the build is likely to fail, or to make other
 	// files than the last release has.
 	Warnings []string
 }
@@ -180,10 +180,8 @@ func choose(t *tree, only string) (*draft, error) {
 		if d == nil {
 			continue
 		}
-		for _, other := range kinds {
-			if only == "" && other.name != k.name && (other.passedOver(t) != "" || other.name == "python" && t.rules.Python) {
-				d.notef("the tree has files for %s too; if the project is released with those files, remove the build file and pass --init=%[1]s", other.name)
-			}
+		if only == "" {
+			d.mentionOtherKinds(t, k)
 		}
 		if text := passedOverOthers(t); text != "" {
 			d.omitf("%s", text)
@@ -194,6 +192,21 @@ func choose(t *tree, only string) (*draft, error) {
 		return d, nil
 	}
 	return nil, nil
+}
+
+// mentionOtherKinds names the other templates that suit the tree.
+func (d *draft) mentionOtherKinds(t *tree, chosen kind) {
+	const text = "the tree has files for %s too; if the project is released with those files, remove the build file and pass --init=%[1]s"
+	for _, other := range kinds {
+		suits := other.passedOver(t) != "" || other.name == "python" && t.rules.Python
+		switch {
+		case !suits, other.name == chosen.name:
+		case other.name == "meson", other.name == "cmake": // These templates would only pack the source in another way.
+			d.notef(text, other.name)
+		default:
+			d.warnf(text, other.name)
+		}
+	}
 }
 
 // draftWithoutTemplate confirms the built-in rules, unless they are known to fall short.

@@ -136,6 +136,45 @@ func TestTemplatesFollowTheProject(t *testing.T) {
 	}
 }
 
+func TestWhatATemplateLeavesOutIsAWarning(t *testing.T) {
+	t.Parallel()
+	for want, f := range map[string]files{
+		"left out: older":    projects["npm workspace"].files,
+		"uses pnpm publish":  projects["npm with a workflow that builds"].files,
+		"translations":       {"configure.ac": "", "bootstrap": "", "bootstrap.conf": "", "po/POTFILES.in": ""},
+		"source as .tar.xz":  {"configure.ac": "", "RELEASING": "upload a.tar.xz"},
+		"source as .tar.bz2": {"meson.build": "meson.add_dist_script('a')", "RELEASING": "meson dist --formats xztar,bztar"},
+		"subprojects":        {"meson.build": "", "RELEASING": "meson dist --include-subprojects"},
+		`generator "7Z"`:     {"CMakeLists.txt": "set(CPACK_SOURCE_GENERATOR TGZ 7Z)", "RELEASING": "make package_source"},
+		"has no gem":         {"CMakeLists.txt": "", "a.gemspec": ""},
+		"upload in .travis":  {"CMakeLists.txt": "", ".travis.yml": "provider: releases"},
+		"files for npm":      {"Cargo.toml": cargoToml, "package.json": npmPackage(`"main": "a.js"`)},
+		"hello: a and b;":    {"Cargo.toml": cargoToml, "src/main.rs": "", "src/bin/a.rs": "", "src/bin/b/main.rs": ""},
+		"hello: cli;":        {"Cargo.toml": cargoToml + "[[bin]]\nname = 'cli'\nrequired-features = ['a']"},
+		"programs for mips":  {"go.mod": "module hello", "main.go": "package main", "Makefile": "gox linux/amd64 linux/arm linux/mips"},
+		"SBOMs":              {"go.mod": "module hello", ".goreleaser.yaml": "sboms: [{}]"},
+	} {
+		file, err := scaffold.Generate(t.Context(), sourceOf(f), scaffold.Options{Archives: noArchives})
+		testkit.Check(t, err)
+		expect(t, strings.Join(file.Warnings, "\n"), want)
+	}
+}
+
+func TestAProjectThatLosesNoFileGetsNoWarning(t *testing.T) {
+	t.Parallel()
+	for _, f := range []files{
+		projects["several build systems"].files,
+		{"Cargo.toml": cargoToml + "[[bin]]\nname = 'hi'\npath = 'src/main.rs'", "src/main.rs": ""},
+		{"go.mod": "module hello", ".goreleaser.yaml": "brews: [{}]\nbefore: {hooks: [go generate]}"},
+	} {
+		file, err := scaffold.Generate(t.Context(), sourceOf(f), scaffold.Options{Archives: noArchives})
+		testkit.Check(t, err)
+		if file.Warnings != nil {
+			t.Errorf("%s: got the warnings %q", file.Kind, file.Warnings)
+		}
+	}
+}
+
 func TestATemplateCanBeChosen(t *testing.T) {
 	t.Parallel()
 	for kind, want := range map[string]string{"cmake": "(CMake)", "npm": "nothing to release with npm", "ant": "expected autotools"} {

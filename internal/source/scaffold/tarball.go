@@ -2,6 +2,8 @@ package scaffold
 
 import (
 	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/words"
 )
@@ -51,4 +53,14 @@ func (d *draft) archiveSource(t *tree) {
 		d.more = append(d.more, "python: false")
 	}
 	d.notef("the release has the source as %s, and no compiled files; for the .tar.gz alone, keep only name and tarball", words.And(endings))
+}
+
+// warnOfOtherFormats names the formats that the project's procedure publishes and the outputs lack.
+func (d *draft) warnOfOtherFormats(t *tree) {
+	for _, f := range sourceFormats {
+		built := slices.ContainsFunc(d.outputs, func(output string) bool { return strings.HasSuffix(output, f.ending) })
+		if !built && f.sign.MatchString(t.procedure.text) {
+			d.omitf("left out: the source as %s, which the project seems to publish; add it to command and outputs", f.ending)
+		}
+	}
 }

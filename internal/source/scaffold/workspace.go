@@ -52,7 +52,7 @@ func releasedTogether[M member](t *tree, d *draft, all []M) []M {
 		}
 	}
 	if others != nil {
-		d.notef("packages with versions of their own are left out: %s", words.And(others))
+		d.omitf("packages with versions of their own are left out: %s", words.And(others))
 	}
 	return together
 }

@@ -188,7 +188,7 @@ func (s scope) linkerFlags(n *node) string {
 		text, ok := s.evaluate(item.Scalar)
 		if !ok || strings.TrimSpace(text) == s.t.unknown() {
 			s.noteUnknown(item, item.Scalar)
-			s.t.notef("the programs may lack their version; add it to -ldflags in the command")
+			s.t.warnf("the programs may lack their version; add it to -ldflags in the command")
 			continue
 		}
 		lines = append(lines, text)

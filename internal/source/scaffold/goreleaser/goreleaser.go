@@ -42,9 +42,11 @@ type Release struct {
 	Toolchain string
 	// Copied has the steps of the workflow that the script runs.
 	Copied []string
-	// Notes say what is left out or different, and what the maintainer has to do.
+	// Notes say what the maintainer has to do or check.
 	Notes []string
-	// Omissions are the notes that say what is left out.
+	// Warnings say how the files differ from goreleaser's files.
+	Warnings []string
+	// Omissions are the warnings that say what is left out.
 	Omissions []string
 }
 
@@ -77,7 +79,7 @@ func Translate(text string, p Project) (*Release, error) {
 	t := &translator{Release: Release{Name: p.Name}, tree: p.Tree, config: config, made: map[string]bool{}, noted: map[string]bool{}}
 	top, env := t.projectScope(p).withEnv(config.Get("env"))
 	builds := t.builds(top)
-	if len(builds) == 0 && len(t.Notes) == 0 {
+	if len(builds) == 0 && len(t.Warnings) == 0 {
 		return nil, nil
 	}
 	t.readPreparations(p.Workflows)
@@ -103,7 +105,7 @@ func Translate(text string, p Project) (*Release, error) {
 	case t.work > MaxWork:
 		return nil, errors.New("it has too many targets and settings for one build file")
 	case len(t.made) == 0 || len(plans) == 0:
-		return nil, fmt.Errorf("none of its files can be built: %s", cmp.Or(strings.Join(t.Notes, "; "), "it has no valid target"))
+		return nil, fmt.Errorf("none of its files can be built: %s", cmp.Or(strings.Join(t.Warnings, "; "), "it has no valid target"))
 	}
 	return &t.Release, nil
 }
@@ -118,19 +120,28 @@ func (t *translator) spend(bytes int) bool {
 	return t.work <= MaxWork
 }
 
-// notef adds a note once, although each target gives rise to it.
-func (t *translator) notef(format string, args ...any) {
-	if note := fmt.Sprintf(format, args...); t.spend(len(note)) && !t.noted[note] {
-		t.noted[note] = true
-		t.Notes = append(t.Notes, note)
+// addOnce adds a text to some lists once, although each target gives rise to it.
+func (t *translator) addOnce(text string, lists ...*[]string) {
+	if !t.spend(len(text)) || t.noted[text] {
+		return
+	}
+	t.noted[text] = true
+	for _, list := range lists {
+		*list = append(*list, text)
 	}
 }
 
-// omitf is notef for something that the translation leaves out.
+func (t *translator) notef(format string, args ...any) {
+	t.addOnce(fmt.Sprintf(format, args...), &t.Notes)
+}
+
+func (t *translator) warnf(format string, args ...any) {
+	t.addOnce(fmt.Sprintf(format, args...), &t.Warnings)
+}
+
+// omitf warns of something that the translation leaves out.
 func (t *translator) omitf(format string, args ...any) {
-	before := len(t.Notes)
-	t.notef(format, args...)
-	t.Omissions = append(t.Omissions, t.Notes[before:]...)
+	t.addOnce(fmt.Sprintf(format, args...), &t.Warnings, &t.Omissions)
 }
 
 // noteOthers names the settings of n that are not among the known ones, which spaces separate.

@@ -147,8 +147,8 @@ man/a b.md`},
 	}
 }
 
-// notes maps configurations to a part of their notes, or of their error.
-var notes = map[string]string{
+// warnings maps configurations to a part of their warnings, or of their error.
+var warnings = map[string]string{
 	"dockers: [{}]":                                    "container images",
 	"archives: [{files: [fetched.txt]}]":               "not in the tree",
 	"archives: [{files: [docs/*.pdf]}]":                "not in the tree",
@@ -170,6 +170,8 @@ var notes = map[string]string{
 	"archives: [{files: [{src: LICENSE, info: {mode: 0600}}]}]":    `the mode "0600"`,
 	"nfpms: [{formats: [deb], description: reads $HOME}]":          "the $ in line 1",
 	"build: {targets: [linux_loong64]}\nnfpms: [{formats: [rpm]}]": "loongarch64",
+	"build: {goos: [windows]}\nnfpms: [{formats: [msix]}]":         `the format "msix"`,
+	"nfpms: [{formats: [deb], deb: {lintian_overrides: [a]}}]":     "lintian_overrides",
 
 	oneProgram + `ldflags: -X a={{.PreviousTag}}`:             `"-X a=…"`,
 	oneProgram + `ldflags: -X a={{replace .Version "." "_"}}`: "line 4, which cannot be evaluated",
@@ -177,13 +179,13 @@ var notes = map[string]string{
 	oneProgram + `ldflags: -s {{range 99}}{{end}}`:            "cannot be evaluated",
 }
 
-func TestWhatIsLeftOutIsSaid(t *testing.T) {
+func TestWhatIsLeftOutIsAWarning(t *testing.T) {
 	t.Parallel()
-	for config, want := range notes {
+	for config, want := range warnings {
 		r, err := translate(config)
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = strings.Join(r.Notes, "\n")
+			got = strings.Join(r.Warnings, "\n")
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", config, got, want)
@@ -212,7 +214,7 @@ func TestAliasesCannotMultiplyTheWork(t *testing.T) {
 }
 
 func FuzzAScriptIsValidShell(f *testing.F) {
-	for config := range notes {
+	for config := range warnings {
 		f.Add(config)
 	}
 	f.Fuzz(func(t *testing.T, config string) {

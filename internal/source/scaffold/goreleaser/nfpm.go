@@ -50,6 +50,7 @@ func (t *translator) planPackages(p *plan) {
 			continue
 		}
 		name := p.scope.packageName(n)
+		formats := t.packageFormats(n) // It also warns of the formats for Android and Windows.
 		switch {
 		case p.os == "aix":
 			t.omitf("left out: packages for aix")
@@ -60,26 +61,37 @@ func (t *translator) planPackages(p *plan) {
 			t.omitf("left out: the package %.100q; the packages of this source must be named %q or %q", name, t.Name, t.Name+"-…")
 		default:
 			s := p.scopeFor(n, programs[0]).with(fields{"PackageName": name, "Release": n.Text("release"), "Epoch": n.Text("epoch")})
-			t.planPackage(p, s, n, programs)
+			t.planPackage(p, s, n, programs, formats)
 		}
 	}
 }
 
-func (t *translator) planPackage(p *plan, s scope, n *node, programs []program) {
+// packageFormats returns the formats that the script can make, and warns of the others.
+func (t *translator) packageFormats(n *node) []string {
+	var known []string
+	for _, format := range n.Get("formats").Texts() {
+		if packageEndings[format] == "" {
+			t.omitf("left out: packages of the format %.40q", format)
+			continue
+		}
+		appendNew(&known, format)
+	}
+	return known
+}
+
+func (t *translator) planPackage(p *plan, s scope, n *node, programs []program, formats []string) {
 	appendNew(&t.Locks, NfpmLock)
 	arch := p.arch + p.fields()["Arm"]
 	if arch == "loong64" {
-		t.notef("nfpm 2.41.3 writes the architecture loong64 into rpm and apk packages, which expect loongarch64; lock a later nfpm for these")
+		t.warnf("nfpm 2.41.3 writes the architecture loong64 into rpm and apk packages, which expect loongarch64; lock a later nfpm for these")
 	}
 	var b block
 	b.add(`printf '%s\n' >"$work/nfpm.yaml"`, s.describePackage(n, arch, programs)...)
 	p.add(packaging, b)
-	for _, format := range n.Get("formats").Texts() {
+	for _, format := range formats {
 		var b block
 		command := `"$out/.nfpm" package -f "$work/nfpm.yaml" -p ` + format + " -t"
 		switch {
-		case packageEndings[format] == "":
-			t.omitf("left out: packages of the format %.40q", format)
 		case format != "archlinux":
 			b.add(command, t.out(s.packageFile(n, format, arch)))
 		case slices.Contains([]string{"amd64", "arm64", "386", "arm7"}, arch):
@@ -105,7 +117,7 @@ func (s scope) packageFile(n *node, format, arch string) string {
 	switch fits, _ := sample.FitsName(s.t.sample(file, 0)); {
 	case name == conventional:
 	case !fits && (format != "apk" && format != "ipk" || strings.Contains(name, conventional)):
-		s.t.notef("%s packages get nfpm's usual file names: a name may hold only the package's name, version and platform", format)
+		s.t.warnf("%s packages get nfpm's usual file names: a name may hold only the package's name, version and platform", format)
 	case s.t.claim(file):
 		return file
 	}
@@ -114,7 +126,7 @@ func (s scope) packageFile(n *node, format, arch string) string {
 	}
 	key := path.Join(sample.Name, format, arch)
 	if s.t.made[key] {
-		s.t.notef("several %s packages for %s have one file name; only the last is released", format, arch)
+		s.t.warnf("several %s packages for %s have one file name; only the last is released", format, arch)
 	}
 	s.t.made[key] = true
 	return ""

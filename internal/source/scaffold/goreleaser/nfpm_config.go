@@ -81,7 +81,7 @@ func (s scope) flow(n *node) string {
 	case n.Members == nil:
 		text := s.textOr(n, "")
 		if strings.Contains(text, "$") {
-			s.t.notef("nfpm may take the $ in line %d for a variable, which goreleaser does not; check that text in the package", n.Line)
+			s.t.warnf("nfpm may take the $ in line %d for a variable, which goreleaser does not; check that text in the package", n.Line)
 		}
 		return yamlText(text)
 	}

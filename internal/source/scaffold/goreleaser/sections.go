@@ -18,18 +18,28 @@ var omissions = []struct{ what, sections string }{
 	{"universal programs for macOS; each architecture gets its own", "universal_binaries"},
 	{"compression of the programs", "upx"},
 	{"SBOMs", "sboms"},
-	{"uploads, and entries for package managers", `brews homebrew_casks scoop scoops nix winget aurs aur_sources krews chocolateys
-		artifactories uploads blobs publishers furies`},
+}
+
+// uploads are the sections that only pass on the files of a release.
+const uploads = `brews homebrew_casks scoop scoops nix winget aurs aur_sources krews chocolateys
+	artifactories uploads blobs publishers furies`
+
+// sectionsAmong lists those of some sections that the configuration has. Spaces separate the given names.
+func (t *translator) sectionsAmong(names string) string {
+	found := slices.DeleteFunc(strings.Fields(names), func(key string) bool { return t.config.Get(key) == nil })
+	return strings.Join(found, ", ")
 }
 
 // noteSections names the sections that the script has nothing for.
 func (t *translator) noteSections() {
-	known := []string{handled}
+	if found := t.sectionsAmong(uploads); found != "" {
+		t.notef("uploads, and entries for package managers, are not translated (%s)", found)
+	}
+	known := []string{handled, uploads}
 	for _, o := range omissions {
 		known = append(known, o.sections)
-		found := slices.DeleteFunc(strings.Fields(o.sections), func(key string) bool { return t.config.Get(key) == nil })
-		if len(found) > 0 {
-			t.omitf("left out: %s (%s)", o.what, strings.Join(found, ", "))
+		if found := t.sectionsAmong(o.sections); found != "" {
+			t.omitf("left out: %s (%s)", o.what, found)
 		}
 	}
 	t.noteOthers(t.config, "goreleaser", strings.Join(known, " "))
@@ -63,7 +73,7 @@ func (t *translator) setChecksums(s scope) {
 	// The setting has no variable for the tag. The tag of a Go module begins with v.
 	name = strings.ReplaceAll(name, s.fields["Tag"], "v"+s.fields["Version"])
 	if strings.ContainsFunc(strings.ReplaceAll(name, s.fields["Version"], ""), isPlaceholder) {
-		t.notef("the checksums are named checksums.txt, because their name can depend only on the version")
+		t.warnf("the checksums are named checksums.txt, because their name can depend only on the version")
 		name = "checksums.txt"
 	}
 	t.Checksums = t.show(name)
