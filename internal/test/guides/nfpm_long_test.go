@@ -48,6 +48,7 @@ nfpms:
     formats: [deb, rpm, apk, archlinux]
     release: 1
     bindir: /usr/sbin
+    contents: [{src: go.mod, dst: '/etc/for-{{ .Format }}'}]
     dependencies: [hello]
 END
 git add .
@@ -87,6 +88,7 @@ reprosign attach --dir $v --trust trust/trust.json
 reprosign verify --dir $v --trust trust/trust.json
 rpmkeys --dbpath /home/keys --import reprosign/certificates/tags.asc
 rpmkeys --dbpath /home/keys -K $v/*.rpm
+echo "files:" $(rpm --dbpath /home/keys -qlp $v/hello-server*.x86_64.rpm)
 
 reprosign publish ./apt $v/*.deb --suite tags --index apt
 echo "deb [signed-by=$PWD/reprosign/certificates/tags.apt.asc] copy:$PWD/apt tags main" >sources.list
@@ -108,6 +110,7 @@ $pacman -Syyu hello-server
 $pacman -Q`),
 			"hello_"+v.tag+"_linux_armv7.apk", "hello_"+v.tag+"_linux_armv7.rpm: digests signatures OK",
 			"hello-server-"+v.deb+"-1.x86_64.rpm: digests signatures OK",
+			"files: /etc/for-rpm /usr/sbin/hello",
 			"4 of 4 packages covered", "-rwxr-xr-x ./usr/bin/hello", "-rw------- ./etc/hello",
 			"2 of 2 packages covered", "hello "+v.pacman+"-1\nhello-server "+v.pacman+"-1")
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -24,7 +25,7 @@ printf '%s\n' "$GOOS $GOARCH$GOARM$GOAMD64$said $a" >"$file"
 `
 
 var tree = fstest.MapFS{
-	"LICENSE": {}, "README.md": {}, "@list": {}, "docs/a b.md": {}, "docs/man/hello.1": {},
+	"LICENSE": {}, "README.md": {}, "@list": {}, "deb.service": {}, "docs/a b.md": {}, "docs/man/hello.1": {},
 	"comp/bash/hello": {}, "comp/zsh/_hello": {}, "locale/de/a.po": {}, "locale/de_CH/a.po": {},
 	"go": {Data: []byte(standIn)},
 }
@@ -173,6 +174,9 @@ var warnings = map[string]string{
 	"build: {goos: [windows]}\nnfpms: [{formats: [msix]}]":         `the format "msix"`,
 	"nfpms: [{formats: [deb], deb: {lintian_overrides: [a]}}]":     "lintian_overrides",
 
+	"nfpms: [{formats: [rpm], contents: [{src: '{{.Format}}.service', dst: /a}]}]": `left out: "rpm.service"`,
+	"nfpms: [{formats: [rpm], contents: [{src: '{{.Env.CI}}', dst: /a}]}]":         `the file "/a" of packages`,
+
 	oneProgram + `ldflags: -X a={{.PreviousTag}}`:             `"-X a=…"`,
 	oneProgram + `ldflags: -X a={{replace .Version "." "_"}}`: "line 4, which cannot be evaluated",
 	oneProgram + `ldflags: -s {{if .Prerelease}}-w{{end}}`:    "cannot be evaluated",
@@ -189,6 +193,24 @@ func TestWhatIsLeftOutIsAWarning(t *testing.T) {
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", config, got, want)
+		}
+	}
+}
+
+func TestTheContentsOfAPackageMayDependOnItsFormat(t *testing.T) {
+	t.Parallel()
+	for entry, want := range map[string]string{
+		"src: LICENSE, dst: '/{{.Format}}'":                "{dst: /deb, packager: deb, src: LICENSE} {dst: /rpm, packager: rpm, src: LICENSE}",
+		"src: LICENSE, dst: '/{{.Format}}', packager: rpm": "{dst: /rpm, packager: rpm, src: LICENSE}",
+		"src: '{{.Format}}.service', dst: /a":              "{dst: /a, packager: deb, src: deb.service}",
+		"src: LICENSE, dst: '{{.Env.CI}}'":                 "",
+		"type: dir, dst: /a":                               "{dst: /a, type: dir}",
+	} {
+		r, err := translate("build: {targets: [linux_amd64]}\nnfpms: [{formats: [deb, rpm], contents: [{" + entry + "}]}]")
+		testkit.Check(t, err)
+		entries := regexp.MustCompile(`\{dst: .*?\}`).FindAllString(strings.Join(r.Script, "\n"), -1)
+		if got := strings.Join(entries[1:], " "); got != want { // The first entry is the program.
+			t.Errorf("%s: got %q, want %q", entry, got, want)
 		}
 	}
 }

@@ -86,7 +86,7 @@ func (t *translator) planPackage(p *plan, s scope, n *node, programs []program, 
 		t.warnf("nfpm 2.41.3 writes the architecture loong64 into rpm and apk packages, which expect loongarch64; lock a later nfpm for these")
 	}
 	var b block
-	b.add(`printf '%s\n' >"$work/nfpm.yaml"`, s.describePackage(n, arch, programs)...)
+	b.add(`printf '%s\n' >"$work/nfpm.yaml"`, s.describePackage(n, arch, programs, formats)...)
 	p.add(packaging, b)
 	for _, format := range formats {
 		var b block

@@ -2,6 +2,7 @@ package goreleaser
 
 import (
 	"cmp"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -15,7 +16,7 @@ const (
 )
 
 // describePackage returns the lines of nfpm's configuration. nfpm expands the variable in it.
-func (s scope) describePackage(n *node, arch string, programs []program) []string {
+func (s scope) describePackage(n *node, arch string, programs []program, formats []string) []string {
 	s.t.noteOthers(n, "nfpms", commonSettings+" "+formatSettings+
 		" id ids builds package_name file_name_template formats bindir contents dependencies overrides replacements mtime goamd64 meta")
 	lines := []string{"name: " + yamlText(s.fields["PackageName"]), "arch: " + arch, "version: $REPROSIGN_VERSION"}
@@ -29,12 +30,12 @@ func (s scope) describePackage(n *node, arch string, programs []program) []strin
 		to := path.Join(s.textOr(n.Get("bindir"), "/usr/bin"), built.name)
 		installed = append(installed, "- {dst: "+yamlText(to)+", src: "+yamlText(built.path)+"}")
 	}
-	lines = append(lines, s.formatLines(n, "", installed)...)
+	lines = append(lines, s.formatLines(n, "", installed, formats)...)
 	var overrides []string
 	for _, format := range n.Get("overrides").Keys() {
 		o := n.Get("overrides").Get(format)
 		s.t.noteOthers(o, "nfpms.overrides", formatSettings+" file_name_template contents dependencies")
-		if own := s.formatLines(o, "    ", installed); own != nil && packageEndings[format] != "" {
+		if own := s.formatLines(o, "    ", installed, []string{format}); own != nil && packageEndings[format] != "" {
 			overrides = append(append(overrides, "  "+format+":"), own...)
 		}
 	}
@@ -45,7 +46,7 @@ func (s scope) describePackage(n *node, arch string, programs []program) []strin
 }
 
 // formatLines returns the settings that a format can override. Its contents replace all others, the programs too.
-func (s scope) formatLines(n *node, indent string, programs []string) []string {
+func (s scope) formatLines(n *node, indent string, programs, formats []string) []string {
 	var lines []string
 	for key := range strings.FieldsSeq(formatSettings + " dependencies") {
 		if value := n.Get(key); value != nil {
@@ -60,11 +61,47 @@ func (s scope) formatLines(n *node, indent string, programs []string) []string {
 		lines = append(lines, indent+line)
 	}
 	for _, entry := range n.Get("contents").Items() {
-		if from, ok := s.text(entry.Get("src")); ok && (entry.Text("type") == "symlink" || s.t.mayExist(from)) {
-			lines = append(lines, indent+"- "+s.flow(entry))
+		for _, line := range s.contentLines(entry, formats) {
+			lines = append(lines, indent+"- "+line)
 		}
 	}
 	return lines
+}
+
+// contentLines translates an entry of contents. nfpm has no templates, so an entry that depends on the
+// format becomes one line for each format, and the setting packager selects the line.
+func (s scope) contentLines(entry *node, formats []string) []string {
+	info := entry.Get("file_info")
+	if !strings.Contains(entry.Text("src")+entry.Text("dst")+info.Text("owner")+info.Text("group"), ".Format") {
+		if !s.canPack(entry) {
+			return nil
+		}
+		return []string{s.flow(entry)}
+	}
+	if only := entry.Text("packager"); only != "" {
+		formats = []string{only}
+	}
+	var lines []string
+	for _, format := range formats {
+		own := &node{Line: entry.Line, Members: maps.Clone(entry.Members)}
+		own.Members["packager"] = &node{Scalar: format}
+		if inFormat := s.with(fields{"Format": format}); inFormat.canPack(own) {
+			lines = append(lines, inFormat.flow(own))
+		}
+	}
+	return lines
+}
+
+// canPack reports whether the build can have the file for an entry of contents, and knows its
+// destination. Otherwise it warns.
+func (s scope) canPack(entry *node) bool {
+	from, _ := s.text(entry.Get("src"))
+	to, _ := s.text(entry.Get("dst"))
+	if to == "" || from == "" && entry.Text("src") != "" {
+		s.t.omitf("left out: the file %.100q of packages, whose src or dst has no value in line %d; add it in the command", entry.Text("dst"), entry.Line)
+		return false
+	}
+	return entry.Text("type") == "symlink" || s.t.mayExist(from)
 }
 
 // flow returns a setting as one line of YAML, with its templates evaluated.
