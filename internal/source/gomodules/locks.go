@@ -50,8 +50,9 @@ func readLocks(tree fs.FS, names []string, everyZip bool) (*Locks, error) {
 	l := &Locks{}
 	for _, name := range names {
 		w, err := workspaceOf(tree, name)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%s: %w; commit that file, or fix the path in locks", name, err)
+		if missing, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(missing, fs.ErrNotExist) {
+			// A command would take a wrapped PathError for a mistyped argument, and give the wrong advice.
+			return nil, fmt.Errorf("%s: the source has no file %q; commit that file, or fix the path in locks", name, missing.Path)
 		}
 		if err != nil {
 			return nil, err

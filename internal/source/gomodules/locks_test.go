@@ -60,3 +60,10 @@ func TestBadLockedSumsAreRefusedWithFileAndLine(t *testing.T) {
 		}
 	}
 }
+
+func TestAMissingModFileIsSaidToBeMissingInTheSource(t *testing.T) {
+	const want = `absent/go.sum: the source has no file "absent/go.mod"`
+	if _, err := ReadLocks(treeOf(lockedTree()), []string{"absent/go.sum"}); !strings.HasPrefix(fmt.Sprint(err), want) {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
