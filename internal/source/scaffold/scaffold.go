@@ -122,6 +122,7 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 		d.noteReleaseJobs(t)
 		d.followGoVersion(t)
 		d.askForFullHistory(t)
+		d.dropTagSuffix(t)
 	}
 	if t.err != nil {
 		err = t.err

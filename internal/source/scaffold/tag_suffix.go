@@ -1,0 +1,29 @@
+package scaffold
+
+import (
+	"regexp"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// versionFiles are the files in which projects usually state their version.
+var versionFiles = []string{
+	"configure.ac", "configure.in", "version.m4", "VERSION", "meson.build", "CMakeLists.txt",
+	"Cargo.toml", "package.json", "pyproject.toml", "setup.cfg", "setup.py",
+}
+
+var versionWord = regexp.MustCompile(`[\w.+~-]+`)
+
+// dropTagSuffix has the tag 1.0-RELEASE released as 1.0, if the project's files say 1.0. A project that
+// takes its version from the tag keeps the suffix.
+func (d *draft) dropTagSuffix(t *tree) {
+	short, suffix := project.SplitTagSuffix(t.Version)
+	if suffix == "" {
+		return
+	}
+	stated := versionWord.FindAllString(t.code(versionFiles...), -1)
+	if slices.Contains(stated, short) && !slices.Contains(stated, t.Version) {
+		d.more = append(d.more, "tag_suffix: "+suffix)
+	}
+}
