@@ -31,6 +31,7 @@ func TestLongJobsPublishThroughAnObjectStore(t *testing.T) {
 		{"unusual file names are served", both, unusualNamesAreServed},
 		{"only changes are uploaded", both, onlyChangesAreUploaded},
 		{"a new signature of a package is served at once", pacman, newSignatureIsServed},
+		{"files are uploaded in parts", pacman, filesAreUploadedInParts},
 		{"a replaced list stays", apt, replacedListStays},
 		{"jobs with the earlier recipe take turns", apt, earlierRecipeTakesTurns},
 	} {
@@ -217,6 +218,7 @@ upload sync --delete-after
 `
 
 func earlierRecipeTakesTurns(h *hosted) {
+	h.Environ = append(h.Environ, "RCLONE_S3_NO_HEAD=true") // Otherwise plain rclone needs a second attempt in this bucket.
 	files := []*packageFile{h.packed("afl++", 1), h.packed("second", 1), h.packed("third", 1), h.packed("fourth", 1)}
 	h.runOn(h.newRunner(files[0]), 0, earlierRecipe)
 	h.runOn(h.newRunner(files[1]), 0, earlierRecipe)
@@ -229,4 +231,12 @@ func earlierRecipeTakesTurns(h *hosted) {
 	}
 	h.runOn(h.newRunner(files[3]), 0, earlierRecipe)
 	h.wantOffered(files...)
+}
+
+// filesAreUploadedInParts has rclone send the requests that it otherwise uses for files above 200 MiB.
+func filesAreUploadedInParts(h *hosted) {
+	h.Environ = append(h.Environ, "RCLONE_S3_UPLOAD_CUTOFF=0")
+	hello := h.packed("hello", 1)
+	h.job(hello)
+	h.wantOffered(hello)
 }

@@ -102,8 +102,19 @@ type storeWrite struct {
 	done         chan struct{}
 }
 
-// startGate starts a proxy in front of SeaweedFS, and returns its URL. The proxy reads + in a path as a
-// space, as Amazon's S3 does. It hands each write of an object to the test.
+// isGranted reports whether the four rights that the guide lists cover a request. Amazon's S3 requires
+// further rights to create a bucket, even if it exists, and to read an object by its version.
+func isGranted(r *http.Request) bool {
+	if r.URL.Path == "/packages" {
+		return r.Method == http.MethodGet || r.Method == http.MethodHead
+	}
+	query := r.URL.Query()
+	return strings.HasPrefix(r.URL.Path, "/packages/") && !slices.ContainsFunc([]string{"versionId", "acl", "tagging"}, query.Has)
+}
+
+// startGate starts a proxy in front of SeaweedFS, and returns its URL. The proxy behaves like a bucket with
+// versioning in Amazon's S3: it grants the least rights, and reads + in a path as a space. It hands each
+// write of an object to the test.
 func startGate(t *testing.T, s3 *url.URL, writes chan<- storeWrite) string {
 	t.Helper()
 	proxy := httputil.NewSingleHostReverseProxy(s3)
@@ -111,9 +122,17 @@ func startGate(t *testing.T, s3 *url.URL, writes chan<- storeWrite) string {
 		if strings.Contains(r.RequestURI, "+") {
 			r.URL = testkit.Must(url.ParseRequestURI(strings.ReplaceAll(r.RequestURI, "+", "%20")))
 		}
-		if r.Method == http.MethodGet || r.Method == http.MethodHead || r.URL.Path == "/packages" {
+		if !isGranted(r) {
+			http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
+			return
+		}
+		w.Header().Set("X-Amz-Version-Id", "1")
+		if r.Method == http.MethodGet || r.Method == http.MethodHead {
 			proxy.ServeHTTP(w, r)
 			return
+		}
+		if r.Method == http.MethodPut && r.ContentLength != 0 && r.Header.Get("Content-MD5") == "" {
+			t.Errorf("the store cannot check the upload of %s, which has no Content-MD5", r.URL)
 		}
 		write := storeWrite{r.Method, r.URL.Path, make(chan bool, 1), make(chan struct{})}
 		defer close(write.done)
