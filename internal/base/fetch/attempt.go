@@ -35,7 +35,8 @@ func (c Client) attempt(ctx context.Context, from string, limit int64, use func(
 	stream, err := c.open(ctx, from)
 	stall.Stop()
 	if err != nil {
-		if ctx.Err() != nil {
+		// An error that wraps the cause may also say which host has stalled.
+		if ctx.Err() != nil && !errors.Is(err, context.Cause(ctx)) {
 			return context.Cause(ctx)
 		}
 		return err
@@ -133,21 +134,37 @@ func (c Client) request(ctx context.Context, method string, u *url.URL) (*http.R
 	}
 	// Transparent decompression would give other bytes than the mirror stores.
 	request.Header.Set("Accept-Encoding", "identity")
-	response, err := c.http().Do(request)
+	client := c.http()
+	lastHost := u.Host
+	checkRedirect := client.CheckRedirect
+	client.CheckRedirect = func(next *http.Request, via []*http.Request) error {
+		lastHost = next.URL.Host
+		return checkRedirect(next, via)
+	}
+	response, err := client.Do(request)
 	if errors.Is(err, errRedirect) {
 		return nil, httpclient.WithoutURL(err)
 	}
 	if err != nil {
-		return nil, &temporaryError{error: httpclient.WithoutURL(err)}
+		return nil, &temporaryError{error: withLastHost(httpclient.WithoutURL(err), u.Host, lastHost)}
 	}
 	if response.StatusCode == http.StatusOK {
 		return response, nil
 	}
 	_ = response.Body.Close()
-	return nil, statusError(response)
+	return nil, withLastHost(statusError(response), u.Host, lastHost)
 }
 
-// http returns the configured client, with this package's rules for redirects before its own.
+// withLastHost names the host that has failed, if redirects have led away from the first host. A server
+// has chosen that name, so the error quotes it, and cuts it at the length of a name in the DNS.
+func withLastHost(err error, first, last string) error {
+	if last == first {
+		return err
+	}
+	return fmt.Errorf("redirected to %.253q: %w", last, err)
+}
+
+// http returns a copy of the configured client, with this package's rules for redirects before its own.
 func (c Client) http() *http.Client {
 	client := *cmp.Or(c.HTTP, defaultHTTP)
 	own := client.CheckRedirect

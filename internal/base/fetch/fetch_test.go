@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -250,4 +251,30 @@ func TestVerifiedAcceptsOnlyTheExpectedBytes(t *testing.T) {
 			t.Errorf("%q: got %v", text, err)
 		}
 	}
+}
+
+func TestAnErrorNamesTheHostThatARedirectLedTo(t *testing.T) {
+	t.Parallel()
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Host == "first.test":
+			http.Redirect(w, r, "http://user:secret@second.test"+r.URL.Path+"?secret", http.StatusFound)
+		case r.URL.Path == "/stalls":
+			<-r.Context().Done()
+		default:
+			statusInPath(w, r)
+		}
+	}
+	simulated(t, serve, func(t *testing.T, client fetch.Client) {
+		t.Helper()
+		for _, fault := range []string{"404", "503", "disconnects", "stalls"} {
+			got := fmt.Sprint(client.Get(t.Context(), []string{"http://first.test/" + fault}, 1, discard))
+			if !strings.Contains(got, `redirected to "second.test"`) {
+				t.Errorf("%q does not name the second host", got)
+			}
+			if strings.Contains(got, "secret") {
+				t.Errorf("%q shows a secret", got)
+			}
+		}
+	})
 }
