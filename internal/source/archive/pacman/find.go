@@ -48,6 +48,12 @@ func (a *Catalog) candidates(wanted packaging.InstalledPackage) []candidate {
 		machine := packaging.Architecture(cmp.Or(a.config.Architecture, runtime.GOARCH))
 		forAny.Architecture = "any"
 		forThis.Architecture = archive.PacmanArchitecture(machine)
+		// A wrong guess can fail, because Arch's archive redirects requests for missing files to
+		// archive.org. A package seldom changes its architecture, so its listed version is the best guess.
+		listsForThis := func(p place) bool { return p.packages[wanted.Name].Architecture == forThis.Architecture }
+		if slices.ContainsFunc(a.places, listsForThis) && !a.isListed(forAny) {
+			return append(a.candidates(forThis), a.candidates(forAny)...)
+		}
 		return append(a.candidates(forAny), a.candidates(forThis)...)
 	}
 	var listed, unlisted []candidate

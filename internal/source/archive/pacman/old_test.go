@@ -3,7 +3,6 @@ package pacman_test
 import (
 	"errors"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,12 +21,10 @@ import (
 
 var buildTime = time.Unix(1_700_000_000, 0)
 
-// serveArchive names the shop's Arch Linux Archive in the policy.
+// serveArchive names the shop's Arch Linux Archive in the policy. The Internet Archive has no packages.
 func (s *shop) serveArchive(t *testing.T) {
 	t.Helper()
-	server := httptest.NewServer(http.FileServer(http.Dir(filepath.Join(s.Dir, pacmantest.ArchiveDir))))
-	t.Cleanup(server.Close)
-	s.Archives[0].Snapshots = server.URL
+	s.Archives[0].Snapshots = s.ServeArchive(http.NotFound)
 }
 
 // rebuildersFind downloads the packages of a list from where rebuilders look.
@@ -101,6 +98,27 @@ func TestAnOldVersionIsClaimedFromTheArchLinuxArchive(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "its file is sesame "+version+" "+architecture) {
 			t.Errorf("%s for %s under another name: %v", version, architecture, err)
 		}
+	}
+}
+
+func TestAVersionThatArchStillHasNeedsNoInternetArchive(t *testing.T) {
+	t.Parallel()
+	s := newShop(t)
+	s.Archives[0].Snapshots = s.ServeArchive(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
+	s.Base = "sesame"
+	built := pacmantest.Text(".BUILDINFO", pacmantest.BuildInfo("GCC-14-1-x86_64"))
+	s.List(s.Pack("sesame", "1:3.0-1", "x86_64"), s.Pack("sesame-doc", "1:3.0-1", "any"))
+	s.Retire(s.Pack("GCC", "14-1", "x86_64"), buildTime)
+	s.Retire(s.Pack("sesame", "1:2.0-1", "x86_64", built), buildTime)
+	s.Retire(s.Pack("sesame-doc", "1:2.0-1", "any", built), buildTime)
+	s.srcInfo(t, "pkgname = sesame-doc")
+	for _, name := range []string{"sesame", "sesame-doc"} {
+		plan, err := s.plan(t, archive.Target{Name: name, Version: "1:2.0-1"})
+		testkit.Check(t, err)
+		if len(plan.Published) != 2 {
+			t.Errorf("%s: got %v, want both packages", name, plan.Published)
+		}
+		s.rebuildersFind(t, plan.List)
 	}
 }
 

@@ -74,6 +74,14 @@ func (p place) entry(wanted packaging.InstalledPackage) (repoindex.Entry, bool) 
 	return e, ok && e.Version == wanted.Version && e.Architecture == wanted.Architecture
 }
 
+// isListed reports whether the database of any place lists a package.
+func (a *Catalog) isListed(wanted packaging.InstalledPackage) bool {
+	return slices.ContainsFunc(a.places, func(p place) bool {
+		_, ok := p.entry(wanted)
+		return ok
+	})
+}
+
 // readDatabase reads the database of a place, from the first of its URLs that has one.
 func (a *Catalog) readDatabase(ctx context.Context, p *place) error {
 	err := a.client.Get(ctx, fetch.URLs(p.urls, p.archive.Release+".db"), repoindex.MaxDatabase, func(_ string, database io.Reader) error {
@@ -104,9 +112,7 @@ func (a *Catalog) readDatabase(ctx context.Context, p *place) error {
 // packages. Arch Linux takes one snapshot a day, so a build can have packages of the snapshot
 // before or after. addSnapshots reads only one database, because the database of extra has 8 MB.
 func (a *Catalog) addSnapshots(ctx context.Context, architecture string, installed []packaging.InstalledPackage, at time.Time) error {
-	removed := func(wanted packaging.InstalledPackage) bool {
-		return !slices.ContainsFunc(a.places, func(p place) bool { _, ok := p.entry(wanted); return ok })
-	}
+	removed := func(wanted packaging.InstalledPackage) bool { return !a.isListed(wanted) }
 	if !slices.ContainsFunc(installed, removed) {
 		return nil
 	}
