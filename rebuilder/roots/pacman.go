@@ -24,8 +24,12 @@ mkdir -p /var/lib/pacman /var/cache/pacman/pkg
 // installPacmanPackages lets the root directory's own pacman install the packages, which gives
 // files their owners, and runs the packages' scripts. Their signatures are verified already. The
 // locales are those that devtools makes.
+//
+// Without DisableSandboxNetwork, the pacman of CachyOS would skip scripts and hooks, because it may not
+// create a network namespace for them. The sandbox has no network anyway. A pacman that does not
+// know the option only prints a warning.
 const installPacmanPackages = `set -e
-printf '[options]\nArchitecture = %s\nSigLevel = Never\nLocalFileSigLevel = Never\n' "$1" >/tmp/pacman.conf
+printf '[options]\nArchitecture = %s\nSigLevel = Never\nLocalFileSigLevel = Never\nDisableSandboxNetwork\n' "$1" >/tmp/pacman.conf
 shift
 pacman --config /tmp/pacman.conf --upgrade --noconfirm --noprogressbar --overwrite '*' "$@"
 locales=$(printf '%s.UTF-8 UTF-8\n' C en_US de_DE)

@@ -3,6 +3,7 @@
 package roots_test
 
 import (
+	"archive/tar"
 	"errors"
 	"os"
 	"path/filepath"
@@ -17,6 +18,17 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
 
+// cachyOSPacman imitates the pacman of CachyOS, which skips scripts if it cannot take the network from them.
+var cachyOSPacman = pacmantest.File{
+	Header: tar.Header{Name: "usr/local/bin/pacman", Mode: 0o755},
+	Content: `#!/bin/bash
+if [[ $1 == --config && $(<"$2") != *DisableSandboxNetwork* ]] && ! unshare --net true; then
+	set -- "$@" --noscriptlet
+fi
+exec /usr/bin/pacman "$@"
+`,
+}
+
 func TestE2EPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 	t.Parallel()
 	repository := pacmantest.New(t, t.TempDir())
@@ -24,8 +36,8 @@ func TestE2EPacmansPackagesAreInstalledByTheirOwnPacman(t *testing.T) {
 	for _, p := range installed {
 		repository.Depends = append(repository.Depends, p.Name+">="+p.Version)
 	}
+	repository.List(repository.Pack("base-devel", "1-1", "any", cachyOSPacman), repository.Pack("library", "1-1", "any"))
 	for _, name := range []string{"base-devel", "library"} { // the second is in no base
-		repository.List(repository.Pack(name, "1-1", "any"))
 		installed = append(installed, packaging.InstalledPackage{Name: name, Version: "1-1", Architecture: "any"})
 	}
 	a := servePacman(t, repository, installed)
