@@ -14,11 +14,16 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/singleflight"
 
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/signer/key"
 )
+
+// newKeyTimeout is how long the device waits for a service to show a key that it has created or imported.
+const newKeyTimeout = time.Minute
 
 // ErrNoKey says that the service has no key with an id. An error of this kind is also a [key.ErrMisconfigured].
 var ErrNoKey = errors.New("no such key")
@@ -113,14 +118,11 @@ func parsePublicKey(output []byte) (crypto.PublicKey, error) {
 
 // Create has the service create a key of the type ed25519, rsa2048 or rsa4096.
 func (d *Device) Create(ctx context.Context, id, keyType string) error {
-	defer d.forget(id)
-	_, err := d.program.run(ctx, request{operation: "create", id: id, detail: keyType, timeout: createTimeout})
-	return err
+	return d.addKey(ctx, request{operation: "create", id: id, detail: keyType, timeout: createTimeout})
 }
 
 // Import gives the service a private key. It refuses an id that the service has a key for.
 func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) error {
-	defer d.forget(id)
 	_, err := d.publicKey(ctx, id)
 	if err == nil {
 		return fmt.Errorf("%w: the service has a key %q already; choose another name", key.ErrMisconfigured, id)
@@ -135,8 +137,28 @@ func (d *Device) Import(ctx context.Context, id string, private crypto.Signer) e
 	defer clear(der)
 	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 	defer clear(text)
-	_, err = d.program.run(ctx, request{operation: "import", id: id, input: text, timeout: createTimeout})
-	return err
+	return d.addKey(ctx, request{operation: "import", id: id, input: text, timeout: createTimeout})
+}
+
+// addKey runs create or import, and waits until the service shows the key. In a cluster, the server that
+// answers a read may lag behind the server that has stored the key.
+func (d *Device) addKey(ctx context.Context, r request) error {
+	d.forget(r.id)
+	if _, err := d.program.run(ctx, r); err != nil {
+		return err
+	}
+	deadline := time.Now().Add(newKeyTimeout)
+	pauses := retry.Pauses{First: 100 * time.Millisecond, Longest: 5 * time.Second}
+	for time.Now().Before(deadline) {
+		latest := d.awaitAnswer(ctx, r.id)
+		if !errors.Is(latest.err, ErrNoKey) {
+			return latest.err
+		}
+		if err := pauses.Wait(ctx); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: the service has accepted the new key %q, but does not show it yet; run this command again in a few minutes", key.ErrUnavailable, r.id)
 }
 
 // Close implements [key.Device]. It kills the programs that are running.

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -236,6 +237,30 @@ func TestImportNeverReachesAKeyThatExists(t *testing.T) {
 	if !key.SamePublic(openKey(t, s.device, "new").Public(), private.Public()) {
 		t.Error("the service has got another key")
 	}
+}
+
+func TestANewKeyIsAwaitedUntilTheServiceShowsIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t)
+		private := s.replaceKey(t, "spare")
+		s.runFirst(t, `cd "$1"
+if [ $2 != public-key ]; then cp spare.pem $3.late; exit; fi
+if [ -e $3.late ]; then mv $3.late $3.pem; exit 12; fi`)
+		testkit.Check(t, s.device.Create(t.Context(), "created", "ed25519"))
+		openKey(t, s.device, "created")
+		testkit.Check(t, s.device.Import(t.Context(), "imported", private))
+		openKey(t, s.device, "imported")
+	})
+}
+
+func TestTheWaitForANewKeyEnds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t)
+		s.runFirst(t, `if [ $2 = create ]; then exit; fi`)
+		expect(t, s.device.Create(t.Context(), "new", "ed25519"), key.ErrUnavailable, "does not show it yet")
+	})
 }
 
 func FuzzParsePublicKey(f *testing.F) {

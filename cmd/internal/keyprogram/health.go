@@ -164,7 +164,7 @@ func (d *Device) expireAnswers() {
 	}
 }
 
-// forget drops the answer about a key that the device has just created or imported.
+// forget drops the answer about a key that the device is about to create or import.
 func (d *Device) forget(id string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
