@@ -9,10 +9,13 @@ import (
 	"crypto/rsa"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/keyservices"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
@@ -152,6 +155,45 @@ func TestLongAnAppRoleLogsInAlsoAfterVaultHasLockedIt(t *testing.T) {
 	expect(t, health(t, repaired, "stable"), key.ErrNoCount)
 }
 
+func TestLongAPastedTokenOrAddressWorksOrItsMistakeIsNamed(t *testing.T) {
+	t.Parallel()
+	vault, token, _ := startVault(t)
+	address := "--address " + vault.Address
+	for _, form := range []string{`"%s"`, `'%s'`, `VAULT_TOKEN=%s`, `export BAO_TOKEN="%s"`, `VAULT_TOKEN = '%s'`} {
+		expect(t, health(t, openVault(t, address, fmt.Sprintf(form, token)), "stable"), key.ErrNoCount)
+	}
+	for _, form := range []string{`"%s`, `%s,`, `“%s”`, `<%s>`, `VALUT_TOKEN=%s`, `token %s`, `{"token":"%s"}`} {
+		expect(t, health(t, openVault(t, address, fmt.Sprintf(form, token)), "stable"), key.ErrUnauthorized, "only that one word")
+	}
+	for _, path := range []string{"/", "/v1", "/v1/"} {
+		expect(t, health(t, openVault(t, address+path, token), "stable"), key.ErrNoCount)
+	}
+	for _, path := range []string{"/v1/reprosign", "/ui/vault/dashboard"} {
+		harness.Expect(t, health(t, openVault(t, address+path, token), "stable").Error(), "remove "+path+" from --address")
+	}
+}
+
+func TestLongTheAuditQueryCountsEachSignatureOfEachAppRole(t *testing.T) {
+	t.Parallel()
+	vault, _, _ := startVault(t)
+	log := filepath.Join(t.TempDir(), "audit.log")
+	vault.Admin(t, "vault audit enable file file_path="+log+`
+vault auth enable approle
+sign_as() {
+	role=auth/approle/role/$1
+	vault write $role token_policies=reprosign token_type=batch
+	token=$(vault write -field=token auth/approle/login role_id=$(vault read -field=role_id $role/role-id) secret_id=$(vault write -f -field=secret_id $role/secret-id))
+	echo "$2" | VAULT_TOKEN=$token vault write reprosign/sign/stable -
+}
+sign_as signer '{"input": "YQ=="}'
+sign_as other '{"batch_input": [{"input": "YQ=="}, {"input": "Yg=="}, {"input": "Yw=="}]}'`)
+	query := harness.Block(t, "operate/key-services.md#check-the-audit-log", "one")
+	query = strings.ReplaceAll(strings.TrimSpace(query), "/var/log/vault/audit.log", log)
+	if counts := vault.Admin(t, query+" | awk '{print $1}' | sort"); counts != "1\n3" {
+		t.Errorf("the query counts %q, want 1 and 3", counts)
+	}
+}
+
 // openKMS returns a device that can reach only the given URL. It never asks for an instance's role.
 func openKMS(t *testing.T, url, credentials string) *Device {
 	t.Helper()
@@ -162,9 +204,9 @@ func openKMS(t *testing.T, url, credentials string) *Device {
 // administerKMS runs Python statements, in which kms is a client.
 func administerKMS(t *testing.T, url, statements string) {
 	t.Helper()
-	const script = `/usr/bin/python3 - <<'END'
+	const script = `AWS_EC2_METADATA_DISABLED=true /usr/bin/python3 - <<'END'
 import botocore.session
-kms = botocore.session.Session().create_client("kms", "eu-central-1", endpoint_url=%q, aws_access_key_id="a", aws_secret_access_key="b")
+kms = botocore.session.Session().create_client("kms", "eu-central-1", endpoint_url=%q, aws_access_key_id="admin", aws_secret_access_key="b")
 %s
 END`
 	keyservices.Shell(keyservices.Local).Run(t, fmt.Sprintf(script, url, statements))
@@ -194,9 +236,8 @@ kms.create_alias(AliasName="alias/reprosign/stable/apt", TargetKeyId=key)`)
 
 	expect(t, health(t, openKMS(t, url+" --alias-prefix my.co/", keyservices.Credentials), "other"), key.ErrMisconfigured, "--alias-prefix")
 	expect(t, health(t, openKMS(t, "http://127.0.0.1:1", keyservices.Credentials), "other"), key.ErrUnavailable, "can connect")
-	for _, credentials := range []string{"", "a token", "[other]\n", "[default]\naws_access_key_id = a\n"} {
-		expect(t, health(t, openKMS(t, url, credentials), "other"), key.ErrUnauthorized, "[default]")
-	}
+	expect(t, health(t, openKMS(t, url+" --alias-prefix other/", keyservices.Credentials), "other"), key.ErrMisconfigured, "IAM policy")
+	expect(t, health(t, openKMS(t, url, ""), "other"), key.ErrUnauthorized, "there are no credentials")
 }
 
 func TestLongAWSKMSTakesTheInstancesRoleOnlyWithoutASecret(t *testing.T) {
@@ -205,4 +246,54 @@ func TestLongAWSKMSTakesTheInstancesRoleOnlyWithoutASecret(t *testing.T) {
 	command := fmt.Sprintf("/usr/bin/env AWS_EC2_METADATA_SERVICE_ENDPOINT=%[1]s %[2]s --region eu-central-1 --endpoint-url %[1]s", url, testkit.Path("deploy/key-programs/aws-kms"))
 	expect(t, health(t, openDevice(t, command, func() string { return "" }), "stable"), ErrNoKey)
 	expect(t, health(t, openDevice(t, command, func() string { return "[default]\nmisspelled = a" }), "stable"), key.ErrUnauthorized)
+}
+
+func TestLongPastedCredentialsWorkOrTheirMistakeIsNamed(t *testing.T) {
+	t.Parallel()
+	url := keyservices.StartMoto(t)
+	// The secret, h1dden, is too short for the signer to remove it from a message.
+	const id, secret = "aws_access_key_id = id\n", "aws_secret_access_key = h1dden\n"
+	for _, credentials := range []string{
+		"[default]\naws_access_key_id = \"id\"\nAWS_SECRET_ACCESS_KEY='h1dden'",
+		"# A comment\n[other]\n" + id + "[default]\ncli_pager =\n" + id + secret,
+		"[default]\n" + `credential_process = '/bin/echo' '{"Version": 1, "AccessKeyId": "id", "SecretAccessKey": "h1dden"}'`,
+	} {
+		expect(t, health(t, openKMS(t, url, credentials), "stable"), ErrNoKey)
+	}
+	for _, c := range []struct{ credentials, mistake string }{
+		{id + secret, "[default] is missing before line 1"},
+		{"[h1dden]\n" + id + secret, "no profile is called [default]"},
+		{"[default]\n" + id + "[default]\n" + secret, "line 3 repeats"},
+		{"[default]\n" + id + secret + secret, "line 4 repeats"},
+		{"[default]\n" + id + "h1dden", "line 3 does not have the form"},
+		{"[default]\n" + id, "lacks the secret access key;"},
+		{"[default]\n" + id + "aws_secret_key = h1dden", "lacks the secret access key, and line 3 has an unknown name"},
+		{"[default]\n" + id + "h1dden==", "line 3 has an unknown name"},
+		{"[default]\naws_access_key = id\n" + secret, "lacks the access key ID, and line 2 has an unknown name"},
+		{"[default]\naws_access_key_id = ASIA1\n" + secret, "lacks the session token"},
+		{"[default]\n" + id + "aws_secret_access_key = h1dden # new", "the secret access key contains"},
+		{"[default]\n" + id + "aws_secret_access_key = “h1dden”", "the secret access key contains"},
+		{"[default]\nrole_arn = a", "missing: source_profile"},
+		{"[default]\nrole_arn = a\nsource_profile = b", "does not exist"},
+	} {
+		err := health(t, openKMS(t, url, c.credentials), "stable")
+		expect(t, err, key.ErrUnauthorized, c.mistake)
+		if strings.Contains(err.Error(), "h1dden") {
+			t.Errorf("%q shows the secret", err)
+		}
+	}
+}
+
+func TestLongARoleIsAssumedInTheRegionOfTheKeys(t *testing.T) {
+	t.Parallel()
+	// This script runs the key program, but prints the URL of its first request instead of sending it.
+	const script = `import botocore.httpsession, runpy, socket, sys
+socket.getaddrinfo = socket.socket.connect = lambda *arguments: sys.exit("the program tried to connect")
+botocore.httpsession.URLLib3Session.send = lambda session, request: sys.exit(request.url)
+runpy.run_path(sys.argv.pop(1), run_name="__main__")`
+	file := filepath.Join(t.TempDir(), "first_request.py")
+	testkit.Check(t, os.WriteFile(file, []byte(script), 0o600))
+	command := fmt.Sprintf("/usr/bin/env AWS_EC2_METADATA_DISABLED=true /usr/bin/python3 %s %s --region eu-central-1 --endpoint-url http://127.0.0.1:1", file, testkit.Path("deploy/key-programs/aws-kms"))
+	const credentials = keyservices.Credentials + "role_arn = arn:aws:iam::123456789012:role/signer\nsource_profile = default"
+	expect(t, health(t, openDevice(t, command, func() string { return credentials }), "stable"), key.ErrUnavailable, "https://sts.eu-central-1.amazonaws.com/")
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// These tests need no Vault, because their faults come from what stands between the signer and the server.
+// These tests need no Vault, because their faults come from OpenBao, or from what stands between the signer and the server.
 
 func openVault(t *testing.T, options, secret string) *Device {
 	t.Helper()
@@ -57,4 +57,14 @@ func TestAnAnswerThatIsNotFromVaultIsNoMissingKey(t *testing.T) {
 		expect(t, health(t, openVault(t, "--address "+server.URL, token), "a"), key.ErrUnavailable, "not as Vault does")
 		server.Close()
 	}
+}
+
+func TestASoftDeletedKeyOfOpenBaoIsNotHealthy(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"data": {"soft_deleted": true, "type": "ed25519", "supports_signing": true, "derived": false,
+			"latest_version": 1, "min_encryption_version": 0, "keys": {"1": {"public_key": "11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo="}}}}`)
+	}))
+	defer server.Close()
+	expect(t, health(t, openVault(t, "--address "+server.URL, ""), "a"), key.ErrMisconfigured, "bao write -f reprosign/keys/a/soft-delete-restore")
 }

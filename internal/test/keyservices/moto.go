@@ -10,14 +10,14 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Credentials is a credentials file that moto accepts.
+// Credentials is a credentials file to which moto grants the IAM policy of the manual.
 const Credentials = "[default]\naws_access_key_id = testing-key-id\naws_secret_access_key = testing-secret-key\n"
 
 // motoCommand returns the command that runs moto with the additions in moto_kms.py.
 func motoCommand(t *testing.T) string {
 	t.Helper()
 	python := filepath.Join(filepath.Dir(findProgram(t, "moto", "moto_server")), "python3")
-	return python + " -B " + testkit.Path("internal/test/keyservices/moto_kms.py")
+	return python + " -B " + testkit.Path("internal/test/keyservices/moto_kms.py") + " " + testkit.Path("docs/operate/key-services.md")
 }
 
 // StartMoto starts moto on this machine, and returns its URL.

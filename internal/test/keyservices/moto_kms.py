@@ -3,11 +3,17 @@
 moto ignores MessageType and a key's state, has no Ed25519, and cannot import a key.
 The additions follow the API reference of AWS KMS, for Sign, GetPublicKey,
 GetParametersForImport and ImportKeyMaterial.
+
+moto also allows every request, and shows each change at once. Here, the signer has only the IAM policy
+of the page that the first argument names, and sees new keys and aliases late.
 """
 
 import base64
+import fnmatch
 import json
+import pathlib
 import sys
+from collections.abc import Callable
 
 from cryptography.hazmat.primitives import hashes, keywrap, serialization
 from cryptography.hazmat.primitives.asymmetric import ed25519, padding, rsa, utils
@@ -18,6 +24,11 @@ from moto.kms.responses import KmsResponse
 
 ED25519 = "ECC_NIST_EDWARDS25519"
 RSA_HASHES = {"RSASSA_PKCS1_V1_5_SHA_256": hashes.SHA256(), "RSASSA_PKCS1_V1_5_SHA_512": hashes.SHA512()}
+
+POLICY = json.loads(pathlib.Path(sys.argv[1]).read_text().split("```json")[1].split("```")[0])
+
+# The errors that the next requests get, by the id or alias of a key that has just changed.
+stale_answers: dict[str, list[str]] = {}
 
 moto_create_key = models.KmsBackend.create_key
 moto_get_public_key = KmsResponse.get_public_key
@@ -35,6 +46,7 @@ def create_key(backend, policy, key_usage, key_spec, description, tags, multi_re
         key.private_key.private_key = ed25519.Ed25519PrivateKey.generate()
     if origin == "EXTERNAL":
         key.key_state = "PendingImport"
+    stale_answers[key.id] = ["NotFoundException"]
     return key
 
 
@@ -74,6 +86,7 @@ def get_parameters_for_import(response):
     assert response._get_param("WrappingAlgorithm") == "RSA_AES_KEY_WRAP_SHA_256"
     assert response._get_param("WrappingKeySpec") == "RSA_4096"
     public = wrapping_key.public_key().public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+    stale_answers[response._get_param("KeyId")] = ["NotFoundException"]  # The next request reaches another server.
     return json.dumps({"PublicKey": encode(public), "ImportToken": encode(b"token")})
 
 
@@ -88,10 +101,47 @@ def import_key_material(response):
     assert key.key_spec == (f"RSA_{private.key_size}" if isinstance(private, rsa.RSAPrivateKey) else ED25519)
     key.private_key.private_key = private
     key.key_state = "Enabled"
+    stale_answers[key.id] = ["KMSInvalidStateException"]
     return "{}"
+
+
+def is_allowed(action: str, key_id: str) -> bool:
+    for statement in POLICY["Statement"]:
+        aliases = statement["Condition"]["StringLike"]["kms:RequestAlias"] if "Condition" in statement else "*"
+        if f"kms:{action}" in statement["Action"] and fnmatch.fnmatchcase(key_id, aliases):
+            return True
+    return False
+
+
+def check_request(response: KmsResponse) -> None:
+    """Raises the error with which AWS could answer a request. The access key admin gets no errors."""
+    access_key = response.headers["Authorization"].split("Credential=")[1].split("/")[0]
+    if access_key == "admin":
+        return
+    if not access_key.replace("-", "").isalnum():
+        raise JsonRESTError("UnrecognizedClientException", "The access key is invalid.")
+    action = response._get_action()
+    key_id = response._get_param("KeyId") or response._get_param("TargetKeyId", "")
+    if not is_allowed(action, key_id):
+        raise JsonRESTError("AccessDeniedException", f"No policy allows kms:{action}.")
+    if stale_answers.get(key_id):
+        raise JsonRESTError(stale_answers[key_id].pop(0), f"This server has an old state of {key_id}.")
+    if action == "CreateAlias":
+        stale_answers[response._get_param("AliasName")] = ["NotFoundException", "AccessDeniedException"]
+
+
+def with_check(action: Callable[[KmsResponse], str]) -> Callable[[KmsResponse], str]:
+    def checked_action(response: KmsResponse) -> str:
+        check_request(response)
+        return action(response)
+
+    return checked_action
 
 
 models.KmsBackend.create_key = create_key
 for function in (get_public_key, sign, get_parameters_for_import, import_key_material):
     setattr(KmsResponse, function.__name__, function)
-server.main(["--host", "127.0.0.1", *sys.argv[1:]])
+for name, member in list(vars(KmsResponse).items()):
+    if callable(member) and not name.startswith("_"):
+        setattr(KmsResponse, name, with_check(member))
+server.main(["--host", "127.0.0.1", *sys.argv[2:]])

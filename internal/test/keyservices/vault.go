@@ -20,13 +20,15 @@ listener "tcp" {
 disable_mlock = true
 `
 
-// Vault is a running Vault server.
+// Vault is a running Vault server behind the proxy in vault_standby.py, which shows new keys late.
+// Its policy default grants nothing, so a token has only the rights that the manual gives it.
 type Vault struct {
 	Address   string
 	UnsealKey string
 
 	shell              Shell
 	program, dir, root string
+	port               int // of the server itself
 	stop               func()
 }
 
@@ -35,20 +37,33 @@ func StartVault(t *testing.T, shell Shell) *Vault {
 	t.Helper()
 	defer harness.LockPorts(t)()
 	port := freePort()
-	v := &Vault{Address: fmt.Sprint("http://127.0.0.1:", port), shell: shell, program: findProgram(t, "vault", "vault"), dir: t.TempDir()}
+	v := &Vault{port: port, shell: shell, program: findProgram(t, "vault", "vault"), dir: t.TempDir()}
 	settings := fmt.Appendf(nil, vaultSettings, filepath.Join(v.dir, "data"), port)
 	testkit.Check(t, os.WriteFile(filepath.Join(v.dir, "vault.hcl"), settings, 0o600))
 	v.Start(t)
+	v.startStandby(t)
 	secrets := v.Admin(t, "vault operator init -key-shares=1 -key-threshold=1 -format=json | jq -r '.unseal_keys_b64[0], .root_token'")
 	v.UnsealKey, v.root, _ = strings.Cut(secrets, "\n")
 	v.Unseal(t)
+	v.Admin(t, `echo 'path "nothing" { capabilities = ["deny"] }' | vault policy write default -`)
 	return v
+}
+
+func (v *Vault) startStandby(t *testing.T) {
+	t.Helper()
+	port := freePort()
+	for port == v.port { // The server's port looks free if the server runs in another network namespace.
+		port = freePort()
+	}
+	v.Address = fmt.Sprint("http://127.0.0.1:", port)
+	command := fmt.Sprintf("/usr/bin/python3 %s %d %d", testkit.Path("internal/test/keyservices/vault_standby.py"), port, v.port)
+	v.shell.serve(t, command, "curl -s "+v.Address+"/v1/sys/seal-status")
 }
 
 // Start starts a server that was stopped. It is then sealed.
 func (v *Vault) Start(t *testing.T) {
 	t.Helper()
-	v.stop = v.shell.serve(t, v.program+" server -config "+v.dir+"/vault.hcl", "curl -s "+v.Address+"/v1/sys/seal-status")
+	v.stop = v.shell.serve(t, v.program+" server -config "+v.dir+"/vault.hcl", fmt.Sprintf("curl -s http://127.0.0.1:%d/v1/sys/seal-status", v.port))
 }
 
 // Stop kills the server.
