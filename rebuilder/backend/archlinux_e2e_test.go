@@ -106,7 +106,7 @@ func newDistribution(t *testing.T) (*distribution, *roots.Root) {
 	installed := d.System()
 	server := httptest.NewServer(http.FileServer(http.Dir(d.Dir)))
 	t.Cleanup(server.Close)
-	d.Archive.URLs, d.Archive.Snapshots = []string{server.URL}, server.URL+"/"+pacmantest.ArchiveDir
+	d.Archive.URLs, d.Archive.Snapshots = []string{server.URL}, d.ServeArchive(http.NotFound)
 	d.pacman = archive.Config{Archives: []policy.Archive{d.Archive}, Keyring: d.KeyringFile(), Cache: sandboxtest.Dir(t)}
 	archives, err := pacman.Open(t.Context(), d.pacman)
 	testkit.Check(t, err)
