@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
@@ -21,7 +22,7 @@ func (p Progress) WarnOfRenamedAssets(recipe attest.Recipe, files attest.Artifac
 			continue
 		}
 		name := outputname.Short(a.Name)
-		asset := strings.TrimSuffix(outputname.Asset(name), ".") // GitHub also drops a dot at the end
+		asset := strings.TrimSuffix(verify.AssetName(name), ".") // GitHub also drops a dot at the end
 		if asset != name {
 			p.Warnf("a release on GitHub renames %s to %s, so sha256sum --check would not find the download", name, asset)
 			warned = true

@@ -91,7 +91,7 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 type directory struct {
 	path    string
 	entries map[string]*GateFile      // by their paths
-	naming  map[string][]*GateRelease // by the [outputname.Asset] of each of their files
+	naming  map[string][]*GateRelease // by the [AssetName] of each of their files
 	gate    *Gate
 	batch   *evidence.Batch
 }
@@ -172,7 +172,7 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 	f.err = r.unexpected
 	d.gate.Releases = append(d.gate.Releases, r)
 	for _, a := range report.Decision.Files() {
-		name := outputname.Asset(a.Name)
+		name := AssetName(a.Name)
 		d.naming[name] = append(d.naming[name], r)
 	}
 }
@@ -181,7 +181,7 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 // Of these, those with their evidence beside it lead: two versions may have the same file.
 func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
 	var beside, expected, others []*GateRelease
-	for _, r := range d.naming[outputname.Asset(path.Base(f.name))] {
+	for _, r := range d.naming[AssetName(path.Base(f.name))] {
 		switch {
 		case !hasArtifact(r.report, path.Base(f.name)):
 		case r.unexpected == nil && path.Dir(r.file.name) == path.Dir(f.name):

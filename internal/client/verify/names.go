@@ -3,6 +3,7 @@ package verify
 import (
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -28,7 +29,7 @@ func findName[T any](set []T, nameOf func(T) string, published string) string {
 	}
 	var found []string
 	for _, a := range set {
-		if name := nameOf(a); !attest.IsDerived(name) && outputname.Asset(name) == published {
+		if name := nameOf(a); !attest.IsDerived(name) && AssetName(name) == published {
 			found = append(found, name)
 		}
 	}
@@ -37,6 +38,13 @@ func findName[T any](set []T, nameOf func(T) string, published string) string {
 	}
 	return found[0]
 }
+
+// notInAssets matches what GitHub turns into one dot in the name of a release's asset, such as the
+// tilde of hello-1.2~rc1-1.noarch.rpm.
+var notInAssets = regexp.MustCompile(`[^\w+@-]+`)
+
+// AssetName returns the short name of a file, with a dot for the characters that a release on GitHub replaces.
+func AssetName(name string) string { return notInAssets.ReplaceAllString(outputname.Short(name), ".") }
 
 // ArchiveName returns the name that a package has in an archive. apt saves it with the epoch of
 // the version, and escapes some characters as in a URL: hello_1%3a2.0-1_all.deb.
