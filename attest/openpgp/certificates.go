@@ -3,7 +3,7 @@ package openpgp
 import (
 	"bytes"
 	"fmt"
-	"strings"
+	"slices"
 )
 
 // ReadSignature returns a binary signature, which is given as it is or armored by any
@@ -20,48 +20,52 @@ func ReadSignature(data []byte) ([]byte, error) {
 	return signature, nil
 }
 
-// SplitKeyring returns the certificates in a keyring, each for [ParseCertificate]. The
-// keyring is binary, or consists of armored blocks.
+// SplitKeyring returns the certificates in a keyring, each for [ParseCertificate] or [ParsePublished].
+// The keyring consists of binary parts and armored blocks, in any order. A revocation certificate is
+// returned as a part of the certificate that it revokes, if the keyring has that certificate.
 func SplitKeyring(data []byte) ([][]byte, error) {
-	if len(data) > MaxKeyring {
-		return nil, fmt.Errorf("splitting keyring: %w", malformed("%d bytes, at most %d allowed", len(data), MaxKeyring))
-	}
-	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("-----BEGIN")) {
-		return splitPackets(data)
-	}
-	end := armorLine("END", blockCertificate)
-	var all [][]byte
-	for block := range strings.SplitAfterSeq(string(data), end) {
-		if strings.TrimSpace(block) == "" {
-			continue
-		}
-		binary, err := decodeArmor(blockCertificate, []byte(block), MaxKeyring)
-		if err != nil {
-			return nil, fmt.Errorf("splitting keyring: %w", err)
-		}
-		more, err := splitPackets(binary)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, more...)
+	all, err := splitKeyring(data, MaxKeyring)
+	if err != nil {
+		return nil, fmt.Errorf("splitting keyring: %w", err)
 	}
 	return all, nil
 }
 
-// splitPackets begins a certificate at each primary key.
-func splitPackets(data []byte) ([][]byte, error) {
+func splitKeyring(data []byte, limit int) ([][]byte, error) {
+	if len(data) > limit {
+		return nil, malformed("%d bytes, at most %d allowed", len(data), limit)
+	}
+	sections, err := readSections(data)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkTexts(sections); err != nil {
+		return nil, err
+	}
 	var all [][]byte
-	for len(data) > 0 {
-		p, rest, err := readPacket(data)
-		if err != nil {
-			return nil, fmt.Errorf("splitting keyring: %w", err)
+	for _, group := range groupCertificates(sections) {
+		var certificate []byte
+		for _, p := range group {
+			certificate = append(certificate, p.raw...)
 		}
-		packet := data[:len(data)-len(rest)]
-		if p.tag == tagPublicKey || all == nil {
-			all = append(all, nil)
-		}
-		all[len(all)-1] = append(all[len(all)-1], packet...)
-		data = rest
+		all = append(all, certificate)
 	}
 	return all, nil
+}
+
+// checkTexts refuses text outside of the armor, which may be a damaged block. The exception is the text
+// that gpg puts before a revocation in openpgp-revocs.d, so that nobody uses that file by accident.
+// Somebody who has joined the file to a certificate means to use it.
+func checkTexts(sections []section) error {
+	hasCertificate := slices.ContainsFunc(sections, func(s section) bool { return slices.ContainsFunc(s.packets, isPrimaryKey) })
+	for _, s := range sections {
+		if bytes.Contains(s.text, []byte(armorLine("BEGIN", blockPrivate))) {
+			return errSecretKey
+		}
+		isJoinedRevocation := hasCertificate && len(s.packets) == 1 && isKeyRevocation(s.packets[0])
+		if len(s.text) > 0 && !isJoinedRevocation {
+			return malformed("text outside of an armored block %q", blockCertificate)
+		}
+	}
+	return nil
 }

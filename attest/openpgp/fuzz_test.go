@@ -91,6 +91,8 @@ func FuzzAPublishedCertificateIsReadAgainAndMergesWithItself(f *testing.F) {
 	f.Add(p.Binary())
 	f.Add(p.Armor())
 	f.Add(revocation)
+	f.Add(append(p.Binary(), revocation...))
+	f.Add(append(p.Armor(), p.Binary()...))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		openpgp.ListKeys(data)
 		var revocations openpgp.Revocations

@@ -1,7 +1,7 @@
 package openpgp
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 )
@@ -68,47 +68,12 @@ func readKeyring(data []byte) ([]whole, error) {
 // keyringPackets reads packets and armored blocks in any order, as cat makes them of several
 // files. It skips text around the blocks.
 func keyringPackets(data []byte) ([]packet, error) {
-	var all []packet
-	for {
-		data = bytes.TrimLeft(data, " \t\r\n")
-		binary := data
-		armored := len(data) == 0 || data[0]&0x80 == 0
-		if armored {
-			block, rest, found := cutBlock(data)
-			if !found && all == nil && len(data) > 0 {
-				return nil, malformed("it is neither binary nor armored")
-			}
-			if !found {
-				return all, nil
-			}
-			var err error
-			binary, err = decodeArmor(blockCertificate, block, MaxKeyring)
-			if err != nil {
-				return nil, err
-			}
-			data = rest
-		}
-		for len(binary) > 0 && (armored || binary[0]&0x80 != 0) {
-			p, rest, err := readPacket(binary)
-			if err != nil {
-				return nil, err
-			}
-			all, binary = append(all, p), rest
-		}
-		if !armored {
-			data = binary
-		}
+	sections, err := readSections(data)
+	if err != nil && !errors.Is(err, errNoEndLine) {
+		return nil, err
 	}
-}
-
-// cutBlock returns the first armored block of certificates, and what follows it. A block
-// without an end takes all that is left.
-func cutBlock(data []byte) (block, rest []byte, found bool) {
-	begin := bytes.Index(data, []byte(armorLine("BEGIN", blockCertificate)))
-	if begin < 0 {
-		return nil, nil, false
+	if len(sections) == 1 && sections[0].packets == nil && len(sections[0].text) > 0 {
+		return nil, malformed("it is neither binary nor armored")
 	}
-	end := []byte(armorLine("END", blockCertificate))
-	block, rest, _ = bytes.Cut(data[begin:], end)
-	return slices.Concat(block, end), rest, true
+	return slices.Concat(groupCertificates(sections)...), nil
 }

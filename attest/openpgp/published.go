@@ -15,6 +15,8 @@ const (
 	MaxPublished = 256 << 10
 	// MaxPublishedFile is the size limit in bytes with armor.
 	MaxPublishedFile = 2 * MaxPublished
+	// maxCopies bounds the versions of a certificate in one file, because each merge sorts all signatures.
+	maxCopies = 8
 )
 
 var errSeveral = unsuitable("several certificates; export one, by its fingerprint")
@@ -37,6 +39,7 @@ type whole struct {
 // ParsePublished reads one certificate, binary or armored, as gpg --export writes it. It verifies
 // self-signatures and revocations; [Published.CertifiedBy] verifies certifications by others.
 // Pictures and subkeys that cannot sign are left out. Several signing subkeys are an error.
+// A revocation certificate, or a revoked copy of the certificate, may stand before or after it.
 //
 // What remains must meet the rules of [ParseCertificate], whose errors it returns. An expired or
 // revoked certificate is no error.
@@ -57,20 +60,51 @@ func parsePublished(data []byte, signing string) (*Published, error) {
 	if len(bytes.TrimSpace(data)) == 0 {
 		return nil, unsuitable("it is empty; gpg --export writes nothing if no key has the name")
 	}
-	if data[0]&0x80 == 0 {
-		if bytes.Count(data, []byte(armorLine("BEGIN", blockCertificate))) > 1 {
-			return nil, errSeveral
-		}
-		decoded, err := decodeArmor(blockCertificate, data, MaxPublished)
-		if err != nil {
-			return nil, err
-		}
-		data = decoded
-	}
-	w, err := cutWhole(bytes.Clone(data))
+	copies, err := splitKeyring(data, maxArmored(MaxPublished))
 	if err != nil {
 		return nil, err
 	}
+	w, err := mergeCopies(copies)
+	if err != nil {
+		return nil, err
+	}
+	p, err := w.evaluateKey(signing)
+	if err != nil {
+		return nil, err
+	}
+	// The copies may have different signing subkeys. The choice is harmless only if the key signs no more.
+	if len(copies) > 1 && p.revocation == nil {
+		return nil, errSeveral
+	}
+	return p, nil
+}
+
+// mergeCopies returns the first copy of a certificate with the user ids and signatures of the others.
+func mergeCopies(copies [][]byte) (whole, error) {
+	if len(copies) > maxCopies {
+		return whole{}, errSeveral
+	}
+	var w whole
+	for i, data := range copies {
+		other, err := cutWhole(data)
+		switch {
+		case err != nil:
+			return whole{}, err
+		case i == 0:
+			w = other
+		case bytes.Equal(other.primary.body, w.primary.body):
+			w.mergeFrom(other)
+		case other.primary.raw == nil || w.primary.raw == nil:
+			return whole{}, unsuitable("a signature beside the certificate does not revoke its primary key; it may be the revocation of another key")
+		default:
+			return whole{}, errSeveral
+		}
+	}
+	return w, nil
+}
+
+// evaluateKey is [whole.evaluate] for one signing key, which the caller may choose by its fingerprint.
+func (w whole) evaluateKey(signing string) (*Published, error) {
 	if w.primary.raw == nil {
 		return nil, unsuitable("no primary key; a revocation certificate must be merged with its certificate")
 	}
@@ -122,7 +156,7 @@ func cutWhole(data []byte) (whole, error) {
 		switch {
 		case p.tag == tagSecretKey || p.tag == tagSecretSubkey:
 			return whole{}, errSecretKey
-		case p.tag == tagSignature && ofType(typeKeyRevocation)(p):
+		case isKeyRevocation(p):
 			// An operator may have appended the revocation to the file, behind a part that is not read.
 			w.primary.signatures = append(w.primary.signatures, p)
 		case p.tag == tagSignature:

@@ -155,16 +155,16 @@ func isUserIDRevoked(primary publicKey, id part) (bool, error) {
 type Revocations [][]byte
 
 // Collect adds the revocations in a keyring, a certificate or a revocation certificate, binary or
-// armored. A file that is none of these has none.
+// armored, or in several such files that were joined. It also finds an armored revocation beside a
+// damaged certificate. A file of more than [MaxKeyring] bytes has none.
 func (r *Revocations) Collect(file []byte) {
-	for _, w := range cutKeyring(file) {
-		for _, key := range slices.Concat([]part{w.primary}, w.subkeys) {
-			for _, s := range key.signatures {
-				isSame := func(known []byte) bool { return bytes.Equal(known, s.raw) }
-				if revokesKey(s) && !slices.ContainsFunc(*r, isSame) {
-					*r = append(*r, s.raw)
-				}
-			}
+	if len(file) > MaxKeyring {
+		return
+	}
+	for _, p := range salvagePackets(file) {
+		isSame := func(known []byte) bool { return bytes.Equal(known, p.raw) }
+		if p.tag == tagSignature && revokesKey(p) && !slices.ContainsFunc(*r, isSame) {
+			*r = append(*r, bytes.Clone(p.raw))
 		}
 	}
 }

@@ -156,3 +156,18 @@ func TestARevocationCountsAlsoInAnOldCopyAndCannotBeUndone(t *testing.T) {
 		t.Error("the revocation was undone")
 	}
 }
+
+func TestAnArmoredRevocationBehindABinaryCertificateStopsTheKey(t *testing.T) {
+	t.Parallel()
+	in := install(t)
+	s := in.start(t)
+	in.revoke(t, signingkey.RevokeOptions{Certificate: in.Stable, Reason: openpgp.Compromised})
+	binary := s.look(t, in).Certificate.Binary()
+	signertest.Write(t, in.Stable, string(binary)+signertest.Content(in.Path("revoked.asc")))
+	if !s.look(t, in).Revoked {
+		t.Error("the running signer goes on signing")
+	}
+	if !in.start(t).look(t, in).Revoked {
+		t.Error("the signer signs after a restart")
+	}
+}

@@ -301,6 +301,16 @@ func revocationOfIndexKey(t *testing.T, c *openpgp.Certificate) ([]byte, *openpg
 	return signature, testkit.Must(openpgp.ParsePublished(c.Binary())).WithRevocations(openpgp.Revocations{signature})
 }
 
+func TestAnExportHasARevocationThatIsJoinedToItsCertificate(t *testing.T) {
+	t.Parallel()
+	a, _, next := rotated(t, policy.IndexApt)
+	signature, want := revocationOfIndexKey(t, next)
+	a.export(append(next.Armor(), signature...))
+	if a.files()["stable.main.pgp"] != string(want.Binary()) {
+		t.Error("the revocation is lost")
+	}
+}
+
 func TestAnExportKeepsTheRevocationInAKeyringThatItOverwrites(t *testing.T) {
 	t.Parallel()
 	a, _, next := rotated(t, policy.IndexApt)

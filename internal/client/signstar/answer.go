@@ -113,6 +113,8 @@ func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
 	if err != nil {
 		return nil, err
 	}
+	var revocations openpgp.Revocations
+	revocations.Collect(data)
 	// The files of trust export begin with text for people.
 	armor := bytes.Index(data, []byte("\n-----BEGIN PGP PUBLIC KEY BLOCK-----"))
 	if !bytes.HasPrefix(data, []byte("-----BEGIN")) && utf8.Valid(data) {
@@ -123,7 +125,7 @@ func readCertificate(file string, now time.Time) (*openpgp.Published, error) {
 		return nil, failure.Advise(fmt.Errorf("%s: %w", file, err), "the operator must name a file with one certificate, such as keys/FINGERPRINT.txt of reprosign trust export")
 	}
 	c := published.Certificate()
-	if err := checkNotRevoked(published); err != nil {
+	if err := checkNotRevoked(published.WithRevocations(revocations)); err != nil {
 		return nil, err
 	}
 	if end, ends := c.Expires(); ends && !now.Before(end) {

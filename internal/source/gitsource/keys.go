@@ -38,7 +38,7 @@ func ReadKeys(file []byte) ([]policy.TagKey, error) {
 		return nil, malformed("%d bytes of keys, at most %d allowed", len(file), openpgp.MaxKeyring)
 	case bytes.Contains(file, []byte(" PRIVATE KEY-----")) || bytes.Contains(file, []byte(" PRIVATE KEY BLOCK-----")):
 		return nil, malformed("this is a secret key; pass the .pub file of an SSH key, or the output of gpg --export")
-	case len(file) > 0 && file[0]&0x80 != 0, bytes.HasPrefix(bytes.TrimSpace(file), []byte("-----BEGIN PGP")):
+	case len(file) > 0 && file[0]&0x80 != 0, bytes.Contains(file, []byte("-----BEGIN PGP")):
 		read = readOpenPGPKeys
 	}
 	keys, err := read(file)
@@ -57,6 +57,7 @@ func readOpenPGPKeys(file []byte) ([]policy.TagKey, error) {
 		return nil, err
 	}
 	var keys []policy.TagKey
+	mostRevocations := map[string]int{} // by fingerprint
 	for i, certificate := range certificates {
 		key, err := openpgp.ParsePersonalKey(certificate)
 		if err != nil {
@@ -66,7 +67,14 @@ func readOpenPGPKeys(file []byte) ([]policy.TagKey, error) {
 		if len(minimal) > policy.MaxTagKey {
 			return nil, fmt.Errorf("OpenPGP key %d has %d bytes without the signatures of others, at most %d allowed", i+1, len(minimal), policy.MaxTagKey)
 		}
-		keys = append(keys, policy.TagKey{OpenPGP: minimal})
+		tagKey := policy.TagKey{OpenPGP: minimal}
+		var revocations openpgp.Revocations
+		revocations.Collect(certificate)
+		if len(revocations) < mostRevocations[tagKey.Fingerprint()] {
+			continue // In a policy, this outdated copy would replace the revoked copy before it.
+		}
+		mostRevocations[tagKey.Fingerprint()] = len(revocations)
+		keys = append(keys, tagKey)
 	}
 	return keys, nil
 }

@@ -1,0 +1,157 @@
+package openpgp
+
+import (
+	"bytes"
+	"slices"
+)
+
+// blanks may stand between files that were joined. No packet of a certificate begins with one of them.
+const blanks = " \t\r\n\ufeff"
+
+// section is one armored block, or one run of binary packets, of a file that cat has made of several files.
+type section struct {
+	text    []byte // what stands before the block; text at the end of the file is a section without packets
+	packets []packet
+}
+
+// readSections reads binary packets and armored blocks in any order. With an error, it returns what
+// stands before the damage.
+func readSections(data []byte) ([]section, error) {
+	var all []section
+	for {
+		data = bytes.TrimLeft(data, blanks)
+		if len(data) == 0 {
+			return all, nil
+		}
+		var s section
+		var err error
+		if beginsWithPacket(data) {
+			s.packets, data, err = readLeadingPackets(data)
+		} else {
+			s, data, err = readArmoredSection(data)
+		}
+		all = append(all, s)
+		if err != nil {
+			return all, err
+		}
+	}
+}
+
+func beginsWithPacket(data []byte) bool {
+	return len(data) > 0 && data[0]&0x80 != 0 && !bytes.HasPrefix(data, []byte("\ufeff"))
+}
+
+// readLeadingPackets reads packets until the data ends or text follows.
+func readLeadingPackets(data []byte) (packets []packet, rest []byte, err error) {
+	for beginsWithPacket(data) {
+		var p packet
+		if p, data, err = readPacket(data); err != nil {
+			return packets, nil, err
+		}
+		packets = append(packets, p)
+	}
+	return packets, data, nil
+}
+
+// readArmoredSection reads the first armored block of certificates, and the text before it.
+func readArmoredSection(data []byte) (s section, rest []byte, err error) {
+	begin := bytes.Index(data, []byte(armorLine("BEGIN", blockCertificate)))
+	if begin < 0 {
+		return section{text: data}, nil, nil
+	}
+	s.text = data[:begin]
+	end := []byte(armorLine("END", blockCertificate))
+	block, rest, ended := bytes.Cut(data[begin:], end)
+	binary, err := decodeArmor(blockCertificate, slices.Concat(block, end), MaxKeyring)
+	if err != nil {
+		return s, nil, err
+	}
+	if s.packets, binary, err = readLeadingPackets(binary); err != nil {
+		return s, nil, err
+	}
+	if len(binary) > 0 {
+		return s, nil, malformed("packet header missing")
+	}
+	if !ended {
+		return s, nil, errNoEndLine
+	}
+	return s, rest, nil
+}
+
+var errNoEndLine = malformed("an armored block has no END line")
+
+// salvagePackets returns the packets that can be read in a file, even if a part of the file is
+// damaged. It may return a packet twice.
+func salvagePackets(file []byte) []packet {
+	sections, _ := readSections(file)
+	// A packet or block that is cut off swallows what follows it, so each block is also read by itself.
+	begin := []byte("-----BEGIN ")
+	for _, block := range bytes.Split(file, begin)[1:] {
+		more, _ := readSections(slices.Concat(begin, block))
+		sections = append(sections, more...)
+	}
+	var all []packet
+	for _, s := range sections {
+		all = append(all, s.packets...)
+	}
+	return all
+}
+
+// groupCertificates returns the packets of each certificate. A revocation certificate becomes the end
+// of the certificate that it revokes, wherever that stands. If there is none, it stays in its place.
+func groupCertificates(sections []section) [][]packet {
+	var groups [][]packet
+	byKeyID := map[string]int{}
+	for _, s := range sections {
+		for i, p := range s.packets {
+			if isPrimaryKey(p) {
+				byKeyID[string(fingerprintOfBody(p.body).keyID())] = len(groups)
+			}
+			if i == 0 || isPrimaryKey(p) {
+				groups = append(groups, nil)
+			}
+			last := len(groups) - 1
+			groups[last] = append(groups[last], p)
+		}
+	}
+	return moveRevocations(groups, byKeyID)
+}
+
+// moveRevocations moves each revocation certificate to the group of its issuer, and drops the groups
+// that become empty.
+func moveRevocations(groups [][]packet, byKeyID map[string]int) [][]packet {
+	kept := make([][]packet, len(groups))
+	moved := make([][]packet, len(groups))
+	for i, group := range groups {
+		// A signature that follows a primary key is about that key, even if a designated revoker made it.
+		followsPrimary := false
+		for _, p := range group {
+			if p.tag != tagSignature {
+				followsPrimary = isPrimaryKey(p)
+			}
+			issuer, found := byKeyID[string(claimedKeyID(p))]
+			if found && isKeyRevocation(p) && !followsPrimary {
+				moved[issuer] = append(moved[issuer], p)
+			} else {
+				kept[i] = append(kept[i], p)
+			}
+		}
+	}
+	for i := range kept {
+		kept[i] = append(kept[i], moved[i]...)
+	}
+	return slices.DeleteFunc(kept, func(group []packet) bool { return len(group) == 0 })
+}
+
+// claimedKeyID returns the id of the key that a signature names as its issuer, or nil.
+func claimedKeyID(p packet) []byte {
+	versioned := claimedSubpacket(p, subIssuerFingerprint)
+	if len(versioned) == 1+len(fingerprint{}) {
+		return fingerprint(versioned[1:]).keyID()
+	}
+	return claimedSubpacket(p, subIssuer)
+}
+
+func isPrimaryKey(p packet) bool { return p.tag == tagPublicKey }
+
+func isKeyRevocation(p packet) bool { return p.tag == tagSignature && ofType(typeKeyRevocation)(p) }
