@@ -129,7 +129,8 @@ type Config struct {
 	// DefaultExplainPause.
 	ExplainPause time.Duration
 	// Version is the program's version. Heartbeats publish it, together with the free space of the
-	// fullest disk that holds the spool or one of Directories.
+	// fullest disk that holds the spool or one of Directories. When a build fills one of these disks, the
+	// agent deletes caches and old outputs there.
 	Version     string
 	Directories []string
 	Log         *slog.Logger // nil discards
@@ -166,6 +167,9 @@ type Agent struct {
 	changed chan struct{} // busy has
 
 	late lateTasks
+
+	freeing     sync.Mutex   // held while the agent frees disk space
+	cachesInUse sync.RWMutex // each running build holds it for reading
 
 	halted halt
 	urgent urgency
@@ -310,6 +314,7 @@ func (a *Agent) clean(ctx context.Context) error {
 			a.metrics.failures.WithLabelValues("spool").Inc()
 			a.Log.WarnContext(ctx, "cleaning the spool failed", slog.Any("reason", err))
 		}
+		a.freeSpace(ctx, nil)
 		if err := retry.Sleep(ctx, cleanPause); err != nil {
 			return err
 		}

@@ -92,13 +92,20 @@ var errNoDelivery = errors.New("the coordinators or their NATS configuration are
 // offer uploads outputs of a release, as long as the coordinators ask for one.
 func (a *Agent) offer(ctx context.Context, o bus.Offer) error {
 	client := bus.ExplainClient{Conn: a.Bus, Rebuilder: a.Name}
+	uploaded := false
 	for range 2 * attest.MaxArtifacts { // a coordinator cannot keep the agent here for ever
 		next, err := client.OfferArtifacts(ctx, o)
 		if kind := bus.KindOf(err); kind == bus.KindInvalid || kind == bus.KindDenied && !bus.Answered(err) {
 			return fmt.Errorf("%w: %w", errNoDelivery, err)
 		}
-		if err != nil || next == nil {
+		if err != nil {
 			return err
+		}
+		if next == nil {
+			if uploaded {
+				a.Spool.markUploaded(o.Release)
+			}
+			return nil
 		}
 		o.Missing = ""
 		switch err := a.uploadArtifact(ctx, client, *next); {
@@ -107,6 +114,8 @@ func (a *Agent) offer(ctx context.Context, o bus.Offer) error {
 		case bus.KindOf(err) == bus.KindDenied: // another rebuilder was faster
 		case err != nil:
 			return fmt.Errorf("%s: %w", next.Name, err)
+		default:
+			uploaded = true
 		}
 	}
 	return errors.New("the coordinators keep asking for files that were uploaded")

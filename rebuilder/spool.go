@@ -29,8 +29,10 @@ import (
 //	<release id>/published.json where the log shows the complaint
 //	<release id>/out/           the outputs
 //	<release id>/evidence/, inputs.json, log   what explains them
+//	<release id>/uploaded       an empty file, if the coordinators have taken outputs
 //	late/<release id>           the task of a decided release that is not built yet
 //	policies/                   the policies that the agent knows
+//	spare                       holds the space that the next start needs
 //	agent                       the agent's name in heartbeats
 //
 // The statement in vote.json is final if it is a vote, or says
@@ -60,13 +62,14 @@ type Spool struct {
 }
 
 const (
-	taskFile    = "task.json"
-	voteFile    = "vote.json"
-	receiptFile = "receipt.json"
-	outputsDir  = "out"
-	evidenceDir = "evidence"
-	inputsFile  = "inputs.json"
-	logFile     = "log"
+	taskFile     = "task.json"
+	voteFile     = "vote.json"
+	receiptFile  = "receipt.json"
+	outputsDir   = "out"
+	evidenceDir  = "evidence"
+	inputsFile   = "inputs.json"
+	logFile      = "log"
+	uploadedFile = "uploaded"
 
 	spoolMode = 0o700
 	fileMode  = 0o600
@@ -87,7 +90,7 @@ func OpenSpool(dir string) (*Spool, error) {
 	}
 	s := &Spool{dir: dir, lock: lock, pending: map[attest.Digest]pending{}, messages: map[attest.Digest]attest.Digest{}, unheard: map[attest.Digest]bool{}, lacking: map[attest.Digest]attest.Digest{}, unwritten: map[attest.Digest]tries{}}
 	s.results = map[attest.Digest]keptResult{}
-	if err := errors.Join(s.removeHalves(), s.each(s.load)); err != nil {
+	if err := errors.Join(s.releaseSpare(), s.removeHalves(), s.each(s.load)); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening spool %s: %w", dir, err), lock.Close())
 	}
 	return s, nil

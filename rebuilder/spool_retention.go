@@ -1,6 +1,7 @@
 package rebuilder
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // How long a spool keeps what it holds.
@@ -68,13 +71,34 @@ func (s *Spool) cleanRelease(release attest.Digest, now time.Time) error {
 // Shrink removes outputs, evidence and logs of the oldest builds until all together take at most
 // limit bytes. It keeps the files of a release that may be built again.
 func (s *Spool) Shrink(limit int64) error {
-	type build struct {
-		release attest.Digest
-		ended   time.Time
-		size    int64
-	}
-	var builds []build
+	builds, err := s.storedBuilds()
+	errs := []error{err}
 	var total int64
+	for _, b := range builds {
+		total += b.size
+	}
+	for _, b := range builds {
+		if total <= limit {
+			break
+		}
+		errs = append(errs, s.removeExplaining(b.release))
+		total -= b.size
+	}
+	return errors.Join(errs...)
+}
+
+// storedBuild describes the files of a build that has its final statement.
+type storedBuild struct {
+	release  attest.Digest
+	ended    time.Time
+	size     int64
+	uploaded bool
+}
+
+// storedBuilds returns the builds that still have files, the oldest first. With an error, it returns
+// those that it could read.
+func (s *Spool) storedBuilds() ([]storedBuild, error) {
+	var builds []storedBuild
 	err := s.each(func(release attest.Digest) error {
 		_, said, err := s.LastWord(release)
 		if !said || err != nil {
@@ -84,7 +108,10 @@ func (s *Spool) Shrink(limit int64) error {
 		if err != nil {
 			return err
 		}
-		b := build{release: release, ended: info.ModTime()}
+		b := storedBuild{release: release, ended: info.ModTime()}
+		if b.uploaded, err = s.has(release, uploadedFile); err != nil {
+			return err
+		}
 		for _, name := range buildFiles {
 			size, err := sizeOf(s.path(release, name))
 			if err != nil {
@@ -92,19 +119,23 @@ func (s *Spool) Shrink(limit int64) error {
 			}
 			b.size += size
 		}
-		builds, total = append(builds, b), total+b.size
+		if b.size > 0 {
+			builds = append(builds, b)
+		}
 		return nil
 	})
-	errs := []error{err}
-	slices.SortFunc(builds, func(a, b build) int { return a.ended.Compare(b.ended) })
-	for _, b := range builds {
-		if total <= limit {
-			break
-		}
-		errs = append(errs, s.removeExplaining(b.release))
-		total -= b.size
-	}
-	return errors.Join(errs...)
+	slices.SortFunc(builds, func(a, b storedBuild) int { return a.ended.Compare(b.ended) })
+	return builds, err
+}
+
+// markUploaded notes that the coordinators have taken the outputs that they wanted of a release.
+func (s *Spool) markUploaded(release attest.Digest) {
+	_ = s.write(release, uploadedFile, nil) // Without the mark, the outputs are only deleted later.
+}
+
+// removePartialOutputs removes the outputs of a build that a fault has ended. No statement names them.
+func (s *Spool) removePartialOutputs(release attest.Digest) error {
+	return os.RemoveAll(s.path(release, outputsDir))
 }
 
 // buildFiles is what a spool holds of a build beside its result and its statement.
@@ -139,3 +170,23 @@ func sizeOf(path string) (total int64, err error) {
 	})
 	return total, err
 }
+
+// A rebuilder writes a few files when it starts, before it can ask which releases are finished. The
+// spare file holds that space, so that the rebuilder also starts on a disk that is full.
+const (
+	spareFile  = "spare"
+	spareBytes = 256 << 10
+)
+
+// holdSpare creates the spare file, unless it exists.
+func (s *Spool) holdSpare() error {
+	path := filepath.Join(s.dir, spareFile)
+	if osfile.Exists(path) {
+		return nil
+	}
+	content := make([]byte, spareBytes)
+	rand.Read(content) // A file system that compresses would need no space for zeros.
+	return durable.Replace(path, content, fileMode)
+}
+
+func (s *Spool) releaseSpare() error { return os.RemoveAll(filepath.Join(s.dir, spareFile)) }

@@ -263,7 +263,7 @@ func (a *Agent) build(ctx context.Context, j *job) backend.Report {
 	log.InfoContext(ctx, "building", slog.String("backend", j.request.Recipe.Backend), slog.Any("isolation", a.Sandbox.Level()))
 	busy := prometheus.Labels{"release": j.id.Short(), "source": j.request.Source, "version": j.request.Version}
 	a.metrics.building.With(busy).SetToCurrentTime()
-	report := a.runBackend(ctx, j)
+	report := a.runWithSpace(ctx, j)
 	a.metrics.building.Delete(busy)
 	if report.Outcome != attest.Built && isBlameless(context.Cause(ctx)) {
 		return report

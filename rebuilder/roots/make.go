@@ -129,29 +129,38 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m mark, fill func(dir str
 // are there than may be, and the bases that none of the others was made from.
 func (s *Store) dropRoots(ctx context.Context) error {
 	for {
-		dir, err := s.takeNeedless()
-		if err == nil && dir != "" {
-			err = sandbox.RemoveRoot(context.WithoutCancel(ctx), dir)
-		}
-		if err != nil {
-			return fmt.Errorf("removing an old build environment: %w", err)
-		}
-		if dir == "" {
-			return nil
+		dropped, err := s.dropRoot(ctx, s.cfg.Roots)
+		if !dropped {
+			return err
 		}
 	}
 }
 
+// dropRoot removes one root directory if there are more than limit, or else a base that nothing needs.
+func (s *Store) dropRoot(ctx context.Context, limit int) (dropped bool, _ error) {
+	dir, err := s.takeNeedless(limit)
+	if err == nil && dir != "" {
+		err = sandbox.RemoveRoot(context.WithoutCancel(ctx), dir)
+	}
+	if err != nil {
+		return false, fmt.Errorf("removing an old build environment: %w", err)
+	}
+	return dir != "", nil
+}
+
 // takeNeedless forgets one root directory that has to go, and returns its new path, or "". It gets
 // another name at once, since the same list may be wanted in this moment.
-func (s *Store) takeNeedless() (dir string, err error) {
+func (s *Store) takeNeedless(limit int) (dir string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := s.needless()
+	r := s.needless(limit)
 	if r == nil {
 		return "", nil
 	}
 	delete(s.roots, r.key)
+	if !r.shared {
+		s.metrics.kept.Dec()
+	}
 	if err := os.Remove(s.rootDir(r.key) + vouchedEnd); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
@@ -160,7 +169,7 @@ func (s *Store) takeNeedless() (dir string, err error) {
 }
 
 // needless returns the next root directory to remove, or nil. The caller holds the store's lock.
-func (s *Store) needless() *root {
+func (s *Store) needless(limit int) *root {
 	var oldest *root
 	kept, bases := 0, map[attest.Digest]bool{}
 	for _, r := range s.roots {
@@ -174,7 +183,7 @@ func (s *Store) needless() *root {
 		}
 	}
 	s.metrics.kept.Set(float64(kept))
-	if kept > s.cfg.Roots && oldest != nil {
+	if kept > limit && oldest != nil {
 		return oldest
 	}
 	for _, r := range s.roots {

@@ -162,3 +162,37 @@ func refusal(t *testing.T, a *archive, c roots.Config) error {
 	}
 	return err
 }
+
+func TestAShortDiskLosesIdleEnvironmentsAndThenPackages(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t, map[string]content{"tool": {"usr/bin/tool": "#!/bin/sh\n"}})
+	box := newSandbox(t)
+	s := openStore(t, a.config(t, box))
+	root := testkit.Must(s.Root(t.Context(), a.wanted(), io.Discard))
+	root.Release()
+	rootExists := func(string) bool {
+		_, err := os.Stat(root.Dir)
+		return err == nil
+	}
+	downloads := a.served.Load()
+	testkit.Must(s.Shrink(t.Context(), rootExists))
+	if rootExists("") {
+		t.Error("the idle environment has stayed")
+	}
+	root = testkit.Must(s.Root(t.Context(), a.wanted(), io.Discard))
+	if a.served.Load() != downloads {
+		t.Error("packages were removed, although the environment had freed enough")
+	}
+
+	always := func(string) bool { return true }
+	testkit.Must(s.Shrink(t.Context(), always))
+	if !rootExists("") {
+		t.Error("an environment was removed while a build used it")
+	}
+	root.Release()
+	testkit.Must(s.Shrink(t.Context(), always))
+	build(t, box, s, a, "tool")
+	if a.served.Load() == downloads {
+		t.Error("the packages have stayed")
+	}
+}

@@ -1,0 +1,84 @@
+// Package diskspace tells a program that can delete files whether a disk is short of space.
+package diskspace
+
+import "golang.org/x/sys/unix"
+
+// A disk is short of space if less than its reserve is free. The reserve is at most a quarter of the disk.
+const (
+	reserveBytes  = 1 << 30
+	reserveInodes = 50_000 // about two build environments
+	reserveShare  = 4
+)
+
+// Cache keeps files only to save time later.
+type Cache interface {
+	// CachedPaths returns what may be deleted while nobody uses the cache, the oldest first.
+	CachedPaths() []string
+}
+
+// Space is a number of free bytes for each of some disks, by device number.
+type Space map[uint64]uint64
+
+// Free returns the space that users other than root have on the disks of some paths. It leaves out
+// disks that cannot be read or that report no size.
+func Free(paths ...string) Space {
+	free := Space{}
+	for _, path := range paths {
+		if d, ok := diskOf(path); ok {
+			free[d.device] = d.free
+		}
+	}
+	return free
+}
+
+// Doubled returns twice the space for each disk, but at most limit bytes.
+func (s Space) Doubled(limit uint64) Space {
+	doubled := Space{}
+	for device, free := range s {
+		doubled[device] = min(2*free, limit)
+	}
+	return doubled
+}
+
+// Exceeds reports whether any disk has more space in s than in other.
+func (s Space) Exceeds(other Space) bool {
+	for device, free := range other {
+		if s[device] > free {
+			return true
+		}
+	}
+	return false
+}
+
+// IsShort reports whether the disk of a path has less free space than its reserve, or than wanted,
+// which may be nil. It returns false for a disk that [Free] leaves out.
+func IsShort(path string, wanted Space) bool {
+	d, ok := diskOf(path)
+	if !ok {
+		return false
+	}
+	if d.freeInodes < min(reserveInodes, d.inodes/reserveShare) {
+		return true
+	}
+	reserve := min(reserveBytes, d.size/reserveShare)
+	return d.free < max(reserve, wanted[d.device])
+}
+
+type disk struct {
+	device             uint64
+	size, free         uint64 // in bytes
+	inodes, freeInodes uint64 // zero if the file system has no fixed number
+}
+
+func diskOf(path string) (_ disk, ok bool) {
+	var file unix.Stat_t
+	if err := unix.Stat(path, &file); err != nil {
+		return disk{}, false
+	}
+	var fs unix.Statfs_t
+	if err := unix.Statfs(path, &fs); err != nil {
+		return disk{}, false
+	}
+	block := uint64(fs.Bsize)
+	return disk{device: file.Dev, size: fs.Blocks * block, free: fs.Bavail * block, inodes: fs.Files, freeInodes: fs.Ffree}, fs.Blocks > 0
+}

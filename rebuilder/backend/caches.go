@@ -1,0 +1,41 @@
+package backend
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/diskspace"
+)
+
+var (
+	_ diskspace.Cache = git{}
+	_ diskspace.Cache = golang{}
+)
+
+// CachedPaths returns the downloads that the agent may delete when disk space is short.
+func (g git) CachedPaths() []string { return oldestFirst(g.cfg.Go.Dir, "") }
+
+// CachedPaths returns the compile caches that the agent may delete when disk space is short. The
+// operator has chosen their directory, so it may hold other files too.
+func (g golang) CachedPaths() []string { return oldestFirst(g.cfg.Cache, "uid-") }
+
+// oldestFirst returns the paths of the entries of a directory whose names have a prefix.
+func oldestFirst(dir, prefix string) []string {
+	entries, _ := os.ReadDir(dir) // The cache may be disabled, or not used yet.
+	var files []fs.FileInfo
+	for _, e := range entries {
+		info, err := e.Info()
+		if err == nil && strings.HasPrefix(e.Name(), prefix) {
+			files = append(files, info)
+		}
+	}
+	slices.SortFunc(files, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
+	paths := make([]string, len(files))
+	for i, f := range files {
+		paths[i] = filepath.Join(dir, f.Name())
+	}
+	return paths
+}

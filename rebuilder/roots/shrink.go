@@ -1,0 +1,42 @@
+package roots
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Shrink frees disk space for as long as isShort reports that the store's directory needs more. It
+// removes the least recently used root directories first, and then packages, which an archive may no
+// longer have. It keeps whatever a build is using, and returns how many things it has removed.
+func (s *Store) Shrink(ctx context.Context, isShort func(dir string) bool) (removed int, err error) {
+	for isShort(s.cfg.Dir) {
+		dropped, err := s.dropRoot(ctx, 0)
+		if err != nil {
+			return removed, err
+		}
+		if !dropped {
+			break
+		}
+		removed++
+	}
+	return removed + s.files.shrink(isShort), nil
+}
+
+func (f *files) shrink(isShort func(dir string) bool) (removed int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	defer f.report()
+	all := slices.SortedFunc(maps.Keys(f.known), func(a, b attest.Digest) int { return f.known[a].until.Compare(f.known[b].until) })
+	for _, d := range all {
+		if !isShort(f.dir) {
+			break
+		}
+		if f.pinned[d] == 0 {
+			f.remove(d)
+		}
+	}
+	return len(all) - len(f.known)
+}

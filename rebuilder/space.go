@@ -1,0 +1,182 @@
+package rebuilder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/diskspace"
+	"github.com/reprosign/reprosign/internal/base/workdir"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/rebuilder/backend"
+	"github.com/reprosign/reprosign/rebuilder/sandbox"
+)
+
+// runWithSpace runs a job's back-end. The agent cannot know how much space a build needs. So if the
+// build fills a disk, the agent frees twice the space that the build had, and runs it again. It reports
+// the full disk only when it can free no more, or when the runs have taken as long as one build may.
+func (a *Agent) runWithSpace(ctx context.Context, j *job) backend.Report {
+	a.freeSpace(ctx, nil)
+	started := time.Now()
+	for {
+		inSpool := diskspace.Free(a.Spool.dir)
+		had := diskspace.Free(a.Directories...)
+		a.cachesInUse.RLock()
+		report := a.runBackend(ctx, j)
+		a.cachesInUse.RUnlock()
+		if isFinal(report.Outcome) {
+			return report
+		}
+		report.Started = started // scheduleRetry must count the time of all runs.
+		if err := a.Spool.removePartialOutputs(j.id); err != nil {
+			a.Log.WarnContext(ctx, "cleaning the spool failed", slog.Any("reason", err))
+		}
+		cause := attest.Cause(report.Environment[attest.EnvironmentCause])
+		if cause != attest.CauseDisk || ctx.Err() != nil || time.Since(started) >= a.Timeout {
+			return report
+		}
+		if isAboutFileIn(a.Spool.dir, report.Err) {
+			had = inSpool
+		}
+		if !a.growSpace(ctx, had) {
+			return report
+		}
+		a.Log.InfoContext(ctx, "building again with more disk space", slog.Any("release", j.id), slog.Any("reason", report.Err))
+	}
+}
+
+func isAboutFileIn(dir string, err error) bool {
+	failed, ok := errors.AsType[*fs.PathError](err)
+	return ok && strings.HasPrefix(failed.Path, filepath.Clean(dir)+"/")
+}
+
+// growSpace tries to double the space that a build had, and reports whether it has gained any. It
+// gains nothing if it deletes only the caches that the same build has filled.
+func (a *Agent) growSpace(ctx context.Context, had diskspace.Space) bool {
+	deleted := a.freeSpace(ctx, had.Doubled(sandbox.DefaultDiskBytes))
+	now := diskspace.Free(append([]string{a.Spool.dir}, a.Directories...)...)
+	return deleted && now.Exceeds(had)
+}
+
+// freeSpace deletes caches, and then the outputs of finished releases, until each disk has its reserve
+// and the wanted space. It deletes nothing on a disk that has both, and reports whether it deleted anything.
+func (a *Agent) freeSpace(ctx context.Context, wanted diskspace.Space) (deleted bool) {
+	a.freeing.Lock()
+	defer a.freeing.Unlock()
+	isShort := func(path string) bool { return diskspace.IsShort(path, wanted) }
+	note := func(what string, count int, err error) {
+		if count > 0 {
+			deleted = true
+			a.Log.InfoContext(ctx, "files deleted because disk space is short", slog.String("kind", what), slog.Int("count", count))
+		}
+		if err != nil && ctx.Err() == nil {
+			a.metrics.failures.WithLabelValues("spool").Inc()
+			a.Log.WarnContext(ctx, "freeing disk space failed", slog.String("kind", what), slog.Any("reason", err))
+		}
+	}
+	count, err := a.deleteCaches(isShort)
+	note("caches", count, err)
+	if a.Roots != nil {
+		count, err = a.Roots.Shrink(ctx, isShort)
+		note("build environments and packages", count, err)
+	}
+	count, err = a.deleteOutputs(ctx, isShort)
+	note("outputs of finished releases", count, err)
+	if !diskspace.IsShort(a.Spool.dir, nil) {
+		note("spare file", 0, a.Spool.holdSpare())
+	}
+	return deleted
+}
+
+// deleteCaches deletes what the back-ends keep, unless a build is running. A compiler that loses its
+// cache fails, and the agent would blame the source.
+func (a *Agent) deleteCaches(isShort func(string) bool) (count int, err error) {
+	if !a.cachesInUse.TryLock() {
+		return 0, nil
+	}
+	defer a.cachesInUse.Unlock()
+	for _, b := range a.Backends {
+		caching, ok := b.(diskspace.Cache)
+		if !ok {
+			continue
+		}
+		for _, path := range caching.CachedPaths() {
+			if !isShort(path) {
+				break
+			}
+			if err := workdir.Remove(path); err != nil {
+				return count, err
+			}
+			count++
+		}
+	}
+	return count, nil
+}
+
+// deleteOutputs deletes the outputs and logs of finished releases: first the uploaded releases and then
+// the others, each from the oldest. Their statements stay, so the agent never builds them again.
+func (a *Agent) deleteOutputs(ctx context.Context, isShort func(string) bool) (count int, _ error) {
+	if !isShort(a.Spool.dir) {
+		return 0, nil
+	}
+	builds, err := a.Spool.storedBuilds()
+	errs := []error{err} // A damaged release must not keep the others on the disk.
+	for _, b := range uploadedFirst(builds) {
+		if !isShort(a.Spool.dir) {
+			break
+		}
+		finished, err := a.isFinished(ctx, b.release)
+		if err != nil {
+			errs = append(errs, err)
+			break // Each further question would wait for the coordinator too.
+		}
+		if !finished {
+			continue
+		}
+		// A publisher may still come for the files, so the coordinators get a last chance to take them.
+		if err := a.offer(ctx, bus.Offer{Release: b.release, Leaving: true}); err != nil {
+			a.Log.InfoContext(ctx, "outputs are not uploaded before their deletion", slog.Any("release", b.release), slog.Any("reason", err))
+		}
+		if ctx.Err() != nil {
+			break
+		}
+		if err := a.Spool.removeExplaining(b.release); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		count++
+	}
+	return count, errors.Join(errs...)
+}
+
+func uploadedFirst(builds []storedBuild) []storedBuild {
+	var uploaded, others []storedBuild
+	for _, b := range builds {
+		if b.uploaded {
+			uploaded = append(uploaded, b)
+		} else {
+			others = append(others, b)
+		}
+	}
+	return slices.Concat(uploaded, others)
+}
+
+// isFinished reports whether a release no longer waits for votes or signatures. That includes a release
+// that the coordinator has lost in a restore.
+func (a *Agent) isFinished(ctx context.Context, release attest.Digest) (bool, error) {
+	reply, err := a.ask(ctx, bus.StatusRequest{Release: release})
+	if bus.KindOf(err) == bus.KindNotFound {
+		return true, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("asking whether release %s is finished: %w", release.Short(), err)
+	}
+	return hasEnded(reply.Release) || slices.Contains([]string{"signed", "stolen", "conflict"}, reply.Release.State), nil
+}
