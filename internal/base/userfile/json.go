@@ -2,11 +2,14 @@ package userfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
@@ -41,14 +44,27 @@ func ReadJSON(path string, limit int64) ([]byte, error) {
 // CanonicalJSON returns the canonical form of JSON as people save it. Errors wrap
 // [attest.ErrMalformed].
 func CanonicalJSON(data []byte) ([]byte, error) {
-	value := jsontext.Value(bytes.TrimSpace(savedtext.Normalize(data)))
+	text := savedtext.Normalize(data)
+	value := jsontext.Value(bytes.TrimSpace(text))
 	if err := checkForm(value); err != nil {
 		return nil, err
 	}
 	if err := value.Canonicalize(); err != nil {
-		return nil, fmt.Errorf("%w: %s", attest.ErrMalformed, attest.CleanReason(jsonerror.Plain(err).Error()))
+		return nil, explainSyntax(err, text)
 	}
 	return value, nil
+}
+
+// explainSyntax says what is wrong with a text that the decoder has refused.
+func explainSyntax(err error, text []byte) error {
+	plain := fmt.Errorf("%w: %s", attest.ErrMalformed, attest.CleanReason(jsonerror.Plain(err).Error()))
+	if errors.Is(err, io.ErrUnexpectedEOF) { // Downloads are cut off too, so the advice about pasting may not fit.
+		return failure.Mark(plain, jsonerror.ErrDamaged)
+	}
+	if damage := jsonerror.CheckPasted(text); damage != nil {
+		return failure.Mark(damage, attest.ErrMalformed)
+	}
+	return plain
 }
 
 // checkForm refuses JSON that is small as a file and large in memory.

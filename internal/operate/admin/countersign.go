@@ -1,10 +1,13 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -14,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/approve"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
 // Document is the kind of a file that passes from admin to admin for their signatures.
@@ -45,11 +49,27 @@ func Recognize(file string) (Document, error) {
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
 		return 0, failure.New(failure.Usage, err)
 	}
+	if errors.Is(err, jsonerror.ErrDamaged) {
+		return 0, failure.New(failure.Usage, err)
+	}
+	if err != nil && hasDamagedContent(file) {
+		return 0, failure.Usagef("%s: %w", file, jsonerror.Damaged("characters are missing or added in the signed content or in a signature"))
+	}
 	if err != nil {
 		return 0, failure.Advise(failure.Usagef("%s is not a policy, an exemption, a lift or an approval", file),
 			"name the file that the first admin has sent you; if it is a policy, `reprosign policy check %s` says what is wrong with it", words.Shell(file))
 	}
 	return PolicyDocument, nil
+}
+
+// hasDamagedContent reports whether a file has the outer form of a signed statement, but cannot be decoded.
+func hasDamagedContent(file string) bool {
+	data, err := userfile.ReadJSON(file, attest.MaxEnvelope)
+	if err != nil || !bytes.HasPrefix(data, []byte(`{"payload":`)) {
+		return false
+	}
+	e, err := attest.ParseEnvelope(data)
+	return err != nil || !jsontext.Value(e.Payload).IsValid()
 }
 
 // CountersignExemption is [Client.Exempt] for a further admin. copies are the admin's own copies of some

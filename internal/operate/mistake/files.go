@@ -23,6 +23,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 	"github.com/reprosign/reprosign/internal/status/reason"
@@ -137,6 +138,19 @@ func (c Command) explainRequest(err error) error {
 func joinAdvice(invitation, role string) string {
 	return fmt.Sprintf("the new party runs `reprosign join %s --role %s --name NAME`, and sends you the request that this writes",
 		words.Shell(filepath.Base(invitation)), role)
+}
+
+// explainDamagedDocument recognizes a damaged proposal that a command has taken for the subject of a new
+// proposal. Such a command asks for the flags that only the first admin passes.
+func (c Command) explainDamagedDocument(err error) error {
+	takesEither := slices.Contains([]string{"reprosign approve", "reprosign index exempt", "reprosign withdraw lift"}, c.Path)
+	if !takesEither || c.Flags["reason"] != "" || len(c.Args) == 0 {
+		return nil
+	}
+	if _, damage := admin.Recognize(c.Args[0]); errors.Is(damage, jsonerror.ErrDamaged) {
+		return replace(err, "%v", damage)
+	}
+	return nil
 }
 
 // explainDocument recognizes a first argument that reprosign has written for another command or flag.

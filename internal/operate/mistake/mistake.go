@@ -38,7 +38,7 @@ var explanations = []func(Command, error) error{
 	Command.explainConfig, Command.explainDirectory,
 	Command.explainSourceDirectory, Command.explainBuiltFile, Command.explainPublish, Command.explainVerify, Command.explainRestore, Command.explainRequest,
 	Command.explainMissingTrust, Command.explainExposedKeys, Command.explainReadOnly, Command.explainEmptyConfig,
-	Command.explainMissingFile, Command.explainDocument, Command.explainTextArgument,
+	Command.explainMissingFile, Command.explainDamagedDocument, Command.explainDocument, Command.explainTextArgument,
 }
 
 // Explain improves the error of a command, and keeps its exit status.

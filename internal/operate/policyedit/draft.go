@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
@@ -43,8 +44,7 @@ func Read(path string) (Draft, error) {
 
 func parse(data []byte) (Draft, error) {
 	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
-		p, err := policy.ParseYAML(data)
-		return Draft{Policy: p}, savedtext.ExplainSpaces(err, data)
+		return parseYAML(data)
 	}
 	data, err := userfile.CanonicalJSON(data)
 	if err != nil {
@@ -64,6 +64,17 @@ func parse(data []byte) (Draft, error) {
 	}
 	p, err := policy.Parse(t.Policy.Payload)
 	return Draft{p, t.Policy, t.History}, err
+}
+
+// parseYAML reads a draft. A signed policy whose beginning is damaged also comes here.
+func parseYAML(data []byte) (Draft, error) {
+	p, err := policy.ParseYAML(data)
+	if err != nil && !bytes.Contains(data, []byte("admins:")) {
+		if damage := jsonerror.CheckPasted(data); damage != nil {
+			return Draft{}, damage
+		}
+	}
+	return Draft{Policy: p}, savedtext.ExplainSpaces(err, data)
 }
 
 // ReadSigned reads a policy that enough of its own admins have signed. Flag is the flag that

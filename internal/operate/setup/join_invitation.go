@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
 // Invitation is what a machine needs to join: one file, which an admin hands over. Whoever changes
@@ -115,6 +116,9 @@ func openInvitation(file string, identity *sealed.PrivateKey) (Invitation, *poli
 // they are the right ones, only the reader can know.
 func parseInvitation(data []byte) (Invitation, *policy.Version, error) {
 	var i Invitation
+	if err := jsonerror.CheckPasted(data); err != nil {
+		return i, nil, errors.Join(err, errNoInvitation)
+	}
 	if err := attest.UnmarshalStrict(bytes.TrimSpace(data), maxInvitation, &i); err != nil || i.Schema != invitationSchema || i.Policy == nil || i.Bus == "" {
 		return i, nil, errors.Join(errNoInvitation, err)
 	}

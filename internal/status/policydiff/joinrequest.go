@@ -11,6 +11,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
 // JoinRequest is what an operator sends to the admins to be added to the policy. It holds public
@@ -138,6 +140,9 @@ var ErrNotRequest = errors.New("not a request to join; expected the file request
 // ParseJoinRequest reads a request. Whether its values can stand in a policy, the policy checks.
 func ParseJoinRequest(data []byte) (JoinRequest, error) {
 	var r JoinRequest
+	if err := jsonerror.CheckPasted(data); err != nil {
+		return r, failure.Mark(err, ErrNotRequest)
+	}
 	err := attest.UnmarshalStrict(bytes.TrimSpace(data), MaxJoinRequest, &r)
 	if err == nil && r.Schema != requestSchema {
 		err = fmt.Errorf("schema %.40q, expected %s", r.Schema, requestSchema)
