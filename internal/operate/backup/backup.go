@@ -241,7 +241,7 @@ func (b *writer) areas() []area {
 			return strings.HasSuffix(name, endedSuffix) || whole && !moves && slices.Contains(ledgerFiles, name)
 		}},
 		{spoolArea, b.in.Data.Spool, func(name string) bool {
-			return !whole && !moves || slices.Contains([]string{"lock", "out", "evidence", "log"}, path.Base(name))
+			return !whole && !moves || slices.Contains([]string{"lock", "spare", "out", "evidence", "log"}, path.Base(name))
 		}},
 		{witnessArea, b.in.Data.Witness, func(string) bool { return !moves }},
 		{monitorArea, b.in.Data.Monitor, func(string) bool { return !moves }},
