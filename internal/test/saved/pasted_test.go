@@ -42,9 +42,9 @@ func TestARefusalNamesWhatAMailHasDoneToAOneLineFile(t *testing.T) {
 		kindOf("request to join", strings.TrimSpace(string(request)), readRequest),
 	} {
 		for pasted, want := range map[string]string{
-			wrap(f.text, "\n"):                        "line 1 is wrapped",
-			wrap(f.text, "=\n"):                       "line 1 is wrapped",
-			"> " + f.text:                             "line 1 is quoted with >",
+			wrap(f.text, "\n"):  "line 1 is wrapped",
+			wrap(f.text, "=\n"): "line 1 is wrapped",
+			"> " + f.text:       "line 1 is quoted with >",
 			"You wrote:\n>> " + wrap(f.text, "\n>> "): "line 2 is quoted with >",
 			"'" + f.text + "'":                        "stands in quotation marks",
 			`"` + f.text + `"`:                        "stands in quotation marks",
