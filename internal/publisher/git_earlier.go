@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
@@ -82,6 +83,7 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 		},
 	} {
 		if at := slices.IndexFunc(all, stands); at >= 0 {
+			c.warnOfChangedTag(all[at].request, r.Statement)
 			return c.resume(ctx, all[at], r.Claim)
 		}
 	}
@@ -98,6 +100,27 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 		return !slices.ContainsFunc(replaced, func(e earlierRelease) bool { return e.request.Inputs == inputs })
 	})]
 	return nil, nil
+}
+
+// warnOfChangedTag warns if a commit was tagged again after its release was requested. The release keeps
+// the earlier tag, for which git describe may have given the build another version.
+func (c *Client) warnOfChangedTag(earlier, now attest.Request) {
+	if commitPackOf(earlier) != commitPackOf(now) {
+		c.Progress.Warnf("the tag has changed since this commit was requested, but the release is built from the earlier tag; " +
+			"if the tag affects the files, release a new version")
+	}
+}
+
+// commitPackOf returns the digest of the pack with a request's commit and tag. Unlike the history, that
+// pack is the same on every machine.
+func commitPackOf(q attest.Request) attest.Digest {
+	origin, _ := q.Recipe.Git()
+	for _, s := range q.Recipe.Sources {
+		if s.Name == gitsource.PackName(origin.Commit) {
+			return s.SHA256
+		}
+	}
+	return attest.Digest{}
 }
 
 // resume returns an earlier release as the result of a request, unless it contradicts the claim.

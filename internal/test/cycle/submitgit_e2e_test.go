@@ -198,6 +198,13 @@ func TestE2ESubmitOfATag(t *testing.T) {
 		u.submit(t, failure.Refused, "withdrawn", r.Dir, "--no-environment")
 	})
 
+	t.Run("says that a release keeps its earlier tag", func(t *testing.T) {
+		r := tagged(t, "name: retagged")
+		u.submit(t, failure.OK, "is open", r.Dir)
+		r.Git("tag", "--force", "--message", "another message", "v1.0")
+		u.submit(t, failure.OK, "the tag has changed", r.Dir)
+	})
+
 	t.Run("does not undo a withdrawal unless it is told to", func(t *testing.T) {
 		r := tagged(t, "name: stuck")
 		release := u.submit(t, failure.OK, "is open", r.Dir)
