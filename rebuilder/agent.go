@@ -169,6 +169,7 @@ type Agent struct {
 	late lateTasks
 
 	freeing     sync.Mutex   // held while the agent frees disk space
+	deletions   atomic.Int64 // how often it has deleted something for that
 	cachesInUse sync.RWMutex // each running build holds it for reading
 
 	halted halt

@@ -26,6 +26,7 @@ func (a *Agent) runWithSpace(ctx context.Context, j *job) backend.Report {
 	a.freeSpace(ctx, nil)
 	started := time.Now()
 	for {
+		deletions := a.deletions.Load()
 		inSpool := diskspace.Free(a.Spool.dir)
 		had := diskspace.Free(a.Directories...)
 		a.cachesInUse.RLock()
@@ -45,7 +46,7 @@ func (a *Agent) runWithSpace(ctx context.Context, j *job) backend.Report {
 		if isAboutFileIn(a.Spool.dir, report.Err) {
 			had = inSpool
 		}
-		if !a.growSpace(ctx, had) {
+		if !a.growSpace(ctx, had, deletions) {
 			return report
 		}
 		a.Log.InfoContext(ctx, "building again with more disk space", slog.Any("release", j.id), slog.Any("reason", report.Err))
@@ -59,21 +60,24 @@ func isAboutFileIn(dir string, err error) bool {
 
 // growSpace tries to double the space that a build had, and reports whether it has gained any. It
 // gains nothing if it deletes only the caches that the same build has filled.
-func (a *Agent) growSpace(ctx context.Context, had diskspace.Space) bool {
-	deleted := a.freeSpace(ctx, had.Doubled(sandbox.DefaultDiskBytes))
+//
+// deletionsBefore is the count of deletions when the build began. What another slot has deleted since
+// then counts too, because builds that fill a disk together all need the space that the first one frees.
+func (a *Agent) growSpace(ctx context.Context, had diskspace.Space, deletionsBefore int64) bool {
+	a.freeSpace(ctx, had.Doubled(sandbox.DefaultDiskBytes))
 	now := diskspace.Free(append([]string{a.Spool.dir}, a.Directories...)...)
-	return deleted && now.Exceeds(had)
+	return a.deletions.Load() > deletionsBefore && now.Exceeds(had)
 }
 
 // freeSpace deletes caches, and then the outputs of finished releases, until each disk has its reserve
-// and the wanted space. It deletes nothing on a disk that has both, and reports whether it deleted anything.
-func (a *Agent) freeSpace(ctx context.Context, wanted diskspace.Space) (deleted bool) {
+// and the wanted space. It deletes nothing on a disk that has both.
+func (a *Agent) freeSpace(ctx context.Context, wanted diskspace.Space) {
 	a.freeing.Lock()
 	defer a.freeing.Unlock()
 	isShort := func(path string) bool { return diskspace.IsShort(path, wanted) }
 	note := func(what string, count int, err error) {
 		if count > 0 {
-			deleted = true
+			a.deletions.Add(1)
 			a.Log.InfoContext(ctx, "files deleted because disk space is short", slog.String("kind", what), slog.Int("count", count))
 		}
 		if err != nil && ctx.Err() == nil {
@@ -92,7 +96,6 @@ func (a *Agent) freeSpace(ctx context.Context, wanted diskspace.Space) (deleted 
 	if !diskspace.IsShort(a.Spool.dir, nil) {
 		note("spare file", 0, a.Spool.holdSpare())
 	}
-	return deleted
 }
 
 // deleteCaches deletes what the back-ends keep, unless a build is running. A compiler that loses its

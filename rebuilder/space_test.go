@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -177,6 +178,36 @@ func TestAShortDiskLosesCachesThenUploadedOutputsThenTheOldest(t *testing.T) {
 	c.wantOutputs(t, map[*order]bool{oldest: true, uploaded: false})
 	c.release(t, 5, "signed")
 	c.wantOutputs(t, map[*order]bool{undecided: true, oldest: false, newer: true})
+}
+
+func TestTwoBuildsThatFillTheDiskTogetherAreBothRepeated(t *testing.T) {
+	t.Parallel()
+	disk := smallDisk(t)
+	h := newHouse(t, nil)
+	c := h.cramped(t, disk, disk)
+	c.Slots = 2
+	build := c.quick.during
+	var failures atomic.Int32
+	bothFailed := make(chan struct{})
+	c.quick.during = func(ctx context.Context, job backend.Job, site *backend.Site) error {
+		isSmall := job.Recipe.Parameters["size"] == "1"
+		if !isSmall || failures.Load() >= 2 {
+			return build(ctx, job, site)
+		}
+		if failures.Add(1) == 2 {
+			close(bothFailed)
+		}
+		select {
+		case <-bothFailed:
+		case <-ctx.Done():
+		}
+		return &os.PathError{Op: "write", Path: site.Out, Err: unix.ENOSPC}
+	}
+	c.start(t)
+	c.release(t, 12, "signed")
+	for _, o := range []*order{h.sent(t, outputOf(1)), h.sent(t, outputOf(1))} {
+		h.wantOutcome(t, o, attest.Built)
+	}
 }
 
 func TestABuildThatCannotFitIsReportedAndCostsNothingOnAnotherDisk(t *testing.T) {
