@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
@@ -75,10 +76,14 @@ func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
 		}
 	}
 	f, err := parseBuildFile(data, rules)
-	if err != nil {
-		return buildFile{}, fmt.Errorf("%s: %w", FileName, err)
+	if err == nil {
+		return f, nil
 	}
-	return f, nil
+	err = fmt.Errorf("%s: %w", FileName, err)
+	if _, withNewest := parseBuildFile(data, NewestRules); withNewest == nil {
+		err = failure.Advise(err, "this build file requires a later version of the rules than %v; if a rebuilder lacks that version, its operator must upgrade it", rules)
+	}
+	return buildFile{}, err
 }
 
 func parseBuildFile(data []byte, rules Rules) (buildFile, error) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/lockfile/lockfiletest"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
@@ -43,6 +44,16 @@ func TestNPMMayUseOtherRegistriesSinceRules3(t *testing.T) {
 		env, _ := p.Locks.Offline("/in", "/scratch")
 		if got := env["npm_config_allow_remote"]; got != want {
 			t.Errorf("rules %v: got %q, want %q", rules, got, want)
+		}
+	}
+}
+
+func TestASettingOfLaterRulesIsToldFromAMisspeltSetting(t *testing.T) {
+	t.Parallel()
+	for text, isLater := range map[string]bool{"tag_suffix: -final": true, "checksums: SHA256SUMS": true, "checksum: SHA256SUMS": false} {
+		_, err := project.Read(t.Context(), lockfiletest.Tree(lockfiletest.Files{project.FileName: text}), project.Rules1)
+		if advice := fmt.Sprint(failure.Advice(err)); strings.Contains(advice, "later version of the rules") != isLater {
+			t.Errorf("%s: got %v with the advice %s", text, err, advice)
 		}
 	}
 }
