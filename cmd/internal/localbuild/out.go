@@ -39,6 +39,7 @@ func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
 		switch {
 		case a.Kind != packaging.File && a.Kind != packaging.Executable: // its metadata was compared with the version
 		case strings.Contains(a.Name, strings.TrimPrefix(job.Version, "v")):
+		case strings.Contains(strings.ReplaceAll(a.Name, "~", "-"), job.Version): // a tag cannot have the ~ of a pre-release
 		case job.Version == noVersion && dottedNumber.MatchString(a.Name): // an untagged project may know its version
 		case likeRelease.MatchString(a.Name):
 			m.Progress.Warnf("%s has a name with a version other than %s; check the version in the project's files", a.Name, job.Version)
