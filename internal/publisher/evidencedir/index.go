@@ -48,6 +48,11 @@ func (u *update) add(ctx context.Context, x Index) error {
 		return err
 	}
 	u.inventory.replace(x.Name, next, u.dir.present, time.Now())
+	if u.holdsTrust { // The trust file may have waited only for this index.
+		if err := u.advanceTrust(ctx); err != nil {
+			return err
+		}
+	}
 	u.warnOfRefusals(x.Entries)
 	return u.inventory.prune(u.dir, time.Now())
 }

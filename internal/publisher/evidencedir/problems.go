@@ -43,7 +43,7 @@ func (u *update) giveUp(ctx context.Context, files []attest.Digest, why error) e
 func (u *update) warnOfRefusals(entries Entries) {
 	for _, index := range slices.Sorted(maps.Keys(u.inventory.Indexes)) {
 		l := u.inventory.Indexes[index]
-		if why := u.problems[l.Index]; why != nil {
+		if why := u.problems[l.Index]; why != nil && !u.holdsTrust {
 			u.warnf("machines with reprosign-verify refuse index %s: %v; publish it again", index, why)
 		}
 		exemptions := u.exemptions(index)

@@ -32,6 +32,7 @@ func (u *update) followPolicies(ctx context.Context) error {
 }
 
 // advanceTrust replaces the trust file by a later one, once the evidence verifies with that.
+// After a restore it may hold the file back, and then leaves the evidence alone.
 func (u *update) advanceTrust(ctx context.Context) error {
 	path := u.dir.local(repoevidence.TrustPath(u.dir.suite))
 	data, err := u.newest.Encode()
@@ -42,6 +43,10 @@ func (u *update) advanceTrust(ctx context.Context) error {
 		u.warnf("%s is not replaced, because the coordinator's policy %d does not follow from it. If a restore has lost policies, restore again with this file as --trust; "+
 			"if the repository has moved to another installation, delete the file, and give users the new trust file", path, u.chain.Newest().Serial)
 		return nil
+	}
+	u.holdsTrust, err = u.mustHoldTrust(ctx, path)
+	if err != nil || u.holdsTrust {
+		return err
 	}
 	if err := u.repair(ctx); err != nil {
 		return err

@@ -71,6 +71,8 @@ type update struct {
 	batch   *evidence.Batch // of newest
 	notices repoevidence.Notices
 
+	holdsTrust bool // see [update.mustHoldTrust]
+
 	// mu guards these, which [update.load] sets, and dir while [each] runs.
 	mu        sync.Mutex
 	inventory *inventory
@@ -97,6 +99,9 @@ func (w *Writer) RefreshAndWarn(ctx context.Context, suite string) error {
 	return w.change(ctx, dir, func(u *update) error {
 		if err := u.advanceTrust(ctx); err != nil {
 			return err
+		}
+		if u.holdsTrust {
+			return nil // Clients still need the evidence that a repair would replace.
 		}
 		if err := u.repair(ctx); err != nil {
 			return err

@@ -1,0 +1,150 @@
+package evidencedir
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+// mustHoldTrust reports whether the trust file at path has to stay for now, and tells the user why.
+//
+// The next log cannot prove an index that a restore has lost. With the next trust file, clients would
+// refuse that index, and so all of its packages.
+func (u *update) mustHoldTrust(ctx context.Context, path string) (bool, error) {
+	served, err := verify.ReadTrust(path)
+	if err != nil {
+		return false, nil //nolint:nilerr // Clients have no use for a file that is missing or damaged.
+	}
+	lost, err := u.lostIndexes(ctx, served)
+	if err != nil || len(lost) == 0 {
+		return false, err
+	}
+	if why := u.checkStillSuffices(served); why != nil {
+		for _, index := range lost {
+			u.warnf("%s cannot wait for index %s, which a restore has lost: %v; machines with reprosign-verify refuse that index until you publish it again", path, index, why)
+		}
+		return false, nil
+	}
+	for _, index := range lost {
+		u.warnf("the next %s is held back until you publish index %s again, because a restore has lost that index; "+
+			"until then, machines with reprosign-verify trust the old log, and ignore new exemptions by name", path, index)
+	}
+	return true, nil
+}
+
+// lostIndexes returns the names of the indexes that verify only with the served trust file, and for
+// which the coordinator has no evidence.
+func (u *update) lostIndexes(ctx context.Context, served evidence.Trust) ([]string, error) {
+	if err := u.load(); err != nil {
+		return nil, err
+	}
+	var lost []string
+	for _, name := range slices.Sorted(maps.Keys(u.inventory.Indexes)) {
+		if u.rulesOf(name) == nil {
+			continue // Nobody can publish this index again.
+		}
+		f, err := u.dir.read(u.inventory.Indexes[name].Index)
+		if err != nil || f.Index == nil {
+			continue
+		}
+		if f.VerifyInTime(u.newest) == nil || f.VerifyInTime(served) != nil {
+			continue
+		}
+		data, err := u.Conn.IndexEvidence(ctx, f.Index.Request.Digest())
+		if err != nil && bus.KindOf(err) != bus.KindNotFound {
+			return nil, err
+		}
+		if len(data) == 0 {
+			lost = append(lost, name)
+		}
+	}
+	return lost, nil
+}
+
+// checkStillSuffices returns the reason why clients cannot go on with the served trust file, if there is any.
+func (u *update) checkStillSuffices(served evidence.Trust) error {
+	chain, err := served.Chain()
+	if err != nil {
+		return err
+	}
+	pinned := chain.Newest()
+	for _, later := range u.chain.Since(pinned.Serial) {
+		if !canWait(pinned.Policy, later.Policy) {
+			return fmt.Errorf("policy %d changes keys or rules", later.Serial)
+		}
+	}
+	if err := u.checkWithdrawalsCount(chain); err != nil {
+		return err
+	}
+	return u.checkEvidenceVerifies(served)
+}
+
+// canWait reports whether a later policy only begins another log, renews, or adds rebuilders. Any other
+// change may take trust away, for example from a stolen key or a removed admin.
+func canWait(served, later policy.Policy) bool {
+	for _, r := range served.Rebuilders {
+		if !keepsRebuilder(later, r) {
+			return false
+		}
+	}
+	served.Rebuilders = later.Rebuilders
+	served.Serial = later.Serial
+	served.Previous = later.Previous
+	served.Issued = later.Issued
+	served.Expires = later.Expires
+	served.Log.Origin = later.Log.Origin
+	served.Log.Key = later.Log.Key
+	return reflect.DeepEqual(served, later)
+}
+
+// keepsRebuilder reports whether a policy has a rebuilder unchanged, or only renewed.
+func keepsRebuilder(p policy.Policy, r policy.Rebuilder) bool {
+	return slices.ContainsFunc(p.Rebuilders, func(other policy.Rebuilder) bool {
+		other.ValidUntil = min(other.ValidUntil, r.ValidUntil)
+		return reflect.DeepEqual(other, r)
+	})
+}
+
+// checkWithdrawalsCount checks that clients with the served policies miss no withdrawal of a published
+// file. They ignore the withdrawal of a release that was decided under a later policy.
+func (u *update) checkWithdrawalsCount(served *policy.Chain) error {
+	var withServed, withNewest repoevidence.Known
+	withServed.Learn(u.notices, served)
+	withNewest.Learn(u.notices, u.chain)
+	for _, file := range inOrder(slices.Collect(maps.Keys(withNewest.Withdrawals))) {
+		isPublished := u.dir.present[file] || u.inventory.needs(file)
+		if isPublished && len(withServed.Withdrawals[file]) < len(withNewest.Withdrawals[file]) {
+			return fmt.Errorf("clients need the newest policy to obey a withdrawal of sha256:%v", file)
+		}
+	}
+	return nil
+}
+
+// checkEvidenceVerifies checks that no listed file has evidence that verifies only with the newest
+// policy. The publication of another index of the suite may have written such evidence.
+func (u *update) checkEvidenceVerifies(served evidence.Trust) error {
+	if u.inventory.Policy == served.Policy.Digest() {
+		return nil // No run has replaced evidence.
+	}
+	for _, files := range u.dir.linked(u.dir.present.sorted()) {
+		if !slices.ContainsFunc(files, u.inventory.needs) {
+			continue
+		}
+		f, err := u.dir.read(files[0])
+		if err != nil {
+			continue
+		}
+		if f.VerifyInTime(served) != nil && f.VerifyInTime(u.newest) == nil {
+			return fmt.Errorf("clients need the newest policy to verify the evidence of sha256:%v", files[0])
+		}
+	}
+	return nil
+}
