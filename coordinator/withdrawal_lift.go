@@ -22,7 +22,8 @@ type WithdrawalStore interface {
 	WithdrawFile(ctx context.Context, w attest.Withdrawal, e *attest.Envelope, entry Entry) error
 	// Lift stores that an approval lifts withdrawals, with its log entry. policy is
 	// the serial of the policy whose admins signed it: ErrTooLate if there is a newer
-	// one by now. ErrNotFound if a withdrawal is unknown, ErrExists if all are lifted.
+	// one by now. ErrNotFound if a withdrawal is unknown, ErrExists if all are lifted,
+	// unless the approval is new and renews a lift from before the newest policy.
 	Lift(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error
 	// Withdrawable returns what there is to withdraw or to lift about a digest.
 	Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error)

@@ -3430,6 +3430,15 @@ ALTER TABLE ONLY reprosign.rejections
 CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.rejections FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
 GRANT SELECT,INSERT ON TABLE reprosign.rejections TO reprosign_coordinator;
 
+CREATE TABLE reprosign.renewed_lifts (
+    approval reprosign.sha256_digest NOT NULL,
+    leaf bigint NOT NULL
+);
+ALTER TABLE ONLY reprosign.renewed_lifts
+    ADD CONSTRAINT renewed_lifts_pkey PRIMARY KEY (approval);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.renewed_lifts FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.renewed_lifts TO reprosign_coordinator;
+
 CREATE TABLE reprosign.request_files (
     request reprosign.sha256_digest NOT NULL,
     sha256 reprosign.sha256_digest NOT NULL,
@@ -3780,6 +3789,9 @@ ALTER TABLE ONLY reprosign.read_indexes
 
 ALTER TABLE ONLY reprosign.releases
     ADD CONSTRAINT releases_id_fkey FOREIGN KEY (id) REFERENCES reprosign.openings(id);
+
+ALTER TABLE ONLY reprosign.renewed_lifts
+    ADD CONSTRAINT renewed_lifts_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);
 
 ALTER TABLE ONLY reprosign.request_files
     ADD CONSTRAINT request_files_request_fkey FOREIGN KEY (request) REFERENCES reprosign.requests(digest);

@@ -96,6 +96,8 @@ func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]b
 		 WHERE leaf > $2 AND (digest, leaf) IN (
 		       SELECT approval, leaf FROM lifted_withdrawals
 		       UNION ALL
+		       SELECT approval, leaf FROM renewed_lifts
+		       UNION ALL
 		       SELECT l.approval, l.leaf FROM lifted_lost_items l JOIN lost_items i USING (id) WHERE i.statement IS NOT NULL
 		       UNION ALL
 		       (SELECT DISTINCT ON (e.sha256) e.approval, e.leaf FROM index_exemptions e JOIN exemption_times t USING (approval)

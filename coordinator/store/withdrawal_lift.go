@@ -20,22 +20,23 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 			return err
 		}
 		var known, lifted int
+		var firstLift int64
 		if err := tx.QueryRow(ctx, `
-			SELECT count(*), count(lifted)
+			SELECT count(*), count(lifted), COALESCE(min(lifted), 0)
 			  FROM (SELECT l.leaf FROM withdrawals w LEFT JOIN lifted_withdrawals l ON l.withdrawal = w.digest WHERE w.digest = ANY($1)
 			        UNION ALL
 			        SELECT l.leaf FROM lost_items i LEFT JOIN lifted_lost_items l ON l.id = i.id WHERE i.id = ANY($1)
 			        UNION ALL
 			        -- The statement of a lost withdrawal counts only with the IDs of all its items, which do the lifting here.
 			        SELECT max(leaf) FROM lost_items WHERE statement = ANY($1) AND statement NOT IN (SELECT digest FROM withdrawals)
-			         GROUP BY statement HAVING bool_and(id = ANY($1) OR id IN (SELECT id FROM lifted_lost_items))) AS named (lifted)`, column(a.Digests)).Scan(&known, &lifted); err != nil {
+			         GROUP BY statement HAVING bool_and(id = ANY($1) OR id IN (SELECT id FROM lifted_lost_items))) AS named (lifted)`, column(a.Digests)).Scan(&known, &lifted, &firstLift); err != nil {
 			return err
 		}
 		switch {
 		case known < len(a.Digests):
 			return coordinator.ErrNotFound
 		case lifted == known:
-			return coordinator.ErrExists
+			return renewLift(ctx, tx, d, firstLift, entry)
 		}
 		// A signing job that is being taken back is to be seen as such below.
 		rows, err := tx.Query(ctx, `
@@ -95,7 +96,7 @@ func lockPolicies(ctx context.Context, tx pgx.Tx) error {
 }
 
 // Withdrawable returns what there is to withdraw or to lift about a file, a release
-// or a withdrawal. What the log does not show yet is left out.
+// or a withdrawal. For a lift, it returns what that has lifted. What the log does not show yet is left out.
 func (w *Writer) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error) {
 	const what = "looking for withdrawals"
 	var out bus.Withdrawable
@@ -121,6 +122,11 @@ func (w *Writer) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Wi
 		 ORDER BY leaf LIMIT $2`, about[:], attest.MaxApproved)
 	if err != nil {
 		return nil, err
+	}
+	if len(out.Holders) == 0 && len(out.Withdrawals) == 0 {
+		if out.Withdrawals, err = w.liftedBy(ctx, about); err != nil {
+			return nil, wrap(what, err)
+		}
 	}
 	return &out, nil
 }

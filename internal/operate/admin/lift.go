@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
@@ -18,6 +19,8 @@ import (
 //
 // It frees only what the first admin named. Before it signs, it withdraws with the first key each
 // other file that the lifted withdrawals cover.
+//
+// The digest of a withdrawal that only former admins have lifted renews that lift.
 func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*Approval, error) {
 	if len(keys) == 0 {
 		return nil, failure.Usagef("no key; pass an admin's key with --key FILE")
@@ -36,11 +39,11 @@ func (c Client) Lift(ctx context.Context, what, reason string, keys []string) (*
 	switch {
 	case err != nil:
 	case a == nil:
-		l, err = c.newLift(ctx, conn, what, reason)
+		l, err = c.newLift(ctx, conn, newest, what, reason)
 	case reason != "":
 		err = failure.Usagef("%s already has a reason, which others signed: %s", what, a.Reason)
 	default:
-		l, err = c.reviewLift(ctx, conn, what, a)
+		l, err = c.reviewLift(ctx, conn, newest, what, a)
 	}
 	if err != nil {
 		return nil, err
@@ -68,7 +71,7 @@ type lift struct {
 }
 
 // newLift returns the lift of all withdrawals of a target.
-func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string) (*lift, error) {
+func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, what, reason string) (*lift, error) {
 	t, err := query.ParseRelease(what)
 	if err == nil {
 		t, err = t.Identify(ctx, conn, query.ToChange, c.Note)
@@ -77,6 +80,9 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, what, reason string
 		return nil, err
 	}
 	if l, err := c.liftOfLostItem(ctx, conn, t.Digest, reason); l != nil || err != nil {
+		return l, err
+	}
+	if l, err := c.newRenewal(ctx, conn, newest, t.Digest, reason); l != nil || err != nil {
 		return l, err
 	}
 	limit, named, err := scopeOfTarget(ctx, conn, t)
@@ -168,7 +174,10 @@ func withdrawalsOf(ctx context.Context, conn *bus.Conn, t query.Target, named re
 }
 
 // reviewLift shows which withdrawals the approval in a file lifts, and finds out what that does.
-func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, file string, a *Approval) (*lift, error) {
+func (c Client) reviewLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, file string, a *Approval) (*lift, error) {
+	if l, err := c.reviewRenewal(ctx, conn, newest, file, a); l != nil || err != nil {
+		return l, err
+	}
 	l := &lift{approval: a}
 	var statements []attest.Digest
 	for _, d := range a.Digests {

@@ -54,6 +54,9 @@ func (u *update) add(ctx context.Context, x Index) error {
 		}
 	}
 	u.warnOfRefusals(x.Entries)
+	if err := u.warnOfOutdatedLifts(ctx); err != nil {
+		return err
+	}
 	return u.inventory.prune(u.dir, time.Now())
 }
 

@@ -110,7 +110,7 @@ func (w *Writer) RefreshAndWarn(ctx context.Context, suite string) error {
 			return err
 		}
 		u.warnOfRefusals(nil)
-		return nil
+		return u.warnOfOutdatedLifts(ctx)
 	})
 }
 

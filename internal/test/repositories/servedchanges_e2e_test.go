@@ -101,7 +101,7 @@ func TestE2ENoticesReachTheRepositoryAlthoughItsIndexIsRefused(t *testing.T) {
 		s.Admins = append(s.Admins, evidencetest.Ed25519Key(t, "admin", "admin-3"))
 		p.Admins.Keys[1] = s.Admins[2].VerifierKey
 	})
-	s.sign(nil, "aa", "blob")
+	s.sign(nil, "blob")
 	s.wantWarning("index exempt again")
 	s.wantWarning("blob_1.0_amd64.deb")
 }

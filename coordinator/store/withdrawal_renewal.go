@@ -1,0 +1,61 @@
+package store
+
+import (
+	"context"
+
+	"github.com/go-json-experiment/json"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+)
+
+// renewLift logs an approval whose withdrawals are all lifted, the earliest at the leaf firstLift. It returns
+// ErrExists if the log has the approval, or if no policy since that leaf can have changed the admins.
+func renewLift(ctx context.Context, tx pgx.Tx, approval attest.Digest, firstLift int64, entry coordinator.Entry) error {
+	var isNeedless bool
+	if err := tx.QueryRow(ctx, `
+		SELECT EXISTS (SELECT FROM log_bodies WHERE digest = $1) OR NOT EXISTS (SELECT FROM policies WHERE leaf > $2)`,
+		approval[:], firstLift).Scan(&isNeedless); err != nil {
+		return err
+	}
+	if isNeedless {
+		return coordinator.ErrExists
+	}
+	leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})
+	if err != nil {
+		return err
+	}
+	if _, err := tx.Exec(ctx, `INSERT INTO renewed_lifts (approval, leaf) VALUES ($1::bytea, $2)`, approval[:], leaf); err != nil {
+		return err
+	}
+	return notify(ctx, tx, coordinator.TopicOutbox)
+}
+
+// liftedBy returns the withdrawals that an approval was the first to lift, including lost withdrawals.
+func (w *Writer) liftedBy(ctx context.Context, approval attest.Digest) ([]*attest.Envelope, error) {
+	rows, err := w.pool.Query(ctx, `
+		SELECT w.envelope FROM lifted_withdrawals l JOIN withdrawals w ON w.digest = l.withdrawal
+		 WHERE l.approval = $1 ORDER BY w.leaf`, approval[:])
+	withdrawals, err := collect(rows, err, scanEnvelope)
+	if err != nil {
+		return nil, err
+	}
+	rows, err = w.pool.Query(ctx, `SELECT i.item FROM lifted_lost_items l JOIN lost_items i USING (id) WHERE l.approval = $1 ORDER BY id`, approval[:])
+	items, err := collect(rows, err, pgx.RowTo[[]byte])
+	if err != nil {
+		return nil, err
+	}
+	for _, item := range items {
+		var lost attest.Lost
+		if err := json.Unmarshal(item, &lost); err != nil {
+			return nil, err
+		}
+		for _, withdrawal := range lost.Withdrawals {
+			if withdrawal.Signed != nil {
+				withdrawals = append(withdrawals, withdrawal.Signed)
+			}
+		}
+	}
+	return withdrawals, nil
+}

@@ -1,0 +1,64 @@
+package query
+
+import (
+	"context"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// OutdatedLift says that only the admins of an earlier policy have lifted a withdrawal. A machine that saw
+// the withdrawal and missed the lift refuses the files until the current admins renew the lift.
+type OutdatedLift struct {
+	attest.Approval
+
+	ID         attest.Digest // of the approval
+	By         []attest.VerifierKey
+	Withdrawal *attest.Envelope
+}
+
+// OutdatedLifts returns the outdated lifts among the approvals of a repository's notices. It verifies their
+// signatures, so the coordinator's word does not make a withdrawal pass for lifted. It finds
+// none if the coordinator is too old to log a renewal.
+func OutdatedLifts(ctx context.Context, c Coordinator, approvals []*attest.Envelope, chain *policy.Chain) ([]OutdatedLift, error) {
+	var renewed []attest.Digest
+	for _, e := range approvals {
+		if a, signers := openLift(e, chain.Newest()); len(signers) > 0 {
+			renewed = append(renewed, a.Digests...)
+		}
+	}
+	var outdated []OutdatedLift
+	for _, e := range approvals {
+		a, signers := openLift(e, chain.Since(0)...)
+		open := slices.DeleteFunc(slices.Clone(a.Digests), func(d attest.Digest) bool { return slices.Contains(renewed, d) })
+		if len(open) == 0 {
+			continue
+		}
+		lifted, err := c.Withdrawable(ctx, e.Digest())
+		if err != nil {
+			return nil, err
+		}
+		for _, w := range lifted.Withdrawals {
+			if slices.Contains(open, w.Digest()) {
+				outdated = append(outdated, OutdatedLift{Approval: a, ID: e.Digest(), By: signers, Withdrawal: w})
+			}
+		}
+	}
+	return outdated, nil
+}
+
+// openLift returns a lift and its signers if enough admins of one of the policies have signed it.
+// Otherwise it returns zero values.
+func openLift(e *attest.Envelope, policies ...*policy.Version) (attest.Approval, []attest.VerifierKey) {
+	claimed, err := attest.ParseApproval(e.Payload)
+	if err != nil || claimed.Kind != attest.ApprovalLift {
+		return attest.Approval{}, nil
+	}
+	for _, p := range slices.Backward(policies) {
+		if a, err := attest.OpenApproval(e, p.Admins.Keys, p.Admins.Threshold); err == nil {
+			return a, e.SignedBy(p.Admins.Keys)
+		}
+	}
+	return attest.Approval{}, nil
+}

@@ -1,0 +1,112 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+)
+
+// newRenewal returns a second lift of the withdrawal with a digest, or nil unless its first lift is outdated.
+// A renewal names only that withdrawal, so all other withdrawals of the same files stay in force.
+func (c Client) newRenewal(ctx context.Context, conn *bus.Conn, newest *policy.Version, withdrawal attest.Digest, reason string) (*lift, error) {
+	first, _, err := findOutdatedLift(ctx, conn, newest, withdrawal)
+	if err != nil || first == nil {
+		return nil, err
+	}
+	if err := c.showRenewed(first); err != nil {
+		return nil, err
+	}
+	a, err := newApproval(attest.Approval{Kind: attest.ApprovalLift, Digests: []attest.Digest{withdrawal}, Reason: reason, At: attest.At(time.Now())})
+	return &lift{approval: a}, err
+}
+
+// reviewRenewal is [Client.reviewLift] for a renewal. It returns nil if the approval is not a renewal.
+func (c Client) reviewRenewal(ctx context.Context, conn *bus.Conn, newest *policy.Version, file string, a *Approval) (*lift, error) {
+	if len(a.Digests) != 1 {
+		return nil, nil
+	}
+	first, logged, err := findOutdatedLift(ctx, conn, newest, a.Digests[0])
+	if err != nil || first == nil {
+		return nil, err
+	}
+	if hasStatement(logged, a.Envelope) {
+		return nil, failure.Advise(fmt.Errorf("%s is in the log already, so further signatures have no effect", file),
+			"to renew the lift, run `reprosign withdraw lift %v --reason renewed --key KEY`", a.Digests[0])
+	}
+	if err := c.showRenewed(first); err != nil {
+		return nil, err
+	}
+	c.Note("the reason that others signed: %s", a.Reason)
+	return &lift{approval: a}, nil
+}
+
+func (c Client) showRenewed(first *query.OutdatedLift) error {
+	var names []string
+	for _, key := range first.By {
+		names = append(names, key.Name())
+	}
+	c.Note("this renews the lift by %s at %v, for machines that missed it: %s", words.And(names), first.At, first.Reason)
+	return c.showLifted(first.Withdrawal)
+}
+
+// findOutdatedLift returns the outdated lift of a withdrawal, or nil, and the logged approvals that it has searched.
+func findOutdatedLift(ctx context.Context, conn *bus.Conn, newest *policy.Version, withdrawal attest.Digest) (*query.OutdatedLift, []*attest.Envelope, error) {
+	inForce, err := withdrawable(ctx, conn, query.Target{Digest: withdrawal})
+	if err != nil || len(inForce.Withdrawals) > 0 || len(newest.Suites) == 0 {
+		return nil, nil, err
+	}
+	// The notices of any suite have all lifts.
+	logged, err := servedApprovals(ctx, conn, newest.Suites[0].Name)
+	if err != nil || len(logged) == 0 {
+		return nil, nil, err
+	}
+	reply, err := conn.Policies(ctx, bus.PolicyRequest{})
+	if err != nil {
+		return nil, nil, err
+	}
+	chain := policy.ChainOf(newest)
+	if err := chain.Trace(policy.Among(reply.Policies)); err != nil {
+		return nil, nil, err
+	}
+	lifts, err := query.OutdatedLifts(ctx, conn, logged, chain)
+	if err != nil {
+		return nil, nil, err
+	}
+	at := slices.IndexFunc(lifts, func(l query.OutdatedLift) bool { return l.Withdrawal.Digest() == withdrawal })
+	if at < 0 {
+		return nil, logged, nil
+	}
+	return &lifts[at], logged, nil
+}
+
+// servedApprovals returns the approvals among the notices of a suite. An older coordinator has none.
+func servedApprovals(ctx context.Context, conn *bus.Conn, suite string) ([]*attest.Envelope, error) {
+	var approvals []*attest.Envelope
+	for after := int64(0); ; {
+		page, err := conn.Notices(ctx, []string{suite}, after)
+		if errors.Is(err, bus.ErrNoListedAPI) {
+			return nil, nil
+		}
+		if err != nil || len(page) == 0 {
+			return approvals, err
+		}
+		for _, n := range page {
+			if n.Position <= after {
+				return nil, errors.New("the coordinator's withdrawals and exemptions are out of order")
+			}
+			after = n.Position
+			if n.Approval != nil {
+				approvals = append(approvals, n.Approval)
+			}
+		}
+	}
+}

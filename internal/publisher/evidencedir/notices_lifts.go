@@ -1,0 +1,49 @@
+package evidencedir
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+)
+
+// warnOfOutdatedLifts advises the renewal of each outdated lift on which a listed package depends.
+func (u *update) warnOfOutdatedLifts(ctx context.Context) error {
+	lifts, err := query.OutdatedLifts(ctx, u.Conn, u.notices.Approvals, u.chain)
+	if err != nil {
+		return err
+	}
+	for _, lift := range lifts {
+		isNeeded, err := u.listsFileFreedBy(ctx, lift)
+		if err != nil {
+			return err
+		}
+		if isNeeded {
+			u.warnf("the admins have changed since they lifted the withdrawal of a listed package (%s), so machines with reprosign-verify that missed the lift refuse the package. "+
+				"Have the admins run `reprosign withdraw lift %v --reason renewed --key KEY`, and publish again", words.Plain(lift.Reason), lift.Withdrawal.Digest())
+		}
+	}
+	return nil
+}
+
+// listsFileFreedBy reports whether an index lists a file that a lift has freed, and that no admin has withdrawn again.
+func (u *update) listsFileFreedBy(ctx context.Context, lift query.OutdatedLift) (bool, error) {
+	// A search by the lift's ID would return only the first files.
+	q := bus.ItemsRequest{Kind: bus.ItemLift, Keys: &bus.ItemKeys{Parties: []string{lift.By[0].String()}}}
+	for {
+		page, err := u.Conn.Items(ctx, q)
+		if err != nil {
+			return false, err
+		}
+		for _, item := range page.List {
+			if item.ID == lift.ID && !item.Over && u.inventory.needs(item.File) {
+				return true, nil
+			}
+		}
+		if len(page.Next) == 0 {
+			return false, nil
+		}
+		q.After = page.Next
+	}
+}
