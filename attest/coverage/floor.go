@@ -70,8 +70,9 @@ func (f *floors) dropsWithdrawn(last []attest.Key) bool {
 type packageFloors struct {
 	*floors
 
-	name string
-	last map[place]*listed // the newest files of the last signed index, including withdrawn files
+	name        string
+	signed, now offers
+	last        map[place]*listed // the newest files of the last signed index, including withdrawn files
 	// The last signed index offered these versions: in each place, in any place, and in the places
 	// that the package has left since.
 	offered        map[place]*listed
@@ -85,7 +86,7 @@ type packageFloors struct {
 
 // of compares the offers of a package in the last signed index with its offers now.
 func (f *floors) of(name string, signed, now offers) *packageFloors {
-	pf := &packageFloors{floors: f, name: name, last: map[place]*listed{}, offered: map[place]*listed{}, past: map[string]past{}}
+	pf := &packageFloors{floors: f, name: name, signed: signed, now: now, last: map[place]*listed{}, offered: map[place]*listed{}, past: map[string]past{}}
 	for _, at := range signed.places() {
 		pf.last[at] = f.newestOf(signed[at])
 		files := f.withoutDropped(signed[at])
@@ -136,7 +137,7 @@ func (pf *packageFloors) at(at place, p *listed) floor {
 	if offered != nil {
 		f.offered = level{version: offered.called.version(), file: offered, withdrawn: pf.withdrawnByAnybody[offered.key()]}
 	}
-	if pf.needsPast(at.architecture, offered, p) {
+	if pf.needsPast(at, offered, p) {
 		past := pf.pastOf(at.architecture)
 		f.left = past.highest
 		f.unknown = past.unknown
@@ -146,17 +147,43 @@ func (pf *packageFloors) at(at place, p *listed) floor {
 
 // needsPast reports whether the file that the last signed index offered may be lower than a version
 // that clients were offered before it.
-func (pf *packageFloors) needsPast(architecture string, offered, p *listed) bool {
-	if pf.inDoubt[pf.name] || pf.hasDropped {
+func (pf *packageFloors) needsPast(at place, offered, p *listed) bool {
+	if pf.inDoubt[pf.name] {
+		return true
+	}
+	if pf.hasDropped && pf.mayBeNewlyChosen(at, p) {
 		return true
 	}
 	// Some of these clients were offered nothing, so the package may have been removed for them.
-	if pf.anywhere.of[architecture] == nil && pf.anywhere.of[every] == nil {
+	if pf.anywhere.of[at.architecture] == nil && pf.anywhere.of[every] == nil {
 		return true
 	}
 	// An exempt file keeps its own place, but vouches for no other file.
-	isUnchanged := offered.sha256 == p.sha256 && p.isAs(offered)
-	return pf.hasUnconfirmed && !isUnchanged
+	return pf.hasUnconfirmed && !isUnchanged(p, offered)
+}
+
+// isUnchanged reports whether two entries list the same file in the same way. earlier may be nil.
+func isUnchanged(p, earlier *listed) bool {
+	return p.isAs(earlier) && earlier.sha256 == p.sha256
+}
+
+// mayBeNewlyChosen reports whether some machine may choose a file that it did not choose from the last
+// signed index. That is so if the file has become the newest in its place, or if another place no
+// longer hides it behind a higher version.
+func (pf *packageFloors) mayBeNewlyChosen(at place, p *listed) bool {
+	if !isUnchanged(p, pf.last[at]) || !isUnchanged(p, pf.offered[at]) {
+		return true
+	}
+	hides := func(other *listed) bool { return pf.newer(p, other) != p }
+	for other, last := range pf.last {
+		if !shareClients(other.architecture, at.architecture) {
+			continue
+		}
+		if hides(last) && !slices.ContainsFunc(pf.now[other], hides) {
+			return true
+		}
+	}
+	return false
 }
 
 // newestByArchitecture holds the newest of some files for each architecture. The zero value has no files.

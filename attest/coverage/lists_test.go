@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
 )
 
 func libIn(list string, version int) entry {
@@ -64,4 +65,57 @@ func TestAnExemptFileDoesNotUncoverAnOldVersionInAnotherList(t *testing.T) {
 	r.exempt(t, aptFormat.asPackage(disguised.file))
 	r.wantLists(t, "clients would get the older file", libIn("contrib", 1), disguised)
 	r.wantLists(t, "", disguised)
+}
+
+// withdrawAsAdmin logs an admin's withdrawal of a file.
+func (r *repository) withdrawAsAdmin(t *testing.T, e entry) {
+	t.Helper()
+	r.LogWithdrawal(t, r.Admins[0], attest.Withdrawal{Role: attest.RoleAdmin, File: e.file.sha256()})
+	r.follow(t)
+}
+
+func TestAfterAWithdrawalAnOldFileStaysUnlessAMachineWouldNewlyChooseIt(t *testing.T) {
+	t.Parallel()
+	r := newKeepingRepository(t, attest.IndexAll)
+	forAll := entry{label{"lib", 1, "all"}, label{"lib", 1, "all"}, "main"}
+	second, third, bad := libIn("main", 2), libIn("main", 3), libIn("main", 4)
+	for _, e := range []entry{forAll, second, third, bad} {
+		r.decide(t, aptFormat.asPackage(e.file))
+	}
+	r.wantLists(t, "", forAll, second, third)
+	r.wantLists(t, "", forAll, third, bad)
+	r.withdrawAsAdmin(t, bad)
+	r.wantLists(t, "", forAll, third)
+
+	r.withdrawAsAdmin(t, third)
+	r.wantLists(t, "1-1 is lower than 2-1", forAll)
+}
+
+// withoutArchitectures is a log that does not know the architectures of packages, as with releases from Git tags.
+type withoutArchitectures struct{ nothingStopped }
+
+func (l withoutArchitectures) DecidedPackages(name string) []translog.Package {
+	all := l.nothingStopped.DecidedPackages(name)
+	for i := range all {
+		all[i].Architecture = ""
+	}
+	return all
+}
+
+func TestTheLastFileOfAnArchitectureDoesNotBlockTheRollbackOfAnother(t *testing.T) {
+	t.Parallel()
+	r := newKeepingRepository(t, attest.IndexAll)
+	last := entry{label{"lib", 1, "i386"}, label{"lib", 1, "i386"}, "main"}
+	good, bad := libIn("main", 2), libIn("main", 3)
+	for _, e := range []entry{last, good, bad} {
+		r.decide(t, aptFormat.asPackage(e.file))
+	}
+	r.wantLists(t, "", last, good)
+	r.wantLists(t, "", last, bad)
+	r.withdrawAsAdmin(t, bad)
+	r.exempt(t, aptFormat.asPackage(good.file))
+	_, back := aptFormat.read(t, []entry{last, good})
+	if !r.wouldSign(withoutArchitectures{nothingStopped{r.follower}}, back) {
+		t.Error("the rollback is refused")
+	}
 }

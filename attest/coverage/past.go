@@ -44,9 +44,10 @@ func (pf *packageFloors) readPast(architecture string) past {
 	for _, file := range slices.Concat(pf.log.EverRemoved(pf.q.Previous, id), pf.log.EverRemoved(pf.q.Previous, beside)) {
 		versions[file] = ""
 	}
+	displaced := pf.findPerhapsDisplaced(architecture)
 	for _, d := range decided {
 		file := attest.KeyOf(d.SHA256)
-		if !pf.log.LeftAt(pf.q.Previous, file).IsZero() {
+		if displaced[file] || !pf.log.LeftAt(pf.q.Previous, file).IsZero() {
 			versions[file] = d.Version
 		}
 	}
@@ -57,9 +58,9 @@ func (pf *packageFloors) readPast(architecture string) past {
 		if pf.withdrawnByAdmins[file] && (dropsLast || !isLast) {
 			continue
 		}
-		// No rollback has followed the files that were offered last.
+		// No rollback has followed the files that were offered last, or that are still listed.
 		version := versions[file]
-		if !isLast {
+		if !isLast && !displaced[file] {
 			version = pf.lower(version, pf.log.LeftAt(pf.q.Previous, file), rollbacks)
 		}
 		if version == "" {
@@ -78,6 +79,23 @@ func (pf *packageFloors) readPast(architecture string) past {
 		p.unknown = nil
 	}
 	return p
+}
+
+// findPerhapsDisplaced returns the decided files that an unconfirmed file may have displaced, although the
+// last signed index still has them. The log does not notice if such a file has only moved to another list.
+func (pf *packageFloors) findPerhapsDisplaced(architecture string) map[attest.Key]bool {
+	if !pf.hasUnconfirmed {
+		return nil
+	}
+	displaced := map[attest.Key]bool{}
+	for at, files := range pf.signed {
+		for _, p := range files {
+			if shareClients(at.architecture, architecture) && pf.log.DecidedVersion(p.key()) != "" {
+				displaced[p.key()] = true
+			}
+		}
+	}
+	return displaced
 }
 
 // decidedFilesFor returns the decided files of the package that the clients of an architecture can install.

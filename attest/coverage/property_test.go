@@ -128,11 +128,14 @@ func (l *life) randomEntry() entry {
 	return e
 }
 
-// randomIndex keeps some entries of the last signed index, may give one of them another name, and adds some.
+// randomIndex keeps some entries of the last signed index, may rename or move one of them, and adds some.
 func (l *life) randomIndex() []entry {
 	entries := slices.DeleteFunc(slices.Clone(l.listed), func(entry) bool { return l.random.IntN(2) == 0 })
 	if len(entries) > 0 && l.random.IntN(4) == 0 {
 		entries[0].name = "renamed"
+	}
+	if len(entries) > 0 && l.random.IntN(3) == 0 {
+		entries[len(entries)-1].list = pick(l, l.format.lists...)
 	}
 	for range l.random.IntN(3) {
 		entries = append(entries, l.randomEntry())
@@ -249,25 +252,25 @@ func (l *life) publishEntries(entries []entry, sign bool) (refused []string) {
 	if sign {
 		l.signed = now
 		l.listed = entries
-		for _, c := range l.clients() {
+		for _, c := range l.format.clients() {
 			l.checkClient(c)
 		}
 	}
 	return nil
 }
 
-func (l *life) clients() (clients []client) {
-	for _, architecture := range l.format.architectures {
-		for _, lists := range append([]string{strings.Join(l.format.lists, " ")}, l.format.lists...) {
+func (f format) clients() (clients []client) {
+	for _, architecture := range f.architectures {
+		for _, lists := range append([]string{strings.Join(f.lists, " ")}, f.lists...) {
 			clients = append(clients, client{architecture, lists})
 		}
 	}
 	return clients
 }
 
-// choices returns the entries with the highest version that a client reads.
-func (l *life) choices(c client) (newest []entry) {
-	for _, e := range l.listed {
+// choose returns the entries with the highest version that a client reads.
+func (c client) choose(listed []entry) (newest []entry) {
+	for _, e := range listed {
 		isForMachine := e.architecture == c.architecture || e.architecture == "all"
 		switch {
 		case e.name != "lib" || !isForMachine || !strings.Contains(c.lists, e.list):
@@ -282,7 +285,7 @@ func (l *life) choices(c client) (newest []entry) {
 
 // checkClient fails if a client would choose a lower version than it was offered before.
 func (l *life) checkClient(c client) {
-	choices := l.choices(c)
+	choices := c.choose(l.listed)
 	for _, e := range choices {
 		// The client then gets bytes that the admins have signed for. The signer cannot know their package.
 		isExempt := slices.ContainsFunc(l.statements, func(s statement) bool { return s.file == e.file && s.until != 0 })
