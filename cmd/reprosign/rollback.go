@@ -25,6 +25,7 @@ binary packages and architectures that have the bad version go back together.
 The command shows what it will do, and at a terminal it asks you to confirm. It then withdraws the bad version, and
 exempts the old files so that they may return. The exemption requires as many admins as a new policy. If signatures
 are missing, the command writes rollback-NAME.json for the other admins, who sign it with reprosign countersign.
+The exit status is then 124.
 
 With --dir, the command also publishes the change in that repository, as reprosign publish does, and downloads old
 files that are no longer there. Without --dir, it says what you have to publish. So if the repository is on another

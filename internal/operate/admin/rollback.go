@@ -72,8 +72,7 @@ func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback) 
 	if err := r.fetchMissing(ctx, plans, downloads); err != nil {
 		return nil, err
 	}
-	isComplete, err := r.sign(ctx, plans, statements)
-	if err != nil || !isComplete {
+	if err := r.sign(ctx, plans, statements); err != nil {
 		return nil, err
 	}
 	if r.Dir == "" {
@@ -141,39 +140,38 @@ func (r *rollback) fetchMissing(ctx context.Context, plans []*rollbackPlan, dir 
 	return nil
 }
 
-// sign asks the person, and signs what is missing. It reports whether the admins have now signed everything.
-func (r *rollback) sign(ctx context.Context, plans []*rollbackPlan, s *rollbackStatements) (isComplete bool, err error) {
+// sign asks the person, and signs what is missing. It fails unless the admins have then signed everything.
+func (r *rollback) sign(ctx context.Context, plans []*rollbackPlan, s *rollbackStatements) error {
 	if s.count() == 0 {
-		return true, nil
+		return nil
 	}
 	reason := r.reasonFor(s.plans)
 	if len(reason) > attest.MaxReason {
-		return false, failure.Usagef("--reason is too long: with the names of the packages it has %d bytes, at most %d allowed", len(reason), attest.MaxReason)
+		return failure.Usagef("--reason is too long: with the names of the packages it has %d bytes, at most %d allowed", len(reason), attest.MaxReason)
 	}
 	if len(r.Keys) == 0 {
-		return false, failure.Advise(failure.Newf(failure.Denied, "a rollback requires an admin's key, and there is none beside the configuration; nothing was changed"),
+		return failure.Advise(failure.Newf(failure.Denied, "a rollback requires an admin's key, and there is none beside the configuration; nothing was changed"),
 			"an admin runs `%s --key KEY`, here or, without --dir, on another publisher's machine", r.command(r.Dir, r.argumentsOf(plans)...))
 	}
 	key, err := loadKey(r.Keys[0], r.publisher.Policy, attest.RoleAdmin)
 	if err != nil {
-		return false, err
+		return err
 	}
 	if err := r.confirm(ctx, "Roll back?"); err != nil {
-		return false, err
+		return err
 	}
 	if err := r.withdrawAll(ctx, s, key, reason); err != nil {
-		return false, err
+		return err
 	}
 	pending, err := r.exemptAll(ctx, s, reason)
 	if err != nil {
-		return false, err
+		return err
 	}
 	if pending != nil {
-		r.hintMissingSignatures(plans, pending, s.file)
-		return false, nil
+		return r.errMissingSignatures(plans, pending, s.file)
 	}
 	r.Done("the coordinator has accepted the admins' signatures")
-	return true, nil
+	return nil
 }
 
 // reasonFor returns the public reason of the withdrawals and the exemption.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 )
@@ -46,22 +47,24 @@ func (r *rollback) showPlans(plans []*rollbackPlan, s *rollbackStatements) {
 
 func listFiles(files []*packageFile) string { return words.Plain(strings.Join(fileNames(files), ", ")) }
 
-func (r *rollback) hintMissingSignatures(plans []*rollbackPlan, pending *Approval, file string) {
-	r.Warn("the rollback is not finished: it needs %s", pending.Tally)
-	r.Hint("send them %[1]s; each runs `reprosign countersign %[1]s --key KEY`", words.Shell(file))
-	finish := r.finishCommand(plans)
-	if r.Dir != "" {
-		r.Hint("when they have signed, finish here with `%s`", finish)
-	} else {
-		r.Hint("when they have signed, finish with `%s` on the machine that has the repository; if another tool manages it, leave out --dir", finish)
-	}
+// errMissingSignatures has the status for pending work, so that no script takes the bad version for gone.
+// The advice that is added last is printed first.
+func (r *rollback) errMissingSignatures(plans []*rollbackPlan, pending *Approval, file string) error {
+	err := failure.Newf(failure.Timeout, "the rollback is not finished: it needs %s", pending.Tally)
 	var bad []*packageFile
 	for _, p := range plans {
 		bad = append(bad, p.bad.listed()...)
 	}
 	if len(bad) > 0 {
-		r.Hint("until then, clients can install the bad version; to take it out at once, run `%s`", r.removeCommand(bad))
+		err = failure.Advise(err, "until then, clients can install the bad version; to take it out at once, run `%s`", r.removeCommand(bad))
 	}
+	finish := r.finishCommand(plans)
+	if r.Dir != "" {
+		err = failure.Advise(err, "when they have signed, finish here with `%s`", finish)
+	} else {
+		err = failure.Advise(err, "when they have signed, finish with `%s` on the machine that has the repository; if another tool manages it, leave out --dir", finish)
+	}
+	return failure.Advise(err, "send them %[1]s; each runs `reprosign countersign %[1]s --key KEY`", words.Shell(file))
 }
 
 // hintPublishing says what to publish after the admins have signed everything.

@@ -148,7 +148,7 @@ func TestE2ETwoAdminsRollBackAllPackagesOfASource(t *testing.T) {
 	// The publisher has deleted the old library, and in this test no rebuilder delivers files.
 	lacking := l.shell(failure.Failed, "reprosign rollback tool --dir www --key alice.pem --timeout 5s",
 		"returns: "+good[0].path, "leaves the index: "+bad[0].path, good[0].path+" is not in www")
-	begun := l.shell(failure.OK, l.quotedCommand(lacking, "reprosign rollback")+" --key alice.pem", "needs 1 more signature from admin-2")
+	begun := l.shell(failure.Timeout, l.quotedCommand(lacking, "reprosign rollback")+" --key alice.pem", "needs 1 more signature from admin-2")
 	l.wantInstalled(bad...)
 
 	countersign := strings.Replace(l.quotedCommand(begun, "reprosign countersign"), "KEY", "bob.pem", 1)
@@ -169,7 +169,7 @@ func TestE2EARollbackGoesOnAfterTheBadVersionWasRemovedAndAnAdminSignedOffline(t
 	l.wantPublished(good)
 	l.wantPublished(l.rebuilt("hello", 3))
 
-	begun := l.shell(failure.OK, "reprosign rollback hello --dir www --key alice.pem")
+	begun := l.shell(failure.Timeout, "reprosign rollback hello --dir www --key alice.pem")
 	l.shell(failure.OK, l.quotedCommand(begun, "reprosign publish"))
 	l.shell(failure.OK, `env -i PATH="$PATH" reprosign countersign rollback-hello.json --key bob.pem`, "only the first admin's word", "rollback of hello from 1.3-1 to 1.2-1")
 
@@ -187,7 +187,7 @@ func TestE2EARollbackByTheNameOfANewBinaryPackageGoesOnAfterItsRemoval(t *testin
 	l.wantPublished(good[0])
 	l.shell(failure.OK, "reprosign publish www "+bad[0].path+" "+bad[1].path)
 
-	begun := l.shell(failure.OK, "reprosign rollback newtool --dir www --key alice.pem")
+	begun := l.shell(failure.Timeout, "reprosign rollback newtool --dir www --key alice.pem")
 	l.shell(failure.OK, l.quotedCommand(begun, "reprosign publish"))
 	l.shell(failure.OK, strings.Replace(l.quotedCommand(begun, "reprosign countersign"), "KEY", "bob.pem", 1))
 
@@ -267,7 +267,7 @@ func TestE2ETheOtherAdminsAreAskedOnlyAboutPackagesThatStillGoBack(t *testing.T)
 	l.shell(failure.OK, "reprosign publish www "+l.rebuilt("alpha", 2).path+" "+l.rebuilt("beta", 2).path)
 	l.shell(failure.OK, "reprosign rollback alpha --dir www"+bothAdmins)
 
-	begun := l.shell(failure.OK, "reprosign rollback alpha beta --key alice.pem", "send them rollback-beta.json")
+	begun := l.shell(failure.Timeout, "reprosign rollback alpha beta --key alice.pem", "send them rollback-beta.json")
 	l.shell(failure.OK, "reprosign countersign rollback-beta.json --key bob.pem", "rollback of beta from 1.2-1 to 1.1-1")
 
 	_, finish, _ := strings.Cut(begun, "when they have signed")

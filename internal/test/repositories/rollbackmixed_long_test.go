@@ -112,7 +112,7 @@ func TestLongARollbackOverAKeptVersionGoesOnAfterTheBadVersionWasRemoved(t *test
 	l.shell(failure.OK, "mkdir other && dpkg-deb --raw-extract "+good.path+" other/tree && dpkg-deb -Zxz --build other/tree other/"+good.path)
 	l.shell(failure.Usage, "reprosign rollback other/"+good.path+" --dir www"+bothAdmins, "with other content; nothing was changed")
 
-	begun := l.shell(failure.OK, "reprosign rollback "+good.path+" --dir www --key alice.pem", "the rollback is not finished")
+	begun := l.shell(failure.Timeout, "reprosign rollback "+good.path+" --dir www --key alice.pem", "the rollback is not finished")
 	l.shell(failure.OK, l.quotedCommand(begun, "reprosign publish"))
 	l.shell(failure.OK, "reprosign countersign rollback-hello.json --key bob.pem")
 	l.shell(failure.OK, l.quotedCommand(begun, "reprosign rollback"))

@@ -45,7 +45,7 @@ func TestLongTwoAdminsRollBackARelease(t *testing.T) {
 	s.release(t, "hello", "1.3")
 
 	refused := s.server.try(t, "reprosign publish apt dist/hello_1.2_all.deb").want(t, 3)
-	begun := s.server.paste(t, refused, "reprosign rollback").want(t, 0, "needs 1 more signature from gamma")
+	begun := s.server.paste(t, refused, "reprosign rollback").want(t, 124, "needs 1 more signature from gamma")
 	s.countersign(t, begun).want(t, 0, "hello_1.2_all.deb [rebuilt from hello 1.2")
 	s.server.paste(t, begun, "reprosign rollback").want(t, 0)
 	s.wantOffered(t, "hello", "1.2")
