@@ -51,13 +51,13 @@ func TestTheLastReleaseHasTheFilesThatBuildItsImage(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	unpackLastRelease(t, dir)
-	scripts := harness.Succeed(t, dir, nil, "make", "--dry-run", "static", "image")
+	scripts := []string{harness.Succeed(t, dir, nil, "make", "--dry-run", "static", "image")}
 	for _, name := range []string{".ci/image", ".ci/dist", "deploy/package/nfpm.yaml"} {
-		scripts += readText(t, dir, name)
+		scripts = append(scripts, readText(t, dir, name))
 	}
 	// A path may have the shell's stars and braces.
 	path := regexp.MustCompile(`(\.ci|deploy|docs|tools/dist)([./-]([\w*]+|\{[\w,]+\}))+|[A-Z]+\.md|LICENSE`)
-	named := path.FindAllString(scripts, -1)
+	named := path.FindAllString(strings.Join(scripts, "\n"), -1)
 	// No script names these files, but go and mkosi read them.
 	implied := "go.sum tools/dist.sum deploy/image/mkosi.conf"
 	harness.Succeed(t, dir, nil, "bash", "-c", "ls -d "+implied+" "+strings.Join(named, " ")+" >/dev/null")
