@@ -258,7 +258,7 @@ func TestAnErrorNamesTheHostThatARedirectLedTo(t *testing.T) {
 	serve := func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Host == "first.test":
-			http.Redirect(w, r, "http://user:secret@second.test"+r.URL.Path+"?secret", http.StatusFound)
+			http.Redirect(w, r, "http://user:secret@second.test"+r.URL.Path+"?secret", http.StatusFound) //nolint:gosec // G710: this server exists to redirect
 		case r.URL.Path == "/stalls":
 			<-r.Context().Done()
 		default:

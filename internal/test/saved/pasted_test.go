@@ -41,22 +41,22 @@ func TestARefusalNamesWhatAMailHasDoneToAOneLineFile(t *testing.T) {
 		kindOf("evidence", signed, verify.ReadEvidence),
 		kindOf("request to join", strings.TrimSpace(string(request)), readRequest),
 	} {
-		for pasted, want := range map[string]string{
-			wrap(f.text, "\n"):  "line 1 is wrapped",
-			wrap(f.text, "=\n"): "line 1 is wrapped",
-			"> " + f.text:       "line 1 is quoted with >",
-			"You wrote:\n>> " + wrap(f.text, "\n>> "): "line 2 is quoted with >",
-			"'" + f.text + "'":                        "stands in quotation marks",
-			`"` + f.text + `"`:                        "stands in quotation marks",
-			strings.ReplaceAll(f.text, "\"", "“"):     "typographic",
-			"Please sign:\n\n" + f.text:               "begins in line 3",
-			f.text + "\n\nThanks":                     "other text follows",
-			f.text[:40]:                               "cut off",
-			f.text[40:]:                               "beginning of the JSON is cut off",
+		for _, c := range []struct{ pasted, want string }{
+			{wrap(f.text, "\n"), "line 1 is wrapped"},
+			{wrap(f.text, "=\n"), "line 1 is wrapped"},
+			{"> " + f.text, "line 1 is quoted with >"},
+			{"You wrote:\n>> " + wrap(f.text, "\n>> "), "line 2 is quoted with >"},
+			{"'" + f.text + "'", "stands in quotation marks"},
+			{`"` + f.text + `"`, "stands in quotation marks"},
+			{strings.ReplaceAll(f.text, "\"", "“"), "typographic"},
+			{"Please sign:\n\n" + f.text, "begins in line 3"},
+			{f.text + "\n\nThanks", "other text follows"},
+			{f.text[:40], "cut off"},
+			{f.text[40:], "beginning of the JSON is cut off"},
 		} {
-			testkit.Check(t, os.WriteFile(path, []byte(pasted+"\n"), 0o600))
-			if _, err := f.read(path); !strings.Contains(fmt.Sprint(err), want) {
-				t.Errorf("%s %.30q: got %v, want %q", f.kind, pasted, err, want)
+			testkit.Check(t, os.WriteFile(path, []byte(c.pasted+"\n"), 0o600))
+			if _, err := f.read(path); !strings.Contains(fmt.Sprint(err), c.want) {
+				t.Errorf("%s %.30q: got %v, want %q", f.kind, c.pasted, err, c.want)
 			}
 		}
 	}
