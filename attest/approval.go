@@ -140,7 +140,7 @@ func openByAdmins[S any](what string, e *Envelope, parse func([]byte) (S, error)
 	return s, nil
 }
 
-// Period holds the times of an [ApprovalListing] or of a [NameExemption].
+// Period holds the times of an [ApprovalListing], a [NameExemption] or a [Rollback].
 type Period struct {
 	At    Time `json:"at"`
 	Until Time `json:"until"`

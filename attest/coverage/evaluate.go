@@ -66,6 +66,7 @@ func Judge(log History, q Question, now, before *Listing) Result {
 		withdrawn: log.WithdrawnFiles(q.Publisher),
 	}
 	e.useHistory(log)
+	e.permissions = e.readPermissions()
 	ranks := e.compareVersions(now)
 	for p, earlier := range now.pairs(q.MayStay) {
 		e.judge(p, earlier, ranks[p])
@@ -84,6 +85,8 @@ type evaluation struct {
 	format    *indexformat.Format // nil only if the index lists nothing
 	withdrawn map[attest.Digest]translog.Withdrawal
 	result    Result
+
+	permissions map[string][]permission // to go back, by the name of the package
 }
 
 // orExempt ends a refusal that an exemption would prevent.
@@ -126,7 +129,7 @@ func (e *evaluation) judge(p, earlier *listed, r rank) {
 
 	s := standing{why: why, advice: "have its release signed first", kept: e.mayStay(p, earlier, ofFile)}
 	if e.q.Index.Relations {
-		s = e.compareRelations(p, earlier, s)
+		s = e.compareRelations(p, earlier, r, s)
 	}
 	if s.isCovered() {
 		e.countCovered(p, s)

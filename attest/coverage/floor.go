@@ -55,6 +55,11 @@ func (e *evaluation) newFloors() *floors {
 			f.inDoubt[p.Name] = true
 		}
 	}
+	for name, permissions := range e.permissions {
+		if slices.ContainsFunc(permissions, func(m permission) bool { return m.Stolen }) {
+			f.inDoubt[name] = true
+		}
+	}
 	return f
 }
 

@@ -48,6 +48,7 @@ type fullHistory interface {
 
 	Exemption(sha256 attest.Digest) (translog.Exemption, bool)
 	NameExemption(suite, name string) (translog.Exemption, bool)
+	Rollbacks(suite, index string) []translog.Rollback
 	WithdrawnByAdmins() map[attest.Key]bool
 	NamedByStolenAdmins() []attest.Key
 
@@ -127,6 +128,7 @@ func (partialHistory) DecidedFromTag(_, _ string) bool                 { return 
 func (partialHistory) DecidedPolicy(_, _ string) *policy.Version       { return nil }
 func (partialHistory) DecidedPackages(string) []translog.Package       { return nil }
 func (partialHistory) LostNames(attest.LostName) []attest.LostName     { return nil }
+func (partialHistory) Rollbacks(_, _ string) []translog.Rollback       { return nil }
 func (partialHistory) WithdrawnByAdmins() map[attest.Key]bool          { return nil }
 func (partialHistory) NamedByStolenAdmins() []attest.Key               { return nil }
 func (partialHistory) LeftAt(attest.Digest, attest.Key) attest.Time    { return 0 }

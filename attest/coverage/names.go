@@ -56,7 +56,7 @@ func (e *evaluation) findObstacleToName(p, earlier *listed, r rank) string {
 			return "its file name stood for another content before a restore"
 		}
 	}
-	if isListed {
+	if isListed || r.isPermitted {
 		return ""
 	}
 	// Nothing vouches for the version in the entry, so a higher version is no reason for a return.

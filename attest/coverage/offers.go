@@ -22,6 +22,16 @@ func (o offers) places() []place {
 	})
 }
 
+// has reports whether any place has a matching file.
+func (o offers) has(matches func(*listed) bool) bool {
+	for _, files := range o {
+		if slices.ContainsFunc(files, matches) {
+			return true
+		}
+	}
+	return false
+}
+
 // shareClients reports whether some machines can install packages of both architectures.
 func shareClients(a, b string) bool { return a == b || a == every || b == every }
 

@@ -39,15 +39,10 @@ func (pf *packageFloors) readPast(architecture string) past {
 	last := slices.Concat(pf.log.Removed(pf.q.Previous, id), pf.log.Removed(pf.q.Previous, beside))
 	dropsLast := pf.dropsWithdrawn(last)
 
-	// The version is empty if the log does not know it.
-	versions := map[attest.Key]string{}
-	for _, file := range slices.Concat(pf.log.EverRemoved(pf.q.Previous, id), pf.log.EverRemoved(pf.q.Previous, beside)) {
-		versions[file] = ""
-	}
+	versions := pf.findVersionsThatLeft(architecture, decided)
 	displaced := pf.findPerhapsDisplaced(architecture)
 	for _, d := range decided {
-		file := attest.KeyOf(d.SHA256)
-		if displaced[file] || !pf.log.LeftAt(pf.q.Previous, file).IsZero() {
+		if file := attest.KeyOf(d.SHA256); displaced[file] {
 			versions[file] = d.Version
 		}
 	}
@@ -62,6 +57,7 @@ func (pf *packageFloors) readPast(architecture string) past {
 		version := versions[file]
 		if !isLast && !displaced[file] {
 			version = pf.lower(version, pf.log.LeftAt(pf.q.Previous, file), rollbacks)
+			version = pf.lowerByPermissions(version, file, architecture)
 		}
 		if version == "" {
 			p.unknown = append(p.unknown, file)
@@ -79,6 +75,22 @@ func (pf *packageFloors) readPast(architecture string) past {
 		p.unknown = nil
 	}
 	return p
+}
+
+// findVersionsThatLeft returns the files for an architecture that have ever left the index, with their
+// versions. A version is empty if the log does not know it.
+func (pf *packageFloors) findVersionsThatLeft(architecture string, decided []translog.Package) map[attest.Key]string {
+	id, beside, _ := keysOf(pf.name, architecture)
+	versions := map[attest.Key]string{}
+	for _, file := range slices.Concat(pf.log.EverRemoved(pf.q.Previous, id), pf.log.EverRemoved(pf.q.Previous, beside)) {
+		versions[file] = ""
+	}
+	for _, d := range decided {
+		if file := attest.KeyOf(d.SHA256); !pf.log.LeftAt(pf.q.Previous, file).IsZero() {
+			versions[file] = d.Version
+		}
+	}
+	return versions
 }
 
 // findPerhapsDisplaced returns the decided files that an unconfirmed file may have displaced, although the

@@ -10,7 +10,7 @@ import (
 const OtherRelations = "its relations in the index differ from those in the package"
 
 // compareRelations completes the standing of a package in an index that compares relations.
-func (e *evaluation) compareRelations(p, earlier *listed, s standing) standing {
+func (e *evaluation) compareRelations(p, earlier *listed, r rank, s standing) standing {
 	changed := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
 	if !s.isCovered() {
 		if s.kept && changed {
@@ -29,7 +29,7 @@ func (e *evaluation) compareRelations(p, earlier *listed, s standing) standing {
 		return standing{why: "its release has no vote on its relations, which the policy required", advice: howToVote(p), kept: s.kept && !changed}
 	case changed:
 		return standing{why: "its relations were not voted on, and differ from those in the last signed index", advice: "restore its entry, or " + howToVote(p)}
-	case earlier == nil && (e.wasRemoved(p) || e.wasReplaced(p)):
+	case earlier == nil && !r.isPermitted && (e.wasRemoved(p) || e.wasReplaced(p)):
 		// Otherwise a publisher could change the relations in two steps: remove the file, and list it again.
 		return standing{why: "its relations were not voted on, and the last signed index no longer has them", advice: howToVote(p)}
 	}

@@ -9,9 +9,14 @@ import (
 // refusalOfVersion says why a file may not be listed in its version, "" if it may. earlier is the same
 // file in the last signed index, or nil.
 func (e *evaluation) refusalOfVersion(p, earlier *listed, r rank, x exemption) string {
+	if r.isPermitted {
+		e.rememberFloor(r.displaces)
+		return ""
+	}
 	if x.lasts {
 		return e.refusalOfRollback(p, earlier, r)
 	}
+	x = e.reasonToStay(p, x)
 	if e.returnsWithoutReason(p, earlier, r, x) {
 		return "it was listed before and another version replaced it, so it cannot return; publish the old content as a new version" +
 			orExempt + e.hintAtKeeping(x, p, earlier)

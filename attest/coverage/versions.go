@@ -15,6 +15,8 @@ type rank struct {
 	isChosen  bool   // some clients would choose the file, because no newer version is listed beside it
 	lowerThan string // a floor that the file is below, "" if there is none
 	noUpgrade bool   // the file is not known to be higher than the version that clients were offered last
+	// isPermitted says that the admins let the index go back to exactly this entry.
+	isPermitted bool
 	// downgrade says why clients may not be given the file as the newest version, "" if they may.
 	downgrade string
 	// displaces are the files of the last signed index that are higher than this file, and give way to it.
@@ -63,6 +65,7 @@ func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks ma
 		for _, p := range offered[at] {
 			floor := floors.at(at, p)
 			r := ranks[p]
+			r.isPermitted = floors.mayGoBackTo(p)
 			if f, isBelow := e.findHigher(floor, p); isBelow {
 				r.lowerThan = f.version
 			}

@@ -139,7 +139,9 @@ type RecordFact struct {
 	// Suite and Packages come from an [attest.NameExemption], which also sets At and Until.
 	Suite    string   `json:"suite,omitzero"`
 	Packages []string `json:"packages,omitzero"`
-	// Admins names the admins who signed an exemption. It is absent in
+	// Rollback is a signed [attest.Rollback], which also sets At and Until.
+	Rollback *attest.Envelope `json:"rollback,omitzero"`
+	// Admins names the admins who signed an exemption or a rollback. It is absent in
 	// facts that older programs stored.
 	Admins []string `json:"admins,omitzero"`
 	// Contradicts says that the admins signed two different policies with this serial number.

@@ -47,6 +47,7 @@ type index struct {
 	listed      map[attest.Digest]*indexed  // their decisions, by statement
 	exempt      map[attest.Digest]Exemption // by SHA-256
 	exemptNames map[suitePackage]Exemption
+	rollbacks   map[indexName][]loggedRollback
 	exemptions  []exemption // in the order of the log
 
 	approvals approvals
@@ -118,6 +119,7 @@ func newIndex() index {
 		listed:          map[attest.Digest]*indexed{},
 		exempt:          map[attest.Digest]Exemption{},
 		exemptNames:     map[suitePackage]Exemption{},
+		rollbacks:       map[indexName][]loggedRollback{},
 		shared:          map[attest.Digest]attest.Digest512{},
 		attempts:        map[attest.Digest]uint32{},
 		fileWithdrawals: map[attest.Digest][]withdrawal{},
@@ -189,7 +191,11 @@ func (x *index) learnSignatures(at int64, s *SignaturesFact) error {
 
 func (x *index) learnRecord(p *policies, at int64, kind Kind, record *RecordFact) error {
 	if kind == KindApproval {
-		x.learnExemption(exemption{record, at, p.inForce()})
+		approval := exemption{record, at, p.inForce()}
+		if err := x.learnRollback(approval); err != nil {
+			return err
+		}
+		x.learnExemption(approval)
 		return x.learnLifts(record.Lifts)
 	}
 	if kind == KindWithdrawal && !record.File.IsZero() {

@@ -146,12 +146,15 @@ func (r *reader) readFileWithdrawal(body *attest.Envelope) error {
 	return problemf("%w", first)
 }
 
-// readApproval reads an approval, with which the admins exempt files or lift withdrawals. Only the
-// admins of the policy in force count. If a new policy replaces them before their approval reaches the
+// readApproval reads an approval, with which the admins exempt files, permit a rollback or lift withdrawals.
+// Only the admins of the policy in force count. If a new policy replaces them before their approval reaches the
 // log, the new admins must sign it again.
 func (r *reader) readApproval(body *attest.Envelope) error {
 	if _, err := attest.ParseNameExemption(body.Payload); err == nil {
 		return r.readNameExemption(body)
+	}
+	if _, err := attest.ParseRollback(body.Payload); err == nil {
+		return r.readRollback(body)
 	}
 	admins := r.f.InForce().Admins
 	a, err := attest.OpenApproval(body, admins.Keys, admins.Threshold)
@@ -189,7 +192,7 @@ func (r *reader) readNameExemption(body *attest.Envelope) error {
 	return nil
 }
 
-// noteExemption adds to the fact what both kinds of exemptions have: their times, and who signed them.
+// noteExemption adds to the fact what exemptions and rollbacks have: their times, and who signed them.
 func (r *reader) noteExemption(body *attest.Envelope, period attest.Period) {
 	r.fact.Record.At = period.At
 	r.fact.Record.Until = period.Until

@@ -1,0 +1,161 @@
+package coverage
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
+)
+
+// permission is one entry of a statement with which the admins let the index go back.
+type permission struct {
+	*translog.Rollback
+
+	entry attest.RollbackEntry // with the name and the architecture as a listing spells them
+}
+
+// readPermissions returns the permissions of the index by the names of their packages.
+func (e *evaluation) readPermissions() map[string][]permission {
+	if e.format == nil {
+		return nil
+	}
+	byName := map[string][]permission{}
+	for _, rollback := range e.log.Rollbacks(e.q.Suite, e.q.Index.Name) {
+		for _, entry := range rollback.Entries {
+			entry.Name, _ = e.format.Identify(entry.Name, entry.Version, entry.Architecture)
+			if entry.Architecture == e.format.AnyArchitecture {
+				entry.Architecture = every
+			}
+			byName[entry.Name] = append(byName[entry.Name], permission{&rollback, entry})
+		}
+	}
+	return byName
+}
+
+// names reports whether a file is listed exactly as the admins saw it.
+func (m permission) names(p *listed) bool {
+	return m.entry == attest.RollbackEntry{
+		SHA256:       p.sha256,
+		Name:         p.called.name(),
+		Version:      p.called.version(),
+		Architecture: p.called.architecture(),
+		Relations:    p.relations,
+	}
+}
+
+func (m permission) replaces(file attest.Key) bool {
+	return slices.ContainsFunc(m.Replaces, func(d attest.Digest) bool { return attest.KeyOf(d) == file })
+}
+
+// passes reports whether the admins have agreed to go below a file that left the index at some time.
+func (m permission) passes(file attest.Key, left attest.Time) bool {
+	return left <= m.At || left < m.Until && m.replaces(file)
+}
+
+// mayGoBackTo reports whether a permission lets the index list a file below the floor now.
+func (pf *packageFloors) mayGoBackTo(p *listed) bool {
+	for _, m := range pf.permissions[pf.name] {
+		lasts := !m.Stolen && pf.q.At < m.Until
+		if !lasts || !m.names(p) {
+			continue
+		}
+		if pf.hasHigherEntriesOf(m) && pf.knowsHigherOffers(m) && pf.knowsHigherPast(m) {
+			return true
+		}
+	}
+	return false
+}
+
+// isAbove reports whether some machine would prefer a version to the entry of a permission.
+func (pf *packageFloors) isAbove(m permission, version, architecture string) bool {
+	return shareClients(architecture, m.entry.Architecture) && pf.format.CompareVersions(version, m.entry.Version) > 0
+}
+
+// hasHigherEntriesOf reports whether the index lists the entries of the same statement that some machines
+// are to get instead of this entry. Otherwise a file for all architectures could take these machines too far back.
+func (pf *packageFloors) hasHigherEntriesOf(m permission) bool {
+	for _, other := range pf.permissions[pf.name] {
+		isRequired := other.Rollback == m.Rollback && pf.isAbove(m, other.entry.Version, other.entry.Architecture)
+		if isRequired && !pf.now.has(other.names) {
+			return false
+		}
+	}
+	return true
+}
+
+// knowsHigherOffers reports whether each higher version in the last signed index either may give way, or
+// was meant to stay and does. A release that came after the permission is neither.
+func (pf *packageFloors) knowsHigherOffers(m permission) bool {
+	for at, files := range pf.signed {
+		for _, p := range files {
+			if !pf.isAbove(m, p.called.version(), at.architecture) || slices.Contains(m.Replaces, p.sha256) {
+				continue
+			}
+			isEntry := slices.ContainsFunc(m.Entries, func(e attest.RollbackEntry) bool { return e.SHA256 == p.sha256 })
+			isKnown := isEntry || slices.Contains(m.Beside, p.sha256)
+			stays := slices.ContainsFunc(pf.now[at], func(q *listed) bool { return isUnchanged(q, p) })
+			if !isKnown || !stays {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// knowsHigherPast reports whether the permission passes every file that has left the index, and may be
+// higher than its entry. Otherwise a publisher could first remove a later release, and then go back.
+func (pf *packageFloors) knowsHigherPast(m permission) bool {
+	architecture := m.entry.Architecture
+	for file, version := range pf.findVersionsThatLeft(architecture, pf.decidedFilesFor(architecture)) {
+		mayBeHigher := pf.isAbove(m, version, architecture)
+		if version == "" {
+			mayBeHigher = file != attest.KeyOf(m.entry.SHA256) && !pf.publisherChoosesFiles()
+		}
+		if mayBeHigher && !m.passes(file, pf.log.LeftAt(pf.q.Previous, file)) {
+			return false
+		}
+	}
+	return true
+}
+
+// lowerByPermissions returns the version to which the admins have lowered a file that has left the index,
+// for the clients of an architecture. An empty version is unknown, and so may be higher than any other version.
+func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, architecture string) string {
+	if decided, _ := pf.log.DecidedPackage(file); architecture == every && decided.Architecture != "" {
+		architecture = decided.Architecture // Only these clients were offered the file.
+	}
+	// Of the entries of one statement, clients get the highest.
+	targets := map[*translog.Rollback]string{}
+	left := pf.log.LeftAt(pf.q.Previous, file)
+	for _, m := range pf.permissions[pf.name] {
+		servesClients := !pf.format.ManyArchitectures || m.entry.Architecture == architecture || m.entry.Architecture == every
+		if m.Stolen || !servesClients || !m.passes(file, left) {
+			continue
+		}
+		if target, known := targets[m.Rollback]; !known || pf.format.CompareVersions(m.entry.Version, target) > 0 {
+			targets[m.Rollback] = m.entry.Version
+		}
+	}
+	for _, target := range targets {
+		if version == "" || pf.format.CompareVersions(target, version) < 0 {
+			version = target
+		}
+	}
+	return version
+}
+
+// reasonToStay returns the exemption on which the version of a listed file rests. A file that a permission
+// names no longer depends on an exemption that has run out. But it must go if only a thief has permitted it.
+func (e *evaluation) reasonToStay(p *listed, x exemption) exemption {
+	reason := x
+	for _, m := range e.permissions[p.called.name()] {
+		if m.entry.SHA256 != p.sha256 {
+			continue
+		}
+		if !m.Stolen {
+			return exemption{}
+		}
+		reason = exemptionByThief
+	}
+	return reason
+}

@@ -1,0 +1,21 @@
+package policy
+
+import (
+	"fmt"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// AdmitRollback says why the admins cannot give a permission to go back under this policy, or returns
+// nil. It checks no signature.
+func (p *Policy) AdmitRollback(r attest.Rollback) error {
+	if r.Log != p.Log.Origin {
+		return fmt.Errorf("the rollback is for the log %s, not for %s", r.Log, p.Log.Origin)
+	}
+	s, err := p.Suite(r.Suite)
+	if err != nil {
+		return err
+	}
+	_, err = s.Index(r.Index)
+	return err
+}

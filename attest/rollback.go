@@ -1,0 +1,154 @@
+package attest
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/canonical"
+)
+
+// RollbackType is the predicate type of a [Rollback].
+const RollbackType = specBase + "rollback/v1"
+
+// MaxRollback is the longest time for which a [Rollback] can be used.
+const MaxRollback = 7 * 24 * time.Hour
+
+// MaxRollbackEntries is the largest number of entries in one [Rollback].
+const MaxRollbackEntries = 512
+
+// maxHigherFiles bounds each list of higher versions in a [Rollback].
+const maxHigherFiles = 4 * MaxRollbackEntries
+
+// Rollback is the admins' permission for one repository index to go back to some entries, although it
+// has listed higher versions. As many admins must sign it as the newest policy requires.
+//
+// Unlike an [ApprovalListing], it replaces no vote. It also names the versions that the admins saw, so a
+// publisher cannot use it again to undo a later release.
+type Rollback struct {
+	Period // in which the index may go back; the entries may stay afterwards
+
+	Log     string // origin of the log, so that no other installation accepts it
+	Suite   string
+	Index   string
+	Entries []RollbackEntry // sorted by SHA256, 1 to [MaxRollbackEntries]
+	// Replaces are the files of these packages that give way to the entries. Beside are the higher
+	// versions that must stay listed, because other machines get them. Both are sorted.
+	Replaces []Digest
+	Beside   []Digest
+	Reason   string // for people, public
+}
+
+// RollbackEntry is a package file as the index must list it.
+type RollbackEntry struct {
+	SHA256       Digest `json:"sha256"`
+	Name         string `json:"name"`
+	Version      string `json:"version"`
+	Architecture string `json:"architecture"`
+	Relations    Digest `json:"relations"` // SHA-256 of the text that docs/spec/relations.md defines
+}
+
+// Check returns nil if the permission is well-formed, else an error that wraps [ErrMalformed].
+func (r Rollback) Check() error {
+	if err := r.check(); err != nil {
+		return fmt.Errorf("rollback: %w", err)
+	}
+	return nil
+}
+
+func (r Rollback) check() error {
+	if !isOrigin(r.Log) {
+		return malformed("log %q is not a host name", clip(r.Log))
+	}
+	if err := CheckName(r.Suite); err != nil {
+		return fmt.Errorf("suite: %w", err)
+	}
+	if err := CheckName(r.Index); err != nil {
+		return fmt.Errorf("index: %w", err)
+	}
+	if err := r.checkFiles(); err != nil {
+		return err
+	}
+	if r.At.IsZero() || r.Reason == "" {
+		return malformed("time or reason missing")
+	}
+	if !endsWithin(r.At, r.Until, MaxRollback) {
+		return malformed("from %v until %v: a permission to go back must end, at most 7 days later", r.At, r.Until)
+	}
+	return checkReason(r.Reason)
+}
+
+func (r Rollback) checkFiles() error {
+	if len(r.Entries) == 0 || len(r.Entries) > MaxRollbackEntries {
+		return malformed("%d entries, 1 to %d allowed", len(r.Entries), MaxRollbackEntries)
+	}
+	var returning []Digest
+	for _, e := range r.Entries {
+		if err := e.check(); err != nil {
+			return err
+		}
+		returning = append(returning, e.SHA256)
+	}
+	for _, files := range [][]Digest{returning, r.Replaces, r.Beside} {
+		if len(files) > maxHigherFiles {
+			return malformed("%d files in one list, at most %d allowed", len(files), maxHigherFiles)
+		}
+		if !slices.IsSortedFunc(files, compareDigests) {
+			return malformed("files are out of order")
+		}
+	}
+	return checkDistinct(slices.Concat(returning, r.Replaces, r.Beside))
+}
+
+func (e RollbackEntry) check() error {
+	if err := CheckPackageName(e.Name); err != nil {
+		return err
+	}
+	if err := checkText("version", e.Version); err != nil {
+		return err
+	}
+	return checkText("architecture", e.Architecture)
+}
+
+// Encode returns the permission in canonical JSON: the payload of its envelope. It fails if [Rollback.Check] does.
+func (r Rollback) Encode() ([]byte, error) {
+	if err := r.Check(); err != nil {
+		return nil, err
+	}
+	return writeStatement(r.walk)
+}
+
+func (r *Rollback) walk(w *canonical.Walk) {
+	walkTime(w, beginStatement+`{"at":`, &r.At)
+	walkDigests(w, `,"beside":`, &r.Beside)
+	canonical.Word(w, `,"index":`, &r.Index)
+	canonical.Word(w, `,"log":`, &r.Log)
+	canonical.Word(w, `,"reason":`, &r.Reason)
+	walkDigests(w, `,"replaces":`, &r.Replaces)
+	canonical.Word(w, `,"suite":`, &r.Suite)
+	walkTime(w, `,"until":`, &r.Until)
+	canonical.List(w, `},"predicateType":"`+RollbackType+`","subject":`, &r.Entries, func(e *RollbackEntry) {
+		canonical.Word(w, `{"annotations":{"architecture":`, &e.Architecture)
+		w.Hex(`,"relations":`, e.Relations[:])
+		canonical.Word(w, `,"version":`, &e.Version)
+		w.Hex(`},"digest":{"sha256":`, e.SHA256[:])
+		canonical.Word(w, `},"name":`, &e.Name)
+		w.Text(`}`)
+	})
+	w.Text(`}`)
+}
+
+// Seal signs the permission as the first admin. Others add their signatures with [Envelope.AddSignature].
+func (r Rollback) Seal(key SigningKey) (*Envelope, error) {
+	return sealStatement("rollback", key.Name(), key, r.Encode)
+}
+
+// ParseRollback reads a payload and verifies no signature; [OpenRollback] does both.
+func ParseRollback(payload []byte) (Rollback, error) {
+	return parseStatement[Rollback]("rollback", payload)
+}
+
+// OpenRollback is [OpenApproval] for a permission to go back.
+func OpenRollback(e *Envelope, admins []VerifierKey, threshold int) (Rollback, error) {
+	return openByAdmins("rollback", e, ParseRollback, admins, threshold)
+}

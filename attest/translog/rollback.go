@@ -1,0 +1,64 @@
+package translog
+
+import (
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Rollback is a permission to go back that the log holds.
+type Rollback struct {
+	attest.Rollback
+
+	Approval attest.Digest // of its statement
+	// Stolen says that too few admins have signed it, not counting the keys that the policy in force
+	// declares stolen. It then permits nothing.
+	Stolen bool
+}
+
+// loggedRollback is a [Rollback] as the index holds it.
+type loggedRollback struct {
+	statement attest.Rollback
+	approval  exemption
+}
+
+// Rollbacks returns the permissions to go back for an index of a suite, in the order of the log, even if
+// they have ended. The caller must not change their lists.
+func (f *Follower) Rollbacks(suite, index string) []Rollback {
+	var all []Rollback
+	for _, r := range f.index.rollbacks[indexName{suite, index}] {
+		all = append(all, Rollback{
+			Rollback: r.statement,
+			Approval: r.approval.record.Bodies[0],
+			Stolen:   r.approval.lacksAdmins(f.InForce()),
+		})
+	}
+	return all
+}
+
+// readRollback reads an approval that lets an index go back.
+func (r *reader) readRollback(body *attest.Envelope) error {
+	inForce := r.f.InForce()
+	rollback, err := attest.OpenRollback(body, inForce.Admins.Keys, inForce.Admins.Threshold)
+	if err != nil {
+		return problemf("%w", err)
+	}
+	if err := inForce.AdmitRollback(rollback); err != nil {
+		return problemf("%w", err)
+	}
+	r.fact.Record.Rollback = body
+	r.noteExemption(body, rollback.Period)
+	return nil
+}
+
+// learnRollback notes an approval if it lets an index go back.
+func (x *index) learnRollback(approval exemption) error {
+	if approval.record.Rollback == nil {
+		return nil
+	}
+	statement, err := attest.ParseRollback(approval.record.Rollback.Payload)
+	if err != nil {
+		return err
+	}
+	name := indexName{statement.Suite, statement.Index}
+	x.rollbacks[name] = append(x.rollbacks[name], loggedRollback{statement, approval})
+	return nil
+}
