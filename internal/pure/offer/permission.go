@@ -1,0 +1,76 @@
+package offer
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// isUncoveredBelowFloor reports whether a file that stays listed needs the admins' permission. One admin's
+// withdrawal is enough only for the plain case, in which the file stood directly below withdrawn files of
+// its own architecture.
+func (c *choice) isUncoveredBelowFloor(s Span, leaving, after []Span) bool {
+	isHigher := func(other Span) bool { return other.Name == s.Name && c.compare(other.File, s.File) > 0 }
+	isHiddenFor := func(architecture string) bool {
+		return slices.ContainsFunc(after, func(other Span) bool {
+			return isHigher(other) && other.Component == s.Component && other.Architecture == architecture
+		})
+	}
+	covers := filter(leaving, func(other Span) bool {
+		return isHigher(other) && c.Format.ShareClients(other.Architecture, s.Architecture) && !isHiddenFor(other.Architecture)
+	})
+	if len(covers) == 0 || isHiddenFor(s.Architecture) {
+		return false
+	}
+	if slices.ContainsFunc(covers, func(other Span) bool { return other.Architecture != s.Architecture }) {
+		return true
+	}
+	return slices.ContainsFunc(c.byPackage[s.Name], func(other Span) bool {
+		isDropped := c.isBad[other.SHA256] || c.Withdrawn[other.SHA256] == WithdrawnByAdmin
+		hasLeft := !other.IsListed() || slices.Contains(leaving, other)
+		return isHigher(other) && hasLeft && !isDropped
+	})
+}
+
+// Permission returns the lists of the statement with which the admins permit some files of a plan. The
+// caller fills in the rest. The lists do not change when the publisher takes the bad files out meanwhile.
+func (h *History) Permission(p *Plan, permitted []File) attest.Rollback {
+	var r attest.Rollback
+	isEntry := map[attest.Digest]bool{}
+	for _, f := range permitted {
+		r.Entries = append(r.Entries, f.RollbackEntry)
+		isEntry[f.SHA256] = true
+	}
+	stays := map[attest.Digest]bool{}
+	for _, s := range filter(h.Spans, Span.IsListed) {
+		stays[s.SHA256] = true
+	}
+	for _, f := range p.Returning {
+		stays[f.SHA256] = true
+	}
+	for _, f := range p.Leaving {
+		stays[f.SHA256] = false
+	}
+	for _, s := range h.Spans {
+		isLower := func(f File) bool { return f.Name == s.Name && h.compare(f, s.File) < 0 }
+		switch {
+		case isEntry[s.SHA256] || !slices.ContainsFunc(permitted, isLower):
+		case stays[s.SHA256]:
+			r.Beside = append(r.Beside, s.SHA256)
+		default:
+			r.Replaces = append(r.Replaces, s.SHA256)
+		}
+	}
+	slices.SortFunc(r.Entries, func(a, b attest.RollbackEntry) int { return compareDigests(a.SHA256, b.SHA256) })
+	r.Replaces = sortDistinct(r.Replaces)
+	r.Beside = sortDistinct(r.Beside)
+	return r
+}
+
+func compareDigests(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }
+
+func sortDistinct(digests []attest.Digest) []attest.Digest {
+	slices.SortFunc(digests, compareDigests)
+	return slices.Compact(digests)
+}

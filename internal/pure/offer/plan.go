@@ -1,0 +1,110 @@
+package offer
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Plan says what a rollback does. Its lists of files are sorted by file name.
+type Plan struct {
+	// Releases has one file of each bad release. Bad are all their files that the index has ever listed.
+	// An admin withdraws them.
+	Releases []File
+	Bad      []File
+
+	Leaving   []File   // the files that the index must stop listing
+	Returning []File   // the files that the index must list again
+	Offers    []Change // of all slots that the rollback concerns, even if nothing changes there
+	// Permitted are the files that the index may offer only with the admins' permission; see [History.Permission].
+	Permitted []File
+
+	// Unrecorded are the slots for which a better file may have left the index before the history begins.
+	Unrecorded []Slot
+}
+
+// Change says what a slot offers before and after a rollback. A nil file means no offer.
+type Change struct {
+	Slot
+
+	Before, After *File
+}
+
+// Differs reports whether the machines get anything else afterwards.
+func (c Change) Differs() bool {
+	if c.Before == nil || c.After == nil {
+		return c.Before != c.After
+	}
+	return c.Before.SHA256 != c.After.SHA256
+}
+
+// ChangesIndex reports whether the rollback needs a new index.
+func (p *Plan) ChangesIndex() bool { return len(p.Leaving) > 0 || len(p.Returning) > 0 }
+
+func (c *choice) plan() *Plan {
+	leaving := filter(c.Spans, func(s Span) bool { return s.IsListed() && (c.isRolledBack(s) || c.hidesTarget(s)) })
+	var returning []Span
+	for _, target := range c.targets {
+		if target != nil && !target.IsListed() {
+			returning = append(returning, *target)
+		}
+	}
+	after := filter(c.Spans, func(s Span) bool { return s.IsListed() && !slices.Contains(leaving, s) })
+	after = append(after, returning...)
+
+	p := &Plan{
+		Releases:   filesOf(c.bad),
+		Bad:        filesOf(filter(c.Spans, func(s Span) bool { return c.isBad[s.SHA256] })),
+		Leaving:    filesOf(leaving),
+		Returning:  filesOf(returning),
+		Offers:     c.compareOffers(slices.Concat(leaving, returning), after),
+		Unrecorded: filter(sortedSlots(c.unrecorded), func(slot Slot) bool { return c.unrecorded[slot] }),
+	}
+	uncovered := filter(after, func(s Span) bool { return c.isUncoveredBelowFloor(s, leaving, after) })
+	p.Permitted = filesOf(slices.Concat(returning, c.wanted, uncovered))
+	return p
+}
+
+// hidesTarget reports whether some machines would choose a listed file instead of the file that they are to get.
+func (c *choice) hidesTarget(s Span) bool {
+	return slices.ContainsFunc(c.slotsOf(s), func(slot Slot) bool {
+		target := c.targets[slot]
+		return target != nil && c.compare(s.File, target.File) > 0
+	})
+}
+
+// compareOffers says what the machines get from the files that are listed afterwards. A file for all
+// architectures can also reach machines that had no bad file, so the slots of all moved files count.
+func (c *choice) compareOffers(moved, after []Span) []Change {
+	slots := map[Slot]bool{}
+	for slot := range c.targets {
+		slots[slot] = true
+	}
+	for _, s := range moved {
+		for _, slot := range c.slotsOf(s) {
+			slots[slot] = true
+		}
+	}
+	var changes []Change
+	for _, slot := range sortedSlots(slots) {
+		change := Change{Slot: slot}
+		if before := c.offerIn(slot); before != nil {
+			change.Before = &before.File
+		}
+		if next := c.highest(filter(after, func(s Span) bool { return c.fits(s, slot) })); next != nil {
+			change.After = &next.File
+		}
+		changes = append(changes, change)
+	}
+	return changes
+}
+
+func filesOf(spans []Span) []File {
+	var files []File
+	for _, s := range spans {
+		files = append(files, s.File)
+	}
+	slices.SortFunc(files, func(a, b File) int {
+		return cmp.Or(cmp.Compare(a.FileName, b.FileName), compareDigests(a.SHA256, b.SHA256))
+	})
+	return slices.CompactFunc(files, func(a, b File) bool { return a.SHA256 == b.SHA256 })
+}
