@@ -14,7 +14,10 @@ import (
 )
 
 func (a *app) admin() admin.Client {
-	return admin.Client{Connect: a.connect, Newest: a.newestPolicy, Done: a.Donef, Note: a.Notef, Hint: a.Hintf, Warn: a.Warnf}
+	return admin.Client{
+		Connect: a.connect, Newest: a.newestPolicy, Invocation: a.invocation(),
+		Done: a.Donef, Note: a.Notef, Hint: a.Hintf, Warn: a.Warnf,
+	}
 }
 
 // askingAdmin is [app.admin] for commands that ask on a terminal, unless the person gave --yes.

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/invocation"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -293,13 +294,13 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	a.Hintf("every publisher must replace its trust file (the setting trust) with trust/trust.json; until then reprosign verify accepts affected releases")
 }
 
-// self returns how this program is called with the settings file that it has now.
-func (a *app) self() string {
-	if a.config == "" {
-		return "reprosign"
-	}
-	return "reprosign --config " + shellPath(a.config)
+// invocation returns how this program is called with the settings file that it has now.
+func (a *app) invocation() invocation.Invocation {
+	return invocation.Invocation{Config: pathArgument(a.config)}
 }
+
+// self returns the beginning of a command that the person is to run on this machine.
+func (a *app) self() string { return a.invocation().Here() }
 
 // continueCommand returns the command that continues with the policy in a file, on this machine.
 func (a *app) continueCommand(f proposalFlags, file string) string {

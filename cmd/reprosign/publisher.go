@@ -45,7 +45,7 @@ func (a *app) newPublisher() (*publisher.Client, error) {
 // newClient returns a client without a key. It is not connected yet.
 func (a *app) newClient() *publisher.Client {
 	return &publisher.Client{
-		Name: a.settings.Name, CheckRecipe: backends.Check,
+		Name: a.settings.Name, CheckRecipe: backends.Check, Invocation: a.invocation(),
 		Progress: a.showProgress(), WatchWork: a.display != nil, Agents: new(query.MissingAgents),
 	}
 }

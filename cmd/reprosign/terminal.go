@@ -189,7 +189,10 @@ func (a *app) waitingOn(what, reason string) {
 }
 
 // shellPath quotes a path for a shell where that is needed. A path below the working directory is shortened.
-func shellPath(path string) string {
+func shellPath(path string) string { return words.Shell(pathArgument(path)) }
+
+// pathArgument is [shellPath] without the quotes.
+func pathArgument(path string) string {
 	if dir, err := os.Getwd(); err == nil {
 		if rest, ok := strings.CutPrefix(path, dir+"/"); ok {
 			path = rest
@@ -198,5 +201,5 @@ func shellPath(path string) string {
 	if strings.HasPrefix(path, "-") { // it would be a flag
 		path = "./" + path
 	}
-	return words.Shell(path)
+	return path
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/invocation"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
@@ -54,6 +55,9 @@ type Client struct {
 	// AwaitPackages has an index requested again while it lists packages that it may not list.
 	AwaitPackages bool
 
+	// Invocation writes the commands that errors and hints advise.
+	Invocation invocation.Invocation
+
 	Progress Progress
 	// WatchWork adds to [Waiting] events what the rebuilders are doing, if the coordinator tells.
 	WatchWork bool
@@ -62,8 +66,6 @@ type Client struct {
 
 	served      *evidencedir.Writer // see [Client.serving]
 	publication *Publication        // during [Client.Publish]
-	// exemptionDue is the time until which the signer may not have read the exemption of a rollback.
-	exemptionDue time.Time
 }
 
 // SetTimeout sets the deadline. Until then, the client also retries if a server is unavailable.

@@ -24,7 +24,8 @@ type indexRequest struct {
 	digest     attest.Digest // by which its status is asked for
 	submission bus.IndexSubmission
 
-	base *base // what the index continues; nil if it may follow any index
+	base    *base    // what the index continues; nil if it may follow any index
+	awaited []string // see [Publication.Awaited]
 }
 
 func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) {
@@ -87,12 +88,14 @@ func (q *indexRequest) status(ctx context.Context) (*bus.IndexStatus, error) {
 // deadline; after it the error is both [ErrPending] and [ErrRefused].
 func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.IndexStatus, error) {
 	q.digest = q.submission.Request.Digest()
+	began := time.Now()
 	for {
 		if err := q.submit(ctx); err != nil {
 			return nil, err
 		}
 		status, err := q.await(ctx)
-		mayChange := awaitPackages || q.awaitsExemption(status)
+		awaitsAdmins := q.awaitsAdmins(status) && time.Since(began) < statementDelay
+		mayChange := awaitPackages || awaitsAdmins
 		if !mayChange || !errors.Is(err, ErrRefused) || !refusesPackages(status) { // nothing else changes by waiting
 			return status, err
 		}
@@ -100,7 +103,11 @@ func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.Ind
 		if left <= 0 {
 			return status, Pendingf("%w", err)
 		}
-		q.Progress.Wait(status.Reason)
+		if awaitsAdmins {
+			q.Progress.Wait("the signer has not yet read in the log what the admins signed for the rollback")
+		} else {
+			q.Progress.Wait(status.Reason)
+		}
 		if retry.Sleep(ctx, min(retry.Jitter(resubmitInterval), left)) != nil {
 			return status, err
 		}

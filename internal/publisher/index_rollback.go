@@ -1,7 +1,6 @@
 package publisher
 
 import (
-	"context"
 	"path"
 	"path/filepath"
 	"slices"
@@ -17,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// exemptionDelay bounds the time that an accepted exemption needs to reach the signer through the log.
-const exemptionDelay = 6 * time.Minute
+// statementDelay bounds the time that an accepted permission or withdrawal needs to reach the signer through the log.
+const statementDelay = 6 * time.Minute
 
 // FindIndex returns the index of the policy that a name allows. If the name allows several, it returns the
 // index that was published in dir, which may be empty.
@@ -33,32 +32,18 @@ func (c *Client) FindIndex(n IndexName, dir string) (IndexTarget, error) {
 // IsPublishedIn reports whether [Client.Publish] has written the index into a directory, which may be empty.
 func (t IndexTarget) IsPublishedIn(dir string) bool { return dir != "" && t.isIn(dir) }
 
-// PublishRollback is [Client.Publish] for older files that the admins may have exempted only a moment ago.
-func (c *Client) PublishRollback(ctx context.Context, p Publication) (*IndexResult, error) {
-	own := *c
-	own.exemptionDue = time.Now().Add(exemptionDelay)
-	return own.Publish(ctx, p)
-}
-
-// awaitsExemption reports whether the signer may have refused a rollback only because it has not read the exemption yet.
-func (q *indexRequest) awaitsExemption(s *bus.IndexStatus) bool {
-	if !refusesPackages(s) || time.Now().After(q.exemptionDue) {
+// awaitsAdmins reports whether the signer may have refused a rollback only because it has not yet read what the admins signed.
+func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
+	if !refusesPackages(s) {
 		return false
 	}
 	for _, line := range s.Verdict.Problems {
 		file, isOlder := reason.OlderPackage(line)
-		if !isOlder || q.findAdded(file) == "" {
+		if !isOlder || !slices.Contains(q.awaited, path.Base(file)) {
 			return false
 		}
 	}
-	return true
-}
-
-// warnOfDowngrade warns of an added file with a lower version, unless a rollback has added it.
-func (c *Client) warnOfDowngrade(d repository.Downgrade) {
-	if c.exemptionDue.IsZero() {
-		c.Progress.Warnf("%s has a lower version than %s, which it replaces; the signer accepts that only if the admins have allowed the rollback", d.Lower, d.Higher)
-	}
+	return len(s.Verdict.Problems) > 0
 }
 
 // findAdded returns the path from which the publication adds a file of the repository, or "" if it does not add the file.
@@ -139,7 +124,7 @@ func (q *indexRequest) nameOlderFile(e repoindex.Entry) string {
 }
 
 func (q *indexRequest) adviseRollback(refusal error, packages []string) error {
-	if !q.exemptionDue.IsZero() {
+	if q.publication != nil && q.publication.IsRollback {
 		return refusal // A rollback is under way, and its caller knows the other packages that belong into the command.
 	}
 	command := append([]string{"reprosign", "rollback"}, packages...)
@@ -158,4 +143,13 @@ func (t IndexTarget) Stored(dir string, packages []string) ([]repository.Package
 		return nil, err
 	}
 	return repository.Stored(dir, format.Name, t.publishedAs(format), packages)
+}
+
+// ReadPackage describes a package file, with the entry that [Client.Publish] would give it in the index.
+func (t IndexTarget) ReadPackage(file string) (repository.Package, error) {
+	format, err := indexformat.Lookup(t.Index.Format)
+	if err != nil {
+		return repository.Package{}, err
+	}
+	return repository.ReadPackage(format.Name, t.publishedAs(format), file)
 }

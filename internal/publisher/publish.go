@@ -49,6 +49,13 @@ type Publication struct {
 	// Prune, if set, is how long a package file stays in Dir when no index lists it.
 	Prune *time.Duration
 
+	// IsRollback says that Add and Remove are the exact change: no added file replaces another file, and a
+	// file to remove may be gone already.
+	IsRollback bool
+	// Awaited has the base names of older files that the admins have allowed only a moment ago, by a permission
+	// or by withdrawing a later version. The run waits while the signer refuses nothing but their versions.
+	Awaited []string
+
 	// Confirm, if not nil, asks the person before a change that stops existing clients.
 	Confirm func(ctx context.Context, question string) (bool, error)
 
@@ -173,6 +180,7 @@ func (c *Client) publish(ctx context.Context, p Publication, t IndexTarget, form
 			return nil, err
 		}
 		q.base = continued
+		q.awaited = p.Awaited
 		signed, err := q.finish(ctx, r, p.Dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, c.AwaitPackages) })
 		if err == nil {
 			signed.Left = before.Left(r.Current(), c.Progress.Warnf)
@@ -245,20 +253,7 @@ func (p Publication) format() (policy.IndexFormat, error) {
 
 // change adds and removes packages, and returns the path of the new index; "" if none is needed.
 func (c *Client) change(ctx context.Context, r *repository.Repository, p Publication, t IndexTarget, format *indexformat.Format) (string, error) {
-	for _, file := range p.Add {
-		if err := r.Add(file); err != nil {
-			return "", err
-		}
-	}
-	for _, d := range r.Downgrades() {
-		c.warnOfDowngrade(d)
-	}
-	for _, file := range p.Remove {
-		if err := r.Remove(file); err != nil {
-			return "", err
-		}
-	}
-	if err := c.dropOldVersions(r, p); err != nil {
+	if err := c.changeListing(r, p); err != nil {
 		return "", err
 	}
 	if p.Restore {
@@ -287,6 +282,27 @@ func (c *Client) change(ctx context.Context, r *repository.Repository, p Publica
 		return "", err
 	}
 	return path, c.UpdatePackageSignatures(ctx, x, r.Path)
+}
+
+// changeListing adds and removes the packages that the publication names.
+func (c *Client) changeListing(r *repository.Repository, p Publication) error {
+	if p.IsRollback {
+		return r.Exchange(p.Remove, p.Add)
+	}
+	for _, file := range p.Add {
+		if err := r.Add(file); err != nil {
+			return err
+		}
+	}
+	for _, d := range r.Downgrades() {
+		c.Progress.Warnf("%s has a lower version than %s, which it replaces; the signer accepts that only if the admins have allowed the rollback", d.Lower, d.Higher)
+	}
+	for _, file := range p.Remove {
+		if err := r.Remove(file); err != nil {
+			return err
+		}
+	}
+	return c.dropOldVersions(r, p)
 }
 
 // dropOldVersions tells the user of added files that are too old to be listed. A job may name all its packages

@@ -97,7 +97,7 @@ func (a apt) list(file string, size int64, sha256 attest.Digest, d packaging.Des
 }
 
 func (a apt) parse(p indexEntry) (entry repoindex.Entry, err error) {
-	list := repoindex.File{Name: "Packages", Size: int64(len(p.text)), SHA256: attest.SHA256([]byte(p.text))}
+	list := repoindex.File{Name: p.ownList(), Size: int64(len(p.text)), SHA256: attest.SHA256([]byte(p.text))}
 	err = repoindex.ReadList(list, strings.NewReader(p.text), func(e repoindex.Entry) error {
 		entry = e
 		return nil

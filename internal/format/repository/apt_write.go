@@ -80,6 +80,14 @@ func architecturesOf(packages []indexEntry) []string {
 	return architectures
 }
 
+// ownList returns the name of the list for the package's own architecture.
+func (p indexEntry) ownList() string {
+	if strings.HasSuffix(p.file, installerEnding) {
+		return installerLists + p.architecture + "/Packages"
+	}
+	return usualLists + p.architecture + "/Packages"
+}
+
 func listsOf(packages []indexEntry, architectures []string) []packageList {
 	var usual, installer []indexEntry
 	for _, p := range packages {

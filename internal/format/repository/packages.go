@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
@@ -31,7 +32,7 @@ var plainName = regexp.MustCompile(`^[A-Za-z0-9@_+][A-Za-z0-9@_+.:~-]{0,239}$`)
 func (r *Repository) Add(from string) error {
 	p, err := r.describe(from)
 	if err == nil {
-		err = r.add(from, p)
+		err = r.add(from, p, r.replacedBy(p))
 	}
 	if err != nil {
 		return fmt.Errorf("adding %s: %w", from, err)
@@ -47,19 +48,25 @@ func (r *Repository) Downgrades() []Downgrade { return r.downgrades }
 
 // describe returns the entry for a package file.
 func (r *Repository) describe(from string) (indexEntry, error) {
+	p, _, err := r.readFile(from)
+	return p, err
+}
+
+// readFile returns the entry for a package file, and what the package says of itself.
+func (r *Repository) readFile(from string) (indexEntry, packaging.Description, error) {
 	f, err := os.Open(from)
 	if err != nil {
-		return indexEntry{}, err
+		return indexEntry{}, packaging.Description{}, err
 	}
 	defer f.Close()
 	digest, size, err := osfile.ReadDigest(f)
 	if err != nil {
-		return indexEntry{}, err
+		return indexEntry{}, packaging.Description{}, err
 	}
 	ending := cmp.Or(EndingOf(r.format, from), r.format.PackageEnding)
 	d, fields, err := r.writer.describe(f, size, ending)
 	if err != nil {
-		return indexEntry{}, err
+		return indexEntry{}, packaging.Description{}, err
 	}
 	name := filepath.Base(from)
 	stem := r.writer.stem(d)
@@ -68,18 +75,18 @@ func (r *Repository) describe(from string) (indexEntry, error) {
 		name = stem + ending
 	}
 	if !plainName.MatchString(name) {
-		return indexEntry{}, fmt.Errorf("%.300q cannot be the name of a file in a repository; build the package with a shorter name and version, of ASCII letters, digits and +-.~", name)
+		return indexEntry{}, packaging.Description{}, fmt.Errorf("%.300q cannot be the name of a file in a repository; build the package with a shorter name and version, of ASCII letters, digits and +-.~", name)
 	}
 	p := r.writer.list(path.Join(r.writer.pool(), name), size, digest, d, fields)
 	p.size = strconv.FormatInt(size, 10)
-	return p, nil
+	return p, d, nil
 }
 
-func (r *Repository) add(from string, p indexEntry) error {
+// add copies a package into the draft, and lists it in place of the old entries.
+func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 	if _, err := r.writer.parse(p); err != nil {
 		return fmt.Errorf("no index can list it; fix its metadata, and build it again: %w", err)
 	}
-	old := r.replacedBy(p)
 	for _, l := range old {
 		if l.file != p.file && slices.Contains(r.given, l.file) {
 			return r.bothAddedError(p, l)

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
@@ -19,28 +20,27 @@ type Package struct {
 
 	Path   string
 	SHA256 attest.Digest
+	// Entry is what the signer reads once the file is added. A package for all architectures is in every
+	// list of an index for apt, and Entry.List names binary-all.
+	Entry repoindex.Entry
 }
 
-// ReadPackage describes a package file for an index of this format.
-func ReadPackage(kind policy.IndexFormat, path string) (Package, error) {
-	r, err := locate("", kind, "any")
+// ReadPackage describes a package file for an index of this format. index is the name for [Open]; only the
+// directory in Entry.File depends on it.
+func ReadPackage(kind policy.IndexFormat, index, path string) (Package, error) {
+	r, err := locate("", kind, index)
 	if err != nil {
 		return Package{}, err
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return Package{}, err
-	}
-	defer f.Close()
-	digest, size, err := osfile.ReadDigest(f)
-	if err != nil {
-		return Package{}, err
-	}
-	d, _, err := r.writer.describe(f, size, EndingOf(r.format, path))
+	p, d, err := r.readFile(path)
 	if err != nil {
 		return Package{}, fmt.Errorf("reading %s: %w", path, err)
 	}
-	return Package{Description: d, Path: path, SHA256: digest}, nil
+	entry, err := r.writer.parse(p)
+	if err != nil {
+		return Package{}, fmt.Errorf("no index can list %s: %w", path, err)
+	}
+	return Package{Description: d, Path: path, SHA256: entry.SHA256, Entry: entry}, nil
 }
 
 // Stored returns all versions of some packages that the pool of an index in dir contains, listed or not. index
@@ -62,7 +62,7 @@ func Stored(dir string, kind policy.IndexFormat, index string, packages []string
 		if !r.isPackage(e) || !slices.ContainsFunc(packages, beginsFile) {
 			continue
 		}
-		p, err := ReadPackage(kind, filepath.Join(pool, e.Name()))
+		p, err := ReadPackage(kind, index, filepath.Join(pool, e.Name()))
 		if err == nil && (slices.Contains(packages, p.Name) || slices.Contains(packages, e.Name())) {
 			stored = append(stored, p)
 		}

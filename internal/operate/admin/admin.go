@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/invocation"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
@@ -27,6 +28,8 @@ type Client struct {
 	Connect func(context.Context) (*bus.Conn, error)
 	// Newest returns the newest policy that follows from the one that the person trusts.
 	Newest func(context.Context, *bus.Conn) (*policy.Version, error)
+	// Invocation writes the commands that errors and hints advise.
+	Invocation invocation.Invocation
 	// Note and Warn report what the person is about to sign, and what stands against it.
 	Note, Warn func(format string, args ...any)
 	// Done reports a result, and Hint what the person may do next.

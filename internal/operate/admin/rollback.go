@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -187,16 +188,17 @@ func (r *rollback) reasonFor(plans []*rollbackPlan) string {
 }
 
 func (r *rollback) publish(ctx context.Context, plans []*rollbackPlan) (*publisher.IndexResult, error) {
-	change := publisher.Publication{Dir: r.Dir, Name: r.index.Name()}
+	change := publisher.Publication{Dir: r.Dir, Name: r.index.Name(), IsRollback: true}
 	for _, p := range plans {
 		for _, f := range p.returning {
 			change.Add = append(change.Add, f.path)
+			change.Awaited = append(change.Awaited, filepath.Base(f.path))
 		}
 		// The bad files are deleted, so that clients with an older index cannot install them either.
 		change.Remove = append(change.Remove, fileNames(p.leaving())...)
 	}
 	// Even without a change, this finishes a run that was interrupted after its index was signed.
-	result, err := r.publisher.PublishRollback(ctx, change)
+	result, err := r.publisher.Publish(ctx, change)
 	if err == nil {
 		r.reportResult(plans)
 		return result, nil

@@ -113,7 +113,7 @@ func (p *rollbackPlan) preferSourceName() {
 // parsePackage reads NAME, NAME=VERSION or the path of a package file.
 func (r *rollback) parsePackage(argument string) (*rollbackPlan, error) {
 	if repository.EndingOf(r.format, argument) != "" {
-		file, err := repository.ReadPackage(r.format.Name, argument)
+		file, err := r.index.ReadPackage(argument)
 		if err != nil {
 			return nil, failure.New(failure.Usage, err)
 		}

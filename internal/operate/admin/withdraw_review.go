@@ -118,7 +118,7 @@ func findPackageIn(path string) []string {
 	if format == nil {
 		return nil
 	}
-	p, err := repository.ReadPackage(format.Name, path)
+	p, err := repository.ReadPackage(format.Name, "", path)
 	if err != nil {
 		return nil
 	}

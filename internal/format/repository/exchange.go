@@ -1,0 +1,43 @@
+package repository
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+)
+
+// Exchange removes some files from the index, adds others, and leaves every other entry as it is. It is for a
+// caller that has planned the whole listing, so the rules of [Repository.Add] for other versions do not apply.
+// remove has the names of files in the repository, with any directory. A repeated call changes nothing.
+func (r *Repository) Exchange(remove, add []string) error {
+	for _, file := range remove {
+		name := filepath.Base(file)
+		wasListed := r.remove(name)
+		// Clients with an older index could still download a file that has left the index.
+		if stored := path.Join(r.writer.pool(), name); !wasListed && r.isPoolFile(stored) {
+			r.change.Removed = append(r.change.Removed, stored)
+		}
+	}
+	for _, from := range add {
+		if err := r.addBesideOthers(from); err != nil {
+			return fmt.Errorf("adding %s: %w", from, err)
+		}
+	}
+	return nil
+}
+
+func (r *Repository) addBesideOthers(from string) error {
+	p, err := r.describe(from)
+	if err != nil {
+		return err
+	}
+	others := r.named(p.name)
+	if slices.ContainsFunc(others, p.hasSameText) {
+		return r.add(from, p, []indexEntry{p}) // This repairs the file if it is missing or damaged.
+	}
+	if len(others) > 0 && !r.format.ManyArchitectures {
+		return fmt.Errorf("the index also lists %s, and %s knows only one version of each package", others[0].file, r.format.Name)
+	}
+	return r.add(from, p, nil)
+}
