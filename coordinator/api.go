@@ -28,6 +28,10 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	if r.ExemptName != "" {
 		return c.exemptIn(ctx, r.ExemptName)
 	}
+	if r.Rollbacks != nil {
+		usable, err := c.usableRollbacks(ctx, *r.Rollbacks)
+		return bus.StatusReply{Rollbacks: usable, Error: answer(err)}
+	}
 	if r.UrgentFor != "" {
 		return c.urgentFor(ctx, r.UrgentFor)
 	}

@@ -42,7 +42,7 @@ func (c *Coordinator) checkSignerIsInformed(ctx context.Context) error {
 	if waits, err := c.store.UnpublishedWithdrawal(ctx); err != nil || !waits {
 		return err
 	}
-	return bus.Errorf(bus.KindNotReady, "a revocation, a withdrawal, or its lifting, is not in the published log yet")
+	return bus.Errorf(bus.KindNotReady, "a rollback, a revocation, a withdrawal, or its lifting, is not in the published log yet")
 }
 
 // decidedUnder returns the policy that a decision names.

@@ -85,6 +85,7 @@ type Store interface {
 	rankingStore
 	offeredStore
 	restoreStore
+	rollbackStore
 
 	// Now returns the database's time.
 	Now(ctx context.Context) (time.Time, error)

@@ -53,7 +53,7 @@ func (c api) SubmitApproval(ctx context.Context, approval *attest.Envelope) *bus
 }
 
 // lift takes an approval of the admins: to lift withdrawals, so that the files may be
-// signed again in new releases, or to exempt files or names from the rules of indexes.
+// signed again in new releases, to exempt files or names from the rules of indexes, or to let an index go back.
 func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {
 	if err := c.refresh(ctx); err != nil {
 		return err
@@ -61,6 +61,9 @@ func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {
 	newest := c.trust.Newest()
 	if isNameExemption(e) {
 		return c.exemptNames(ctx, e, newest)
+	}
+	if isRollback(e) {
+		return c.permitRollback(ctx, e, newest)
 	}
 	a, err := attest.OpenApproval(e, newest.Admins.Keys, newest.Admins.Threshold)
 	if err != nil {

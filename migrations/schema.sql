@@ -3451,6 +3451,20 @@ CREATE INDEX request_files_by_file ON reprosign.request_files USING btree (sha25
 CREATE INDEX request_files_until ON reprosign.request_files USING btree (until);
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.request_files TO reprosign_coordinator;
 
+CREATE TABLE reprosign.rollbacks (
+    approval reprosign.sha256_digest NOT NULL,
+    suite text NOT NULL,
+    index_name text NOT NULL,
+    policy reprosign.sha256_digest NOT NULL,
+    ends_at timestamp with time zone NOT NULL,
+    leaf bigint NOT NULL,
+    stored_at timestamp with time zone DEFAULT now() NOT NULL
+);
+ALTER TABLE ONLY reprosign.rollbacks
+    ADD CONSTRAINT rollbacks_pkey PRIMARY KEY (approval);
+CREATE TRIGGER append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON reprosign.rollbacks FOR EACH STATEMENT EXECUTE FUNCTION reprosign.refuse_change();
+GRANT SELECT,INSERT ON TABLE reprosign.rollbacks TO reprosign_coordinator;
+
 CREATE TABLE reprosign.signatures_made (
     digest reprosign.sha256_digest NOT NULL,
     release reprosign.sha256_digest NOT NULL,
@@ -3801,6 +3815,9 @@ ALTER TABLE ONLY reprosign.request_files
 
 ALTER TABLE ONLY reprosign.request_progress
     ADD CONSTRAINT request_progress_request_fkey FOREIGN KEY (request) REFERENCES reprosign.requests(digest);
+
+ALTER TABLE ONLY reprosign.rollbacks
+    ADD CONSTRAINT rollbacks_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);
 
 ALTER TABLE ONLY reprosign.signatures_made
     ADD CONSTRAINT signatures_made_leaf_fkey FOREIGN KEY (leaf) REFERENCES reprosign.log_leaves(id);

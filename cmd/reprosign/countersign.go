@@ -68,7 +68,8 @@ func (s *countersigning) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	takesCopies := document == admin.ExemptionDocument || document == admin.ApprovalDocument && len(s.copies) == 1
+	takesCopies := document == admin.ExemptionDocument || document == admin.RollbackDocument ||
+		document == admin.ApprovalDocument && len(s.copies) == 1
 	if len(s.copies) > 0 && !takesCopies {
 		return failure.Usagef("unexpected argument %s; sign one file at a time", s.copies[len(s.copies)-1])
 	}
@@ -84,6 +85,8 @@ func (s *countersigning) run(ctx context.Context) error {
 	switch document {
 	case admin.ExemptionDocument:
 		return s.signExemption(ctx)
+	case admin.RollbackDocument:
+		return s.signRollback(ctx)
 	case admin.LiftDocument:
 		return s.signLift(ctx)
 	case admin.ApprovalDocument:
@@ -166,6 +169,29 @@ func (s *countersigning) signExemption(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return s.saveUnsubmitted(approval)
+}
+
+func (s *countersigning) signRollback(ctx context.Context) error {
+	c := s.askingAdmin(s.yes)
+	if s.isOnline {
+		approval, err := c.CountersignRollback(ctx, s.file, s.copies, s.keys)
+		if err != nil {
+			return err
+		}
+		return s.saveApproval(approval, func() {
+			s.Hintf("tell the first admin, who can now finish the rollback by running the same command again")
+		})
+	}
+	approval, err := c.SignRollbackOffline(ctx, s.file, s.copies, s.keys, s.policy)
+	if err != nil {
+		return err
+	}
+	return s.saveUnsubmitted(approval)
+}
+
+// saveUnsubmitted writes an approval that was signed without the server, and says who gets it next.
+func (s *countersigning) saveUnsubmitted(approval *admin.Approval) error {
 	if err := approval.Save(s.file); err != nil {
 		return err
 	}

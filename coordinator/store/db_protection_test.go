@@ -20,7 +20,7 @@ var appendOnly = []string{
 	"policies", "claims", "openings", "withdrawals", "statements", "equivocations",
 	"logged_equivocations", "artifact_sets", "rejections", "dead_letters", "decisions", "artifacts",
 	"signatures", "signatures_made", "complaints", "log_leaves", "log_bodies", "log_entries", "log_checkpoints",
-	"index_decisions", "index_signed", "index_exemptions", "exempt_names", "read_indexes",
+	"index_decisions", "index_signed", "index_exemptions", "exempt_names", "rollbacks", "read_indexes",
 	"signing_approvals", "approved_decisions", "approved_signatures",
 }
 

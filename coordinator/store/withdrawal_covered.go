@@ -91,7 +91,7 @@ func suspend(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
 }
 
 // UnpublishedWithdrawal reports whether no published checkpoint covers an admin's withdrawal of
-// files yet, a lift, a revocation, or what a restore has lost. Withdrawals of publishers do not count:
+// files yet, a lift, a rollback, a revocation, or what a restore has lost. Withdrawals of publishers do not count:
 // with a stream of them, one publisher could keep everything from being signed.
 func (w *Writer) UnpublishedWithdrawal(ctx context.Context) (waits bool, err error) {
 	err = w.pool.QueryRow(ctx, `
@@ -102,6 +102,7 @@ func (w *Writer) UnpublishedWithdrawal(ctx context.Context) (waits bool, err err
 		SELECT EXISTS (SELECT FROM withdrawals w WHERE w.leaf >= oldest.leaf
 		                  AND EXISTS (SELECT FROM withdrawn_files f WHERE f.withdrawal = w.digest AND f.role = 'admin' OFFSET 0))
 		       OR EXISTS (SELECT FROM lifted_withdrawals l WHERE l.leaf >= oldest.leaf)
+		       OR EXISTS (SELECT FROM rollbacks r WHERE r.leaf >= oldest.leaf)
 		       OR EXISTS (SELECT FROM logged_revocations r WHERE r.leaf >= oldest.leaf)
 		       OR EXISTS (SELECT FROM lost_items i WHERE i.leaf >= oldest.leaf)
 		       OR EXISTS (SELECT FROM lifted_lost_items l WHERE l.leaf >= oldest.leaf)

@@ -68,9 +68,9 @@ func (q StatusRequest) Dispatch(ctx context.Context, api StatusAPI) (r StatusRep
 func (q StatusRequest) check() *Error {
 	keys := countTrue(!q.Release.IsZero(), !q.Request.IsZero(), !q.Artifact.IsZero(), q.Source != "", !q.Index.IsZero(), !q.Approved.IsZero(),
 		q.List != nil, q.Search != "", q.Items != nil, q.Listed != nil, q.Health != nil, q.Proof != nil, q.Requested, q.UrgentFor != "", q.ExemptName != "",
-		!q.Contradicted.IsZero(), q.LastIndex != nil, q.Revocations)
+		!q.Contradicted.IsZero(), q.LastIndex != nil, q.Rollbacks != nil, q.Revocations)
 	if keys != 1 {
-		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, approved, list, search, items, listed, health, proof, requested, urgentFor, exemptName, contradicted, lastIndex and revocations, must name one", keys)
+		return Errorf(KindInvalid, "status request names %d of release, request, artifact, source, index, approved, list, search, items, listed, health, proof, requested, urgentFor, exemptName, rollbacks, contradicted, lastIndex and revocations, must name one", keys)
 	}
 	if q.WaitSeconds < 0 || q.WaitSeconds > MaxWait {
 		return Errorf(KindInvalid, "status request waits %d seconds, at most %d allowed", q.WaitSeconds, MaxWait)

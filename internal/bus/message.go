@@ -209,6 +209,8 @@ type StatusRequest struct {
 	// ExemptName asks instead for the newest exemption of this package name in each suite, even if it
 	// has ended. Older coordinators refuse it, as [KindInvalid].
 	ExemptName string `json:"exemptName,omitzero"`
+	// Rollbacks asks instead for the permissions of an index to go back; see [Conn.Rollbacks].
+	Rollbacks *IndexName `json:"rollbacks,omitzero"`
 	// Contradicted asks instead for the newest release in which the file with this SHA-256 was claimed, and no
 	// rebuilder built it. Older coordinators refuse it, as [KindInvalid].
 	Contradicted attest.Digest `json:"contradicted,omitzero"`
@@ -258,25 +260,26 @@ const MaxWait = 55
 // StatusReply describes a release. Digests and artifacts are there only once
 // the release is decided.
 type StatusReply struct {
-	Release     *ReleaseStatus   `json:"release,omitzero"`
-	Evidence    []byte           `json:"evidence,omitzero"`    // the bundle's bytes
-	Task        *Task            `json:"task,omitzero"`        // if it was asked for
-	Differences *Differences     `json:"differences,omitzero"` // if it was asked for
-	CauseCode   Code             `json:"causeCode,omitempty"`  // carries Differences.CauseCode
-	Dashboard   string           `json:"dashboard,omitzero"`   // if it was asked for, and the coordinator knows it
-	Index       *IndexStatus     `json:"index,omitzero"`       // if it was asked for
-	Approved    *ApprovedStatus  `json:"approved,omitzero"`    // if it was asked for
-	List        []*ReleaseStatus `json:"list,omitzero"`        // if it was asked for
-	Found       *Found           `json:"found,omitzero"`       // if it was asked for
-	Items       *Items           `json:"items,omitzero"`       // if it was asked for
-	Listed      ListedReply      `json:"listed,omitzero"`      // if it was asked for
-	Health      *Health          `json:"health,omitzero"`      // if it was asked for
-	Requested   []attest.Digest  `json:"requested,omitempty"`  // if it was asked for
-	Urgent      []attest.Digest  `json:"urgent,omitempty"`     // if it was asked for
-	ExemptIn    []ExemptIn       `json:"exemptIn,omitempty"`   // if it was asked for
-	Revoked     [][]byte         `json:"revoked,omitempty"`    // binary certificates with their revocations, if they were asked for
-	Revocations [][]byte         `json:"revocations,omitzero"` // binary OpenPGP signatures, if they were asked for
-	Error       *Error           `json:"error,omitzero"`
+	Release     *ReleaseStatus     `json:"release,omitzero"`
+	Evidence    []byte             `json:"evidence,omitzero"`    // the bundle's bytes
+	Task        *Task              `json:"task,omitzero"`        // if it was asked for
+	Differences *Differences       `json:"differences,omitzero"` // if it was asked for
+	CauseCode   Code               `json:"causeCode,omitempty"`  // carries Differences.CauseCode
+	Dashboard   string             `json:"dashboard,omitzero"`   // if it was asked for, and the coordinator knows it
+	Index       *IndexStatus       `json:"index,omitzero"`       // if it was asked for
+	Approved    *ApprovedStatus    `json:"approved,omitzero"`    // if it was asked for
+	List        []*ReleaseStatus   `json:"list,omitzero"`        // if it was asked for
+	Found       *Found             `json:"found,omitzero"`       // if it was asked for
+	Items       *Items             `json:"items,omitzero"`       // if it was asked for
+	Listed      ListedReply        `json:"listed,omitzero"`      // if it was asked for
+	Health      *Health            `json:"health,omitzero"`      // if it was asked for
+	Requested   []attest.Digest    `json:"requested,omitempty"`  // if it was asked for
+	Urgent      []attest.Digest    `json:"urgent,omitempty"`     // if it was asked for
+	ExemptIn    []ExemptIn         `json:"exemptIn,omitempty"`   // if it was asked for
+	Rollbacks   []*attest.Envelope `json:"rollbacks,omitempty"`  // if they were asked for
+	Revoked     [][]byte           `json:"revoked,omitempty"`    // binary certificates with their revocations, if they were asked for
+	Revocations [][]byte           `json:"revocations,omitzero"` // binary OpenPGP signatures, if they were asked for
+	Error       *Error             `json:"error,omitzero"`
 }
 
 // ExemptIn says until when a package is, or was, exempt by name in a suite.

@@ -18,10 +18,12 @@ type Approval struct {
 
 	// Names is the statement if it is an exemption by name. The embedded Approval then has only kind, reason and end.
 	Names *attest.NameExemption
+	// Rollback is likewise the statement if it is a permission to go back.
+	Rollback *attest.Rollback
 
 	Envelope *attest.Envelope // nil until the first admin has signed
 	Tally    policyedit.Tally // if no signature is missing, the coordinator has accepted it
-	// Effect says what it does to its files: "lifted", "exempt", or "changed" if one of them is
+	// Effect says what it does to its files: "lifted", "permitted", "exempt", or "changed" if one of them is
 	// exempt already.
 	Effect string
 }
@@ -56,6 +58,9 @@ func parseApproval(path string) *Approval {
 		a.Envelope = e
 		return a
 	}
+	if r, err := attest.ParseRollback(e.Payload); err == nil {
+		return wrapRollback(r, e)
+	}
 	approval, err := attest.ParseApproval(e.Payload)
 	if err != nil {
 		return nil
@@ -86,6 +91,9 @@ func checkReason(reason string) error {
 func (a *Approval) seal(key attest.SigningKey) (*attest.Envelope, error) {
 	if a.Names != nil {
 		return a.Names.Seal(key)
+	}
+	if a.Rollback != nil {
+		return a.Rollback.Seal(key)
 	}
 	return a.Seal(key)
 }

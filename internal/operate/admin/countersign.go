@@ -26,9 +26,10 @@ type Document int
 // The kinds of documents.
 const (
 	PolicyDocument    Document = iota // also the policy of a restore
-	ExemptionDocument                 // of files or of names, also for a rollback
+	ExemptionDocument                 // of files or of names
 	LiftDocument
 	ApprovalDocument // of a file or a tag that nobody rebuilds
+	RollbackDocument
 )
 
 // Recognize returns the kind of the document in a file.
@@ -40,6 +41,8 @@ func Recognize(file string) (Document, error) {
 	switch {
 	case a != nil && a.Kind == attest.ApprovalLift:
 		return LiftDocument, nil
+	case a != nil && a.Rollback != nil:
+		return RollbackDocument, nil
 	case a != nil:
 		return ExemptionDocument, nil
 	case approve.Find(file) != nil:
@@ -101,20 +104,25 @@ func (c Client) SignExemptionOffline(ctx context.Context, file string, copies, k
 	if err := c.confirm(ctx, "Sign this exemption?"); err != nil {
 		return nil, err
 	}
+	return a, a.signOffline(trusted, keys)
+}
+
+// signOffline is [Approval.sign] for an admin who may have no policy.
+func (a *Approval) signOffline(trusted *policy.Version, keys []string) error {
 	if trusted != nil {
-		return a, a.sign(trusted, keys)
+		return a.sign(trusted, keys)
 	}
 	for _, file := range keys {
 		// The name is only a label. The coordinator takes the admins' names from its policy.
 		key, err := config.LoadKey(file, string(attest.RoleAdmin))
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if err := a.addSignature(key); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return a, nil
+	return nil
 }
 
 // readExemption returns the exemption in a file, and the names of the admin's copies of the exempted files.
@@ -126,7 +134,7 @@ func readExemption(file string, copies []string) (*Approval, map[attest.Digest]s
 	if a == nil {
 		return nil, nil, fmt.Errorf("%s is not an exemption", file)
 	}
-	names, err := nameCopies(a.Digests, copies)
+	names, err := nameCopies("exemption", a.Digests, copies)
 	return a, names, err
 }
 

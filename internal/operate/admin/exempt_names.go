@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -175,34 +174,21 @@ func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy
 // nameExemptions returns the newest period of each name that is exempt in a suite, and of some whose
 // exemption has ended. It is the coordinator's word.
 func nameExemptions(ctx context.Context, conn *bus.Conn, suite string) (map[string]attest.Period, error) {
+	approvals, err := servedApprovals(ctx, conn, suite)
+	if err != nil {
+		return nil, err
+	}
 	periods := map[string]attest.Period{}
-	for after := int64(0); ; {
-		page, err := conn.Notices(ctx, []string{suite}, after)
-		if err != nil || len(page) == 0 {
-			return periods, err
+	for _, e := range approvals {
+		x, err := attest.ParseNameExemption(e.Payload)
+		if err != nil || x.Suite != suite {
+			continue
 		}
-		for _, n := range page {
-			if n.Position <= after {
-				return nil, fmt.Errorf("the coordinator's exemptions of suite %s are out of order", suite)
+		for _, name := range x.Packages {
+			if x.Supersedes(periods[name]) {
+				periods[name] = x.Period
 			}
-			after = n.Position
-			notePeriods(periods, n.Approval, suite)
 		}
 	}
-}
-
-// notePeriods adds the names of an envelope, which may be nil, if it is an exemption by name in the suite.
-func notePeriods(periods map[string]attest.Period, e *attest.Envelope, suite string) {
-	if e == nil {
-		return
-	}
-	x, err := attest.ParseNameExemption(e.Payload)
-	if err != nil || x.Suite != suite {
-		return
-	}
-	for _, name := range x.Packages {
-		if x.Supersedes(periods[name]) {
-			periods[name] = x.Period
-		}
-	}
+	return periods, nil
 }

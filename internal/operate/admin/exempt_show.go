@@ -23,14 +23,10 @@ import (
 
 // showExemption shows a further admin the files of an exemption, and adds to names what the server knows.
 func (c Client) showExemption(ctx context.Context, conn *bus.Conn, a *Approval, names map[attest.Digest]string) error {
+	if err := lookUpNames(ctx, conn, a.Digests, names); err != nil {
+		return err
+	}
 	for _, file := range a.Digests {
-		if names[file] == "" {
-			name, err := lookUpName(ctx, conn, file)
-			if err != nil {
-				return err
-			}
-			names[file] = name
-		}
 		c.showExempted(file, names[file], "no decision and no index has it")
 	}
 	c.showTerms(a)
@@ -57,6 +53,21 @@ func (c Client) showExemptedNames(suite string, packages []string) {
 
 func (c Client) warnOfExemptedNames(x *attest.NameExemption) {
 	c.Warn("until %v, a publisher alone chooses the bytes and relations of the packages with these names", x.Until)
+}
+
+// lookUpNames asks the server for the files that have no name yet.
+func lookUpNames(ctx context.Context, conn *bus.Conn, files []attest.Digest, names map[attest.Digest]string) error {
+	for _, file := range files {
+		if names[file] != "" {
+			continue
+		}
+		name, err := lookUpName(ctx, conn, file)
+		if err != nil {
+			return err
+		}
+		names[file] = name
+	}
+	return nil
 }
 
 // lookUpName returns the name under which a file was rebuilt, or else listed. It returns "" for an unknown file.
@@ -91,8 +102,8 @@ func lookUpName(ctx context.Context, conn *bus.Conn, file attest.Digest) (string
 	return "", nil
 }
 
-// nameCopies describes the admin's copies by their digests. It refuses a copy that is none of the files.
-func nameCopies(files []attest.Digest, copies []string) (map[attest.Digest]string, error) {
+// nameCopies describes the admin's copies by their digests. It refuses a copy that is none of a statement's files.
+func nameCopies(statement string, files []attest.Digest, copies []string) (map[attest.Digest]string, error) {
 	names := map[attest.Digest]string{}
 	for _, path := range copies {
 		digest, name, err := describeCopy(path)
@@ -100,7 +111,7 @@ func nameCopies(files []attest.Digest, copies []string) (map[attest.Digest]strin
 			return nil, err
 		}
 		if !slices.Contains(files, digest) {
-			return nil, failure.Advise(failure.Newf(failure.Refused, "the exemption is not about %s, which has the SHA-256 %v", path, digest),
+			return nil, failure.Advise(failure.Newf(failure.Refused, "the %s is not about %s, which has the SHA-256 %v", statement, path, digest),
 				"nothing was signed; check that you have the right file, and ask the first admin why the copies differ")
 		}
 		names[digest] = name

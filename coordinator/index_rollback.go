@@ -1,0 +1,129 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// StoredRollback is an [attest.Rollback] that the coordinator has accepted.
+type StoredRollback struct {
+	Envelope *attest.Envelope
+	Policy   attest.Digest // whose admins have signed it
+	LogIndex int64         // of its entry, or the next free index while the entry waits for its place
+}
+
+// rollbackStore is the part of a [Store] that keeps the permissions to go back.
+type rollbackStore interface {
+	// PermitRollback stores a permission with its log entry. It returns ErrExists for a known
+	// digest, and ErrTooLate if there is a newer policy by now.
+	PermitRollback(ctx context.Context, digest attest.Digest, r attest.Rollback, under *policy.Version, entry Entry) error
+	// Rollbacks returns the permissions of an index that have not ended, oldest first.
+	Rollbacks(ctx context.Context, name bus.IndexName) ([]StoredRollback, error)
+}
+
+const newRollbackAdvice = "delete its file, and run reprosign rollback again"
+
+func isRollback(e *attest.Envelope) bool {
+	_, err := attest.ParseRollback(e.Payload)
+	return err == nil
+}
+
+// permitRollback logs a permission to go back, if the admins of the newest policy have signed it.
+func (c *Coordinator) permitRollback(ctx context.Context, e *attest.Envelope, newest *policy.Version) error {
+	r, err := attest.OpenRollback(e, newest.Admins.Keys, newest.Admins.Threshold)
+	if err != nil {
+		return refuseApproval(err, newest)
+	}
+	if err := newest.AdmitRollback(r); err != nil {
+		return denial(err)
+	}
+	if err := c.checkNotAhead(ctx, r.At); err != nil {
+		return err
+	}
+	if err := c.checkNotEnded(ctx, r); err != nil {
+		return err
+	}
+	logged, err := c.record(attest.RecordApproval, e)
+	if err != nil {
+		return err
+	}
+	err = c.store.PermitRollback(ctx, e.Digest(), r, newest, logged)
+	if errors.Is(err, ErrExists) {
+		return c.checkStillUsable(ctx, e.Digest(), r)
+	}
+	if err != nil {
+		return refuseApproval(err, newest)
+	}
+	c.log.WarnContext(ctx, "permission to go back logged", slog.Any("suite", r.Suite), slog.Any("index", r.Index),
+		slog.Any("approval", e.Digest()), slog.Any("reason", r.Reason))
+	return nil
+}
+
+func (c *Coordinator) checkNotEnded(ctx context.Context, r attest.Rollback) error {
+	now, err := c.store.Now(ctx)
+	if err != nil {
+		return err
+	}
+	if r.Until <= attest.At(now) {
+		return bus.Errorf(bus.KindDenied, "the permission to go back ended at %v; %s", r.Until, newRollbackAdvice)
+	}
+	return nil
+}
+
+// checkStillUsable refuses to confirm a logged permission that a theft has voided. The log holds a
+// statement only once, so further signatures cannot repair it.
+func (c *Coordinator) checkStillUsable(ctx context.Context, approval attest.Digest, r attest.Rollback) error {
+	usable, err := c.usableRollbacks(ctx, bus.IndexName{Suite: r.Suite, Index: r.Index})
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(usable, func(e *attest.Envelope) bool { return e.Digest() == approval }) {
+		return bus.Errorf(bus.KindConflict, "the log has this permission to go back already, and it no longer counts; %s", newRollbackAdvice)
+	}
+	return nil
+}
+
+// usableRollbacks answers [bus.Conn.Rollbacks].
+func (c *Coordinator) usableRollbacks(ctx context.Context, name bus.IndexName) ([]*attest.Envelope, error) {
+	stored, err := c.store.Rollbacks(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.refresh(ctx); err != nil {
+		return nil, err
+	}
+	var usable []*attest.Envelope
+	for _, r := range stored {
+		if c.hasEnoughAdmins(r) {
+			usable = append(usable, r.Envelope)
+		}
+	}
+	return usable, nil
+}
+
+// hasEnoughAdmins reports whether no later policy has voided a permission by declaring its keys stolen.
+func (c *Coordinator) hasEnoughAdmins(r StoredRollback) bool {
+	under, known := c.trust.ByDigest(r.Policy)
+	if !known {
+		return false
+	}
+	signers := r.Envelope.SignedBy(under.Admins.Keys)
+	for _, later := range c.trust.Since(under.Serial) {
+		left := len(signers)
+		for _, key := range signers {
+			if _, stolen := later.StolenAt(key, r.LogIndex); stolen {
+				left--
+			}
+		}
+		if left < under.Admins.Threshold {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,56 @@
+package store
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// PermitRollback stores the admins' permission for an index to go back, with its log entry.
+func (w *Writer) PermitRollback(ctx context.Context, d attest.Digest, r attest.Rollback, under *policy.Version, entry coordinator.Entry) error {
+	return w.tx(ctx, "permitting a rollback by approval "+d.Short(), func(tx pgx.Tx) error {
+		if err := underNewest(ctx, tx, under.Serial); err != nil {
+			return err
+		}
+		var known bool
+		if err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM rollbacks WHERE approval = $1)`, d[:]).Scan(&known); err != nil {
+			return err
+		}
+		if known {
+			return coordinator.ErrExists
+		}
+		leaf, err := appendEntry(ctx, tx, entry, attest.Digest{})
+		if err != nil {
+			return err
+		}
+		_, err = tx.Exec(ctx, `
+			INSERT INTO rollbacks (approval, suite, index_name, policy, ends_at, leaf)
+			VALUES ($1::bytea, $2, $3, $4::bytea, $5, $6)`,
+			d[:], r.Suite, r.Index, under.Digest[:], r.Until.Time(), leaf)
+		if err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicOutbox)
+	})
+}
+
+// Rollbacks returns the permissions of an index that have not ended, oldest first.
+func (w *Writer) Rollbacks(ctx context.Context, name bus.IndexName) ([]coordinator.StoredRollback, error) {
+	rows, err := w.pool.Query(ctx, `
+		SELECT b.envelope, r.policy, COALESCE(i.index, (SELECT max(index) + 1 FROM log_entries), 0)
+		  FROM rollbacks r
+		  JOIN log_bodies b ON b.digest = r.approval AND b.leaf = r.leaf
+		  LEFT JOIN log_entries i ON i.leaf = r.leaf
+		 WHERE r.suite = $1 AND r.index_name = $2 AND r.ends_at > now() ORDER BY r.leaf`, name.Suite, name.Index)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.StoredRollback, error) {
+		var r coordinator.StoredRollback
+		err := row.Scan(asEnvelope(&r.Envelope), digest{&r.Policy}, &r.LogIndex)
+		return r, err
+	})
+	return found, wrap("looking for permissions to go back", err)
+}
