@@ -100,7 +100,7 @@ func (q *indexRequest) findPackagesToRollBack(v *bus.IndexVerdict) []string {
 func (x *Index) withoutOutranked(entries []repoindex.Entry) []repoindex.Entry {
 	_ = x.Packages(func(other repoindex.Entry) error { // The caller has read the index already.
 		entries = slices.DeleteFunc(entries, func(e repoindex.Entry) bool {
-			sharesClients := e.Architecture == other.Architecture || e.Architecture == x.format.AnyArchitecture || other.Architecture == x.format.AnyArchitecture
+			sharesClients := x.format.ShareClients(e.Architecture, other.Architecture)
 			return e.Name == other.Name && sharesClients && x.format.CompareVersions(other.Version, e.Version) > 0
 		})
 		return nil

@@ -129,7 +129,7 @@ func (c *Client) publish(ctx context.Context, p Publication, t IndexTarget, form
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, r.Close()) }()
+	defer func() { err = errors.Join(err, c.closeRepository(r)) }()
 	c.warnIfLost(ctx, format.EvidencePath(r.Current()))
 	continued := c.newBase(p, t)
 	continued.path = r.Base()
@@ -302,7 +302,33 @@ func (c *Client) changeListing(r *repository.Repository, p Publication) error {
 			return err
 		}
 	}
-	return c.dropOldVersions(r, p)
+	if err := c.dropOldVersions(r, p); err != nil {
+		return err
+	}
+	return c.checkOverlaps(r)
+}
+
+// checkOverlaps refuses two files of the same version for the same machines, because a user could not choose
+// between them. It also tells a user who expects one version of each package why two versions are listed.
+func (c *Client) checkOverlaps(r *repository.Repository) error {
+	for _, o := range r.Overlaps() {
+		if o.IsSameVersion {
+			return failure.Advise(failure.Usagef("%s and %s have the same version, and %s machines would be offered both", o.ForOne, o.ForAll, o.Architecture),
+				"build the new file with a higher version; or, to take the package away from the other architectures, pass --remove %s", words.Shell(o.ForAll))
+		}
+		if r.VersionsKept() == 1 {
+			c.Progress.Notef("%s is listed for %s, and %s for architectures without a higher version; --remove takes a file out", o.ForOne, o.Architecture, o.ForAll)
+		}
+	}
+	return nil
+}
+
+// closeRepository also reports the removed files that the repository had to keep.
+func (c *Client) closeRepository(r *repository.Repository) error {
+	for _, warning := range r.Warnings() {
+		c.Progress.Warnf("%s", warning)
+	}
+	return r.Close()
 }
 
 // dropOldVersions tells the user of added files that are too old to be listed. A job may name all its packages

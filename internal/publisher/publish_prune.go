@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/repository"
@@ -47,26 +46,5 @@ func listedByAll(r *repository.Repository, dir string, format *indexformat.Forma
 			return nil, fmt.Errorf("a run that publishes %s has not finished, and may need any file", found.Name)
 		}
 	}
-	paths, err := r.Neighbours()
-	if err != nil {
-		return nil, err
-	}
-	listed := map[string]bool{}
-	for _, path := range paths {
-		x, err := ReadIndex(path)
-		if err != nil {
-			return nil, err
-		}
-		if _, err := x.read(); err != nil { // unlike Packages, read notices a list that is missing
-			return nil, fmt.Errorf("%s: %w", path, err)
-		}
-		err = x.Packages(func(e repoindex.Entry) error {
-			listed[e.File] = true
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return listed, nil
+	return r.ListedByAll()
 }

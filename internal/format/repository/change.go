@@ -279,10 +279,5 @@ func (r *Repository) removeOld() error {
 			}
 		}
 	}
-	for _, file := range r.change.Removed {
-		if err := r.deletePackage(file); err != nil {
-			return err
-		}
-	}
-	return nil
+	return r.deleteRemoved()
 }

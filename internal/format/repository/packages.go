@@ -28,7 +28,8 @@ var plainName = regexp.MustCompile(`^[A-Za-z0-9@_+][A-Za-z0-9@_+.:~-]{0,239}$`)
 
 // Add copies a package into the repository, with its signature if there is one next to it,
 // and lists it in the index. It replaces the other versions of the package, unless the index keeps
-// several. A file whose name does not say the package's name, version and architecture is renamed.
+// several, or machines of another architecture still need them.
+// A file whose name does not say the package's name, version and architecture is renamed.
 func (r *Repository) Add(from string) error {
 	p, err := r.describe(from)
 	if err == nil {
@@ -119,6 +120,7 @@ func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 		}
 	}
 	r.list(p, old)
+	r.entered = append(r.entered, p.file)
 	return nil
 }
 
@@ -207,8 +209,9 @@ func equal(a, b io.Reader) bool {
 // epochInName is how apt-get download writes an epoch into the name of a file.
 var epochInName = regexp.MustCompile(`_[0-9]+(%3[aA]|:)`)
 
-// Remove removes a package from the index. [Repository.Publish] then deletes its file. Give the
-// file's name in the repository, with any directory, or the file as it was given to Add.
+// Remove removes a package from the index. [Repository.Publish] then deletes its file, unless
+// another index lists it. Give the file's name in the repository, with any directory,
+// or the file as it was given to Add.
 func (r *Repository) Remove(file string) error {
 	name := filepath.Base(file)
 	names := []string{name, epochInName.ReplaceAllString(name, "_")}

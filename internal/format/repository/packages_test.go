@@ -19,23 +19,15 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestAPackageForAllArchitecturesAndOneForASingleOneReplaceEachOther(t *testing.T) {
+func TestTheSameVersionForAllAndForOneArchitectureIsReported(t *testing.T) {
 	t.Parallel()
-	s, dir := newSigner(t), t.TempDir()
-	client := newApt(t, s, serve(t, dir).URL)
-	for version, architecture := range []string{"amd64", "all", "amd64"} {
-		name := string(rune('1' + version))
-		change(t, dir, policy.IndexApt, s, []string{deb(t, "hello", name, architecture)})
-		client.offers(t)
-		if out, err := run(t, client.dir, "apt-cache", "--config-file", "apt.conf", "show", "hello"); err != nil || strings.Count(out, "Version: ") != 1 || !strings.Contains(out, "Version: "+name) {
-			t.Errorf("after version %s for %s: %v\n%s", name, architecture, err, out)
-		}
-	}
-	r, err := repository.Open(dir, policy.IndexApt, "stable")
-	testkit.Check(t, err)
+	r := openKeeping(t, t.TempDir(), "1")
 	defer r.Close()
-	if err := errors.Join(r.Add(deb(t, "hello", "4", "all")), r.Add(deb(t, "hello", "4", "arm64"))); err == nil {
-		t.Error("both were added in one call")
+	testkit.Check(t, r.Add(deb(t, "hello", "4", "all")))
+	testkit.Check(t, r.Add(deb(t, "hello", "4", "arm64")))
+	want := []repository.Overlap{{ForAll: "hello_4_all.deb", ForOne: "hello_4_arm64.deb", Architecture: "arm64", IsSameVersion: true}}
+	if got := r.Overlaps(); !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 

@@ -53,10 +53,6 @@ func (r *Repository) Missing() []string {
 	return missing
 }
 
-// Neighbours returns the paths of all indexes that clients can get from the repository's directory,
-// including the indexes of other tools. Each index may list files of this pool.
-func (r *Repository) Neighbours() ([]string, error) { return r.writer.neighbours(r.dir) }
-
 const unlistedEnding = ".unlisted.json"
 
 // unlistedPath returns the file that says since when each file of the pool is unlisted. It is not in the
@@ -102,7 +98,7 @@ func (r *Repository) forgetRelisted() error {
 }
 
 // Prune deletes the packages of the pool, with their signatures, that a call found unlisted at least age
-// ago. It counts the other unlisted packages as waiting. listed has the files of [Repository.Neighbours].
+// ago. It counts the other unlisted packages as waiting. listed is from [Repository.ListedByAll].
 func (r *Repository) Prune(listed map[string]bool, now time.Time, age time.Duration) (deleted []string, waiting int, err error) {
 	needed := map[string]bool{}
 	for file := range listed {

@@ -56,6 +56,7 @@ type Repository struct {
 	lock    *durable.Locked
 
 	toRestore bool // see [OpenToRestore]
+	warnings  []string
 
 	base       string // path of the index that the next one continues
 	fields     deb822.Paragraph
@@ -65,6 +66,7 @@ type Repository struct {
 	until      time.Time    // end of its validity, zero if it has none
 	changed    bool         // a new index is needed even for the same packages
 	given      []string     // files that were to be added
+	entered    []string     // those of them that were not listed yet
 	replaced   []string     // files that are not listed any more, and may still be removed
 	downgrades []Downgrade
 	change     change
@@ -211,7 +213,7 @@ func (r *Repository) in(names ...string) string {
 
 // read reads the published index, and forgets all changes.
 func (r *Repository) read() error {
-	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, toRestore: r.toRestore}
+	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, toRestore: r.toRestore, warnings: r.warnings}
 	r.base = r.Current()
 	dir := r.in(current)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {

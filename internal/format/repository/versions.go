@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/reprosign/reprosign/attest/deb822"
-	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
@@ -46,12 +45,6 @@ func (r *Repository) VersionsKept() int {
 	return n
 }
 
-// isVersionOf reports whether clients would take two packages for versions of the same package.
-func (p indexEntry) isVersionOf(other indexEntry) bool {
-	return p.name == other.name &&
-		(p.architecture == other.architecture || p.architecture == packaging.Independent || other.architecture == packaging.Independent)
-}
-
 func (r *Repository) isSameVersion(a, b indexEntry) bool {
 	return r.format.CompareVersions(a.version, b.version) == 0
 }
@@ -66,20 +59,60 @@ func (r *Repository) named(name string) []indexEntry {
 	return r.packages[first:end]
 }
 
-// replacedBy returns the packages whose place a new package takes. If the index keeps several versions,
-// these are only the packages with the same version.
+// replacedBy returns the packages whose place a new package takes.
 func (r *Repository) replacedBy(p indexEntry) []indexEntry {
 	keepsOne := r.VersionsKept() == 1
 	var old []indexEntry
 	for _, l := range r.named(p.name) {
-		isReplaced := p.isVersionOf(l) && (keepsOne || r.isSameVersion(p, l))
 		// If the number has just been lowered to one, no older version may come out from under a replaced file.
-		if isReplaced || keepsOne && r.isTooOld(l) {
+		if r.replaces(p, l) || keepsOne && r.isTooOld(l) {
 			old = append(old, l)
 		}
 	}
 	return old
 }
+
+// replaces reports whether a new file takes the place of a listed file of the same package.
+func (r *Repository) replaces(p, listed indexEntry) bool {
+	switch {
+	case !r.format.ServesAllOf(p.architecture, listed.architecture): // Some machines would lose the package.
+		return false
+	case r.VersionsKept() > 1:
+		return r.isSameVersion(p, listed)
+	case p.architecture == listed.architecture: // The signer decides whether the version may go down.
+		return true
+	}
+	return r.format.CompareVersions(p.version, listed.version) >= 0
+}
+
+// Overlap names two listed files of a package between which the machines of one architecture choose.
+type Overlap struct {
+	ForAll, ForOne string
+	Architecture   string // of ForOne
+	IsSameVersion  bool
+}
+
+// Overlaps returns the pairs in the next index of which at least one file is new. Call it after [Repository.DropOldVersions].
+func (r *Repository) Overlaps() []Overlap {
+	var overlaps []Overlap
+	for _, all := range r.packages {
+		for _, one := range r.named(all.name) {
+			if one.architecture == all.architecture || !r.format.ServesAllOf(all.architecture, one.architecture) {
+				continue
+			}
+			if r.isNew(all) || r.isNew(one) {
+				overlaps = append(overlaps, Overlap{
+					ForAll: path.Base(all.file), ForOne: path.Base(one.file),
+					Architecture: one.architecture, IsSameVersion: r.isSameVersion(all, one),
+				})
+			}
+		}
+	}
+	return overlaps
+}
+
+// isNew reports whether [Repository.Add] has brought a package into the index.
+func (r *Repository) isNew(p indexEntry) bool { return slices.Contains(r.entered, p.file) }
 
 // list has the next index list a package in place of some others.
 func (r *Repository) list(p indexEntry, old []indexEntry) {
@@ -111,20 +144,19 @@ func (r *Repository) DropOldVersions() (passedOver []string) {
 }
 
 // isTooOld reports whether every machine that can install a package has as many newer versions as the index
-// keeps. Without that setting, only a new version of the package pushes it out.
+// keeps. Without that setting, a listed package leaves only when a new version replaces it.
 func (r *Repository) isTooOld(p indexEntry) bool {
 	keep := r.VersionsKept()
-	if r.Field(keepField) == "" || keep >= len(r.packages) {
+	if keep >= len(r.packages) {
 		return false
 	}
 	newer := map[string]bool{}
 	for _, other := range r.named(p.name) {
-		servesSameMachines := other.architecture == p.architecture || other.architecture == packaging.Independent
-		if servesSameMachines && r.format.CompareVersions(other.version, p.version) > 0 {
+		if r.format.ServesAllOf(other.architecture, p.architecture) && r.format.CompareVersions(other.version, p.version) > 0 {
 			newer[other.version] = true
 		}
 	}
-	return len(newer) >= keep
+	return len(newer) >= keep && (r.Field(keepField) != "" || r.isNew(p))
 }
 
 // NotReplacedBy returns the listed packages that a new repository with only these files would lack, although

@@ -2,14 +2,17 @@ package repository_test
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/format/repository"
@@ -72,9 +75,82 @@ func TestAPackageForAllStaysWhileItIsAmongTheNewestOnSomeArchitecture(t *testing
 	})
 	arm.wantVersions(t, "hello", "2", "1")
 
-	// With a single version, a package for amd64 replaces the package for all, and that must not uncover version 1.
 	changeOpened(t, openKeeping(t, dir, "1"), s, []string{deb(t, "hello", "5", "amd64")})
-	arm.wantVersions(t, "hello")
+	arm.wantVersions(t, "hello", "2")
+}
+
+func TestByDefaultNoArchitectureLosesItsVersionToAFileForAnother(t *testing.T) {
+	t.Parallel()
+	s, dir := newSigner(t), t.TempDir()
+	url := serve(t, dir).URL
+	amd, arm := newAptFor(t, s, url, "amd64"), newAptFor(t, s, url, "arm64")
+	add := func(version, architecture string) {
+		change(t, dir, policy.IndexApt, s, []string{deb(t, "hello", version, architecture)})
+	}
+	add("2", "all")
+	add("4", "amd64")
+	add("1", "arm64") // No machine would choose this file.
+	arm.wantVersions(t, "hello", "2")
+
+	add("3", "all")
+	amd.wantVersions(t, "hello", "4", "3")
+
+	add("5", "all")
+	amd.wantVersions(t, "hello", "5")
+}
+
+func TestANewRepositoryWithOneArchitectureWouldLackThePackageForAll(t *testing.T) {
+	t.Parallel()
+	listed := []repoindex.Entry{{Name: "hello", Version: "1", Architecture: "all", File: "pool/stable/hello_1_all.deb"}}
+	left := testkit.Must(repository.NotReplacedBy(policy.IndexApt, listed, nil, []string{deb(t, "hello", "2", "amd64")}))
+	if !slices.Equal(left, listed) {
+		t.Errorf("it would lack %v", left)
+	}
+}
+
+func TestAnExchangeChangesOnlyTheNamedFilesAndCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	s, dir := newSigner(t), t.TempDir()
+	change(t, dir, policy.IndexApt, s, []string{deb(t, "hello", "5", "all"), deb(t, "hello", "6", "amd64")})
+	returning := []string{deb(t, "hello", "1", "arm64"), deb(t, "hello", "2", "all")}
+	exchange := func() (index string) {
+		r := testkit.Must(repository.Open(dir, policy.IndexApt, "stable"))
+		defer r.Close()
+		testkit.Check(t, r.Exchange([]string{"hello_5_all.deb"}, returning))
+		index = testkit.Must(r.Write(r.NextDate(time.Now()), 0))
+		if index != "" {
+			s.sign(t, index)
+		}
+		testkit.Check(t, r.Publish())
+		return index
+	}
+	exchange()
+	if index := exchange(); index != "" {
+		t.Errorf("the repetition wrote %s", index)
+	}
+	url := serve(t, dir).URL
+	newAptFor(t, s, url, "amd64").wantVersions(t, "hello", "6", "2")
+	newAptFor(t, s, url, "arm64").wantVersions(t, "hello", "2", "1")
+	if osfile.Exists(filepath.Join(dir, "pool/stable/hello_5_all.deb")) {
+		t.Error("the removed file is not deleted")
+	}
+}
+
+func TestAPackageFileHasTheEntryThatTheSignerReads(t *testing.T) {
+	t.Parallel()
+	file := deb(t, "hello", "1:2", "amd64")
+	index := change(t, t.TempDir(), policy.IndexApt, newSigner(t), []string{file})
+	open := func(f repoindex.File) (io.ReadCloser, error) {
+		return os.Open(filepath.Join(filepath.Dir(index), f.Name))
+	}
+	var want repoindex.Entry
+	testkit.Check(t, testkit.Must(repoindex.ParseRelease(read(t, index))).Read(open, nil, func(e repoindex.Entry) error {
+		want = e
+		return nil
+	}))
+	if got := testkit.Must(repository.ReadPackage(policy.IndexApt, "stable", file)).Entry; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
 }
 
 // An earlier version of the program drops the field, but not the versions.

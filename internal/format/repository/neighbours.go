@@ -1,0 +1,102 @@
+package repository
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
+)
+
+// ListedByAll returns the files that the published and pending indexes in the repository's directory list,
+// whichever tool wrote them. Each of these indexes may list files of this pool.
+func (r *Repository) ListedByAll() (map[string]bool, error) {
+	// The pending indexes come first, because another process may publish one of them meanwhile.
+	indexes := r.pendingIndexes()
+	published, err := r.writer.neighbours(r.dir)
+	if err != nil {
+		return nil, err
+	}
+	indexes = append(indexes, published...)
+	listed := map[string]bool{}
+	for _, index := range indexes {
+		if err := r.noteListed(index, listed); err != nil {
+			return nil, fmt.Errorf("%s: %w", index, err)
+		}
+	}
+	return listed, nil
+}
+
+// pendingIndexes returns the paths of the indexes in the directory that wait for their signature.
+func (r *Repository) pendingIndexes() []string {
+	var indexes []string
+	for _, found := range Find(r.dir, r.format.Name) {
+		other, _ := locate(r.dir, r.format.Name, found.Name) // The format is known.
+		if c, err := other.readChange(); err == nil && c.Number > 0 {
+			indexes = append(indexes, filepath.Join(other.number(c.Number), other.writer.index()))
+		}
+	}
+	return indexes
+}
+
+// noteListed adds the files of the index at a path to listed.
+func (r *Repository) noteListed(index string, listed map[string]bool) error {
+	content, err := userfile.ReadFile(index, r.format.MaxSize)
+	if err != nil {
+		return err
+	}
+	parsed, err := indexfile.Parse(r.format, content)
+	if err != nil {
+		return err
+	}
+	openList := func(f repoindex.File) (io.ReadCloser, error) {
+		if f.Size == 0 { // Some tools do not write empty lists.
+			return io.NopCloser(strings.NewReader("")), nil
+		}
+		list, err := os.Open(filepath.Join(filepath.Dir(index), filepath.FromSlash(f.Name)))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil, repoindex.ErrMissing
+		}
+		return list, err
+	}
+	mayMiss := func(string) bool { return false }
+	return parsed.ReadDistinct(openList, mayMiss, func(e repoindex.Entry) error {
+		listed[path.Clean(e.File)] = true
+		return nil
+	})
+}
+
+// deleteRemoved deletes the files of the removed packages, unless an index in the directory may still need them.
+func (r *Repository) deleteRemoved() error {
+	if len(r.change.Removed) == 0 {
+		return nil
+	}
+	listed, unreadable := r.ListedByAll()
+	for _, file := range r.change.Removed {
+		switch {
+		case unreadable != nil:
+			r.warnf("%s is not deleted, because an index that cannot be read may list it: %v; fix that index and pass --prune, or delete the file yourself", file, unreadable)
+		case listed[file]:
+			r.warnf("%s is not deleted, because another index in %s still lists it; to delete the file, remove it from that index too", file, r.dir)
+		default:
+			if err := r.deletePackage(file); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *Repository) warnf(format string, args ...any) {
+	r.warnings = append(r.warnings, fmt.Sprintf(format, args...))
+}
+
+// Warnings explains each removed file that was not deleted since the repository was opened.
+func (r *Repository) Warnings() []string { return r.warnings }
