@@ -99,6 +99,8 @@ type Coordinator struct {
 	checking      *semaphore.Weighted // the one of them that the signer has
 	reading       *semaphore.Weighted // answers about the log
 	noting        singleflight.Group  // see [Coordinator.noteListedFiles]
+	recording     singleflight.Group  // see [Coordinator.recordLastSigned]
+	contents      singleflight.Group  // see [Coordinator.shareContent]
 	parties       parties
 	deliveries    deliveries
 	dashboard     string       // its URL

@@ -76,6 +76,7 @@ type SignedIndex struct {
 
 // IndexStore is the memory of repository indexes. It is part of a [Store].
 type IndexStore interface {
+	recordStore
 	undecidedStore
 
 	// StorePiece keeps a piece of a file, which may be there already, and compares the

@@ -1,13 +1,12 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"slices"
 
-	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
@@ -64,18 +63,19 @@ func (c *Coordinator) noteOffered(ctx context.Context) error {
 
 // readOffered returns the packages of a signed index. It returns none if trying again would not help.
 func (c *Coordinator) readOffered(ctx context.Context, x currentIndex) ([]standing.OfferedFile, error) {
-	var files []standing.OfferedFile
-	err := readPackages(ctx, c.store, x.rules, x.File, func(e repoindex.Entry) error {
-		// An irregular entry can hold any text, including bytes that the database refuses.
-		files = append(files, standing.OfferedFile{
-			SHA256: e.SHA256, Source: attest.CleanReason(e.Source), Version: attest.CleanReason(e.SourceVersion), Architecture: attest.CleanReason(e.Architecture),
-		})
-		return ctx.Err()
-	})
+	content, err := c.shareContent(ctx, x.rules, x.IndexDecision)
 	if errors.Is(err, ErrNotFound) || bus.KindOf(err) == bus.KindDenied {
 		// Usually a later version has just been signed, and the store has deleted these lists.
 		c.log.InfoContext(ctx, "versions in a signed index not noted", slog.String("suite", x.Suite), slog.String("index", x.Index), slog.Any("reason", err))
 		return nil, nil
 	}
-	return files, err
+	if err != nil {
+		return nil, err
+	}
+	files := make([]standing.OfferedFile, len(content.listed))
+	for i, s := range content.listed {
+		// The store takes an empty version for none, but an irregular entry is published even without a version.
+		files[i] = standing.OfferedFile{SHA256: s.SHA256, Source: s.Source, Version: cmp.Or(s.SourceVersion, "unknown"), Architecture: s.Architecture}
+	}
+	return files, nil
 }

@@ -100,23 +100,35 @@ type pieceStore interface {
 
 // readPackages calls each for every package of an uploaded index. An index that cannot be read is refused.
 func readPackages(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile, each func(repoindex.Entry) error) error {
-	format, err := indexformat.Lookup(rules.Format)
-	if err != nil {
-		return bus.Errorf(bus.KindDenied, "%v", err)
-	}
-	if file.Size > format.MaxSize {
-		return bus.Errorf(bus.KindDenied, "the index file has %d bytes, at most %d allowed", file.Size, format.MaxSize)
-	}
-	content, err := uploaded(ctx, store, bus.RepositoryFile{SHA256: file.SHA256, Size: file.Size})
+	index, err := parseUploadedIndex(ctx, store, rules, file)
 	if err != nil {
 		return err
 	}
+	return readUploadedLists(ctx, store, rules, index, each)
+}
+
+func parseUploadedIndex(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile) (*indexfile.Index, error) {
+	format, err := indexformat.Lookup(rules.Format)
+	if err != nil {
+		return nil, bus.Errorf(bus.KindDenied, "%v", err)
+	}
+	if file.Size > format.MaxSize {
+		return nil, bus.Errorf(bus.KindDenied, "the index file has %d bytes, at most %d allowed", file.Size, format.MaxSize)
+	}
+	content, err := uploaded(ctx, store, bus.RepositoryFile{SHA256: file.SHA256, Size: file.Size})
+	if err != nil {
+		return nil, err
+	}
 	index, err := indexfile.Parse(format, content)
 	if err != nil {
-		return bus.Errorf(bus.KindDenied, "%v", err)
+		return nil, bus.Errorf(bus.KindDenied, "%v", err)
 	}
+	return index, nil
+}
+
+func readUploadedLists(ctx context.Context, store pieceStore, rules *policy.Index, index *indexfile.Index, each func(repoindex.Entry) error) error {
 	var failed atomic.Pointer[error] // of the database, so that the request is tried again
-	err = index.ReadDistinct(func(f repoindex.File) (io.ReadCloser, error) {
+	err := index.ReadDistinct(func(f repoindex.File) (io.ReadCloser, error) {
 		list, err := uploaded(ctx, store, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
 		if errors.Is(err, ErrNotFound) {
 			return nil, fmt.Errorf("%w: %w", repoindex.ErrMissing, err)

@@ -5,10 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path"
+	"sync"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/search"
 )
@@ -57,7 +56,7 @@ func (c *Coordinator) filesBroughtIn(ctx context.Context, by bus.BroughtBy, afte
 	return page, nil
 }
 
-// noteLastSigned notes the files of the last signed version of a requested index, unless that is done.
+// noteLastSigned records the last signed version of a requested index and notes its files, unless that is done.
 //
 // The coordinator must do this before the next version is signed, because the store then deletes the
 // lists. It also does it right after each signature, so that the next publisher rarely has to wait.
@@ -66,6 +65,21 @@ func (c *Coordinator) noteLastSigned(ctx context.Context, j IndexJob) error {
 	if err != nil {
 		return err
 	}
+	name := bus.IndexName{Suite: request.Suite, Index: request.Index}
+	// The two steps run side by side, so that they share one reading of the lists.
+	var recording sync.WaitGroup
+	defer recording.Wait()
+	recording.Go(func() {
+		// The record is only advice, so a failure leaves a gap in it and does not block the repository.
+		if err := c.recordLastSigned(ctx, name); err != nil {
+			c.warnUnrecorded(ctx, name, err)
+		}
+	})
+	return c.noteUndecided(ctx, name)
+}
+
+// noteUndecided notes the files of the last signed version of an index, unless that is done.
+func (c *Coordinator) noteUndecided(ctx context.Context, name bus.IndexName) error {
 	unread, err := c.store.UnreadIndexes(ctx)
 	if err != nil {
 		return err
@@ -75,7 +89,7 @@ func (c *Coordinator) noteLastSigned(ctx context.Context, j IndexJob) error {
 		if err != nil {
 			return err
 		}
-		if d.Suite != request.Suite || d.Index != request.Index {
+		if d.Suite != name.Suite || d.Index != name.Index {
 			continue
 		}
 		err = c.noteListedFiles(ctx, decision)
@@ -115,26 +129,20 @@ func (c *Coordinator) readListedFiles(ctx context.Context, d attest.IndexDecisio
 	if d.Counts.Covered == d.Counts.Packages {
 		return nil, nil, nil
 	}
-	decidedUnder, err := c.storedPolicy(ctx, d.Policy)
+	rules, err := c.decidedRules(ctx, d)
 	if err != nil {
 		return nil, nil, err
 	}
-	suite, err := decidedUnder.Suite(d.Suite)
-	if err != nil {
-		return nil, nil, err
-	}
-	rules, err := suite.Index(d.Index)
+	content, err := c.shareContent(ctx, rules, d)
 	if err != nil {
 		return nil, nil, err
 	}
 	seen := map[attest.Digest]bool{} // several lists can name one file
-	err = readPackages(ctx, c.store, rules, d.File, func(e repoindex.Entry) error {
-		if !seen[e.SHA256] {
-			seen[e.SHA256] = true
-			// An irregular entry can hold any text, including bytes that the database refuses.
-			files = append(files, search.ListedFile{SHA256: e.SHA256, Name: attest.CleanReason(path.Base(e.File)), Package: attest.CleanReason(e.Name)})
+	for _, s := range content.listed {
+		if !seen[s.SHA256] {
+			seen[s.SHA256] = true
+			files = append(files, search.ListedFile{SHA256: s.SHA256, Name: s.FileName, Package: s.Name})
 		}
-		return ctx.Err()
-	})
-	return append([]string{d.Suite}, rules.Also...), files, err
+	}
+	return append([]string{d.Suite}, rules.Also...), files, nil
 }

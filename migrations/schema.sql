@@ -3181,6 +3181,27 @@ ALTER TABLE ONLY reprosign.index_pieces
     ADD CONSTRAINT index_pieces_pkey PRIMARY KEY (sha256, size, number);
 GRANT SELECT,INSERT ON TABLE reprosign.index_pieces TO reprosign_coordinator;
 
+CREATE TABLE reprosign.index_records (
+    id bigint NOT NULL,
+    suite text NOT NULL,
+    index text NOT NULL,
+    leaf bigint NOT NULL
+);
+ALTER TABLE reprosign.index_records ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME reprosign.index_records_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+ALTER TABLE ONLY reprosign.index_records
+    ADD CONSTRAINT index_records_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY reprosign.index_records
+    ADD CONSTRAINT index_records_suite_index_key UNIQUE (suite, index);
+GRANT SELECT,INSERT ON TABLE reprosign.index_records TO reprosign_coordinator;
+GRANT UPDATE(leaf) ON TABLE reprosign.index_records TO reprosign_coordinator;
+
 CREATE TABLE reprosign.index_request_files (
     request reprosign.sha256_digest NOT NULL,
     sha256 reprosign.sha256_digest NOT NULL,
@@ -3190,6 +3211,33 @@ ALTER TABLE ONLY reprosign.index_request_files
     ADD CONSTRAINT index_request_files_pkey PRIMARY KEY (request, sha256, size);
 CREATE INDEX index_request_files_by_file ON reprosign.index_request_files USING btree (sha256, size);
 GRANT SELECT,INSERT,DELETE ON TABLE reprosign.index_request_files TO reprosign_coordinator;
+
+CREATE TABLE reprosign.index_spans (
+    record bigint NOT NULL,
+    key reprosign.sha256_digest NOT NULL,
+    sha256 reprosign.sha256_digest NOT NULL,
+    component text NOT NULL,
+    name text NOT NULL,
+    version text NOT NULL,
+    architecture text NOT NULL,
+    source text NOT NULL,
+    source_version text NOT NULL,
+    relations reprosign.sha256_digest NOT NULL,
+    file_name text NOT NULL,
+    entered_leaf bigint NOT NULL,
+    left_leaf bigint DEFAULT 0 NOT NULL,
+    keep integer DEFAULT 0 NOT NULL
+);
+ALTER TABLE ONLY reprosign.index_spans
+    ADD CONSTRAINT index_spans_pkey PRIMARY KEY (record, left_leaf, key);
+CREATE INDEX index_spans_by_file ON reprosign.index_spans USING btree (sha256);
+CREATE INDEX index_spans_by_name ON reprosign.index_spans USING btree (name);
+CREATE INDEX index_spans_by_source ON reprosign.index_spans USING btree (source);
+GRANT SELECT,INSERT,DELETE ON TABLE reprosign.index_spans TO reprosign_coordinator;
+GRANT UPDATE(relations) ON TABLE reprosign.index_spans TO reprosign_coordinator;
+GRANT UPDATE(file_name) ON TABLE reprosign.index_spans TO reprosign_coordinator;
+GRANT UPDATE(left_leaf) ON TABLE reprosign.index_spans TO reprosign_coordinator;
+GRANT UPDATE(keep) ON TABLE reprosign.index_spans TO reprosign_coordinator;
 
 CREATE TABLE reprosign.log_disproof (
     id integer NOT NULL,
@@ -3570,6 +3618,8 @@ GRANT SELECT ON SEQUENCE reprosign.delivery_copies_id_seq TO reprosign_coordinat
 
 GRANT SELECT ON SEQUENCE reprosign.events_sequence_seq TO reprosign_coordinator;
 
+GRANT SELECT ON SEQUENCE reprosign.index_records_id_seq TO reprosign_coordinator;
+
 GRANT SELECT ON SEQUENCE reprosign.log_leaves_id_seq TO reprosign_coordinator;
 
 GRANT SELECT ON SEQUENCE reprosign.packages_id_seq TO reprosign_coordinator;
@@ -3719,6 +3769,9 @@ ALTER TABLE ONLY reprosign.index_signed
 
 ALTER TABLE ONLY reprosign.index_signed
     ADD CONSTRAINT index_signed_second_leaf_fkey FOREIGN KEY (second_leaf) REFERENCES reprosign.log_leaves(id);
+
+ALTER TABLE ONLY reprosign.index_spans
+    ADD CONSTRAINT index_spans_record_fkey FOREIGN KEY (record) REFERENCES reprosign.index_records(id);
 
 ALTER TABLE ONLY reprosign.invitations
     ADD CONSTRAINT invitations_release_fkey FOREIGN KEY (release) REFERENCES reprosign.releases(id);

@@ -17,13 +17,15 @@ const (
 )
 
 // ListedRequest asks what a repository must serve beside the files that it lists. It has Suites and
-// one other member.
+// one other member. A question about what an index has listed before has only Record.
 type ListedRequest struct {
-	Suites []string `json:"suites"` // whose decisions count, the preferred one first
+	Suites []string `json:"suites,omitempty"` // whose decisions count, the preferred one first
 
 	Files        []attest.Digest `json:"files,omitempty"`
 	ChangedSince *int64          `json:"changedSince,omitzero"`
 	NoticesAfter *int64          `json:"noticesAfter,omitzero"`
+
+	Record *RecordRequest `json:"record,omitzero"`
 }
 
 // ListedReply has the member that a [ListedRequest] asks for.
@@ -31,6 +33,7 @@ type ListedReply struct {
 	Decisions []FileDecision `json:"decisions,omitempty"`
 	Changes   Changes        `json:"changes,omitzero"`
 	Notices   []Notice       `json:"notices,omitempty"`
+	Record    RecordPage     `json:"record,omitzero"`
 }
 
 // EvidenceState says whether a decided release has its final evidence.
@@ -70,15 +73,20 @@ type Notice struct {
 // ListedAPI is the part of a [StatusAPI] that answers the methods of [Conn] with the same names.
 // Older coordinators refuse them, and the error is then [ErrNoListedAPI].
 type ListedAPI interface {
+	RecordAPI
+
 	FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]FileDecision, *Error)
 	ChangedFiles(ctx context.Context, suites []string, since int64) (Changes, *Error)
 	Notices(ctx context.Context, suites []string, after int64) ([]Notice, *Error)
 }
 
 func (q ListedRequest) dispatch(ctx context.Context, api ListedAPI) (r ListedReply, err *Error) {
+	questions := countTrue(len(q.Files) > 0, q.ChangedSince != nil, q.NoticesAfter != nil, q.Record != nil)
 	switch {
-	case len(q.Suites) == 0 || countTrue(len(q.Files) > 0, q.ChangedSince != nil, q.NoticesAfter != nil) != 1:
-		err = Errorf(KindInvalid, "expected suites, and one of files, changedSince and noticesAfter")
+	case questions == 1 && q.Record != nil:
+		r.Record, err = q.Record.dispatch(ctx, api)
+	case questions != 1 || len(q.Suites) == 0:
+		err = Errorf(KindInvalid, "expected suites, and one of files, changedSince and noticesAfter; or only record")
 	case len(q.Files) > MaxListed:
 		err = Errorf(KindInvalid, "%d files, at most %d allowed", len(q.Files), MaxListed)
 	case q.ChangedSince != nil:

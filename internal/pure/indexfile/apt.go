@@ -13,7 +13,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/offer"
 )
+
+var keepField = regexp.MustCompile(`(?im)^` + offer.KeepField + `[ \t]*:(.*)`)
 
 func parseRelease(content []byte) (*Index, error) {
 	r, err := repoindex.ParseRelease(content)
@@ -23,6 +26,9 @@ func parseRelease(content []byte) (*Index, error) {
 	x := &Index{
 		Codename: r.Codename, Suite: r.Suite, Dates: indexformat.Dates{Date: r.Date, ValidUntil: r.ValidUntil},
 		needed: r.Needed, read: r.Read, readAgain: r.ReadAgain, digests: lists(r.Lists).readDigests,
+	}
+	if field := keepField.FindSubmatch(content); field != nil {
+		x.Keep = string(bytes.TrimSpace(field[1]))
 	}
 	x.readDistinct = func(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(string) bool, each func(repoindex.Entry) error) error {
 		distinct := repoindex.Release{Lists: lists(r.Lists).distinct(mayMiss)}
@@ -37,13 +43,14 @@ func parseRelease(content []byte) (*Index, error) {
 
 type lists []repoindex.List
 
-// distinct leaves out each list that repeats an earlier list: it has the same forms with the same content,
-// and the same forms may be missing. mayMiss may be nil.
+// distinct leaves out each list that repeats an earlier list of its component: it has the same forms with
+// the same content, and the same forms may be missing. mayMiss may be nil.
 func (all lists) distinct(mayMiss func(name string) bool) lists {
 	var kept lists
 	seen := map[string]bool{}
 	for _, l := range all {
 		var key strings.Builder
+		fmt.Fprintln(&key, offer.ComponentOf(repoindex.Entry{List: l.Name}))
 		for _, form := range append([]repoindex.File{l.File}, l.Packed...) {
 			isOptional := mayMiss != nil && mayMiss(form.Name)
 			fmt.Fprintln(&key, strings.TrimPrefix(form.Name, l.Name), form.Size, form.SHA256, form.SHA512, isOptional)

@@ -30,6 +30,8 @@ type Index struct {
 	// Codename and Suite are the names of its repository. Either can be empty.
 	Codename, Suite string
 	Dates           indexformat.Dates
+	// Keep is the value of the field that says how many versions of a package are listed. It can be empty.
+	Keep string
 	// Lists are the lists of packages that the index file names, in every compressed form.
 	Lists []repoindex.File
 
@@ -59,8 +61,8 @@ func (x *Index) Read(open func(repoindex.File) (io.ReadCloser, error), mayMiss f
 	return x.read(open, mayMiss, each)
 }
 
-// ReadDistinct is [Index.Read] for a caller that does not care in which lists a package is. Many architectures
-// can have the same list, and ReadDistinct reads only the first of them. open must find a file by its digest.
+// ReadDistinct is [Index.Read] for a caller that does not care in which lists of a component a package is. Many
+// architectures can have the same list, and ReadDistinct reads only the first of them. open must find a file by its digest.
 func (x *Index) ReadDistinct(open func(repoindex.File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(repoindex.Entry) error) error {
 	if x.readDistinct == nil {
 		return x.read(open, mayMiss, each)

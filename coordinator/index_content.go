@@ -1,0 +1,55 @@
+package coordinator
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+)
+
+// indexContent is what the coordinator notes about a signed index.
+type indexContent struct {
+	listed []*offer.Span // only File and Component are set; several lists can name one file
+	keep   int           // how many versions of a package the index is set to list
+}
+
+// shareContent reads a signed index. After each signature, the record, the dashboard's rates and the note of
+// undecided files all need the content. So concurrent calls share one reading, and must not change the result.
+func (c *Coordinator) shareContent(ctx context.Context, rules *policy.Index, d attest.IndexDecision) (indexContent, error) {
+	shared, err, _ := c.contents.Do(d.Request.String(), func() (any, error) { return readContent(ctx, c.store, rules, d.File) })
+	content, _ := shared.(indexContent)
+	return content, err
+}
+
+func readContent(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile) (indexContent, error) {
+	index, err := parseUploadedIndex(ctx, store, rules, file)
+	if err != nil {
+		return indexContent{}, err
+	}
+	content := indexContent{keep: offer.VersionsKept(index.Keep)}
+	err = readUploadedLists(ctx, store, rules, index, func(e repoindex.Entry) error {
+		s := &offer.Span{File: offer.FileOf(e), Component: offer.ComponentOf(e)}
+		for _, text := range []*string{&s.Component, &s.Name, &s.Version, &s.Architecture, &s.Source, &s.SourceVersion, &s.FileName} {
+			*text = bus.RecordedText(*text)
+		}
+		content.listed = append(content.listed, s)
+		return ctx.Err()
+	})
+	return content, err
+}
+
+// decidedRules returns the rules under which an index was decided.
+func (c *Coordinator) decidedRules(ctx context.Context, d attest.IndexDecision) (*policy.Index, error) {
+	decidedUnder, err := c.storedPolicy(ctx, d.Policy)
+	if err != nil {
+		return nil, err
+	}
+	suite, err := decidedUnder.Suite(d.Suite)
+	if err != nil {
+		return nil, err
+	}
+	return suite.Index(d.Index)
+}

@@ -1,0 +1,164 @@
+package bus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+)
+
+// These limits keep the messages of [RecordAPI] below [MaxRequest] and [MaxMessage], even with the longest texts.
+const (
+	// MaxRecordNames bounds the names in a request. [MaxListed] bounds its files.
+	MaxRecordNames = 250
+	// MaxSpans bounds a page. A shorter page is the last page.
+	MaxSpans = 250
+)
+
+// recordTries bounds how often [Conn.IndexRecord] starts reading, if indexes are signed while it reads.
+const recordTries = 5
+
+// ErrNoRecord says that the coordinator that has answered is too old. During an upgrade, the next
+// question may reach a newer coordinator.
+var ErrNoRecord = errors.New("the coordinator is too old to record what an index has listed")
+
+var errRecordChanged = Errorf(KindUnavailable, "the index was signed again while its record was read; try again")
+
+// IndexRecordQuery selects the spans whose package or source is in Names, or whose SHA-256 is in Files.
+type IndexRecordQuery struct {
+	Index IndexName       `json:"index"`
+	Names []string        `json:"names,omitempty"`
+	Files []attest.Digest `json:"files,omitempty"`
+}
+
+// RecordRequest asks for one page of the answer to a query.
+type RecordRequest struct {
+	IndexRecordQuery `json:",inline"`
+
+	Skip uint32 `json:"skip,omitzero"` // how many spans the earlier pages had
+}
+
+// RecordPage answers a [RecordRequest].
+type RecordPage struct {
+	// Through numbers the newest index in the record. Pages belong together only if they agree on it.
+	Through int64 `json:"through"`
+	// Spans have 0 in place of [offer.Unrecorded], which many readers of JSON would round.
+	Spans []offer.Span `json:"spans,omitempty"`
+}
+
+// RecordAPI is the part of a [ListedAPI] that answers [Conn.IndexRecord].
+type RecordAPI interface {
+	IndexRecord(ctx context.Context, q RecordRequest) (RecordPage, *Error)
+}
+
+// RecordedText returns a text of an entry as the record has it. An irregular entry can hold any bytes,
+// which neither the database nor JSON would take.
+func RecordedText(text string) string {
+	if text == "" {
+		return ""
+	}
+	return attest.CleanReason(text)
+}
+
+func (q RecordRequest) dispatch(ctx context.Context, api RecordAPI) (RecordPage, *Error) {
+	if err := q.check(); err != nil {
+		return RecordPage{}, err
+	}
+	return api.IndexRecord(ctx, q)
+}
+
+func (q RecordRequest) check() *Error {
+	switch {
+	case attest.CheckName(q.Index.Suite) != nil || attest.CheckName(q.Index.Index) != nil:
+		return Errorf(KindInvalid, "no index can have this suite and name")
+	case len(q.Names) > MaxRecordNames:
+		return Errorf(KindInvalid, "%d names, at most %d allowed", len(q.Names), MaxRecordNames)
+	case len(q.Files) > MaxListed:
+		return Errorf(KindInvalid, "%d files, at most %d allowed", len(q.Files), MaxListed)
+	case slices.ContainsFunc(q.Names, func(name string) bool { return name != RecordedText(name) }):
+		return Errorf(KindInvalid, "a name has control characters, or more than %d bytes", attest.MaxReason)
+	}
+	return nil
+}
+
+// IndexRecord returns what an index has listed, up to its last signed version, in no particular order.
+// The query may have any length. If the coordinator is too old, the error wraps [ErrNoRecord].
+func (c *Conn) IndexRecord(ctx context.Context, q IndexRecordQuery) ([]offer.Span, error) {
+	for range recordTries {
+		pages, err := c.readRecordPages(ctx, q)
+		if !errors.Is(err, errRecordChanged) {
+			return distinctSpans(pages), err
+		}
+	}
+	return nil, errRecordChanged
+}
+
+func (c *Conn) readRecordPages(ctx context.Context, q IndexRecordQuery) ([]RecordPage, error) {
+	var pages []RecordPage
+	for _, request := range q.split() {
+		for {
+			page, err := c.askRecord(ctx, request)
+			if err != nil {
+				return nil, err
+			}
+			pages = append(pages, page)
+			if page.Through != pages[0].Through {
+				return nil, errRecordChanged
+			}
+			if len(page.Spans) < MaxSpans {
+				break
+			}
+			request.Skip += MaxSpans
+		}
+	}
+	return pages, nil
+}
+
+// split returns requests that keep to the limits. Even an empty query gives a request, so that the
+// caller learns whether there is a record.
+func (q IndexRecordQuery) split() []RecordRequest {
+	var requests []RecordRequest
+	for len(requests) == 0 || len(q.Names) > 0 || len(q.Files) > 0 {
+		part := IndexRecordQuery{Index: q.Index, Files: q.Files[:min(len(q.Files), MaxListed)]}
+		for _, name := range q.Names[:min(len(q.Names), MaxRecordNames)] {
+			part.Names = append(part.Names, RecordedText(name))
+		}
+		requests = append(requests, RecordRequest{IndexRecordQuery: part})
+		q.Names = q.Names[len(part.Names):]
+		q.Files = q.Files[len(part.Files):]
+	}
+	return requests
+}
+
+func (c *Conn) askRecord(ctx context.Context, q RecordRequest) (RecordPage, error) {
+	// After this check, only a coordinator that does not know the request finds it invalid.
+	if err := q.check(); err != nil {
+		return RecordPage{}, err
+	}
+	r, err := c.statusOnce(ctx, StatusRequest{Listed: &ListedRequest{Record: &q}})
+	if KindOf(err) == KindInvalid && Answered(err) {
+		err = fmt.Errorf("%w: %w", ErrNoRecord, err)
+	}
+	return r.Listed.Record, err
+}
+
+// distinctSpans returns each span once, although several requests may have selected it.
+func distinctSpans(pages []RecordPage) []offer.Span {
+	var spans []offer.Span
+	seen := map[offer.Span]bool{}
+	for _, page := range pages {
+		for _, s := range page.Spans {
+			if s.Entered == 0 {
+				s.Entered = offer.Unrecorded
+			}
+			if !seen[s] {
+				seen[s] = true
+				spans = append(spans, s)
+			}
+		}
+	}
+	return spans
+}
