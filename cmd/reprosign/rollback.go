@@ -19,13 +19,13 @@ func (a *app) rollbackCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rollback NAME[=VERSION]|FILE… [--dir REPOSITORY]",
 		Short: "Take a bad version of a package back, and offer the previous version again",
-		Long: `Take a package back to the version that the index listed before, passing over versions that are withdrawn. All
-binary packages and architectures that have the bad version go back together.
+		Long: `Take a bad release back, so that the index offers each architecture what it would offer without that release.
+All its binary packages go back together. Versions that were withdrawn or removed do not return.
 
-The command shows what it will do, and at a terminal it asks you to confirm. It then withdraws the bad version, and
-exempts the old files so that they may return. The exemption requires as many admins as a new policy. If signatures
-are missing, the command writes rollback-NAME.json for the other admins, who sign it with reprosign countersign.
-The exit status is then 124.
+The command shows what machines get now and afterwards, and at a terminal it asks you to confirm. It then withdraws the
+bad version, and permits this index to go back to the old files. The permission requires as many admins as a new
+policy. If signatures are missing, the command writes rollback-NAME.json for the other admins, who sign it with
+reprosign countersign. The exit status is then 124.
 
 With --dir, the command also publishes the change in that repository, as reprosign publish does, and downloads old
 files that are no longer there. Without --dir, it says what you have to publish. So if the repository is on another
@@ -35,7 +35,7 @@ It is safe to run the command again: it continues where it stopped, and does not
 further, name the bad version as NAME=VERSION. To choose the version that returns, pass its package files instead of
 a name.
 
-Machines that have installed the bad version do not downgrade by themselves.
+Machines that have installed the bad version do not downgrade by themselves. The command prints what their users run.
 
 The command requires a publisher's configuration. Without --key, it uses the admin's key beside that configuration.`,
 		Example: `  reprosign rollback hello --dir /srv/apt
@@ -55,7 +55,8 @@ The command requires a publisher's configuration. Without --key, it uses the adm
 				return err
 			}
 			defer c.Conn.Close()
-			q.Packages, q.Index, q.Program = args, s.name, a.self()
+			q.Packages = args
+			q.Index = s.name
 			if q.Keys == nil {
 				q.Keys = a.ownAdminKeys(c.Policy)
 			}

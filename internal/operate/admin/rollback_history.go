@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -10,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// indexHistory reads the decisions about one index, from the last signed one backwards. The server keeps no
-// earlier lists of packages, but each decision names the files that have left the index.
+// indexHistory reads the decisions about one index, from the last signed one backwards. Each decision names
+// the files that have left the index, also from the time before the server kept a record.
 //
 // The history is the coordinator's word. It only suggests a version, which the admins see before they sign.
 type indexHistory struct {
@@ -96,24 +95,4 @@ func (h *indexHistory) findEarlier(ctx context.Context) (request, decision attes
 		}
 	}
 	return request, decision, err
-}
-
-// isReplacedIn reports whether a decision says that another version has replaced the file. Only the first
-// decision in which that happens says so.
-func (f *packageFile) isReplacedIn(d attest.IndexDecision) bool {
-	return slices.Contains(d.Barred, attest.KeyOf(f.sha256))
-}
-
-// leavesIn reports whether a decision says that the file was replaced or removed.
-func (f *packageFile) leavesIn(d attest.IndexDecision) bool {
-	key := attest.KeyOf(f.sha256)
-	return f.isReplacedIn(d) || slices.ContainsFunc(d.Removed, func(r attest.Removed) bool { return r.File == key })
-}
-
-func (v *packageVersion) isReplacedIn(d attest.IndexDecision) bool {
-	return slices.ContainsFunc(v.files, func(f *packageFile) bool { return f.isReplacedIn(d) })
-}
-
-func (v *packageVersion) leavesIn(d attest.IndexDecision) bool {
-	return slices.ContainsFunc(v.files, func(f *packageFile) bool { return f.leavesIn(d) })
 }

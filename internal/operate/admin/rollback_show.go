@@ -1,196 +1,191 @@
 package admin
 
 import (
-	"os"
+	"maps"
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-func (r *rollback) showPlans(plans []*rollbackPlan, s *rollbackStatements) {
-	for _, p := range plans {
-		if !p.changesIndex() {
-			continue
-		}
-		if p.keepsNewest() {
-			r.Note("this takes %v out of %v; %s stays the newest version", p, r.index.Name(), words.Plain(p.good.number))
-		} else {
-			r.Note("this takes %v in %v", p, r.index.Name())
-		}
-		for _, f := range p.leaving() {
-			r.Note("  leaves the index: %s", words.Plain(f.name))
-		}
-		for _, f := range p.returning {
-			r.Note("  returns: %s", words.Plain(f.name))
-		}
+func (r *rollback) showPlan(s *rollbackStatements) {
+	if r.plan.ChangesIndex() {
+		r.Note("this takes %s in %v", words.And(r.titles()), r.index.Name())
+		r.showOffers()
+	}
+	for _, f := range r.plan.Leaving {
+		r.Note("  leaves the index: %s", words.Plain(f.FileName))
+	}
+	for _, f := range r.plan.Returning {
+		r.Note("  returns: %s", words.Plain(f.FileName))
 	}
 	if len(s.withdraw) > 0 {
-		r.Note("this withdraws %s", listFiles(s.withdraw))
+		r.Note("this withdraws %s", words.Plain(strings.Join(slices.Sorted(maps.Values(s.withdraw)), ", ")))
 	}
 	for _, release := range s.releases {
 		r.Note("this withdraws release %s: %s", release.Release.Short(),
 			titleOf(bus.Holder{Source: release.Source, Version: release.Version, Architecture: release.Architecture, Suite: release.Suite}))
 	}
-	if len(s.exempt) == 0 {
-		return
-	}
-	until := r.exemptionPeriod(s).Until
-	r.Note("this exempts %s until %v, which requires %s", listFiles(s.exempt), until, words.Count(r.publisher.Policy.Admins.Threshold, "admin"))
-	if !r.index.Index.KeepExempted {
-		r.Warn("the index lacks keep_exempted, so it is refused if it still lists the old version after %v; by then, publish a higher version, "+
-			"repeat this command, or run `%s policy edit --keep-exempted on --key %s`, which requires policy format 5", until, r.Program, r.keyArgument())
+	if len(s.permit) > 0 {
+		r.showPermission(s.permit)
 	}
 }
 
-func listFiles(files []*packageFile) string { return words.Plain(strings.Join(fileNames(files), ", ")) }
+// showOffers prints what machines get now and afterwards. Architectures with the same change share a line.
+func (r *rollback) showOffers() {
+	type line struct{ name, component, change string }
+	var lines []line
+	slots := map[line][]offer.Slot{}
+	for _, c := range r.plan.Offers {
+		l := line{c.Package, c.Component, versionOf(c.Before) + " -> " + versionOf(c.After)}
+		if !c.Differs() {
+			l.change = versionOf(c.Before) + ", as before"
+		}
+		lines = appendNew(lines, l)
+		slots[l] = append(slots[l], c.Slot)
+	}
+	for _, l := range lines {
+		r.Note("  %s: %s", r.describeSlots(slots[l]...), l.change)
+	}
+	for _, c := range r.plan.Offers {
+		if c.After == nil && slices.Contains(r.plan.Unrecorded, c.Slot) {
+			r.Warn("the server's record begins too late for %s, and no older file of it was found; if there was an earlier version, add its file to the command",
+				r.describeSlots(c.Slot))
+		}
+	}
+}
 
-// errMissingSignatures has the status for pending work, so that no script takes the bad version for gone.
-// The advice that is added last is printed first.
-func (r *rollback) errMissingSignatures(plans []*rollbackPlan, pending *Approval, file string) error {
-	err := failure.Newf(failure.Timeout, "the rollback is not finished: it needs %s", pending.Tally)
-	var bad []*packageFile
-	for _, p := range plans {
-		bad = append(bad, p.bad.listed()...)
+func (r *rollback) showPermission(files []offer.File) {
+	admins := words.Count(r.publisher.Policy.Admins.Threshold, "admin")
+	if !r.facts.isOldServer {
+		r.Note("this permits the index to go back to %s, which requires %s", listFiles(files), admins)
+		return
 	}
-	if len(bad) > 0 {
-		err = failure.Advise(err, "until then, clients can install the bad version; to take it out at once, run `%s`", r.removeCommand(bad))
+	r.Note("this exempts %s for %d days, which requires %s", listFiles(files), int(r.exemptionTime().Hours()/24), admins)
+	r.Warn("the server is too old to permit only this rollback; the exemption lets every index list these files without votes, so upgrade the server")
+	if !r.index.Index.KeepExempted {
+		r.Warn("the index lacks keep_exempted, so before the exemption ends, publish a higher version, or pass the old files to reprosign rollback")
 	}
-	finish := r.finishCommand(plans)
-	if r.Dir != "" {
-		err = failure.Advise(err, "when they have signed, finish here with `%s`", finish)
-	} else {
-		err = failure.Advise(err, "when they have signed, finish with `%s` on the machine that has the repository; if another tool manages it, leave out --dir", finish)
+}
+
+// describeSlots names the package that some slots have in common, and their architectures.
+func (r *rollback) describeSlots(slots ...offer.Slot) string {
+	name := slots[0].Package
+	if slices.ContainsFunc(r.plan.Offers, func(c offer.Change) bool { return c.Component != slots[0].Component }) {
+		name += " in " + slots[0].Component
 	}
-	return failure.Advise(err, "send them %[1]s; each runs `reprosign countersign %[1]s --key KEY`", words.Shell(file))
+	if !r.format.ManyArchitectures {
+		return words.Plain(name)
+	}
+	var architectures []string
+	for _, slot := range slots {
+		architectures = append(architectures, slot.Architecture)
+	}
+	hasOthers := slices.ContainsFunc(r.plan.Offers, func(c offer.Change) bool {
+		return c.Package == slots[0].Package && !slices.Contains(architectures, c.Architecture)
+	})
+	return words.Plain(name) + " (" + r.describeArchitectures(architectures, hasOthers) + ")"
+}
+
+// describeArchitectures names some architectures of slots. hasOthers says that another line names further architectures.
+func (r *rollback) describeArchitectures(architectures []string, hasOthers bool) string {
+	switch {
+	case !slices.Contains(architectures, r.format.AnyArchitecture):
+		return words.Plain(strings.Join(architectures, ", "))
+	case hasOthers:
+		return "other architectures"
+	}
+	return "all architectures"
+}
+
+func versionOf(f *offer.File) string {
+	if f == nil {
+		return "nothing"
+	}
+	return words.Plain(f.Version)
+}
+
+func listFiles(files []offer.File) string { return words.Plain(strings.Join(fileNames(files), ", ")) }
+
+// sourcesOf returns the sources of some files.
+func (r *rollback) sourcesOf(files []offer.File) []string {
+	var sources []string
+	for _, f := range files {
+		sources = appendNew(sources, r.facts.releaseOf(f).Source)
+	}
+	return sources
+}
+
+func (r *rollback) ofSource(source string, files []offer.File) []offer.File {
+	return slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool { return r.facts.releaseOf(f).Source != source })
+}
+
+// describeVersions names the versions that a source has among some files. It returns "" if there are none.
+func (r *rollback) describeVersions(source string, files []offer.File) string {
+	var versions []string
+	for _, f := range r.ofSource(source, files) {
+		versions = appendNew(versions, words.Plain(f.SourceVersion))
+	}
+	return strings.Join(versions, " and ")
+}
+
+// titles says for each source that changes where it goes, as in "hello from 1.3 to 1.2".
+func (r *rollback) titles() []string {
+	changes := slices.DeleteFunc(slices.Clone(r.plan.Offers), func(c offer.Change) bool { return !c.Differs() })
+	var titles []string
+	for _, source := range r.sourcesOf(slices.Concat(r.plan.Leaving, r.plan.Returning)) {
+		bad := r.describeVersions(source, r.plan.Releases)
+		good := r.describeVersions(source, offersAfter(changes))
+		switch {
+		case good == "":
+			titles = append(titles, words.Plain(source)+" "+r.describeVersions(source, r.plan.Leaving)+" away")
+		case bad == "":
+			titles = append(titles, words.Plain(source)+" to "+good)
+		default:
+			titles = append(titles, words.Plain(source)+" from "+bad+" to "+good)
+		}
+	}
+	return titles
 }
 
 // hintPublishing says what to publish after the admins have signed everything.
-func (r *rollback) hintPublishing(plans []*rollbackPlan) {
-	changing := slices.DeleteFunc(slices.Clone(plans), func(p *rollbackPlan) bool { return !p.changesIndex() })
-	if len(changing) == 0 {
-		r.reportResult(plans)
+func (r *rollback) hintPublishing() {
+	if !r.plan.ChangesIndex() {
+		r.reportResult()
 		return
 	}
 	r.Warn("nothing is published yet")
-	for _, p := range changing {
-		if len(p.leaving()) > 0 {
-			r.Hint("with another tool, remove %s", listFiles(p.leaving()))
-		}
-		for _, f := range p.returning {
-			if f.path != "" {
-				r.Hint("with another tool, add %s", words.Shell(f.path))
-			} else {
-				r.Hint("with another tool, add %s; if you no longer have it, run `%s fetch %v --out dist`", words.Plain(f.name), r.Program, f.sha256)
-			}
-		}
+	if len(r.plan.Leaving) > 0 {
+		r.Hint("with another tool, remove %s", listFiles(r.plan.Leaving))
 	}
-	r.warnOfInstalled(changing)
-	r.Hint("if reprosign publish manages the repository, finish on the machine that has it, which needs no admin key: `%s`", r.finishCommand(plans))
-}
-
-// finishCommand returns the command that publishes a rollback. If the repository is not here, the
-// command may be for another machine, so it does not name this machine's configuration.
-func (r *rollback) finishCommand(plans []*rollbackPlan) string {
-	dir := r.guessDir()
-	there := *r
-	if dir == unknownDir {
-		there.Program = "reprosign"
-	}
-	return there.command(dir, r.argumentsOf(plans)...)
-}
-
-func (r *rollback) reportResult(plans []*rollbackPlan) {
-	for _, p := range plans {
-		if p.changesIndex() {
-			r.Done("%s now offers %s %s", r.Dir, words.Plain(p.source.names[0]), words.Plain(p.good.number))
-		} else {
-			r.Done("nothing to roll back: %v lists %s %s", r.index.Name(), p.name, words.Plain(p.good.number))
-		}
-	}
-	r.warnOfInstalled(plans)
-}
-
-func (r *rollback) warnOfInstalled(plans []*rollbackPlan) {
-	for _, p := range plans {
-		if !p.changesIndex() || p.keepsNewest() {
+	for _, f := range r.plan.Returning {
+		if _, isRebuilt := r.facts.Releases[f.SHA256]; !isRebuilt {
+			r.Hint("with another tool, add %s", words.Plain(f.FileName))
 			continue
 		}
-		bad := "the bad version"
-		if p.bad != nil {
-			bad = words.Plain(p.bad.number)
+		fetch := r.Invocation.Here("fetch", f.SHA256.String(), "--out", "dist")
+		r.Hint("with another tool, add %s; if you no longer have it, run `%s`", words.Plain(f.FileName), fetch)
+	}
+	r.warnOfInstalled()
+	r.Hint("if reprosign publish manages the repository, finish on the machine that has it, which needs no admin key: `%s`", r.finishCommand())
+}
+
+func (r *rollback) reportResult() {
+	offered := offersAfter(r.plan.Offers)
+	if len(offered) == 0 {
+		r.Done("%v does not list %s", r.index.Name(), words.Shell(r.arguments()...))
+	}
+	for _, source := range r.sourcesOf(offered) {
+		versions := words.Plain(source) + " " + r.describeVersions(source, offered)
+		if r.plan.ChangesIndex() {
+			r.Done("%s now offers %s", r.Dir, versions)
+			continue
 		}
-		r.Warn("machines that have installed %s do not downgrade by themselves; tell their users to install %s, or publish a fixed version that is higher than %[1]s",
-			bad, words.Plain(p.good.number))
+		r.Done("nothing to roll back: %v offers %s", r.index.Name(), versions)
+		further := r.ofSource(source, offered)[0]
+		r.Hint("if %s is bad too, run `%s`", words.Plain(further.SourceVersion), r.command(r.Dir, argumentFor(further)))
 	}
-}
-
-func (r *rollback) argumentsOf(plans []*rollbackPlan) []string {
-	var all []string
-	for _, p := range plans {
-		all = append(all, p.arguments()...)
-	}
-	return all
-}
-
-// command returns the command that rolls packages back in this index. dir may be empty.
-func (r *rollback) command(dir string, packages ...string) string {
-	arguments := slices.Concat([]string{"rollback"}, packages, r.indexFlags())
-	if dir != "" {
-		arguments = append(arguments, "--dir", dir)
-	}
-	return r.Program + " " + words.Shell(arguments...)
-}
-
-// removeCommand returns the command that takes files out of the repository.
-func (r *rollback) removeCommand(files []*packageFile) string {
-	arguments := append([]string{"publish", r.guessDir()}, r.indexFlags()...)
-	for _, f := range files {
-		arguments = append(arguments, "--remove", f.name)
-	}
-	return r.Program + " " + words.Shell(arguments...)
-}
-
-// indexFlags returns the flags with which the person has chosen the index.
-func (r *rollback) indexFlags() []string {
-	var flags []string
-	if r.Index.Suite != "" {
-		flags = append(flags, "--suite", r.Index.Suite)
-	}
-	if r.Index.Index != "" {
-		flags = append(flags, "--index", r.Index.Index)
-	}
-	return flags
-}
-
-// unknownDir stands in a hint for a repository that was not found.
-const unknownDir = "REPOSITORY"
-
-// guessDir returns the repository for a hint: the directory that the person has named, or else the only
-// repository in the working directory. It may be a mere copy, so nothing is published there unasked.
-func (r *rollback) guessDir() string {
-	if r.Dir != "" {
-		return r.Dir
-	}
-	candidates := []string{"."}
-	entries, _ := os.ReadDir(".") // without them, the hint has a placeholder
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), "-") {
-			candidates = append(candidates, e.Name())
-		}
-	}
-	candidates = slices.DeleteFunc(candidates, func(dir string) bool { return !r.index.IsPublishedIn(dir) })
-	if len(candidates) != 1 {
-		return unknownDir
-	}
-	return candidates[0]
-}
-
-func (r *rollback) keyArgument() string {
-	if len(r.Keys) == 0 {
-		return "KEY"
-	}
-	return words.Shell(r.Keys[0])
+	r.warnOfInstalled()
 }

@@ -2,21 +2,16 @@ package admin
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/query"
-)
-
-const (
-	// rollbackExemption is how long the old files are exempt if the index keeps them afterwards. It leaves
-	// time for the other admins, and is short because the publisher can go back again until it ends.
-	rollbackExemption = 7 * 24 * time.Hour
-	// rollbackRenewal is how long an exemption must still last if the index does not keep its files afterwards.
-	rollbackRenewal = 14 * 24 * time.Hour
+	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // rollbackStatements is what the admins have not signed yet for a rollback.
@@ -26,118 +21,104 @@ const (
 // and each of its packages.
 type rollbackStatements struct {
 	releases []*bus.ReleaseStatus
-	withdraw []*packageFile
-	exempt   []*packageFile
-	// notBefore is after the earlier exemptions of these files, so that the new exemption counts.
-	notBefore attest.Time
-
-	plans []*rollbackPlan // that the statements are about
-	// file is where the exemption waits for further admins. It is named after the first package that
-	// is exempted, so that a later run finds the signatures in it.
-	file string
+	withdraw map[attest.Digest]string // the names of the files
+	permit   []offer.File
 }
 
-func (s *rollbackStatements) count() int { return len(s.releases) + len(s.withdraw) + len(s.exempt) }
+func (s *rollbackStatements) count() int { return len(s.releases) + len(s.withdraw) + len(s.permit) }
 
-func (r *rollback) findMissingStatements(ctx context.Context, plans []*rollbackPlan) (*rollbackStatements, error) {
-	s := &rollbackStatements{}
-	for _, p := range plans {
-		before := s.count()
-		if p.bad != nil {
-			if err := r.addWithdrawals(ctx, s, p.bad); err != nil {
-				return nil, err
-			}
-		}
-		if err := r.addExemptions(ctx, s, p); err != nil {
-			return nil, err
-		}
-		if s.count() > before {
-			s.plans = append(s.plans, p)
-		}
-		if s.file == "" && len(s.exempt) > 0 {
-			s.file = "rollback-" + p.name + ".json"
-		}
-	}
-	return s, nil
-}
-
-func (r *rollback) addWithdrawals(ctx context.Context, s *rollbackStatements, bad *packageVersion) error {
-	for _, release := range bad.releases {
-		if release.State != "withdrawn" {
-			s.releases = append(s.releases, release)
-		}
-	}
-	// A publisher's withdrawal is not enough: it allows no lower version.
-	isByAdmin := func(e *attest.Envelope) bool {
-		w, err := attest.ParseWithdrawal(e.Payload)
-		return err == nil && w.Role == attest.RoleAdmin
-	}
-	for _, f := range bad.files {
-		found, err := withdrawable(ctx, r.conn, query.Target{Digest: f.sha256})
-		if err != nil {
-			return err
-		}
-		if !slices.ContainsFunc(found.Withdrawals, isByAdmin) {
-			s.withdraw = append(s.withdraw, f)
-		}
-	}
-	return nil
-}
-
-func (r *rollback) addExemptions(ctx context.Context, s *rollbackStatements, p *rollbackPlan) error {
-	needed := attest.At(time.Now().Add(time.Hour))
-	required, err := r.findFilesToExempt(ctx, p)
-	if err != nil {
-		return err
-	}
-	files := required
-	// Without keep_exempted, a file that has returned earlier needs its exemption for as long as it is listed.
-	if !r.index.Index.KeepExempted {
-		needed = attest.At(time.Now().Add(rollbackRenewal))
-		files = slices.Concat(p.returning, p.good.listed())
-	}
-	for _, f := range files {
-		if slices.ContainsFunc(s.exempt, func(other *packageFile) bool { return other.sha256 == f.sha256 }) {
-			continue // Two plans for one source can have the same good version.
-		}
-		period, err := exemptionOf(ctx, r.conn, f.sha256)
-		if err != nil {
-			return err
-		}
-		switch {
-		case period != nil && period.Until < needed:
-			s.exempt = append(s.exempt, f)
-			s.notBefore = max(s.notBefore, period.At.Add(time.Second))
-		case period == nil && slices.Contains(required, f):
-			s.exempt = append(s.exempt, f)
-		}
-	}
-	return nil
-}
-
-// findFilesToExempt returns the files that may not be the newest version without an exemption. A file that is
-// listed already needs none, unless clients were once offered a version between this file and the bad version.
-func (r *rollback) findFilesToExempt(ctx context.Context, p *rollbackPlan) ([]*packageFile, error) {
-	if p.bad == nil || len(p.good.listed()) == 0 {
-		return p.returning, nil
-	}
-	_, left, err := r.findLastToLeave(ctx, p.versionsBetween(p.good), 0, (*packageVersion).leavesIn)
+func (r *rollback) findMissingStatements(ctx context.Context) (s *rollbackStatements, err error) {
+	s = &rollbackStatements{}
+	s.releases = slices.DeleteFunc(r.facts.releasesOf(r.plan.Bad), func(release *bus.ReleaseStatus) bool { return release.State == "withdrawn" })
+	s.withdraw, err = r.findBadFiles(ctx, r.facts.packagesOf)
 	if err != nil {
 		return nil, err
 	}
-	if left == nil && len(p.leavingFor(p.good)) == len(p.bad.listed()) {
-		return p.returning, nil
-	}
-	return slices.Concat(p.returning, p.good.listed()), nil
+	// A publisher's withdrawal is not enough: it allows no lower version.
+	maps.DeleteFunc(s.withdraw, func(file attest.Digest, _ string) bool { return r.facts.Withdrawn[file] == offer.WithdrawnByAdmin })
+	s.permit, err = r.findUnpermitted(ctx)
+	return s, err
 }
 
-// exemptionPeriod returns the times for an exemption that is signed now.
-func (r *rollback) exemptionPeriod(s *rollbackStatements) attest.Period {
-	at := max(attest.At(time.Now()), s.notBefore)
-	if r.index.Index.KeepExempted {
-		return attest.Period{At: at, Until: at.Add(rollbackExemption)}
+// findBadFiles returns the names of the bad files that the index has listed, and of some further files of
+// their releases. A file that an earlier version had too is not bad.
+func (r *rollback) findBadFiles(ctx context.Context, filesOf func(*bus.ReleaseStatus) []bus.ArtifactStatus) (map[attest.Digest]string, error) {
+	bad := map[attest.Digest]string{}
+	for _, release := range r.facts.releasesOf(r.plan.Bad) {
+		for _, a := range filesOf(release) {
+			if err := r.facts.readFiles(ctx, []attest.Digest{a.SHA256}); err != nil {
+				return nil, err
+			}
+			if r.facts.Releases[a.SHA256] == (offer.Release{Source: release.Source, Version: release.Version}) {
+				bad[a.SHA256] = outputname.Short(a.Name)
+			}
+		}
 	}
-	return attest.Period{At: at, Until: at.Add(attest.MaxExemption)}
+	for _, f := range r.plan.Bad {
+		bad[f.SHA256] = f.FileName
+	}
+	return bad, nil
+}
+
+// sign asks the person, and signs what is missing. It fails unless the admins have then signed everything.
+func (r *rollback) sign(ctx context.Context, s *rollbackStatements) error {
+	if s.count() == 0 {
+		return nil
+	}
+	reason := r.publicReason()
+	if len(reason) > attest.MaxReason {
+		return failure.Usagef("--reason is too long: with the names of the packages it has %d bytes, at most %d allowed", len(reason), attest.MaxReason)
+	}
+	if len(r.Keys) == 0 {
+		return failure.Advise(failure.Newf(failure.Denied, "a rollback requires an admin's key, and there is none beside the configuration; nothing was changed"),
+			"an admin runs `%s --key KEY`, here or, without --dir, on another publisher's machine", r.command(r.Dir, r.arguments()...))
+	}
+	key, err := loadKey(r.Keys[0], r.publisher.Policy, attest.RoleAdmin)
+	if err != nil {
+		return err
+	}
+	approvals, err := r.draftApprovals(ctx, s.permit, reason)
+	if err != nil {
+		return err
+	}
+	if err := r.confirm(ctx, "Roll back?"); err != nil {
+		return err
+	}
+	if err := r.withdrawAll(ctx, s, key, reason); err != nil {
+		return err
+	}
+	for _, a := range approvals {
+		// The file is named after a package, so that a later run finds the signatures in it.
+		if err := r.approve(ctx, a, "rollback-"+r.nameOfSource(s.permit[0])+".json"); err != nil {
+			return err
+		}
+	}
+	r.Done("the coordinator has accepted the admins' signatures")
+	return nil
+}
+
+// nameOfSource returns a word for the source of a file that is safe in a path, although the coordinator chose it.
+func (r *rollback) nameOfSource(f offer.File) string {
+	if source := r.facts.releaseOf(f).Source; attest.CheckPackageName(source) == nil {
+		return source
+	}
+	return f.SHA256.Short()
+}
+
+// publicReason returns the reason of the withdrawals and the permission.
+func (r *rollback) publicReason() string {
+	titles := r.titles()
+	if len(titles) == 0 {
+		titles = []string{r.requests[0].Name}
+	}
+	reason := "rollback of " + titles[0]
+	if len(titles) > 1 {
+		reason += " and of " + words.Count(len(titles)-1, "other package")
+	}
+	if r.Reason != "" {
+		reason += ": " + r.Reason
+	}
+	return reason
 }
 
 func (r *rollback) withdrawAll(ctx context.Context, s *rollbackStatements, key attest.SigningKey, reason string) error {
@@ -145,8 +126,8 @@ func (r *rollback) withdrawAll(ctx context.Context, s *rollbackStatements, key a
 	for _, release := range s.releases {
 		all = append(all, attest.Withdrawal{Release: release.Release, OnlyRelease: true})
 	}
-	for _, f := range s.withdraw {
-		all = append(all, attest.Withdrawal{File: f.sha256})
+	for file := range s.withdraw {
+		all = append(all, attest.Withdrawal{File: file})
 	}
 	for _, w := range all {
 		w.Role = attest.RoleAdmin
@@ -161,36 +142,20 @@ func (r *rollback) withdrawAll(ctx context.Context, s *rollbackStatements, key a
 	return nil
 }
 
-// exemptAll signs the exemptions. If an exemption lacks signatures, it is saved in s.file, and returned.
-func (r *rollback) exemptAll(ctx context.Context, s *rollbackStatements, reason string) (*Approval, error) {
-	period := r.exemptionPeriod(s)
-	for files := range slices.Chunk(s.exempt, attest.MaxApproved) {
-		exemption := attest.Approval{Kind: attest.ApprovalListing, Reason: reason, At: period.At, Until: period.Until}
-		for _, f := range files {
-			exemption.Digests = append(exemption.Digests, f.sha256)
-		}
-		a, err := newApproval(exemption)
-		if err != nil {
-			return nil, err
-		}
-		if begun := parseApproval(s.file); begun != nil && begun.standsFor(a, s.notBefore) {
-			a = begun // with the signatures that it has collected
-		}
-		a.Effect = "exempt"
-		if err := a.approve(ctx, r.conn, r.publisher.Policy, r.Keys); err != nil {
-			return nil, err
-		}
-		if a.Tally.Missing > 0 {
-			return a, a.Save(s.file)
-		}
+// approve signs an approval. If signatures are missing, it saves the approval for the other admins, and fails.
+func (r *rollback) approve(ctx context.Context, a *Approval, file string) error {
+	if begun := parseApproval(file); begun != nil && begun.standsFor(a) {
+		a = begun // It has collected signatures already.
 	}
-	return nil, nil
-}
-
-// standsFor reports whether an exemption from an earlier run can be used instead of a new exemption.
-func (a *Approval) standsFor(next *Approval, notBefore attest.Time) bool {
-	if a.Kind != next.Kind || !slices.Equal(a.Digests, next.Digests) {
-		return false
+	a.Effect = "permitted"
+	if err := a.approve(ctx, r.conn, r.publisher.Policy, r.Keys); err != nil {
+		return err
 	}
-	return a.At >= notBefore && a.Until > next.At.Add(time.Hour) && a.Until <= next.Until
+	if a.Tally.Missing == 0 {
+		return nil
+	}
+	if err := a.Save(file); err != nil {
+		return err
+	}
+	return r.errMissingSignatures(a, file)
 }

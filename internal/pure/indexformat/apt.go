@@ -32,6 +32,9 @@ var apt = Format{
 	AnyArchitecture: "all",
 	CompareVersions: packaging.CompareVersions,
 	Identify:        identifyDeb,
+	DowngradeCommand: func(versions string) string {
+		return "apt-get update && apt-get install --only-upgrade --allow-downgrades " + versions
+	},
 
 	recognizes: isText,
 	evidenceOf: func(index string) string {

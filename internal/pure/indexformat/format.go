@@ -67,6 +67,9 @@ type Format struct {
 	AnyArchitecture string
 	// CompareVersions orders versions of packages as clients do.
 	CompareVersions func(a, b string) int
+	// DowngradeCommand returns the command with which users go back to some versions, if they have installed
+	// these packages. versions are arguments of the form NAME=VERSION, quoted for a shell.
+	DowngradeCommand func(versions string) string
 	// Identify returns the name under which clients know a listed package, and how the name of
 	// its file must begin.
 	Identify func(name, version, architecture string) (knownAs, filePrefix string)

@@ -60,7 +60,7 @@ func (c *choice) plan() *Plan {
 		Unrecorded: filter(sortedSlots(c.unrecorded), func(slot Slot) bool { return c.unrecorded[slot] }),
 	}
 	uncovered := filter(after, func(s Span) bool { return c.isUncoveredBelowFloor(s, leaving, after) })
-	p.Permitted = filesOf(slices.Concat(returning, c.wanted, uncovered))
+	p.Permitted = filesOf(slices.Concat(returning, uncovered))
 	return p
 }
 

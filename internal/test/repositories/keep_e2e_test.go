@@ -131,7 +131,7 @@ func TestE2EARepeatedRollbackOfFilesThatWereNeverRebuiltGoesBackOnlyOnce(t *test
 	const rollback = "reprosign rollback hello --dir www --key alice.pem"
 	l.shell(failure.OK, rollback, "from 1.3-1 to 1.2-1")
 
-	repeated := l.shell(failure.Usage, rollback, "cannot tell whether hello has gone back to 1.2-1 already")
+	repeated := l.shell(failure.OK, rollback, "nothing to roll back")
 	l.shell(failure.OK, "reprosign rollback hello=1.3-1 --dir www --key alice.pem", "nothing to roll back")
 	l.wantVersions(first, second)
 
@@ -162,7 +162,7 @@ func TestE2ETheAdviceAboutWithdrawnOlderVersionsTakesOnlyThemOut(t *testing.T) {
 	followAdvice()
 	l.wantVersions(v[0], v[3], v[4])
 
-	l.shell(failure.OK, "reprosign rollback hello=1.3-1 --dir www --key alice.pem", "this takes hello 1.3-1 out of", "1.4-1 stays the newest")
+	l.shell(failure.OK, "reprosign rollback hello=1.3-1 --dir www --key alice.pem", "leaves the index: "+v[3].path, "1.4-1, as before")
 	l.wantVersions(v[0], v[4])
 }
 

@@ -146,20 +146,23 @@ func TestE2ETwoAdminsRollBackAllPackagesOfASource(t *testing.T) {
 	l.shell(failure.OK, "reprosign publish www "+bad[0].path+" "+bad[1].path+" --remove "+good[0].path)
 
 	// The publisher has deleted the old library, and in this test no rebuilder delivers files.
+	l.must(os.Rename(l.in(good[0].path), l.in("backup")))
 	lacking := l.shell(failure.Failed, "reprosign rollback tool --dir www --key alice.pem --timeout 5s",
-		"returns: "+good[0].path, "leaves the index: "+bad[0].path, good[0].path+" is not in www")
-	begun := l.shell(failure.Timeout, l.quotedCommand(lacking, "reprosign rollback")+" --key alice.pem", "needs 1 more signature from admin-2")
+		"returns: "+good[0].path, "leaves the index: "+bad[0].path, "found no copy of "+good[0].path)
+	l.must(os.Rename(l.in("backup"), l.in(good[0].path)))
+	begun := l.shell(failure.Timeout, l.quotedCommand(lacking, "reprosign rollback")+" --key alice.pem", "needs 1 more signature from admin-2",
+		"libtool1 (all architectures): nothing -> 1.2-1", "libtool2 (all architectures): 1.3-1 -> nothing", "tool (all architectures): 1.3-1 -> 1.2-1")
 	l.wantInstalled(bad...)
 
 	countersign := strings.Replace(l.quotedCommand(begun, "reprosign countersign"), "KEY", "bob.pem", 1)
-	l.shell(failure.OK, countersign, "this exempts "+good[1].path+" [rebuilt from tools 1.2-1")
+	l.shell(failure.OK, countersign, "tool 1.2-1")
 	l.shell(failure.OK, l.quotedCommand(begun, "reprosign rollback"))
 	l.wantInstalled(good[0], good[1])
 
 	// The rollback has not withdrawn the licence, which the next version contains too.
 	next := l.releaseOf(4, "tool")
 	l.wantPublished(next[0])
-	l.shell(failure.Usage, l.quotedCommand(begun, "reprosign rollback")+bothAdmins, "now lists tools 1.4-1, not 1.3-1")
+	l.shell(failure.OK, l.quotedCommand(begun, "reprosign rollback")+bothAdmins, "nothing to roll back")
 }
 
 func TestE2EARollbackGoesOnAfterTheBadVersionWasRemovedAndAnAdminSignedOffline(t *testing.T) {
@@ -171,7 +174,7 @@ func TestE2EARollbackGoesOnAfterTheBadVersionWasRemovedAndAnAdminSignedOffline(t
 
 	begun := l.shell(failure.Timeout, "reprosign rollback hello --dir www --key alice.pem")
 	l.shell(failure.OK, l.quotedCommand(begun, "reprosign publish"))
-	l.shell(failure.OK, `env -i PATH="$PATH" reprosign countersign rollback-hello.json --key bob.pem`, "only the first admin's word", "rollback of hello from 1.3-1 to 1.2-1")
+	l.shell(failure.OK, `env -i PATH="$PATH" reprosign countersign rollback-hello.json --key bob.pem`, "rollback of hello from 1.3-1 to 1.2-1")
 
 	l.shell(failure.OK, l.quotedCommand(begun, "reprosign rollback")+" --key alice.pem")
 	l.wantInstalled(good)
@@ -195,9 +198,9 @@ func TestE2EARollbackByTheNameOfANewBinaryPackageGoesOnAfterItsRemoval(t *testin
 	l.wantInstalled(good[0])
 }
 
-func TestE2EFilesThatWereNeverRebuiltAreRolledBackUnderEveryRule(t *testing.T) {
+func TestE2EAFileThatWasNeverRebuiltReturnsOnlyIfTheAdminsExemptIt(t *testing.T) {
 	t.Parallel()
-	for _, rule := range []attest.IndexRule{attest.IndexReport, attest.IndexNew, attest.IndexAll} {
+	for _, rule := range []attest.IndexRule{attest.IndexNew, attest.IndexAll} {
 		t.Run(string(rule), func(t *testing.T) {
 			t.Parallel()
 			l := newRollbackLife(t, policy.IndexApt, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexReport })
@@ -206,7 +209,9 @@ func TestE2EFilesThatWereNeverRebuiltAreRolledBackUnderEveryRule(t *testing.T) {
 			l.wantPublished(l.packed("hello", 3))
 			l.nextPolicy(func(x *policy.Index) { x.Rule = rule })
 
-			l.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins)
+			refused := l.shell(failure.Refused, "reprosign rollback hello --dir www"+bothAdmins, "nobody has rebuilt "+good.path)
+			l.shell(failure.OK, l.quotedCommand(refused, "reprosign index exempt"))
+			l.shell(failure.OK, l.quotedCommand(refused, "reprosign rollback")+bothAdmins)
 			l.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins, "nothing to roll back")
 			l.wantInstalled(good)
 
@@ -227,14 +232,14 @@ func (l *life) endExemption(f *packageFile) {
 	testkit.Eventually(l.t, "the end of the exemption", func() bool { return attest.At(time.Now()) > until })
 }
 
-func TestE2EWithoutKeepExemptedARollbackWarnsOfItsEndAndCanBeRenewed(t *testing.T) {
+func TestE2EWithoutKeepExemptedARollbackKeepsAFileThatHasReturnedByAnExemption(t *testing.T) {
 	t.Parallel()
 	l := newRollbackLife(t, policy.IndexApt, func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = false })
 	good, other := l.rebuilt("hello", 2), l.rebuilt("other", 1)
 	l.wantPublished(good)
 	l.wantPublished(l.rebuilt("hello", 3))
-	refused := l.shell(failure.Refused, "reprosign publish www "+good.path)
-	l.shell(failure.OK, l.quotedCommand(refused, "reprosign rollback")+bothAdmins, "the index lacks keep_exempted")
+	l.exemptFor(good, time.Hour)
+	l.wantPublished(good)
 
 	l.endExemption(good)
 	blocked := l.shell(failure.Refused, "reprosign publish www "+other.path)

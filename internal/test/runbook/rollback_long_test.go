@@ -19,7 +19,7 @@ func TestLongABadReleaseIsRolledBack(t *testing.T) {
 	signed := s.server.paste(t, withdrawn, "reprosign rollback").want(t, 0, "from 1.3 to 1.2", "nothing is published yet")
 	s.server.paste(t, signed, "reprosign rollback").want(t, 0, "machines that have installed 1.3 do not downgrade")
 	s.wantOffered(t, "hello", "1.2")
-	s.server.await(t, "reprosign doctor", 0, "note: the exemption of 1 file ends")
+	s.server.await(t, "reprosign doctor", 0)
 
 	s.release(t, "hello", "1.4")
 	s.wantOffered(t, "hello", "1.4")
@@ -46,7 +46,7 @@ func TestLongTwoAdminsRollBackARelease(t *testing.T) {
 
 	refused := s.server.try(t, "reprosign publish apt dist/hello_1.2_all.deb").want(t, 3)
 	begun := s.server.paste(t, refused, "reprosign rollback").want(t, 124, "needs 1 more signature from gamma")
-	s.countersign(t, begun).want(t, 0, "hello_1.2_all.deb [rebuilt from hello 1.2")
+	s.countersign(t, begun).want(t, 0, "hello 1.2")
 	s.server.paste(t, begun, "reprosign rollback").want(t, 0)
 	s.wantOffered(t, "hello", "1.2")
 }

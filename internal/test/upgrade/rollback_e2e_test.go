@@ -24,7 +24,8 @@ func TestE2ERepositoriesOfAReleasedVersionRollBackAndGoOn(t *testing.T) {
 		s.rollBack(t, "hello=1.2")
 		c.wantOffered(t, "1.1", "1.3")
 
-		// This rollback must pass over the withdrawn version 1.2.
+		// This rollback must pass over the withdrawn version 1.2. From then on, the name alone means 1.3.
+		s.rollBack(t, "hello=1.3")
 		s.rollBack(t, "hello")
 		c.wantOffered(t, "1.1")
 

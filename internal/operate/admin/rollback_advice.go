@@ -1,0 +1,175 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+)
+
+// explainRefusal says why no plan meets a request, and what the person can do.
+func (r *rollback) explainRefusal(q *offer.Refusal) error {
+	index := r.index.Name()
+	other := words.Plain(q.Other.Version)
+	switch {
+	case errors.Is(q, offer.ErrUnknownPackage):
+		return failure.Advise(failure.Usagef("%v does not list a package %s, and the server has no record that it ever did", index, q.Name),
+			"check the name; to bring back a package that the record lacks, pass its file")
+	case errors.Is(q, offer.ErrUnknownVersion):
+		return failure.Advise(failure.Usagef("%v last listed %s %s, and there is no version %s in its record", index, q.Name, other, q.Version),
+			"name the bad version as the index spells it")
+	case errors.Is(q, offer.ErrUnrecorded):
+		return failure.Advise(failure.Usagef("%s %s was published before the server kept a record of the index, so it may be the result of a rollback; nothing was changed", q.Name, other),
+			"if %s is the bad version, run `%s`", other, r.command(r.Dir, r.argumentsWith(q.Name, q.Name+"="+other)...))
+	case errors.Is(q, offer.ErrNoEarlier):
+		return r.errNoEarlierVersion(q.Other)
+	case errors.Is(q, offer.ErrWithdrawn):
+		return failure.Advise(failure.Newf(failure.Refused, "%s %s is withdrawn or named as bad, so no index may list it; nothing was changed", q.Name, q.File.Version),
+			"name the package instead of the file, to go back to the last version that is not withdrawn: `%s`", r.command(r.Dir, q.Name))
+	case errors.Is(q, offer.ErrOtherContent):
+		return failure.Advise(failure.Usagef("the index lists %s with other content; nothing was changed", q.File.FileName),
+			"pass the file from the repository instead")
+	case errors.Is(q, offer.ErrNotOlder):
+		return failure.Advise(failure.Usagef("%s is newer than %s %s, which the index offered last", q.File.FileName, q.Name, other),
+			"a newer version needs no rollback; pass it to reprosign publish")
+	case errors.Is(q, offer.ErrOvertaken):
+		return failure.Advise(failure.Usagef("%v now lists %s %s, which is newer than the bad version; nothing was changed", index, q.Name, other),
+			"to withdraw %s too, run `%s`", other, r.command(r.Dir, append([]string{argumentFor(q.Other)}, r.given...)...))
+	case errors.Is(q, offer.ErrTwoVersions):
+		return failure.Usagef("%s and %s are for the same machines; name only the files that clients are to get", q.File.FileName, q.Other.FileName)
+	}
+	return q
+}
+
+// errNoEarlierVersion says how a bad release can leave the index instead.
+func (r *rollback) errNoEarlierVersion(bad offer.File) error {
+	err := fmt.Errorf("found no earlier version of %s that %v has listed, and that was neither withdrawn nor removed; nothing was changed",
+		words.Plain(bad.Name), r.index.Name())
+	err = failure.Advise(err, "if you have the file of an earlier version, pass that file in place of the name; otherwise publish a fixed, higher version")
+	listed := r.ofSource(r.facts.releaseOf(bad).Source, r.plan.Leaving)
+	if len(listed) == 0 {
+		return err
+	}
+	err = failure.Advise(err, "to take the package out of the repository, run `%s`", r.removeCommand(listed))
+	for _, f := range listed {
+		if r.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn {
+			withdraw := r.Invocation.Here("withdraw", f.SHA256.String(), "--only-file", "--reason", cmp.Or(r.Reason, "bad release"), "--as", "admin", "--key", r.keys()[0])
+			err = failure.Advise(err, "to keep %s out of every later index, run `%s`", words.Plain(f.FileName), withdraw)
+		}
+	}
+	return err
+}
+
+func (r *rollback) errNotRebuilt(files []offer.File) error {
+	err := failure.Newf(failure.Refused, "nobody has rebuilt %s, and the index has the rule %s; nothing was changed", listFiles(files), r.index.Index.Rule)
+	err = failure.Advise(err, "then run `%s`", r.command(r.Dir, r.arguments()...))
+	return failure.Advise(err, "to offer such files all the same, the admins exempt them with `%s`", r.exemptCommand(files))
+}
+
+// errMissingSignatures has the status for pending work, so that no script takes the bad version for gone.
+// The advice that is added last is printed first.
+func (r *rollback) errMissingSignatures(pending *Approval, file string) error {
+	err := failure.Newf(failure.Timeout, "the rollback is not finished: it needs %s", pending.Tally)
+	if bad := r.findRemovable(); len(bad) > 0 {
+		err = failure.Advise(err, "until then, clients can install the bad version; to take it out at once, run `%s`", r.removeCommand(bad))
+	}
+	if r.Dir != "" {
+		err = failure.Advise(err, "when they have signed, finish here with `%s`", r.finishCommand())
+	} else {
+		err = failure.Advise(err, "when they have signed, finish with `%s` on the machine that has the repository; if another tool manages it, leave out --dir", r.finishCommand())
+	}
+	return failure.Advise(err, "send them %s; each runs `%s`", file, r.Invocation.Elsewhere("countersign", file, "--key", "KEY"))
+}
+
+// findRemovable returns the listed files that are withdrawn now. It returns none if machines would fall back
+// to a file of another architecture, which the signer refuses without the permission.
+func (r *rollback) findRemovable() []offer.File {
+	withdrawn := slices.DeleteFunc(slices.Clone(r.plan.Leaving), func(f offer.File) bool {
+		return !slices.Contains(r.plan.Bad, f) && r.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn
+	})
+	for _, s := range r.facts.Spans {
+		hides := func(f offer.File) bool {
+			return f.Name == s.Name && f.Architecture != s.Architecture && r.format.ShareClients(f.Architecture, s.Architecture)
+		}
+		if s.IsListed() && !slices.Contains(withdrawn, s.File) && slices.ContainsFunc(withdrawn, hides) {
+			return nil
+		}
+	}
+	return withdrawn
+}
+
+// adviseFinishing says how to go on if the admins have signed everything, and the publication has failed.
+func (r *rollback) adviseFinishing(err error, result *publisher.IndexResult, change publisher.Publication) error {
+	const state = "the admins have signed the rollback, but it is not published"
+	again := r.command(r.Dir, r.arguments()...)
+	if errors.Is(err, publisher.ErrStale) {
+		return failure.Advise(err, state+"; get the current repository, for example with a new download from your object store, and run `%s` with that directory", again)
+	}
+	if result == nil || result.Verdict == nil {
+		return failure.Advise(err, state+"; to finish it, run `%s`", again)
+	}
+	isOwn := func(argument string) bool { return slices.Contains(change.Awaited, filepath.Base(argument)) }
+	if others := slices.DeleteFunc(slices.Clone(result.ToRollBack), isOwn); len(others) > 0 {
+		return failure.Advise(err, "these packages must go back in the same index: `%s`", r.command(r.Dir, append(r.arguments(), others...)...))
+	}
+	err = failure.Advise(err, "if an earlier version cannot be listed any more, add it as NAME=VERSION to go back further")
+	return failure.Advise(err, state+"; when the cause is gone, run `%s`", again)
+}
+
+// nameOtherIndexes warns of the other indexes that list a bad release. Whoever reads one of them is not helped yet.
+func (r *rollback) nameOtherIndexes(ctx context.Context) {
+	if len(r.plan.Bad) == 0 || ctx.Err() != nil {
+		return
+	}
+	suites := r.publisher.Policy.Suites
+	for i := range suites {
+		for j := range suites[i].Indexes {
+			other := publisher.IndexTarget{Suite: &suites[i], Index: &suites[i].Indexes[j]}
+			if other.Name() == r.index.Name() {
+				continue
+			}
+			if err := r.nameOtherIndex(ctx, other); err != nil {
+				r.Warn("check yourself whether %v lists the bad version: %v", other.Name(), err)
+			}
+		}
+	}
+}
+
+func (r *rollback) nameOtherIndex(ctx context.Context, other publisher.IndexTarget) error {
+	// A tag's release can have packages for several package managers.
+	files, err := r.findBadFiles(ctx, func(release *bus.ReleaseStatus) []bus.ArtifactStatus { return release.Artifacts })
+	if err != nil {
+		return err
+	}
+	q := bus.IndexRecordQuery{Index: bus.IndexName(other.Name()), Files: slices.Collect(maps.Keys(files))}
+	var badVersions []string
+	for _, f := range r.plan.Bad {
+		q.Names = appendNew(q.Names, f.Source)
+		badVersions = appendNew(badVersions, argumentFor(f))
+	}
+	spans, err := r.conn.IndexRecord(ctx, q)
+	if err != nil {
+		return err
+	}
+	var listed []string
+	for _, s := range spans {
+		isBad := files[s.SHA256] != "" || slices.Contains(badVersions, argumentFor(s.File))
+		if s.IsListed() && isBad {
+			listed = appendNew(listed, argumentFor(s.File))
+		}
+	}
+	if len(listed) > 0 {
+		command := rollbackArguments(other.Name(), findRepository(other, r.Dir), listed)
+		r.Warn("%v still lists the bad version; run `%s`", other.Name(), r.Invocation.Here(command...))
+	}
+	return nil
+}

@@ -1,0 +1,276 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+)
+
+// questionsAtOnce bounds the requests that a rollback has open. A source can have hundreds of old files.
+const questionsAtOnce = 4
+
+// rollbackFacts is what the server knows about the sources that a rollback concerns. It is the
+// coordinator's word, so it only suggests a plan, which the admins see before they sign.
+type rollbackFacts struct {
+	offer.History
+
+	conn   *bus.Conn
+	index  bus.IndexName
+	suites []string     // whose decisions count for the index
+	listed []offer.Span // by the last signed index, which is verified
+
+	isOldServer bool                            // it has no record, and knows no permission to go back
+	releases    map[string][]*bus.ReleaseStatus // by source; only releases with packages for the index
+}
+
+func newRollbackFacts(conn *bus.Conn, t publisher.IndexTarget, format *indexformat.Format, listed []repoindex.Entry) *rollbackFacts {
+	return &rollbackFacts{
+		History: offer.History{
+			Format:    format,
+			Releases:  map[attest.Digest]offer.Release{},
+			Withdrawn: map[attest.Digest]offer.Withdrawal{},
+		},
+		conn:     conn,
+		index:    bus.IndexName(t.Name()),
+		suites:   append([]string{t.Suite.Name}, t.Index.Also...),
+		listed:   offer.SpansOf(listed),
+		releases: map[string][]*bus.ReleaseStatus{},
+	}
+}
+
+// read collects the history of some packages, and of all packages that were built with them. A package leads
+// to its source, and a source to further packages, so read goes on until it finds no new name.
+func (f *rollbackFacts) read(ctx context.Context, requests []offer.Request) error {
+	var sources, packages []string
+	var given []offer.File
+	for _, q := range requests {
+		sources = append(sources, q.Name)
+		if q.File != nil {
+			given = append(given, *q.File)
+		}
+	}
+	for known := 0; known < len(sources)+len(packages); {
+		known = len(sources) + len(packages)
+		if err := f.readReleases(ctx, sources); err != nil {
+			return err
+		}
+		if err := f.readSpans(ctx, slices.Concat(sources, packages)); err != nil {
+			return err
+		}
+		files := slices.Clone(given)
+		for _, s := range f.Spans {
+			files = append(files, s.File)
+		}
+		if err := f.readFiles(ctx, digestsOf(files)); err != nil {
+			return err
+		}
+		for _, file := range files {
+			sources = appendNew(sources, file.Source, f.releaseOf(file).Source)
+			packages = appendNew(packages, file.Name)
+		}
+	}
+	return f.checkListedSpans()
+}
+
+// readSpans asks for the record of some names, and of the packages of the known releases.
+func (f *rollbackFacts) readSpans(ctx context.Context, names []string) (err error) {
+	q := bus.IndexRecordQuery{Index: f.index, Names: names}
+	for _, release := range f.allReleases() {
+		for _, a := range f.packagesOf(release) {
+			q.Files = append(q.Files, a.SHA256)
+		}
+	}
+	f.Spans, err = f.conn.IndexRecord(ctx, q)
+	if !errors.Is(err, bus.ErrNoRecord) {
+		return publisher.AdviseRetry(err)
+	}
+	f.isOldServer = true
+	for _, s := range f.listed {
+		if slices.Contains(names, s.Name) || slices.Contains(names, s.Source) || slices.Contains(q.Files, s.SHA256) {
+			f.Spans = append(f.Spans, s)
+		}
+	}
+	return nil
+}
+
+// checkListedSpans keeps a coordinator from having the admins withdraw a listed file under a false name.
+func (f *rollbackFacts) checkListedSpans() error {
+	signed := map[attest.Digest]offer.File{}
+	for _, s := range f.listed {
+		signed[s.SHA256] = s.File
+	}
+	for _, s := range f.Spans {
+		file := signed[s.SHA256]
+		if s.IsListed() && (file.Name != s.Name || file.Version != s.Version) {
+			return failure.Advise(fmt.Errorf("the server's record of %s differs from the last signed index; nothing was changed", words.Plain(s.FileName)),
+				"if somebody has just published, run the command again")
+		}
+	}
+	return nil
+}
+
+func (f *rollbackFacts) readReleases(ctx context.Context, sources []string) error {
+	for _, source := range sources {
+		if _, known := f.releases[source]; known {
+			continue
+		}
+		ids, err := f.listReleases(ctx, source)
+		if err != nil {
+			return err
+		}
+		releases, err := askAboutEach(ctx, f.conn, ids, statusOf)
+		if err != nil {
+			return err
+		}
+		f.releases[source] = slices.DeleteFunc(releases, func(r *bus.ReleaseStatus) bool { return len(f.packagesOf(r)) == 0 })
+	}
+	return nil
+}
+
+func (f *rollbackFacts) listReleases(ctx context.Context, source string) ([]attest.Digest, error) {
+	var ids []attest.Digest
+	for _, suite := range f.suites {
+		q := bus.ListRequest{Suite: suite, Source: source}
+		for hasMore := true; hasMore; {
+			page, err := f.conn.ListReleases(ctx, q)
+			if err != nil {
+				return nil, err
+			}
+			for _, listed := range page {
+				q.Opened = listed.Opened
+				q.Release = listed.Release
+				ids = append(ids, listed.Release)
+			}
+			hasMore = len(page) == bus.MaxList
+		}
+	}
+	return ids, nil
+}
+
+func (f *rollbackFacts) allReleases() []*bus.ReleaseStatus {
+	var all []*bus.ReleaseStatus
+	for _, source := range slices.Sorted(maps.Keys(f.releases)) {
+		all = append(all, f.releases[source]...)
+	}
+	return all
+}
+
+// hasRelease reports whether one of the sources has a release with a version.
+func (f *rollbackFacts) hasRelease(version string) bool {
+	return slices.ContainsFunc(f.allReleases(), func(r *bus.ReleaseStatus) bool {
+		return strings.TrimPrefix(r.Version, "v") == strings.TrimPrefix(version, "v")
+	})
+}
+
+// releaseOf returns the source and the version from which a file was built. If the file was never rebuilt,
+// only its entry can say that.
+func (f *rollbackFacts) releaseOf(file offer.File) offer.Release {
+	if release, isRebuilt := f.Releases[file.SHA256]; isRebuilt {
+		return release
+	}
+	return offer.Release{Source: file.Source, Version: file.SourceVersion}
+}
+
+// releasesOf returns the releases, of all architectures, that have the same source and version as some files.
+func (f *rollbackFacts) releasesOf(files []offer.File) []*bus.ReleaseStatus {
+	return slices.DeleteFunc(f.allReleases(), func(r *bus.ReleaseStatus) bool {
+		own := offer.Release{Source: r.Source, Version: r.Version}
+		return !slices.ContainsFunc(files, func(file offer.File) bool { return f.releaseOf(file) == own })
+	})
+}
+
+// packagesOf returns the files of a release that the index can list.
+func (f *rollbackFacts) packagesOf(release *bus.ReleaseStatus) []bus.ArtifactStatus {
+	return slices.DeleteFunc(slices.Clone(release.Artifacts), func(a bus.ArtifactStatus) bool {
+		return repository.EndingOf(f.Format, a.Name) == ""
+	})
+}
+
+// readFiles notes the first release and the withdrawal of each file, unless they are known.
+func (f *rollbackFacts) readFiles(ctx context.Context, files []attest.Digest) error {
+	unknown := slices.DeleteFunc(slices.Clone(files), func(file attest.Digest) bool {
+		_, known := f.Withdrawn[file]
+		return known
+	})
+	states, err := askAboutEach(ctx, f.conn, unknown, readFileState)
+	if err != nil {
+		return err
+	}
+	counts := func(h bus.Holder) bool { return slices.Contains(f.suites, h.Suite) }
+	for i, state := range states {
+		f.Withdrawn[unknown[i]] = state.withdrawal
+		if first := slices.IndexFunc(state.holders, counts); first >= 0 {
+			f.Releases[unknown[i]] = offer.Release{Source: state.holders[first].Source, Version: state.holders[first].Version}
+		}
+	}
+	return nil
+}
+
+// fileState says which releases have a file, and who has withdrawn it.
+type fileState struct {
+	holders    []bus.Holder
+	withdrawal offer.Withdrawal
+}
+
+func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fileState, error) {
+	found, err := withdrawable(ctx, conn, query.Target{Digest: file})
+	if err != nil {
+		return fileState{}, err
+	}
+	lost, err := lostAbout(ctx, conn, file)
+	if err != nil {
+		return fileState{}, err
+	}
+	isByAdmin := func(e *attest.Envelope) bool {
+		w, err := attest.ParseWithdrawal(e.Payload)
+		return err == nil && w.Role == attest.RoleAdmin
+	}
+	state := fileState{holders: found.Holders}
+	switch {
+	case slices.ContainsFunc(found.Withdrawals, isByAdmin):
+		state.withdrawal = offer.WithdrawnByAdmin
+	case len(found.Withdrawals) > 0 || len(lost.Withdrawals) > 0:
+		state.withdrawal = offer.WithdrawnByOthers
+	}
+	return state, nil
+}
+
+// askAboutEach asks the coordinator one question about several digests, and returns the answers in their order.
+func askAboutEach[A any](ctx context.Context, conn *bus.Conn, digests []attest.Digest, ask func(context.Context, *bus.Conn, attest.Digest) (A, error)) ([]A, error) {
+	answers := make([]A, len(digests))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(questionsAtOnce)
+	for i, digest := range digests {
+		group.Go(func() (err error) {
+			answers[i], err = ask(ctx, conn, digest)
+			return err
+		})
+	}
+	return answers, group.Wait()
+}
+
+// appendNew appends the items that a short list lacks.
+func appendNew[T comparable](list []T, items ...T) []T {
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
+		}
+	}
+	return list
+}

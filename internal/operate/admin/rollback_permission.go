@@ -1,0 +1,192 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+)
+
+const (
+	// publishingTime is how long a permission or an exemption must still last for a rollback to rely on it.
+	publishingTime = time.Hour
+	// renewalTime replaces publishingTime for an exemption if the index does not keep its files afterwards.
+	renewalTime = 14 * 24 * time.Hour
+)
+
+func lastsFor(until attest.Time, d time.Duration) bool { return until > attest.At(time.Now().Add(d)) }
+
+// findUnpermitted returns the files for which the admins must sign a permission to go back.
+func (r *rollback) findUnpermitted(ctx context.Context) ([]offer.File, error) {
+	files, err := r.findUnexempted(ctx)
+	if err != nil || len(files) == 0 || r.facts.isOldServer {
+		return files, err
+	}
+	logged, err := r.conn.Rollbacks(ctx, r.facts.index)
+	if err != nil {
+		return nil, err
+	}
+	// The signer judges the entries of one package together, so one statement must have them all.
+	return slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool {
+		ofPackage := slices.DeleteFunc(slices.Clone(files), func(other offer.File) bool { return other.Name != f.Name })
+		needed := r.facts.Permission(r.plan, ofPackage)
+		return slices.ContainsFunc(logged, func(given attest.Rollback) bool { return permitsAll(given, needed) })
+	}), nil
+}
+
+// permitsAll reports whether a permission lasts, and allows what another permission would allow.
+func permitsAll(given, needed attest.Rollback) bool {
+	hasFiles := containsAll(given.Replaces, needed.Replaces) && containsAll(given.Beside, needed.Beside)
+	return hasFiles && containsAll(given.Entries, needed.Entries) && lastsFor(given.Until, publishingTime)
+}
+
+func containsAll[T comparable](list, items []T) bool {
+	return !slices.ContainsFunc(items, func(item T) bool { return !slices.Contains(list, item) })
+}
+
+// findUnexempted returns the files that need a permission because no exemption lets them go back.
+func (r *rollback) findUnexempted(ctx context.Context) ([]offer.File, error) {
+	files := r.plan.Permitted
+	needed := publishingTime
+	if !r.index.Index.KeepExempted {
+		needed = renewalTime
+		// In this index, a file that has returned by an exemption may stay after its end only with a permission.
+		if !r.plan.ChangesIndex() && len(r.given) > 0 {
+			files = offersAfter(r.plan.Offers)
+		}
+	}
+	var unexempted []offer.File
+	for _, f := range files {
+		exemption, err := exemptionOf(ctx, r.conn, f.SHA256)
+		if err != nil {
+			return nil, err
+		}
+		isMissing := exemption == nil && slices.Contains(r.plan.Permitted, f)
+		isEnding := exemption != nil && !lastsFor(exemption.Until, needed)
+		if isMissing || isEnding {
+			unexempted = append(unexempted, f)
+		}
+	}
+	return unexempted, nil
+}
+
+// draftApprovals returns the unsigned statements that let the index go back to some files.
+func (r *rollback) draftApprovals(ctx context.Context, files []offer.File, reason string) ([]*Approval, error) {
+	if len(files) == 0 {
+		return nil, nil
+	}
+	if r.facts.isOldServer {
+		return r.draftExemptions(ctx, files, reason)
+	}
+	permission := r.facts.Permission(r.plan, files)
+	permission.At = attest.At(time.Now())
+	permission.Until = permission.At.Add(attest.MaxRollback)
+	permission.Log = r.publisher.Policy.Log.Origin
+	permission.Suite = r.facts.index.Suite
+	permission.Index = r.facts.index.Index
+	permission.Reason = reason
+	a, err := approvalOfRollback(permission)
+	if err != nil {
+		return nil, failure.Advise(err, "roll back fewer packages at once, or exempt the old files with reprosign index exempt and repeat this command")
+	}
+	return []*Approval{a}, nil
+}
+
+// draftExemptions is [rollback.draftApprovals] for a server that knows no permission to go back.
+func (r *rollback) draftExemptions(ctx context.Context, files []offer.File, reason string) ([]*Approval, error) {
+	earlier, err := askAboutEach(ctx, r.conn, digestsOf(files), exemptionOf)
+	if err != nil {
+		return nil, err
+	}
+	// Of several exemptions of a file, the last that was signed counts.
+	at := attest.At(time.Now())
+	for _, period := range earlier {
+		if period != nil {
+			at = max(at, period.At.Add(time.Second))
+		}
+	}
+	var approvals []*Approval
+	for digests := range slices.Chunk(digestsOf(files), attest.MaxApproved) {
+		a, err := newApproval(attest.Approval{Kind: attest.ApprovalListing, Digests: digests, Reason: reason, At: at, Until: at.Add(r.exemptionTime())})
+		if err != nil {
+			return nil, err
+		}
+		approvals = append(approvals, a)
+	}
+	return approvals, nil
+}
+
+// exemptionTime returns for how long an old file has to be exempt, if it needs an exemption.
+func (r *rollback) exemptionTime() time.Duration {
+	if r.index.Index.KeepExempted {
+		return attest.MaxRollback
+	}
+	return attest.MaxExemption
+}
+
+// standsFor reports whether an approval from an earlier run can be used instead of a new approval. The
+// person has seen only the new approval, so the earlier approval must not permit more.
+func (a *Approval) standsFor(next *Approval) bool {
+	if a.Kind != next.Kind || a.Until > next.Until {
+		return false
+	}
+	if next.Rollback == nil {
+		isRecent := a.At.Add(attest.MaxRollback) > next.At // An older exemption is the one that is being renewed.
+		return isRecent && slices.Equal(a.Digests, next.Digests) && lastsFor(a.Until, publishingTime)
+	}
+	begun, wanted := *a.Rollback, *next.Rollback
+	isSameIndex := begun.Log == wanted.Log && begun.Suite == wanted.Suite && begun.Index == wanted.Index
+	return isSameIndex && begun.At <= wanted.At && permitsAll(begun, wanted) && permitsAll(wanted, begun)
+}
+
+// checkReturningAreAllowed refuses the return of files that the rule of the index does not allow. A
+// permission to go back replaces no vote, so the admins must knowingly exempt such files.
+func (r *rollback) checkReturningAreAllowed(ctx context.Context) error {
+	if r.index.Index.Rule == attest.IndexReport || r.facts.isOldServer {
+		return nil
+	}
+	var refused []offer.File
+	for _, f := range r.plan.Returning {
+		isAllowed, err := r.isRebuiltOrExempt(ctx, f)
+		if err != nil {
+			return err
+		}
+		if !isAllowed {
+			refused = append(refused, f)
+		}
+	}
+	if len(refused) == 0 {
+		return nil
+	}
+	return r.errNotRebuilt(refused)
+}
+
+func (r *rollback) isRebuiltOrExempt(ctx context.Context, f offer.File) (bool, error) {
+	if _, isRebuilt := r.facts.Releases[f.SHA256]; isRebuilt {
+		return true, nil
+	}
+	exemption, err := exemptionOf(ctx, r.conn, f.SHA256)
+	if err != nil {
+		return false, err
+	}
+	if exemption != nil && lastsFor(exemption.Until, 0) {
+		return true, nil
+	}
+	if !r.index.Index.ExemptNames {
+		return false, nil
+	}
+	reply, err := r.conn.Status(ctx, bus.StatusRequest{ExemptName: f.Name})
+	if err != nil {
+		return false, err
+	}
+	for _, in := range reply.ExemptIn {
+		if in.Suite == r.facts.index.Suite && lastsFor(in.Until, 0) {
+			return true, nil
+		}
+	}
+	return false, nil
+}

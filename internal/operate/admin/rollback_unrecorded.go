@@ -1,0 +1,157 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+)
+
+// olderFile is a package file that the index may have listed before the server's record begins.
+type olderFile struct {
+	fileName string
+	sha256   attest.Digest
+	since    attest.Time // when its release was opened; zero if it was never rebuilt
+	// The file's name suggests these two. They only save downloads, and are empty if the name is unusual.
+	name, architecture string
+}
+
+func (f olderFile) isRemovedIn(d attest.IndexDecision) bool {
+	return slices.ContainsFunc(d.Removed, func(r attest.Removed) bool { return r.File == attest.KeyOf(f.sha256) })
+}
+
+func (f olderFile) leavesIn(d attest.IndexDecision) bool {
+	return slices.Contains(d.Barred, attest.KeyOf(f.sha256)) || f.isRemovedIn(d)
+}
+
+// readUnrecorded extends the history backwards, if the bad release is older than the server's record. The
+// decisions in the log say which files have left the index, and the files themselves say what they are.
+func (r *rollback) readUnrecorded(ctx context.Context) error {
+	open := r.findOpenSlots()
+	if len(open) == 0 {
+		return nil
+	}
+	files, err := r.findOlderFiles(ctx)
+	if err != nil {
+		return err
+	}
+	history := &indexHistory{conn: r.conn, name: r.facts.index}
+	for ; len(open) > 0; open = r.findOpenSlots() {
+		at, err := r.findLastDeparture(ctx, history, files, open)
+		if err != nil || at == notFound {
+			return err
+		}
+		// The files of other slots count too, because the next release may have renamed them.
+		var others []olderFile
+		for _, f := range files {
+			if !f.leavesIn(history.decisions[at]) {
+				others = append(others, f)
+			} else if err := r.addOlderSpan(ctx, history, f, at, open[0].Component); err != nil {
+				return err
+			}
+		}
+		files = others
+	}
+	return nil
+}
+
+// findOpenSlots returns the slots whose predecessor may be older than the record, and has not been found.
+func (r *rollback) findOpenSlots() []offer.Slot {
+	plan, _ := r.facts.Choose(r.requests...) // The final choice reports any refusal.
+	if plan == nil {
+		return nil
+	}
+	return slices.DeleteFunc(plan.Unrecorded, func(slot offer.Slot) bool {
+		return slices.ContainsFunc(r.facts.Spans, func(s offer.Span) bool {
+			return s.Left < 0 && s.Name == slot.Package && r.format.ServesAllOf(s.Architecture, slot.Architecture)
+		})
+	})
+}
+
+// findOlderFiles returns the files of the releases and of the repository that are neither recorded nor withdrawn.
+func (r *rollback) findOlderFiles(ctx context.Context) ([]olderFile, error) {
+	var packages []string
+	for _, s := range r.facts.Spans {
+		packages = appendNew(packages, s.Name)
+	}
+	if err := r.readStoredCopies(packages...); err != nil {
+		return nil, err
+	}
+	byDigest := map[attest.Digest]olderFile{}
+	for sha256, p := range r.copies {
+		byDigest[sha256] = olderFile{fileName: filepath.Base(p.Path), sha256: sha256, name: p.Name, architecture: p.Architecture}
+	}
+	for _, release := range r.facts.allReleases() {
+		for _, a := range r.facts.packagesOf(release) {
+			if known, isKnown := byDigest[a.SHA256]; isKnown && known.since < release.Opened {
+				continue
+			}
+			f := olderFile{fileName: outputname.Short(a.Name), sha256: a.SHA256, since: release.Opened}
+			f.name, f.architecture = r.readFileName(f.fileName, release.Version)
+			byDigest[a.SHA256] = f
+		}
+	}
+	for _, s := range r.facts.Spans {
+		delete(byDigest, s.SHA256)
+	}
+	if err := r.facts.readFiles(ctx, slices.Collect(maps.Keys(byDigest))); err != nil {
+		return nil, err
+	}
+	isWithdrawn := func(f olderFile) bool { return r.facts.Withdrawn[f.sha256] != offer.NotWithdrawn }
+	return slices.DeleteFunc(slices.Collect(maps.Values(byDigest)), isWithdrawn), nil
+}
+
+func (r *rollback) readFileName(fileName, releaseVersion string) (name, architecture string) {
+	if p, fromTag := tagpackage.Guess(fileName, r.format.PackageKind, releaseVersion); fromTag {
+		return p.Name, p.Architecture
+	}
+	if p, isUsual := packaging.ParseFileName(fileName); isUsual {
+		return p.Name, p.Architecture
+	}
+	return "", ""
+}
+
+// findLastDeparture returns the position of the last decision with which a file may have left one of some slots.
+func (r *rollback) findLastDeparture(ctx context.Context, history *indexHistory, files []olderFile, slots []offer.Slot) (int, error) {
+	fitting := slices.DeleteFunc(slices.Clone(files), func(f olderFile) bool {
+		fits := func(slot offer.Slot) bool {
+			return f.name == slot.Package && r.format.ServesAllOf(f.architecture, slot.Architecture)
+		}
+		return f.name != "" && !slices.ContainsFunc(slots, fits)
+	})
+	if len(fitting) == 0 {
+		return notFound, nil
+	}
+	oldest := slices.MinFunc(fitting, func(a, b olderFile) int { return cmp.Compare(a.since, b.since) })
+	return history.find(ctx, 0, oldest.since, func(d attest.IndexDecision) bool {
+		return slices.ContainsFunc(fitting, func(f olderFile) bool { return f.leavesIn(d) })
+	})
+}
+
+// addOlderSpan adds a file that the decision at a position names as gone.
+func (r *rollback) addOlderSpan(ctx context.Context, history *indexHistory, f olderFile, at int, component string) error {
+	p, err := r.findCopy(ctx, f.fileName, f.sha256)
+	if err != nil {
+		return err
+	}
+	s := offer.Span{File: offer.FileOf(p.Entry), Component: component, Entered: offer.Unrecorded, Keep: 1}
+	// A decision also names a file that was removed earlier, as soon as its package is listed again.
+	removedAt, err := history.find(ctx, at, f.since, f.isRemovedIn)
+	if err != nil {
+		return err
+	}
+	if removedAt != notFound {
+		at = removedAt
+		s.Keep = offer.KeepAll
+	}
+	s.Left = -1 - int64(at)
+	r.facts.Spans = append(r.facts.Spans, s)
+	return nil
+}

@@ -1,0 +1,34 @@
+package offer
+
+import (
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// SpansOf returns the history of an index of which only the present entries are known.
+func SpansOf(listed []repoindex.Entry) []Span {
+	spans := make([]Span, len(listed))
+	for i, e := range listed {
+		spans[i] = Span{File: FileOf(e), Component: ComponentOf(e), Entered: Unrecorded}
+	}
+	return spans
+}
+
+// CompareWith returns the changes that an index with these entries still lacks to offer what the plan says.
+func (p *Plan) CompareWith(format *indexformat.Format, listed []repoindex.Entry) []Change {
+	r := newRecord(&History{Format: format, Spans: SpansOf(listed)})
+	var lacking []Change
+	for _, planned := range p.Offers {
+		change := Change{Slot: planned.Slot, After: planned.After}
+		if planned.After != nil && planned.Component == "" {
+			change.Component = r.place(*planned.After).Component // The history did not know the package.
+		}
+		if offered := r.offerIn(change.Slot); offered != nil {
+			change.Before = &offered.File
+		}
+		if change.Differs() {
+			lacking = append(lacking, change)
+		}
+	}
+	return lacking
+}
