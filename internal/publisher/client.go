@@ -29,7 +29,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
@@ -63,9 +62,6 @@ type Client struct {
 	WatchWork bool
 	// Agents, if not nil, warns of missing rebuilders that a release waits for.
 	Agents *query.MissingAgents
-
-	served      *evidencedir.Writer // see [Client.serving]
-	publication *Publication        // during [Client.Publish]
 }
 
 // SetTimeout sets the deadline. Until then, the client also retries if a server is unavailable.

@@ -74,7 +74,7 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, 
 			remote = append(remote, a)
 		}
 	}
-	if err := c.download(ctx, out, remote); err != nil {
+	if err := c.download(ctx, c.Deadline, out, remote); err != nil {
 		return nil, err
 	}
 	paths, err := out.finish()
@@ -89,7 +89,7 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, 
 }
 
 // download has rebuilders upload the artifacts, and downloads each when the coordinators have it.
-func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Artifact) error {
+func (c *Client) download(ctx context.Context, deadline time.Time, out *outDir, missing []attest.Artifact) error {
 	pauses := retry.Pauses{First: 20 * time.Millisecond, Longest: 500 * time.Millisecond}
 	var uploaded int64
 	for advanced := time.Now(); len(missing) > 0; {
@@ -114,7 +114,7 @@ func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Art
 		case len(d.Asked) == 0 && time.Since(advanced) < bus.PieceTimeout:
 			c.Progress.Transfer("a rebuilder uploads the files", uploaded, sizeOf(missing))
 		case time.Since(advanced) > offerTimeout:
-			if err := c.stalled(out, d); err != nil {
+			if err := c.stalled(out, d, deadline); err != nil {
 				return err
 			}
 		}
@@ -126,12 +126,12 @@ func (c *Client) download(ctx context.Context, out *outDir, missing []attest.Art
 }
 
 // stalled tells why nothing arrives. After the deadline that is an error.
-func (c *Client) stalled(out *outDir, d bus.Delivery) error {
+func (c *Client) stalled(out *outDir, d bus.Delivery, deadline time.Time) error {
 	reason := "the upload of the files is making no progress"
 	if len(d.Asked) > 0 {
 		reason = fmt.Sprintf("no process of %s uploads the files; the processes that built them are stopped, have lost them, or are too old", strings.Join(d.Asked, ", "))
 	}
-	if time.Now().Before(c.Deadline) {
+	if time.Now().Before(deadline) {
 		c.Progress.WaitOn(out.report.Release.String(), reason+"; if no rebuilder has them any more, "+out.ownCopyAdvice())
 		return nil
 	}

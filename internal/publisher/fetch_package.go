@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -23,6 +24,14 @@ var ErrNoCopy = errors.New("the server does not have the file")
 // signature. The error is [ErrNoCopy] if there is no such release, or if no rebuilder has begun to
 // upload the file by the client's deadline.
 func (c *Client) FetchPackage(ctx context.Context, t IndexTarget, file attest.Digest, dir string) (string, error) {
+	return c.FetchPackageBy(ctx, c.Deadline, t, file, dir)
+}
+
+// FetchPackageBy is [Client.FetchPackage] with an earlier deadline for the rebuilders.
+func (c *Client) FetchPackageBy(ctx context.Context, deadline time.Time, t IndexTarget, file attest.Digest, dir string) (string, error) {
+	if c.Deadline.Before(deadline) {
+		deadline = c.Deadline
+	}
 	suites := append([]string{t.Suite.Name}, t.Index.Also...)
 	decisions, err := c.Conn.FileDecisions(ctx, suites, []attest.Digest{file})
 	if err != nil {
@@ -33,7 +42,7 @@ func (c *Client) FetchPackage(ctx context.Context, t IndexTarget, file attest.Di
 		if d.Evidence != bus.EvidenceReady {
 			continue
 		}
-		path, err := c.fetchFromRelease(ctx, d.Release, file, dir)
+		path, err := c.fetchFromRelease(ctx, deadline, d.Release, file, dir)
 		if !isUndeliverable(err) {
 			return path, AdviseRetry(err)
 		}
@@ -64,7 +73,7 @@ func isUndeliverable(err error) bool {
 }
 
 // fetchFromRelease downloads one artifact of a release, after it has verified the release's evidence.
-func (c *Client) fetchFromRelease(ctx context.Context, release, file attest.Digest, dir string) (string, error) {
+func (c *Client) fetchFromRelease(ctx context.Context, deadline time.Time, release, file attest.Digest, dir string) (string, error) {
 	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Release: release})
 	if err != nil {
 		return "", err
@@ -85,7 +94,7 @@ func (c *Client) fetchFromRelease(ctx context.Context, release, file attest.Dige
 	if i < 0 {
 		return "", unverified("release %s does not have the file", release.Short())
 	}
-	if err := c.download(ctx, out, []attest.Artifact{out.artifacts[i]}); err != nil {
+	if err := c.download(ctx, deadline, out, []attest.Artifact{out.artifacts[i]}); err != nil {
 		return "", err
 	}
 	name := outputname.Short(out.artifacts[i].Name)

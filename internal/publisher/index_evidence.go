@@ -12,20 +12,19 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 )
 
-// serving calls sign with a client that puts evidence into the repository at root. Withdrawals and
+// serving calls sign with a writer that puts evidence into the repository at root. Withdrawals and
 // policies get there first, because the index may have to wait, or be refused for them.
-func (c *Client) serving(ctx context.Context, root, suite string, sign func(*Client) (*IndexResult, error)) (*IndexResult, error) {
-	own := *c
-	own.served = &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress}
+func (c *Client) serving(ctx context.Context, root, suite string, sign func(context.Context, *evidencedir.Writer) (*IndexResult, error)) (*IndexResult, error) {
+	served := &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress}
 	// Until the log has published a new policy, there are no proofs. The index waits for that, and says why.
-	own.served.Prove = c.prover(time.Now()).WithProof
-	if err := own.served.Refresh(ctx, suite); err != nil && !errors.Is(err, ErrPending) {
+	served.Prove = c.prover(time.Now()).WithProof
+	if err := served.Refresh(ctx, suite); err != nil && !errors.Is(err, ErrPending) {
 		return nil, AdviseRetry(err)
 	}
-	own.served.Prove = c.prover(c.Deadline).WithProof
-	result, err := sign(&own)
+	served.Prove = c.prover(c.Deadline).WithProof
+	result, err := sign(ctx, served)
 	if errors.Is(err, ErrRefused) && ctx.Err() == nil { // the reason may be newer than the request
-		if err := own.served.RefreshAndWarn(ctx, suite); err != nil {
+		if err := served.RefreshAndWarn(ctx, suite); err != nil {
 			c.Progress.Warnf("%v", err)
 		}
 	}
@@ -38,22 +37,23 @@ func (c *Client) prover(deadline time.Time) *Client {
 }
 
 // serve puts the evidence of a signed index and of its packages into the repository.
-func (c *Client) serve(ctx context.Context, x *Index, as IndexName, bundle []byte) error {
+func (q *indexRequest) serve(ctx context.Context, bundle []byte) error {
+	x := q.index
 	packages, err := x.digests()
 	if err != nil {
 		return err
 	}
-	signed := evidencedir.Index{Suite: as.Suite, Name: as.Index, SHA256: x.files[0].SHA256, Evidence: bundle, Packages: packages, Entries: x.Packages}
-	return AdviseRetry(c.served.Add(ctx, signed))
+	signed := evidencedir.Index{Suite: q.as.Suite, Name: q.as.Index, SHA256: x.files[0].SHA256, Evidence: bundle, Packages: packages, Entries: x.Packages}
+	return AdviseRetry(q.served.Add(ctx, signed))
 }
 
 // servePublished completes the evidence of an index that needs no new signature.
-func (c *Client) servePublished(ctx context.Context, x *Index, as IndexName) error {
-	bundle, err := userfile.ReadFile(x.format.EvidencePath(x.path), evidence.MaxBundle)
+func (q *indexRequest) servePublished(ctx context.Context) error {
+	bundle, err := userfile.ReadFile(q.index.format.EvidencePath(q.index.path), evidence.MaxBundle)
 	if err != nil {
 		return err
 	}
-	return c.serve(ctx, x, as, bundle)
+	return q.serve(ctx, bundle)
 }
 
 // readAhead reads the packages while the signer does. Call wait before the files may change.

@@ -143,7 +143,7 @@ func (q *indexRequest) upToDate(ctx context.Context) (*indexRequest, error) {
 	x.renewedBecause = why
 	x.files = slices.Clone(x.files)
 	x.files[0] = File{RepositoryFile: repositoryFile(x.parsed.Content), Path: x.path, content: x.parsed.Content}
-	return q.newIndexRequest(&x, q.as)
+	return q.forFile(&x)
 }
 
 // checkRenewable refuses to go on with next if others were signed after the file that it replaces:

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 )
 
 // resubmitInterval bounds the pause before an index is requested again whose packages are not decided.
@@ -24,8 +25,9 @@ type indexRequest struct {
 	digest     attest.Digest // by which its status is asked for
 	submission bus.IndexSubmission
 
-	base    *base    // what the index continues; nil if it may follow any index
-	awaited []string // see [Publication.Awaited]
+	base        *base               // what the index continues; nil if it may follow any index
+	served      *evidencedir.Writer // gets the evidence; nil if the index is only checked
+	publication *Publication        // nil if another program has written the index
 }
 
 func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) {
@@ -34,6 +36,17 @@ func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) 
 		return nil, err
 	}
 	return &indexRequest{Client: c, index: x, as: as, digest: sealed.Digest(), submission: bus.IndexSubmission{Request: sealed, Files: filesOf(x.files)}}, nil
+}
+
+// forFile returns the request for another file of the same index and repository.
+func (q *indexRequest) forFile(x *Index) (*indexRequest, error) {
+	next, err := q.newIndexRequest(x, q.as)
+	if err != nil {
+		return nil, err
+	}
+	next.served = q.served
+	next.publication = q.publication
+	return next, nil
 }
 
 // send calls SubmitIndex or CheckIndex of the connection, and uploads the files that the

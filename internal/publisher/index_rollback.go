@@ -34,12 +34,12 @@ func (t IndexTarget) IsPublishedIn(dir string) bool { return dir != "" && t.isIn
 
 // awaitsAdmins reports whether the signer may have refused a rollback only because it has not yet read what the admins signed.
 func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
-	if !refusesPackages(s) {
+	if q.publication == nil || !refusesPackages(s) {
 		return false
 	}
 	for _, line := range s.Verdict.Problems {
 		file, isOlder := reason.OlderPackage(line)
-		if !isOlder || !slices.Contains(q.awaited, path.Base(file)) {
+		if !isOlder || !slices.Contains(q.publication.Awaited, path.Base(file)) {
 			return false
 		}
 	}
@@ -47,11 +47,11 @@ func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
 }
 
 // findAdded returns the path from which the publication adds a file of the repository, or "" if it does not add the file.
-func (c *Client) findAdded(file string) string {
-	if c.publication == nil {
+func (q *indexRequest) findAdded(file string) string {
+	if q.publication == nil {
 		return ""
 	}
-	for _, added := range c.publication.Add {
+	for _, added := range q.publication.Add {
 		if filepath.Base(added) == path.Base(file) {
 			return added
 		}

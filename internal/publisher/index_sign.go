@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/webfile"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 )
 
 // IndexResult is what the signer made of an index.
@@ -35,11 +36,16 @@ func (q *indexRequest) result(ctx context.Context, v *bus.IndexVerdict) *IndexRe
 // CheckIndex returns what [Client.SignIndex] would make of an index, and changes nothing. There is
 // a result whenever a server has accepted or refused the index, also with an error.
 func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
-	files, err := x.filesBeside()
+	q, err := c.newIndexRequest(x, t.Name())
 	if err != nil {
 		return nil, err
 	}
-	q, err := c.newIndexRequest(x, t.Name())
+	return q.preview(ctx)
+}
+
+// preview is [Client.CheckIndex] for a request.
+func (q *indexRequest) preview(ctx context.Context) (*IndexResult, error) {
+	files, err := q.index.filesBeside()
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +54,7 @@ func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*Inde
 		return nil, err
 	}
 	if files != nil && files.index == nil {
-		c.Progress.Warnf("%s would not be signed, so pacman -Fy would fail: %v", files.path, files.unreadable)
+		q.Progress.Warnf("%s would not be signed, so pacman -Fy would fail: %v", files.path, files.unreadable)
 	}
 	return q.result(ctx, verdict), err
 }
@@ -65,8 +71,8 @@ func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*Inde
 //
 // SignIndex can be called again for the same files, wherever it was interrupted.
 func (c *Client) SignIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
-	return c.serving(ctx, x.Root, t.Suite.Name, func(c *Client) (*IndexResult, error) {
-		q, result, err := c.requestFor(ctx, x, t)
+	return c.serving(ctx, x.Root, t.Suite.Name, func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
+		q, result, err := c.requestFor(ctx, served, x, t)
 		if err != nil {
 			return result, err
 		}
@@ -82,11 +88,13 @@ func (c *Client) CheckAndSignIndex(ctx context.Context, x *Index, t IndexTarget)
 	if webfile.IsPrivate(x.path) {
 		c.Progress.Warnf("other users cannot read %s; if a web server must, run chmod a+rX on the index and the packages, and write them with umask 022", x.path)
 	}
-	return c.serving(ctx, x.Root, t.Suite.Name, func(c *Client) (*IndexResult, error) { return c.checkAndSign(ctx, x, t) })
+	return c.serving(ctx, x.Root, t.Suite.Name, func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
+		return c.checkAndSign(ctx, served, x, t)
+	})
 }
 
-func (c *Client) checkAndSign(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
-	q, result, err := c.requestFor(ctx, x, t)
+func (c *Client) checkAndSign(ctx context.Context, served *evidencedir.Writer, x *Index, t IndexTarget) (*IndexResult, error) {
+	q, result, err := c.requestFor(ctx, served, x, t)
 	if err != nil {
 		return result, err
 	}
@@ -107,11 +115,12 @@ func (c *Client) checkAndSign(ctx context.Context, x *Index, t IndexTarget) (*In
 
 // requestFor returns the request for an index, or for the file that must replace it. A refusal comes
 // with a result.
-func (c *Client) requestFor(ctx context.Context, x *Index, t IndexTarget) (*indexRequest, *IndexResult, error) {
+func (c *Client) requestFor(ctx context.Context, served *evidencedir.Writer, x *Index, t IndexTarget) (*indexRequest, *IndexResult, error) {
 	q, err := c.newIndexRequest(x, t.Name())
 	if err != nil {
 		return nil, nil, err
 	}
+	q.served = served
 	c.warnIfLost(ctx, x.format.EvidencePath(x.path))
 	next, err := q.upToDate(ctx)
 	if err == nil && next != q {
@@ -188,7 +197,7 @@ func (q *indexRequest) beforeItsFiles(ctx context.Context, files *Index, refused
 
 // filesRequest returns the request for the files database, or for the file that must replace it.
 func (q *indexRequest) filesRequest(ctx context.Context, files *Index) (*indexRequest, error) {
-	next, err := q.newIndexRequest(files, q.as)
+	next, err := q.forFile(files)
 	if err != nil {
 		return nil, err
 	}

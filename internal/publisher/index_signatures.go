@@ -53,7 +53,7 @@ func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error)
 		return nil, err
 	}
 	if kind == packagesKind { // nothing is installed from a files database
-		if err := q.serve(ctx, x, q.as, data); err != nil {
+		if err := q.serve(ctx, data); err != nil {
 			return nil, err
 		}
 	}

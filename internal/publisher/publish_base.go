@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/osfile"
@@ -17,12 +18,10 @@ var ErrStale = errors.New("does not have the last signed index")
 
 // base is the index that a publication continues.
 type base struct {
-	*Client
+	*publishRun
 
-	run    Publication
-	target IndexTarget
-	as     IndexName
-	path   string // no file is there in a new repository
+	as   IndexName
+	path string // no file is there in a new repository
 
 	// accepted is the last signed index that the publication may replace. It is nil before the
 	// first check, and with an older coordinator.
@@ -31,23 +30,23 @@ type base struct {
 	last *SignedIndex
 }
 
-func (c *Client) newBase(run Publication, t IndexTarget) *base {
-	return &base{Client: c, run: run, target: t, as: t.Name()}
+func (run *publishRun) newBase(path string) *base {
+	return &base{publishRun: run, as: run.target.Name(), path: path}
 }
 
 // begin makes the first check of a run, and reports whether the run supersedes the last signed index.
 func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
-	if b.run.Restore {
+	if b.request.Restore {
 		return false, b.findRestorePoint(ctx)
 	}
-	supersedes, err = b.check(ctx, b.run.Supersede)
+	supersedes, err = b.check(ctx, b.request.Supersede)
 	if err != nil || osfile.Exists(b.path) {
 		return supersedes, err
 	}
 	if neverSigned := b.accepted != nil && b.accepted.Request.IsZero(); neverSigned {
-		b.Progress.Notef("starting a new repository in %s", b.run.Dir)
+		b.Progress.Notef("starting a new repository in %s", b.request.Dir)
 	} else {
-		b.Progress.Warnf("starting a new repository in %s; the signer tracks one repository per index, so this supersedes any earlier repository for %v", b.run.Dir, b.as)
+		b.Progress.Warnf("starting a new repository in %s; the signer tracks one repository per index, so this supersedes any earlier repository for %v", b.request.Dir, b.as)
 	}
 	return supersedes, nil
 }
@@ -111,7 +110,7 @@ func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 	x, err := ReadIndex(b.path)
 	if err != nil {
 		// The error is not wrapped, because its advice is for those who write an index themselves.
-		return b.run.adviseRepair(fmt.Errorf("%s: %w: %s", b.run.Dir, repository.ErrDamaged, err.Error()))
+		return b.request.adviseRepair(fmt.Errorf("%s: %w: %s", b.request.Dir, repository.ErrDamaged, err.Error()))
 	}
 	files := filesDatabaseOf(x)
 	if x.stored.SHA256 == last.SHA256 || files != nil && files.stored.SHA256 == last.SHA256 && listSamePackages(x, files) {
@@ -148,7 +147,7 @@ func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 }
 
 func (b *base) stalef(format string, args ...any) error {
-	return refusedf("%s %w: %s", b.run.Dir, ErrStale, fmt.Sprintf(format, args...))
+	return refusedf("%s %w: %s", b.request.Dir, ErrStale, fmt.Sprintf(format, args...))
 }
 
 // listSamePackages reports whether a database agrees with its files database. A database that was cut
@@ -193,13 +192,17 @@ func (q *indexRequest) submit(ctx context.Context) error {
 		_, err := q.send(ctx, q.Conn.SubmitIndex)
 		return err
 	}
-	for {
+	for hasWaited := false; ; hasWaited = true {
 		if _, err := q.base.check(ctx, false); err != nil {
 			return err
 		}
 		reply, err := q.send(ctx, q.submitContinuing)
 		if err != nil || reply.Ahead.IsZero() {
 			return err
+		}
+		// The wait below misses the deadline if each request that is ahead has ended by the time it asks.
+		if hasWaited && !time.Now().Before(q.Deadline) {
+			return Pendingf("other runs keep requesting %v first", q.as)
 		}
 		err = q.poll(ctx, func() (string, error) {
 			ahead, err := q.Conn.IndexStatus(ctx, reply.Ahead, 1)
@@ -226,7 +229,7 @@ func (q *indexRequest) submitContinuing(ctx context.Context, publisher string, s
 	s.Continues = nil
 	reply, err := q.Conn.SubmitIndex(ctx, publisher, s)
 	if err == nil && len(reply.Missing) == 0 {
-		q.Progress.Warnf("the coordinator is older than this program, and does not check that %s has the last signed index", q.base.run.Dir)
+		q.Progress.Warnf("the coordinator is older than this program, and does not check that %s has the last signed index", q.publication.Dir)
 	}
 	return reply, err
 }

@@ -46,7 +46,7 @@ func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, er
 // inheritedFields returns the fields of the last signed Release file for a new repository. Without
 // the same Origin and Label, apt would stop updating on the machines of existing clients.
 func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
-	if b.last == nil || b.run.Restore || osfile.Exists(b.path) || b.target.Index.Format != policy.IndexApt {
+	if b.last == nil || b.request.Restore || osfile.Exists(b.path) || b.target.Index.Format != policy.IndexApt {
 		return nil
 	}
 	fields, err := repository.ParseFields(b.last.content)
@@ -80,10 +80,10 @@ func (b *base) confirmReleaseInfo(ctx context.Context, nextPath string) error {
 	}
 	b.Progress.Warnf("apt update will fail on every machine that already uses this repository, and say that it %s. "+
 		"Such a machine gets no updates from it, not even unattended upgrades, until its user runs `apt-get update --allow-releaseinfo-change`", strings.Join(changes, ", and "))
-	if b.run.Confirm == nil {
+	if b.request.Confirm == nil {
 		return nil
 	}
-	agreed, err := b.run.Confirm(ctx, "Publish this change?")
+	agreed, err := b.request.Confirm(ctx, "Publish this change?")
 	if err == nil && !agreed {
 		err = errors.New("not confirmed; nothing was published")
 	}

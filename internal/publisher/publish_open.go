@@ -24,28 +24,28 @@ func (t IndexTarget) publishedAs(format *indexformat.Format) string {
 	return cmp.Or(t.Index.PublishedAs, t.Suite.Name)
 }
 
-// open opens an index of the repository in p.Dir, with nothing pending. If the policy has given the
+// open opens an index of the repository in the run's directory, with nothing pending. If the policy has given the
 // index another name, the index keeps its packages. If an earlier call was interrupted, open also
 // returns its result.
-func (c *Client) open(ctx context.Context, p Publication, t IndexTarget, format *indexformat.Format) (*repository.Repository, *IndexResult, error) {
-	dir := p.Dir
-	name := t.publishedAs(format)
+func (run *publishRun) open(ctx context.Context) (*repository.Repository, *IndexResult, error) {
+	dir := run.request.Dir
+	name := run.target.publishedAs(run.format)
 	var earlier []string
-	for _, found := range repository.Find(dir, format.Name) {
-		switch owner := ownerOf(found, format); {
-		case found.Name != name && owner == t.Name():
+	for _, found := range repository.Find(dir, run.format.Name) {
+		switch owner := ownerOf(found, run.format); {
+		case found.Name != name && owner == run.target.Name():
 			earlier = append(earlier, found.Name)
-		case found.Name == name && owner != t.Name() && c.isPublishedAs(owner, name):
-			return nil, nil, failure.Advise(failure.Usagef("%s in %s is %v, not %v", name, dir, owner, t.Name()),
+		case found.Name == name && owner != run.target.Name() && run.isPublishedAs(owner, name):
+			return nil, nil, failure.Advise(failure.Usagef("%s in %s is %v, not %v", name, dir, owner, run.target.Name()),
 				"publish each of them in a directory of its own, or have the admins change published_as for one of them")
 		}
 	}
-	r, result, err := c.openNamed(ctx, p, t, name)
+	r, result, err := run.openNamed(ctx, name)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, name := range earlier {
-		other, _, err := c.openNamed(ctx, p, t, name)
+		other, _, err := run.openNamed(ctx, name)
 		if err == nil {
 			r.Continue(other)
 			err = other.Close()
@@ -89,25 +89,25 @@ func (c *Client) isPublishedAs(n IndexName, name string) bool {
 }
 
 // openNamed waits until no other process has the repository, and finishes what is pending.
-func (c *Client) openNamed(ctx context.Context, p Publication, t IndexTarget, name string) (r *repository.Repository, result *IndexResult, err error) {
+func (run *publishRun) openNamed(ctx context.Context, name string) (r *repository.Repository, result *IndexResult, err error) {
 	open := repository.Open
-	if p.Restore {
+	if run.request.Restore {
 		open = repository.OpenToRestore
 	}
-	err = c.poll(ctx, func() (reason string, err error) {
-		r, err = open(p.Dir, t.Index.Format, name)
+	err = run.poll(ctx, func() (reason string, err error) {
+		r, err = open(run.request.Dir, run.target.Index.Format, name)
 		if errors.Is(err, repository.ErrInUse) {
-			return fmt.Sprintf("another process is publishing %s in %s", name, p.Dir), nil
+			return fmt.Sprintf("another process is publishing %s in %s", name, run.request.Dir), nil
 		}
 		return "", err
 	})
 	if errors.Is(err, repository.ErrDamaged) {
-		err = p.adviseRepair(err)
+		err = run.request.adviseRepair(err)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	result, err = c.finishEarlier(ctx, r, p.Dir, t)
+	result, err = run.finishEarlier(ctx, r)
 	if err != nil {
 		return nil, nil, errors.Join(err, r.Close())
 	}
@@ -116,14 +116,14 @@ func (c *Client) openNamed(ctx context.Context, p Publication, t IndexTarget, na
 
 // finishEarlier publishes or discards the index that an interrupted call has left. There is a
 // result if it is published.
-func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, dir string, t IndexTarget) (*IndexResult, error) {
+func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Repository) (*IndexResult, error) {
 	kept, there := r.Pending()
 	if !there {
 		return nil, nil
 	}
 	x, err := ReadIndex(kept.Path)
 	if errors.Is(err, fs.ErrNotExist) {
-		c.Progress.Warnf("the index of an interrupted run was deleted from %s, and is not published", dir)
+		run.Progress.Warnf("the index of an interrupted run was deleted from %s, and is not published", run.request.Dir)
 		return nil, r.Discard()
 	}
 	if err != nil {
@@ -133,22 +133,24 @@ func (c *Client) finishEarlier(ctx context.Context, r *repository.Repository, di
 	if err != nil {
 		return nil, fmt.Errorf("reading the request for %s: %w", kept.Path, err)
 	}
-	q, err := c.newIndexRequest(x, nameOf(asked))
+	// The pending index has none of this run's changes, so they must not count when its base is checked.
+	earlier := &publishRun{Client: run.Client, request: Publication{Dir: run.request.Dir}, target: run.target, format: run.format, served: run.served}
+	q, err := earlier.newRequest(x, nameOf(asked))
 	if err != nil {
 		return nil, err
 	}
 	q.digest = attest.SHA256(kept.Note) // another publisher may have made it
-	q.base = &base{Client: c, run: Publication{Dir: dir}, target: t, as: q.as, path: r.Base()}
-	result, err := q.finish(ctx, r, dir, func(*filesDatabase) (*bus.IndexStatus, error) { return q.resume(ctx) })
+	q.base = &base{publishRun: earlier, as: q.as, path: r.Base()}
+	result, err := q.finish(ctx, r, func(*filesDatabase) (*bus.IndexStatus, error) { return q.resume(ctx) })
 	switch {
 	case errors.Is(err, ErrRefused):
-		c.Progress.Warnf("the index of an interrupted run is not published: %v", err)
+		run.Progress.Warnf("the index of an interrupted run is not published: %v", err)
 		return nil, nil
 	case errors.Is(err, evidence.ErrNotVerified):
 		return nil, failure.Advise(fmt.Errorf("finishing an interrupted run: %w", err), "check the setting trust; to abandon that run, delete %s", kept.Path)
 	case err != nil:
 		return nil, fmt.Errorf("finishing an interrupted run, before anything else is changed: %w", err)
 	}
-	c.Progress.Warnf("the index of an interrupted run is published now")
+	run.Progress.Warnf("the index of an interrupted run is published now")
 	return result, nil
 }

@@ -20,21 +20,21 @@ func firstOf(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:named], ", "), len(names)-named)
 }
 
-// prune deletes the package files that no index in the directory has listed for the time in p.Prune.
-func (c *Client) prune(r *repository.Repository, p Publication, format *indexformat.Format) error {
-	if p.Prune == nil {
+// prune deletes the package files that no index in the directory has listed for the time in [Publication.Prune].
+func (run *publishRun) prune() error {
+	if run.request.Prune == nil {
 		return nil
 	}
-	listed, err := listedByAll(r, p.Dir, format)
+	listed, err := listedByAll(run.repo, run.request.Dir, run.format)
 	if err != nil {
 		return failure.Advise(fmt.Errorf("the index is published, but no file was pruned: %w", err), "fix that, and run this command again")
 	}
-	deleted, waiting, err := r.Prune(listed, time.Now(), *p.Prune)
+	deleted, waiting, err := run.repo.Prune(listed, time.Now(), *run.request.Prune)
 	for _, file := range deleted {
-		c.Progress.Notef("deleted %s, which no index lists", words.Plain(file))
+		run.Progress.Notef("deleted %s, which no index lists", words.Plain(file))
 	}
 	if waiting > 0 {
-		c.Progress.Notef("kept %s for clients with an older index; a later run with --prune deletes files that have been out of the index for long enough", words.Count(waiting, "unlisted file"))
+		run.Progress.Notef("kept %s for clients with an older index; a later run with --prune deletes files that have been out of the index for long enough", words.Count(waiting, "unlisted file"))
 	}
 	return err
 }

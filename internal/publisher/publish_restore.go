@@ -115,7 +115,7 @@ func (b *base) checkNotNewerThan(decision attest.IndexDecision) error {
 	if !known || decided <= decision.Decided {
 		return nil
 	}
-	return failure.Advise(refusedf("the index in %s was signed at %v, but the coordinator's last signed index at %v; nothing was restored", b.run.Dir, decided, decision.Decided),
+	return failure.Advise(refusedf("the index in %s was signed at %v, but the coordinator's last signed index at %v; nothing was restored", b.request.Dir, decided, decision.Decided),
 		"ask the coordinator's operator why it has lost the later index; to continue from this directory, pass --supersede in place of --restore")
 }
 
@@ -155,13 +155,13 @@ func (b *base) resetToLast(ctx context.Context, r *repository.Repository) error 
 
 // restoreFiles gets each file of the next index that the directory lacks or has with other content. It
 // refuses to go on if a file is neither in one of the copies nor on the server.
-func (c *Client) restoreFiles(ctx context.Context, r *repository.Repository, p Publication, t IndexTarget) error {
-	defer c.Progress.Idle()
-	packages, err := r.Packages()
+func (run *publishRun) restoreFiles(ctx context.Context) error {
+	defer run.Progress.Idle()
+	packages, err := run.repo.Packages()
 	if err != nil {
 		return err
 	}
-	copies, err := filesBySize(p.copies)
+	copies, err := filesBySize(run.request.copies)
 	if err != nil {
 		return err
 	}
@@ -172,14 +172,14 @@ func (c *Client) restoreFiles(ctx context.Context, r *repository.Repository, p P
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		c.Progress.Count("restoring packages", i, len(packages))
-		if r.Has(e) {
+		run.Progress.Count("restoring packages", i, len(packages))
+		if run.repo.Has(e) {
 			continue
 		}
-		err := c.until(lastArrival.Add(restorePatience)).restoreFile(ctx, r, t, e, copies[e.Size])
+		err := run.restoreFile(ctx, e, copies[e.Size], lastArrival.Add(restorePatience))
 		switch {
 		case errors.Is(err, ErrNoCopy):
-			c.Progress.Warnf("%s %s is missing: %v (%s, SHA-256 %v)", e.Name, e.Version, err, e.File, e.SHA256)
+			run.Progress.Warnf("%s %s is missing: %v (%s, SHA-256 %v)", e.Name, e.Version, err, e.File, e.SHA256)
 			missing = append(missing, path.Base(e.File))
 		case err != nil:
 			return fmt.Errorf("restoring %s: %w", e.File, err)
@@ -189,40 +189,31 @@ func (c *Client) restoreFiles(ctx context.Context, r *repository.Repository, p P
 		}
 	}
 	if restored > 0 {
-		c.Progress.Notef("restored %s in %s", words.Count(restored, "package file"), p.Dir)
+		run.Progress.Notef("restored %s in %s", words.Count(restored, "package file"), run.request.Dir)
 	}
 	if len(missing) > 0 {
-		return missingFilesError(p, missing)
+		return missingFilesError(run.request, missing)
 	}
 	return nil
 }
 
-// until returns a client whose deadline is no later than a time.
-func (c *Client) until(deadline time.Time) *Client {
-	own := *c
-	if deadline.Before(own.Deadline) {
-		own.Deadline = deadline
-	}
-	return &own
-}
-
 // restoreFile takes the file of an entry from the first candidate that has its digest, or else from the server.
-func (c *Client) restoreFile(ctx context.Context, r *repository.Repository, t IndexTarget, e repoindex.Entry, candidates []string) error {
+func (run *publishRun) restoreFile(ctx context.Context, e repoindex.Entry, candidates []string, deadline time.Time) error {
 	for _, candidate := range candidates {
 		same, err := fileMatches(candidate, bus.RepositoryFile{SHA256: e.SHA256, Size: e.Size})
 		if err != nil {
 			return err
 		}
 		if same {
-			return r.PutBack(e, candidate)
+			return run.repo.PutBack(e, candidate)
 		}
 	}
-	return r.WithScratch(func(dir string) error {
-		downloaded, err := c.FetchPackage(ctx, t, e.SHA256, dir)
+	return run.repo.WithScratch(func(dir string) error {
+		downloaded, err := run.FetchPackageBy(ctx, deadline, run.target, e.SHA256, dir)
 		if err != nil {
 			return err
 		}
-		return r.PutBack(e, downloaded)
+		return run.repo.PutBack(e, downloaded)
 	})
 }
 

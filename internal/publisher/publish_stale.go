@@ -26,7 +26,7 @@ func (b *base) checkKeepsAll(ctx context.Context, last *bus.IndexStatus) error {
 		return err
 	}
 	inherited, _ := repository.ParseFields(b.last.content) // A database of pacman has no fields.
-	dropped, err := repository.NotReplacedBy(b.target.Index.Format, b.last.Packages, append(inherited, b.run.fields...), b.run.Add)
+	dropped, err := repository.NotReplacedBy(b.target.Index.Format, b.last.Packages, append(inherited, b.request.fields...), b.request.Add)
 	if err != nil || len(dropped) == 0 {
 		return err
 	}
@@ -48,17 +48,17 @@ func (b *base) checkKeepsAll(ctx context.Context, last *bus.IndexStatus) error {
 
 // checkKeepsCount is [base.checkKeepsAll] for a coordinator that says only how many packages the index lists.
 func (b *base) checkKeepsCount(last *bus.IndexStatus) error {
-	if last.Verdict == nil || last.Verdict.Packages <= len(b.run.Add) {
+	if last.Verdict == nil || last.Verdict.Packages <= len(b.request.Add) {
 		return nil
 	}
 	err := b.stalef("%s, and this run would replace the %s of %v with %d; %v",
-		b.whatIsThere(), words.Count(last.Verdict.Packages, "package"), b.as, len(b.run.Add), ErrIndexUnavailable)
+		b.whatIsThere(), words.Count(last.Verdict.Packages, "package"), b.as, len(b.request.Add), ErrIndexUnavailable)
 	err = failure.Advise(err, "to replace the repository on purpose, pass --supersede")
 	return b.adviseRestore(err, "check the directory's name; if the repository is lost, have the coordinators upgraded, and restore it from the server")
 }
 
 func (b *base) whatIsThere() string {
-	if !osfile.Exists(b.run.Dir) {
+	if !osfile.Exists(b.request.Dir) {
 		return "there is no such directory"
 	}
 	return "it has no index at all"
@@ -86,7 +86,7 @@ func (b *base) downloadLast(ctx context.Context, last *bus.IndexStatus) (err err
 
 // adviseRestore ends some advice with the command that restores the repository, and also makes the changes of this run.
 func (b *base) adviseRestore(err error, advice string) error {
-	return failure.Advise(err, "%s: %s", advice, b.run.restoreCommand())
+	return failure.Advise(err, "%s: %s", advice, b.request.restoreCommand())
 }
 
 // namesOf returns the names and versions of the first packages, and counts the others.

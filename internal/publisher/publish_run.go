@@ -1,0 +1,272 @@
+package publisher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/status/reason"
+)
+
+// maxAhead is how far the date of an index may lie in the future: apt takes one of up to
+// ten seconds for right.
+const maxAhead = 5 * time.Second
+
+// maxRedates bounds how often a run writes its index again with the next second's date. That is enough to
+// pass the date of another run's index, which can be maxAhead in the future.
+const maxRedates = int(maxAhead/time.Second) + 1
+
+// checkTimeout bounds the check of an index that is published already. The signer takes at most 50 seconds.
+const checkTimeout = time.Minute
+
+// publishRun is the state of one call of [Client.Publish].
+type publishRun struct {
+	*Client
+
+	request Publication
+	target  IndexTarget
+	format  *indexformat.Format
+
+	// These are set by [publishRun.publish].
+	served  *evidencedir.Writer
+	repo    *repository.Repository
+	resumed *IndexResult // of an interrupted run that this run has finished; usually nil
+}
+
+// startingPoint is what each attempt of a run begins with. A refusal makes the repository forget all changes.
+type startingPoint struct {
+	base        *base
+	supersedes  bool
+	fields      []deb822.Field
+	awaitListed func() Listed // see [base.listAhead]
+}
+
+// checkMayCreate refuses a run before it creates its directory, so that a mistyped name leaves nothing behind.
+func (run *publishRun) checkMayCreate(ctx context.Context) error {
+	if _, err := run.newBase("").check(ctx, run.request.Supersede); err != nil {
+		return err
+	}
+	// For pacman, scripts begin an empty repository in this way.
+	if len(run.request.Add) == 0 && !run.format.SelfContained {
+		return failure.Advise(failure.Usagef("there is no directory %s, and no package to add", run.request.Dir),
+			"check its name; to publish an empty repository, create the directory first")
+	}
+	return nil
+}
+
+// publish does all the work for which the repository must be locked.
+func (run *publishRun) publish(ctx context.Context, served *evidencedir.Writer) (result *IndexResult, err error) {
+	run.served = served
+	run.repo, run.resumed, err = run.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, run.closeRepository()) }()
+	run.warnIfLost(ctx, run.format.EvidencePath(run.repo.Current()))
+	start, err := run.findStartingPoint(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer start.awaitListed()
+	result, err = run.attemptUntilDateFits(ctx, start)
+	if err != nil {
+		return result, err
+	}
+	// Only now is the published index the last signed index.
+	return result, run.prune()
+}
+
+func (run *publishRun) findStartingPoint(ctx context.Context) (*startingPoint, error) {
+	continued := run.newBase(run.repo.Base())
+	supersedes, err := continued.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	fields := append(continued.inheritedFields(ctx), run.request.fields...)
+	return &startingPoint{base: continued, supersedes: supersedes, fields: fields, awaitListed: continued.listAhead()}, nil
+}
+
+// attemptUntilDateFits repeats an attempt whose date the signer refuses. It needs no pause, because
+// [indexRequest.finish] waits for the next second.
+func (run *publishRun) attemptUntilDateFits(ctx context.Context, start *startingPoint) (*IndexResult, error) {
+	for redates := 0; ; redates++ {
+		isFirst := redates == 0
+		result, err := run.attempt(ctx, start, isFirst)
+		needsLaterDate := errors.Is(err, ErrRefused) && reason.OfError(err) == bus.CodeLaterDate
+		if !needsLaterDate || redates == maxRedates {
+			return result, err
+		}
+		if isFirst {
+			run.Progress.Warnf("another run or directory has published %v with this Date or a later one, or the policy has changed; retrying", run.target.Name())
+		}
+	}
+}
+
+// attempt writes the next index, has it signed, and publishes it.
+func (run *publishRun) attempt(ctx context.Context, start *startingPoint, isFirst bool) (*IndexResult, error) {
+	if err := run.resetTo(ctx, start); err != nil {
+		return nil, err
+	}
+	path, err := run.writeIndex(ctx)
+	if err != nil {
+		return nil, err
+	}
+	before := start.awaitListed()
+	if path == "" {
+		return run.keepPublished(ctx)
+	}
+	if isFirst {
+		if err := start.base.confirmReleaseInfo(ctx, path); err != nil {
+			return nil, err
+		}
+	}
+	result, err := run.signAndPublish(ctx, path, start.base)
+	if err != nil {
+		return result, err
+	}
+	result.Left = before.Left(run.repo.Current(), run.Progress.Warnf)
+	return result, nil
+}
+
+// resetTo gives the next index the packages and the fields to which the run applies its changes.
+func (run *publishRun) resetTo(ctx context.Context, start *startingPoint) error {
+	if start.supersedes {
+		run.repo.Renew() // Even without a change, this directory must get the last signed index.
+	}
+	if run.request.Restore {
+		if err := start.base.resetToLast(ctx, run.repo); err != nil {
+			return err
+		}
+	}
+	for _, f := range start.fields {
+		run.repo.SetField(f)
+	}
+	return nil
+}
+
+// keepPublished ends a run that needs no new index.
+func (run *publishRun) keepPublished(ctx context.Context) (*IndexResult, error) {
+	run.repo.RepairModes(run.Progress.Warnf)
+	if err := run.repo.Publish(); err != nil {
+		return run.resumed, err
+	}
+	refused, err := run.checkPublished(ctx)
+	return cmp.Or(refused, run.resumed), err
+}
+
+// checkPublished completes the evidence of a signed index. It returns a result and [ErrRefused] if that
+// lists a package that must not be listed any more. Other failures of this check are warnings: a run
+// that changes nothing needs no signer.
+func (run *publishRun) checkPublished(ctx context.Context) (*IndexResult, error) {
+	x, err := ReadIndex(run.repo.Current())
+	if err != nil {
+		return nil, err
+	}
+	q, err := run.newRequest(x, run.target.Name())
+	if err != nil {
+		return nil, err
+	}
+	if err := q.servePublished(ctx); err != nil {
+		return nil, err
+	}
+	within, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	result, err := q.preview(within)
+	switch {
+	case err == nil || ctx.Err() != nil:
+		return nil, ctx.Err()
+	case result != nil && result.Verdict != nil:
+		return result, failure.Advise(err, "clients still get the published index; to remove a package from it without a replacement, pass --remove FILE")
+	}
+	run.Progress.Warnf("the published index was not checked for withdrawn packages: %v", err)
+	return nil, nil
+}
+
+func (run *publishRun) signAndPublish(ctx context.Context, path string, continued *base) (*IndexResult, error) {
+	q, err := run.storePending(path)
+	if err != nil {
+		return nil, err
+	}
+	q.base = continued
+	return q.finish(ctx, run.repo, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, run.AwaitPackages) })
+}
+
+// newRequest returns the request for an index in the run's directory.
+func (run *publishRun) newRequest(x *Index, as IndexName) (*indexRequest, error) {
+	q, err := run.newIndexRequest(x, as)
+	if err != nil {
+		return nil, err
+	}
+	q.served = run.served
+	q.publication = &run.request
+	return q, nil
+}
+
+// storePending makes the request for a written index, unless the signer could not read it, and stores
+// both in the repository.
+func (run *publishRun) storePending(path string) (*indexRequest, error) {
+	x, err := ReadIndex(path)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := x.read(); err != nil {
+		return nil, failure.Advise(refusedf("the signer could not read the new index, so nothing is changed: %w", err), "leave out the package, or split the repository if it is too large")
+	}
+	q, err := run.newRequest(x, run.target.Name())
+	if err != nil {
+		return nil, err
+	}
+	return q, run.repo.Keep(q.submission.Request.Payload)
+}
+
+// finish has the pending index signed and publishes it, or discards it if it is refused. After
+// any other error it stays pending.
+func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
+	var repairing sync.WaitGroup // This examines every package file, so it runs while the signer works.
+	repairing.Go(func() { r.RepairModes(q.Progress.Warnf) })
+	decided := false
+	result, err := q.sign(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
+		status, err := decide(files)
+		decided = status != nil && (status.LogIndex != nil || !refusesPackages(status))
+		return status, err
+	})
+	repairing.Wait()
+	if err == nil {
+		result.Written = []string{q.publication.Dir}
+		return result, r.Publish()
+	}
+	if result != nil {
+		result.Written = nil // clients do not see them
+	}
+	if !errors.Is(err, ErrRefused) {
+		return result, err
+	}
+	// A decision keeps its date even if it is never signed. Once the clock has passed it, the
+	// next index has a later one, and nothing needs to be remembered.
+	if kept, _ := r.Pending(); decided {
+		if err := retry.Sleep(ctx, min(time.Until(kept.Date), maxAhead)+time.Second); err != nil {
+			return result, err
+		}
+	}
+	if failed := r.Discard(); failed != nil {
+		return result, failed
+	}
+	return result, err
+}
+
+// closeRepository also reports the removed files that the repository had to keep.
+func (run *publishRun) closeRepository() error {
+	for _, warning := range run.repo.Warnings() {
+		run.Progress.Warnf("%s", warning)
+	}
+	return run.repo.Close()
+}

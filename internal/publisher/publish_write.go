@@ -1,0 +1,142 @@
+package publisher
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// writeIndex adds and removes packages, and returns the path of the new index; "" if none is needed.
+func (run *publishRun) writeIndex(ctx context.Context) (string, error) {
+	if err := run.changeListing(); err != nil {
+		return "", err
+	}
+	if run.request.Restore {
+		if err := run.restoreFiles(ctx); err != nil {
+			return "", err
+		}
+	}
+	if missing := run.repo.Missing(); len(missing) > 0 {
+		run.Progress.Warnf("the index lists %s that %s does not contain, or contains with a different size: %s. Clients cannot install such a file; "+
+			"get it back from the server with `%s`, or take it out with --remove",
+			words.Count(len(missing), "file"), run.request.Dir, firstOf(missing), Publication{Dir: run.request.Dir, Name: run.request.Name}.restoreCommand())
+	}
+	if run.needsSignature(run.repo.Current()) {
+		run.repo.Renew()
+	}
+	date, err := run.nextDate(ctx)
+	if err != nil {
+		return "", err
+	}
+	path, err := run.repo.Write(date, run.target.Index.Validity.Duration())
+	if err != nil || !run.format.ClientsVerifyPackages {
+		return path, err
+	}
+	x, err := ReadIndex(cmp.Or(path, run.repo.Current()))
+	if err != nil {
+		return "", err
+	}
+	return path, run.UpdatePackageSignatures(ctx, x, run.repo.Path)
+}
+
+// changeListing adds and removes the packages that the publication names.
+func (run *publishRun) changeListing() error {
+	if run.request.IsRollback {
+		return run.repo.Exchange(run.request.Remove, run.request.Add)
+	}
+	for _, file := range run.request.Add {
+		if err := run.repo.Add(file); err != nil {
+			return err
+		}
+	}
+	for _, d := range run.repo.Downgrades() {
+		run.Progress.Warnf("%s has a lower version than %s, which it replaces; the signer accepts that only if the admins have allowed the rollback", d.Lower, d.Higher)
+	}
+	for _, file := range run.request.Remove {
+		if err := run.repo.Remove(file); err != nil {
+			return err
+		}
+	}
+	if err := run.dropOldVersions(); err != nil {
+		return err
+	}
+	return run.checkOverlaps()
+}
+
+// dropOldVersions tells the user of added files that are too old to be listed. A job may name all its packages
+// each time, so that is an error only if no added file gets listed.
+func (run *publishRun) dropOldVersions() error {
+	passedOver := run.repo.DropOldVersions()
+	if len(passedOver) == 0 {
+		return nil
+	}
+	err := failure.Usagef("the index keeps the newest %s of each package, so it does not list %s", words.Count(run.repo.VersionsKept(), "version"), firstOf(passedOver))
+	if len(passedOver) < len(run.request.Add) {
+		run.Progress.Warnf("%v", err)
+		return nil
+	}
+	return failure.Advise(err, "to list older versions, pass a higher --keep, or --keep all")
+}
+
+// checkOverlaps refuses two files of the same version for the same machines, because a user could not choose
+// between them. It also tells a user who expects one version of each package why two versions are listed.
+func (run *publishRun) checkOverlaps() error {
+	for _, o := range run.repo.Overlaps() {
+		if o.IsSameVersion {
+			return failure.Advise(failure.Usagef("%s and %s have the same version, and %s machines would be offered both", o.ForOne, o.ForAll, o.Architecture),
+				"build the new file with a higher version; or, to take the package away from the other architectures, pass --remove %s", words.Shell(o.ForAll))
+		}
+		if run.repo.VersionsKept() == 1 {
+			run.Progress.Notef("%s is listed for %s, and %s for architectures without a higher version; --remove takes a file out", o.ForOne, o.Architecture, o.ForAll)
+		}
+	}
+	return nil
+}
+
+// needsSignature reports whether the signature or the evidence of a published index, or for pacman
+// of its files database, is missing or outdated.
+func (run *publishRun) needsSignature(path string) bool {
+	paths := []string{path}
+	if run.format.FilesDatabase {
+		dir, name, _ := splitName(path, packagesKind)
+		paths = append(paths, dir+name+filesKind)
+	}
+	return slices.ContainsFunc(paths, func(path string) bool {
+		if !osfile.Exists(run.format.Signatures[0].Path(path)) {
+			return true
+		}
+		bundle, request, err := readEvidence(run.format.EvidencePath(path))
+		if err != nil {
+			return true
+		}
+		// After an interrupted upload, a copy can have the evidence of another index.
+		same, err := fileMatches(path, bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size})
+		return err != nil || !same || nameOf(request) != run.target.Name() || run.outdated(bundle, run.target.Name(), run.format) != ""
+	})
+}
+
+// nextDate returns a date after the date of the published index. It waits until clients accept that date.
+func (run *publishRun) nextDate(ctx context.Context) (time.Time, error) {
+	date := run.repo.NextDate(time.Now())
+	switch early := time.Until(date) - maxAhead; {
+	case early <= time.Second: // indexes follow each other faster than their dates can
+		return date, retry.Sleep(ctx, early)
+	case run.format.Undated: // a clock was wrong, and clients compare no dates
+		return time.Now().Truncate(time.Second), nil
+	}
+	return date, run.poll(ctx, func() (string, error) {
+		if time.Until(date) <= maxAhead {
+			return "", nil
+		}
+		return fmt.Sprintf("the next index must have the Date %v or later, which is in the future; check this machine's clock", attest.At(date)), nil
+	})
+}
