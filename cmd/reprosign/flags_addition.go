@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -50,7 +49,7 @@ func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.
 		added, err := add(a.installer(f.key.signer.hsm), addition)
 		if remote, ok := errors.AsType[*setup.RemoteSignerError](err); ok {
 			a.Printf("Run this on the signer's machine:")
-			a.Printf("  %s", words.Shell(remote.Command...))
+			a.Printf("  %s", a.invocation().Elsewhere(remote.Arguments...))
 		}
 		if err != nil {
 			return nil, err

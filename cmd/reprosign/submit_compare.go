@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 )
@@ -33,6 +32,6 @@ func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, d 
 	if w.noEnvironment {
 		environment = []string{"--no-environment"}
 	}
-	command := slices.Concat([]string{"reprosign", "build"}, environment, []string{"--compare"}, w.Local)
-	a.Hintf("in a checkout of the tag, this builds the files and compares them with yours: %s", words.Shell(command...))
+	command := slices.Concat([]string{"build"}, environment, []string{"--compare"}, w.Local)
+	a.Hintf("in a checkout of the tag, this builds the files and compares them with yours: %s", a.invocation().Here(command...))
 }

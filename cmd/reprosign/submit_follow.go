@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/base/invocation"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
@@ -100,7 +100,7 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 			}
 		}
 		for i := range results {
-			results[i].Err = w.adviseCleanBuild(results[i])
+			results[i].Err = w.adviseCleanBuild(c.Invocation, results[i])
 		}
 		return a.printResults(w.waitFlags, results)
 	}
@@ -116,14 +116,14 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 
 // adviseCleanBuild adds the commands that release a .dsc without the files that the rebuilders contradict.
 // They are safe on any machine, because the rebuilders check the new files too.
-func (s *afterSubmit) adviseCleanBuild(r publisher.WaitResult) error {
+func (s *afterSubmit) adviseCleanBuild(called invocation.Invocation, r publisher.WaitResult) error {
 	d := r.Release
 	if s.dsc == "" || d == nil || d.State != "conflict" || d.Code.Kind != policy.ReasonClaimDiffers {
 		return r.Err
 	}
 	built := "built-" + d.Version
-	build := []string{"reprosign", "build", s.dsc, "--out", built}
-	submit := []string{"reprosign", "submit", s.dsc, "--suite", d.Suite, "--claim", built, "--wait"}
+	build := []string{"build", s.dsc, "--out", built}
+	submit := []string{"submit", s.dsc, "--suite", d.Suite, "--claim", built, "--wait"}
 	if s.OutDir != "" {
 		submit = append(submit, "--out", s.OutDir)
 	}
@@ -133,7 +133,7 @@ func (s *afterSubmit) adviseCleanBuild(r publisher.WaitResult) error {
 	} else {
 		build = append(build, "--suite", d.Suite)
 	}
-	return d.NotSigned(fmt.Sprintf("to build it as the rebuilders do, run `%s`, and then `%s`", words.Shell(build...), words.Shell(submit...)))
+	return d.NotSigned(fmt.Sprintf("to build it as the rebuilders do, run `%s`, and then `%s`", called.Here(build...), called.Here(submit...)))
 }
 
 // printSubmitted prints a release with its status, or with the reason why that is unknown.

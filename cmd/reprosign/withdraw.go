@@ -143,12 +143,12 @@ func (a *app) hintUnpublishing(w *admin.Withdrawn, staysValid, removal string) {
 		a.Hintf("%s: %s", staysValid, removal)
 		return
 	}
-	command := a.self() + " rollback " + words.Shell(w.Rollback...)
+	command := append([]string{"rollback"}, w.Rollback...)
 	if w.Role == attest.RoleAdmin {
-		command += " --key " + shellPath(a.settings.Key)
+		command = append(command, "--key", pathArgument(a.settings.Key))
 	}
 	a.Notef("%s, so if the package is published, clients can still install it", staysValid)
-	a.Hintf("to go back to the previous version, an admin runs `%s`", command)
+	a.Hintf("to go back to the previous version, an admin runs `%s`", a.invocation().Here(command...))
 }
 
 func (a *app) liftCommand() *cobra.Command {

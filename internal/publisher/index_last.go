@@ -151,7 +151,7 @@ func (c *Client) withdrawn(ctx context.Context, n IndexName, packages []repoinde
 	for i, e := range packages {
 		files[i] = e.SHA256
 	}
-	notices := &evidencedir.Writer{Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress}
+	notices := &evidencedir.Writer{Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress, Invocation: c.Invocation}
 	found, err := notices.Withdrawn(ctx, n.Suite, n.Index, files)
 	if err != nil {
 		return nil, AdviseRetry(fmt.Errorf("looking for withdrawn packages: %w", err))

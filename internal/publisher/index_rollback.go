@@ -9,7 +9,6 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
@@ -127,13 +126,13 @@ func (q *indexRequest) adviseRollback(refusal error, packages []string) error {
 	if q.publication != nil && q.publication.IsRollback {
 		return refusal // A rollback is under way, and its caller knows the other packages that belong into the command.
 	}
-	command := append([]string{"reprosign", "rollback"}, packages...)
+	command := append([]string{"rollback"}, packages...)
 	if q.publication != nil {
 		command = append(command, "--dir", q.publication.Dir)
 	} else {
 		command = append(command, "--suite", q.as.Suite, "--index", q.as.Index)
 	}
-	return failure.Advise(refusal, "to withdraw the bad version and go back to the earlier version, an admin runs `%s`", words.Shell(command...))
+	return failure.Advise(refusal, "to withdraw the bad version and go back to the earlier version, an admin runs `%s`", q.Invocation.Here(command...))
 }
 
 // Stored returns all versions of some packages that the repository in dir contains for the index, listed or not.

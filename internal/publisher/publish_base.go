@@ -110,7 +110,7 @@ func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 	x, err := ReadIndex(b.path)
 	if err != nil {
 		// The error is not wrapped, because its advice is for those who write an index themselves.
-		return b.request.adviseRepair(fmt.Errorf("%s: %w: %s", b.request.Dir, repository.ErrDamaged, err.Error()))
+		return b.adviseRepair(fmt.Errorf("%s: %w: %s", b.request.Dir, repository.ErrDamaged, err.Error()))
 	}
 	files := filesDatabaseOf(x)
 	if x.stored.SHA256 == last.SHA256 || files != nil && files.stored.SHA256 == last.SHA256 && listSamePackages(x, files) {

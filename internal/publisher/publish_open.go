@@ -102,7 +102,7 @@ func (run *publishRun) openNamed(ctx context.Context, name string) (r *repositor
 		return "", err
 	})
 	if errors.Is(err, repository.ErrDamaged) {
-		err = run.request.adviseRepair(err)
+		err = run.adviseRepair(err)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -24,9 +24,9 @@ import (
 // rebuilder that is gone must not keep the user from learning which files are missing.
 const restorePatience = 30 * time.Second
 
-// restoreCommand returns the command line of this publication, with --restore.
-func (p Publication) restoreCommand() string {
-	args := slices.Concat([]string{"reprosign", "publish", p.Dir}, p.Add, p.copies, []string{"--restore"})
+// restoreCommand returns the command line of a publication, with --restore.
+func (c *Client) restoreCommand(p Publication) string {
+	args := slices.Concat([]string{"publish", p.Dir}, p.Add, p.copies, []string{"--restore"})
 	if p.Name.Suite != "" {
 		args = append(args, "--suite", p.Name.Suite)
 	}
@@ -42,12 +42,12 @@ func (p Publication) restoreCommand() string {
 	for _, file := range p.Remove {
 		args = append(args, "--remove", file)
 	}
-	return words.Shell(args...)
+	return c.Invocation.Here(args...)
 }
 
 // adviseRepair adds the command that ends an error about a damaged index.
-func (p Publication) adviseRepair(err error) error {
-	return failure.Advise(err, "restore the index from the server: %s", p.restoreCommand())
+func (run *publishRun) adviseRepair(err error) error {
+	return failure.Advise(err, "restore the index from the server: %s", run.restoreCommand(run.request))
 }
 
 // separateCopies moves the directories of Add to copies.
@@ -192,7 +192,7 @@ func (run *publishRun) restoreFiles(ctx context.Context) error {
 		run.Progress.Notef("restored %s in %s", words.Count(restored, "package file"), run.request.Dir)
 	}
 	if len(missing) > 0 {
-		return missingFilesError(run.request, missing)
+		return run.missingFilesError(missing)
 	}
 	return nil
 }
@@ -239,12 +239,13 @@ func filesBySize(dirs []string) (map[int64][]string, error) {
 }
 
 // missingFilesError names the two ways to finish a restore for which the server lacks some files.
-func missingFilesError(p Publication, missing []string) error {
+func (run *publishRun) missingFilesError(missing []string) error {
+	p := run.request
 	without := p
 	without.Remove = slices.Concat(p.Remove, missing)
 	withCopy := p
 	withCopy.copies = slices.Concat(p.copies, []string{"COPY"})
 	err := refusedf("the server does not have %s of the repository, so nothing was signed: %s", words.Count(len(missing), "file"), firstOf(missing))
-	err = failure.Advise(err, "or leave these packages out, so that clients cannot install them any more: %s", without.restoreCommand())
-	return failure.Advise(err, "if you have the files, for example in the web server's copy, name them or their directory in place of COPY: %s", withCopy.restoreCommand())
+	err = failure.Advise(err, "or leave these packages out, so that clients cannot install them any more: %s", run.restoreCommand(without))
+	return failure.Advise(err, "if you have the files, for example in the web server's copy, name them or their directory in place of COPY: %s", run.restoreCommand(withCopy))
 }

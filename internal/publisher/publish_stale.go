@@ -86,7 +86,7 @@ func (b *base) downloadLast(ctx context.Context, last *bus.IndexStatus) (err err
 
 // adviseRestore ends some advice with the command that restores the repository, and also makes the changes of this run.
 func (b *base) adviseRestore(err error, advice string) error {
-	return failure.Advise(err, "%s: %s", advice, b.request.restoreCommand())
+	return failure.Advise(err, "%s: %s", advice, b.restoreCommand(b.request))
 }
 
 // namesOf returns the names and versions of the first packages, and counts the others.

@@ -28,7 +28,7 @@ func (run *publishRun) writeIndex(ctx context.Context) (string, error) {
 	if missing := run.repo.Missing(); len(missing) > 0 {
 		run.Progress.Warnf("the index lists %s that %s does not contain, or contains with a different size: %s. Clients cannot install such a file; "+
 			"get it back from the server with `%s`, or take it out with --remove",
-			words.Count(len(missing), "file"), run.request.Dir, firstOf(missing), Publication{Dir: run.request.Dir, Name: run.request.Name}.restoreCommand())
+			words.Count(len(missing), "file"), run.request.Dir, firstOf(missing), run.restoreCommand(Publication{Dir: run.request.Dir, Name: run.request.Name}))
 	}
 	if run.needsSignature(run.repo.Current()) {
 		run.repo.Renew()

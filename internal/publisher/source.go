@@ -189,7 +189,7 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 		return c.submitPublished(ctx, p.source, *p.published)
 	}
 	if c.lacksClaim(p.source) && !p.source.Again { // before anything is downloaded
-		return Batch{}, refuseUnclaimed(p.source)
+		return Batch{}, c.refuseUnclaimed(p.source)
 	}
 	if p.tag != nil {
 		submitted, err := c.submitGit(ctx, p.source, *p.tag)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // lacksClaim reports whether a source claims no files, although its suite signs only confirmed builds.
@@ -19,13 +18,13 @@ func (c *Client) lacksClaim(s Source) bool {
 	return err == nil && suite.ConfirmedBuilds
 }
 
-func refuseUnclaimed(s Source) error {
-	build := []string{"reprosign", "build", s.Name, "--out", "built"}
+func (c *Client) refuseUnclaimed(s Source) error {
+	build := []string{"build", s.Name, "--out", "built"}
 	if s.NoEnvironment {
 		build = append(build, "--no-environment")
 	}
 	return failure.Advise(failure.Newf(failure.Denied, "suite %s signs only confirmed builds, and you claim no files", s.Statement.Suite),
-		"nothing was requested; build it yourself, for example with `%s`, and submit it again with --claim built", words.Shell(build...))
+		"nothing was requested; build it yourself, for example with `%s`, and submit it again with --claim built", c.Invocation.Here(build...))
 }
 
 // repeatClaim lets a request that lacks a claim claim what this publisher has claimed for the same
@@ -44,7 +43,7 @@ func (c *Client) repeatClaim(ctx context.Context, s Source, q *attest.Request) e
 		return e.isSignedWith(c.Key) && e.request.Architecture == q.Architecture && !e.request.Claim.IsZero() && e.status.State != "conflict"
 	})
 	if i < 0 {
-		return refuseUnclaimed(s)
+		return c.refuseUnclaimed(s)
 	}
 	c.Progress.Notef("claiming the same files as for release %v", all[i].status.Release)
 	q.Claim = all[i].request.Claim

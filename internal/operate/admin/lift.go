@@ -97,7 +97,7 @@ func (c Client) newLift(ctx context.Context, conn *bus.Conn, newest *policy.Vers
 		return nil, err
 	}
 	if len(l.withdrawals) == 0 && len(l.lost) == 0 {
-		return nil, errNothingToLift(ctx, conn, t)
+		return nil, c.errNothingToLift(ctx, conn, t)
 	}
 	a := attest.Approval{Kind: attest.ApprovalLift, Reason: reason, At: attest.At(time.Now())}
 	for _, e := range l.withdrawals {

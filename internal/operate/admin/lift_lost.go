@@ -251,7 +251,7 @@ func attemptsAtRequest(ctx context.Context, conn *bus.Conn, request attest.Diges
 }
 
 // errNothingToLift says that no withdrawal covers a target. If the file has lost names, it says how to free them.
-func errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Target) error {
+func (c Client) errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Target) error {
 	s, err := statusOf(ctx, conn, t.Digest)
 	if err == nil && blockingFile(s) != "" {
 		return failure.Advise(fmt.Errorf("%s: the release has no decided files: %s", t.Given, words.Plain(s.Reason)),
@@ -267,7 +267,7 @@ func errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Target) error
 		return failure.Advise(err, "there is nothing to lift: it may be signed in a new release")
 	}
 	for _, n := range lost.Names {
-		err = failure.Advise(err, "to free its name %s: reprosign withdraw lift %v", n.Name, n.ID())
+		err = failure.Advise(err, "to free its name %s: %s", n.Name, c.Invocation.Here("withdraw", "lift", n.ID().String()))
 	}
 	return err
 }

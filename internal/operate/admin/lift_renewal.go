@@ -40,7 +40,7 @@ func (c Client) reviewRenewal(ctx context.Context, conn *bus.Conn, newest *polic
 	}
 	if hasStatement(logged, a.Envelope) {
 		return nil, failure.Advise(fmt.Errorf("%s is in the log already, so further signatures have no effect", file),
-			"to renew the lift, run `reprosign withdraw lift %v --reason renewed --key KEY`", a.Digests[0])
+			"to renew the lift, run `%s`", c.Invocation.Here("withdraw", "lift", a.Digests[0].String(), "--reason", "renewed", "--key", "KEY"))
 	}
 	if err := c.showRenewed(first); err != nil {
 		return nil, err

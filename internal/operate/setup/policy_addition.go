@@ -278,7 +278,7 @@ func addedBefore(a Addition, it item, c Certificate) (Added, error) {
 
 // RemoteSignerError says that the key of an [Addition] must first be created on another machine.
 type RemoteSignerError struct {
-	Command []string // to run on the signer's machine
+	Arguments []string // of the reprosign command to run on the signer's machine
 
 	what string
 }
@@ -301,7 +301,7 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *signing
 	if here {
 		return i.addKey(ctx, s, k, old)
 	}
-	command := []string{"reprosign", "signer", "add-key", k.ID}
+	command := []string{"signer", "add-key", k.ID}
 	if old != nil {
 		command = append(command, "--import-key", "FILE", "--fingerprint", old.Certificate().Fingerprint())
 	} else {

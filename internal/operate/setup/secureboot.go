@@ -77,7 +77,7 @@ func (i Installer) secureBootCertificate(ctx context.Context, a Addition, suite 
 	case err != nil:
 		return "", err
 	case !here:
-		command := []string{"reprosign", "secure-boot", "add-key", k.ID, "--subject", cmp.Or(k.subject(a.Signer), "NAME")}
+		command := []string{"secure-boot", "add-key", k.ID, "--subject", cmp.Or(k.subject(a.Signer), "NAME")}
 		return "", remoteSigner(s, command, "Secure Boot in suite "+suite.Name, k.ID+signingkey.X509Ending)
 	}
 	if k, c, err = i.resolve(s, k, c); err != nil {

@@ -14,9 +14,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/invocation"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
-	"github.com/reprosign/reprosign/internal/base/words"
 )
 
 // A signer moves in three steps, so that no mistake loses the only copy of a secret: it invites its
@@ -184,9 +184,9 @@ func (p Place) withoutSigner() ([]content, error) {
 
 // runOnly returns the command that starts some processes of the installation in a directory.
 func runOnly(dir string, list []Process) string {
-	command := []string{"reprosign", "run", dir}
+	command := []string{"run", dir}
 	for _, p := range list {
 		command = append(command, p.Name)
 	}
-	return words.Shell(command...)
+	return invocation.Invocation{}.Here(command...) // The command finds its settings in the directory.
 }

@@ -20,8 +20,9 @@ func (u *update) warnOfOutdatedLifts(ctx context.Context) error {
 			return err
 		}
 		if isNeeded {
+			renewal := u.Invocation.Here("withdraw", "lift", lift.Withdrawal.Digest().String(), "--reason", "renewed", "--key", "KEY")
 			u.warnf("the admins have changed since they lifted the withdrawal of a listed package (%s), so machines with reprosign-verify that missed the lift refuse the package. "+
-				"Have the admins run `reprosign withdraw lift %v --reason renewed --key KEY`, and publish again", words.Plain(lift.Reason), lift.Withdrawal.Digest())
+				"Have the admins run `%s`, and publish again", words.Plain(lift.Reason), renewal)
 		}
 	}
 	return nil

@@ -78,8 +78,8 @@ func (u *update) keepWithdrawals(ctx context.Context, path string, served []repo
 
 func (u *update) warnUnknownWithdrawal(path string, w repoevidence.Withdrawn, file attest.Digest) {
 	u.warnf("%s has a withdrawal by %s %s (%q) that the coordinator does not know, probably because of a restore; "+
-		"clients obey it, but signers do not; repeat it with reprosign withdraw sha256:%s, then delete the notices and publish again",
-		path, w.Role, w.By, w.Reason, file)
+		"clients obey it, but signers do not; repeat it with %s, then delete the notices and publish again",
+		path, w.Role, w.By, w.Reason, u.Invocation.Here("withdraw", "sha256:"+file.String()))
 }
 
 // liftedBy returns the digests of the withdrawals that these approvals lift.

@@ -50,7 +50,7 @@ func (u *update) warnOfRefusals(entries Entries) {
 		u.addExemptNames(exemptions, index, entries)
 		byAdvice := map[string]refusals{}
 		for file, why := range u.refusedIn(l, exemptions) {
-			advice := adviceOn(u.dir.suite, why, exemptions[file])
+			advice := u.adviceOn(why, exemptions[file])
 			if byAdvice[advice] == nil {
 				byAdvice[advice] = refusals{}
 			}
@@ -78,16 +78,17 @@ func (u *update) refusedIn(l *listing, exemptions map[attest.Digest]error) refus
 }
 
 // adviceOn returns the next step for packages that are refused for a reason.
-func adviceOn(suite string, why, ofExemption error) string {
+func (u *update) adviceOn(why, ofExemption error) string {
+	submit := u.Invocation.Here("submit", "SOURCE", "--again", "--wait", "--suite", u.dir.suite)
 	switch {
 	case ofExemption != nil:
 		return "Have the admins run reprosign index exempt again or remove the packages"
 	case errors.Is(why, errWaiting):
-		return "Wait for the packages with reprosign wait FILE"
+		return "Wait for the packages with " + u.Invocation.Here("wait", "FILE")
 	case errors.Is(why, errBelowThreshold):
-		return "Have the packages rebuilt with `reprosign submit SOURCE --again --wait --suite " + suite + "`, or exempt or remove them"
+		return "Have the packages rebuilt with `" + submit + "`, or exempt or remove them"
 	default:
-		return "Submit their sources with `reprosign submit SOURCE --again --wait --suite " + suite + "`, or remove the packages"
+		return "Submit their sources with `" + submit + "`, or remove the packages"
 	}
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/invocation"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
@@ -47,6 +48,8 @@ type Writer struct {
 	Prove    func(ctx context.Context, data []byte, check func([]byte) error) ([]byte, error)
 	Deadline time.Time // ends all waiting
 	Progress Progress
+	// Invocation writes the commands that warnings advise.
+	Invocation invocation.Invocation
 
 	warned []string
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/invocation"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
@@ -69,12 +70,14 @@ func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bo
 	advice := "remove the package from the repository, and have the index signed again"
 	if len(names) > 0 {
 		// One command takes all packages, because each of them alone would block the next index.
-		rollback := slices.Concat([]string{"reprosign", "rollback"}, names)
+		rollback := slices.Concat([]string{"rollback"}, names)
 		if oneOfSeveral {
 			rollback = append(rollback, "--suite", r.Suite, "--index", r.Index)
 		}
+		removal := slices.Concat([]string{"publish", "DIR"}, removals)
+		var commands invocation.Invocation
 		advice = fmt.Sprintf("an admin goes back to the previous version with `%s`; or the publisher removes the package with `%s`, or with the repository's own tool",
-			words.Shell(rollback...), "reprosign publish DIR "+words.Shell(removals...))
+			commands.Elsewhere(rollback...), commands.Elsewhere(removal...))
 	}
 	return health.Finding{
 		Level: health.Warning, Topic: health.Index, Name: r.withdrawnName(),

@@ -60,6 +60,10 @@ var forms = []struct {
 		"coordinator/dashboard", "internal/operate/setup/publisher_secret.go", // nobody signs or compares these bytes
 		"deploy/package/image", // the programs in the image depend on the version of Go anyway
 	}},
+	// An advised command that loses --config fails, or addresses another installation.
+	{regexp.MustCompile(`(\[\]string\{|words\.Shell\()\s*"reprosign",`), "invocation.Invocation", []string{
+		"deploy/package/image", // the command that the container runs
+	}},
 	{regexp.MustCompile(`<<min\(`), "retry.Backoff", nil},
 	{regexp.MustCompile(` \*= 2\b`), "retry.Backoff", []string{"internal/base/retry"}},
 	{regexp.MustCompile(`"'", .'\\`), "words.Shell", []string{"internal/base/words"}},

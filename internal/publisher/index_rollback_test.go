@@ -1,0 +1,27 @@
+package publisher
+
+import (
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+func TestARollbackWaitsOnlyForTheVersionsOfTheAwaitedFiles(t *testing.T) {
+	t.Parallel()
+	const older = ": its version 1 is lower than 2, which was listed before"
+	q := &indexRequest{publication: &Publication{IsRollback: true, Awaited: []string{"a.deb"}}}
+	for _, c := range []struct {
+		problems []string
+		want     bool
+	}{
+		{[]string{"pool/a.deb" + older}, true},
+		{[]string{"pool/a.deb" + older, "pool/b.deb" + older}, false},
+		{[]string{"pool/a.deb: it was withdrawn by alice"}, false},
+		{nil, false},
+	} {
+		status := &bus.IndexStatus{Verdict: &bus.IndexVerdict{Refused: len(c.problems), Problems: c.problems}}
+		if got := q.awaitsAdmins(status); got != c.want {
+			t.Errorf("it waits for %q: %t, want %t", c.problems, got, c.want)
+		}
+	}
+}
