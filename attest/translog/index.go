@@ -211,6 +211,7 @@ func (x *index) learnRecord(p *policies, at int64, kind Kind, record *RecordFact
 			// With a newer policy the admins have settled which of two contradicting policies counts.
 			x.contradicted = ""
 			x.reviewExemptions(at, p.inForce())
+			x.reviewRollbacks(p.inForce())
 		}
 		return err
 	}

@@ -2,6 +2,7 @@ package translog
 
 import (
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // Rollback is a permission to go back that the log holds.
@@ -9,8 +10,8 @@ type Rollback struct {
 	attest.Rollback
 
 	Approval attest.Digest // of its statement
-	// Stolen says that too few admins have signed it, not counting the keys that the policy in force
-	// declares stolen. It then permits nothing.
+	// Stolen says that too few admins have signed it, not counting the keys that a later policy
+	// declares stolen. It then permits nothing, even if a further policy drops the declaration.
 	Stolen bool
 }
 
@@ -18,6 +19,7 @@ type Rollback struct {
 type loggedRollback struct {
 	statement attest.Rollback
 	approval  exemption
+	stolen    bool
 }
 
 // Rollbacks returns the permissions to go back for an index of a suite, in the order of the log, even if
@@ -28,7 +30,7 @@ func (f *Follower) Rollbacks(suite, index string) []Rollback {
 		all = append(all, Rollback{
 			Rollback: r.statement,
 			Approval: r.approval.record.Bodies[0],
-			Stolen:   r.approval.lacksAdmins(f.InForce()),
+			Stolen:   r.stolen,
 		})
 	}
 	return all
@@ -59,6 +61,17 @@ func (x *index) learnRollback(approval exemption) error {
 		return err
 	}
 	name := indexName{statement.Suite, statement.Index}
-	x.rollbacks[name] = append(x.rollbacks[name], loggedRollback{statement, approval})
+	x.rollbacks[name] = append(x.rollbacks[name], loggedRollback{statement: statement, approval: approval})
 	return nil
+}
+
+// reviewRollbacks voids each permission that needed keys which a new policy declares stolen.
+func (x *index) reviewRollbacks(newest *policy.Version) {
+	for _, rollbacks := range x.rollbacks {
+		for i := range rollbacks {
+			if rollbacks[i].approval.lacksAdmins(newest) {
+				rollbacks[i].stolen = true
+			}
+		}
+	}
 }

@@ -3,6 +3,7 @@ package evidencetest
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -43,6 +44,21 @@ func (w *World) ExemptNames(tb testing.TB, at, until attest.Time, names ...strin
 		Packages: slices.Sorted(slices.Values(names)), Reason: "does not reproduce",
 	}
 	return addSignatures(tb, seal(tb, w.Admins[0], x), w.Admins[1:])
+}
+
+// Rollback returns a permission for an index of [Suite] to go back to one package. It lasts an hour.
+func (w *World) Rollback(index string, at attest.Time) attest.Rollback {
+	return attest.Rollback{
+		Period: attest.Period{At: at, Until: at.Add(time.Hour)}, Log: w.Policy.Log.Origin, Suite: Suite, Index: index,
+		Entries:  []attest.RollbackEntry{{SHA256: attest.Digest{1}, Name: "hello", Version: "1.0", Architecture: "amd64", Relations: attest.SHA256(nil)}},
+		Replaces: []attest.Digest{{2}}, Beside: []attest.Digest{{3}}, Reason: "crashes",
+	}
+}
+
+// Permit returns a permission to go back, signed by some admins.
+func Permit(tb testing.TB, admins []attest.SigningKey, r attest.Rollback) *attest.Envelope {
+	tb.Helper()
+	return addSignatures(tb, seal(tb, admins[0], r), admins[1:])
 }
 
 func approve(tb testing.TB, admins []attest.SigningKey, a attest.Approval) *attest.Envelope {
