@@ -47,9 +47,10 @@ func (w *watch) open(dir string) error {
 	}
 	pinned := w.Trust.Policy.Digest()
 	a := newAuditor(w.log, w.Trust, chain)
-	rejected := false
+	var rejected, mayLackApproval bool
 	w.memory, w.state, err = openMemory(dir, pinned, func(f translog.Fact) error {
 		rejected = rejected || f.MayBePolicy()
+		mayLackApproval = mayLackApproval || f.MayBeNewerApproval()
 		return a.learn(f)
 	})
 	if errors.Is(err, policy.ErrOtherChain) {
@@ -58,7 +59,8 @@ func (w *watch) open(dir string) error {
 	if err != nil {
 		return err
 	}
-	if rejected && w.state.Trust != pinned && a.follower.Pending() != nil {
+	mayLackPin := rejected && w.state.Trust != pinned && a.follower.Pending() != nil
+	if mayLackApproval || mayLackPin {
 		w.state.forgetEntries()
 	}
 	if w.state.Entries > 0 {

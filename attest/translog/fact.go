@@ -144,8 +144,18 @@ type RecordFact struct {
 	// Admins names the admins who signed an exemption or a rollback. It is absent in
 	// facts that older programs stored.
 	Admins []string `json:"admins,omitzero"`
+	// KnownTypes is set for a rejected approval. It counts the types of the admins' statements that the
+	// reader knew, and is absent in facts that older programs stored.
+	KnownTypes int `json:"knownTypes,omitzero"`
 	// Contradicts says that the admins signed two different policies with this serial number.
 	Contradicts bool `json:"contradicts,omitzero"`
+}
+
+// MayBeNewerApproval reports whether an older program has rejected the entry, which may be a statement of
+// the admins that this program knows. Whoever has stored such a fact must read the log again.
+func (f *Fact) MayBeNewerApproval() bool {
+	isRejected := f.Kind == KindApproval && f.Problem != ""
+	return isRejected && f.Record != nil && f.Record.KnownTypes < approvalTypes
 }
 
 // MayBePolicy reports whether the entry was rejected, and may be a policy that only its own

@@ -60,7 +60,11 @@ func (r *reader) readRecord() error {
 	case attest.RecordComplaint:
 		return r.readComplaint(bodies[0])
 	case attest.RecordApproval:
-		return r.readApproval(bodies[0])
+		err := r.readApproval(bodies[0])
+		if err != nil {
+			r.fact.Record.KnownTypes = approvalTypes
+		}
+		return err
 	}
 	return problemf("record of a kind that this follower does not know: %s", record.Kind)
 }
@@ -145,6 +149,9 @@ func (r *reader) readFileWithdrawal(body *attest.Envelope) error {
 	}
 	return problemf("%w", first)
 }
+
+// approvalTypes counts the types of statements that [reader.readApproval] knows.
+const approvalTypes = 3
 
 // readApproval reads an approval, with which the admins exempt files, permit a rollback or lift withdrawals.
 // Only the admins of the policy in force count. If a new policy replaces them before their approval reaches the

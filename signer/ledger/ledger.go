@@ -152,7 +152,7 @@ func (l *Ledger) loadState(begun bool) error {
 // entry, loadFile empties it, so that the ledger reads the log again.
 func (l *Ledger) loadFile() error {
 	began := time.Now()
-	var rejected, foreign bool
+	var rejected, foreign, mayLackApproval bool
 	cut, err := l.file.load(func(n line) error {
 		switch {
 		case n.Head != nil:
@@ -164,6 +164,7 @@ func (l *Ledger) loadFile() error {
 		case n.Fact != nil:
 			rejected = rejected || n.Fact.MayBePolicy()
 			foreign = foreign || n.Fact.Kind == translog.KindForeign
+			mayLackApproval = mayLackApproval || n.Fact.MayBeNewerApproval()
 			return l.follower.Learn(*n.Fact)
 		case n.Proof != nil:
 			return l.loadCheckpoint(n.Proof.Checkpoint)
@@ -177,7 +178,7 @@ func (l *Ledger) loadFile() error {
 	mayLackEntry := foreign && l.head.Form < fileForm
 	// An entry that was rejected under another pinned policy may be the policy that is pinned now.
 	mayLackPin := rejected && l.head.Pinned != l.pinned.Digest && l.follower.Pending() != nil
-	if mayLackEntry || mayLackPin {
+	if mayLackEntry || mayLackApproval || mayLackPin {
 		if err := l.awaitAgain(l.note); err != nil {
 			return err
 		}
