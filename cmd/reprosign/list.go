@@ -232,6 +232,8 @@ func (a *app) printItems(items []bus.Item, output string) error {
 			a.Printf("%v", id)
 		case item.Kind == bus.ItemExemption:
 			a.Warnf("left out: the exemption by name %s, which cannot be withdrawn; it ends when the policy declares its keys stolen, and the list has its files", id.Short())
+		case item.Kind == bus.ItemRollback:
+			a.Warnf("left out: the rollback %s, which cannot be withdrawn; it is void when the policy declares its keys stolen", id.Short())
 		default:
 			indexes++
 		}

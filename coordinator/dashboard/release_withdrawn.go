@@ -56,7 +56,7 @@ func (b *Board) describeWithdrawal(ctx context.Context, statement attest.Digest)
 	return wordsOfRecord[attest.RecordWithdrawal], nil
 }
 
-// describeAdminsApproval tells a lift from an exemption.
+// describeAdminsApproval tells lifts, exemptions and rollbacks apart.
 func (b *Board) describeAdminsApproval(ctx context.Context, statement attest.Digest) (string, error) {
 	body, err := b.reader.Body(ctx, statement)
 	if err != nil {
@@ -71,6 +71,9 @@ func (b *Board) describeAdminsApproval(ctx context.Context, statement attest.Dig
 	}
 	if x, err := attest.ParseNameExemption(e.Payload); err == nil {
 		return "The admins exempted packages of suite " + x.Suite + " by name", nil
+	}
+	if r, err := attest.ParseRollback(e.Payload); err == nil {
+		return "The admins permitted a rollback in index " + r.Index + " of suite " + r.Suite, nil
 	}
 	return wordsOfRecord[attest.RecordApproval], nil
 }

@@ -91,6 +91,8 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 	bus.ItemExemption: allowedFiles(`f.title`,
 		`(SELECT approval, sha256::bytea, leaf, stored_at, 'exempt file' AS title FROM index_exemptions
 		  UNION ALL SELECT DISTINCT approval, NULL::bytea, leaf, stored_at, 'exemption by name in suite ' || suite FROM exempt_names)`),
+	bus.ItemRollback: allowedFiles(`'rollback in index ' || f.index_name || ' of suite ' || f.suite`,
+		`(SELECT approval, NULL::bytea AS sha256, leaf, stored_at, suite, index_name FROM rollbacks)`),
 	bus.ItemFile: undecidedFiles,
 	bus.ItemLift: allowedFiles(`'file whose withdrawal was lifted'`,
 		`(SELECT DISTINCT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_withdrawals l JOIN withdrawn_files w USING (withdrawal)

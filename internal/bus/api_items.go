@@ -16,6 +16,8 @@ const (
 	ItemIndex     ItemKind = "index"
 	ItemExemption ItemKind = "exemption" // of one file, or by name and then without a file
 	ItemLift      ItemKind = "lift"      // of the withdrawal of one file
+	// ItemRollback is a permission to go back. It has no file. Older coordinators refuse the kind, as [KindInvalid].
+	ItemRollback ItemKind = "rollback"
 	// ItemFile is a file that a signed index has listed without a decision. Its id is its SHA-256.
 	ItemFile ItemKind = "file"
 )
@@ -23,7 +25,7 @@ const (
 // ItemKinds returns the kinds in which a key can take part directly. Approvals come first, since releases can
 // rest on approved tags.
 func ItemKinds() []ItemKind {
-	return []ItemKind{ItemApproval, ItemRelease, ItemIndex, ItemExemption, ItemLift}
+	return []ItemKind{ItemApproval, ItemRelease, ItemIndex, ItemExemption, ItemLift, ItemRollback}
 }
 
 // Item is anything that is signed, waits for a signature, or allows one.

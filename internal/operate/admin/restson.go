@@ -78,6 +78,9 @@ func itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys, q Relianc
 	var found []bus.Item
 	for _, kind := range bus.ItemKinds() {
 		items, err := allPages(ctx, conn, bus.ItemsRequest{Keys: &keys, Kind: kind})
+		if kind == bus.ItemRollback && bus.KindOf(err) == bus.KindInvalid {
+			continue // An older coordinator has accepted no permission to go back.
+		}
 		if bus.KindOf(err) == bus.KindInvalid {
 			return nil, failure.Advise(err, "a coordinator that is older than this program cannot list what depends on a key; upgrade it")
 		}
@@ -113,10 +116,10 @@ func allPages(ctx context.Context, conn *bus.Conn, q bus.ItemsRequest) ([]bus.It
 	}
 }
 
-// WithdrawAs returns the digest by which [Client.Withdraw] stops an item, or false for an index and
-// for an exemption by name.
+// WithdrawAs returns the digest by which [Client.Withdraw] stops an item, or false for an index,
+// a rollback and an exemption by name.
 func WithdrawAs(item bus.Item) (attest.Digest, bool) {
-	if isExemptionByName(item) {
+	if isExemptionByName(item) || isRollbackItem(item) {
 		return item.ID, false
 	}
 	if item.Kind == bus.ItemExemption || item.Kind == bus.ItemLift { // their id stands for several files
@@ -128,3 +131,5 @@ func WithdrawAs(item bus.Item) (attest.Digest, bool) {
 func isExemptionByName(item bus.Item) bool {
 	return item.Kind == bus.ItemExemption && item.File.IsZero()
 }
+
+func isRollbackItem(item bus.Item) bool { return item.Kind == bus.ItemRollback }

@@ -159,6 +159,9 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 		return failure.Advise(fmt.Errorf("%s names an exemption by name, which cannot be withdrawn", t.Given),
 			"nothing was withdrawn; withdraw the files that must go, and end the exemption with reprosign index exempt --package and an earlier --until")
 	}
+	if slices.ContainsFunc(d.items, isRollbackItem) {
+		return failure.Usagef("%s names a rollback, which cannot be withdrawn; name the file that must not return", t.Given)
+	}
 	if t.MayBeRelease() && !onlyFile {
 		if err := d.release(ctx, t.Digest); bus.KindOf(err) != bus.KindNotFound {
 			return err
