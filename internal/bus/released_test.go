@@ -61,8 +61,8 @@ var kinds = []kind{
 	kindOf[bus.SignReply]("index", "links", "second", "approved", uncompared, uncomparedFiles), // links only under a policy of format 2, second of format 3
 	kindOf[bus.SubmitRequest]("files", "index", "piece", "claim.files", "deliver", "download", "urgent", "rebuilt", "index.continues", "signedIndex"),
 	kindOf[bus.SubmitReply]("index", "missing", "delivery", "data", "rebuilt", "index.ahead", uncompared, uncomparedFiles),
-	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health", "proof", "requested", "search", "items", "items.broughtBy", "listed", "listed.record", "details", "dashboard", "approved", "work", "revoked", "urgentFor", "exemptName", "contradicted", "lastIndex", "revocations"),
-	kindOf[bus.StatusReply](append(details, "task", "index", "list", "differences", "health", "requested", "found", "items", "listed", "listed.record", "dashboard", "approved", "revoked", "urgent", "exemptIn", "revocations",
+	kindOf[bus.StatusRequest]("source", "index", "task", "list", "differences", "health", "proof", "requested", "search", "items", "items.broughtBy", "listed", "listed.record", "details", "dashboard", "approved", "work", "revoked", "urgentFor", "exemptName", "rollbacks", "contradicted", "lastIndex", "revocations"),
+	kindOf[bus.StatusReply](append(details, "task", "index", "list", "differences", "health", "requested", "found", "items", "listed", "listed.record", "dashboard", "approved", "revoked", "urgent", "exemptIn", "rollbacks", "revocations",
 		"health.findings[].role", "health.findings[].party", // never sent: see health.WithoutDetails
 		"release.votes[].now", "list[].votes[].now", uncompared, uncomparedFiles)...),
 	kindOf[bus.PolicyRequest]("report", "health", "revocation", "lost"),
