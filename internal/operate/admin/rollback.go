@@ -104,7 +104,7 @@ func (r *rollback) makePlan(ctx context.Context) error {
 	if err := r.facts.read(ctx, r.requests); err != nil {
 		return err
 	}
-	r.dropUnlistedReleases()
+	r.requests = slices.DeleteFunc(r.requests, r.isSettledUnrecorded)
 	if err := r.readUnrecorded(ctx); err != nil {
 		return err
 	}
@@ -150,15 +150,6 @@ func (r *rollback) addRequest(argument string) error {
 	}
 	r.requests = append(r.requests, offer.Request{Name: name, Version: version})
 	return nil
-}
-
-// dropUnlistedReleases leaves out the requests about releases that exist, but are not in the record. These
-// were never published in this index, or had left it before the record begins.
-func (r *rollback) dropUnlistedReleases() {
-	r.requests = slices.DeleteFunc(r.requests, func(q offer.Request) bool {
-		_, err := r.facts.Choose(q)
-		return errors.Is(err, offer.ErrUnknownVersion) && r.facts.hasRelease(q.Version)
-	})
 }
 
 // readLastSigned returns the entries of the last signed index, after it has verified the index.

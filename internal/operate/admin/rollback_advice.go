@@ -26,7 +26,7 @@ func (r *rollback) explainRefusal(q *offer.Refusal) error {
 			"check the name; to bring back a package that the record lacks, pass its file")
 	case errors.Is(q, offer.ErrUnknownVersion):
 		return failure.Advise(failure.Usagef("%v last listed %s %s, and there is no version %s in its record", index, q.Name, other, q.Version),
-			"name the bad version as the index spells it")
+			"name the bad version as the index spells it; if it left before the record begins, pass only the files that are to return")
 	case errors.Is(q, offer.ErrUnrecorded):
 		return failure.Advise(failure.Usagef("%s %s was published before the server kept a record of the index, so it may be the result of a rollback; nothing was changed", q.Name, other),
 			"if %s is the bad version, run `%s`", other, r.command(r.Dir, r.argumentsWith(q.Name, q.Name+"="+other)...))

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -169,13 +168,6 @@ func (f *rollbackFacts) allReleases() []*bus.ReleaseStatus {
 		all = append(all, f.releases[source]...)
 	}
 	return all
-}
-
-// hasRelease reports whether one of the sources has a release with a version.
-func (f *rollbackFacts) hasRelease(version string) bool {
-	return slices.ContainsFunc(f.allReleases(), func(r *bus.ReleaseStatus) bool {
-		return strings.TrimPrefix(r.Version, "v") == strings.TrimPrefix(version, "v")
-	})
 }
 
 // releaseOf returns the source and the version from which a file was built. If the file was never rebuilt,

@@ -20,7 +20,7 @@ func (r *rollback) warnOfInstalled() {
 	r.Warn("machines that have installed %s do not downgrade by themselves; publish a fixed, higher version, or tell their users", words.Or(bad))
 
 	var architectures, commands []string
-	for _, c := range r.plan.Offers {
+	for _, c := range r.sortedOffers() {
 		architectures = appendNew(architectures, c.Architecture)
 	}
 	users := map[string][]string{} // the architectures for each command

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -38,7 +39,7 @@ func (r *rollback) showOffers() {
 	type line struct{ name, component, change string }
 	var lines []line
 	slots := map[line][]offer.Slot{}
-	for _, c := range r.plan.Offers {
+	for _, c := range r.sortedOffers() {
 		l := line{c.Package, c.Component, versionOf(c.Before) + " -> " + versionOf(c.After)}
 		if !c.Differs() {
 			l.change = versionOf(c.Before) + ", as before"
@@ -55,6 +56,19 @@ func (r *rollback) showOffers() {
 				r.describeSlots(c.Slot))
 		}
 	}
+}
+
+// sortedOffers returns the offers of the plan, with the "other architectures" of each package after the named ones.
+func (r *rollback) sortedOffers() []offer.Change {
+	rank := func(c offer.Change) int {
+		if c.Architecture == r.format.AnyArchitecture {
+			return 1
+		}
+		return 0
+	}
+	return slices.SortedStableFunc(slices.Values(r.plan.Offers), func(a, b offer.Change) int {
+		return cmp.Or(cmp.Compare(a.Package, b.Package), cmp.Compare(a.Component, b.Component), cmp.Compare(rank(a), rank(b)))
+	})
 }
 
 func (r *rollback) showPermission(files []offer.File) {
@@ -184,7 +198,9 @@ func (r *rollback) reportResult() {
 			continue
 		}
 		r.Done("nothing to roll back: %v offers %s", r.index.Name(), versions)
-		further := r.ofSource(source, offered)[0]
+		further := slices.MaxFunc(r.ofSource(source, offered), func(a, b offer.File) int {
+			return r.format.CompareVersions(a.SourceVersion, b.SourceVersion)
+		})
 		r.Hint("if %s is bad too, run `%s`", words.Plain(further.SourceVersion), r.command(r.Dir, argumentFor(further)))
 	}
 	r.warnOfInstalled()

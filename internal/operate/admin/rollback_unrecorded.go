@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -29,6 +30,24 @@ func (f olderFile) isRemovedIn(d attest.IndexDecision) bool {
 
 func (f olderFile) leavesIn(d attest.IndexDecision) bool {
 	return slices.Contains(d.Barred, attest.KeyOf(f.sha256)) || f.isRemovedIn(d)
+}
+
+// isSettledUnrecorded reports whether a request names a release that the record lacks, and in whose place the
+// index offers another version. That release was never published here, or was rolled back before the record begins.
+func (r *rollback) isSettledUnrecorded(q offer.Request) bool {
+	if _, err := r.facts.Choose(q); !errors.Is(err, offer.ErrUnknownVersion) {
+		return false
+	}
+	var packages []string
+	for _, release := range r.facts.releases[q.Name] {
+		for _, a := range r.facts.packagesOf(release) {
+			p := r.readFileName(outputname.Short(a.Name), release.Version)
+			if slices.Contains([]string{release.Version, "v" + release.Version, p.Version}, q.Version) {
+				packages = append(packages, p.Name)
+			}
+		}
+	}
+	return slices.ContainsFunc(r.facts.Spans, func(s offer.Span) bool { return s.IsListed() && slices.Contains(packages, s.Name) })
 }
 
 // readUnrecorded extends the history backwards, if the bad release is older than the server's record. The
@@ -93,9 +112,9 @@ func (r *rollback) findOlderFiles(ctx context.Context) ([]olderFile, error) {
 			if known, isKnown := byDigest[a.SHA256]; isKnown && known.since < release.Opened {
 				continue
 			}
-			f := olderFile{fileName: outputname.Short(a.Name), sha256: a.SHA256, since: release.Opened}
-			f.name, f.architecture = r.readFileName(f.fileName, release.Version)
-			byDigest[a.SHA256] = f
+			fileName := outputname.Short(a.Name)
+			p := r.readFileName(fileName, release.Version)
+			byDigest[a.SHA256] = olderFile{fileName: fileName, sha256: a.SHA256, since: release.Opened, name: p.Name, architecture: p.Architecture}
 		}
 	}
 	for _, s := range r.facts.Spans {
@@ -108,14 +127,15 @@ func (r *rollback) findOlderFiles(ctx context.Context) ([]olderFile, error) {
 	return slices.DeleteFunc(slices.Collect(maps.Values(byDigest)), isWithdrawn), nil
 }
 
-func (r *rollback) readFileName(fileName, releaseVersion string) (name, architecture string) {
+// readFileName returns what the name of a release's file says about its package, which is nothing if the name is unusual.
+func (r *rollback) readFileName(fileName, releaseVersion string) packaging.FileName {
 	if p, fromTag := tagpackage.Guess(fileName, r.format.PackageKind, releaseVersion); fromTag {
-		return p.Name, p.Architecture
+		return packaging.FileName{Name: p.Name, Version: p.Version, Architecture: p.Architecture}
 	}
 	if p, isUsual := packaging.ParseFileName(fileName); isUsual {
-		return p.Name, p.Architecture
+		return p
 	}
-	return "", ""
+	return packaging.FileName{}
 }
 
 // findLastDeparture returns the position of the last decision with which a file may have left one of some slots.

@@ -151,7 +151,7 @@ func TestE2ETwoAdminsRollBackAllPackagesOfASource(t *testing.T) {
 		"returns: "+good[0].path, "leaves the index: "+bad[0].path, "found no copy of "+good[0].path)
 	l.must(os.Rename(l.in("backup"), l.in(good[0].path)))
 	begun := l.shell(failure.Timeout, l.quotedCommand(lacking, "reprosign rollback")+" --key alice.pem", "needs 1 more signature from admin-2",
-		"libtool1 (all architectures): nothing -> 1.2-1", "libtool2 (all architectures): 1.3-1 -> nothing", "tool (all architectures): 1.3-1 -> 1.2-1")
+		"libtool1 (amd64): nothing -> 1.2-1", "libtool2 (amd64): 1.3-1 -> nothing", "tool (amd64): 1.3-1 -> 1.2-1")
 	l.wantInstalled(bad...)
 
 	countersign := strings.Replace(l.quotedCommand(begun, "reprosign countersign"), "KEY", "bob.pem", 1)

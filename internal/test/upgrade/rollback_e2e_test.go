@@ -24,10 +24,16 @@ func TestE2ERepositoriesOfAReleasedVersionRollBackAndGoOn(t *testing.T) {
 		s.rollBack(t, "hello=1.2")
 		c.wantOffered(t, "1.1", "1.3")
 
+		// The record begins with 1.3, so the command cannot know whether the name alone means that version.
+		harness.Expect(t, s.shell(t, "! reprosign rollback hello --dir www/apt 2>&1"), "`reprosign rollback hello=1.3-1 --dir www/apt`")
+
 		// This rollback must pass over the withdrawn version 1.2. From then on, the name alone means 1.3.
-		s.rollBack(t, "hello=1.3")
-		s.rollBack(t, "hello")
-		c.wantOffered(t, "1.1")
+		printed := s.rollBack(t, "hello=1.3-1")
+		harness.Expect(t, printed[managers[0].name], "still lists the bad version")
+		c.wantDowngraded(t, printed, "1.1")
+		for _, repeated := range s.rollBack(t, "hello") {
+			harness.Expect(t, repeated, "nothing to roll back")
+		}
 
 		// Version 1.0 left both indexes before the upgrade.
 		s.rollBack(t, "hello=1.1")
@@ -54,12 +60,28 @@ func startRolledBack(t *testing.T, then released, today string) site {
 	return s
 }
 
-// rollBack takes a package back in both repositories.
-func (s site) rollBack(t *testing.T, what string) {
+// rollBack takes a package back in both repositories, and returns what the command printed for each package manager.
+func (s site) rollBack(t *testing.T, what string) map[string]string {
 	t.Helper()
-	const script = `reprosign rollback "$1" --dir "www/$2" --timeout "$3" --reason broken --key "$DIR/coordinator/private/admin/example.pem"`
+	const script = `reprosign rollback "$1" --dir "www/$2" --timeout "$3" --reason broken --key "$DIR/coordinator/private/admin/example.pem" 2>&1`
+	printed := map[string]string{}
 	for _, m := range managers {
-		s.shell(t, script, what, m.name, testkit.Patience.String())
+		printed[m.name] = s.shell(t, script, what, m.name, testkit.Patience.String())
+		t.Log(printed[m.name])
+	}
+	return printed
+}
+
+// wantDowngraded runs the commands that a rollback has printed for users, and checks the installed version.
+func (c client) wantDowngraded(t *testing.T, printed map[string]string, version string) {
+	t.Helper()
+	for _, m := range managers {
+		advice := regexp.MustCompile("users downgrade with `(.+)`").FindStringSubmatch(printed[m.name])
+		if advice == nil {
+			t.Fatalf("no command for the users of %s", m.name)
+		}
+		c.wantVerified(t, m, "yes | ("+advice[1]+")")
+		c.wantInstalled(t, m, version)
 	}
 }
 

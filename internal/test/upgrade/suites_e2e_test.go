@@ -107,13 +107,13 @@ type vendor struct {
 }
 
 // shell runs a script in the directory outside. $DIR is the installation.
-func (v vendor) shell(t *testing.T, script string, args ...string) {
+func (v vendor) shell(t *testing.T, script string, args ...string) (output string) {
 	t.Helper()
 	environ := []string{
 		"PATH=" + v.today + ":" + os.Getenv("PATH"), "HOME=" + v.outside, "DIR=" + v.dir,
 		"REPROSIGN_CONFIG=" + v.path(v.settings), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_NOSYSTEM=1",
 	}
-	harness.Succeed(t, v.outside, environ, "sh", append([]string{"-euxc", script, "sh"}, args...)...)
+	return harness.Succeed(t, v.outside, environ, "sh", append([]string{"-euxc", script, "sh"}, args...)...)
 }
 
 // startHSM starts a device, and returns the pin of its certificate.
