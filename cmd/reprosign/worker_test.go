@@ -27,8 +27,8 @@ type worker struct {
 	statuses *gob.Decoder
 }
 
-// invocation is a command for a worker.
-type invocation struct {
+// workerCall is a command for a worker.
+type workerCall struct {
 	Args, Environ  []string
 	Dir            string
 	Stdout, Stderr string // files
@@ -68,7 +68,7 @@ func (w *worker) run(ts *testscript.TestScript, args []string) int {
 	// testscript shows its whole environment only to a program.
 	environ := filepath.Join(w.dir, "environ")
 	ts.Check(ts.Exec("/bin/cp", "-f", "/proc/self/environ", environ))
-	c := invocation{
+	c := workerCall{
 		Args:    args,
 		Environ: strings.Split(strings.TrimSuffix(ts.ReadFile(environ), "\x00"), "\x00"),
 		Dir:     ts.MkAbs("."),
@@ -97,7 +97,7 @@ func workerMain() {
 	end.Close()
 	os.Stdin = empty
 	for {
-		var c invocation
+		var c workerCall
 		if err := commands.Decode(&c); errors.Is(err, io.EOF) {
 			return
 		} else if err != nil {
@@ -109,7 +109,7 @@ func workerMain() {
 	}
 }
 
-func (c invocation) run() (int, error) {
+func (c workerCall) run() (int, error) {
 	if err := os.Chdir(c.Dir); err != nil {
 		return 0, err
 	}
