@@ -38,7 +38,7 @@ type IndexRecordQuery struct {
 type RecordRequest struct {
 	IndexRecordQuery `json:",inline"`
 
-	Skip uint32 `json:"skip,omitzero"` // how many spans the earlier pages had
+	Skip int `json:"skip,omitzero"` // how many spans the earlier pages had
 }
 
 // RecordPage answers a [RecordRequest].
@@ -74,6 +74,8 @@ func (q RecordRequest) check() *Error {
 	switch {
 	case attest.CheckName(q.Index.Suite) != nil || attest.CheckName(q.Index.Index) != nil:
 		return Errorf(KindInvalid, "no index can have this suite and name")
+	case q.Skip < 0:
+		return Errorf(KindInvalid, "skip is %d, must not be negative", q.Skip)
 	case len(q.Names) > MaxRecordNames:
 		return Errorf(KindInvalid, "%d names, at most %d allowed", len(q.Names), MaxRecordNames)
 	case len(q.Files) > MaxListed:
