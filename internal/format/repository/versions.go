@@ -3,7 +3,6 @@ package repository
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -11,13 +10,13 @@ import (
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// keepField says how many versions of each package an index lists. It is a field of the Release file, so
-// that the setting survives wherever the index does: in an object store, and on the server. apt ignores it.
-const keepField = "X-Reprosign-Keep"
-
-const keepAll = "all"
+const (
+	keepField = offer.KeepField
+	keepAll   = "all"
+)
 
 // ParseKeep reads how many versions of each package an index for apt is to list: a number, or "all".
 // Pass the result to [Repository.SetField].
@@ -34,15 +33,7 @@ func ParseKeep(text string) (deb822.Field, error) {
 
 // VersionsKept returns how many versions of a package the next index lists for each architecture.
 func (r *Repository) VersionsKept() int {
-	value := r.Field(keepField)
-	if value == "" {
-		return 1
-	}
-	n, err := strconv.Atoi(value)
-	if err != nil || n < 1 { // With "all", or a value that this program does not know, no version is lost.
-		return math.MaxInt
-	}
-	return n
+	return offer.VersionsKept(r.Field(keepField))
 }
 
 func (r *Repository) isSameVersion(a, b indexEntry) bool {
