@@ -152,6 +152,7 @@ func (r *rolling) upgrade(t *testing.T, then released, order []string) {
 	if !then.first() {
 		r.publish(t, "--remove", "driver 1.0-1") // its exemption has ended
 	}
+	r.wantNoRecordWithoutItsTable(t)
 	var all []next
 	for _, name := range order {
 		n := r.submitNext(t, len(all)+1)
@@ -162,6 +163,9 @@ func (r *rolling) upgrade(t *testing.T, then released, order []string) {
 		}
 		r.wantNoAlarm(t)
 		all = append(all, n)
+	}
+	if !then.first() {
+		r.wantRecordGoesOn(t)
 	}
 	r.wantFound(t, then, then.certified(), all...)
 	wantKept(t, stored, rows(t, r.postgres, signedTables))

@@ -1,0 +1,58 @@
+//go:build e2e
+
+package upgrade_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// readRecord asks for the spans of the package spare, with the credentials that the released version made.
+func (r *rolling) readRecord(t *testing.T, index bus.IndexName) ([]offer.Span, error) {
+	t.Helper()
+	conn, err := bus.Connect(t.Context(), bus.Config{
+		URL: "nats://" + r.now(thenBus), SeedFile: r.path("publisher/nats.seed"),
+		Identity: bus.Identity{Role: bus.RolePublisher, Name: "example"}, Patience: testkit.Patience,
+	})
+	testkit.Check(t, err)
+	defer conn.Close()
+	return conn.IndexRecord(t.Context(), bus.IndexRecordQuery{Index: index, Names: []string{"spare"}})
+}
+
+// wantNoRecordWithoutItsTable checks that today's client recognizes a coordinator that keeps no record.
+func (r *rolling) wantNoRecordWithoutItsTable(t *testing.T) {
+	t.Helper()
+	hasTable, err := r.postgres.Query(t.Context(), thenDatabase, `SELECT to_regclass('reprosign.index_spans') IS NOT NULL`)
+	testkit.Check(t, err)
+	var want error
+	if strings.TrimSpace(hasTable) != "t" {
+		want = bus.ErrNoRecord
+	}
+	if _, err := r.readRecord(t, bus.IndexName{Suite: "stable", Index: "any"}); !errors.Is(err, want) {
+		t.Errorf("asking the released coordinator for the record: %v, want %v", err, want)
+	}
+}
+
+// wantRecordGoesOn removes the listed package spare from both repositories. The record would forget the
+// package if it took the removal, or pacman's second database, for a gap.
+func (r *rolling) wantRecordGoesOn(t *testing.T) {
+	t.Helper()
+	r.publish(t, "--remove", "spare 1.0-1")
+	_, p := r.policyIn(t, "policy-2.json")
+	for _, index := range p.Suites[0].Indexes {
+		spans, err := r.readRecord(t, bus.IndexName{Suite: p.Suites[0].Name, Index: index.Name})
+		testkit.Check(t, err)
+		if len(spans) == 0 {
+			t.Errorf("the record of index %s lacks the removed package", index.Name)
+		}
+		if slices.ContainsFunc(spans, offer.Span.IsListed) {
+			t.Errorf("the record of index %s still lists the removed package: %+v", index.Name, spans)
+		}
+	}
+}
