@@ -3,6 +3,7 @@ package coverage
 import (
 	"cmp"
 	"maps"
+	"path"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -22,14 +23,15 @@ func (o offers) places() []place {
 	})
 }
 
-// has reports whether any place has a matching file.
-func (o offers) has(matches func(*listed) bool) bool {
-	for _, files := range o {
+// directoriesOf returns the directories of the lists that have a matching file.
+func (o offers) directoriesOf(matches func(*listed) bool) []string {
+	var dirs []string
+	for at, files := range o {
 		if slices.ContainsFunc(files, matches) {
-			return true
+			dirs = append(dirs, path.Dir(at.list))
 		}
 	}
-	return false
+	return dirs
 }
 
 // shareClients reports whether some machines can install packages of both architectures.

@@ -1,7 +1,9 @@
 package coverage
 
 import (
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
@@ -71,16 +73,31 @@ func (pf *packageFloors) isAbove(m permission, version, architecture string) boo
 	return shareClients(architecture, m.entry.Architecture) && pf.format.CompareVersions(version, m.entry.Version) > 0
 }
 
-// hasHigherEntriesOf reports whether the index lists the entries of the same statement that some machines
-// are to get instead of this entry. Otherwise a file for all architectures could take these machines too far back.
+// hasHigherEntriesOf reports whether the machines that are to get a higher entry of the same statement find it
+// wherever they find this entry. Otherwise a file for all architectures could take them too far back.
 func (pf *packageFloors) hasHigherEntriesOf(m permission) bool {
-	for _, other := range pf.permissions[pf.name] {
-		isRequired := other.Rollback == m.Rollback && pf.isAbove(m, other.entry.Version, other.entry.Architecture)
-		if isRequired && !pf.now.has(other.names) {
-			return false
+	for _, higher := range pf.permissions[pf.name] {
+		if higher.Rollback != m.Rollback || !pf.isAbove(m, higher.entry.Version, higher.entry.Architecture) {
+			continue
+		}
+		found := pf.now.directoriesOf(higher.names)
+		for _, dir := range pf.now.directoriesOf(m.names) {
+			if !isFoundBeside(dir, higher.entry.Architecture, found) {
+				return false
+			}
 		}
 	}
 	return true
+}
+
+// isFoundBeside reports whether the machines of an architecture find a file in one of some directories of
+// lists, if they read the component of another directory.
+func isFoundBeside(dir, architecture string, found []string) bool {
+	if !strings.HasPrefix(path.Base(dir), "binary-") {
+		return slices.Contains(found, dir)
+	}
+	ownList := path.Join(path.Dir(dir), "binary-"+architecture)
+	return slices.Contains(found, ownList) || architecture == every && slices.Contains(found, dir)
 }
 
 // knowsHigherOffers reports whether each higher version in the last signed index either may give way, or

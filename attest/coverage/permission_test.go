@@ -190,7 +190,7 @@ func TestAPermittedFileForAllTakesNoArchitectureFurtherBackThanPlanned(t *testin
 	lib := func(version int, architecture string) entry {
 		file := label{"lib", version, architecture}
 		r.decide(t, aptFormat.asPackage(file))
-		return entry{label: file, file: file, list: "main"}
+		return entry{label: file, file: file, list: "main/binary-" + architecture}
 	}
 	first, second, bad, ahead := lib(1, "all"), lib(2, "amd64"), lib(3, "all"), lib(4, "arm64")
 	r.wantLists(t, "", first, second)
@@ -205,6 +205,9 @@ func TestAPermittedFileForAllTakesNoArchitectureFurtherBackThanPlanned(t *testin
 	})
 	r.wantLists(t, cannotReturn, first, ahead)
 	r.wantLists(t, cannotReturn, first, second)
+	for _, unread := range []string{"hidden/binary-amd64", "main/binary-arm64"} {
+		r.wantLists(t, cannotReturn, first, entry{label: second.label, file: second.file, list: unread}, ahead)
+	}
 	r.wantLists(t, "", first, second, ahead)
 	r.wantLists(t, "1-1 is lower than 2-1", first, ahead)
 	r.wantLists(t, "1-1 is lower than 4-1", first, second)
