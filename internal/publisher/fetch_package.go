@@ -22,13 +22,8 @@ var ErrNoCopy = errors.New("the server does not have the file")
 // FetchPackage downloads the package file with a digest into dir, and returns its path. The file must
 // belong to a signed release whose decision counts for the index. A pacman package also gets its
 // signature. The error is [ErrNoCopy] if there is no such release, or if no rebuilder has begun to
-// upload the file by the client's deadline.
-func (c *Client) FetchPackage(ctx context.Context, t IndexTarget, file attest.Digest, dir string) (string, error) {
-	return c.FetchPackageBy(ctx, c.Deadline, t, file, dir)
-}
-
-// FetchPackageBy is [Client.FetchPackage] with an earlier deadline for the rebuilders.
-func (c *Client) FetchPackageBy(ctx context.Context, deadline time.Time, t IndexTarget, file attest.Digest, dir string) (string, error) {
+// upload the file by the deadline, or by the client's deadline if that is earlier.
+func (c *Client) FetchPackage(ctx context.Context, deadline time.Time, t IndexTarget, file attest.Digest, dir string) (string, error) {
 	if c.Deadline.Before(deadline) {
 		deadline = c.Deadline
 	}

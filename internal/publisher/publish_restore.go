@@ -209,7 +209,7 @@ func (run *publishRun) restoreFile(ctx context.Context, e repoindex.Entry, candi
 		}
 	}
 	return run.repo.WithScratch(func(dir string) error {
-		downloaded, err := run.FetchPackageBy(ctx, deadline, run.target, e.SHA256, dir)
+		downloaded, err := run.FetchPackage(ctx, deadline, run.target, e.SHA256, dir)
 		if err != nil {
 			return err
 		}

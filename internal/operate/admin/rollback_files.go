@@ -65,11 +65,7 @@ func (r *rollback) findCopy(ctx context.Context, name string, sha256 attest.Dige
 }
 
 func (r *rollback) download(ctx context.Context, name string, sha256 attest.Digest) (repository.Package, error) {
-	downloader := *r.publisher
-	if soon := time.Now().Add(downloadPatience); soon.Before(downloader.Deadline) {
-		downloader.Deadline = soon
-	}
-	path, err := downloader.FetchPackage(ctx, r.index, sha256, r.downloads)
+	path, err := r.publisher.FetchPackage(ctx, time.Now().Add(downloadPatience), r.index, sha256, r.downloads)
 	if errors.Is(err, publisher.ErrNoCopy) {
 		err = fmt.Errorf("found no copy of %s with the SHA-256 %v, and cannot download it; nothing was changed: %w", words.Plain(name), sha256, err)
 		err = failure.Advise(err, "copy it into the working directory from a mirror, a backup or a machine's package cache, and run `%s`",
