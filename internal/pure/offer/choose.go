@@ -158,7 +158,7 @@ func (c *choice) prefer(wanted Span) {
 // if the machines of that slot are ahead of the bad release, or have never had the bad release.
 func (c *choice) mayFollow(s Span, slot Slot) bool {
 	target := c.targets[slot]
-	if target == nil || c.isVoid(s) || c.wasRemoved(s, slot) {
+	if target == nil || c.isVoid(s) || c.wasRemoved(s) {
 		return false
 	}
 	isWanted := slices.ContainsFunc(c.wanted, func(w Span) bool { return w.SHA256 == target.SHA256 })

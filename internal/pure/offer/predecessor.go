@@ -1,48 +1,50 @@
 package offer
 
-import (
-	"math"
-	"slices"
-)
+import "slices"
 
-// findPredecessor returns what a slot would offer without the void files, or nil if it would be empty.
-//
-// It goes back through the indexes that have brought files into the slot, until it is before all void
-// files that it has met. Of the files that would still be listed, machines choose the highest.
+// findPredecessor returns what a slot would offer without the void files, or nil if it would be empty. It
+// undoes the publications of the files that the machines pass over on their way to this offer.
 func (c *choice) findPredecessor(slot Slot) *Span {
-	var candidates []Span
-	var firstVoid int64 = math.MaxInt64
-	for _, index := range slices.Backward(c.findArrivals(slot)) {
-		for _, s := range c.listedIn(slot, index) {
-			s = c.lastSpanOf(s)
-			if c.wouldBeListed(s, slot) {
-				candidates = append(candidates, s)
-			}
-			if c.isVoid(s) && !c.wasDiscontinued(s, slot) {
-				firstVoid = min(firstVoid, c.firstListed[s.SHA256])
-				c.undo(c.firstListed[s.SHA256], s.File)
-			}
+	ended := c.findLastEnd(slot)
+	best := c.highest(filter(c.spansIn(slot), func(s Span) bool {
+		return s.end() > ended && s == c.lastSpanOf(s) && c.wouldBeListed(s, slot)
+	}))
+	reachesBeforeRecord := false
+	for _, s := range filter(c.spansIn(slot), c.isVoid) {
+		isPassedOver := s.end() > ended && (best == nil || c.compare(s.File, best.File) > 0)
+		if !isPassedOver && !c.isRolledBack(s) {
+			continue
 		}
-		if index < firstVoid {
-			break
+		if !c.cameByRollback(s) {
+			c.undo(s.Entered, s.File)
 		}
+		reachesBeforeRecord = reachesBeforeRecord || s.end() > ended && s.Entered == Unrecorded
 	}
-	best := c.highest(candidates)
 	if best != nil && best.Left < 0 {
 		c.undo(best.Left, best.File) // Before the record, only this departure tells when the successor came.
 	}
-	c.unrecorded[slot] = firstVoid == Unrecorded && c.mayHaveOlderRival(best, slot)
+	c.unrecorded[slot] = reachesBeforeRecord && c.mayHaveOlderRival(best, slot)
 	return best
 }
 
-// findArrivals returns the indexes that have brought files into a slot, the earliest first.
-func (c *choice) findArrivals(slot Slot) []int64 {
-	var indexes []int64
+// findLastEnd returns the last index with which the publisher has discontinued a slot, or [Unrecorded].
+// No file returns that had left by then.
+func (c *choice) findLastEnd(slot Slot) int64 {
+	var last int64 = Unrecorded
 	for _, s := range c.spansIn(slot) {
-		indexes = append(indexes, s.Entered)
+		hasLeftEmpty := !s.IsListed() && len(c.listedIn(slot, s.Left)) == 0
+		if hasLeftEmpty && c.wasDiscontinued(*c.lastOfferBefore(slot, s.Left)) {
+			last = max(last, s.Left)
+		}
 	}
-	slices.Sort(indexes)
-	return slices.Compact(indexes)
+	return last
+}
+
+// cameByRollback reports whether a file returned with an index that took out higher versions of its source.
+func (c *choice) cameByRollback(s Span) bool {
+	return s.Entered != c.firstListed[s.SHA256] && slices.ContainsFunc(c.Spans, func(other Span) bool {
+		return other.Left == s.Entered && c.isSameSource(s.File, other.File) && c.compare(other.File, s.File) > 0
+	})
 }
 
 // wouldBeListed reports whether the index would still list a file if it had never had the void files.
@@ -54,7 +56,7 @@ func (c *choice) wouldBeListed(s Span, slot Slot) bool {
 		return true
 	case !c.isBelowBad(s, slot):
 		return false
-	case c.wasRemoved(s, slot):
+	case c.wasRemoved(s):
 		return c.isDepartureUndone(s)
 	}
 	return !c.wasPushedOut(s, slot, func(newer Span) bool { return !c.isVoid(newer) })
@@ -66,15 +68,15 @@ func (c *choice) isBelowBad(s Span, slot Slot) bool {
 	return bad == nil || c.compare(s.File, bad.File) < 0
 }
 
-// wasDiscontinued reports whether the publisher has removed a void file because the package or the
-// architecture has ended. No earlier version may then take its place. A release that was removed as a
-// whole, and for no new release, was merely taken out in a hurry.
-func (c *choice) wasDiscontinued(s Span, slot Slot) bool {
-	if !c.wasRemoved(s, slot) || c.isDepartureUndone(s) {
+// wasDiscontinued reports whether the publisher has removed the last file of a slot because the package or
+// the architecture has ended. A void release that was removed as a whole, and for no new release, was merely
+// taken out in a hurry.
+func (c *choice) wasDiscontinued(s Span) bool {
+	if c.isDepartureUndone(s) {
 		return false
 	}
-	if slices.ContainsFunc(c.spansIn(slot), func(other Span) bool { return other.Entered == s.Left }) {
-		return false // An earlier rollback has replaced it.
+	if !c.isVoid(s) {
+		return true
 	}
 	return slices.ContainsFunc(c.Spans, func(other Span) bool {
 		hasStayed := other.isListedIn(s.Left) && c.isSameRelease(s.File, other.File)

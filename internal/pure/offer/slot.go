@@ -117,9 +117,10 @@ func (r *record) wasPushedOut(s Span, slot Slot, counts func(Span) bool) bool {
 	return len(newer) >= s.Keep
 }
 
-// wasRemoved reports whether a file has left a slot although the index had room for it.
-func (r *record) wasRemoved(s Span, slot Slot) bool {
-	return !s.IsListed() && !r.wasPushedOut(s, slot, func(Span) bool { return true })
+// wasRemoved reports whether a file has left although the index had room for it on some machines.
+func (r *record) wasRemoved(s Span) bool {
+	hadRoom := func(slot Slot) bool { return !r.wasPushedOut(s, slot, func(Span) bool { return true }) }
+	return !s.IsListed() && slices.ContainsFunc(r.slotsOf(s), hadRoom)
 }
 
 // releaseOf returns the spans of all files that were built with a file.
