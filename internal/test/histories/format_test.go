@@ -1,0 +1,48 @@
+package histories_test
+
+import (
+	"archive/tar"
+	"bytes"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// formats are the formats of random histories. apt comes twice, because more can happen in its indexes.
+var formats = []*format{apt, apt, pacman}
+
+// format describes what the clients of a repository format read.
+type format struct {
+	name          policy.IndexFormat
+	kind          string     // of its packages
+	machines      []string   // the architectures that share an index
+	builds        [][]string // the architectures for which a package may be built
+	keepsVersions bool       // an index can list several versions of a package
+
+	spell    func(version) string
+	fileName func(file) string
+	// pack returns a package that installs a [receipt].
+	pack func(t *testing.T, f file, source string) []byte
+	// indexPath says where a repository has an index. writeIndex returns that file, and the lists beside it.
+	indexPath  func(index string) string
+	writeIndex func(p *packages, index string, date time.Time, entries []entry) (content []byte, lists map[string]string)
+}
+
+// receipt returns the content of a package: one file, which tells the test what a machine has installed.
+func receipt(f file) map[string]string { return map[string]string{f.name + ".receipt": f.String()} }
+
+func tarOf(t *testing.T, files map[string]string) []byte {
+	t.Helper()
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		testkit.Check(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(files[name]))}))
+		testkit.Must(w.Write([]byte(files[name])))
+	}
+	testkit.Check(t, w.Close())
+	return archive.Bytes()
+}

@@ -1,0 +1,150 @@
+package histories_test
+
+var (
+	usual  = settings{format: apt, keepExempted: true}
+	tagged = settings{format: apt, keepExempted: true, fromGit: true}
+)
+
+// namedHistories are cases that every run plays. The oracle knows which of their steps must be refused.
+var namedHistories = map[string]history{
+	"an exempt file takes no other package back": {usual, `
+		submit app_1_amd64
+		publish stable app_1_amd64
+		submit app_2_amd64
+		publish stable app_2_amd64
+		exempt blob_1_amd64
+		sign stable blob_1_amd64,as=app_0_amd64 app_2_amd64,in=contrib
+		sign stable app_1_amd64 app_2_amd64,in=contrib
+	`},
+	"a release candidate returns": {tagged, `
+		submit app_1_amd64
+		publish stable app_1_amd64
+		submit app_2rc_amd64
+		publish stable app_2rc_amd64
+		submit app_2_amd64
+		publish stable app_2_amd64
+		rollback stable app --twice
+	`},
+	"a release candidate that is still listed stays": {tagged, `
+		submit app_1_amd64
+		publish stable app_1_amd64 --keep=5
+		submit app_2rc_amd64
+		publish stable app_2rc_amd64
+		submit app_2_amd64
+		publish stable app_2_amd64
+		rollback stable app --twice
+	`},
+	"a leftover package is not the current version": {usual, `
+		submit app_1_amd64 app-doc_1_all
+		publish stable app_1_amd64 app-doc_1_all
+		submit app_2_amd64
+		publish stable app_2_amd64
+		submit app_3_amd64
+		publish stable app_3_amd64
+		withdraw app_3_amd64
+		publish stable --restore
+		rollback stable app=3
+	`},
+	"each architecture gets its own earlier version": {usual, `
+		submit app_1_amd64 app_1_arm64
+		publish stable app_1_amd64 app_1_arm64
+		submit app_2_amd64
+		publish stable app_2_amd64
+		submit app_3_amd64 app_3_arm64
+		publish stable app_3_amd64 app_3_arm64
+		rollback stable app --countersign
+	`},
+	"a renamed library goes back only once": {usual, `
+		submit app_1_amd64 app-liba_1_amd64
+		publish stable app_1_amd64 app-liba_1_amd64
+		submit app_2_amd64 app-liba_2_amd64
+		publish stable app_2_amd64 app-liba_2_amd64
+		submit app_3_amd64 app-libb_3_amd64
+		publish stable app_3_amd64 app-libb_3_amd64
+		rollback stable app --twice
+	`},
+	"an architecture that has ended blocks no rollback": {tagged, `
+		submit app_1_amd64 app_1_arm64
+		publish stable app_1_amd64 app_1_arm64
+		submit app_2_amd64
+		publish stable app_2_amd64
+		submit app_3_amd64
+		publish stable app_3_amd64
+		rollback stable app
+	`},
+	"an old file for all architectures blocks no rollback": {usual, `
+		submit app_1_all
+		publish stable app_1_all --keep=2
+		submit app_2_amd64
+		publish stable app_2_amd64
+		submit app_3_amd64
+		publish stable app_3_amd64
+		submit app_4_amd64
+		publish stable app_4_amd64
+		rollback stable app
+	`},
+	"a rollback replaces no rebuild in another suite": {usual, `
+		publish testing blob_1_amd64
+		publish testing blob_2_amd64
+		rollback testing blob
+		publish stable blob_1_amd64
+	`},
+	"a rollback replaces no rebuild under a stricter rule": {usual, `
+		publish testing app_1_amd64
+		submit app_2_amd64
+		publish testing app_2_amd64
+		require-rebuilds testing
+		rollback testing app
+		exempt app_1_amd64
+		rollback testing app
+	`},
+	"a rollback permits no other relations": {usual, `
+		submit app_1_amd64
+		publish stable app_1_amd64
+		submit app_2_amd64
+		publish stable app_2_amd64
+		rollback stable app
+		sign stable app_1_amd64,conflicts=firewall
+	`},
+	"a rollback cannot undo a later release": {usual, `
+		submit app_1_amd64
+		publish stable app_1_amd64
+		submit app_2_amd64
+		publish stable app_2_amd64
+		rollback stable app
+		submit app_3_amd64
+		publish stable app_3_amd64
+		publish stable app_1_amd64 --remove=app_3_amd64
+		publish stable --remove=app_3_amd64
+		publish stable app_1_amd64
+	`},
+	"a rollback hides no theft": {usual, `
+		submit app_1_amd64
+		publish stable app_1_amd64
+		submit app_2_amd64
+		publish stable app_2_amd64
+		rollback stable app
+		declare-theft
+		publish stable
+	`},
+	"a lift outlives its admin": {usual, `
+		submit app_1_amd64
+		publish stable app_1_amd64
+		withdraw app_1_amd64
+		publish stable
+		lift app_1_amd64
+		replace-admin
+		publish stable
+	`},
+	"a rollback works after restores and with new keys": {usual, `
+		submit app_1_amd64
+		publish stable app_1_amd64
+		submit app_2_amd64
+		publish stable app_2_amd64
+		back-up
+		restore-server
+		replace-publisher
+		publish stable --restore
+		rollback stable app --interrupted
+	`},
+}

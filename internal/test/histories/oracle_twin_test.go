@@ -1,0 +1,112 @@
+package histories_test
+
+import (
+	"maps"
+	"slices"
+)
+
+// publication is a command that has changed an index.
+type publication struct {
+	add, remove []file
+	keep        int
+	ended       offers // what machines were offered before, where they are offered nothing afterwards
+	stayed      []file // the files that were listed afterwards
+	isRollback  bool
+	// The twin leaves the command out until the admins lift the withdrawal of these files.
+	awaitsLiftOf []file
+}
+
+func (p publication) isUndone() bool { return len(p.awaitsLiftOf) > 0 }
+
+// twin is a repository that gets the same commands as the real repository, but never the bad releases.
+type twin struct {
+	machines     []string
+	publications []publication
+	withdrawn    map[file]bool
+}
+
+// replay runs the commands again.
+func (t twin) replay() plainRepository {
+	r := plainRepository{machines: t.machines}
+	for _, p := range t.publications {
+		if p.isUndone() {
+			r = r.after(nil, nil, p.keep)
+			continue
+		}
+		good := filter(p.add, func(f file) bool { return !t.withdrawn[f] })
+		r = r.after(good, union(p.remove, t.findDiscontinued(r, p)), p.keep)
+	}
+	return r
+}
+
+// findDiscontinued translates a removal for the twin, which may list other versions than the command names.
+// A publisher who ends a package for some machines would have removed these versions instead.
+func (t twin) findDiscontinued(r plainRepository, p publication) []file {
+	return filter(r.listed, func(f file) bool {
+		return !slices.ContainsFunc(r.needsMetBy(f), func(n need) bool { return !t.discontinues(p, n) })
+	})
+}
+
+// discontinues reports whether a command ends a package. Merely taking out a whole bad release ends nothing.
+func (t twin) discontinues(p publication, n need) bool {
+	last, hasEnded := p.ended[n]
+	isWhole := len(p.add) == 0 && len(ofRelease(p.stayed, last.release())) == 0
+	isHurried := isWhole && t.withdrawn[last]
+	return hasEnded && !isHurried
+}
+
+// undo strikes out the publications of some files, and returns the needs that these publications concerned.
+// If machines then pass over a withdrawn file, the publication of that file is undone too.
+func (t twin) undo(bad []file) []need {
+	concerned := map[need]bool{}
+	for {
+		for i, p := range t.publications {
+			if p.isRollback || !overlap(p.add, bad) {
+				continue
+			}
+			t.publications[i].awaitsLiftOf = p.add
+			for _, n := range (plainRepository{machines: t.machines}).needsMetBy(union(p.add, p.remove)...) {
+				concerned[n] = true
+			}
+		}
+		needs := slices.Collect(maps.Keys(concerned))
+		further := without(t.findPassedOver(needs), bad)
+		if len(further) == 0 {
+			return needs
+		}
+		bad = union(bad, further)
+	}
+}
+
+// findPassedOver returns the withdrawn files that are higher than what the twin offers.
+func (t twin) findPassedOver(needs []need) []file {
+	offered := t.offersFor(needs)
+	var passed []file
+	for _, n := range needs {
+		isPassed := func(f file) bool { return t.withdrawn[f] && offered[n].version.isBelow(f.version) }
+		passed = union(passed, filter(t.publishedFor(n), isPassed))
+	}
+	return passed
+}
+
+// offersFor returns what the twin offers for some needs. A file for all architectures may have stayed for
+// other machines, but nothing returns for the sake of a need that was discontinued.
+func (t twin) offersFor(needs []need) offers {
+	offered := t.replay().offers()
+	maps.DeleteFunc(offered, func(n need, f file) bool {
+		return !slices.Contains(needs, n) || !slices.Contains(t.publishedFor(n), f)
+	})
+	return offered
+}
+
+// publishedFor returns the files that were published for a need since it was last discontinued.
+func (t twin) publishedFor(n need) []file {
+	var files []file
+	for _, p := range t.publications {
+		if !p.isUndone() && t.discontinues(p, n) {
+			files = nil
+		}
+		files = union(files, filter(p.add, func(f file) bool { return f.meets(n) }))
+	}
+	return files
+}
