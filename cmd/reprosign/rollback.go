@@ -58,7 +58,7 @@ The command requires a publisher's configuration. Without --key, it uses the adm
 			q.Packages = args
 			q.Index = s.name
 			if q.Keys == nil {
-				q.Keys = a.ownAdminKeys(c.Policy)
+				q.OwnKeys = a.ownAdminKeys(c.Policy)
 			}
 			result, err := a.askingAdmin(yes).RollBack(ctx, c, q)
 			return errors.Join(a.printIndex(result, "text"), err)

@@ -23,9 +23,10 @@ type Rollback struct {
 	// Packages are NAME, NAME=VERSION with the bad version, or files of the version that is to return.
 	Packages []string
 	Index    publisher.IndexName
-	Dir      string // the repository that reprosign publish manages; if it is empty, nothing is published
-	Reason   string // may be empty
-	Keys     []string
+	Dir      string   // the repository that reprosign publish manages; if it is empty, nothing is published
+	Reason   string   // may be empty
+	Keys     []string // files with admins' keys that the person has named
+	OwnKeys  []string // the keys beside the configuration, which sign if Keys is empty
 }
 
 // rollback is a [Rollback] under way. Package offer chooses the plan; this type collects the facts for

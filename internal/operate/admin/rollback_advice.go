@@ -53,7 +53,7 @@ func (r *rollback) explainRefusal(q *offer.Refusal) error {
 // errNoEarlierVersion says how a bad release can leave the index instead.
 func (r *rollback) errNoEarlierVersion(bad offer.File) error {
 	err := fmt.Errorf("found no earlier version of %s that %v has listed, and that was neither withdrawn nor removed; nothing was changed",
-		words.Plain(bad.Name), r.index.Name())
+		words.Plain(bad.Source), r.index.Name())
 	err = failure.Advise(err, "if you have the file of an earlier version, pass that file in place of the name; otherwise publish a fixed, higher version")
 	listed := r.ofSource(r.facts.releaseOf(bad).Source, r.plan.Leaving)
 	if len(listed) == 0 {
@@ -62,7 +62,7 @@ func (r *rollback) errNoEarlierVersion(bad offer.File) error {
 	err = failure.Advise(err, "to take the package out of the repository, run `%s`", r.removeCommand(listed))
 	for _, f := range listed {
 		if r.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn {
-			withdraw := r.Invocation.Here("withdraw", f.SHA256.String(), "--only-file", "--reason", cmp.Or(r.Reason, "bad release"), "--as", "admin", "--key", r.keys()[0])
+			withdraw := r.Invocation.Here("withdraw", f.SHA256.String(), "--only-file", "--reason", cmp.Or(r.Reason, "bad release"), "--as", "admin", "--key", r.keysOrPlaceholder()[0])
 			err = failure.Advise(err, "to keep %s out of every later index, run `%s`", words.Plain(f.FileName), withdraw)
 		}
 	}
@@ -168,7 +168,7 @@ func (r *rollback) nameOtherIndex(ctx context.Context, other publisher.IndexTarg
 		}
 	}
 	if len(listed) > 0 {
-		command := rollbackArguments(other.Name(), findRepository(other, r.Dir), listed)
+		command := append(rollbackArguments(other.Name(), findRepository(other, r.Dir), listed), keyFlags(r.Keys)...)
 		r.Warn("%v still lists the bad version; run `%s`", other.Name(), r.Invocation.Here(command...))
 	}
 	return nil

@@ -38,14 +38,14 @@ func (r *rollback) argumentsWith(old, replacement string) []string {
 
 // command returns the command that rolls packages back in this index. dir may be empty.
 func (r *rollback) command(dir string, packages ...string) string {
-	return r.Invocation.Here(rollbackArguments(r.Index, dir, packages)...)
+	return r.Invocation.Here(append(rollbackArguments(r.Index, dir, packages), keyFlags(r.Keys)...)...)
 }
 
 // finishCommand returns the command that publishes a rollback. If the repository is not here, the
 // command may be for another machine, so it does not name this machine's configuration.
 func (r *rollback) finishCommand() string {
 	if dir := findRepository(r.index, r.Dir); dir != "" {
-		return r.command(dir, r.arguments()...)
+		return r.Invocation.Here(rollbackArguments(r.Index, dir, r.arguments())...)
 	}
 	return r.Invocation.Elsewhere(rollbackArguments(r.Index, unknownDir, r.arguments())...)
 }
@@ -76,10 +76,8 @@ func (r *rollback) exemptCommand(files []offer.File) string {
 	}
 	until := time.Now().UTC().Add(r.exemptionTime()).Format(time.DateOnly)
 	arguments = append(arguments, "--until", until, "--reason", r.publicReason())
-	for _, key := range r.keys() {
-		arguments = append(arguments, "--key", key)
-	}
-	if len(r.keys()) < r.publisher.Policy.Admins.Threshold {
+	arguments = append(arguments, keyFlags(r.keysOrPlaceholder())...)
+	if len(r.keysOrPlaceholder()) < r.publisher.Policy.Admins.Threshold {
 		arguments = append(arguments, "--out", "exempt-"+r.nameOfSource(files[0])+".json")
 	}
 	return r.Invocation.Here(arguments...)
@@ -117,10 +115,18 @@ func findRepository(index publisher.IndexTarget, named string) string {
 	return candidates[0]
 }
 
-// keys returns the files with the admins' keys, or a placeholder.
-func (r *rollback) keys() []string {
-	if len(r.Keys) == 0 {
-		return []string{"KEY"}
+func keyFlags(keys []string) []string {
+	var flags []string
+	for _, key := range keys {
+		flags = append(flags, "--key", key)
 	}
-	return r.Keys
+	return flags
+}
+
+// keysOrPlaceholder returns the keys for a command that does not find them by itself.
+func (r *rollback) keysOrPlaceholder() []string {
+	if keys := r.signingKeys(); len(keys) > 0 {
+		return keys
+	}
+	return []string{"KEY"}
 }

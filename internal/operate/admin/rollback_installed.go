@@ -9,13 +9,16 @@ import (
 
 // warnOfInstalled tells how the machines that have installed a bad version get rid of it.
 func (r *rollback) warnOfInstalled() {
-	stuck := slices.DeleteFunc(slices.Clone(r.plan.Offers), func(c offer.Change) bool { return !r.keepsBadFile(c) })
+	var stuck []offer.Change
+	var bad []string
+	for _, c := range r.plan.Offers {
+		if higher := r.findHigherVersions(c); len(higher) > 0 {
+			stuck = append(stuck, c)
+			bad = appendNew(bad, higher...)
+		}
+	}
 	if len(stuck) == 0 {
 		return
-	}
-	var bad []string
-	for _, f := range r.plan.Releases {
-		bad = appendNew(bad, words.Plain(f.SourceVersion))
 	}
 	r.Warn("machines that have installed %s do not downgrade by themselves; publish a fixed, higher version, or tell their users", words.Or(bad))
 
@@ -45,14 +48,22 @@ func (r *rollback) warnOfInstalled() {
 	}
 }
 
-// keepsBadFile reports whether the machines of a slot may have a bad file that no upgrade will replace.
-func (r *rollback) keepsBadFile(c offer.Change) bool {
-	return slices.ContainsFunc(r.plan.Bad, func(bad offer.File) bool {
-		if bad.Name != c.Package || !r.format.ServesAllOf(bad.Architecture, c.Architecture) {
-			return false
+// findHigherVersions returns the versions that the machines of a slot may have, and that no upgrade will replace.
+func (r *rollback) findHigherVersions(c offer.Change) []string {
+	var versions []string
+	for _, s := range r.facts.Spans {
+		if s.Name != c.Package || s.Component != c.Component || !r.format.ServesAllOf(s.Architecture, c.Architecture) {
+			continue
 		}
-		return c.After == nil || r.format.CompareVersions(c.After.Version, bad.Version) < 0
-	})
+		isHigher := slices.Contains(r.plan.Bad, s.File)
+		if c.After != nil {
+			isHigher = r.format.CompareVersions(s.Version, c.After.Version) > 0
+		}
+		if isHigher {
+			versions = appendNew(versions, words.Plain(s.SourceVersion))
+		}
+	}
+	return versions
 }
 
 // findDowngrades returns NAME=VERSION for each package that the machines of an architecture must downgrade.

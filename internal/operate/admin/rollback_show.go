@@ -32,6 +32,18 @@ func (r *rollback) showPlan(s *rollbackStatements) {
 	if len(s.permit) > 0 {
 		r.showPermission(s.permit)
 	}
+	r.warnOfPartings()
+}
+
+// warnOfPartings tells of dependencies that the plan may break. The record has no relations, so the person must judge.
+func (r *rollback) warnOfPartings() {
+	for _, p := range r.plan.Partings {
+		r.Warn("%s was built with %s, but its machines get %s of that package",
+			words.Plain(p.Offer.FileName), words.Plain(p.Companion.FileName), versionOf(p.Instead))
+	}
+	if len(r.plan.Partings) > 0 {
+		r.Hint("if such packages need each other, pass the files of one complete release in place of the name, now or afterwards")
+	}
 }
 
 // showOffers prints what machines get now and afterwards. Architectures with the same change share a line.

@@ -69,11 +69,11 @@ func (r *rollback) sign(ctx context.Context, s *rollbackStatements) error {
 	if len(reason) > attest.MaxReason {
 		return failure.Usagef("--reason is too long: with the names of the packages it has %d bytes, at most %d allowed", len(reason), attest.MaxReason)
 	}
-	if len(r.Keys) == 0 {
+	if len(r.signingKeys()) == 0 {
 		return failure.Advise(failure.Newf(failure.Denied, "a rollback requires an admin's key, and there is none beside the configuration; nothing was changed"),
 			"an admin runs `%s --key KEY`, here or, without --dir, on another publisher's machine", r.command(r.Dir, r.arguments()...))
 	}
-	key, err := loadKey(r.Keys[0], r.publisher.Policy, attest.RoleAdmin)
+	key, err := loadKey(r.signingKeys()[0], r.publisher.Policy, attest.RoleAdmin)
 	if err != nil {
 		return err
 	}
@@ -95,6 +95,13 @@ func (r *rollback) sign(ctx context.Context, s *rollbackStatements) error {
 	}
 	r.Done("the coordinator has accepted the admins' signatures")
 	return nil
+}
+
+func (r *rollback) signingKeys() []string {
+	if len(r.Keys) > 0 {
+		return r.Keys
+	}
+	return r.OwnKeys
 }
 
 // nameOfSource returns a word for the source of a file that is safe in a path, although the coordinator chose it.
@@ -148,7 +155,7 @@ func (r *rollback) approve(ctx context.Context, a *Approval, file string) error 
 		a = begun // It has collected signatures already.
 	}
 	a.Effect = "permitted"
-	if err := a.approve(ctx, r.conn, r.publisher.Policy, r.Keys); err != nil {
+	if err := a.approve(ctx, r.conn, r.publisher.Policy, r.signingKeys()); err != nil {
 		return err
 	}
 	if a.Tally.Missing == 0 {

@@ -195,3 +195,22 @@ func TestOnlyAnIndexWithThePlannedOffersMeetsThePlan(t *testing.T) {
 		}
 	}
 }
+
+func TestAPlanNamesThePackagesThatDoNotGoBackWithTheirRelease(t *testing.T) {
+	t.Parallel()
+	for indexes, want := range map[string]string{
+		"app_1 lib_1 | app_2 lib_2":                           "",
+		"app_1 lib_1 | app_2 lib_1 | app_2":                   "lib_1",
+		"app_1 doc_1_all | app_1 doc_2_all | app_3 doc_3_all": "doc_1_all",
+	} {
+		plan, err := story{indexes: indexes}.choose(t)
+		testkit.Check(t, err)
+		var got []string
+		for _, p := range plan.Partings {
+			got = append(got, p.Companion.FileName)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: got %q, want %q", indexes, got, want)
+		}
+	}
+}

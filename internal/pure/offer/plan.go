@@ -18,6 +18,7 @@ type Plan struct {
 	// Permitted are the files that the index may offer only with the admins' permission; see [History.Permission].
 	Permitted []File
 
+	Partings []Parting
 	// Unrecorded are the slots for which a better file may have left the index before the history begins.
 	Unrecorded []Slot
 }
@@ -59,6 +60,7 @@ func (c *choice) plan() *Plan {
 		Offers:     c.compareOffers(slices.Concat(leaving, returning), after),
 		Unrecorded: filter(sortedSlots(c.unrecorded), func(slot Slot) bool { return c.unrecorded[slot] }),
 	}
+	p.Partings = c.findPartings(p.Offers, after)
 	uncovered := filter(after, func(s Span) bool { return c.isUncoveredBelowFloor(s, leaving, after) })
 	p.Permitted = filesOf(slices.Concat(returning, uncovered))
 	return p

@@ -125,7 +125,7 @@ func TestE2EOneAdminRollsBackWithOneCommandThatCanBeRepeated(t *testing.T) {
 	repeated := l.shell(failure.OK, rollback, "nothing to roll back")
 	l.wantInstalled(second)
 
-	further := l.quotedCommand(repeated, "reprosign rollback") + " --key alice.pem"
+	further := l.quotedCommand(repeated, "reprosign rollback")
 	l.shell(failure.OK, further, "this takes hello from 1.2-1 to 1.1-1")
 	l.shell(failure.OK, further, "nothing to roll back")
 	l.wantInstalled(first)
