@@ -126,7 +126,7 @@ func (pf *packageFloors) knowsHigherPast(m permission) bool {
 	for file, version := range pf.findVersionsThatLeft(architecture, pf.decidedFilesFor(architecture)) {
 		mayBeHigher := pf.isAbove(m, version, architecture)
 		if version == "" {
-			mayBeHigher = file != attest.KeyOf(m.entry.SHA256) && !pf.publisherChoosesFiles()
+			mayBeHigher = file != attest.KeyOf(m.entry.SHA256)
 		}
 		if mayBeHigher && !m.passes(file, pf.log.LeftAt(pf.q.Previous, file)) {
 			return false

@@ -117,6 +117,18 @@ func TestAPermissionUndoesNoLaterRelease(t *testing.T) {
 	}
 }
 
+func TestAPermissionUndoesNoLaterReleaseThatWasNeverRebuilt(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t, attest.IndexReport)
+	r.wantSigned(t, hello("1"))
+	r.wantSigned(t, hello("2"))
+	r.permit(t, hello("2"), hello("1"))
+	r.wantSigned(t, hello("1"))
+	r.wantSigned(t, hello("3"))
+	r.wantSigned(t)
+	r.wantRefused(t, cannotReturn, hello("1"))
+}
+
 func TestAPermissionHoldsAfterTheBadVersionWasRemoved(t *testing.T) {
 	t.Parallel()
 	r := newPermittedRepository(t)

@@ -79,14 +79,20 @@ func (q *indexRequest) warnOfMissingSigners(r *evidence.IndexReport) {
 // warnIfLost tells if the coordinators do not know the published index, whose evidence is at a
 // path. The verdict on the next one then names the packages whose decisions were lost too.
 func (c *Client) warnIfLost(ctx context.Context, path string) {
+	if name, isLost := c.isLost(ctx, path); isLost {
+		c.Progress.Warnf("the log does not have the published %v; if the installation was restored from a backup, later decisions are lost: "+
+			"for each package that is reported as refused or uncovered, submit its source again", name)
+	}
+}
+
+// isLost reports whether a restore has lost the index whose evidence is at a path, and returns its name.
+func (c *Client) isLost(ctx context.Context, path string) (IndexName, bool) {
 	bundle, request, err := readEvidence(path)
 	if err != nil || bundle.Policies[len(bundle.Policies)-1].Digest() == c.Policy.Digest { // a restore brings a new policy
-		return
+		return IndexName{}, false
 	}
-	if _, err := c.Conn.IndexStatus(ctx, bundle.Request.Digest(), 0); bus.KindOf(err) == bus.KindNotFound {
-		c.Progress.Warnf("the log does not have the published %v; if the installation was restored from a backup, later decisions are lost: "+
-			"for each package that is reported as refused or uncovered, submit its source again", nameOf(request))
-	}
+	_, err = c.Conn.IndexStatus(ctx, bundle.Request.Digest(), 0)
+	return nameOf(request), bus.KindOf(err) == bus.KindNotFound
 }
 
 // earlierEvidence returns the evidence of an earlier signature on the file, nil if there is none. The

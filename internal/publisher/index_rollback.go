@@ -31,6 +31,25 @@ func (c *Client) FindIndex(n IndexName, dir string) (IndexTarget, error) {
 // IsPublishedIn reports whether [Client.Publish] has written the index into a directory, which may be empty.
 func (t IndexTarget) IsPublishedIn(dir string) bool { return dir != "" && t.isIn(dir) }
 
+// ReadLost passes each entry of the index that is published in dir to each, if a restore has lost that index.
+func (c *Client) ReadLost(ctx context.Context, t IndexTarget, dir string, each func(repoindex.Entry) error) error {
+	format, err := indexformat.Lookup(t.Index.Format)
+	if err != nil {
+		return err
+	}
+	for _, found := range repository.Find(dir, format.Name) {
+		if name, isLost := c.isLost(ctx, format.EvidencePath(found.Current)); !isLost || name != t.Name() {
+			continue
+		}
+		x, err := ReadIndex(found.Current)
+		if err != nil {
+			return err
+		}
+		return x.Packages(each)
+	}
+	return nil
+}
+
 // awaitsAdmins reports whether the signer may have refused a rollback only because it has not yet read what the admins signed.
 func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
 	if q.publication == nil || !refusesPackages(s) {

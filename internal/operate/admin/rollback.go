@@ -105,6 +105,9 @@ func (r *rollback) makePlan(ctx context.Context) error {
 	if err := r.facts.read(ctx, r.requests); err != nil {
 		return err
 	}
+	if err := r.checkNoReleaseIsLost(ctx); err != nil {
+		return err
+	}
 	r.requests = slices.DeleteFunc(r.requests, r.isSettledUnrecorded)
 	if err := r.readUnrecorded(ctx); err != nil {
 		return err

@@ -52,7 +52,7 @@ func (r *rollback) explainRefusal(q *offer.Refusal) error {
 
 // errNoEarlierVersion says how a bad release can leave the index instead.
 func (r *rollback) errNoEarlierVersion(bad offer.File) error {
-	err := fmt.Errorf("found no earlier version of %s that %v has listed, and that was neither withdrawn nor removed; nothing was changed",
+	err := fmt.Errorf("found no earlier version of %s that %v would offer without this release, because removals and withdrawals stand; nothing was changed",
 		words.Plain(bad.Source), r.index.Name())
 	err = failure.Advise(err, "if you have the file of an earlier version, pass that file in place of the name; otherwise publish a fixed, higher version")
 	listed := r.ofSource(r.facts.releaseOf(bad).Source, r.plan.Leaving)
@@ -91,11 +91,14 @@ func (r *rollback) errMissingSignatures(pending *Approval, file string) error {
 }
 
 // findRemovable returns the listed files that are withdrawn now. It returns none if machines would fall back
-// to a file of another architecture, which the signer refuses without the permission.
+// to a file of another architecture, and the signer would refuse that without the permission.
 func (r *rollback) findRemovable() []offer.File {
 	withdrawn := slices.DeleteFunc(slices.Clone(r.plan.Leaving), func(f offer.File) bool {
 		return !slices.Contains(r.plan.Bad, f) && r.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn
 	})
+	if len(r.plan.Returning) == 0 && r.index.Index.KeepExempted {
+		return withdrawn
+	}
 	for _, s := range r.facts.Spans {
 		hides := func(f offer.File) bool {
 			return f.Name == s.Name && f.Architecture != s.Architecture && r.format.ShareClients(f.Architecture, s.Architecture)

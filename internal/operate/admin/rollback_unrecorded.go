@@ -13,6 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
 // olderFile is a package file that the index may have listed before the server's record begins.
@@ -30,6 +32,31 @@ func (f olderFile) isRemovedIn(d attest.IndexDecision) bool {
 
 func (f olderFile) leavesIn(d attest.IndexDecision) bool {
 	return slices.Contains(d.Barred, attest.KeyOf(f.sha256)) || f.isRemovedIn(d)
+}
+
+// checkNoReleaseIsLost refuses a rollback if the repository has a release that a restore of the server has lost.
+// The record would then pass the release before it off as the bad release.
+func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
+	if r.Dir == "" {
+		return nil
+	}
+	var lost []offer.File
+	err := r.publisher.ReadLost(ctx, r.index, r.Dir, func(e repoindex.Entry) error {
+		_, isKnown := r.facts.Withdrawn[e.SHA256]
+		isConcerned := slices.ContainsFunc(r.facts.Spans, func(s offer.Span) bool { return s.Name == e.Name || s.Source == e.Source })
+		if isConcerned && !isKnown {
+			lost = appendNew(lost, offer.FileOf(e))
+		}
+		return nil
+	})
+	if err != nil || len(lost) == 0 {
+		return err
+	}
+	publish := append([]string{"publish", r.Dir}, indexFlags(r.Index)...)
+	err = failure.Newf(failure.Refused, "%s lists %s, but a restore of the server has lost that index; nothing was changed", r.Dir, listFiles(lost))
+	err = failure.Advise(err, "if the signer refuses these files, and they are the bad ones, return to the index of the backup instead, with `%s`, and withdraw them",
+		r.Invocation.Here(append(publish, "--restore")...))
+	return failure.Advise(err, "first run `%s`, so that the server records them, and then repeat this command", r.Invocation.Here(publish...))
 }
 
 // isSettledUnrecorded reports whether a request names a release that the record lacks, and in whose place the

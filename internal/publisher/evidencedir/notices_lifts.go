@@ -21,7 +21,7 @@ func (u *update) warnOfOutdatedLifts(ctx context.Context) error {
 		}
 		if isNeeded {
 			renewal := u.Invocation.Here("withdraw", "lift", lift.Withdrawal.Digest().String(), "--reason", "renewed", "--key", "KEY")
-			u.warnf("the admins have changed since they lifted the withdrawal of a listed package (%s), so machines with reprosign-verify that missed the lift refuse the package. "+
+			u.warnf("the admins have changed since they lifted the withdrawal of a listed package (reason: %s), so machines with reprosign-verify that missed the lift refuse the package. "+
 				"Have the admins run `%s`, and publish again", words.Plain(lift.Reason), renewal)
 		}
 	}
