@@ -7,13 +7,13 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
 // indexContent is what the coordinator notes about a signed index.
 type indexContent struct {
-	listed []*offer.Span // only File and Component are set; several lists can name one file
-	keep   int           // how many versions of a package the index is set to list
+	listed []*indexrecord.Span // only File and Component are set; several lists can name one file
+	keep   int                 // how many versions of a package the index is set to list
 }
 
 // shareContent reads a signed index. After each signature, the record, the dashboard's rates and the note of
@@ -29,9 +29,9 @@ func readContent(ctx context.Context, store pieceStore, rules *policy.Index, fil
 	if err != nil {
 		return indexContent{}, err
 	}
-	content := indexContent{keep: offer.VersionsKept(index.Keep)}
+	content := indexContent{keep: indexrecord.VersionsKept(index.Keep)}
 	err = readUploadedLists(ctx, store, rules, index, func(e repoindex.Entry) error {
-		s := &offer.Span{File: offer.FileOf(e), Component: offer.ComponentOf(e)}
+		s := &indexrecord.Span{File: indexrecord.FileOf(e), Component: indexrecord.ComponentOf(e)}
 		for _, text := range []*string{&s.Component, &s.Name, &s.Version, &s.Architecture, &s.Source, &s.SourceVersion, &s.FileName} {
 			*text = bus.RecordedText(*text)
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
 // recordStore is the part of a [Store] that remembers what each index has listed. The admins choose a
@@ -18,7 +18,7 @@ type recordStore interface {
 	UnrecordedIndex(ctx context.Context, name bus.IndexName) (*attest.Envelope, error)
 	// RecordIndex adds a signed index to the record, unless the record has it. keep is for the spans that
 	// end. ErrTooLate if a later version was signed first.
-	RecordIndex(ctx context.Context, decision attest.Digest, listed []*offer.Span, keep int) error
+	RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error
 	// IndexRecord returns a page of the record.
 	IndexRecord(ctx context.Context, q bus.RecordRequest) (bus.RecordPage, error)
 }

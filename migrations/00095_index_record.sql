@@ -15,7 +15,7 @@ CREATE TABLE index_records (
 GRANT SELECT, INSERT, UPDATE (leaf) ON index_records TO reprosign_coordinator;
 GRANT SELECT ON SEQUENCE index_records_id_seq TO reprosign_coordinator; -- for backups
 
--- A row is a Span of package internal/pure/offer. A file gets a row each time that it enters a component.
+-- A row is a Span of package internal/pure/indexrecord. A file gets a row each time that it enters a component.
 CREATE TABLE index_spans (
     record         bigint NOT NULL REFERENCES index_records,
     key            sha256_digest NOT NULL, -- of the next seven columns, which are too long for an index

@@ -275,7 +275,7 @@ func (a *app) explainLoss(r backup.Restored) {
 	a.Printf("Repeat such a revocation before you start a signer, and before restore --resume.")
 	a.Printf("Repeat what was done after entry %d, in this order:", r.Entries)
 	a.Printf("  1. changes of the policy after policy %d, above all the removal of stolen keys", r.Before.Serial)
-	a.Printf("  2. exemptions, and withdrawals that are not listed here")
+	a.Printf("  2. exemptions, rollbacks, and withdrawals that are not listed here")
 	a.Printf("  3. new, extended and revoked signing keys: give each restored signer the newest files in certificates/")
 	a.Printf("  4. unfinished releases, which are paused: when all signers run, reprosign restore --resume%s", dirFlag(r.Place))
 	a.Printf("  5. releases: publish each repository once, and submit the packages that it names, unless they are withdrawn")

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
 // spansAtOnce bounds the spans in one statement, so that a large index does not run into the time limit.
@@ -38,7 +38,7 @@ func (w *Writer) UnrecordedIndex(ctx context.Context, name bus.IndexName) (decis
 //
 // If the record has missed a signed version, it begins anew. Nobody knows what that version offered, so
 // the older spans would mislead a rollback.
-func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed []*offer.Span, keep int) error {
+func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error {
 	return w.mark(ctx, "recording the index of decision "+decision.Short(), func(tx pgx.Tx) error {
 		step, err := lockRecord(ctx, tx, decision)
 		if err != nil || step.from >= step.to {
@@ -103,7 +103,7 @@ func lockRecord(ctx context.Context, tx pgx.Tx, decision attest.Digest) (step re
 
 // spanKey identifies a span among the listed spans. It leaves out the relations and the file name, because
 // a change of these is neither a release nor a removal.
-func spanKey(s *offer.Span) attest.Digest {
+func spanKey(s *indexrecord.Span) attest.Digest {
 	const usualSize = 256 // bytes
 	data := append(make([]byte, 0, usualSize), s.SHA256[:]...)
 	for _, text := range []string{s.Component, s.Name, s.Version, s.Architecture, s.Source, s.SourceVersion} {
@@ -115,8 +115,8 @@ func spanKey(s *offer.Span) attest.Digest {
 
 // compareSpans returns the listed spans that the record lacks or has in another form, and the keys of
 // the record's spans that are no longer listed.
-func compareSpans(ctx context.Context, tx pgx.Tx, record int64, listed []*offer.Span) (changed []*offer.Span, gone []attest.Digest, err error) {
-	unmatched := make(map[attest.Digest]*offer.Span, len(listed))
+func compareSpans(ctx context.Context, tx pgx.Tx, record int64, listed []*indexrecord.Span) (changed []*indexrecord.Span, gone []attest.Digest, err error) {
+	unmatched := make(map[attest.Digest]*indexrecord.Span, len(listed))
 	for _, s := range listed {
 		unmatched[spanKey(s)] = s
 	}
@@ -139,7 +139,7 @@ func compareSpans(ctx context.Context, tx pgx.Tx, record int64, listed []*offer.
 }
 
 // upsertSpans begins spans. If a span is listed already, only its relations and its file name change.
-func upsertSpans(ctx context.Context, tx pgx.Tx, record, entered int64, spans []*offer.Span) error {
+func upsertSpans(ctx context.Context, tx pgx.Tx, record, entered int64, spans []*indexrecord.Span) error {
 	var keys, files, relations []attest.Digest
 	var components, names, versions, architectures, sources, sourceVersions, fileNames []string
 	for _, s := range spans {
@@ -187,8 +187,8 @@ func (w *Writer) IndexRecord(ctx context.Context, q bus.RecordRequest) (page bus
 	return page, wrap(fmt.Sprintf("reading the record of index %s of %s", q.Index.Index, q.Index.Suite), err)
 }
 
-func scanSpan(row pgx.CollectableRow) (offer.Span, error) {
-	var s offer.Span
+func scanSpan(row pgx.CollectableRow) (indexrecord.Span, error) {
+	var s indexrecord.Span
 	err := row.Scan(digest{&s.SHA256}, digest{&s.Relations}, &s.Component, &s.Name, &s.Version, &s.Architecture,
 		&s.Source, &s.SourceVersion, &s.FileName, &s.Entered, &s.Left, &s.Keep)
 	return s, err

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
 // These limits keep the messages of [RecordAPI] below [MaxRequest] and [MaxMessage], even with the longest texts.
@@ -45,8 +45,8 @@ type RecordRequest struct {
 type RecordPage struct {
 	// Through numbers the newest index in the record. Pages belong together only if they agree on it.
 	Through int64 `json:"through"`
-	// Spans have 0 in place of [offer.Unrecorded], which many readers of JSON would round.
-	Spans []offer.Span `json:"spans,omitempty"`
+	// Spans have 0 in place of [indexrecord.Unrecorded], which many readers of JSON would round.
+	Spans []indexrecord.Span `json:"spans,omitempty"`
 }
 
 // RecordAPI is the part of a [ListedAPI] that answers [Conn.IndexRecord].
@@ -88,7 +88,7 @@ func (q RecordRequest) check() *Error {
 
 // IndexRecord returns what an index has listed, up to its last signed version, in no particular order.
 // The query may have any length. If the coordinator is too old, the error wraps [ErrNoRecord].
-func (c *Conn) IndexRecord(ctx context.Context, q IndexRecordQuery) ([]offer.Span, error) {
+func (c *Conn) IndexRecord(ctx context.Context, q IndexRecordQuery) ([]indexrecord.Span, error) {
 	for range recordTries {
 		pages, err := c.readRecordPages(ctx, q)
 		if !errors.Is(err, errRecordChanged) {
@@ -148,13 +148,13 @@ func (c *Conn) askRecord(ctx context.Context, q RecordRequest) (RecordPage, erro
 }
 
 // distinctSpans returns each span once, although several requests may have selected it.
-func distinctSpans(pages []RecordPage) []offer.Span {
-	var spans []offer.Span
-	seen := map[offer.Span]bool{}
+func distinctSpans(pages []RecordPage) []indexrecord.Span {
+	var spans []indexrecord.Span
+	seen := map[indexrecord.Span]bool{}
 	for _, page := range pages {
 		for _, s := range page.Spans {
 			if s.Entered == 0 {
-				s.Entered = offer.Unrecorded
+				s.Entered = indexrecord.Unrecorded
 			}
 			if !seen[s] {
 				seen[s] = true

@@ -23,6 +23,18 @@ const ownIndexAdvice = "each %s needs an index of its own, which the admins add 
 // IndexName names an index of the policy. When an index is chosen, either part may be empty.
 type IndexName struct{ Suite, Index string }
 
+// Flags returns the flags with which a command chooses the index.
+func (n IndexName) Flags() []string {
+	var flags []string
+	if n.Suite != "" {
+		flags = append(flags, "--suite", n.Suite)
+	}
+	if n.Index != "" {
+		flags = append(flags, "--index", n.Index)
+	}
+	return flags
+}
+
 // String names the index for people.
 func (n IndexName) String() string { return fmt.Sprintf("index %s of suite %s", n.Index, n.Suite) }
 

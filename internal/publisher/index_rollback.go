@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"context"
 	"path"
 	"path/filepath"
 	"slices"
@@ -147,9 +148,9 @@ func (q *indexRequest) adviseRollback(refusal error, packages []string) error {
 	}
 	command := append([]string{"rollback"}, packages...)
 	if q.publication != nil {
-		command = append(command, "--dir", q.publication.Dir)
+		command = slices.Concat(command, q.publication.Name.Flags(), []string{"--dir", q.publication.Dir})
 	} else {
-		command = append(command, "--suite", q.as.Suite, "--index", q.as.Index)
+		command = append(command, q.as.Flags()...)
 	}
 	return failure.Advise(refusal, "to withdraw the bad version and go back to the earlier version, an admin runs `%s`", q.Invocation.Here(command...))
 }

@@ -26,13 +26,7 @@ const restorePatience = 30 * time.Second
 
 // restoreCommand returns the command line of a publication, with --restore.
 func (c *Client) restoreCommand(p Publication) string {
-	args := slices.Concat([]string{"publish", p.Dir}, p.Add, p.copies, []string{"--restore"})
-	if p.Name.Suite != "" {
-		args = append(args, "--suite", p.Name.Suite)
-	}
-	if p.Name.Index != "" {
-		args = append(args, "--index", p.Name.Index)
-	}
+	args := slices.Concat([]string{"publish", p.Dir}, p.Add, p.copies, []string{"--restore"}, p.Name.Flags())
 	for _, field := range p.Fields {
 		args = append(args, "--field", field)
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
 const (
-	keepField = offer.KeepField
+	keepField = indexrecord.KeepField
 	keepAll   = "all"
 )
 
@@ -33,7 +33,7 @@ func ParseKeep(text string) (deb822.Field, error) {
 
 // VersionsKept returns how many versions of a package the next index lists for each architecture.
 func (r *Repository) VersionsKept() int {
-	return offer.VersionsKept(r.Field(keepField))
+	return indexrecord.VersionsKept(r.Field(keepField))
 }
 
 func (r *Repository) isSameVersion(a, b indexEntry) bool {

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
@@ -144,7 +145,7 @@ func (r *rollback) addRequest(argument string) error {
 		}
 		r.given = append(r.given, argument)
 		r.copies[p.SHA256] = p
-		r.requests = append(r.requests, offer.Request{Name: p.Name, File: new(offer.FileOf(p.Entry))})
+		r.requests = append(r.requests, offer.Request{Name: p.Name, File: new(indexrecord.FileOf(p.Entry))})
 		return nil
 	}
 	name, version, _ := strings.Cut(argument, "=")

@@ -51,7 +51,7 @@ func (r *rollback) finishCommand() string {
 }
 
 func rollbackArguments(index publisher.IndexName, dir string, packages []string) []string {
-	arguments := slices.Concat([]string{"rollback"}, packages, indexFlags(index))
+	arguments := slices.Concat([]string{"rollback"}, packages, index.Flags())
 	if dir != "" {
 		arguments = append(arguments, "--dir", dir)
 	}
@@ -61,7 +61,7 @@ func rollbackArguments(index publisher.IndexName, dir string, packages []string)
 // removeCommand returns the command that takes files out of the repository.
 func (r *rollback) removeCommand(files []offer.File) string {
 	dir := cmp.Or(findRepository(r.index, r.Dir), unknownDir)
-	arguments := append([]string{"publish", dir}, indexFlags(r.Index)...)
+	arguments := append([]string{"publish", dir}, r.Index.Flags()...)
 	for _, f := range files {
 		arguments = append(arguments, "--remove", words.Plain(f.FileName))
 	}
@@ -81,18 +81,6 @@ func (r *rollback) exemptCommand(files []offer.File) string {
 		arguments = append(arguments, "--out", "exempt-"+r.nameOfSource(files[0])+".json")
 	}
 	return r.Invocation.Here(arguments...)
-}
-
-// indexFlags returns the flags that choose an index.
-func indexFlags(index publisher.IndexName) []string {
-	var flags []string
-	if index.Suite != "" {
-		flags = append(flags, "--suite", index.Suite)
-	}
-	if index.Index != "" {
-		flags = append(flags, "--index", index.Index)
-	}
-	return flags
 }
 
 // findRepository returns the directory of an index for a hint: the directory that the person has named, or

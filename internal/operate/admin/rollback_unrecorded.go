@@ -10,11 +10,12 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 	"github.com/reprosign/reprosign/internal/pure/offer"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
-	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
 // olderFile is a package file that the index may have listed before the server's record begins.
@@ -45,14 +46,14 @@ func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 		_, isKnown := r.facts.Withdrawn[e.SHA256]
 		isConcerned := slices.ContainsFunc(r.facts.Spans, func(s offer.Span) bool { return s.Name == e.Name || s.Source == e.Source })
 		if isConcerned && !isKnown {
-			lost = appendNew(lost, offer.FileOf(e))
+			lost = appendNew(lost, indexrecord.FileOf(e))
 		}
 		return nil
 	})
 	if err != nil || len(lost) == 0 {
 		return err
 	}
-	publish := append([]string{"publish", r.Dir}, indexFlags(r.Index)...)
+	publish := append([]string{"publish", r.Dir}, r.Index.Flags()...)
 	err = failure.Newf(failure.Refused, "%s lists %s, but a restore of the server has lost that index; nothing was changed", r.Dir, listFiles(lost))
 	err = failure.Advise(err, "if the signer refuses these files, and they are the bad ones, return to the index of the backup instead, with `%s`, and withdraw them",
 		r.Invocation.Here(append(publish, "--restore")...))
@@ -188,7 +189,7 @@ func (r *rollback) addOlderSpan(ctx context.Context, history *indexHistory, f ol
 	if err != nil {
 		return err
 	}
-	s := offer.Span{File: offer.FileOf(p.Entry), Component: component, Entered: offer.Unrecorded, Keep: 1}
+	s := offer.Span{File: indexrecord.FileOf(p.Entry), Component: component, Entered: indexrecord.Unrecorded, Keep: 1}
 	// A decision also names a file that was removed earlier, as soon as its package is listed again.
 	removedAt, err := history.find(ctx, at, f.since, f.isRemovedIn)
 	if err != nil {
@@ -196,7 +197,7 @@ func (r *rollback) addOlderSpan(ctx context.Context, history *indexHistory, f ol
 	}
 	if removedAt != notFound {
 		at = removedAt
-		s.Keep = offer.KeepAll
+		s.Keep = indexrecord.KeepAll
 	}
 	s.Left = -1 - int64(at)
 	r.facts.Spans = append(r.facts.Spans, s)

@@ -13,10 +13,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-var keepField = regexp.MustCompile(`(?im)^` + offer.KeepField + `[ \t]*:(.*)`)
+var keepField = regexp.MustCompile(`(?im)^` + indexrecord.KeepField + `[ \t]*:(.*)`)
 
 func parseRelease(content []byte) (*Index, error) {
 	r, err := repoindex.ParseRelease(content)
@@ -50,7 +50,7 @@ func (all lists) distinct(mayMiss func(name string) bool) lists {
 	seen := map[string]bool{}
 	for _, l := range all {
 		var key strings.Builder
-		fmt.Fprintln(&key, offer.ComponentOf(repoindex.Entry{List: l.Name}))
+		fmt.Fprintln(&key, indexrecord.ComponentOf(repoindex.Entry{List: l.Name}))
 		for _, form := range append([]repoindex.File{l.File}, l.Packed...) {
 			isOptional := mayMiss != nil && mayMiss(form.Name)
 			fmt.Fprintln(&key, strings.TrimPrefix(form.Name, l.Name), form.Size, form.SHA256, form.SHA512, isOptional)

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 	"github.com/reprosign/reprosign/internal/pure/offer"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -56,7 +57,7 @@ func (s story) history(t *testing.T) *offer.History {
 			if _, isListed := listed[text]; !isListed {
 				listed[text] = len(h.Spans)
 				e := entryOf(text)
-				h.Spans = append(h.Spans, offer.Span{File: offer.FileOf(e), Component: offer.ComponentOf(e), Entered: number})
+				h.Spans = append(h.Spans, offer.Span{File: indexrecord.FileOf(e), Component: indexrecord.ComponentOf(e), Entered: number})
 			}
 		}
 	}
@@ -71,7 +72,7 @@ func (s story) choose(t *testing.T) (*offer.Plan, error) {
 	var requests []offer.Request
 	for argument := range strings.FieldsSeq(cmp.Or(s.arguments, "app")) {
 		if strings.Contains(argument, "_") {
-			file := offer.FileOf(entryOf(argument))
+			file := indexrecord.FileOf(entryOf(argument))
 			requests = append(requests, offer.Request{Name: file.Name, File: &file})
 			continue
 		}
@@ -158,7 +159,7 @@ func TestARequestThatCannotBeMetIsRefusedWithItsReason(t *testing.T) {
 func TestAKeptVersionNeedsAPermissionOnlyIfAHigherGoodVersionWasListed(t *testing.T) {
 	t.Parallel()
 	for indexes, want := range map[string]int{"app_1 | app_1 app_3": 0, "app_1 app_2 | app_1 app_2 app_3 | app_1 app_3": 1} {
-		plan, err := story{indexes: indexes, keep: offer.KeepAll}.choose(t)
+		plan, err := story{indexes: indexes, keep: indexrecord.KeepAll}.choose(t)
 		testkit.Check(t, err)
 		if len(plan.Permitted) != want {
 			t.Errorf("%s: got %v, want %d files", indexes, plan.Permitted, want)

@@ -3,13 +3,14 @@ package offer
 import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
 // SpansOf returns the history of an index of which only the present entries are known.
 func SpansOf(listed []repoindex.Entry) []Span {
 	spans := make([]Span, len(listed))
 	for i, e := range listed {
-		spans[i] = Span{File: FileOf(e), Component: ComponentOf(e), Entered: Unrecorded}
+		spans[i] = Span{File: indexrecord.FileOf(e), Component: indexrecord.ComponentOf(e), Entered: indexrecord.Unrecorded}
 	}
 	return spans
 }

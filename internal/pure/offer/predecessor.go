@@ -1,24 +1,28 @@
 package offer
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+)
 
 // findPredecessor returns what a slot would offer without the void files, or nil if it would be empty. It
 // undoes the publications of the files that the machines pass over on their way to this offer.
 func (c *choice) findPredecessor(slot Slot) *Span {
 	ended := c.findLastEnd(slot)
 	best := c.highest(filter(c.spansIn(slot), func(s Span) bool {
-		return s.end() > ended && s == c.lastSpanOf(s) && c.wouldBeListed(s, slot)
+		return s.End() > ended && s == c.lastSpanOf(s) && c.wouldBeListed(s, slot)
 	}))
 	reachesBeforeRecord := false
 	for _, s := range filter(c.spansIn(slot), c.isVoid) {
-		isPassedOver := s.end() > ended && (best == nil || c.compare(s.File, best.File) > 0)
+		isPassedOver := s.End() > ended && (best == nil || c.compare(s.File, best.File) > 0)
 		if !isPassedOver && !c.isRolledBack(s) {
 			continue
 		}
 		if !c.cameByRollback(s) {
 			c.undo(s.Entered, s.File)
 		}
-		reachesBeforeRecord = reachesBeforeRecord || s.end() > ended && s.Entered == Unrecorded
+		reachesBeforeRecord = reachesBeforeRecord || s.End() > ended && s.Entered == indexrecord.Unrecorded
 	}
 	if best != nil && best.Left < 0 {
 		c.undo(best.Left, best.File) // Before the record, only this departure tells when the successor came.
@@ -27,10 +31,10 @@ func (c *choice) findPredecessor(slot Slot) *Span {
 	return best
 }
 
-// findLastEnd returns the last index with which the publisher has discontinued a slot, or [Unrecorded].
+// findLastEnd returns the last index with which the publisher has discontinued a slot, or [indexrecord.Unrecorded].
 // No file returns that had left by then.
 func (c *choice) findLastEnd(slot Slot) int64 {
-	var last int64 = Unrecorded
+	var last int64 = indexrecord.Unrecorded
 	for _, s := range c.spansIn(slot) {
 		hasLeftEmpty := !s.IsListed() && len(c.listedIn(slot, s.Left)) == 0
 		if hasLeftEmpty && c.wasDiscontinued(*c.lastOfferBefore(slot, s.Left)) {
@@ -79,7 +83,7 @@ func (c *choice) wasDiscontinued(s Span) bool {
 		return true
 	}
 	return slices.ContainsFunc(c.Spans, func(other Span) bool {
-		hasStayed := other.isListedIn(s.Left) && c.isSameRelease(s.File, other.File)
+		hasStayed := other.IsListedIn(s.Left) && c.isSameRelease(s.File, other.File)
 		hasCome := c.firstListed[other.SHA256] == s.Left && c.isSameSource(s.File, other.File)
 		return hasStayed || hasCome
 	})
@@ -104,6 +108,6 @@ func (c *choice) mayHaveOlderRival(best *Span, slot Slot) bool {
 	if best == nil {
 		return true
 	}
-	wasListedAtFirst := best.Entered == Unrecorded && best.Left >= 0
+	wasListedAtFirst := best.Entered == indexrecord.Unrecorded && best.Left >= 0
 	return wasListedAtFirst && !c.Format.ServesAllOf(slot.Architecture, best.Architecture)
 }

@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
 // Request is one argument of a rollback.
@@ -65,7 +67,7 @@ func (r *record) findNamed(q Request) (Span, error) {
 	}
 	// Before the record begins, the highest listed version may itself be the result of a rollback.
 	last := named[i]
-	if last.Entered == Unrecorded && r.Withdrawn[last.SHA256] == NotWithdrawn {
+	if last.Entered == indexrecord.Unrecorded && r.Withdrawn[last.SHA256] == NotWithdrawn {
 		return Span{}, &Refusal{Request: q, Reason: ErrUnrecorded, Other: last.File}
 	}
 	return last, nil
@@ -114,9 +116,9 @@ func (r *record) place(f File) Span {
 	if own := filter(spans, func(s Span) bool { return s.SHA256 == f.SHA256 }); len(own) > 0 {
 		return *r.highest(own)
 	}
-	s := Span{File: f, Entered: Unrecorded, Left: Unrecorded}
+	s := Span{File: f, Entered: indexrecord.Unrecorded, Left: indexrecord.Unrecorded}
 	if len(spans) > 0 {
-		s.Component = slices.MaxFunc(spans, func(a, b Span) int { return cmp.Compare(a.end(), b.end()) }).Component
+		s.Component = slices.MaxFunc(spans, func(a, b Span) int { return cmp.Compare(a.End(), b.End()) }).Component
 	}
 	return s
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
 // Slot is one package as the machines of one architecture see it. A slot has at most one offer.
@@ -66,7 +67,7 @@ func (r *record) spansIn(slot Slot) []Span {
 
 // listedIn returns what an index listed in a slot.
 func (r *record) listedIn(slot Slot, index int64) []Span {
-	return filter(r.spansIn(slot), func(s Span) bool { return s.isListedIn(index) })
+	return filter(r.spansIn(slot), func(s Span) bool { return s.IsListedIn(index) })
 }
 
 // highest returns the file that a machine chooses among some files, or nil if there are none.
@@ -75,7 +76,7 @@ func (r *record) highest(spans []Span) *Span {
 		return nil
 	}
 	return new(slices.MaxFunc(spans, func(a, b Span) int {
-		return cmp.Or(r.compare(a.File, b.File), cmp.Compare(a.end(), b.end()), cmp.Compare(a.FileName, b.FileName))
+		return cmp.Or(r.compare(a.File, b.File), cmp.Compare(a.End(), b.End()), cmp.Compare(a.FileName, b.FileName))
 	}))
 }
 
@@ -88,17 +89,17 @@ func (r *record) offerIn(slot Slot) *Span {
 // between. It returns nil if the slot had never had an offer.
 func (r *record) lastOfferBefore(slot Slot, index int64) *Span {
 	earlier := filter(r.spansIn(slot), func(s Span) bool { return s.Entered < index })
-	var until int64 = Unrecorded
+	var until int64 = indexrecord.Unrecorded
 	for _, s := range earlier {
-		until = max(until, min(s.end(), index))
+		until = max(until, min(s.End(), index))
 	}
-	return r.highest(filter(earlier, func(s Span) bool { return s.end() >= until }))
+	return r.highest(filter(earlier, func(s Span) bool { return s.End() >= until }))
 }
 
 // lastSpanOf returns the last time for which the file of a span was listed in the same component.
 func (r *record) lastSpanOf(s Span) Span {
 	for _, other := range r.byPackage[s.Name] {
-		if other.SHA256 == s.SHA256 && other.Component == s.Component && other.end() > s.end() {
+		if other.SHA256 == s.SHA256 && other.Component == s.Component && other.End() > s.End() {
 			s = other
 		}
 	}

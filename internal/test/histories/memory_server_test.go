@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 	"github.com/reprosign/reprosign/internal/pure/offer"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -192,7 +193,7 @@ func (m *memoryServer) serve(x *memoryIndex, files []file, keep int) outcome {
 		}
 	}
 	for _, e := range m.entriesOf(without(files, x.served)) {
-		x.spans = append(x.spans, offer.Span{File: offer.FileOf(e), Component: offer.ComponentOf(e), Entered: number})
+		x.spans = append(x.spans, offer.Span{File: indexrecord.FileOf(e), Component: indexrecord.ComponentOf(e), Entered: number})
 	}
 	x.served = files
 	x.keep = keep

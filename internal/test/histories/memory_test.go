@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 	"github.com/reprosign/reprosign/internal/pure/offer"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -137,7 +138,7 @@ func (d memoryDriver) requestsOf(s step) []offer.Request {
 	}
 	var requests []offer.Request
 	for _, e := range d.entriesOf(s.files) {
-		requests = append(requests, offer.Request{Name: e.Name, File: new(offer.FileOf(e))})
+		requests = append(requests, offer.Request{Name: e.Name, File: new(indexrecord.FileOf(e))})
 	}
 	return requests
 }

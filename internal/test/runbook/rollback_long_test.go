@@ -51,6 +51,23 @@ func TestLongTwoAdminsRollBackARelease(t *testing.T) {
 	s.wantOffered(t, "hello", "1.2")
 }
 
+func TestLongARollbackWithdrawsNoGoodReleaseIfARestoreHasLostTheBadRelease(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, options{})
+	s.release(t, "hello", "1.1")
+	s.release(t, "hello", "1.2")
+	s.server.backUp(t)
+	s.release(t, "hello", "1.3")
+	s.server.Interrupt(t)
+	s.server.Run(t, "rm -r "+serverDir+"\nreprosign restore nightly.age --identity identity.txt --evidence apt --dir "+serverDir)
+	s.server.start(t)
+
+	stopped := s.server.try(t, "reprosign rollback hello --dir apt").want(t, 3, "apt lists hello_1.3_all.deb", "nothing was changed")
+	s.server.paste(t, stopped, "reprosign publish apt").want(t, 3, "hello_1.3_all.deb")
+	s.server.paste(t, stopped, "reprosign publish apt --restore").want(t, 0)
+	s.wantOffered(t, "hello", "1.2")
+}
+
 func TestLongAFurtherAdminSignsEverythingWithOneCommand(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, options{secondOperator: true, secondAdmin: true})

@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // readRecord asks for the spans of the package spare, with the credentials that the released version made.
-func (r *rolling) readRecord(t *testing.T, index bus.IndexName) ([]offer.Span, error) {
+func (r *rolling) readRecord(t *testing.T, index bus.IndexName) ([]indexrecord.Span, error) {
 	t.Helper()
 	conn, err := bus.Connect(t.Context(), bus.Config{
 		URL: "nats://" + r.now(thenBus), SeedFile: r.path("publisher/nats.seed"),
@@ -51,7 +51,7 @@ func (r *rolling) wantRecordGoesOn(t *testing.T) {
 		if len(spans) == 0 {
 			t.Errorf("the record of index %s lacks the removed package", index.Name)
 		}
-		if slices.ContainsFunc(spans, offer.Span.IsListed) {
+		if slices.ContainsFunc(spans, indexrecord.Span.IsListed) {
 			t.Errorf("the record of index %s still lists the removed package: %+v", index.Name, spans)
 		}
 	}
