@@ -2,16 +2,13 @@ package admin
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
@@ -75,6 +72,29 @@ func (r *rollback) errNotRebuilt(files []offer.File) error {
 	return failure.Advise(err, "to offer such files all the same, the admins exempt them with `%s`", r.exemptCommand(files))
 }
 
+// errLostRelease says how to go on if the repository lists files that a restore of the server has lost. The
+// signer knows nothing of these files, so the files of the backup can return without a permission.
+func (r *rollback) errLostRelease(lost []offer.File) error {
+	publish := append([]string{"publish", r.Dir}, r.Index.Flags()...)
+	var undo []string
+	for _, f := range lost {
+		undo = append(undo, "--remove", f.FileName)
+	}
+	for _, s := range r.facts.Spans {
+		if !s.IsListed() {
+			continue
+		}
+		if err := r.readStoredCopies(s.FileName); err != nil {
+			return err
+		}
+		undo = append(undo, cmp.Or(r.copies[s.SHA256].Path, "./"+words.Plain(s.FileName)))
+	}
+	err := failure.Newf(failure.Refused, "%s lists %s, but a restore of the server has lost that index; nothing was changed", r.Dir, listFiles(lost))
+	err = failure.Advise(err, "if the signer refuses these files, withdraw them, and go back to the versions of the backup with `%s`",
+		r.Invocation.Here(slices.Concat(publish, undo)...))
+	return failure.Advise(err, "first run `%s`, so that the server records them, and then repeat this command", r.Invocation.Here(publish...))
+}
+
 // errMissingSignatures has the status for pending work, so that no script takes the bad version for gone.
 // The advice that is added last is printed first.
 func (r *rollback) errMissingSignatures(pending *Approval, file string) error {
@@ -126,53 +146,4 @@ func (r *rollback) adviseFinishing(err error, result *publisher.IndexResult, cha
 	}
 	err = failure.Advise(err, "if an earlier version cannot be listed any more, add it as NAME=VERSION to go back further")
 	return failure.Advise(err, state+"; when the cause is gone, run `%s`", again)
-}
-
-// nameOtherIndexes warns of the other indexes that list a bad release. Whoever reads one of them is not helped yet.
-func (r *rollback) nameOtherIndexes(ctx context.Context) {
-	if len(r.plan.Bad) == 0 || ctx.Err() != nil {
-		return
-	}
-	suites := r.publisher.Policy.Suites
-	for i := range suites {
-		for j := range suites[i].Indexes {
-			other := publisher.IndexTarget{Suite: &suites[i], Index: &suites[i].Indexes[j]}
-			if other.Name() == r.index.Name() {
-				continue
-			}
-			if err := r.nameOtherIndex(ctx, other); err != nil {
-				r.Warn("check yourself whether %v lists the bad version: %v", other.Name(), err)
-			}
-		}
-	}
-}
-
-func (r *rollback) nameOtherIndex(ctx context.Context, other publisher.IndexTarget) error {
-	// A tag's release can have packages for several package managers.
-	files, err := r.findBadFiles(ctx, func(release *bus.ReleaseStatus) []bus.ArtifactStatus { return release.Artifacts })
-	if err != nil {
-		return err
-	}
-	q := bus.IndexRecordQuery{Index: bus.IndexName(other.Name()), Files: slices.Collect(maps.Keys(files))}
-	var badVersions []string
-	for _, f := range r.plan.Bad {
-		q.Names = appendNew(q.Names, f.Source)
-		badVersions = appendNew(badVersions, argumentFor(f))
-	}
-	spans, err := r.conn.IndexRecord(ctx, q)
-	if err != nil {
-		return err
-	}
-	var listed []string
-	for _, s := range spans {
-		isBad := files[s.SHA256] != "" || slices.Contains(badVersions, argumentFor(s.File))
-		if s.IsListed() && isBad {
-			listed = appendNew(listed, argumentFor(s.File))
-		}
-	}
-	if len(listed) > 0 {
-		command := append(rollbackArguments(other.Name(), findRepository(other, r.Dir), listed), keyFlags(r.Keys)...)
-		r.Warn("%v still lists the bad version; run `%s`", other.Name(), r.Invocation.Here(command...))
-	}
-	return nil
 }

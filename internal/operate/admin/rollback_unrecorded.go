@@ -11,7 +11,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 	"github.com/reprosign/reprosign/internal/pure/offer"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
@@ -53,11 +52,7 @@ func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 	if err != nil || len(lost) == 0 {
 		return err
 	}
-	publish := append([]string{"publish", r.Dir}, r.Index.Flags()...)
-	err = failure.Newf(failure.Refused, "%s lists %s, but a restore of the server has lost that index; nothing was changed", r.Dir, listFiles(lost))
-	err = failure.Advise(err, "if the signer refuses these files, and they are the bad ones, return to the index of the backup instead, with `%s`, and withdraw them",
-		r.Invocation.Here(append(publish, "--restore")...))
-	return failure.Advise(err, "first run `%s`, so that the server records them, and then repeat this command", r.Invocation.Here(publish...))
+	return r.errLostRelease(lost)
 }
 
 // isSettledUnrecorded reports whether a request names a release that the record lacks, and in whose place the

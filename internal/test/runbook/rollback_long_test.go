@@ -64,7 +64,7 @@ func TestLongARollbackWithdrawsNoGoodReleaseIfARestoreHasLostTheBadRelease(t *te
 
 	stopped := s.server.try(t, "reprosign rollback hello --dir apt").want(t, 3, "apt lists hello_1.3_all.deb", "nothing was changed")
 	s.server.paste(t, stopped, "reprosign publish apt").want(t, 3, "hello_1.3_all.deb")
-	s.server.paste(t, stopped, "reprosign publish apt --restore").want(t, 0)
+	s.server.paste(t, stopped, "reprosign publish apt --remove").want(t, 0)
 	s.wantOffered(t, "hello", "1.2")
 }
 
