@@ -19,9 +19,7 @@ func (c *choice) findPredecessor(slot Slot) *Span {
 		if !isPassedOver && !c.isRolledBack(s) {
 			continue
 		}
-		if !c.cameByRollback(s) {
-			c.undo(s.Entered, s.File)
-		}
+		c.undoArrival(s)
 		reachesBeforeRecord = reachesBeforeRecord || s.End() > ended && s.Entered == indexrecord.Unrecorded
 	}
 	if best != nil && best.Left < 0 {
@@ -44,6 +42,20 @@ func (c *choice) findLastEnd(slot Slot) int64 {
 	return last
 }
 
+// undoArrival undoes the publication of a file. If a rollback has brought the file back, the void
+// publication that had taken it out stays undone, because it may have taken out older versions too.
+func (c *choice) undoArrival(s Span) {
+	if !c.cameByRollback(s) {
+		c.undo(s.Entered, s.File)
+		return
+	}
+	for _, bad := range filter(c.Spans, c.isVoid) {
+		if bad.Left == s.Entered && c.isSameSource(s.File, bad.File) {
+			c.undo(c.firstListed[bad.SHA256], bad.File)
+		}
+	}
+}
+
 // cameByRollback reports whether a file returned with an index that took out higher versions of its source.
 func (c *choice) cameByRollback(s Span) bool {
 	return s.Entered != c.firstListed[s.SHA256] && slices.ContainsFunc(c.Spans, func(other Span) bool {
@@ -58,12 +70,19 @@ func (c *choice) wouldBeListed(s Span, slot Slot) bool {
 		return false
 	case s.IsListed():
 		return true
-	case !c.isBelowBad(s, slot):
+	case !c.isBelowBad(s, slot) || c.wasSkipped(s, slot):
 		return false
 	case c.wasRemoved(s):
 		return c.isDepartureUndone(s)
 	}
 	return !c.wasPushedOut(s, slot, func(newer Span) bool { return !c.isVoid(newer) })
+}
+
+// wasSkipped reports whether a slot has gone back to a lower version since a file has left.
+func (c *choice) wasSkipped(s Span, slot Slot) bool {
+	return slices.ContainsFunc(c.spansIn(slot), func(other Span) bool {
+		return other.Entered >= s.Left && c.compare(c.highest(c.listedIn(slot, other.Entered)).File, s.File) < 0
+	})
 }
 
 // isBelowBad reports whether a file is lower than a version that is rolled back in its slot, if there is any.

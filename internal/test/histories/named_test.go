@@ -147,4 +147,45 @@ var namedHistories = map[string]history{
 		publish stable --restore
 		rollback stable app --interrupted
 	`},
+	"a repeated rollback revives no removed package": {usual, `
+		submit app_1_amd64 app-doc_1_all
+		publish stable app_1_amd64 app-doc_1_all --keep=2
+		submit app_2_amd64 app-doc_2_all
+		publish stable app_2_amd64 app-doc_2_all
+		submit app_3_amd64 app-doc_3_all
+		publish stable app_3_amd64 app-doc_3_all
+		rollback stable app
+		publish stable --remove=app-doc_2_all
+		rollback stable app
+	`},
+	"a removed file for all architectures stays out": {usual, `
+		submit app_1_all
+		publish stable app_1_all
+		submit app_2_amd64
+		publish stable app_2_amd64
+		publish stable --remove=app_1_all
+		rollback stable app
+	`},
+	"a version that the admins have skipped stays out": {usual, `
+		submit app_1_amd64
+		publish stable app_1_amd64
+		submit app_2_amd64
+		publish stable app_2_amd64
+		submit app_3_amd64
+		publish stable app_3_amd64
+		rollback stable app_1_amd64
+		rollback stable app
+	`},
+	"a second rollback finds what the first has not restored": {usual, `
+		submit app_1_amd64 app_1_arm64
+		publish stable app_1_amd64 app_1_arm64 --keep=2
+		submit app_2_amd64 app_2_arm64
+		publish stable app_2_amd64 app_2_arm64
+		submit app_3_amd64
+		publish stable app_3_amd64 --remove=app_1_arm64 --remove=app_2_arm64
+		rollback stable app
+		submit app_4_amd64
+		publish stable app_4_amd64
+		rollback stable app=2
+	`},
 }

@@ -181,11 +181,11 @@ func (o *oracle) rollBack(x *expectedIndex, s step) int {
 		return failure.Refused
 	}
 	o.withdrawn = t.withdrawn
-	// The twin gets the rollback's own changes only after a lift.
+	// The twin has to take the bad files out only if a lift brings their publication back.
 	x.publications = t.publications
 	x.publications = append(x.publications,
 		publication{remove: without(x.listed, next.listed), ended: x.offersLostIn(next), isRollback: true, awaitsLiftOf: leaving},
-		publication{add: without(next.listed, x.listed), isRollback: true, awaitsLiftOf: leaving},
+		publication{add: without(next.listed, x.listed), isRollback: true},
 	)
 	x.takenBack = union(x.takenBack, leaving)
 	x.serve(next)
