@@ -163,16 +163,15 @@ func (o *oracle) rollBack(x *expectedIndex, s step) int {
 	mark(t.withdrawn, ofRelease(x.published, bad), true)
 	leaving := union(ofRelease(x.published, bad), filter(ofSource(x.listed, bad.source), o.isWithdrawn))
 	concerned := t.undo(leaving)
-
-	next := x.plainRepository
-	next.listed = without(x.listed, leaving)
 	if len(s.files) > 0 {
-		next.listed = without(next.listed, next.filesAbove(s.files...))
-		skipped := plainRepository{machines: x.machines, listed: x.published}.filesAbove(s.files...)
-		t.publications = append(t.publications, publication{remove: skipped}, publication{add: s.files})
+		t.goBackTo(s.files, x.published)
 	}
-	targets := slices.Collect(maps.Values(t.offersFor(concerned)))
-	next.listed = filter(x.published, func(f file) bool { return slices.Contains(next.listed, f) || slices.Contains(targets, f) })
+
+	// Only the twin's offers return, and not the older versions that the twin lists beside them.
+	staying := without(x.listed, union(leaving, x.filesAbove(s.files...)))
+	listed := union(staying, slices.Collect(maps.Values(t.offersFor(concerned))))
+	next := x.plainRepository
+	next.listed = filter(x.published, func(f file) bool { return slices.Contains(listed, f) })
 
 	if len(ofSource(next.listed, bad.source)) == 0 {
 		return failure.Failed

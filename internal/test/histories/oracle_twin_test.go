@@ -26,7 +26,7 @@ type twin struct {
 }
 
 // replay runs the commands again.
-func (t twin) replay() plainRepository {
+func (t *twin) replay() plainRepository {
 	r := plainRepository{machines: t.machines}
 	for _, p := range t.publications {
 		if p.isUndone() {
@@ -41,14 +41,14 @@ func (t twin) replay() plainRepository {
 
 // findDiscontinued translates a removal for the twin, which may list other versions than the command names.
 // A publisher who ends a package for some machines would have removed these versions instead.
-func (t twin) findDiscontinued(r plainRepository, p publication) []file {
+func (t *twin) findDiscontinued(r plainRepository, p publication) []file {
 	return filter(r.listed, func(f file) bool {
 		return !slices.ContainsFunc(r.needsMetBy(f), func(n need) bool { return !t.discontinues(p, n) })
 	})
 }
 
 // discontinues reports whether a command ends a package. Merely taking out a whole bad release ends nothing.
-func (t twin) discontinues(p publication, n need) bool {
+func (t *twin) discontinues(p publication, n need) bool {
 	last, hasEnded := p.ended[n]
 	isWhole := len(p.add) == 0 && len(ofRelease(p.stayed, last.release())) == 0
 	isHurried := isWhole && t.withdrawn[last]
@@ -57,7 +57,7 @@ func (t twin) discontinues(p publication, n need) bool {
 
 // undo strikes out the publications of some files, and returns the needs that these publications concerned.
 // If machines then pass over a withdrawn file, the publication of that file is undone too.
-func (t twin) undo(bad []file) []need {
+func (t *twin) undo(bad []file) []need {
 	concerned := map[need]bool{}
 	for {
 		for i, p := range t.publications {
@@ -78,8 +78,14 @@ func (t twin) undo(bad []file) []need {
 	}
 }
 
+// goBackTo makes some files the offer, in place of all higher files that were published.
+func (t *twin) goBackTo(files, published []file) {
+	skipped := plainRepository{machines: t.machines, listed: published}.filesAbove(files...)
+	t.publications = append(t.publications, publication{remove: skipped}, publication{add: files})
+}
+
 // findPassedOver returns the withdrawn files that are higher than what the twin offers.
-func (t twin) findPassedOver(needs []need) []file {
+func (t *twin) findPassedOver(needs []need) []file {
 	offered := t.offersFor(needs)
 	var passed []file
 	for _, n := range needs {
@@ -91,7 +97,7 @@ func (t twin) findPassedOver(needs []need) []file {
 
 // offersFor returns what the twin offers for some needs. A file for all architectures may have stayed for
 // other machines, but nothing returns for the sake of a need that was discontinued.
-func (t twin) offersFor(needs []need) offers {
+func (t *twin) offersFor(needs []need) offers {
 	offered := t.replay().offers()
 	maps.DeleteFunc(offered, func(n need, f file) bool {
 		return !slices.Contains(needs, n) || !slices.Contains(t.publishedFor(n), f)
@@ -100,7 +106,7 @@ func (t twin) offersFor(needs []need) offers {
 }
 
 // publishedFor returns the files that were published for a need since it was last discontinued.
-func (t twin) publishedFor(n need) []file {
+func (t *twin) publishedFor(n need) []file {
 	var files []file
 	for _, p := range t.publications {
 		if !p.isUndone() && t.discontinues(p, n) {

@@ -38,7 +38,7 @@ type outcome struct {
 }
 
 // play compares a driver with the oracle after each step, and then calls the further checks.
-func play(t *testing.T, h history, d driver, checks ...func(*oracle, step)) {
+func play(t *testing.T, h history, d driver, checks ...func(o *oracle, s step, status int)) {
 	t.Helper()
 	var taken []string
 	defer func() {
@@ -53,12 +53,11 @@ func play(t *testing.T, h history, d driver, checks ...func(*oracle, step)) {
 		status := o.take(s)
 		wantResult(t, d, s, o, status)
 		if s.has("--twice") {
-			taken = append(taken, "(the second time)")
+			t.Logf("repeating step %d", len(taken))
 			wantResult(t, d, s, o, status)
-			taken = taken[:len(taken)-1]
 		}
 		for _, check := range checks {
-			check(o, s)
+			check(o, s, status)
 		}
 	}
 }

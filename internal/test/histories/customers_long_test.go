@@ -1,0 +1,187 @@
+//go:build long
+
+package histories_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// customers are the machines that install from the repository of a server.
+type customers struct {
+	*server
+
+	programs string // directory
+	url      string
+	byIndex  map[string]*audience
+	turn     int // chooses the architecture of the next machine with the check
+}
+
+// audience are the machines of one index. They keep their lists and their state throughout a history.
+type audience struct {
+	plain map[string]*plainMachine // by architecture
+
+	checked   *machine
+	lastAsked string // the state of the repository in which the machines with the check were last asked
+}
+
+// plainMachine is a machine without the check.
+type plainMachine struct {
+	*machine
+
+	choice []file // from which it has last installed
+	got    offers
+}
+
+func newCustomers(s *server, programs string) *customers {
+	web := httptest.NewServer(http.FileServer(http.Dir(s.path(repositoryDir))))
+	s.t.Cleanup(web.Close)
+	c := &customers{server: s, programs: programs, url: web.URL, byIndex: map[string]*audience{}}
+	for _, index := range indexes {
+		c.byIndex[index] = &audience{plain: map[string]*plainMachine{}}
+	}
+	return c
+}
+
+// servedIndex returns nil if an index was never published.
+func (c *customers) servedIndex(index string) []byte {
+	content, err := os.ReadFile(c.path(repositoryDir, c.format.indexPath(index)))
+	if !errors.Is(err, fs.ErrNotExist) {
+		testkit.Check(c.t, err)
+	}
+	return content
+}
+
+func (c *customers) readServed(index string) []repoindex.Entry {
+	content := c.servedIndex(index)
+	if content == nil {
+		return nil
+	}
+	return c.readIndex(content, func(list repoindex.File) (io.ReadCloser, error) {
+		return os.Open(c.path(repositoryDir, filepath.Dir(c.format.indexPath(index)), list.Name))
+	})
+}
+
+func (c *customers) offers(index string) offers {
+	var listed []file
+	for _, e := range c.readServed(index) {
+		listed = append(listed, c.byDigest[e.SHA256])
+	}
+	all := offers{}
+	for _, architecture := range c.format.machines {
+		choice := filter(listed, func(f file) bool { return f.meets(need{f.name, architecture}) })
+		maps.Copy(all, c.askPlainMachine(index, architecture, choice))
+	}
+	return all
+}
+
+// askPlainMachine has a machine install everything, unless the index lists the same files for it as before.
+func (c *customers) askPlainMachine(index, architecture string, choice []file) offers {
+	machines := c.byIndex[index].plain
+	if machines[architecture] == nil {
+		machines[architecture] = &plainMachine{machine: clients[c.format](c, index, architecture)}
+	}
+	m := machines[architecture]
+	if !slices.Equal(choice, m.choice) {
+		got, result := c.install(m.machine, m.update+"\n"+m.installAll)
+		wantSuccess(c.t, result)
+		m.choice = choice
+		m.got = got
+	}
+	return m.got
+}
+
+// install runs a script on a machine that has no packages, and returns what the machine has afterwards.
+func (c *customers) install(m *machine, script string) (offers, outcome) {
+	result := outcomeOf(c.t, m.shell(m.forgetPackages+"\n"+script))
+	got := offers{}
+	for _, path := range testkit.Must(filepath.Glob(filepath.Join(m.root, "*.receipt"))) {
+		f := parseFile(string(testkit.Must(os.ReadFile(path))))
+		got[need{f.name, m.architecture}] = f
+		testkit.Check(c.t, os.Remove(path))
+	}
+	return got, result
+}
+
+func (c *customers) wantListedFilesToExist(*oracle, step, int) {
+	for _, index := range indexes {
+		for _, e := range c.readServed(index) {
+			content, err := os.ReadFile(c.path(repositoryDir, e.File))
+			testkit.Check(c.t, err)
+			if attest.SHA256(content) != e.SHA256 {
+				c.t.Fatalf("%s lists %s with other content", index, e.File)
+			}
+		}
+	}
+}
+
+// wantCheckedMachinesToAgree asks the machine that has had the check from the start. After anything but a
+// release or a removal, it also asks a new machine. Machines learn of events only when somebody publishes.
+func (c *customers) wantCheckedMachinesToAgree(o *oracle, s step, status int) {
+	hasPublished := s.verb == "publish" || s.verb == "rollback" && status == failure.OK
+	if !hasPublished || c.servedIndex(s.index) == nil {
+		return
+	}
+	a := c.byIndex[s.index]
+	state := fmt.Sprint(c.servedIndex(s.index), c.Policy.Serial, filter(o.indexes[s.index].listed, o.passesCheck))
+	if state == a.lastAsked {
+		return
+	}
+	a.lastAsked = state
+	if a.checked == nil {
+		a.checked = c.newCheckedMachine(s.index)
+	}
+	offered := c.offers(s.index)
+	c.wantOnlyGoodFiles("an old", a.checked, offered, o)
+	if s.verb == "rollback" || len(s.files)+len(s.remove) == 0 {
+		c.wantOnlyGoodFiles("a new", c.newCheckedMachine(s.index), offered, o)
+	}
+}
+
+func (c *customers) newCheckedMachine(index string) *machine {
+	m := clients[c.format](c, index, c.format.machines[c.turn%len(c.format.machines)])
+	c.turn++
+	enable := words.Shell("reprosign-verify", "enable", "example", "--suite", c.suiteOf(index), "--trust", c.path(trustFile))
+	wantSuccess(c.t, outcomeOf(c.t, m.shell(enable+" "+m.enableFlags)))
+	return m
+}
+
+func (c *customers) wantOnlyGoodFiles(which string, m *machine, offered offers, o *oracle) {
+	wantSuccess(c.t, outcomeOf(c.t, m.shell(m.update)))
+	want := offers{}
+	var names []string
+	for n, f := range offered {
+		if n.machine != m.architecture {
+			continue
+		}
+		if o.passesCheck(f) {
+			want[n] = f
+			names = append(names, f.name)
+			continue
+		}
+		if got, result := c.install(m, m.install+" "+f.name); len(got) > 0 || result.status == failure.OK {
+			c.t.Fatalf("%s machine with the check installs %v:\n%s", which, f, result.output)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	if got, result := c.install(m, m.install+" "+strings.Join(names, " ")); !maps.Equal(got, want) {
+		c.t.Fatalf("on %s machine with the check:\n%s%s", which, describeDifference(got, want), result.output)
+	}
+}
