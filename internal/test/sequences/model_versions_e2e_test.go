@@ -79,7 +79,7 @@ func (m *model) judgeVersion(e entry, entries []entry) judgement {
 		return m.judgeMisnamed(e)
 	}
 	if m.isExempt(subject{file: e.file}) {
-		return allowed
+		return m.judgeExempt(e)
 	}
 	if newest, _ := newestOf(e.name, entries); newest != e {
 		return m.judgeOlderVersion(e)
@@ -87,11 +87,23 @@ func (m *model) judgeVersion(e entry, entries []entry) judgement {
 	return strictest(m.judgeGoingDown(e), m.judgeGoingUp(e))
 }
 
+// judgeExempt judges an exempt file under its true name. If no decision confirms that name, and the last index
+// gave the file another name, the signer cannot know which of the two names is false.
+func (m *model) judgeExempt(e entry) judgement {
+	if m.isListedAsAnotherPackage(e) && !m.isPerhapsCovered(e) {
+		return m.judgeMisnamed(e)
+	}
+	return allowed
+}
+
+func (m *model) isListedAsAnotherPackage(e entry) bool {
+	return slices.ContainsFunc(m.repository.entries(), func(other entry) bool { return other.file == e.file && other.name != e.name })
+}
+
 // judgeMisnamed judges an exempt file under a false name. An exemption names only bytes, so the signer can
 // refuse the entry only if it knows what the file is. If the entry is signed, it waives no mark.
 func (m *model) judgeMisnamed(e entry) judgement {
-	isOtherEntry := func(other entry) bool { return other.file == e.file && other.name != e.name }
-	isKnown := slices.ContainsFunc(m.repository.entries(), isOtherEntry) || m.isDecided(e.file) && !isFileOf(e.name, e.file)
+	isKnown := m.isListedAsAnotherPackage(e) || m.isDecided(e.file) && !isFileOf(e.name, e.file)
 	// The floor may come from this very file, which an earlier index has listed in a higher version.
 	isOwnMark := func(other entry) bool {
 		return other.file == e.file && other.name == e.name && other.version > e.version
