@@ -55,12 +55,12 @@ var namedHistories = map[string]history{
 		rollback stable app --countersign
 	`},
 	"a renamed library goes back only once": {usual, `
-		submit app-tools_1_amd64 app-liba_1_amd64
-		publish stable app-tools_1_amd64 app-liba_1_amd64
-		submit app-tools_2_amd64 app-liba_2_amd64
-		publish stable app-tools_2_amd64 app-liba_2_amd64
-		submit app-tools_3_amd64 app-libb_3_amd64
-		publish stable app-tools_3_amd64 app-libb_3_amd64
+		submit app-liba_1_amd64
+		publish stable app-liba_1_amd64
+		submit app-liba_2_amd64
+		publish stable app-liba_2_amd64
+		submit app-libb_3_amd64
+		publish stable app-libb_3_amd64
 		rollback stable app --twice
 	`},
 	"an architecture that has ended blocks no rollback": {tagged, `

@@ -164,7 +164,7 @@ func (o *oracle) rollBack(x *expectedIndex, s step) int {
 	leaving := union(ofRelease(x.published, bad), filter(ofSource(x.listed, bad.source), o.isWithdrawn))
 	concerned := t.undo(leaving)
 	if len(s.files) > 0 {
-		t.goBackTo(s.files, x.published)
+		t.goBackTo(s.files)
 	}
 
 	// Only the twin's offers return, and not the older versions that the twin lists beside them.
@@ -180,12 +180,8 @@ func (o *oracle) rollBack(x *expectedIndex, s step) int {
 		return failure.Refused
 	}
 	o.withdrawn = t.withdrawn
-	// The twin has to take the bad files out only if a lift brings their publication back.
+	t.followRollback(x.plainRepository, next, leaving)
 	x.publications = t.publications
-	x.publications = append(x.publications,
-		publication{remove: without(x.listed, next.listed), ended: x.offersLostIn(next), isRollback: true, awaitsLiftOf: leaving},
-		publication{add: without(next.listed, x.listed), isRollback: true},
-	)
 	x.takenBack = union(x.takenBack, leaving)
 	x.serve(next)
 	return failure.OK

@@ -11,6 +11,7 @@ type publication struct {
 	keep        int
 	ended       offers // what machines were offered before, where they are offered nothing afterwards
 	stayed      []file // the files that were listed afterwards
+	skipped     []file // the files below which a later rollback has gone; no lift brings them back
 	isRollback  bool
 	// The twin leaves the command out until the admins lift the withdrawal of these files.
 	awaitsLiftOf []file
@@ -33,7 +34,7 @@ func (t *twin) replay() plainRepository {
 			r = r.after(nil, nil, p.keep)
 			continue
 		}
-		good := filter(p.add, func(f file) bool { return !t.withdrawn[f] })
+		good := filter(without(p.add, p.skipped), func(f file) bool { return !t.withdrawn[f] })
 		r = r.after(good, union(p.remove, t.findDiscontinued(r, p)), p.keep)
 	}
 	return r
@@ -78,10 +79,32 @@ func (t *twin) undo(bad []file) []need {
 	}
 }
 
-// goBackTo makes some files the offer, in place of all higher files that were published.
-func (t *twin) goBackTo(files, published []file) {
-	skipped := plainRepository{machines: t.machines, listed: published}.filesAbove(files...)
-	t.publications = append(t.publications, publication{remove: skipped}, publication{add: files})
+// goBackTo lists some files again, in place of all higher files that were published.
+func (t *twin) goBackTo(files []file) {
+	for i, p := range t.publications {
+		higher := plainRepository{machines: t.machines, listed: p.add}.filesAbove(files...)
+		t.publications[i].skipped = union(p.skipped, higher)
+	}
+	t.publications = append(t.publications, publication{add: files, isRollback: true})
+}
+
+// followRollback notes what a rollback has changed. The twin has to take the bad files out only if a lift
+// brings their publication back.
+func (t *twin) followRollback(before, after plainRepository, bad []file) {
+	returned := without(after.listed, before.listed)
+	offered := after.offers()
+	for i, p := range t.publications {
+		isPassed := func(f file) bool {
+			return slices.ContainsFunc(after.needsMetBy(f), func(n need) bool {
+				return slices.Contains(returned, offered[n]) && offered[n].version.isBelow(f.version)
+			})
+		}
+		t.publications[i].skipped = union(p.skipped, filter(p.add, isPassed))
+	}
+	t.publications = append(t.publications,
+		publication{remove: without(before.listed, after.listed), ended: before.offersLostIn(after), isRollback: true, awaitsLiftOf: bad},
+		publication{add: returned, isRollback: true},
+	)
 }
 
 // findPassedOver returns the withdrawn files that are higher than what the twin offers.
