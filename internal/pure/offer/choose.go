@@ -118,6 +118,9 @@ func (c *choice) isRolledBack(s Span) bool {
 // findTargets finds the offers without the void files. Each round can find further publications to undo,
 // and with them further slots, as when two releases in a row have renamed a library.
 func (c *choice) findTargets() {
+	for _, s := range filter(c.Spans, c.isRolledBack) {
+		c.undoArrival(s)
+	}
 	for known := -1; known < c.countUndone(); {
 		known = c.countUndone()
 		for _, s := range c.Spans {

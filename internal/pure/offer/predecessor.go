@@ -9,24 +9,38 @@ import (
 // findPredecessor returns what a slot would offer without the void files, or nil if it would be empty. It
 // undoes the publications of the files that the machines pass over on their way to this offer.
 func (c *choice) findPredecessor(slot Slot) *Span {
-	ended := c.findLastEnd(slot)
-	best := c.highest(filter(c.spansIn(slot), func(s Span) bool {
-		return s.End() > ended && s == c.lastSpanOf(s) && c.wouldBeListed(s, slot)
-	}))
+	// The newest file comes first, because its undoing may bring back a file that hides the older files.
+	void := filter(c.spansIn(slot), c.isVoid)
+	slices.SortFunc(void, func(a, b Span) int { return c.compare(b.File, a.File) })
+	best := c.findBest(slot)
 	reachesBeforeRecord := false
-	for _, s := range filter(c.spansIn(slot), c.isVoid) {
-		isPassedOver := s.End() > ended && (best == nil || c.compare(s.File, best.File) > 0)
-		if !isPassedOver && !c.isRolledBack(s) {
+	for _, s := range void {
+		isHidden := best != nil && c.compare(s.File, best.File) <= 0
+		if isHidden && !c.isRolledBack(s) || s.End() <= c.findLastEnd(slot) {
 			continue
 		}
 		c.undoArrival(s)
-		reachesBeforeRecord = reachesBeforeRecord || s.End() > ended && s.Entered == indexrecord.Unrecorded
+		best = c.findBest(slot)
+		reachesBeforeRecord = reachesBeforeRecord || s.Entered == indexrecord.Unrecorded
 	}
 	if best != nil && best.Left < 0 {
 		c.undo(best.Left, best.File) // Before the record, only this departure tells when the successor came.
 	}
 	c.unrecorded[slot] = reachesBeforeRecord && c.mayHaveOlderRival(best, slot)
 	return best
+}
+
+// findBest returns the offer of a slot without the publications that are undone so far, or nil.
+func (c *choice) findBest(slot Slot) *Span {
+	ended := c.findLastEnd(slot)
+	newestFirst := c.spansIn(slot)
+	slices.SortFunc(newestFirst, func(a, b Span) int { return c.compareSpans(b, a) })
+	for _, s := range newestFirst {
+		if s.End() > ended && s == c.lastSpanOf(s) && c.wouldBeListed(s, slot) {
+			return &s
+		}
+	}
+	return nil
 }
 
 // findLastEnd returns the last index with which the publisher has discontinued a slot, or [indexrecord.Unrecorded].
@@ -72,10 +86,20 @@ func (c *choice) wouldBeListed(s Span, slot Slot) bool {
 		return true
 	case !c.isBelowBad(s, slot) || c.wasSkipped(s, slot):
 		return false
-	case c.wasRemoved(s):
-		return c.isDepartureUndone(s)
+	case c.wasRemoved(s) && !c.isDepartureUndone(s):
+		return false
 	}
-	return !c.wasPushedOut(s, slot, func(newer Span) bool { return !c.isVoid(newer) })
+	return !c.wouldBePushedOut(s, slot)
+}
+
+// wouldBePushedOut reports whether good versions alone would have pushed a file out, when it left or later.
+// The record has the number of kept versions only for the indexes with which some file has left.
+func (c *choice) wouldBePushedOut(s Span, slot Slot) bool {
+	isGood := func(newer Span) bool { return !c.isVoid(newer) && (newer.IsListed() || !c.wasSkipped(newer, slot)) }
+	return slices.ContainsFunc(c.spansIn(slot), func(other Span) bool {
+		leavingThen := Span{File: s.File, Left: other.Left, Keep: other.Keep}
+		return !other.IsListed() && other.Left >= s.Left && c.wasPushedOut(leavingThen, slot, isGood)
+	})
 }
 
 // wasSkipped reports whether a slot has gone back to a lower version since a file has left.

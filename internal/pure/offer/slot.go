@@ -75,9 +75,11 @@ func (r *record) highest(spans []Span) *Span {
 	if len(spans) == 0 {
 		return nil
 	}
-	return new(slices.MaxFunc(spans, func(a, b Span) int {
-		return cmp.Or(r.compare(a.File, b.File), cmp.Compare(a.End(), b.End()), cmp.Compare(a.FileName, b.FileName))
-	}))
+	return new(slices.MaxFunc(spans, r.compareSpans))
+}
+
+func (r *record) compareSpans(a, b Span) int {
+	return cmp.Or(r.compare(a.File, b.File), cmp.Compare(a.End(), b.End()), cmp.Compare(a.FileName, b.FileName))
 }
 
 // offerIn returns what the last signed index offers in a slot, or nil.

@@ -121,10 +121,22 @@ func (g *generator) upgradeTo(files []file) {
 }
 
 // uncoversOlder reports whether a command would take some machine to a lower version than it is offered now.
+// docs/spec/coverage.md says that a file for all architectures does not hide the files of one architecture.
 func (g *generator) uncoversOlder(add, remove []file) bool {
-	before := g.expected().offers()
-	for n, f := range g.expected().after(add, remove, 0).offers() {
-		if f.version.isBelow(before[n].version) {
+	before := g.expected().plainRepository
+	after := before.after(add, remove, 0)
+	return hasLowerOffer(before, after) || hasLowerOffer(withoutFilesForAll(before), withoutFilesForAll(after))
+}
+
+func withoutFilesForAll(r plainRepository) plainRepository {
+	r.listed = filter(r.listed, func(f file) bool { return f.architecture != allArchitectures })
+	return r
+}
+
+func hasLowerOffer(before, after plainRepository) bool {
+	earlier := before.offers()
+	for n, f := range after.offers() {
+		if f.version.isBelow(earlier[n].version) {
 			return true
 		}
 	}

@@ -15,6 +15,7 @@ type publication struct {
 	isRollback  bool
 	// The twin leaves the command out until the admins lift the withdrawal of these files.
 	awaitsLiftOf []file
+	staysRemoved []file // the removed files that were withdrawn when the command was undone
 }
 
 func (p publication) isUndone() bool { return len(p.awaitsLiftOf) > 0 }
@@ -31,7 +32,7 @@ func (t *twin) replay() plainRepository {
 	r := plainRepository{machines: t.machines}
 	for _, p := range t.publications {
 		if p.isUndone() {
-			r = r.after(nil, nil, p.keep)
+			r = r.after(nil, p.staysRemoved, p.keep)
 			continue
 		}
 		good := filter(without(p.add, p.skipped), func(f file) bool { return !t.withdrawn[f] })
@@ -66,6 +67,7 @@ func (t *twin) undo(bad []file) []need {
 				continue
 			}
 			t.publications[i].awaitsLiftOf = p.add
+			t.publications[i].staysRemoved = filter(p.remove, func(f file) bool { return t.withdrawn[f] })
 			for _, n := range (plainRepository{machines: t.machines}).needsMetBy(union(p.add, p.remove)...) {
 				concerned[n] = true
 			}
