@@ -56,7 +56,9 @@ func (r *Repository) replacedBy(p indexEntry) []indexEntry {
 	var old []indexEntry
 	for _, l := range r.named(p.name) {
 		// If the number has just been lowered to one, no older version may come out from under a replaced file.
-		if r.replaces(p, l) || keepsOne && r.isTooOld(l) {
+		// A new file is judged later, because the same run may remove the higher version.
+		isSurplus := keepsOne && r.isTooOld(l) && !r.isNew(l)
+		if r.replaces(p, l) || isSurplus {
 			old = append(old, l)
 		}
 	}

@@ -99,6 +99,14 @@ func TestByDefaultNoArchitectureLosesItsVersionToAFileForAnother(t *testing.T) {
 	amd.wantVersions(t, "hello", "5")
 }
 
+func TestFilesForTwoArchitecturesCanBeAddedBelowAFileForAllThatIsRemoved(t *testing.T) {
+	t.Parallel()
+	s, dir := newSigner(t), t.TempDir()
+	change(t, dir, policy.IndexApt, s, []string{deb(t, "hello", "2", "all")})
+	change(t, dir, policy.IndexApt, s, []string{deb(t, "hello", "1", "amd64"), deb(t, "hello", "1", "arm64")}, "hello_2_all.deb")
+	newAptFor(t, s, serve(t, dir).URL, "amd64").wantVersions(t, "hello", "1")
+}
+
 func TestANewRepositoryWithOneArchitectureWouldLackThePackageForAll(t *testing.T) {
 	t.Parallel()
 	listed := []repoindex.Entry{{Name: "hello", Version: "1", Architecture: "all", File: "pool/stable/hello_1_all.deb"}}
