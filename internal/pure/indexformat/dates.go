@@ -61,8 +61,11 @@ func (f *Format) CheckDates(d Dates, rules *policy.Index, decided attest.Time) e
 		return fmt.Errorf("its Date is %v, more than %v after the signer's clock (%v); check the clock of the repository's machine", date, maxAhead, decided)
 	case d.ValidUntil.IsZero() && rules.Validity > 0:
 		return fmt.Errorf("it has no Valid-Until; the policy requires one, at most %v after its Date", rules.Validity)
+	case until > date.Add(longest.Duration()) && rules.Validity == 0:
+		return fmt.Errorf("it is dated %v and valid until %v, but reprosign signs a Valid-Until of at most %d days after the Date; "+
+			"remove the line Valid-Until from the Release file, or give it an earlier date", date, until, longest.Duration()/(24*time.Hour))
 	case until > date.Add(longest.Duration()):
-		return fmt.Errorf("it is dated %v and valid until %v; the policy allows at most %v", date, until, longest)
+		return fmt.Errorf("it is dated %v and valid until %v; the policy allows at most %v; give the line Valid-Until an earlier date", date, until, longest)
 	}
 	return nil
 }
