@@ -22,6 +22,7 @@ func TestBenchAptChecks200Packages(t *testing.T) {
 		remove:  "apt-get --yes purge",
 		forget:  "apt-get clean; rm -f var/lib/apt/lists/*_* var/lib/reprosign-verify/*/evidence/*",
 		wrap:    `sed -i "s|exit 0; |&python3 $PWD/` + usageProgram + ` |" etc/apt/apt.conf.d/00-reprosign-verify`,
+		unwrap:  `sed -i "s|python3 [^ ]* ||" etc/apt/apt.conf.d/00-reprosign-verify`,
 	}
 	m.packPackages()
 	debian := largestListOfDebian(t)

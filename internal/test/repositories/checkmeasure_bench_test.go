@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
-var measuredRounds = flag.Int("checks.rounds", 5, "installations of 200 packages with the hook, and as many without")
+var measuredRounds = flag.Int("checks.rounds", 5, "updates and installations of each case with the check, and as many without")
 
 // measurement compares two machines that install the same packages. Only one has the check.
 //
@@ -24,34 +25,41 @@ var measuredRounds = flag.Int("checks.rounds", 5, "installations of 200 packages
 type measurement struct {
 	*history
 
-	manager packageManager
-	entries []entry
-	names   string // of the entries, for a command line
+	manager  packageManager
+	entries  []entry
+	names    []string // of the entries
+	upgrades int      // how often the first entry has got a new version
 
 	// These are scripts.
 	install string // is followed by the names
 	remove  string // is followed by the names
 	forget  string // deletes the downloaded indexes, packages and evidence
 	wrap    string // puts usageProgram before the hooks
+	unwrap  string // undoes wrap
 }
 
 // fillers are the entries with which the checked index and the other repository's index begin.
 type fillers struct{ name, checked, other string }
 
-// timings are the times measured on one machine.
-type timings struct{ update, install []time.Duration }
+// change is what happens between two rounds.
+type change struct {
+	name string
+	// prepare changes the repository and the machines, and returns the names of the packages to install.
+	prepare func(checked, plain *trial) []string
+}
+
+// timings are the times of one command on one machine. The CPU times include all child processes.
+type timings struct{ wall, cpu []time.Duration }
 
 func (m *measurement) packPackages() {
-	var names []string
 	for i := range 200 {
 		f := m.packed(fmt.Sprintf("measured%d", i), 1)
 		m.entries = append(m.entries, truthful(f))
-		names = append(names, f.name)
+		m.names = append(m.names, f.name)
 	}
-	m.names = " " + words.Shell(names...)
 }
 
-// compare lets both machines take turns, so that other load on this host affects them alike.
+// compare sets up both machines, and has a subtest for each change.
 func (m *measurement) compare(t *testing.T, f fillers) {
 	t.Helper()
 	checked := m.newTrial(t, m.manager)
@@ -59,47 +67,104 @@ func (m *measurement) compare(t *testing.T, f fillers) {
 		checked.decide(e.file, evidencetest.Suite, checked.Rebuilders...)
 	}
 	checked.filler = f.checked
+	checked.list(m.entries...)
 	checked.other.filler = f.other
 	checked.other.listByHand(truthful(m.libc))
 	plain := *checked
 	plain.start(m.manager, plain.setup(plain.sources()...))
-
-	var with, without timings
-	for range *measuredRounds {
-		m.publishAgain(checked)
-		m.timeRound(&plain, &without)
-		harness.Expect(t, m.timeRound(checked, &with), "200 packages from "+checkName)
+	for _, c := range []*trial{checked, &plain} {
+		m.removeInstalled(c, []string{m.hello.name}) // Debian has another package of that name, which would be an upgrade
+		c.run(c.update)
+		c.run(m.install + " " + m.names[0])
 	}
-	t.Logf("install: %s", compareMedians(with.install, without.install))
-	t.Logf("update:  %s", compareMedians(with.update, without.update))
-	m.logUsage(checked)
+	for _, ch := range []change{
+		{"nothing changed", m.changeNothing},
+		{"one changed", m.changeOne},
+		{"200 new", m.changeAll},
+	} {
+		t.Run(ch.name, func(t *testing.T) {
+			checked.t = t // both machines have the same thief
+			m.logTimes(checked, &plain, ch)
+			m.logUsage(checked, ch.prepare(checked, &plain))
+		})
+	}
 }
 
-// publishAgain serves a new index, which the machine must verify in full.
-func (m *measurement) publishAgain(c *trial) {
-	m.entries = append(m.entries[1:], m.entries[0]) // a database has no date that would change it
-	c.list(m.entries...)
+// changeNothing leaves the repository as it is. The machines install one package that they do not have.
+func (m *measurement) changeNothing(checked, plain *trial) []string {
+	for _, c := range []*trial{checked, plain} {
+		m.removeInstalled(c, m.names[1:2])
+	}
+	return m.names[1:2]
 }
 
-// timeRound updates and installs with nothing downloaded, and returns what the installation printed.
-func (m *measurement) timeRound(c *trial, into *timings) string {
-	c.run(m.forget)
+// changeOne publishes the next version of a package that the machines have.
+func (m *measurement) changeOne(checked, _ *trial) []string {
+	m.upgrades++
+	f := m.packed(m.names[0], 1+m.upgrades)
+	checked.decide(f, evidencetest.Suite, checked.Rebuilders...)
+	m.entries[0] = truthful(f)
+	checked.list(m.entries...)
+	return m.names[:1]
+}
+
+// changeAll publishes a new index for machines that have none of the packages, and nothing downloaded.
+func (m *measurement) changeAll(checked, plain *trial) []string {
+	m.changeOne(checked, plain)
+	for _, c := range []*trial{checked, plain} {
+		m.removeInstalled(c, m.names)
+		c.run(m.forget)
+	}
+	return m.names
+}
+
+// removeInstalled removes those of some packages that a machine has. pacman would refuse the other names.
+func (m *measurement) removeInstalled(c *trial, names []string) {
+	unpacked := c.unpacked()
+	installed := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return unpacked[name] == "" })
+	if len(installed) > 0 {
+		c.run(m.remove + " " + words.Shell(installed...))
+	}
+}
+
+// logTimes lets both machines take turns, so that other load on this host affects them alike.
+func (m *measurement) logTimes(checked, plain *trial, ch change) {
+	var with, without struct{ update, install timings }
+	for range *measuredRounds {
+		names := ch.prepare(checked, plain)
+		install := m.install + " " + words.Shell(names...)
+		without.update.measure(plain, plain.update)
+		with.update.measure(checked, checked.update)
+		without.install.measure(plain, install)
+		printed := with.install.measure(checked, install)
+		harness.Expect(checked.t, printed, words.Count(len(names), "package")+" from "+checkName)
+	}
+	checked.t.Logf("update:  %s", compareTimings(with.update, without.update))
+	checked.t.Logf("install: %s", compareTimings(with.install, without.install))
+}
+
+// measure runs a script that must succeed, adds its times, and returns what it printed.
+func (ts *timings) measure(c *trial, script string) string {
+	syscall.Sync() // the script must not wait for the disk to take what earlier steps have written
+	cmd := c.shell(script)
 	start := time.Now()
-	c.run(c.update)
-	into.update = append(into.update, time.Since(start))
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		c.t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	ts.wall = append(ts.wall, time.Since(start))
+	ts.cpu = append(ts.cpu, cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
+	return string(out)
+}
 
-	start = time.Now()
-	printed := c.run(m.install + m.names)
-	into.install = append(into.install, time.Since(start))
-
-	c.run(m.remove + m.names)
-	return printed
+func compareTimings(with, without timings) string {
+	return fmt.Sprintf("wall %s; CPU %s", compareMedians(with.wall, without.wall), compareMedians(with.cpu, without.cpu))
 }
 
 func compareMedians(with, without []time.Duration) string {
 	checked := median(with).Seconds()
 	plain := median(without).Seconds()
-	return fmt.Sprintf("%.2f s with the check, %.2f s without: %+.2f s, ratio %.2f", checked, plain, checked-plain, checked/plain)
+	return fmt.Sprintf("%.2f s without / %.2f s with the check, ratio %.2f", plain, checked, checked/plain)
 }
 
 func median(times []time.Duration) time.Duration {
@@ -118,16 +183,15 @@ print(f"{u.ru_utime + u.ru_stime:.2f} s of CPU, peak memory {u.ru_maxrss / 1024:
 var usageLine = regexp.MustCompile(`[0-9.]+ s of CPU.*`)
 
 // logUsage has a round of its own, because starting Python would add to the times.
-func (m *measurement) logUsage(c *trial) {
+func (m *measurement) logUsage(c *trial, names []string) {
 	root := harness.Workspace{Dir: c.root}
 	root.Write(c.t, usageProgram, printUsage)
 	c.run(m.wrap)
-	m.publishAgain(c)
-	c.run(m.forget)
+	defer c.run(m.unwrap)
 	if usage := usageLine.FindString(c.run(c.update)); usage != "" {
 		c.t.Logf("the hook of the update:  %s", usage)
 	}
-	printed := c.run(m.install + m.names)
+	printed := c.run(m.install + " " + words.Shell(names...))
 	harness.Expect(c.t, printed, "peak memory")
 	c.t.Logf("the hook of the install: %s", usageLine.FindString(printed))
 }

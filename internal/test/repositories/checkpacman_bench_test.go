@@ -24,6 +24,7 @@ func TestBenchPacmanChecks200Packages(t *testing.T) {
 		remove:  "pacman --noconfirm -R",
 		forget:  "rm -f /var/cache/pacman/pkg/* /var/lib/pacman/sync/* /var/lib/reprosign-verify/*/evidence/*",
 		wrap:    "sed -i 's|^Exec =|& /usr/bin/python3 /" + usageProgram + "|' /usr/share/libalpm/hooks/*",
+		unwrap:  "sed -i 's| /usr/bin/python3 [^ ]*||' /usr/share/libalpm/hooks/*",
 	}
 	m.packPackages()
 	arch := archSizedDatabase(t)
