@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -32,11 +33,14 @@ type Pin struct {
 	Objects []string `json:"objects"`
 }
 
-// publicURL matches URLs without credentials, whose protocols start no other program.
-var publicURL = regexp.MustCompile(`^(https?|git)://[\w\[][\w.:\[\]-]*/[\w.~%+/@:=,-]{0,1000}$`)
+// publicURL matches URLs without credentials, whose protocols start no other program. It is compiled at its
+// first use, because it would take a third of the time in which a program starts.
+var publicURL = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(https?|git)://[\w\[][\w.:\[\]-]*/[\w.~%+/@:=,-]{0,1000}$`)
+})
 
 // IsPublicURL reports whether a [Pin] can have a URL.
-func IsPublicURL(url string) bool { return publicURL.MatchString(url) }
+func IsPublicURL(url string) bool { return publicURL().MatchString(url) }
 
 // ParsePin reads what [Pin.Encode] writes. Its errors wrap [ErrMalformed].
 func ParsePin(data []byte) (Pin, error) {
