@@ -39,8 +39,10 @@ package instead, so that users can choose a version; later runs remember the num
 in DIR for clients that still have the old index. Lowering the newest version requires the admins; see
 reprosign rollback.
 
-If --field changes Origin, Label or the default priority, apt stops on every machine until its user confirms the
-change. The command warns of that, and at a terminal it asks you first.
+If --field changes Origin, Label, Codename or the default priority, apt stops on every machine until its user confirms
+the change. The command warns of that, and at a terminal it asks you first. Giving up a component or a name that
+clients may use requires --yes. If DIR has the apt index of another tool, the command prints how to replace that
+index without a change for its clients.
 
 --remove removes one package file from the index and deletes it. Use it for packages that were withdrawn: as long as
 the index lists a withdrawn package, the command fails, even if you add nothing.
@@ -51,6 +53,7 @@ the newest trust file.
 
 The command warns if the index lists a file that is missing from DIR. --prune deletes files that have been out of
 the index for the given time. That time starts at the first run with --prune that finds a file unlisted.
+Files that are due are deleted first, so --prune 0 also works on a full disk.
 
 Each run also updates DIR/reprosign, which contains the evidence, the trust file and the withdrawals for machines
 that check packages at install time.
@@ -82,6 +85,7 @@ If the policy sets published_as for the index, use that value in place of SUITE 
 			p.Add = args[1:]
 			p.Name = s.name
 			p.Confirm = a.asker(yes)
+			p.AcceptsLosses = yes
 			result, err := c.Publish(ctx, p)
 			if result == nil && err == nil {
 				a.Donef("%s lists these packages already; only the evidence for clients was updated, where necessary", args[0])
@@ -92,7 +96,7 @@ If the policy sets published_as for the index, use that value in place of SUITE 
 	cmd.Flags().StringArrayVar(&p.Remove, "remove", nil, "package file to remove; may be given several times")
 	cmd.Flags().StringArrayVar(&p.Fields, "field", nil, "NAME=VALUE for the Release file, such as Origin=Example; later runs keep it; may be given several times")
 	cmd.Flags().StringVar(&p.Keep, "keep", "", "list the newest `N` versions of each apt package, or all; later runs remember it (1 in a new repository)")
-	cmd.Flags().BoolVar(&yes, "yes", false, "change Origin or a similar field without asking; without a terminal, the command never asks")
+	cmd.Flags().BoolVar(&yes, "yes", false, "publish even if existing clients get no more updates, and do not ask at a terminal")
 	cmd.Flags().BoolVar(&p.Supersede, "supersede", false, "continue from DIR even if it lacks the last signed index, and undo the changes of that index")
 	cmd.Flags().BoolVar(&p.Restore, "restore", false, "first bring DIR back to what the last signed index lists, with files from the server")
 	durationFlag(cmd, &prune, "prune", 0, "delete package files that no index has listed for this long, such as 7d")

@@ -38,6 +38,8 @@ type Publication struct {
 
 	// Confirm, if not nil, asks the person before a change that stops existing clients.
 	Confirm func(ctx context.Context, question string) (bool, error)
+	// AcceptsLosses allows an index that cuts existing clients off, such as an index without their component.
+	AcceptsLosses bool
 
 	copies []string       // the directories of Add
 	fields []deb822.Field // from Fields and Keep
@@ -48,7 +50,7 @@ type Publication struct {
 // signed, result and error are nil, unless the published one lists a package that the signer now
 // refuses. It refuses a directory that lacks the last signed index, unless the directory is new and
 // loses no listed package. After [ErrRefused] the index is as it was, and so are the
-// packages, except for the files that a restore has put back.
+// packages, except for the files that a restore has put back and the unlisted files that were pruned.
 func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, error) {
 	if p.Prune != nil && *p.Prune < 0 {
 		return nil, failure.Usagef("--prune is negative; pass the time for which unlisted files are kept, such as 7d")
@@ -86,7 +88,7 @@ func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, erro
 		}
 	}
 	webfile.RepairTop(p.Dir, c.Progress.Warnf)
-	result, err := c.serving(ctx, p.Dir, t.Suite.Name, run.publish)
+	result, err := run.makeRoomAndPublish(ctx)
 	c.warnOfContradicted(ctx, p.Add, result)
 	return result, err
 }

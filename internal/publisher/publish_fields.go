@@ -57,23 +57,15 @@ func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
 		b.Progress.Warnf("the new repository does not get Origin, Label and the other settings of the last signed index, unless --field and --keep set them: %v", err)
 		return nil
 	}
-	return fields
+	return repository.FieldsUnder(b.target.publishedAs(b.format), fields)
 }
+
+// TwinOfMain returns the component that lists the same packages as main, or "". Packages has the entries of main.
+func (x *SignedIndex) TwinOfMain() string { return repository.TwinOfMain(x.content) }
 
 // confirmReleaseInfo warns if apt will stop at the next Release file until its user confirms a change. It
 // then asks the person, if there is somebody to ask.
-func (b *base) confirmReleaseInfo(ctx context.Context, nextPath string) error {
-	before := b.readServedRelease()
-	if before == nil {
-		return nil
-	}
-	next, err := readRelease(nextPath)
-	if err != nil {
-		return err
-	}
-	if !before.IsOf(next.Codename) { // The index has a new name, under which no client has it yet.
-		return nil
-	}
+func (b *base) confirmReleaseInfo(ctx context.Context, before, next *repoindex.Release) error {
 	changes := releaseInfoChanges(before, next)
 	if len(changes) == 0 {
 		return nil
@@ -92,9 +84,6 @@ func (b *base) confirmReleaseInfo(ctx context.Context, nextPath string) error {
 
 // readServedRelease returns the Release file that clients have, or nil if there is none.
 func (b *base) readServedRelease() *repoindex.Release {
-	if b.target.Index.Format != policy.IndexApt {
-		return nil
-	}
 	if b.last != nil {
 		release, _ := repoindex.ParseRelease(b.last.content) // The download has parsed it already.
 		return release

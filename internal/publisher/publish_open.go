@@ -94,12 +94,9 @@ func (run *publishRun) openNamed(ctx context.Context, name string) (r *repositor
 	if run.request.Restore {
 		open = repository.OpenToRestore
 	}
-	err = run.poll(ctx, func() (reason string, err error) {
+	err = run.awaitLock(ctx, name, func() (err error) {
 		r, err = open(run.request.Dir, run.target.Index.Format, name)
-		if errors.Is(err, repository.ErrInUse) {
-			return fmt.Sprintf("another process is publishing %s in %s", name, run.request.Dir), nil
-		}
-		return "", err
+		return err
 	})
 	if errors.Is(err, repository.ErrDamaged) {
 		err = run.adviseRepair(err)
@@ -112,6 +109,17 @@ func (run *publishRun) openNamed(ctx context.Context, name string) (r *repositor
 		return nil, nil, errors.Join(err, r.Close())
 	}
 	return r, result, nil
+}
+
+// awaitLock repeats open while another process has the repository of this name.
+func (run *publishRun) awaitLock(ctx context.Context, name string, open func() error) error {
+	return run.poll(ctx, func() (reason string, err error) {
+		err = open()
+		if errors.Is(err, repository.ErrInUse) {
+			return fmt.Sprintf("another process is publishing %s in %s", name, run.request.Dir), nil
+		}
+		return "", err
+	})
 }
 
 // finishEarlier publishes or discards the index that an interrupted call has left. There is a

@@ -1,8 +1,12 @@
 package publisher
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -20,6 +24,68 @@ func firstOf(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:named], ", "), len(names)-named)
 }
 
+// makeRoomAndPublish prunes before it writes anything, because the disk may be full.
+func (run *publishRun) makeRoomAndPublish(ctx context.Context) (*IndexResult, error) {
+	// This error matters only on a full disk. Otherwise the run prunes again at its end, and says what fails.
+	notPruned := run.makeRoom(ctx)
+	result, err := run.serving(ctx, run.request.Dir, run.target.Suite.Name, run.publish)
+	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+		return result, err
+	}
+	if notPruned != nil {
+		run.Progress.Warnf("pruning could not make room: %v", notPruned)
+	}
+	return result, run.adviseRoom(err)
+}
+
+// adviseRoom adds the next step to the error of a full disk.
+func (run *publishRun) adviseRoom(err error) error {
+	p := run.request
+	hasPrunedAll := p.Prune != nil && *p.Prune == 0
+	if hasPrunedAll || p.IsRollback { // A rollback needs one of the files that pruning would delete.
+		return failure.Advise(err, "free some space on the disk of %s, and run this command again", p.Dir)
+	}
+	return failure.Advise(err, "free some space, or delete all packages that no index lists with `%s`; clients with an older index must then update first",
+		run.publishCommand(p, "--prune", "0"))
+}
+
+// makeRoom deletes the files that are due already. The directory may be outdated, so the files of the last
+// signed index stay too.
+func (run *publishRun) makeRoom(ctx context.Context) (err error) {
+	p := run.request
+	name := run.target.publishedAs(run.format)
+	isOwn := func(f repository.Found) bool { return f.Name == name && ownerOf(f, run.format) == run.target.Name() }
+	if p.Prune == nil || !slices.ContainsFunc(repository.Find(p.Dir, run.format.Name), isOwn) {
+		return nil
+	}
+	var room *repository.Room
+	err = run.awaitLock(ctx, name, func() (err error) {
+		room, err = repository.OpenRoom(p.Dir, run.format.Name, name)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, room.Close()) }()
+	due, err := room.Due(time.Now(), *p.Prune)
+	if err != nil || len(due) == 0 {
+		return err
+	}
+	last, err := run.LastSigned(ctx, run.target)
+	if err != nil || last == nil {
+		return err
+	}
+	deleted, err := room.Delete(due, last.Packages, p.Add)
+	run.noteDeleted(deleted)
+	return err
+}
+
+func (run *publishRun) noteDeleted(files []string) {
+	for _, file := range files {
+		run.Progress.Notef("deleted %s, which no index lists", words.Plain(file))
+	}
+}
+
 // prune deletes the package files that no index in the directory has listed for the time in [Publication.Prune].
 func (run *publishRun) prune() error {
 	if run.request.Prune == nil {
@@ -30,9 +96,7 @@ func (run *publishRun) prune() error {
 		return failure.Advise(fmt.Errorf("the index is published, but no file was pruned: %w", err), "fix that, and run this command again")
 	}
 	deleted, waiting, err := run.repo.Prune(listed, time.Now(), *run.request.Prune)
-	for _, file := range deleted {
-		run.Progress.Notef("deleted %s, which no index lists", words.Plain(file))
-	}
+	run.noteDeleted(deleted)
 	if waiting > 0 {
 		run.Progress.Notef("kept %s for clients with an older index; a later run with --prune deletes files that have been out of the index for long enough", words.Count(waiting, "unlisted file"))
 	}

@@ -26,7 +26,21 @@ const restorePatience = 30 * time.Second
 
 // restoreCommand returns the command line of a publication, with --restore.
 func (c *Client) restoreCommand(p Publication) string {
-	args := slices.Concat([]string{"publish", p.Dir}, p.Add, p.copies, []string{"--restore"}, p.Name.Flags())
+	p.Restore = true
+	p.Supersede = false
+	return c.publishCommand(p)
+}
+
+// publishCommand returns the command line of a publication, with more arguments at its end.
+func (c *Client) publishCommand(p Publication, more ...string) string {
+	args := slices.Concat([]string{"publish", p.Dir}, p.Add, p.copies)
+	if p.Restore {
+		args = append(args, "--restore")
+	}
+	if p.Supersede {
+		args = append(args, "--supersede")
+	}
+	args = append(args, p.Name.Flags()...)
 	for _, field := range p.Fields {
 		args = append(args, "--field", field)
 	}
@@ -36,7 +50,7 @@ func (c *Client) restoreCommand(p Publication) string {
 	for _, file := range p.Remove {
 		args = append(args, "--remove", file)
 	}
-	return c.Invocation.Here(args...)
+	return c.Invocation.Here(append(args, more...)...)
 }
 
 // adviseRepair adds the command that ends an error about a damaged index.

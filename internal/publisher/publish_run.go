@@ -45,6 +45,7 @@ type publishRun struct {
 // startingPoint is what each attempt of a run begins with. A refusal makes the repository forget all changes.
 type startingPoint struct {
 	base        *base
+	move        *move // usually nil
 	supersedes  bool
 	fields      []deb822.Field
 	awaitListed func() Listed // see [base.listAhead]
@@ -86,13 +87,17 @@ func (run *publishRun) publish(ctx context.Context, served *evidencedir.Writer) 
 }
 
 func (run *publishRun) findStartingPoint(ctx context.Context) (*startingPoint, error) {
+	m, err := run.findMove()
+	if err != nil {
+		return nil, err
+	}
 	continued := run.newBase(run.repo.Base())
 	supersedes, err := continued.begin(ctx)
 	if err != nil {
 		return nil, err
 	}
 	fields := append(continued.inheritedFields(ctx), run.request.fields...)
-	return &startingPoint{base: continued, supersedes: supersedes, fields: fields, awaitListed: continued.listAhead()}, nil
+	return &startingPoint{base: continued, move: m, supersedes: supersedes, fields: fields, awaitListed: continued.listAhead()}, nil
 }
 
 // attemptUntilDateFits repeats an attempt whose date the signer refuses. It needs no pause, because
@@ -125,7 +130,7 @@ func (run *publishRun) attempt(ctx context.Context, start *startingPoint, isFirs
 		return run.keepPublished(ctx)
 	}
 	if isFirst {
-		if err := start.base.confirmReleaseInfo(ctx, path); err != nil {
+		if err := start.base.checkClients(ctx, path, start.move); err != nil {
 			return nil, err
 		}
 	}
@@ -146,6 +151,9 @@ func (run *publishRun) resetTo(ctx context.Context, start *startingPoint) error 
 		if err := start.base.resetToLast(ctx, run.repo); err != nil {
 			return err
 		}
+	}
+	if start.move != nil {
+		run.repo.Succeed(start.move.old, time.Now())
 	}
 	for _, f := range start.fields {
 		run.repo.SetField(f)

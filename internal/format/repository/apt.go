@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// apt writes a suite with the component main.
+// apt writes a suite whose packages are all in one component.
 type apt struct{ suite string }
 
 func (a apt) pool() string { return "pool/" + a.suite }
@@ -55,12 +56,16 @@ func (a apt) served() string { return "dists/" + a.suite }
 // wrote tells the suites of other tools by their further components and files.
 func (a apt) wrote(dir string) bool {
 	release, err := readRelease(dir)
-	return err == nil && release.Codename == a.suite && hasOwnForm(release)
+	if err != nil || !hasOwnForm(release) {
+		return false
+	}
+	all, err := readAllFields(dir)
+	return err == nil && cmp.Or(all.Get(directoryField), release.Codename) == a.suite
 }
 
 // hasOwnForm reports whether a Release file has the form that [apt.write] gives it.
 func hasOwnForm(release *repoindex.Release) bool {
-	if !release.ByHash || !slices.Equal(release.Components, []string{"main"}) {
+	if !release.ByHash || !hasOwnComponents(release) {
 		return false
 	}
 	other := func(f repoindex.File) bool { return !strings.HasSuffix(strings.TrimSuffix(f.Name, ".gz"), "/Packages") }

@@ -107,7 +107,7 @@ func keepReplacedLists(published, next string, own *repoindex.Release, now time.
 func listsByDigest(dir string) []string {
 	var names []string
 	for _, prefix := range []string{usualLists, installerLists} {
-		found, _ := fs.Glob(os.DirFS(dir), path.Join(prefix+"*", byHash, "SHA256", "[0-9a-f]*")) // The pattern is valid.
+		found, _ := fs.Glob(os.DirFS(dir), path.Join("*", prefix+"*", byHash, "SHA256", "[0-9a-f]*")) // The pattern is valid.
 		names = append(names, found...)
 	}
 	return names

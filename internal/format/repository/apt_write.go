@@ -29,11 +29,11 @@ var knownArchitectures = []string{
 	"m68k", "mips64el", "mipsel", "powerpc", "ppc64", "ppc64el", "riscv64", "s390x", "sh4", "sparc64", "x32",
 }
 
-// The beginnings of the directories of lists. Packages for Debian's installer have lists of their own,
+// The beginnings of the directories of lists in a component. Packages for Debian's installer have lists of their own,
 // because they would damage an installed system.
 const (
-	usualLists     = "main/binary-"
-	installerLists = "main/debian-installer/binary-"
+	usualLists     = "binary-"
+	installerLists = "debian-installer/binary-"
 )
 
 const releaseTime = "Mon, 02 Jan 2006 15:04:05 UTC"
@@ -46,22 +46,23 @@ type packageList struct {
 
 func (a apt) write(dir string, packages []indexEntry, fields deb822.Paragraph, date, until time.Time, _ func(string) string) error {
 	architectures := architecturesOf(packages)
+	components := componentsFor(fields)
 	var checksums strings.Builder
 	for _, l := range listsOf(packages, architectures) {
-		lines, err := l.write(dir)
+		lines, err := l.in(components).write(dir)
 		if err != nil {
 			return err
 		}
 		checksums.WriteString(lines)
 	}
 	var release bytes.Buffer
-	release.WriteString(strings.TrimSuffix(paragraph(fields), "\n"))
-	fmt.Fprintf(&release, "Suite: %s\nCodename: %[1]s\nDate: %s\n", a.suite, date.UTC().Format(releaseTime))
+	release.WriteString(strings.TrimSuffix(paragraph(a.header(fields)), "\n"))
+	fmt.Fprintf(&release, "Date: %s\n", date.UTC().Format(releaseTime))
 	if !until.IsZero() {
 		fmt.Fprintf(&release, "Valid-Until: %s\n", until.UTC().Format(releaseTime))
 	}
 	release.WriteString("Acquire-By-Hash: yes\nNo-Support-for-Architecture-all: Packages\n")
-	fmt.Fprintf(&release, "Architectures: %s\nComponents: main\nSHA256:\n%s", strings.Join(architectures, " "), &checksums)
+	fmt.Fprintf(&release, "Architectures: %s\nComponents: %s\nSHA256:\n%s", strings.Join(architectures, " "), strings.Join(components, " "), &checksums)
 	if err := syncDirectories(dir); err != nil {
 		return err
 	}
@@ -83,9 +84,9 @@ func architecturesOf(packages []indexEntry) []string {
 // ownList returns the name of the list for the package's own architecture.
 func (p indexEntry) ownList() string {
 	if strings.HasSuffix(p.file, installerEnding) {
-		return installerLists + p.architecture + "/Packages"
+		return path.Join(MainComponent, installerLists+p.architecture, "Packages")
 	}
-	return usualLists + p.architecture + "/Packages"
+	return path.Join(MainComponent, usualLists+p.architecture, "Packages")
 }
 
 func listsOf(packages []indexEntry, architectures []string) []packageList {
@@ -129,6 +130,17 @@ func textFor(architecture string, packages []indexEntry) []byte {
 		}
 	}
 	return []byte(strings.Join(entries, ""))
+}
+
+// in returns the list with its places in each of some components.
+func (l packageList) in(components []string) packageList {
+	placed := packageList{text: l.text}
+	for _, component := range components {
+		for _, place := range l.places {
+			placed.places = append(placed.places, path.Join(component, place))
+		}
+	}
+	return placed
 }
 
 // write writes the list to all its places below dir, and returns its lines for the Release file.

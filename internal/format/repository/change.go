@@ -31,6 +31,8 @@ type change struct {
 	Added   []string  `json:"added"`   // packages that were not in the repository before, and signatures
 	Removed []string  `json:"removed"` // packages whose files are deleted
 	Note    []byte    `json:"note"`
+	// Replaces has the names below dists under which clients get the [Predecessor].
+	Replaces []string `json:"replaces,omitempty"`
 }
 
 // Keep stores the written index and the added packages until they are published or discarded,
@@ -82,7 +84,7 @@ func (r *Repository) readChange() (c change, err error) {
 	if err := json.Unmarshal(data, &c); err != nil {
 		return c, fmt.Errorf("%s: %w", r.in(pending, changeFile), err)
 	}
-	if slices.ContainsFunc(slices.Concat(c.Added, c.Removed), func(file string) bool { return !filepath.IsLocal(file) }) {
+	if slices.ContainsFunc(slices.Concat(c.Added, c.Removed, c.Replaces), func(file string) bool { return !filepath.IsLocal(file) }) {
 		return c, fmt.Errorf("%s names a file outside the repository", r.in(pending, changeFile))
 	}
 	return c, nil
@@ -152,7 +154,7 @@ func (r *Repository) Publish() error {
 
 // steps returns the steps of publishing. Each step can be repeated.
 func (r *Repository) steps() []func() error {
-	return []func() error{r.moveAdded, r.replaceIndex, r.link, r.removeOld}
+	return []func() error{r.moveAdded, r.replaceIndex, r.replacePredecessor, r.link, r.removeOld}
 }
 
 // publish does the pending change.
@@ -174,6 +176,7 @@ func (r *Repository) publish() error {
 		}
 	}
 	r.replaced = gone
+	r.warnIfSecondNameIsStale()
 	return r.forgetRelisted()
 }
 
@@ -256,7 +259,7 @@ func (r *Repository) link() error {
 			}
 		}
 	}
-	return nil
+	return r.linkSecondName()
 }
 
 // linkTarget returns what the link to a file of the current index says.

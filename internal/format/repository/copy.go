@@ -24,6 +24,9 @@ func (r *Repository) restoreLinks() error {
 	if err := r.checkCanLink(); err != nil {
 		return err
 	}
+	if r.hasPredecessor() {
+		return nil
+	}
 	copied, err := r.copiedLinks()
 	if err != nil {
 		return err

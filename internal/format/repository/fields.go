@@ -16,7 +16,10 @@ import (
 
 // freeFields are the fields of a Release file that the publisher chooses, in the order in which
 // they are written. All other fields follow from the policy and the packages.
-var freeFields = []string{"Origin", "Label", "Version", "Description", "NotAutomatic", "ButAutomaticUpgrades", "Changelogs", "Snapshots"}
+var freeFields = []string{
+	"Origin", "Label", "Version", "Description", "NotAutomatic", "ButAutomaticUpgrades", "Changelogs", "Snapshots",
+	SuiteField, CodenameField, ComponentsField,
+}
 
 // maxFieldValue bounds the value of such a field, in bytes.
 const maxFieldValue = 1024
@@ -34,7 +37,12 @@ func ParseField(text string) (deb822.Field, error) {
 	if len(value) > maxFieldValue || !utf8.ValidString(value) || strings.ContainsFunc(value, unicode.IsControl) {
 		return deb822.Field{}, fmt.Errorf("the value of %s must be one line of text with at most %d bytes", freeFields[i], maxFieldValue)
 	}
-	return deb822.Field{Name: freeFields[i], Value: strings.TrimSpace(value)}, nil
+	f := deb822.Field{Name: freeFields[i], Value: strings.TrimSpace(value)}
+	if f.Name == ComponentsField && f.Value != "" && !isComponent(f.Value) {
+		return deb822.Field{}, fmt.Errorf("%.80q is not the name of one component, such as stable; "+
+			"for several components, use reprepro or aptly with its hook (docs/guides/hooks.md)", f.Value)
+	}
+	return f, nil
 }
 
 // Field returns the value that a field from [ParseField] has in the next index.
@@ -43,44 +51,69 @@ func (r *Repository) Field(name string) string { return r.fields.Get(name) }
 // SetField sets a field from [ParseField] for the next index and all later ones. An empty value
 // removes the field. Only indexes for apt have fields.
 func (r *Repository) SetField(f deb822.Field) {
-	if r.Field(f.Name) == f.Value {
-		return
+	before := r.fields
+	r.fields = withField(before, f)
+	a := apt{r.name()}
+	if !slices.Equal(a.header(before), a.header(r.fields)) || !slices.Equal(componentsFor(before), componentsFor(r.fields)) {
+		r.changed = true
 	}
-	r.fields = chosenFields(func(name string) string {
-		if name == f.Name {
-			return f.Value
-		}
-		return r.Field(name)
-	})
-	r.changed = true
 }
 
-// chosenFields returns the free fields and [keepField], as far as they have a value.
-func chosenFields(valueOf func(name string) string) deb822.Paragraph {
-	var fields deb822.Paragraph
+// withField returns the free fields and [keepField] in their order, after one of them is set. An empty Suite or
+// Codename stays among them, because the index would otherwise get its own name there.
+func withField(fields deb822.Paragraph, set deb822.Field) deb822.Paragraph {
+	all := append(deb822.Paragraph{set}, fields...)
+	var chosen deb822.Paragraph
 	for _, name := range slices.Concat(freeFields, []string{keepField}) {
-		if value := valueOf(name); value != "" {
-			fields = append(fields, deb822.Field{Name: name, Value: value})
+		f := deb822.Field{Name: name, Value: all.Get(name)}
+		if f.Value != "" || isNameField(f) && all.Has(name) {
+			chosen = append(chosen, f)
 		}
+	}
+	return chosen
+}
+
+// chosenAmong returns those fields of a Release file that the publisher has chosen.
+func chosenAmong(all deb822.Paragraph) deb822.Paragraph {
+	component := deb822.Field{Name: ComponentsField}
+	if name := strings.TrimPrefix(all.Get(ComponentsField), MainComponent+" "); name != MainComponent && isComponent(name) {
+		component.Value = name
+	}
+	fields := withField(all, component)
+	if all.Get(SuiteField) == all.Get(CodenameField) {
+		return slices.DeleteFunc(fields, isNameField)
+	}
+	for _, name := range []string{SuiteField, CodenameField} {
+		fields = withField(fields, deb822.Field{Name: name, Value: all.Get(name)})
 	}
 	return fields
 }
 
 func (a apt) readFields(dir string) (deb822.Paragraph, error) {
-	text, err := os.ReadFile(filepath.Join(dir, a.index()))
+	all, err := readAllFields(dir)
+	return chosenAmong(all), err
+}
+
+func readAllFields(dir string) (deb822.Paragraph, error) {
+	text, err := os.ReadFile(filepath.Join(dir, "Release"))
 	if err != nil {
 		return nil, err
 	}
-	return ParseFields(text)
+	return parseAllFields(text)
 }
 
 // ParseFields returns the fields of a Release file that the publisher has chosen.
 func ParseFields(release []byte) (deb822.Paragraph, error) {
+	all, err := parseAllFields(release)
+	return chosenAmong(all), err
+}
+
+func parseAllFields(release []byte) (deb822.Paragraph, error) {
 	all, err := deb822.NewReader(bytes.NewReader(release)).Next()
 	if err != nil {
 		return nil, fmt.Errorf("reading the Release file: %w", err)
 	}
-	return chosenFields(all.Get), nil
+	return all, nil
 }
 
 func (p pacman) readFields(string) (deb822.Paragraph, error) { return nil, nil }

@@ -48,6 +48,14 @@ func (r *Repository) pendingIndexes() []string {
 
 // noteListed adds the files of the index at a path to listed.
 func (r *Repository) noteListed(index string, listed map[string]bool) error {
+	return r.eachListed(index, func(e repoindex.Entry) error {
+		listed[path.Clean(e.File)] = true
+		return nil
+	})
+}
+
+// eachListed calls visit with the entries of the index at a path, whichever tool wrote it.
+func (r *Repository) eachListed(index string, visit func(repoindex.Entry) error) error {
 	content, err := userfile.ReadFile(index, r.format.MaxSize)
 	if err != nil {
 		return err
@@ -67,10 +75,7 @@ func (r *Repository) noteListed(index string, listed map[string]bool) error {
 		return list, err
 	}
 	mayMiss := func(string) bool { return false }
-	return parsed.ReadDistinct(openList, mayMiss, func(e repoindex.Entry) error {
-		listed[path.Clean(e.File)] = true
-		return nil
-	})
+	return parsed.ReadDistinct(openList, mayMiss, visit)
 }
 
 // deleteRemoved deletes the files of the removed packages, unless an index in the directory may still need them.
@@ -98,5 +103,5 @@ func (r *Repository) warnf(format string, args ...any) {
 	r.warnings = append(r.warnings, fmt.Sprintf(format, args...))
 }
 
-// Warnings explains each removed file that was not deleted since the repository was opened.
+// Warnings explains what was left undone since the repository was opened, such as deleting a removed file.
 func (r *Repository) Warnings() []string { return r.warnings }

@@ -100,6 +100,19 @@ func (r *Repository) forgetRelisted() error {
 // Prune deletes the packages of the pool, with their signatures, that a call found unlisted at least age
 // ago. It counts the other unlisted packages as waiting. listed is from [Repository.ListedByAll].
 func (r *Repository) Prune(listed map[string]bool, now time.Time, age time.Duration) (deleted []string, waiting int, err error) {
+	due, stay, err := r.unlisted(listed, now, age)
+	if err != nil {
+		return nil, 0, err
+	}
+	deleted, err = r.deletePackages(due)
+	if err != nil {
+		return deleted, 0, err
+	}
+	return deleted, len(stay), r.writeUnlisted(stay)
+}
+
+// unlisted returns the packages of the pool that are due for deletion, and since when the others are unlisted.
+func (r *Repository) unlisted(listed map[string]bool, now time.Time, age time.Duration) (due []string, stay map[string]time.Time, _ error) {
 	needed := map[string]bool{}
 	for file := range listed {
 		needed[path.Clean(file)] = true
@@ -109,10 +122,10 @@ func (r *Repository) Prune(listed map[string]bool, now time.Time, age time.Durat
 	}
 	entries, err := os.ReadDir(r.Path(r.writer.pool()))
 	if osfile.IgnoreMissing(err) != nil {
-		return nil, 0, fmt.Errorf("pruning %s: %w", r.dir, err)
+		return nil, nil, fmt.Errorf("pruning %s: %w", r.dir, err)
 	}
 	noted := readTimes(r.unlistedPath())
-	stay := map[string]time.Time{}
+	stay = map[string]time.Time{}
 	for _, e := range entries {
 		file := path.Join(r.writer.pool(), e.Name())
 		if needed[file] || !r.isPackage(e) {
@@ -126,12 +139,18 @@ func (r *Repository) Prune(listed map[string]bool, now time.Time, age time.Durat
 			stay[file] = since
 			continue
 		}
-		if err := r.deletePackage(file); err != nil {
-			return deleted, 0, fmt.Errorf("pruning %s: %w", r.dir, err)
-		}
-		deleted = append(deleted, file)
+		due = append(due, file)
 	}
-	return deleted, len(stay), r.writeUnlisted(stay)
+	return due, stay, nil
+}
+
+func (r *Repository) deletePackages(files []string) (deleted []string, _ error) {
+	for i, file := range files {
+		if err := r.deletePackage(file); err != nil {
+			return files[:i], fmt.Errorf("pruning %s: %w", r.dir, err)
+		}
+	}
+	return files, nil
 }
 
 // isPackage reports whether [Repository.Add] can have written a file of the pool.

@@ -45,6 +45,8 @@ const (
 	current = "current" // link to the newest index
 	draft   = "draft"   // changes that nobody else knows of
 	pending = "pending" // the draft, once its index may be with the signer
+
+	replaced = "replaced" // what was left of the [Predecessor]
 )
 
 // Repository is one index of a repository with its packages.
@@ -148,6 +150,19 @@ func OpenToRestore(dir string, kind policy.IndexFormat, name string) (*Repositor
 }
 
 func open(dir string, kind policy.IndexFormat, name string, toRestore bool) (*Repository, error) {
+	r, err := lock(dir, kind, name)
+	if err != nil {
+		return nil, err
+	}
+	r.toRestore = toRestore
+	if err := r.load(); err != nil {
+		return nil, errors.Join(fmt.Errorf("opening repository %s: %w", dir, err), r.lock.Close())
+	}
+	return r, nil
+}
+
+// lock returns a repository that is locked, but not read yet.
+func lock(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
 	if name != filepath.Base(name) || strings.HasPrefix(name, ".") {
 		return nil, fmt.Errorf("opening repository %s: %q cannot be the name of a file; the admins can give the index another published_as", dir, name)
 	}
@@ -155,7 +170,6 @@ func open(dir string, kind policy.IndexFormat, name string, toRestore bool) (*Re
 	if err != nil {
 		return nil, fmt.Errorf("opening repository %s: %w", dir, err)
 	}
-	r.toRestore = toRestore
 	if err := webfile.MakeDirectory(r.indexes); err != nil {
 		return nil, fmt.Errorf("opening a repository: %w", err)
 	}
@@ -165,9 +179,6 @@ func open(dir string, kind policy.IndexFormat, name string, toRestore bool) (*Re
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening repository %s: %w", dir, err)
-	}
-	if err := r.load(); err != nil {
-		return nil, errors.Join(fmt.Errorf("opening repository %s: %w", dir, err), r.lock.Close())
 	}
 	return r, nil
 }
@@ -257,7 +268,7 @@ func (r *Repository) Renew() { r.changed = true }
 func (r *Repository) Continue(other *Repository) {
 	if other.date.After(r.date) {
 		r.base = other.base
-		r.fields = other.fields
+		r.fields = FieldsUnder(r.name(), other.fields)
 		r.packages = other.packages
 		r.date = other.date
 		r.changed = true
@@ -280,6 +291,9 @@ func (r *Repository) NextDate(now time.Time) time.Time {
 //
 // validity is for apt only. Zero means that the index never expires.
 func (r *Repository) Write(date time.Time, validity time.Duration) (string, error) {
+	if r.hasPredecessor() && len(r.change.Replaces) == 0 {
+		return "", r.foreign(r.writer.served())
+	}
 	var until time.Time
 	stale := !r.until.IsZero()
 	if validity > 0 {

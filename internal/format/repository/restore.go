@@ -45,7 +45,7 @@ func (r *Repository) Adopt(content []byte, open OpenList) error {
 	}
 	slices.SortFunc(signed.packages, compareEntries)
 	r.packages = signed.packages
-	r.fields = signed.fields
+	r.fields = FieldsUnder(r.name(), signed.fields)
 	r.date = signed.date
 	r.changed = true
 	return nil

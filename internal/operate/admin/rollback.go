@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
@@ -98,11 +97,11 @@ func (r *rollback) makePlan(ctx context.Context) error {
 			return err
 		}
 	}
-	listed, err := r.readLastSigned(ctx)
+	last, err := r.readLastSigned(ctx)
 	if err != nil {
 		return err
 	}
-	r.facts = newRollbackFacts(r.conn, r.index, r.format, listed)
+	r.facts = newRollbackFacts(r.conn, r.index, r.format, last)
 	if err := r.facts.read(ctx, r.requests); err != nil {
 		return err
 	}
@@ -157,8 +156,8 @@ func (r *rollback) addRequest(argument string) error {
 	return nil
 }
 
-// readLastSigned returns the entries of the last signed index, after it has verified the index.
-func (r *rollback) readLastSigned(ctx context.Context) ([]repoindex.Entry, error) {
+// readLastSigned returns the last signed index, after it has verified the index.
+func (r *rollback) readLastSigned(ctx context.Context) (*publisher.SignedIndex, error) {
 	last, err := r.publisher.LastSigned(ctx, r.index)
 	if err != nil {
 		return nil, err
@@ -167,7 +166,7 @@ func (r *rollback) readLastSigned(ctx context.Context) ([]repoindex.Entry, error
 		return nil, failure.Usagef("%v has never been signed, so there is nothing to roll back", r.index.Name())
 	}
 	_, err = r.publisher.VerifySigned(ctx, last)
-	return last.Packages, err
+	return last, err
 }
 
 func (r *rollback) publish(ctx context.Context) (*publisher.IndexResult, error) {
@@ -197,11 +196,11 @@ func (r *rollback) publish(ctx context.Context) (*publisher.IndexResult, error) 
 // checkSignedOffers makes sure that machines get what the plan has shown. Another run may have changed the
 // index meanwhile, or this run may have finished an interrupted publication.
 func (r *rollback) checkSignedOffers(ctx context.Context) error {
-	listed, err := r.readLastSigned(ctx)
+	last, err := r.readLastSigned(ctx)
 	if err != nil {
 		return err
 	}
-	differences := r.plan.CompareWith(r.format, listed)
+	differences := r.plan.CompareWith(r.format, last.Packages)
 	if len(differences) == 0 {
 		return nil
 	}

@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -33,12 +32,13 @@ type rollbackFacts struct {
 	index  bus.IndexName
 	suites []string     // whose decisions count for the index
 	listed []offer.Span // by the last signed index, which is verified
+	twin   string       // see [mergeIntoMain]
 
 	isOldServer bool                            // it has no record, and knows no permission to go back
 	releases    map[string][]*bus.ReleaseStatus // by source; only releases with packages for the index
 }
 
-func newRollbackFacts(conn *bus.Conn, t publisher.IndexTarget, format *indexformat.Format, listed []repoindex.Entry) *rollbackFacts {
+func newRollbackFacts(conn *bus.Conn, t publisher.IndexTarget, format *indexformat.Format, last *publisher.SignedIndex) *rollbackFacts {
 	return &rollbackFacts{
 		History: offer.History{
 			Format:    format,
@@ -48,7 +48,8 @@ func newRollbackFacts(conn *bus.Conn, t publisher.IndexTarget, format *indexform
 		conn:     conn,
 		index:    bus.IndexName(t.Name()),
 		suites:   append([]string{t.Suite.Name}, t.Index.Also...),
-		listed:   offer.SpansOf(listed),
+		listed:   offer.SpansOf(last.Packages),
+		twin:     last.TwinOfMain(),
 		releases: map[string][]*bus.ReleaseStatus{},
 	}
 }
@@ -97,6 +98,7 @@ func (f *rollbackFacts) readSpans(ctx context.Context, names []string) (err erro
 	}
 	f.Spans, err = f.conn.IndexRecord(ctx, q)
 	if !errors.Is(err, bus.ErrNoRecord) {
+		f.Spans = mergeIntoMain(f.Spans, f.twin)
 		return publisher.AdviseRetry(err)
 	}
 	f.isOldServer = true

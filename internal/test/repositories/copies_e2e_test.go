@@ -259,14 +259,14 @@ func TestE2EPublishKeepsTheFieldsOfTheReleaseFile(t *testing.T) {
 	testkit.Check(t, set("Label="))
 	wantStart("Origin: Example Ltd\nSuite: stable\n")
 	harness.Expect(t, fmt.Sprint(p.notices), "changed its 'Label' value from 'Tools' to ''")
-	for _, bad := range []string{"Origin", "Date=today", "Origin=a\nSuite: other"} {
+	for _, bad := range []string{"Origin", "Date=today", "Origin=a\nSuite: other", "Components=main contrib", "Components=../x", "Components=InRelease"} {
 		if err := set(bad); failure.StatusOf(err) != failure.Usage {
 			t.Errorf("--field %q: %v, want a usage error", bad, err)
 		}
 	}
 
-	// The suite of another tool is refused, with the flags that keep its fields.
+	// The suite of another tool is refused. Only a hook can keep its two components.
 	p.dir = copyOf(t, p.dir, servedOnly+`; sed -i 's/^Components: main/& contrib/' "$1"/dists/stable/Release`)
 	err := set()
-	harness.Expect(t, fmt.Sprint(err, failure.Advice(err)), "was not created by this program", "--field 'Origin=Example Ltd'")
+	harness.Expect(t, fmt.Sprint(err, failure.Advice(err)), "was not created by this program", "let its hook sign")
 }

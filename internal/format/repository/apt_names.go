@@ -1,0 +1,176 @@
+package repository
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// These fields of a Release file have the words that follow the URL in a client's sources.list.
+const (
+	SuiteField      = "Suite"
+	CodenameField   = "Codename"
+	ComponentsField = "Components"
+)
+
+// directoryField names the index's own directory below dists, if the Codename does not. A copy without
+// links has the index under both of its names, and nothing else would tell which directory was the link.
+const directoryField = "X-Reprosign-Directory"
+
+// MainComponent is in every index, also beside a chosen component. The policy knows no components, so the
+// lines that reprosign trust export prints for new clients can name no other.
+const MainComponent = "main"
+
+// directoryName matches the components and names of distributions that get a directory.
+var directoryName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_+.~-]{0,127}$`)
+
+// isComponent reports whether the directory of an index has room for a component of this name.
+func isComponent(name string) bool {
+	return directoryName.MatchString(name) && !aptFile.MatchString(name) && name != replacedLists && name != byHash
+}
+
+// componentsFor returns the components of an index with these fields. They all list the same packages.
+func componentsFor(fields deb822.Paragraph) []string {
+	return slices.Compact([]string{MainComponent, cmp.Or(fields.Get(ComponentsField), MainComponent)})
+}
+
+// hasOwnComponents reports whether a Release file has main, and at most one further component with the same lists.
+func hasOwnComponents(release *repoindex.Release) bool {
+	components := release.Components
+	if len(components) == 0 || len(components) > 2 || components[0] != MainComponent {
+		return false
+	}
+	return slices.Equal(filesOf(release, MainComponent), filesOf(release, components[len(components)-1]))
+}
+
+// TwinOfMain returns the component that this package has written beside main in an index file, or "".
+func TwinOfMain(index []byte) string {
+	release, err := repoindex.ParseRelease(index)
+	if err != nil || !hasOwnForm(release) || len(release.Components) == 1 {
+		return ""
+	}
+	return release.Components[1]
+}
+
+// filesOf returns the files of a component, with their paths below it.
+func filesOf(release *repoindex.Release, component string) (files []repoindex.File) {
+	for _, f := range release.Files {
+		if name, isBelow := strings.CutPrefix(f.Name, component+"/"); isBelow {
+			f.Name = name
+			files = append(files, f)
+		}
+	}
+	return files
+}
+
+func isNameField(f deb822.Field) bool { return f.Name == SuiteField || f.Name == CodenameField }
+
+// nameIn returns the Suite or the Codename of an index with these fields. It is empty if the publisher has
+// removed that field.
+func (a apt) nameIn(fields deb822.Paragraph, field string) string {
+	if fields.Has(field) {
+		return fields.Get(field)
+	}
+	return a.suite
+}
+
+// FieldsUnder returns the fields of an earlier index that the next index keeps if the policy calls it name.
+// After the policy has renamed the index, Suite and Codename are not among them.
+func FieldsUnder(name string, fields deb822.Paragraph) deb822.Paragraph {
+	if fields.Get(SuiteField) == name || fields.Get(CodenameField) == name {
+		return fields
+	}
+	return slices.DeleteFunc(slices.Clone(fields), isNameField)
+}
+
+// header returns the first fields of a Release file.
+func (a apt) header(fields deb822.Paragraph) deb822.Paragraph {
+	header := slices.DeleteFunc(slices.Clone(fields), func(f deb822.Field) bool { return isNameField(f) || f.Name == ComponentsField })
+	for _, field := range []string{SuiteField, CodenameField} {
+		if name := a.nameIn(fields, field); name != "" {
+			header = append(header, deb822.Field{Name: field, Value: name})
+		}
+	}
+	if header.Get(CodenameField) != a.suite {
+		header = append(header, deb822.Field{Name: directoryField, Value: a.suite})
+	}
+	return header
+}
+
+// name returns the name that [Open] got.
+func (r *Repository) name() string { return filepath.Base(r.indexes)[len("."):] }
+
+// distribution returns the directory in which apt looks for a distribution.
+func (r *Repository) distribution(name string) string { return filepath.Join(r.dir, "dists", name) }
+
+// secondName returns the Suite or Codename that differs from the index's own name, or "".
+func (r *Repository) secondName(fields deb822.Paragraph) string {
+	for _, f := range fields {
+		if isNameField(f) && f.Value != r.name() && directoryName.MatchString(f.Value) {
+			return f.Value
+		}
+	}
+	return ""
+}
+
+// linkSecondName lets clients reach the published index by both its Suite and its Codename. Several
+// distributions can have the same Suite, so it leaves a name alone that is taken.
+func (r *Repository) linkSecondName() error {
+	fields, _ := r.writer.readFields(r.in(current)) // [Repository.read] reports a damaged index.
+	name := r.secondName(fields)
+	if name == "" {
+		return nil
+	}
+	path := r.distribution(name)
+	if r.isCopiedLink(path) {
+		// A directory that a crash had left half deleted would not be recognised again.
+		if err := os.Rename(path, r.in(draft)); err != nil {
+			return err
+		}
+	}
+	if osfile.NameExists(path) {
+		return nil
+	}
+	if err := durable.ReplaceLink(path, r.name()); err != nil {
+		return err
+	}
+	return os.RemoveAll(r.in(draft))
+}
+
+// isCopiedLink reports whether a directory is what an object store has made of a link to this index. After
+// an interrupted upload, it may have only the lists.
+func (r *Repository) isCopiedLink(dir string) bool {
+	if isLink(dir) {
+		return false
+	}
+	if osfile.Exists(filepath.Join(dir, r.writer.index())) {
+		return r.writer.wrote(dir)
+	}
+	return len(listsByDigest(dir)) > 0
+}
+
+// warnIfSecondNameIsStale warns if another index of the same distribution has taken the second name.
+func (r *Repository) warnIfSecondNameIsStale() {
+	name := r.secondName(r.fields)
+	if name == "" {
+		return
+	}
+	dir := r.distribution(name)
+	if !sameFile(dir, r.served()) && isSameDistribution(dir, r.served()) {
+		r.warnf("clients that use the name %s get no updates, because %s has another index; move it elsewhere, and publish again", name, dir)
+	}
+}
+
+func isSameDistribution(a, b string) bool {
+	first, errA := readRelease(a)
+	second, errB := readRelease(b)
+	return errA == nil && errB == nil && first.Codename == second.Codename
+}

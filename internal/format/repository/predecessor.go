@@ -1,0 +1,138 @@
+package repository
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/webfile"
+)
+
+// Predecessor is another tool's index for apt, in the place where this repository's first index belongs.
+type Predecessor struct {
+	*repoindex.Release
+
+	Dir      string            // of the Release file
+	Packages []repoindex.Entry // each file once
+	// Fields are what the publisher must choose so that clients see no change. They always include Components.
+	Fields deb822.Paragraph
+	// SignedBy has the fingerprints of the only keys from which clients accept the next index. It is usually empty.
+	SignedBy string
+}
+
+// hasPredecessor reports whether clients still get another tool's index, which this repository can replace.
+func (r *Repository) hasPredecessor() bool {
+	if r.format.Name != policy.IndexApt {
+		return false
+	}
+	if c, _ := r.readChange(); r.published() > 0 && len(c.Replaces) == 0 {
+		return false
+	}
+	release, err := readRelease(r.served())
+	return err == nil && !hasOwnForm(release)
+}
+
+// Predecessor returns nil if there is none. Otherwise [Repository.Write] fails until [Repository.Succeed] is called.
+func (r *Repository) Predecessor() (*Predecessor, error) {
+	if !r.hasPredecessor() {
+		return nil, nil
+	}
+	p := &Predecessor{Dir: r.served()}
+	if err := r.readPredecessor(p); err != nil {
+		return nil, fmt.Errorf("reading the index in %s: %w; %w", p.Dir, err, r.foreign(r.writer.served()))
+	}
+	return p, nil
+}
+
+func (r *Repository) readPredecessor(p *Predecessor) (err error) {
+	p.Release, err = readRelease(p.Dir)
+	if err != nil {
+		return err
+	}
+	all, err := readAllFields(p.Dir)
+	if err != nil {
+		return err
+	}
+	p.SignedBy = all.Get("Signed-By")
+	p.Fields = withField(chosenAmong(all), deb822.Field{Name: ComponentsField, Value: firstComponent(p.Components)})
+	if p.Suite != r.name() && p.Codename != r.name() {
+		// The signer requires the name in one of the two fields, and apt accepts a new Suite.
+		p.Fields = withField(p.Fields, deb822.Field{Name: SuiteField, Value: r.name()})
+		p.Fields = withField(p.Fields, deb822.Field{Name: CodenameField, Value: p.Codename})
+	}
+	seen := map[string]bool{}
+	return r.eachListed(filepath.Join(p.Dir, r.writer.index()), func(e repoindex.Entry) error {
+		if !filepath.IsLocal(e.File) {
+			return fmt.Errorf("the file %.200q is outside the repository", e.File)
+		}
+		if !seen[e.File] {
+			seen[e.File] = true
+			p.Packages = append(p.Packages, e)
+		}
+		return nil
+	})
+}
+
+func firstComponent(components []string) string {
+	if len(components) == 0 {
+		return MainComponent
+	}
+	return components[0]
+}
+
+// HasOneComponent reports whether an index of this package can offer each client what the predecessor offers.
+func (p *Predecessor) HasOneComponent() bool {
+	component := firstComponent(p.Components)
+	isElsewhere := func(l repoindex.List) bool { return !strings.HasPrefix(l.Name, component+"/") }
+	return len(p.Components) <= 1 && isComponent(component) && !slices.ContainsFunc(p.Lists, isElsewhere)
+}
+
+// Succeed has the next index take the place of the predecessor, under each of its names.
+func (r *Repository) Succeed(p *Predecessor, now time.Time) {
+	r.change.Replaces = []string{r.name()}
+	for _, name := range []string{p.Suite, p.Codename} {
+		if name != r.name() && directoryName.MatchString(name) && isSameDistribution(r.distribution(name), p.Dir) {
+			r.change.Replaces = append(r.change.Replaces, name)
+		}
+	}
+	// apt ignores an index with an earlier Date, and a web server does not send a file of the same second.
+	r.date = slices.MaxFunc([]time.Time{r.date, p.Date, now.Truncate(time.Second)}, time.Time.Compare)
+}
+
+// replacePredecessor puts links in the place of the other tool's directories, which it keeps beside the indexes.
+func (r *Repository) replacePredecessor() error {
+	for _, name := range r.change.Replaces {
+		path := r.distribution(name)
+		if osfile.NameExists(path) && !isLink(path) {
+			if err := webfile.MakeDirectory(r.in(replaced)); err != nil {
+				return err
+			}
+			if err := os.Rename(path, r.in(replaced, name)); err != nil {
+				return err
+			}
+		}
+		target := r.name()
+		if name == r.name() {
+			target = r.linkTarget("")
+		}
+		if err := durable.ReplaceLink(path, target); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// HasForeignPool reports whether the directory has packages where reprepro and aptly put them.
+func (r *Repository) HasForeignPool() bool {
+	found, _ := fs.Glob(os.DirFS(r.dir), "pool/*/*/*/*.deb") // The pattern is valid.
+	return len(found) > 0
+}

@@ -1,0 +1,64 @@
+package repository
+
+import (
+	"errors"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+)
+
+// Room is a locked repository in which files can only be deleted. Unlike [Open], it needs no free space.
+type Room struct{ repo *Repository }
+
+// OpenRoom takes the arguments of [Open], for an index that [Find] has found. The error may wrap [ErrInUse].
+func OpenRoom(dir string, kind policy.IndexFormat, name string) (*Room, error) {
+	r, err := lock(dir, kind, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.RemoveAll(r.in(draft)); err != nil { // A killed run may have left large packages there.
+		return nil, errors.Join(err, r.lock.Close())
+	}
+	return &Room{r}, nil
+}
+
+// Due returns the files that [Repository.Prune] would delete now. No published or pending index lists them.
+func (room *Room) Due(now time.Time, age time.Duration) ([]string, error) {
+	listed, err := room.repo.ListedByAll()
+	if err != nil {
+		return nil, err
+	}
+	due, _, err := room.repo.unlisted(listed, now, age)
+	return due, err
+}
+
+// Delete deletes the files that are due, except for those that the next index may list. These are the packages
+// of the last signed index, and the files at the paths in add, which may lie in the pool themselves.
+func (room *Room) Delete(due []string, signed []repoindex.Entry, add []string) (deleted []string, _ error) {
+	r := room.repo
+	needed := map[string]bool{}
+	for _, e := range signed {
+		needed[path.Base(e.File)] = true
+	}
+	for _, from := range add {
+		p, err := r.describe(from)
+		if err != nil {
+			return nil, err
+		}
+		target, err := filepath.EvalSymlinks(from)
+		if err != nil {
+			return nil, err
+		}
+		needed[path.Base(p.file)] = true
+		needed[filepath.Base(target)] = true
+	}
+	return r.deletePackages(slices.DeleteFunc(slices.Clone(due), func(file string) bool { return needed[path.Base(file)] }))
+}
+
+// Close unlocks the repository.
+func (room *Room) Close() error { return room.repo.lock.Close() }

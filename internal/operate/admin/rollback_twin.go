@@ -1,0 +1,38 @@
+package admin
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+)
+
+// mergeIntoMain makes one history of main and its twin, the component in which publish lists the same packages.
+// Either can be older than the other, but a rollback cannot give them different files.
+func mergeIntoMain(spans []offer.Span, twin string) []offer.Span {
+	if twin == "" {
+		return spans
+	}
+	var merged []offer.Span
+	latest := map[attest.Digest]int{} // the position of each file's latest span in merged
+	byEntry := func(a, b offer.Span) int { return cmp.Compare(a.Entered, b.Entered) }
+	for _, s := range slices.SortedStableFunc(slices.Values(spans), byEntry) {
+		if top, _, _ := strings.Cut(s.Component, "/"); top == twin {
+			s.Component = repository.MainComponent + strings.TrimPrefix(s.Component, twin)
+		}
+		i, isKnown := latest[s.SHA256]
+		overlaps := isKnown && merged[i].Component == s.Component && s.Entered <= merged[i].End()
+		switch {
+		case !overlaps:
+			latest[s.SHA256] = len(merged)
+			merged = append(merged, s)
+		case s.End() > merged[i].End():
+			s.Entered = merged[i].Entered
+			merged[i] = s
+		}
+	}
+	return merged
+}

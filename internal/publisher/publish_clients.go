@@ -1,0 +1,111 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// checkClients compares the next Release file with the file that existing clients have.
+func (b *base) checkClients(ctx context.Context, nextPath string, m *move) error {
+	if b.format.Name != policy.IndexApt {
+		return nil
+	}
+	next, err := readRelease(nextPath)
+	if err != nil {
+		return err
+	}
+	before := b.readServedRelease()
+	if err := b.checkNames(before, next); err != nil {
+		return err
+	}
+	if m != nil {
+		return m.checkLosses(next)
+	}
+	if before == nil || !before.IsOf(b.target.publishedAs(b.format)) { // No client has the index under this name yet.
+		return nil
+	}
+	if err := b.checkLosses(lostEntries(before, next)); err != nil {
+		return err
+	}
+	return b.confirmReleaseInfo(ctx, before, next)
+}
+
+func (m *move) checkLosses(next *repoindex.Release) error {
+	losses, err := m.losses(next)
+	if err != nil {
+		return err
+	}
+	if err := m.run.checkLosses(losses); err != nil {
+		return m.advise(err)
+	}
+	return nil
+}
+
+// checkNames refuses a Release file that lacks the name of its index, or takes the name of another index. A
+// mirror could serve such a file in the place of that index, and apt would not notice. before may be nil.
+func (run *publishRun) checkNames(before, next *repoindex.Release) error {
+	own := run.target.publishedAs(run.format)
+	if next.Suite != own && next.Codename != own {
+		return failure.Advise(failure.Usagef("the policy publishes %v as %s, so its Suite or its Codename must be %[2]s", run.target.Name(), own),
+			"pass --field %s, or have the admins change published_as", words.Shell("Suite="+own))
+	}
+	second := next.Suite
+	if second == own {
+		second = next.Codename
+	}
+	if second == own || before != nil && before.IsOf(second) {
+		return nil
+	}
+	for _, suite := range run.Policy.Suites {
+		for _, index := range suite.Indexes {
+			other := IndexTarget{&suite, &index}
+			if index.Format == policy.IndexApt && other.publishedAs(run.format) == second {
+				return failure.Advise(failure.Usagef("the policy publishes %v as %s, so %v cannot have that name too", other.Name(), second, run.target.Name()),
+					"choose another name, or have the admins change published_as")
+			}
+		}
+	}
+	return nil
+}
+
+// lostEntries says which entries of a sources.list work with one Release file, but not with the next. For most
+// of them apt only warns and exits with status 0, so nobody notices that the updates have ended.
+func lostEntries(before, next *repoindex.Release) (losses []string) {
+	for _, component := range before.Components {
+		if !slices.Contains(next.Components, component) {
+			losses = append(losses, fmt.Sprintf("clients that use the component %s get no more updates", words.Plain(component)))
+		}
+	}
+	if before.Codename != "" && !next.IsOf(before.Codename) {
+		losses = append(losses, fmt.Sprintf("clients that use the Codename %s get no more updates", words.Plain(before.Codename)))
+	}
+	if before.Suite != "" && before.Suite != next.Suite {
+		losses = append(losses, fmt.Sprintf("clients that name the Suite %s in an entry, in a pin or for unattended upgrades may get no more updates", words.Plain(before.Suite)))
+	}
+	if slices.ContainsFunc(before.Files, func(f repoindex.File) bool { return path.Base(f.Name) == "Sources" && f.Size > 0 }) {
+		losses = append(losses, "deb-src entries get no more source packages, which only a tool with a hook can serve")
+	}
+	return losses
+}
+
+// checkLosses refuses to cut clients off, unless the person has passed --yes.
+func (run *publishRun) checkLosses(losses []string) error {
+	if len(losses) == 0 {
+		return nil
+	}
+	text := "with the new index, " + strings.Join(losses, "; ")
+	if !run.request.AcceptsLosses {
+		return failure.Advise(errors.New("nothing was published: "+text), "if you intend that, pass --yes")
+	}
+	run.Progress.Warnf("%s", text)
+	return nil
+}

@@ -1,0 +1,161 @@
+package publisher
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/issuer"
+)
+
+const keepYourTool = "keep your tool, and let its hook sign (docs/guides/move-a-repository.md)"
+
+// move is the part of a run that replaces another tool's index for apt.
+type move struct {
+	run *publishRun
+	old *repository.Predecessor
+}
+
+// findMove returns nil unless the directory has another tool's index under the run's name. Nobody must replace
+// that index by accident, so findMove refuses a run that does not name the component, as the advised command does.
+func (run *publishRun) findMove() (*move, error) {
+	old, err := run.repo.Predecessor()
+	if err != nil {
+		return nil, err
+	}
+	if old == nil {
+		run.warnOfUnseenIndex()
+		return nil, nil
+	}
+	foreign := fmt.Errorf("%s was not created by this program", old.Dir)
+	if !old.HasOneComponent() {
+		err := fmt.Errorf("%w, and publish cannot keep its components %.200q apart", foreign, strings.Join(old.Components, " "))
+		return nil, failure.Advise(err, keepYourTool)
+	}
+	m := &move{run, old}
+	if !deb822.Paragraph(run.request.fields).Has(repository.ComponentsField) && !run.request.Restore {
+		return nil, m.advise(foreign)
+	}
+	return m, nil
+}
+
+// warnOfUnseenIndex is for a person who has moved the other tool's index away, or has chosen another name.
+func (run *publishRun) warnOfUnseenIndex() {
+	if run.format.Name == policy.IndexApt && !osfile.Exists(run.repo.Base()) && run.repo.HasForeignPool() {
+		run.Progress.Warnf("%s has packages of another tool, but no dists/%s/Release to compare with. That tool's clients get these updates only if the name, "+
+			"Components, Codename, Origin and Label stay the same; --field sets the fields", run.request.Dir, run.target.publishedAs(run.format))
+	}
+}
+
+// advise adds to a refusal the command that does what the person has asked for, and keeps all that publish can keep.
+func (m *move) advise(refusal error) error {
+	p := m.run.request
+	p.Fields = nil
+	for _, f := range m.old.Fields {
+		p.Fields = append(p.Fields, f.Name+"="+f.Value)
+	}
+	p.Keep = m.keep()
+	lacking, err := m.leftOut()
+	if err != nil {
+		return err
+	}
+	p.Add = slices.Clone(p.Add)
+	for _, e := range lacking {
+		p.Add = append(p.Add, filepath.Join(p.Dir, e.File))
+	}
+	refusal = failure.Advise(refusal, "or %s", keepYourTool)
+	command := m.run.publishCommand(p)
+	if command == m.run.publishCommand(m.run.request) {
+		return refusal // The person has followed this advice already.
+	}
+	return failure.Advise(refusal, "to replace the other tool's index, and keep its packages and the fields on which its clients depend, run `%s`", command)
+}
+
+// keep returns the value for --keep. Unless the person has chosen one, older versions stay if the old index has any.
+func (m *move) keep() string {
+	versions := map[string]string{}
+	for _, e := range m.old.Packages {
+		if version, seen := versions[e.Name]; seen && version != e.Version {
+			return cmp.Or(m.run.request.Keep, "all")
+		}
+		versions[e.Name] = e.Version
+	}
+	return m.run.request.Keep
+}
+
+// leftOut returns the packages of the old index that the run neither adds nor replaces.
+func (m *move) leftOut() ([]repoindex.Entry, error) {
+	p := m.run.request
+	if p.Restore { // The move was signed already, and only its upload has failed.
+		return nil, nil
+	}
+	keep, err := Publication{Keep: m.keep()}.parseFields(m.run.format)
+	if err != nil {
+		return nil, err
+	}
+	return repository.NotReplacedBy(policy.IndexApt, m.old.Packages, keep, p.Add)
+}
+
+// losses says in what ways the next index would fail the clients of the old index.
+func (m *move) losses(next *repoindex.Release) ([]string, error) {
+	losses := slices.Concat(lostEntries(m.old.Release, next), m.lostArchitectures(next), m.lostKeys())
+	for _, change := range releaseInfoChanges(m.old.Release, next) {
+		losses = append(losses, "apt update fails, and says that the repository "+change)
+	}
+	lacking, err := m.leftOut()
+	if len(lacking) > 0 {
+		losses = append(losses, "clients can no longer install "+namesOf(lacking))
+	}
+	return losses, err
+}
+
+// lostArchitectures finds the rare architectures whose machines have got only packages for all architectures.
+func (m *move) lostArchitectures(next *repoindex.Release) (losses []string) {
+	if !slices.ContainsFunc(m.old.Packages, func(e repoindex.Entry) bool { return e.Architecture == packaging.Independent }) {
+		return nil
+	}
+	for _, architecture := range m.old.Architectures {
+		if architecture != "source" && !slices.Contains(next.Architectures, architecture) {
+			losses = append(losses, fmt.Sprintf("machines with the architecture %s get no updates until you publish a package for it", words.Plain(architecture)))
+		}
+	}
+	return losses
+}
+
+// lostKeys compares the policy's keys with the keys that clients are known to accept.
+func (m *move) lostKeys() (losses []string) {
+	signers := signersIn(m.old.Dir)
+	hasSigned := func(c policy.Certificate) bool { return slices.Contains(signers, issuer.KeyIDOf(c.Fingerprint)) }
+	isAllowed := func(c policy.Certificate) bool {
+		return strings.Contains(strings.ToUpper(m.old.SignedBy), c.Fingerprint)
+	}
+	own := m.run.target.Suite.IndexCertificates(m.run.target.Index.Name)
+	if len(signers) > 0 && !slices.ContainsFunc(own, hasSigned) {
+		losses = append(losses, fmt.Sprintf("apt update fails on machines that lack the policy's key, because the old index was signed by another key, %s", signers[0]))
+	}
+	if m.old.SignedBy != "" && !slices.ContainsFunc(own, isAllowed) {
+		losses = append(losses, "apt update fails unless the policy's key is a subkey of a key in the old field Signed-By")
+	}
+	return losses
+}
+
+// signersIn returns the keys that have signed the Release file in a directory, as far as they can be read.
+func signersIn(dir string) (signers []issuer.KeyID) {
+	for _, name := range []string{"InRelease", "Release.gpg"} {
+		signature, _ := os.ReadFile(filepath.Join(dir, name)) // A repository may have either file, or neither.
+		named, _ := issuer.KeyIDs(signature)
+		signers = append(signers, named...)
+	}
+	return signers
+}
