@@ -38,7 +38,7 @@ func (a *app) hookCommand() *cobra.Command {
 }
 
 func (a *app) refreshAfterDownload(ctx context.Context, m *installcheck.Machine) error {
-	downloaded, err := apt.AwaitDownload(ctx)
+	downloaded, err := apt.AwaitDownload(ctx, installcheck.Scratch{State: m.State})
 	if err != nil || !downloaded {
 		return err
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -38,15 +37,19 @@ func (a *app) onMachine(cmd *cobra.Command, action func(context.Context, *instal
 		if err != nil {
 			return err
 		}
-		program, err := os.Executable()
+		program, err := installcheck.FindProgram()
 		if err != nil {
 			return err
 		}
+		scratch := installcheck.Scratch{State: dir}
 		return action(ctx, &installcheck.Machine{
 			State: dir, Program: program, Now: time.Now,
-			Waiting:  func(why string) { a.Say(installcheck.OwnPackage, why) },
-			Warning:  func(err error) { a.Warnf("%v", failure.InlineAdvice(err)) },
-			Managers: map[policy.IndexFormat]installcheck.Manager{policy.IndexApt: apt.Manager{}, policy.IndexPacman: pacman.Manager{}},
+			Waiting: func(why string) { a.Say(installcheck.OwnPackage, why) },
+			Warning: func(err error) { a.Warnf("%v", failure.InlineAdvice(err)) },
+			Managers: map[policy.IndexFormat]installcheck.Manager{
+				policy.IndexApt:    apt.Manager{Scratch: scratch},
+				policy.IndexPacman: pacman.Manager{Scratch: scratch},
+			},
 		}, args)
 	})
 	return cmd

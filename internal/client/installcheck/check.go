@@ -64,14 +64,14 @@ func (m *Machine) Check(ctx context.Context, manager policy.IndexFormat, input i
 func (m *Machine) checkIfEnabled(ctx context.Context, manager policy.IndexFormat, input io.Reader) ([]Verdict, error) {
 	all, err := m.repositories()
 	if err != nil {
-		return nil, err
+		return nil, m.checkWithoutSettings(ctx, manager, input, err)
 	}
 	enabled := ofManager(all, manager)
 	if len(enabled) == 0 {
-		return nil, m.errNoSettings(ctx, manager)
+		return nil, m.checkWithoutSettings(ctx, manager, input, m.errNoSettings(ctx, manager))
 	}
 	verdicts, err := m.check(ctx, enabled, input)
-	if err != nil && onlyWarn(enabled) {
+	if err != nil && onlyWarn(enabled) && !errors.Is(err, ErrOnlyWarn) {
 		return nil, fmt.Errorf("%w: %w", ErrOnlyWarn, err)
 	}
 	return verdicts, err
@@ -86,12 +86,15 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 		return nil, nil // the transaction has nothing to check
 	}
 	locked, err := m.lock(ctx)
+	if IsDiskFault(err) {
+		return nil, ExcuseRemoval(t, err)
+	}
 	if err != nil {
 		return nil, err
 	}
 	defer locked.Close()
 	if err := loadAll(enabled); err != nil {
-		return nil, err
+		return nil, ExcuseRemoval(t, err)
 	}
 
 	// All indexes must verify, because a forged index can influence a transaction that takes no file from it.
@@ -100,7 +103,7 @@ func (m *Machine) check(ctx context.Context, enabled []*repository, input io.Rea
 	refusals := s.verifyIndexes(ctx)
 	refusals = append(refusals, s.strays...)
 	if len(refusals) > 0 {
-		return nil, RefusedIndexes(refusals)
+		return nil, errOfRefusals(t, refusals)
 	}
 	sources := s.sources()
 	packages, err := s.packages(ctx, t, sources)

@@ -106,6 +106,9 @@ func (x *source) updateTrust(ctx context.Context, files []attest.Digest) error {
 	if isConflict(err) {
 		return err
 	}
+	if err := r.checkNothingLost(); err != nil {
+		return err
+	}
 	if err != nil {
 		r.warnOfStaleTrust(err)
 	}

@@ -17,10 +17,13 @@ func (m *Machine) Disable(ctx context.Context, name string) error {
 		return err
 	}
 	locked, err := m.lock(ctx)
-	if err != nil {
+	switch {
+	case isDiskFull(err): // the lock file cannot be created, so no other process has the lock
+	case err != nil:
 		return err
+	default:
+		defer locked.Close()
 	}
-	defer locked.Close()
 	names, err := m.names()
 	if err != nil {
 		return err

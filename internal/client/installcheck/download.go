@@ -3,6 +3,7 @@ package installcheck
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -51,6 +52,8 @@ func explainFetch(what string, err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case IsDiskFault(err):
+		return fmt.Errorf("downloading %s: %w", what, err)
 	case errors.Is(err, ErrMissing):
 		return failure.Newf(failure.Unverified, "%s is %w", what, ErrMissing)
 	case errors.Is(err, ErrTooLarge):

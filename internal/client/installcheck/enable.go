@@ -26,11 +26,12 @@ func (m *Machine) Enable(ctx context.Context, name string, s Settings, trust evi
 	}
 	r := m.newRepository(name)
 	r.Settings = s
-	if err := r.completeSettings(ctx, trust); err != nil {
-		return nil, err
-	}
+	// The directory comes first, because it may be the only place for temporary files.
 	if err := durable.InstallDirectory(m.State, 0o755); err != nil {
 		return nil, adviseRoot(err)
+	}
+	if err := r.completeSettings(ctx, trust); err != nil {
+		return nil, err
 	}
 	locked, err := m.lock(ctx)
 	if err != nil {

@@ -45,6 +45,8 @@ type fixture struct {
 	entry   repoindex.Entry       // the only entry of index
 	pending installcheck.Package
 
+	isRemoval bool
+
 	keyrings map[string][]installcheck.Keyring // by location; the keyrings of other locations are unknown
 
 	// These are faults.
@@ -262,6 +264,8 @@ func (f *fixture) Read(_ *installcheck.Index, _ func(string) bool, each func(rep
 func (*fixture) StrayLists(*installcheck.Index) []installcheck.List { return nil }
 
 func (*fixture) ChangeIndexes(change func() error) error { return change() }
+
+func (f *fixture) IsRemoval() bool { return f.isRemoval }
 
 func (*fixture) IsUsual() bool { return true }
 

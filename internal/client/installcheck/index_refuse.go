@@ -44,6 +44,10 @@ func (s *survey) verifyIndexes(ctx context.Context) (refusals []error) {
 		case reason == nil:
 		case onlyWarn(x.candidates):
 			x.candidates[0].machine.Warning(x.describeFailure(reason))
+		case IsDiskFault(reason):
+			// The index stays, because a roll-back needs room too. The hook judges it before the next installation.
+			r := x.candidates[0]
+			refusals = append(refusals, r.machine.adviseOnDisk(fmt.Errorf("%s: checking the index of %s: %w", r.name, x.Title, reason)))
 		default:
 			refusals = append(refusals, s.refuseIndex(x, reason))
 		}
@@ -80,7 +84,7 @@ func (s *survey) refuseIndex(x *source, reason error) error {
 func isSuspicious(reason error) bool {
 	harmless := []error{policy.ErrUnreadable, errOtherSuite, evidence.ErrNeedsProof}
 	isReason := func(err error) bool { return errors.Is(reason, err) }
-	return failure.StatusOf(reason) != failure.Unavailable && !slices.ContainsFunc(harmless, isReason)
+	return failure.StatusOf(reason) != failure.Unavailable && !IsDiskFault(reason) && !slices.ContainsFunc(harmless, isReason)
 }
 
 // adviseOnHarmlessCauses adds advice to the refusal of an index, for each cause other than a stolen key that

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -29,6 +30,24 @@ type Machine struct {
 	Waiting func(why string)
 	// Warning is called with each failure after which a method continues.
 	Warning func(error)
+}
+
+// FindProgram returns the value of [Machine].Program. In a chroot without /proc, it looks for the name under which
+// the program was started.
+func FindProgram() (string, error) {
+	path, err := os.Executable()
+	if err == nil {
+		return path, nil
+	}
+	path, err = exec.LookPath(os.Args[0])
+	if err != nil {
+		return "", failure.Advise(err, "mount /proc, or run this program with its full path")
+	}
+	path, err = filepath.Abs(path)
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(path)
 }
 
 // Command returns a command line of the program, for a person to run.
@@ -59,7 +78,7 @@ func (m *Machine) lock(ctx context.Context) (*durable.Locked, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, errNothingEnabled
 	}
-	return locked, adviseRoot(err)
+	return locked, m.adviseOnDisk(adviseRoot(err))
 }
 
 var errNothingEnabled = failure.Usagef("no repository is enabled")

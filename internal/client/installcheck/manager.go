@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
@@ -37,7 +38,7 @@ type Manager interface {
 	// Open returns what the package manager has downloaded, outside a transaction.
 	Open(ctx context.Context) (Store, error)
 	// Begin reads the input of the hook. It returns nil if there is nothing to check. An error stops
-	// the whole transaction.
+	// the whole transaction, unless it wraps [ErrOnlyWarn].
 	Begin(ctx context.Context, input io.Reader) (Transaction, error)
 }
 
@@ -119,6 +120,7 @@ type Version struct{ Name, Version string }
 // Transaction is what a package manager is about to do.
 type Transaction interface {
 	Store
+	Plan
 	// Packages returns the files that must have evidence, or pass for another reason. It leaves out the user's
 	// own files.
 	Packages(ctx context.Context, s Sources) ([]*Package, error)
@@ -158,3 +160,7 @@ type Listing struct {
 	Entry repoindex.Entry
 	Index *Index
 }
+
+// NoInput returns the input of a program that reads nothing. Go would otherwise open /dev/null, which a chroot
+// may lack.
+func NoInput() io.Reader { return strings.NewReader("") }

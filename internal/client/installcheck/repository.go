@@ -65,11 +65,15 @@ type repository struct {
 
 	policyKeys, keyringKeys keySet // see policyKeysFile
 
+	mark     mark
+	markFile string // empty if no mark is stored
+
 	// These last for one command.
 	updated      map[string]error // the result of update for each location that was asked
 	unresponsive map[string]bool  // the locations that were unavailable after update had waited long for them
 	home         *Index           // an index at Location, if the package manager has such a source
 	needed       map[string]bool  // names of the evidence files that were looked for
+	unstored     error            // why update could not store what a server has
 	warned       bool             // the user knows that the trust file may be old
 }
 
@@ -110,6 +114,9 @@ func (r *repository) load() error {
 	if err := r.read(seenFile, &r.seen); err != nil {
 		return r.adviseReenable(err)
 	}
+	if err := r.loadMark(); err != nil {
+		return r.adviseReenable(err)
+	}
 	return r.adviseReenable(r.loadKeys())
 }
 
@@ -130,6 +137,8 @@ func (r *repository) setTrust(trust evidence.Trust) error {
 // save stores the keys, the trust file and the notices. The keys come first, because the new trust file may lack
 // the policies that have named them.
 func (r *repository) save() error {
+	// The mark matters only if one of the writes below fails, and that failure is the error to report.
+	_ = r.raiseMark()
 	trust, err := r.trust.Encode()
 	if err != nil {
 		return err

@@ -1,19 +1,84 @@
 package installcheck
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// MakeScratchDir makes a temporary directory that only its owner can read. Like apt, it uses /tmp if TMPDIR
-// does not work.
-func MakeScratchDir() (string, error) {
-	const prefix = OwnPackage + "-"
-	if filepath.IsAbs(os.TempDir()) {
-		dir, err := os.MkdirTemp("", prefix)
-		if err == nil {
+const (
+	// A file system with this much room is enough for the temporary files of any usual step.
+	ampleBytes  = 64 << 20
+	ampleInodes = 1024
+	// probeBytes is more than a file system keeps inside an inode.
+	probeBytes = 16 << 10
+)
+
+// ErrNoRoom says that the check, or a program that it has started, could not write its temporary files.
+var ErrNoRoom = errors.New("there is no room for temporary files")
+
+// Scratch makes temporary directories. apt and pacman can install packages while /tmp is full or read-only, so
+// the check has further places.
+type Scratch struct {
+	State string // see [Machine]; it may be empty
+}
+
+// MakeDir makes a directory that only its owner can read. It prefers the first place with ample room, and then
+// the place with the most room. Its error wraps [ErrNoRoom].
+func (s Scratch) MakeDir() (string, error) {
+	places := slices.Compact([]string{os.TempDir(), "/tmp", s.State, "/dev/shm"})
+	places = slices.DeleteFunc(places, func(place string) bool { return !filepath.IsAbs(place) })
+	slices.SortStableFunc(places, func(a, b string) int { return cmp.Compare(roomIn(b), roomIn(a)) })
+	for _, place := range places {
+		dir, err := os.MkdirTemp(place, OwnPackage+"-")
+		if err != nil {
+			continue
+		}
+		if CheckRoom(dir) == nil {
 			return dir, nil
 		}
+		_ = os.Remove(dir) // it is empty
 	}
-	return os.MkdirTemp("/tmp", prefix)
+	return "", NoRoomIn(words.Or(places))
+}
+
+// NoRoomIn returns [ErrNoRoom] with the place and with advice.
+func NoRoomIn(place string) error {
+	return failure.Advise(fmt.Errorf("%w in %s", ErrNoRoom, place), "free some space, or set TMPDIR to a writable directory, and retry")
+}
+
+// roomIn returns the free bytes of a directory's file system, up to ampleBytes. It returns 0 if few inodes are left.
+func roomIn(dir string) uint64 {
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(dir, &disk); err != nil {
+		return 0
+	}
+	if disk.Files > 0 && disk.Ffree < ampleInodes {
+		return 0
+	}
+	return min(disk.Bavail*uint64(disk.Bsize), ampleBytes)
+}
+
+// HasAmpleRoom reports whether a directory has so much room that a failure there must have had another cause.
+func HasAmpleRoom(dir string) bool { return roomIn(dir) == ampleBytes }
+
+// CheckRoom returns an error that wraps [ErrNoRoom] if a directory of [Scratch.MakeDir] is full. In doubt it
+// writes a file, because root may use blocks that do not count as free.
+func CheckRoom(dir string) error {
+	if HasAmpleRoom(dir) {
+		return nil
+	}
+	probe := filepath.Join(dir, ".probe")
+	defer os.Remove(probe) //nolint:errcheck // the caller removes the whole directory
+	if err := os.WriteFile(probe, make([]byte, probeBytes), 0o600); err != nil {
+		return NoRoomIn(filepath.Dir(dir))
+	}
+	return nil
 }

@@ -21,7 +21,7 @@ import (
 // conflictError means that the repository's trust file contradicts the machine's, or has a policy that this
 // program cannot read. The hook then refuses the repository's packages.
 //
-// After any other failure of [repository.update], the hook continues with the stored trust file and notices.
+// After any other failure of the server, the hook continues with the stored trust file and notices.
 // Refusing would protect nobody, because a mirror can also withhold withdrawals without causing an error.
 type conflictError struct{ error }
 
@@ -44,12 +44,15 @@ func (r *repository) update(ctx context.Context, location string, mirror Mirror)
 	r.unresponsive[location] = failure.StatusOf(fetchErr) == failure.Unavailable && time.Since(began) > longWait
 	// The state is saved even after an error, so that a new policy applies even if the notices are unavailable.
 	saveErr := r.save()
-	if fetchErr != nil {
-		r.updated[location] = fetchErr
-		return fetchErr
+	if IsDiskFault(fetchErr) {
+		saveErr = fetchErr
 	}
-	r.updated[location] = saveErr
-	return saveErr
+	r.updated[location] = fetchErr
+	if saveErr != nil {
+		r.unstored = r.machine.adviseOnDisk(fmt.Errorf("this machine cannot store the newest policy and withdrawals: %w", saveErr))
+		r.updated[location] = r.unstored
+	}
+	return r.updated[location]
 }
 
 // fetchTrustAndNotices downloads the repository's trust file and notices, and applies them in memory. It

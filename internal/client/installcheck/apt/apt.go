@@ -16,14 +16,16 @@ import (
 )
 
 // Manager is the apt of this machine, or the one that APT_CONFIG describes.
-type Manager struct{}
+type Manager struct {
+	Scratch installcheck.Scratch
+}
 
 // Locate implements [installcheck.Manager].
-func (Manager) Locate(ctx context.Context, given string) (string, error) {
+func (m Manager) Locate(ctx context.Context, given string) (string, error) {
 	if !strings.Contains(given, ":/") {
 		return "", failure.Usagef("pass the whole URL as it appears in apt's sources, such as https://repo.example.org/")
 	}
-	s, err := openStore(ctx, nil, "")
+	s, err := m.openStore(ctx, nil, "")
 	if err != nil {
 		return "", err
 	}
@@ -40,16 +42,16 @@ func (Manager) Locate(ctx context.Context, given string) (string, error) {
 
 // Open implements [installcheck.Manager]. If a hook of apt or apt-get runs this program, the settings of
 // that command count, such as the proxy on its command line.
-func (Manager) Open(ctx context.Context) (installcheck.Store, error) {
+func (m Manager) Open(ctx context.Context) (installcheck.Store, error) {
 	c := findCaller()
 	if !c.isApt() {
-		return openStore(ctx, nil, "")
+		return m.openStore(ctx, nil, "")
 	}
-	settings, err := c.settings(ctx)
+	settings, err := c.settings(ctx, m.Scratch)
 	if err != nil {
 		return nil, err
 	}
-	s, err := openStore(ctx, settings, c.dir)
+	s, err := m.openStore(ctx, settings, c.dir)
 	if err != nil {
 		return nil, err
 	}

@@ -89,8 +89,8 @@ func (c caller) options() (options []string) {
 func (c caller) isApt() bool { return c.program == "apt" || c.program == "apt-get" }
 
 // settings returns the configuration of the caller.
-func (c caller) settings(ctx context.Context) ([]setting, error) {
-	out, err := c.askConfig(ctx, "dump", "--no-empty", "--format", "%F=%V%n")
+func (c caller) settings(ctx context.Context, scratch installcheck.Scratch) ([]setting, error) {
+	out, err := c.askConfig(ctx, scratch, "dump", "--no-empty", "--format", "%F=%V%n")
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +99,8 @@ func (c caller) settings(ctx context.Context) ([]setting, error) {
 
 // askConfig runs apt-config with the caller's options and under the caller's name. apt chooses the settings
 // below Binary:: by that name.
-func (c caller) askConfig(ctx context.Context, args ...string) (string, error) {
-	dir, err := installcheck.MakeScratchDir()
+func (c caller) askConfig(ctx context.Context, scratch installcheck.Scratch, args ...string) (string, error) {
+	dir, err := scratch.MakeDir()
 	if err != nil {
 		return "", err
 	}
@@ -111,6 +111,7 @@ func (c caller) askConfig(ctx context.Context, args ...string) (string, error) {
 		return "", err
 	}
 	tool := process.Tool{Program: link, Args: append(c.options(), args...), Dir: c.dir, Detached: true}
+	tool.Stdin = installcheck.NoInput()
 	out, complaint, err := tool.Output(ctx)
 	if err != nil {
 		return "", fmt.Errorf("reading the settings of %s: %w: %s", c.program, err, sanitize(complaint))

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -37,7 +38,8 @@ type config struct {
 	// If it is nil, the machine's configuration files apply.
 	inherited []setting
 	// dir is the working directory of that apt. If it is empty, the hook has the same directory.
-	dir string
+	dir     string
+	scratch installcheck.Scratch
 
 	partsDir, mainFile      string // of the configuration
 	sourcesDir, sourcesFile string
@@ -61,9 +63,13 @@ var neverInherited = []string{
 }
 
 // readConfig asks apt for the values that this package uses itself.
-func readConfig(ctx context.Context, inherited []setting, dir string) (*config, error) {
-	c := &config{inherited: inherited, dir: dir}
-	out, err := c.run(ctx, aptConfig, "shell",
+func (m Manager) readConfig(ctx context.Context, inherited []setting, dir string) (*config, error) {
+	c := &config{inherited: inherited, dir: dir, scratch: m.Scratch}
+	run := c.run
+	if inherited == nil {
+		run = c.runPlain // so disable finds the hooks even on a full disk
+	}
+	out, err := run(ctx, aptConfig, "shell",
 		"parts", "Dir::Etc::parts/d",
 		"main", "Dir::Etc::main/f",
 		"sourceParts", "Dir::Etc::sourceparts/d",
@@ -137,7 +143,7 @@ func (c *config) run(ctx context.Context, program string, args ...string) (strin
 // runWrapped is like [config.run], but starts the program through the command wrapper.
 func (c *config) runWrapped(ctx context.Context, wrapper []string, program string, args ...string) (string, error) {
 	// The settings go into a file, because a proxy's password may be among them.
-	dir, err := installcheck.MakeScratchDir()
+	dir, err := c.scratch.MakeDir()
 	if err != nil {
 		return "", err
 	}
@@ -147,13 +153,38 @@ func (c *config) runWrapped(ctx context.Context, wrapper []string, program strin
 		return "", err
 	}
 	command := slices.Concat(wrapper, []string{program, "--config-file", file}, args)
-	// The hook reads apt's messages, so they must be in English.
-	tool := process.Tool{Program: command[0], Args: command[1:], Dir: c.dir, Env: append(os.Environ(), "LC_ALL=C"), Detached: true}
-	out, stderr, err := tool.Output(ctx)
-	if err != nil && stderr != "" {
-		err = fmt.Errorf("%w: %s", err, sanitize(stderr))
+	// apt copies each InRelease file that it reads to TMPDIR.
+	out, stderr, err := c.tool(command, "TMPDIR="+dir).Output(ctx)
+	// A server can put any text into apt's messages, so the disk must confirm them.
+	if err != nil && noSpaceMessage.MatchString(stderr) && !installcheck.HasAmpleRoom(dir) {
+		return out, installcheck.NoRoomIn(filepath.Dir(dir))
 	}
-	return out, err
+	return out, withMessages(err, stderr)
+}
+
+// noSpaceMessage matches how apt reports ENOSPC and EDQUOT.
+var noSpaceMessage = regexp.MustCompile(`No space left on device|Disk quota exceeded`)
+
+// runPlain is like [config.run], but the program gets the machine's settings as they are. It writes no file.
+func (c *config) runPlain(ctx context.Context, program string, args ...string) (string, error) {
+	out, stderr, err := c.tool(append([]string{program}, args...)).Output(ctx)
+	return out, withMessages(err, stderr)
+}
+
+// tool returns a command with some more environment variables.
+func (c *config) tool(command []string, variables ...string) process.Tool {
+	// The hook reads apt's messages, so they must be in English.
+	env := slices.Concat(os.Environ(), []string{"LC_ALL=C"}, variables)
+	tool := process.Tool{Program: command[0], Args: command[1:], Dir: c.dir, Env: env, Detached: true}
+	tool.Stdin = installcheck.NoInput()
+	return tool
+}
+
+func withMessages(err error, stderr string) error {
+	if err == nil || stderr == "" {
+		return err
+	}
+	return fmt.Errorf("%w: %s", err, sanitize(stderr))
 }
 
 // text returns a configuration file that replaces the machine's settings with the inherited settings.

@@ -12,6 +12,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
 // The hook speaks version 0.1 of the protocol in apt's doc/json-hooks-protocol.md.
@@ -26,7 +28,7 @@ var downloadOnly = regexp.MustCompile(`^-[a-zA-Z]*d|^--download-only`)
 
 // AwaitDownload answers one call of a JSON hook, which apt makes at each step of an installation. It reports
 // whether apt has just finished downloading packages without installing them.
-func AwaitDownload(ctx context.Context) (bool, error) {
+func AwaitDownload(ctx context.Context, scratch installcheck.Scratch) (bool, error) {
 	descriptor, err := strconv.Atoi(os.Getenv("APT_HOOK_SOCKET"))
 	if err != nil {
 		return false, errors.New("only apt runs this hook")
@@ -40,17 +42,20 @@ func AwaitDownload(ctx context.Context) (bool, error) {
 	if !finished {
 		return false, nil
 	}
-	return findCaller().onlyDownloads(ctx)
+	return findCaller().onlyDownloads(ctx, scratch)
 }
 
-func (c caller) onlyDownloads(ctx context.Context) (bool, error) {
+func (c caller) onlyDownloads(ctx context.Context, scratch installcheck.Scratch) (bool, error) {
 	if slices.ContainsFunc(c.args, downloadOnly.MatchString) {
 		return true, nil
 	}
 	if !c.isApt() {
 		return false, nil
 	}
-	answer, err := c.askConfig(ctx, "shell", "value", "APT::Get::Download-Only/b")
+	answer, err := c.askConfig(ctx, scratch, "shell", "value", "APT::Get::Download-Only/b")
+	if installcheck.IsDiskFault(err) {
+		return false, nil // this hook also runs after a removal, and could store no evidence anyway
+	}
 	return answer == "value='true'\n", err
 }
 

@@ -50,8 +50,8 @@ func hookFile(hooks []setting) []byte {
 }
 
 // Hooks implements [installcheck.Manager].
-func (Manager) Hooks(ctx context.Context, command []string) ([]installcheck.Hook, error) {
-	c, err := readConfig(ctx, nil, "")
+func (m Manager) Hooks(ctx context.Context, command []string) ([]installcheck.Hook, error) {
+	c, err := m.readConfig(ctx, nil, "")
 	if err != nil {
 		return nil, err
 	}
@@ -67,8 +67,8 @@ func (Manager) Hooks(ctx context.Context, command []string) ([]installcheck.Hook
 
 // CheckHooks implements [installcheck.Manager]. It asks for the settings of each program, because a setting
 // below Binary:: applies to only one program. All other front ends have the same settings as apt-config.
-func (Manager) CheckHooks(ctx context.Context, command []string) error {
-	c, err := readConfig(ctx, nil, "")
+func (m Manager) CheckHooks(ctx context.Context, command []string) error {
+	c, err := m.readConfig(ctx, nil, "")
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (Manager) CheckHooks(ctx context.Context, command []string) error {
 		return err
 	}
 	for _, program := range []string{"apt", "apt-get", "apt-config"} {
-		settings, err := caller{program: program}.settings(ctx)
+		settings, err := caller{program: program}.settings(ctx, m.Scratch)
 		if err != nil {
 			return err
 		}

@@ -76,7 +76,7 @@ func (m mirror) Fetch(ctx context.Context, paths []string, limit int64, each fun
 
 // fetchGroup runs apt-helper once. It either calls each for all paths, or returns an error.
 func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, each func(string, []byte, error)) error {
-	dir, err := installcheck.MakeScratchDir()
+	dir, err := m.config.scratch.MakeDir()
 	if err != nil {
 		return err
 	}
@@ -113,6 +113,9 @@ func (m mirror) fetchGroup(ctx context.Context, paths []string, limit int64, eac
 	ctx, cancel := context.WithTimeoutCause(ctx, baseTime+time.Duration(len(paths))*timePerFile, errSlow)
 	defer cancel()
 	progress, runErr := m.config.runWrapped(ctx, limitWrapper(limit), aptHelper, args...)
+	if installcheck.IsDiskFault(runErr) {
+		return runErr
+	}
 	failures := readFailures(progress)
 	if runErr != nil && ctx.Err() != nil {
 		return fmt.Errorf("downloading from %s: %w", m.base, runErr)

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
 // maxInput is the size limit of what apt hands to the hook, in bytes. A package takes about 200.
@@ -83,6 +85,18 @@ func readSettings(text string) (settings []setting) {
 		settings = append(settings, setting{unescape(name), unescape(value)})
 	}
 	return settings
+}
+
+// IsRemoval implements [installcheck.Plan]. An upgrade that only removes packages does not count, because the
+// indexes have chosen them.
+func (p *plan) IsRemoval() bool {
+	if len(p.installs) > 0 || p.parseErr != nil {
+		return false
+	}
+	isUpgrade := func(word string) bool {
+		return slices.Contains([]string{"upgrade", "dist-upgrade", "full-upgrade"}, word)
+	}
+	return !slices.ContainsFunc(p.command, isUpgrade) && !p.removesUnasked(installcheck.OwnPackage)
 }
 
 // removesUnasked reports whether apt would remove a package although the command line does not ask for that.

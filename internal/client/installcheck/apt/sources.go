@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
 // target is a file that apt downloads for a source, such as a list of packages. apt may not have it yet.
@@ -80,7 +79,7 @@ func (c *config) newView(lists []string) (view, error) {
 			paths = append(paths, filepath.Join(c.listsDir, name))
 		}
 	}
-	dir, err := installcheck.MakeScratchDir()
+	dir, err := c.scratch.MakeDir()
 	if err != nil {
 		return view{}, err
 	}

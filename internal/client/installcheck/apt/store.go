@@ -21,8 +21,8 @@ type store struct {
 }
 
 // openStore asks apt for its sources. inherited and dir are as in [config].
-func openStore(ctx context.Context, inherited []setting, dir string) (*store, error) {
-	c, err := readConfig(ctx, inherited, dir)
+func (m Manager) openStore(ctx context.Context, inherited []setting, dir string) (*store, error) {
+	c, err := m.readConfig(ctx, inherited, dir)
 	if err != nil {
 		return nil, err
 	}

@@ -34,7 +34,7 @@ type transaction struct {
 }
 
 // Begin implements [installcheck.Manager].
-func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transaction, error) {
+func (m Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transaction, error) {
 	p, err := readPlan(input)
 	if err != nil {
 		return nil, errUnreadablePlan(err)
@@ -42,7 +42,10 @@ func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transac
 	if len(p.installs) == 0 && len(p.removals) == 0 && p.parseErr == nil {
 		return nil, nil
 	}
-	s, err := openStore(ctx, p.settings, "")
+	s, err := m.openStore(ctx, p.settings, "")
+	if installcheck.IsDiskFault(err) {
+		return nil, installcheck.ExcuseRemoval(p, err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
 // config is pacman's configuration.
@@ -24,6 +25,8 @@ type config struct {
 
 	repositories []string           // in the order of their priority
 	sections     map[string]section // of each repository
+
+	scratch installcheck.Scratch
 }
 
 // section has the values of each setting in a section of the configuration.
@@ -193,7 +196,9 @@ func (c *config) cachedPaths(file string) (paths []string) {
 }
 
 func (c *config) mirror(repository string) *mirror {
-	return newMirror(c.sections[repository]["Server"], c.downloader())
+	m := newMirror(c.sections[repository]["Server"], c.downloader())
+	m.scratch = c.scratch
+	return m
 }
 
 func (c *config) downloader() downloader {

@@ -21,7 +21,9 @@ import (
 )
 
 // Manager implements [installcheck.Manager]. A location is the name of a section of pacman.conf.
-type Manager struct{}
+type Manager struct {
+	Scratch installcheck.Scratch
+}
 
 // Locate implements [installcheck.Manager].
 func (m Manager) Locate(ctx context.Context, given string) (string, error) {
@@ -36,10 +38,11 @@ func (m Manager) Locate(ctx context.Context, given string) (string, error) {
 }
 
 // Open implements [installcheck.Manager].
-func (Manager) Open(ctx context.Context) (installcheck.Store, error) {
+func (m Manager) Open(ctx context.Context) (installcheck.Store, error) {
 	c, err := readConfig(ctx, commandLine{})
 	if err != nil {
 		return nil, err
 	}
+	c.scratch = m.Scratch
 	return &store{config: c, names: c.repositories}, nil
 }

@@ -47,6 +47,7 @@ type receiver = func(path string, data []byte, err error)
 type mirror struct {
 	servers  []string
 	download downloader
+	scratch  installcheck.Scratch
 	faults   map[string][]error // of each server
 }
 
@@ -109,7 +110,7 @@ func mostUsefulError(errs []error) error {
 	if len(errs) == 0 {
 		return errNoServer
 	}
-	for _, answer := range []error{installcheck.ErrTooLarge, installcheck.ErrMissing} {
+	for _, answer := range []error{installcheck.ErrNoRoom, installcheck.ErrTooLarge, installcheck.ErrMissing} {
 		for _, err := range errs {
 			if errors.Is(err, answer) {
 				return err
@@ -125,7 +126,7 @@ func (m *mirror) askServer(ctx context.Context, server string, paths []string, l
 	if faults := m.faults[server]; len(faults) >= maxFaults {
 		return fmt.Errorf("not tried, because other files failed, such as: %s", faults[0].Error())
 	}
-	dir, err := installcheck.MakeScratchDir()
+	dir, err := m.scratch.MakeDir()
 	if err != nil {
 		return err
 	}
@@ -140,6 +141,12 @@ func (m *mirror) askServer(ctx context.Context, server string, paths []string, l
 	ctx, cancel := context.WithTimeoutCause(ctx, roundTimeout, errTimeout)
 	defer cancel()
 	m.download(ctx, transfers, limit)
+	// An XferCommand does not say why it has failed, and a full disk must not pass for a server that is down.
+	if slices.ContainsFunc(transfers, func(t *transfer) bool { return t.err != nil }) {
+		if err := installcheck.CheckRoom(dir); err != nil {
+			return err
+		}
+	}
 	for i, t := range transfers {
 		data, err := t.read(limit)
 		if isFault(err, limit) {

@@ -3,9 +3,13 @@ package pacman
 import (
 	"context"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"sync"
+
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
 // withXferCommand runs a command for each file. Its output is dropped, because it may quote the URL.
@@ -33,6 +37,8 @@ func runXferCommand(ctx context.Context, command []string, t *transfer, limit in
 	}
 	tool := withFileSizeLimit(limit, args...)
 	tool.Dir = filepath.Dir(t.file) // for a command without %o
+	tool.Streams = process.Streams{Stdin: installcheck.NoInput(), Stdout: io.Discard, Stderr: io.Discard}
+	tool.Untrusted = true
 	err := tool.Run(ctx)
 	if err == nil {
 		return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/client/installcheck"
 )
 
 // queryTimeout is how long pacman and pacman-conf may take to answer. Both read only local files.
@@ -18,6 +19,9 @@ const queryTimeout = time.Minute
 
 // defaultConfig is the configuration of a pacman that is run without --config.
 const defaultConfig = "/etc/pacman.conf"
+
+// standardInput is the target of /dev/stdin. A chroot may lack that link.
+const standardInput = "/proc/self/fd/0"
 
 // systemProgram returns the program that belongs to the system's pacman. PATH may be empty, or may begin with a
 // wrapper or another build, so it counts only if /usr/bin lacks the program.
@@ -33,6 +37,7 @@ func systemProgram(name string) string {
 // configuration of the pacman that has this command line.
 func (c *commandLine) query(ctx context.Context, program string, args ...string) (string, error) {
 	tool := process.Tool{Program: program, Args: args, Dir: c.dir}
+	tool.Stdin = installcheck.NoInput()
 	switch {
 	case len(c.architectures) > 0:
 		// The first architecture is the $arch of a Server. pacman-conf has no option for it, so the
@@ -41,7 +46,7 @@ func (c *commandLine) query(ctx context.Context, program string, args ...string)
 		if err != nil {
 			return "", err
 		}
-		tool.Args = append(tool.Args, "--config", "/dev/stdin")
+		tool.Args = append(tool.Args, "--config", standardInput)
 		tool.Stdin = strings.NewReader("[options]\nArchitecture = " + strings.Join(c.architectures, " ") + "\n" + string(text))
 	case c.config != "":
 		tool.Args = append(tool.Args, "--config", c.config)

@@ -39,7 +39,7 @@ type entry struct {
 }
 
 // Begin implements [installcheck.Manager].
-func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transaction, error) {
+func (m Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transaction, error) {
 	names, err := awaitNames(ctx, input)
 	if err != nil {
 		return nil, err
@@ -51,8 +51,12 @@ func (Manager) Begin(ctx context.Context, input io.Reader) (installcheck.Transac
 	if err != nil {
 		return nil, err
 	}
+	t.scratch = m.Scratch
 	return t, nil
 }
+
+// IsRemoval implements [installcheck.Plan]. For a removal, Begin returns no transaction.
+func (*transaction) IsRemoval() bool { return false }
 
 // awaitNames is [readNames], but returns when ctx ends. The input stays open if somebody runs the hook by hand.
 func awaitNames(ctx context.Context, input io.Reader) (map[string]bool, error) {

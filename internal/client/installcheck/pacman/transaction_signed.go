@@ -91,7 +91,7 @@ func (t *transaction) refuseAllOf(ctx context.Context, x *installcheck.Index, un
 // not say, it returns all names with the reason.
 func (t *transaction) listedForPacman(ctx context.Context, repository string) ([]string, error) {
 	names := slices.Sorted(maps.Keys(t.targets))
-	tool := process.Tool{Program: "pacman", Args: []string{"-Slq", "--config", "/dev/stdin", "--dbpath", t.dbPath}}
+	tool := process.Tool{Program: "pacman", Args: []string{"-Slq", "--config", standardInput, "--dbpath", t.dbPath}}
 	tool.Stdin = strings.NewReader("[" + repository + "]\nSigLevel = Never\n")
 	out, err := outputWithin(ctx, queryTimeout, tool)
 	if err != nil {

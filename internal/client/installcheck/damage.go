@@ -1,0 +1,67 @@
+package installcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"syscall"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// IsDiskFault reports whether the cause of an error is a full or read-only disk. Such an error says nothing
+// about a repository.
+func IsDiskFault(err error) bool { return isDiskFull(err) || errors.Is(err, syscall.EROFS) }
+
+func isDiskFull(err error) bool {
+	return errors.Is(err, ErrNoRoom) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// adviseOnDisk says how to repair the state directory, if that is the cause of an error.
+func (m *Machine) adviseOnDisk(err error) error {
+	if !IsDiskFault(err) || errors.Is(err, ErrNoRoom) {
+		return err
+	}
+	return failure.Advise(err, "give %s free space on a writable file system, and retry; you can still remove packages", m.State)
+}
+
+// Plan is what the input of a hook says about a transaction.
+type Plan interface {
+	// IsRemoval reports whether the user wants to remove packages, and the transaction unpacks nothing.
+	IsRemoval() bool
+}
+
+// ExcuseRemoval returns the error of a check that a disk fault or a damaged state directory has prevented. For a
+// removal, the error wraps [ErrOnlyWarn], because users remove packages in order to repair such a machine. The
+// damage must not be something that a server can feign. A nil plan has nothing to check.
+func ExcuseRemoval(p Plan, damage error) error {
+	if p == nil || p.IsRemoval() {
+		return fmt.Errorf("%w: %w", ErrOnlyWarn, damage)
+	}
+	return damage
+}
+
+// checkWithoutSettings refuses every transaction but a removal. damage says why the settings are unknown.
+func (m *Machine) checkWithoutSettings(ctx context.Context, manager policy.IndexFormat, input io.Reader, damage error) error {
+	t, err := m.begin(ctx, manager, input)
+	if errors.Is(err, ErrOnlyWarn) {
+		return err
+	}
+	if err != nil {
+		return damage
+	}
+	return ExcuseRemoval(t, damage)
+}
+
+// errOfRefusals returns the error of a transaction whose indexes have not all verified. An index that is at fault
+// itself stops even a removal.
+func errOfRefusals(t Transaction, refusals []error) error {
+	for _, refusal := range refusals {
+		if !IsDiskFault(refusal) {
+			return RefusedIndexes(refusals)
+		}
+	}
+	return ExcuseRemoval(t, refusals[0])
+}

@@ -1,0 +1,90 @@
+package installcheck
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+// mark says how much the machine has seen of a repository. Both numbers only grow.
+//
+// If a full disk keeps a command from storing a withdrawal or a policy, later commands must know that they lack
+// something, because the server may be unreachable by then, or serve older files. So the mark is stored as the name
+// of an empty file. Renaming that file needs neither a free block nor a free inode.
+type mark struct {
+	policy      uint64 // the newest serial
+	withdrawals int    // a withdrawal counts once for each of its files, even after it is lifted
+}
+
+const markFormat = "seen-policy-%d-withdrawals-%d"
+
+func (m mark) fileName() string { return fmt.Sprintf(markFormat, m.policy, m.withdrawals) }
+
+func (m mark) join(other mark) mark {
+	return mark{max(m.policy, other.policy), max(m.withdrawals, other.withdrawals)}
+}
+
+// knownMark returns the mark of the trust file and the notices that are in memory.
+func (r *repository) knownMark() mark {
+	known := mark{policy: r.chain.Newest().Serial}
+	for _, withdrawals := range r.seen.Notices.Withdrawals {
+		known.withdrawals += len(withdrawals)
+	}
+	return known
+}
+
+// loadMark reads the stored mark. Earlier versions of this program stored none, and a backup that was restored
+// over the directory leaves several.
+func (r *repository) loadMark() error {
+	names, err := namesIn(r.path(""))
+	for _, name := range names {
+		var found mark
+		if _, err := fmt.Sscanf(name, markFormat, &found.policy, &found.withdrawals); err == nil {
+			r.mark = r.mark.join(found)
+			r.markFile = name
+		}
+	}
+	return err
+}
+
+// raiseMark records how much the machine now knows.
+func (r *repository) raiseMark() (err error) {
+	r.mark = r.mark.join(r.knownMark())
+	name := r.mark.fileName()
+	switch r.markFile {
+	case name:
+		return nil
+	case "":
+		err = installFile(r.path(name), nil)
+	default:
+		err = os.Rename(r.path(r.markFile), r.path(name))
+	}
+	if err != nil {
+		return err
+	}
+	r.markFile = name
+	return durable.SyncDirectory(r.path(""))
+}
+
+// checkNothingLost returns an error if this command or an earlier command could not store a policy or a
+// withdrawal, and the machine still lacks it.
+func (r *repository) checkNothingLost() error {
+	if r.unstored != nil {
+		return r.unstored
+	}
+	known := r.knownMark()
+	var lost string
+	switch {
+	case known.policy < r.mark.policy:
+		lost = fmt.Sprintf("policy %d", r.mark.policy)
+	case known.withdrawals < r.mark.withdrawals:
+		lost = "the withdrawal of " + words.Count(r.mark.withdrawals-known.withdrawals, "file")
+	default:
+		return nil
+	}
+	return failure.Advise(fmt.Errorf("this machine has seen %s, but could not store it in %s", lost, r.machine.State),
+		"when that directory has free space and an up-to-date server of the repository is reachable, run %s", r.machine.Command("refresh"))
+}
