@@ -113,6 +113,9 @@ func (m *move) losses(next *repoindex.Release) ([]string, error) {
 	for _, change := range releaseInfoChanges(m.old.Release, next) {
 		losses = append(losses, "apt update fails, and says that the repository "+change)
 	}
+	if m.old.Fields.Has("Version") && m.run.repo.Field("Version") == "" {
+		losses = append(losses, "pins that name the old field Version no longer match")
+	}
 	lacking, err := m.leftOut()
 	if len(lacking) > 0 {
 		losses = append(losses, "clients can no longer install "+namesOf(lacking))

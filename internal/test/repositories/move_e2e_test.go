@@ -76,6 +76,7 @@ func TestE2EClientsOfRepreproNoticeNothingOfTheMove(t *testing.T) {
 		advised + " --field Components=main":                                  "component tools get no more updates",
 		strings.Replace(advised, "--field Codename=bookworm", "", 1):          "changed its 'Codename'",
 		strings.Replace(advised, "--field NotAutomatic=yes", "", 1):           "default priority",
+		strings.Replace(advised, "--field Version=12", "", 1):                 "pins that name the old field Version",
 		strings.Replace(advised, "www/pool/tools/o/other/"+other.path, "", 1): "no longer install other",
 	} {
 		l.shell(failure.Failed, command, loss, advised)
