@@ -25,6 +25,7 @@ type app struct {
 
 	stdin   io.Reader
 	environ []string
+	line    []string // the arguments, with the flags
 
 	config       string // --config
 	settings     settings.CLI
@@ -66,6 +67,7 @@ func (a *app) execute(ctx context.Context, args []string) error {
 	}
 	about.Prepare(root, args)
 	shortenHelp(root)
+	a.line = args
 	root.SetArgs(args)
 	root.SetIn(a.stdin)
 	root.SetOut(a.Stdout)
@@ -141,6 +143,7 @@ func (a *app) do(action func(ctx context.Context, args []string) error) func(*co
 		if err := a.typed(cmd).CheckFirstArgument(); err != nil {
 			return err
 		}
+		a.warnOfIgnoredValues(cmd)
 		return action(cmd.Context(), args)
 	}
 }
