@@ -16,6 +16,7 @@ import (
 // policies get there first, because the index may have to wait, or be refused for them.
 func (c *Client) serving(ctx context.Context, root, suite string, sign func(context.Context, *evidencedir.Writer) (*IndexResult, error)) (*IndexResult, error) {
 	served := &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress, Invocation: c.Invocation}
+	defer served.WarnOfLostIndexes()
 	// Until the log has published a new policy, there are no proofs. The index waits for that, and says why.
 	served.Prove = c.prover(time.Now()).WithProof
 	if err := served.Refresh(ctx, suite); err != nil && !errors.Is(err, ErrPending) {

@@ -48,6 +48,7 @@ func (u *update) add(ctx context.Context, x Index) error {
 		return err
 	}
 	u.inventory.replace(x.Name, next, u.dir.present, time.Now())
+	delete(u.lost, x.Name)
 	if u.holdsTrust { // The trust file may have waited only for this index.
 		if err := u.advanceTrust(ctx); err != nil {
 			return err

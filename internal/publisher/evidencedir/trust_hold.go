@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// mustHoldTrust reports whether the trust file at path has to stay for now, and tells the user why.
+// mustHoldTrust reports whether the trust file at path has to stay for now, and notes why for the user.
 //
 // The next log cannot prove an index that a restore has lost. With the next trust file, clients would
 // refuse that index, and so all of its packages.
@@ -27,17 +27,26 @@ func (u *update) mustHoldTrust(ctx context.Context, path string) (bool, error) {
 	if err != nil || len(lost) == 0 {
 		return false, err
 	}
+	u.lost = map[string]string{}
 	if why := u.checkStillSuffices(served); why != nil {
 		for _, index := range lost {
-			u.warnf("%s cannot wait for index %s, which a restore has lost: %v; machines with reprosign-verify refuse that index until you publish it again", path, index, why)
+			u.lost[index] = fmt.Sprintf("%s cannot wait for index %s, which a restore has lost: %v; machines with reprosign-verify refuse that index until you publish it again", path, index, why)
 		}
 		return false, nil
 	}
 	for _, index := range lost {
-		u.warnf("the next %s is held back until you publish index %s again, because a restore has lost that index; "+
+		u.lost[index] = fmt.Sprintf("the next %s is held back until you publish index %s again, because a restore has lost that index; "+
 			"until then, machines with reprosign-verify trust the old log, and ignore new exemptions by name", path, index)
 	}
 	return true, nil
+}
+
+// WarnOfLostIndexes names the indexes that must still be published again after a restore. Call it at the end
+// of a run, because the run itself may publish such an index.
+func (w *Writer) WarnOfLostIndexes() {
+	for _, index := range slices.Sorted(maps.Keys(w.lost)) {
+		w.warnf("%s", w.lost[index])
+	}
 }
 
 // lostIndexes returns the names of the indexes that verify only with the served trust file, and for

@@ -52,6 +52,7 @@ type Writer struct {
 	Invocation invocation.Invocation
 
 	warned []string
+	lost   map[string]string // for [Writer.WarnOfLostIndexes], by the name of the index
 }
 
 // Index is a signed index.

@@ -3,6 +3,7 @@
 package guides_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -65,7 +66,9 @@ reprosign publish apt --index apt
 for copy in withdrawn changed; do cp -a apt $copy; done`)
 	run(installChecked)
 
-	run("reprosign publish apt --index extra")
+	if out := run("reprosign publish apt --index extra 2>&1"); strings.Contains(out, "held back") {
+		t.Errorf("the run that publishes the last lost index says:\n%s", out)
+	}
 	wantNewTrust("apt")
 	run(installChecked)
 
