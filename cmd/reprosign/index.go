@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
 func (a *app) indexCommand() *cobra.Command {
@@ -100,6 +101,7 @@ type indexResult struct {
 	UncomparedFiles []string         `json:"uncompared_files,omitzero"`
 	Written         []string         `json:"written,omitzero"`  // files, if it was signed
 	Unlisted        []string         `json:"unlisted,omitzero"` // package files that publish took out of the index
+	Changes         []offer.Update   `json:"changes,omitzero"`  // what publish has changed for clients
 }
 
 func (a *app) indexCheckCommand() *cobra.Command {
@@ -130,7 +132,7 @@ The exit status is the same as for reprosign index sign: 0 if the index would be
 func indexResultOf(r *publisher.IndexResult) indexResult {
 	d := indexResult{
 		Schema: "reprosign/index/v1", Suite: r.Suite, Index: r.Index, SHA256: r.SHA256, Request: r.Request,
-		Problems: []string{}, Uncovered: []string{}, Written: r.Written, Unlisted: r.Left,
+		Problems: []string{}, Uncovered: []string{}, Written: r.Written, Unlisted: r.Left, Changes: r.Changes,
 	}
 	v := r.Verdict
 	if v == nil {
@@ -166,6 +168,7 @@ func (a *app) printIndex(r *publisher.IndexResult, output string) error {
 		return a.PrintJSON(d)
 	}
 	if r.Verdict == nil {
+		a.printChanges(d.Changes)
 		return nil
 	}
 	uncompared := ""
@@ -176,13 +179,23 @@ func (a *app) printIndex(r *publisher.IndexResult, output string) error {
 		d.Index, d.Suite, d.Covered, words.Count(d.Packages, "package"), uncompared, d.Exempt, d.Kept, d.Rule)
 	a.printPackages("refused", d.Problems, d.Refused)
 	a.printPackages("uncovered", d.Uncovered, d.Packages-d.Covered-d.Exempt-d.Refused)
-	for _, file := range d.Unlisted {
+	a.printChanges(d.Changes)
+	for _, file := range r.LeftWithoutSuccessor() {
 		a.printUnlisted(file)
 	}
 	for _, file := range d.Written {
 		a.PrintStep("ok", file)
 	}
 	return nil
+}
+
+func (a *app) printChanges(changes []offer.Update) {
+	if changes != nil && len(changes) == 0 {
+		a.Printf("clients choose the same versions as before")
+	}
+	for _, change := range changes {
+		a.Printf("%s", words.Plain(change.String()))
+	}
 }
 
 func (a *app) printUnlisted(file string) { a.PrintStep("unlisted", words.Plain(file)) }

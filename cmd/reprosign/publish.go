@@ -24,7 +24,7 @@ func (a *app) publishCommand() *cobra.Command {
 its index signed, as reprosign index sign does. Clients see the new index only when it is signed, and all at once.
 
 The directory is created when you add a package; for an empty repository, create it yourself first. DIR may be a
-copy from an object store. The command names each package that it removes from the index.
+copy from an object store. The command prints what changes for clients, such as app: 1.0 -> 1.1 (amd64).
 
 The signer tracks one repository per index, so the command refuses a DIR that lacks the last signed index. A new
 directory is accepted if you pass or replace each package that this index lists. To undo the index on purpose,

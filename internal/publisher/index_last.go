@@ -137,14 +137,6 @@ func (c *Client) VerifySigned(ctx context.Context, x *SignedIndex) (attest.Index
 }
 
 // listed returns the files of the index.
-func (x *SignedIndex) listed() Listed {
-	files := Listed{}
-	for _, e := range x.Packages {
-		files[attest.KeyOf(e.SHA256)] = e.File
-	}
-	return files
-}
-
 // withdrawn returns the withdrawals that keep some of these packages out of an index, by the SHA-256 of the file.
 func (c *Client) withdrawn(ctx context.Context, n IndexName, packages []repoindex.Entry) (map[attest.Digest]repoevidence.Withdrawn, error) {
 	files := make([]attest.Digest, len(packages))

@@ -27,6 +27,28 @@ func ReadListed(path string) Listed {
 	return files
 }
 
+// readEntries returns the entries of the index at a path, as [Index.Packages] finds them.
+func readEntries(path string) ([]repoindex.Entry, error) {
+	x, err := ReadIndex(path)
+	if err != nil {
+		return nil, err
+	}
+	var entries []repoindex.Entry
+	err = x.Packages(func(e repoindex.Entry) error {
+		entries = append(entries, e)
+		return nil
+	})
+	return entries, err
+}
+
+func listedOf(entries []repoindex.Entry) Listed {
+	files := make(Listed, len(entries))
+	for _, e := range entries {
+		files[attest.KeyOf(e.SHA256)] = e.File
+	}
+	return files
+}
+
 // Left returns the files that the signed index at a path no longer lists, sorted. It warns if the
 // signer saw other files leave too, as it does after a hook has run on a stale copy.
 func (before Listed) Left(path string, warn func(format string, args ...any)) []string {

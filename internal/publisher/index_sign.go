@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
+	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
 // IndexResult is what the signer made of an index.
@@ -20,6 +21,9 @@ type IndexResult struct {
 	Verdict *bus.IndexVerdict // nil if the signer refused the index before it judged the packages
 	Written []string          // files, the one that clients read first at the beginning
 	Left    []string          // package files that [Client.Publish] took out of the index
+	// Changes says what [Client.Publish] has changed for clients, beginning with the index of an interrupted run.
+	// It is nil if no index was published, and for a rollback.
+	Changes []offer.Update
 	// ToRollBack are the refused packages that a rollback would fix, as arguments of reprosign rollback.
 	ToRollBack []string
 }

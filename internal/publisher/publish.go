@@ -90,7 +90,7 @@ func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, erro
 	webfile.RepairTop(p.Dir, c.Progress.Warnf)
 	result, err := run.makeRoomAndPublish(ctx)
 	c.warnOfContradicted(ctx, p.Add, result)
-	return result, err
+	return run.withChanges(result), err
 }
 
 // format tells by the packages for whom the repository is, or by what is there. It is empty if

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
@@ -53,13 +54,14 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 
 // listAhead begins to read which files the index before the next one lists, as far as they are known.
 // Call await before that index is replaced.
-func (b *base) listAhead() (await func() Listed) {
+func (b *base) listAhead() (await func() []repoindex.Entry) {
 	last, path := b.last, b.path
-	await = sync.OnceValue(func() Listed {
+	await = sync.OnceValue(func() []repoindex.Entry {
 		if last != nil {
-			return last.listed()
+			return last.Packages
 		}
-		return ReadListed(path)
+		entries, _ := readEntries(path) // A new repository has no index.
+		return entries
 	})
 	go await()
 	return await

@@ -149,6 +149,8 @@ func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Reposito
 	}
 	q.digest = attest.SHA256(kept.Note) // another publisher may have made it
 	q.base = &base{publishRun: earlier, as: q.as, path: r.Base()}
+	before, _ := readEntries(r.Base()) // A new repository has no index.
+	awaitDifference := run.compareAhead(before, kept.Path)
 	result, err := q.finish(ctx, r, func(*filesDatabase) (*bus.IndexStatus, error) { return q.resume(ctx) })
 	switch {
 	case errors.Is(err, ErrRefused):
@@ -160,5 +162,6 @@ func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Reposito
 		return nil, fmt.Errorf("finishing an interrupted run, before anything else is changed: %w", err)
 	}
 	run.Progress.Warnf("the index of an interrupted run is published now")
+	run.recordChanges(awaitDifference)
 	return result, nil
 }

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/offer"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -40,6 +42,8 @@ type publishRun struct {
 	served  *evidencedir.Writer
 	repo    *repository.Repository
 	resumed *IndexResult // of an interrupted run that this run has finished; usually nil
+	given   []repository.PackageFile
+	changes []offer.Update // nil until the run has published an index
 }
 
 // startingPoint is what each attempt of a run begins with. A refusal makes the repository forget all changes.
@@ -48,7 +52,7 @@ type startingPoint struct {
 	move        *move // usually nil
 	supersedes  bool
 	fields      []deb822.Field
-	awaitListed func() Listed // see [base.listAhead]
+	awaitListed func() []repoindex.Entry // see [base.listAhead]
 }
 
 // checkMayCreate refuses a run before it creates its directory, so that a mistyped name leaves nothing behind.
@@ -78,6 +82,9 @@ func (run *publishRun) publish(ctx context.Context, served *evidencedir.Writer) 
 		return nil, err
 	}
 	defer start.awaitListed()
+	if err := run.reviewGiven(start); err != nil {
+		return nil, err
+	}
 	result, err = run.attemptUntilDateFits(ctx, start)
 	if err != nil {
 		return result, err
@@ -127,6 +134,7 @@ func (run *publishRun) attempt(ctx context.Context, start *startingPoint, isFirs
 	}
 	before := start.awaitListed()
 	if path == "" {
+		run.warnOfOlderGiven(before)
 		return run.keepPublished(ctx)
 	}
 	if isFirst {
@@ -134,11 +142,13 @@ func (run *publishRun) attempt(ctx context.Context, start *startingPoint, isFirs
 			return nil, err
 		}
 	}
+	awaitDifference := run.compareAhead(before, path)
 	result, err := run.signAndPublish(ctx, path, start.base)
 	if err != nil {
 		return result, err
 	}
-	result.Left = before.Left(run.repo.Current(), run.Progress.Warnf)
+	run.recordChanges(awaitDifference)
+	result.Left = listedOf(before).Left(run.repo.Current(), run.Progress.Warnf)
 	return result, nil
 }
 

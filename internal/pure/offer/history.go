@@ -4,6 +4,8 @@
 // Fill in a [History], and call [History.Choose]. The package compares only the versions in the entries of
 // an index, in the order of the package manager. It never orders the versions of releases, because a tag
 // such as v1.0.0-rc1 would then come after v1.0.0.
+//
+// [Between] needs no history, and compares the offers of two indexes.
 package offer
 
 import (

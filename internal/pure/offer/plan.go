@@ -23,7 +23,7 @@ type Plan struct {
 	Unrecorded []Slot
 }
 
-// Change says what a slot offers before and after a rollback. A nil file means no offer.
+// Change says what a slot offers before and after a rollback or a publication. A nil file means no offer.
 type Change struct {
 	Slot
 

@@ -142,6 +142,7 @@ func (d *commandDriver) interrupt(args []string) {
 }
 
 func (d *commandDriver) publish(s step) outcome {
+	before := d.installedVersions(s.index)
 	args := append(d.commandFor(s, "publish", repositoryDir), d.store(s.files...)...)
 	for _, f := range s.remove {
 		args = append(args, "--remove="+d.format.fileName(f))
@@ -155,7 +156,9 @@ func (d *commandDriver) publish(s step) outcome {
 	if s.has("--interrupted") {
 		d.interrupt(args)
 	}
-	return d.renewLifts(s, d.run(args...))
+	result := d.renewLifts(s, d.run(args...))
+	d.wantAnnounced(s.index, before, result.output)
+	return result
 }
 
 // moveListedFilesAway damages the repository, and returns the directory that has the files now.

@@ -1,0 +1,88 @@
+package repository
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// machineKind has the names of one kind of machines.
+type machineKind struct {
+	dpkg   string
+	pacman string   // empty if the distributions with pacman do not agree on a name
+	others []string // as Go, goreleaser, rpm and uname write it
+}
+
+// machineKinds are the machines that have several names. For an ambiguous name, the likeliest kind comes first.
+var machineKinds = []machineKind{
+	{"all", "any", []string{"noarch"}},
+	{"amd64", "x86_64", []string{"x86-64", "x64", "64bit", "64-bit", "amd64v1", "amd64v2", "amd64v3", "amd64v4"}},
+	{"i386", "i686", []string{"386", "x86", "ia32", "32bit", "32-bit"}},
+	{"arm64", "aarch64", []string{"armv8", "arm64v8"}},
+	{"armhf", "armv7h", []string{"arm", "arm7", "arm_7", "armv7", "armv7l", "armv7hl"}},
+	{"armhf", "armv6h", []string{"arm", "arm6", "arm_6", "armv6", "armv6l", "armv6hl"}},
+	{"armel", "arm", []string{"arm5", "arm_5", "armv5", "armv5tel", "armv6"}},
+	{"loong64", "", []string{"loongarch64"}},
+	{"mipsel", "", []string{"mipsle"}},
+	{"mips64el", "", []string{"mips64le"}},
+	{"ppc64el", "", []string{"ppc64le", "powerpc64le"}},
+}
+
+// rareArchitectures are the names that dpkg has for Linux besides [knownArchitectures].
+var rareArchitectures = []string{
+	"arc", "arm64ilp32", "armeb", "avr32", "m32r", "mips", "mips64", "mips64r6", "mips64r6el", "mipsn32", "mipsn32el", "mipsn32r6",
+	"mipsn32r6el", "mipsr6", "mipsr6el", "nios2", "or1k", "powerpcel", "powerpcspe", "s390", "sh3", "sh3eb", "sh4eb", "sparc", "tilegx",
+}
+
+func (k machineKind) names() []string {
+	names := append([]string{k.dpkg}, k.others...)
+	if k.pacman != "" {
+		names = append(names, k.pacman)
+	}
+	return names
+}
+
+func (k machineKind) isCalled(name string) bool {
+	return slices.Contains(k.names(), strings.ToLower(name))
+}
+
+// ClientsArchitecture returns what the clients of a format call an architecture, such as arm64 for aarch64 with
+// apt. It returns "" if no client has the architecture under any name.
+func ClientsArchitecture(format policy.IndexFormat, name string) string {
+	if format == policy.IndexPacman {
+		return pacmanArchitecture(name)
+	}
+	return dpkgArchitecture(name)
+}
+
+func dpkgArchitecture(name string) string {
+	for _, k := range machineKinds {
+		if k.isCalled(name) {
+			return k.dpkg
+		}
+	}
+	processor := name[strings.LastIndexByte(name, '-')+1:] // Other systems have names such as musl-linux-amd64.
+	if slices.Contains(knownArchitectures, processor) || slices.Contains(rareArchitectures, processor) {
+		return name
+	}
+	return ""
+}
+
+// pacmanArchitecture accepts unknown names, because each distribution chooses its own.
+func pacmanArchitecture(name string) string {
+	if slices.ContainsFunc(machineKinds, func(k machineKind) bool { return k.pacman == name }) {
+		return name
+	}
+	for _, k := range machineKinds {
+		if k.pacman != "" && k.isCalled(name) {
+			return k.pacman
+		}
+	}
+	return name
+}
+
+// mayBeSameMachines reports whether two names can stand for one architecture.
+func mayBeSameMachines(a, b string) bool {
+	return a == b || slices.ContainsFunc(machineKinds, func(k machineKind) bool { return k.isCalled(a) && k.isCalled(b) })
+}

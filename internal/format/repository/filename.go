@@ -1,0 +1,97 @@
+package repository
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+)
+
+// PackageFile is a file outside the repository, with what its content says.
+type PackageFile struct {
+	packaging.Description
+
+	Path   string
+	Ending string // of Path
+}
+
+// Inspect reads the metadata of a package, and changes nothing.
+func (r *Repository) Inspect(path string) (PackageFile, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return PackageFile{}, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return PackageFile{}, err
+	}
+	ending := EndingOf(r.format, path)
+	d, _, err := r.writer.describe(f, info.Size(), ending)
+	return PackageFile{Description: d, Path: path, Ending: ending}, err
+}
+
+var (
+	systemInName  = regexp.MustCompile(`[-_.]((unknown-)?linux(-gnu|-musl)?|(debian|ubuntu)(-?[0-9]{2}(\.[0-9]{2})?)?)`)
+	versionInName = regexp.MustCompile(`[-_.]v?[0-9]`)
+
+	architectureInName = sync.OnceValue(func() *regexp.Regexp {
+		// alpha is more often a part of a version.
+		names := slices.DeleteFunc(slices.Clone(knownArchitectures), func(name string) bool { return name == "alpha" })
+		for _, k := range machineKinds {
+			names = append(names, k.names()...)
+		}
+		slices.SortFunc(names, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
+		return regexp.MustCompile(`^(.*)[-_.](` + strings.Join(names, "|") + `)([-_.].*)?$`)
+	})
+)
+
+// Misstated returns the facts in which the name of the file contradicts its content: "package", "version" or
+// "architecture". Build tools have many ways to name a file, so a name may leave a fact out or spell it differently.
+func (p PackageFile) Misstated() []string {
+	stem := strings.ToLower(strings.TrimSuffix(filepath.Base(p.Path), p.Ending))
+	rest, hasOwnName := cutPackageName(stem, strings.ToLower(p.Name))
+	rest, architecture := p.cutArchitecture(rest)
+	rest = systemInName.ReplaceAllString(rest, "")
+
+	var facts []string
+	// Without a version, a name such as output.deb need not be meant as the name of a package.
+	if at := versionInName.FindStringIndex(rest); at != nil {
+		if !hasOwnName || at[0] > 0 {
+			facts = append(facts, "package")
+		} else if !maySpellVersion(rest[1:], strings.ToLower(p.Version)) {
+			facts = append(facts, "version")
+		}
+	}
+	if architecture != "" && !mayBeSameMachines(architecture, p.Architecture) {
+		facts = append(facts, "architecture")
+	}
+	return facts
+}
+
+// cutPackageName is [strings.CutPrefix], but takes an underscore for a hyphen.
+func cutPackageName(stem, name string) (rest string, found bool) {
+	if !strings.HasPrefix(strings.ReplaceAll(stem, "_", "-"), strings.ReplaceAll(name, "_", "-")) {
+		return stem, false
+	}
+	return stem[len(name):], true
+}
+
+// cutArchitecture takes the last architecture out of a part of the file's name.
+func (p PackageFile) cutArchitecture(text string) (rest, architecture string) {
+	for _, separator := range []string{"_", "-"} {
+		if rest, isOwn := strings.CutSuffix(text, separator+p.Architecture); isOwn {
+			return rest, p.Architecture
+		}
+	}
+	m := architectureInName().FindStringSubmatch(text)
+	if m == nil || strings.Contains(p.Version, m[2]) { // A version can have the number 386.
+		return text, ""
+	}
+	return m[1] + m[3], m[2]
+}

@@ -1,0 +1,93 @@
+package publisher
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/repository"
+)
+
+// checkOneArchitecture warns of given files that bring a further architecture into a database. It refuses a file
+// that takes the place of its package for another architecture, because upgrades would fail on those machines.
+func (run *publishRun) checkOneArchitecture(listed []repoindex.Entry) error {
+	byPackage := run.architecturesByPackage(listed)
+	served := slices.Compact(slices.Sorted(maps.Values(byPackage)))
+	if run.target.Index.Architecture != "" {
+		served = []string{run.machinesOf(run.target.Index.Architecture)}
+	}
+	for _, file := range run.given {
+		architecture := run.machinesOf(file.Architecture)
+		if architecture == run.format.AnyArchitecture {
+			continue
+		}
+		other, isListed := byPackage[file.Name]
+		isAsPolicySays := architecture == run.target.Index.Architecture
+		if isListed && other != architecture && !isAsPolicySays {
+			return failure.Advise(refusedf("%s", describeMix(file, other)), "%s", run.adviseOwnIndex(architecture))
+		}
+		byPackage[file.Name] = architecture
+		if slices.Contains(served, architecture) {
+			continue
+		}
+		if len(served) > 0 {
+			run.Progress.Warnf("%s; %s", describeMix(file, served...), run.adviseOwnIndex(architecture))
+		}
+		served = append(served, architecture)
+	}
+	return nil
+}
+
+// machinesOf corrects a misspelled architecture, which has its own warning and needs no index of its own.
+func (run *publishRun) machinesOf(architecture string) string {
+	return repository.ClientsArchitecture(run.format.Name, architecture)
+}
+
+// architecturesByPackage leaves out the packages for all machines, and the files that the run removes.
+func (run *publishRun) architecturesByPackage(listed []repoindex.Entry) map[string]string {
+	byPackage := map[string]string{}
+	for _, e := range listed {
+		isRemoved := slices.ContainsFunc(run.request.Remove, func(file string) bool { return filepath.Base(file) == e.File })
+		architecture := run.machinesOf(e.Architecture)
+		if !isRemoved && architecture != run.format.AnyArchitecture {
+			byPackage[e.Name] = architecture
+		}
+	}
+	return byPackage
+}
+
+func describeMix(file repository.PackageFile, others ...string) string {
+	return fmt.Sprintf("%s is for %s, but a pacman database serves one architecture, and this database is for %s", file.Path, file.Architecture, words.And(others))
+}
+
+// adviseOwnIndex says how to publish the given files of an architecture in a second database with the same name.
+func (run *publishRun) adviseOwnIndex(architecture string) string {
+	suite := run.target.Suite
+	database := run.target.publishedAs(run.format)
+	for _, x := range suite.Indexes {
+		isSibling := x.Name != run.target.Index.Name && IndexTarget{suite, &x}.publishedAs(run.format) == database
+		if isSibling && x.Architecture == architecture {
+			return run.adviseOwnDirectory(architecture, x.Name)
+		}
+	}
+	index := run.target.Index.Name + "-" + strings.ReplaceAll(architecture, "_", "-") // The policy allows no underscore.
+	add := run.Invocation.Here("index", "add", index, "--suite", suite.Name, "--repository", string(run.format.Name), "--architecture", architecture,
+		"--published-as", database, "--rule", string(run.target.Index.Rule), "--publisher", run.Name, "--key", "KEY")
+	return fmt.Sprintf("have the admins add a second index with `%s`, and then %s", add, run.adviseOwnDirectory(architecture, index))
+}
+
+func (run *publishRun) adviseOwnDirectory(architecture, index string) string {
+	args := []string{"publish", "OTHER_DIR"}
+	for _, file := range run.given {
+		if own := run.machinesOf(file.Architecture); own == architecture || own == run.format.AnyArchitecture {
+			args = append(args, file.Path)
+		}
+	}
+	args = append(args, IndexName{run.target.Suite.Name, index}.Flags()...)
+	return fmt.Sprintf("publish for %s in a directory of its own: `%s`", architecture, run.Invocation.Here(args...))
+}

@@ -1,0 +1,76 @@
+package publisher
+
+import (
+	"path"
+	"slices"
+	"sync"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+)
+
+// compareAhead begins to compare the index at a path with the index before it, so that this work is done
+// while the signer works.
+func (run *publishRun) compareAhead(before []repoindex.Entry, index string) (await func() (offer.Difference, error)) {
+	await = sync.OnceValues(func() (offer.Difference, error) {
+		after, err := readEntries(index)
+		if err != nil {
+			return offer.Difference{}, err
+		}
+		return offer.Between(run.format, before, after), nil
+	})
+	go func() { _, _ = await() }() // The next call gets the result.
+	return await
+}
+
+// recordChanges notes what an index that was just published changes for clients, and warns of new files that
+// will not reach them.
+func (run *publishRun) recordChanges(awaitDifference func() (offer.Difference, error)) {
+	if run.request.IsRollback {
+		return // A rollback shows its own plan.
+	}
+	difference, err := awaitDifference()
+	if err != nil {
+		run.Progress.Warnf("the index is published, but its changes cannot be shown: %v", err)
+		return
+	}
+	if run.changes == nil {
+		run.changes = []offer.Update{}
+	}
+	run.changes = append(run.changes, difference.Updates()...)
+	for _, r := range difference.Outranked() {
+		run.warnOfOutranked(r.New.FileName, r.Other.Name, r.Other.Version)
+	}
+	for _, r := range difference.SameVersions() {
+		run.Progress.Warnf("%s replaces %s, which has the same version but other content; machines that have %s %s may never get the new file, so build it with a higher version",
+			r.New.FileName, r.Other.FileName, r.Other.Name, r.Other.Version)
+	}
+}
+
+func (run *publishRun) warnOfOutranked(file, name, higher string) {
+	run.Progress.Warnf("clients stay on %s %s, which %s sorts above the version of %s; if they are to get that file, build it with a higher version, or see reprosign rollback",
+		name, higher, run.format.Name, file)
+}
+
+// withChanges completes the result of a run. Even a run that fails may have published the index of an interrupted run.
+func (run *publishRun) withChanges(result *IndexResult) *IndexResult {
+	if result == nil && run.resumed != nil && run.changes != nil {
+		result = run.resumed
+		result.Written = nil // The run must not look like a success.
+	}
+	if result != nil {
+		result.Changes = run.changes
+	}
+	return result
+}
+
+// LeftWithoutSuccessor returns the files of Left, except for those whose replacement is in Changes.
+func (r *IndexResult) LeftWithoutSuccessor() []string {
+	isSuperseded := map[string]bool{}
+	for _, change := range r.Changes {
+		for _, name := range change.Superseded {
+			isSuperseded[name] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(r.Left), func(file string) bool { return isSuperseded[path.Base(file)] })
+}

@@ -1,0 +1,127 @@
+package offer
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+)
+
+// Difference compares an index with the index before it.
+type Difference struct {
+	before, after *record
+}
+
+// Between compares the entries of two indexes. It leaves out the packages whose entries are the same in both.
+func Between(format *indexformat.Format, before, after []repoindex.Entry) Difference {
+	changed := changedPackages(before, after)
+	recordOf := func(entries []repoindex.Entry) *record {
+		entries = filter(entries, func(e repoindex.Entry) bool { return changed[e.Name] })
+		return newRecord(&History{Format: format, Spans: withoutRepeats(SpansOf(entries))})
+	}
+	return Difference{recordOf(before), recordOf(after)}
+}
+
+// changedPackages returns the names of the packages that have a file in only one of two indexes.
+func changedPackages(before, after []repoindex.Entry) map[string]bool {
+	type listing struct {
+		file      attest.Digest
+		component string
+	}
+	changed := map[string]bool{}
+	markMissing := func(entries, others []repoindex.Entry) {
+		isListed := make(map[listing]bool, len(others))
+		for _, e := range others {
+			isListed[listing{e.SHA256, indexrecord.ComponentOf(e)}] = true
+		}
+		for _, e := range entries {
+			if !isListed[listing{e.SHA256, indexrecord.ComponentOf(e)}] {
+				changed[e.Name] = true
+			}
+		}
+	}
+	markMissing(before, after)
+	markMissing(after, before)
+	return changed
+}
+
+// withoutRepeats keeps one span of a file that is in the lists of several architectures.
+func withoutRepeats(spans []Span) []Span {
+	seen := map[Span]bool{}
+	return filter(spans, func(s Span) bool {
+		isFirst := !seen[s]
+		seen[s] = true
+		return isFirst
+	})
+}
+
+// Updates says what machines get differently, sorted by package.
+func (d Difference) Updates() []Update {
+	both := newRecord(&History{Format: d.after.Format, Spans: slices.Concat(d.before.Spans, d.after.Spans)})
+	slots := map[Slot]bool{}
+	for _, s := range both.Spans {
+		for _, slot := range both.slotsOf(s) {
+			slots[slot] = true
+		}
+	}
+	byPackage := map[Slot][]Change{}
+	for _, slot := range sortedSlots(slots) {
+		key := Slot{Package: slot.Package, Component: slot.Component}
+		byPackage[key] = append(byPackage[key], Change{slot, d.before.fileIn(slot), d.after.fileIn(slot)})
+	}
+	var updates []Update
+	for _, key := range sortedSlots(byPackage) {
+		updates = append(updates, summarize(both.Format, byPackage[key])...)
+	}
+	return updates
+}
+
+// fileIn is [record.offerIn] for a caller that needs only the file.
+func (r *record) fileIn(slot Slot) *File {
+	if offered := r.offerIn(slot); offered != nil {
+		return &offered.File
+	}
+	return nil
+}
+
+func (r *record) lists(f File) bool {
+	_, isListed := r.firstListed[f.SHA256]
+	return isListed
+}
+
+// Rival names a new file, and another file of its package that some machines have or get instead.
+type Rival struct{ New, Other File }
+
+// Outranked returns the new files that no machine chooses, because the index already had a higher version.
+// It leaves out a file below a higher version that is new too: that publisher lists older versions on purpose.
+func (d Difference) Outranked() []Rival {
+	var rivals []Rival
+	for _, s := range d.entered() {
+		// A file for all architectures that loses in its own slot loses in every slot.
+		chosen := d.after.offerIn(Slot{s.Name, s.Component, s.Architecture})
+		if d.before.lists(chosen.File) {
+			rivals = append(rivals, Rival{s.File, chosen.File})
+		}
+	}
+	return rivals
+}
+
+// SameVersions returns the new files that take the place of another file with an equal version.
+func (d Difference) SameVersions() []Rival {
+	var rivals []Rival
+	for _, s := range d.entered() {
+		for _, old := range d.before.byPackage[s.Name] {
+			isReplaced := !d.after.lists(old.File) && d.after.Format.ShareClients(s.Architecture, old.Architecture)
+			if isReplaced && d.after.compare(s.File, old.File) == 0 {
+				rivals = append(rivals, Rival{s.File, old.File})
+			}
+		}
+	}
+	return rivals
+}
+
+func (d Difference) entered() []Span {
+	return filter(d.after.Spans, func(s Span) bool { return !d.before.lists(s.File) })
+}

@@ -1,0 +1,83 @@
+package offer
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// Update says that the machines of some architectures get another file of a package.
+type Update struct {
+	Package   string `json:"package"`
+	Component string `json:"component,omitzero"`
+	// From and To are versions, or empty if there is no offer. They are equal if only the file differs.
+	From string `json:"from,omitzero"`
+	To   string `json:"to,omitzero"`
+	// Architectures may be only the format's AnyArchitecture, which stands for all that are not in Except.
+	Architectures []string `json:"architectures"`
+	Except        []string `json:"except,omitzero"`
+	// Superseded has the names of the files with the version From, if To is not empty.
+	Superseded []string `json:"-"`
+}
+
+// String returns a line such as "app: 1.0 -> 1.1 (amd64, arm64)".
+func (u Update) String() string {
+	name := u.Package
+	if u.Component != "" && u.Component != "main" {
+		name += " in " + u.Component
+	}
+	machines := strings.Join(u.Architectures, ", ")
+	if len(u.Except) > 0 {
+		machines += " except " + strings.Join(u.Except, ", ")
+	}
+	return fmt.Sprintf("%s: %s -> %s (%s)", name, cmp.Or(u.From, "nothing"), cmp.Or(u.To, "nothing"), machines)
+}
+
+// summarize returns one update for each pair of versions. It needs all slots of one package in one component.
+func summarize(format *indexformat.Format, changes []Change) []Update {
+	var updates []Update
+	for _, c := range filter(changes, Change.Differs) {
+		if !slices.ContainsFunc(updates, c.isPartOf) {
+			updates = append(updates, updateLike(format, c, changes))
+		}
+	}
+	return updates
+}
+
+// updateLike returns the update for the changes that have the same versions as first.
+func updateLike(format *indexformat.Format, first Change, changes []Change) Update {
+	u := Update{Package: first.Package, Component: first.Component, From: versionOf(first.Before), To: versionOf(first.After)}
+	var others []string
+	for _, c := range changes {
+		if !c.isPartOf(u) {
+			others = append(others, c.Architecture)
+			continue
+		}
+		u.Architectures = append(u.Architectures, c.Architecture)
+		if c.Before != nil && c.After != nil {
+			u.Superseded = append(u.Superseded, c.Before.FileName)
+		}
+	}
+	switch {
+	case !format.ManyArchitectures: // The package has only one slot, so its file says more.
+		u.Architectures = []string{cmp.Or(first.After, first.Before).Architecture}
+	case slices.Contains(u.Architectures, format.AnyArchitecture):
+		u.Architectures = []string{format.AnyArchitecture}
+		u.Except = others
+	}
+	return u
+}
+
+func (c Change) isPartOf(u Update) bool {
+	return c.Differs() && versionOf(c.Before) == u.From && versionOf(c.After) == u.To
+}
+
+func versionOf(f *File) string {
+	if f == nil {
+		return ""
+	}
+	return f.Version
+}

@@ -1,0 +1,36 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/signer/key"
+)
+
+func TestE2EPublishTellsTheChangesOfTheInterruptedRunThatItFinishes(t *testing.T) {
+	t.Parallel()
+	p := newPublishing(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
+	for _, c := range []struct{ interrupted, next, want string }{
+		{"1", builtDeb(t, "hello", "2"), "[hello: nothing -> 1 (amd64) hello: 1 -> 2 (amd64)]"},
+		{"3", "missing.deb", "[hello: 2 -> 3 (amd64)]"},
+	} {
+		p.IndexDevice.Fail(key.ErrUnavailable)
+		interrupted := publisher.Publication{Dir: p.dir, Add: []string{builtDeb(t, "hello", c.interrupted)}}
+		if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), interrupted); err == nil {
+			t.Fatal("an index was published without the device")
+		}
+		p.IndexDevice.Recover()
+		result, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: []string{c.next}})
+		if result == nil {
+			t.Fatalf("no result for %s: %v", c.next, err)
+		}
+		if got := fmt.Sprint(result.Changes); got != c.want {
+			t.Errorf("the changes are %s, want %s", got, c.want)
+		}
+	}
+}
