@@ -45,16 +45,18 @@ func (f *fixture) fillDisk() (free func()) {
 	return func() { testkit.Check(f.t, os.RemoveAll(dir)) }
 }
 
-func (f *fixture) serveWithdrawalOf(file attest.Digest) {
+func (f *fixture) serveWithdrawalOf(file attest.Digest) *attest.Envelope {
 	w := attest.Withdrawal{Role: attest.RoleAdmin, By: f.Admins[0].Name(), File: file, Reason: "back door", At: evidencetest.Opened}
-	f.serveNotices(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: testkit.Must(w.Seal(f.Admins[0]))}}})
+	statement := testkit.Must(w.Seal(f.Admins[0]))
+	f.serveNotices(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: statement}}})
+	return statement
 }
 
 func TestWhatAFullDiskHasLostStopsInstallationsUntilItIsStored(t *testing.T) {
 	t.Parallel()
 	for lost, serveNews := range map[string]func(*fixture){
-		"policy 2":                 func(f *fixture) { f.serveTrust(f.Envelope, f.successor(2)) },
-		"the withdrawal of 1 file": func(f *fixture) { f.serveWithdrawalOf(attest.SHA256([]byte("another file"))) },
+		"policy 2":     func(f *fixture) { f.serveTrust(f.Envelope, f.successor(2)) },
+		"1 withdrawal": func(f *fixture) { f.serveWithdrawalOf(attest.SHA256([]byte("another file"))) },
 	} {
 		t.Run(lost, func(t *testing.T) {
 			t.Parallel()
@@ -83,6 +85,17 @@ func TestWhatAFullDiskHasLostStopsInstallationsUntilItIsStored(t *testing.T) {
 			f.wantRebuilt()
 		})
 	}
+}
+
+func TestALiftReplacesAWithdrawalThatAFullDiskHasLost(t *testing.T) {
+	t.Parallel()
+	f := enableOnSmallDisk(t)
+	free := f.fillDisk()
+	withdrawal := f.serveWithdrawalOf(f.pending.SHA256)
+	f.wantRefused("cannot store")
+	free()
+	f.serveApproval(evidencetest.Lift(t, f.Admins, withdrawal))
+	f.wantRebuilt()
 }
 
 func TestADownloadWithoutRoomDoesNotPassForAnUnreachableServer(t *testing.T) {

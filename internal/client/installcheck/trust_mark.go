@@ -2,8 +2,10 @@ package installcheck
 
 import (
 	"fmt"
+	"maps"
 	"os"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -16,7 +18,7 @@ import (
 // of an empty file. Renaming that file needs neither a free block nor a free inode.
 type mark struct {
 	policy      uint64 // the newest serial
-	withdrawals int    // a withdrawal counts once for each of its files, even after it is lifted
+	withdrawals int    // including the lifted withdrawals
 }
 
 const markFormat = "seen-policy-%d-withdrawals-%d"
@@ -29,11 +31,15 @@ func (m mark) join(other mark) mark {
 
 // knownMark returns the mark of the trust file and the notices that are in memory.
 func (r *repository) knownMark() mark {
-	known := mark{policy: r.chain.Newest().Serial}
+	statements := map[attest.Digest]bool{}
+	// A lift counts in place of its withdrawal, because the repository then stops serving the withdrawal.
+	maps.Copy(statements, r.seen.Notices.Lifted)
 	for _, withdrawals := range r.seen.Notices.Withdrawals {
-		known.withdrawals += len(withdrawals)
+		for _, w := range withdrawals {
+			statements[w.Statement] = true
+		}
 	}
-	return known
+	return mark{r.chain.Newest().Serial, len(statements)}
 }
 
 // loadMark reads the stored mark. Earlier versions of this program stored none, and a backup that was restored
@@ -81,10 +87,10 @@ func (r *repository) checkNothingLost() error {
 	case known.policy < r.mark.policy:
 		lost = fmt.Sprintf("policy %d", r.mark.policy)
 	case known.withdrawals < r.mark.withdrawals:
-		lost = "the withdrawal of " + words.Count(r.mark.withdrawals-known.withdrawals, "file")
+		lost = words.Count(r.mark.withdrawals-known.withdrawals, "withdrawal")
 	default:
 		return nil
 	}
-	return failure.Advise(fmt.Errorf("this machine has seen %s, but could not store it in %s", lost, r.machine.State),
+	return failure.Advise(fmt.Errorf("this machine has seen %s, which it could not store in %s", lost, r.machine.State),
 		"when that directory has free space and an up-to-date server of the repository is reachable, run %s", r.machine.Command("refresh"))
 }
