@@ -33,13 +33,14 @@ func debianSystem(t *testing.T, release string, packages ...string) string {
 }
 
 // enterDebian runs the script $2 in the system $0, which sees the directory $1. The system stays as it is:
-// what the script writes goes to the directory changes.
+// what the script writes goes to the directory changes. The script in the file mounts, if any, adds further mounts.
 const enterDebian = `mkdir -p work root
 mount -t overlay -o "lowerdir=$0,upperdir=changes,workdir=work" overlay root
 mount --rbind /dev root/dev
 mount -t proc proc root/proc
 mkdir -p "root$1"
 mount --bind "$1" "root$1"
+test ! -e mounts || . ./mounts
 exec chroot root env -i PATH=/usr/sbin:/usr/bin HOME=/root sh -ec "$2"`
 
 // enterMachine returns the command that runs some lines in a system. The machine keeps its changes below dir.

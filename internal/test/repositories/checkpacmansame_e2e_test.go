@@ -15,11 +15,12 @@ import (
 
 func TestE2EPacmanDoesTheSameWithAndWithoutTheCheck(t *testing.T) {
 	t.Parallel()
-	comparePacmanMachines(t, 8)
+	comparePacmanMachines(t, commonDamages, 8)
 }
 
 // comparePacmanMachines gives random machines with pacman honest repositories, and runs ordinary commands.
-func comparePacmanMachines(t *testing.T, cases int) {
+// It also compares machines that have the damages.
+func comparePacmanMachines(t *testing.T, damages []damage, cases int) {
 	t.Helper()
 	testkit.Require(t, testkit.Mount)
 	archive := newPacmanArchive(t)
@@ -37,6 +38,7 @@ func comparePacmanMachines(t *testing.T, cases int) {
 		}
 		c.wantCheckedInstallation()
 	})
+	onEachDebian(t, func(w *twins, release string) { archive.compareDamagedMachines(w, release, damages) })
 }
 
 // pacmanComparison is one case of the comparison.

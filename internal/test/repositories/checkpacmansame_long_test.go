@@ -4,4 +4,6 @@ package repositories_test
 
 import "testing"
 
-func TestLongPacmanDoesTheSameWithAndWithoutTheCheck(t *testing.T) { comparePacmanMachines(t, 60) }
+func TestLongPacmanDoesTheSameWithAndWithoutTheCheck(t *testing.T) {
+	comparePacmanMachines(t, rareDamages, 60)
+}

@@ -25,11 +25,12 @@ func TestE2EAptDoesTheSameWithAndWithoutTheCheck(t *testing.T) {
 		86,  // Debian 13 installs libc:i386
 		142, // a lagging mirror has an older trust file
 	}
-	compareAptMachines(t, 6, later...)
+	compareAptMachines(t, commonDamages, 6, later...)
 }
 
 // compareAptMachines gives random Debian machines random but honest sources, and runs ordinary commands.
-func compareAptMachines(t *testing.T, cases int, later ...int) {
+// It also compares machines that have the damages.
+func compareAptMachines(t *testing.T, damages []damage, cases int, later ...int) {
 	t.Helper()
 	testkit.Require(t, testkit.Mount)
 	archive := newAptArchive(t)
@@ -45,6 +46,7 @@ func compareAptMachines(t *testing.T, cases int, later ...int) {
 		}
 	}
 	compareTwins(t, cases, play, later...)
+	onEachDebian(t, func(w *twins, release string) { archive.compareDamagedMachines(w, release, damages) })
 }
 
 // aptComparison is one case of the comparison.

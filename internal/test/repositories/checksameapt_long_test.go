@@ -4,4 +4,6 @@ package repositories_test
 
 import "testing"
 
-func TestLongAptDoesTheSameWithAndWithoutTheCheck(t *testing.T) { compareAptMachines(t, 120) }
+func TestLongAptDoesTheSameWithAndWithoutTheCheck(t *testing.T) {
+	compareAptMachines(t, rareDamages, 120)
+}

@@ -1,0 +1,174 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// damage is a fault of a machine in spite of which plain apt and pacman install and remove packages.
+type damage struct {
+	name   string
+	mounts string // a script that changes the mounts below the directory root, see [damageTools]
+	before string // the beginning of each command
+	// refusal is part of the reason why the check refuses installations. It is empty if they must work.
+	refusal string
+}
+
+// damageTools precede the mounts of each damage. They make /dev/shm read-only, so that the check cannot rely on it.
+const damageTools = `cover() { mkdir -p "root$1"; mount -t tmpfs -o "$2" none "root$1"; }
+fill() { cover "$1" size=4k; head -c 4096 /dev/zero >"root$1/filler"; }
+state=/var/lib/reprosign-verify
+fill_state() {
+	mkdir -p "root$state"
+	cover $state size=4m
+	cp -aT "changes$state" "root$state"
+	! head -c 5M /dev/zero >"root$state/filler" 2>/dev/null || exit 1
+}
+cover /dev/shm ro
+`
+
+var (
+	fullTmp    = damage{name: "a full /tmp", mounts: "fill /tmp"}
+	noRoom     = damage{name: "no room anywhere", mounts: "fill /tmp; fill_state", refusal: "no room for temporary files"}
+	bareChroot = damage{name: "no /proc and no /dev", mounts: "umount root/proc; cover /dev ro"}
+
+	commonDamages = []damage{fullTmp, bareChroot, noRoom}
+)
+
+// damagedCommands are the scripts that run on damaged twins. They install and remove one checked package.
+type damagedCommands struct{ enable, update, install, remove string }
+
+// trustOnMachine is the machine's own copy of the trust file.
+const trustOnMachine = "/srv/trust.json"
+
+// compareDamaged puts twins that have no check yet through some damages.
+func (w *twins) compareDamaged(trust string, damages []damage, serveEdition func(int), run damagedCommands) {
+	// The damages hide the test's directory.
+	w.runChecked(`cp --remove-destination "$(readlink /usr/bin/reprosign-verify)" /usr/bin; ` + words.Shell("cp", trust, trustOnMachine))
+	w.succeedOnBoth(run.update)
+	w.inflict(fullTmp)
+	w.runChecked(run.enable)
+	for _, d := range damages {
+		w.inflict(d)
+		if d.refusal == "" {
+			w.wantFullyChecked(d.before + run.install)
+		} else {
+			w.wantRefused(run.install, d.refusal)
+			w.inflict(damage{name: "no damage"})
+			w.wantFullyChecked(run.install)
+			w.inflict(d)
+		}
+		w.succeedOnBoth(d.before + run.remove)
+	}
+	serveEdition(1)
+	w.wantUnstoredPolicyRemembered(run.install)
+	w.inflict(noRoom)
+	w.runChecked(w.checked.verifier("disable", checkName))
+	w.succeedOnBoth(run.install)
+}
+
+// wantUnstoredPolicyRemembered lets the check see a new policy while its disk is full. That disk lasts for only
+// one script.
+func (w *twins) wantUnstoredPolicyRemembered(install string) {
+	w.inflict(damage{name: "a full state", mounts: "fill_state"})
+	w.wantRefused(install, "cannot store the newest policy")
+	offline := "http_proxy=http://" + boxtest.Address(w.t) + " " + install
+	w.wantRefused("! reprosign-verify refresh; rm /var/lib/reprosign-verify/filler; "+offline, "has seen policy")
+}
+
+// inflict replaces the damage of both copies.
+func (w *twins) inflict(d damage) {
+	w.note("\nthe machine has %s", d.name)
+	for _, m := range []userMachine{w.plain, w.checked} {
+		testkit.Check(w.t, os.WriteFile(filepath.Join(filepath.Dir(m.root), "mounts"), []byte(damageTools+d.mounts), 0o644))
+	}
+}
+
+func (w *twins) succeedOnBoth(script string) {
+	w.t.Helper()
+	if w.runBoth(script) != 0 {
+		w.t.Errorf("%s fails even without the check", script)
+	}
+}
+
+// wantFullyChecked wants an installation to pass the check with the newest withdrawals.
+func (w *twins) wantFullyChecked(script string) {
+	w.t.Helper()
+	start := w.story.Len()
+	w.succeedOnBoth(script)
+	printed := w.story.String()[start:]
+	harness.Expect(w.t, printed, " from "+checkName+", built by at least")
+	if strings.Contains(printed, "may not know") {
+		w.t.Fatalf("%s: the check has not downloaded the withdrawals", script)
+	}
+}
+
+func (w *twins) wantRefused(script, reason string) {
+	w.t.Helper()
+	got := w.tell("with the check", w.checked, script)
+	if got.status == 0 {
+		w.t.Fatalf("%s is not refused", script)
+	}
+	harness.Expect(w.t, got.printed, reason)
+}
+
+// onEachDebian gives play new twins for each release of Debian.
+func onEachDebian(t *testing.T, play func(w *twins, release string)) {
+	t.Helper()
+	for _, release := range []string{debian12, debian13} {
+		t.Run("damaged "+release, func(t *testing.T) {
+			t.Parallel()
+			w := &twins{t: t}
+			defer func() {
+				if t.Failed() {
+					t.Log(&w.story)
+				}
+			}()
+			play(w, release)
+		})
+	}
+}
+
+func (a *aptArchive) compareDamagedMachines(w *twins, release string, damages []damage) {
+	c := &aptComparison{twins: w, archive: a, site: newSite(w.t)}
+	c.serveEdition(0)
+	url := c.site.URL + "/" + mainServer
+	setup := machineSetup{programs: a.programs, sources: []source{c.sourceAt(url, evidencetest.Suite)}, installed: a.pathsOf(a.preinstalled...)}
+	manager := debianApt(debianSystem(w.t, release), "apt-get")
+	c.plain = manager.start(w.t, setup)
+	c.checked = manager.start(w.t, setup)
+	c.listInstalled = "dpkg --list"
+	c.compareDamaged(a.in("trust.json"), damages, c.serveEdition, damagedCommands{
+		enable:  c.checked.verifier("enable", checkName, "--apt", url, "--suite", evidencetest.Suite, "--trust", trustOnMachine),
+		update:  "apt-get update",
+		install: "apt-get --yes install manual",
+		remove:  "apt-get --yes remove manual",
+	})
+}
+
+func (a *pacmanArchive) compareDamagedMachines(w *twins, release string, damages []damage) {
+	c := &pacmanComparison{twins: w, archive: a, site: newSite(w.t)}
+	c.serveEdition(0)
+	// Without signatures, pacman needs less of a machine.
+	config := "[options]\nArchitecture = x86_64\nSigLevel = Never\n[" + a.indexName() + "]\nServer = " + c.site.URL + "/" + mainServer + "\n"
+	c.machine = pacmanMachine{release: release, config: config}
+	c.plain = c.startCopy()
+	c.checked = c.startCopy()
+	c.listInstalled = "pacman -Q"
+	c.compareDamaged(a.in("trust.json"), damages, c.serveEdition, damagedCommands{
+		enable:  c.checked.verifier("enable", checkName, "--pacman", a.indexName(), "--trust", trustOnMachine),
+		update:  "pacman -Sy",
+		install: c.pacmanScript("-S newcomer"),
+		remove:  c.pacmanScript("-R newcomer"),
+	})
+}
