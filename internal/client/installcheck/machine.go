@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
@@ -39,8 +39,8 @@ func FindProgram() (string, error) {
 	if err == nil {
 		return path, nil
 	}
-	path, err = exec.LookPath(os.Args[0])
-	if err != nil {
+	path = process.Find(os.Args[0])
+	if path == "" {
 		return "", failure.Advise(err, "mount /proc, or run this program with its full path")
 	}
 	path, err = filepath.Abs(path)
