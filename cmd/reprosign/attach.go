@@ -40,7 +40,8 @@ followed. Other hard links keep the unsigned file. After an error, FILE is uncha
 only for the unsigned file, so they are removed if the evidence has them too.
 
 If the suite has several certificates, an EFI program gets a signature from each of them. An rpm package gets only
-the signature of the first certificate in the policy.
+one signature: during a rotation from the old key, and from the new key once the trust file or the evidence shows
+that the old key is removed.
 
 With --dir, which requires --trust, each verified file in and below the directory gets its signature if it lacks one.
 Other files are left alone, so run verify --dir afterwards.`,

@@ -50,9 +50,6 @@ The files come from a rebuilder that built them, through the coordinators. The f
 				return err
 			}
 			defer c.Conn.Close()
-			if c.Policy, err = a.newestPolicy(ctx, c.Conn); err != nil {
-				a.Warnf("a signature may be by a retired key, because the newest policy is unavailable: %v", err)
-			}
 			defer a.watchHealth(ctx, c.Conn)()
 			if targets, err = query.ResolveAll(ctx, targets, c.Conn, query.ToWait, a.Notef); err != nil {
 				return err

@@ -52,7 +52,7 @@ func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOpti
 // saveRelease returns the paths of the artifacts. The evidence comes last, so a directory that has
 // it has all files.
 func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, local []string) ([]string, error) {
-	out, err := openOutDir(o, r.Report, r.bundle, c.preferred(r.Report), c.Progress)
+	out, err := openOutDir(o, r.Report, r.bundle, r.preferred, c.Progress)
 	if err != nil {
 		return nil, err
 	}

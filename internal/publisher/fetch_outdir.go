@@ -55,12 +55,6 @@ func openOutDir(to WaitOptions, report *evidence.Report, data []byte, preferred 
 	return o, durable.RemovePartial(o.path)
 }
 
-// preferred returns the certificates whose signatures go beside the files of a release. The newest
-// policy comes first: it may have removed a certificate since the decision.
-func (c *Client) preferred(r *evidence.Report) []string {
-	return export.Preferred(r.Request.Suite, c.Policy, r.Policy)
-}
-
 // signatureFiles returns NAME.asc for each artifact, and NAME.sig where pacman needs it or if binary is set.
 func signatureFiles(b *evidence.Bundle, preferred []string, binary bool) ([]export.File, error) {
 	taken := map[string]bool{}

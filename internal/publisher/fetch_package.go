@@ -80,7 +80,11 @@ func (c *Client) fetchFromRelease(ctx context.Context, deadline time.Time, relea
 	if err != nil {
 		return "", err
 	}
-	out, err := openOutDir(WaitOptions{OutDir: dir}, report, bundle, c.preferred(report), c.Progress)
+	newest, err := c.NewestTrust(ctx)
+	if err != nil {
+		return "", err
+	}
+	out, err := openOutDir(WaitOptions{OutDir: dir}, report, bundle, newest.preferred(report), c.Progress)
 	if err != nil {
 		return "", err
 	}

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -63,6 +66,7 @@ type WaitResult struct {
 	Files   []string         // the paths of its artifacts in WaitOptions.OutDir, in the release's first result
 
 	bundle      []byte
+	preferred   []string // the certificates whose signatures go beside the files
 	revocations []string // warnings about the keys that signed the release
 }
 
@@ -84,6 +88,9 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 	}
 	_ = all.Wait() // the errors are in the results
 	c.warnOfRenamedAssets(results)
+	if o.OutDir != "" || o.EvidenceDir != "" {
+		c.prepareForUsers(ctx, results)
+	}
 	if o.OutDir != "" {
 		c.saveFiles(ctx, results, o)
 	}
@@ -92,7 +99,7 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 		if r.Report == nil || r.Err != nil {
 			continue
 		}
-		r.Err = r.saveSignature(o, c.preferred(r.Report))
+		r.Err = r.saveSignature(o)
 		if r.Err == nil && o.EvidenceDir != "" {
 			r.Err = r.saveEvidence(o.EvidenceDir)
 		}
@@ -101,6 +108,33 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 		}
 	}
 	return results
+}
+
+// prepareForUsers gives each verified result the evidence and the choice of signatures that fit the
+// newest policy. It runs after the wait, during which the policy may have changed.
+func (c *Client) prepareForUsers(ctx context.Context, results []WaitResult) {
+	newestTrust := sync.OnceValues(func() (*NewestTrust, error) { return c.NewestTrust(ctx) })
+	proven := map[attest.Digest][]byte{} // several targets may name one release
+	for i := range results {
+		r := &results[i]
+		if r.Report == nil || r.Err != nil {
+			continue
+		}
+		newest, err := newestTrust()
+		if err != nil {
+			r.Err = err
+			continue
+		}
+		r.preferred = newest.preferred(r.Report)
+		if r.Report.Policy.Digest == newest.chain.Newest().Digest {
+			continue // Only evidence of an ended policy can need a proof.
+		}
+		release := r.Report.Release
+		if proven[release] == nil {
+			proven[release], r.Err = newest.AddProof(ctx, r.Release.Title(), r.bundle)
+		}
+		r.bundle = proven[release]
+	}
 }
 
 func (c *Client) waitFor(ctx context.Context, t query.Target, until string) WaitResult {
@@ -155,27 +189,35 @@ func (r WaitResult) NeedsNewerTrust() bool {
 }
 
 // saveSignature writes the signature of the target beside it, if the options ask for it. It keeps
-// a file that is there.
-func (r WaitResult) saveSignature(o WaitOptions, preferred []string) error {
+// a file that is there, unless that file has another signature from the same evidence.
+func (r WaitResult) saveSignature(o WaitOptions) error {
 	if o.completed(r.Target.File) == "" {
 		return nil
 	}
 	if !hasArtifact(r.Report, r.Target.Digest) { // it has its signature inside, so a detached one is not valid for it
 		return nil
 	}
-	path := r.Target.File + verify.ArmoredEnding
-	if osfile.NameExists(path) {
-		return nil
-	}
 	bundle, err := evidence.Parse(r.bundle)
 	if err != nil {
 		return err
 	}
-	signature := export.Signatures(bundle, preferred)[verify.DecidedName(r.Report, filepath.Base(r.Target.File))]
+	name := verify.DecidedName(r.Report, filepath.Base(r.Target.File))
+	signature := export.Signatures(bundle, r.preferred)[name]
 	if signature == nil { // it has the name that apt gives it
 		return nil
 	}
-	return userfile.Write(path, openpgp.Armor(signature), false)
+	path := r.Target.File + verify.ArmoredEnding
+	armored := openpgp.Armor(signature)
+	if !osfile.NameExists(path) {
+		return userfile.Write(path, armored, false)
+	}
+	if !slices.Contains(verify.DetachedBeside(r.Target.File, name, bundle), path) {
+		return nil
+	}
+	if same, err := fileMatches(path, repositoryFile(armored)); err != nil || same {
+		return err
+	}
+	return userfile.Write(path, armored, true)
 }
 
 func sameFile(a, b string) bool {

@@ -128,7 +128,7 @@ func (c *Client) WithProof(ctx context.Context, data []byte, check func(data []b
 		return nil, failure.New(failure.Unverified, err)
 	}
 	// The newest policy may have been submitted a moment ago.
-	const unpublished = "the log has no published checkpoint under the policy of the trust file yet"
+	const unpublished = "the log has no published checkpoint under the newest policy yet"
 	err = c.poll(ctx, func() (string, error) {
 		encoded, err := c.Conn.Proof(ctx, f.LogIndex)
 		if bus.KindOf(err) == bus.KindNotFound {

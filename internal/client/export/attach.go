@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
@@ -30,8 +31,8 @@ type AttachOptions struct {
 	// Trust verifies the evidence. If Trust has no policy, the policy in the evidence is used. That
 	// detects damage, but not forgery.
 	Trust evidence.Trust
-	// Certificate is the fingerprint of the one whose signature is wanted. Empty means as many as
-	// the format takes, in the policy's order.
+	// Certificate is the fingerprint of the one whose signature is wanted. Empty means all or, if
+	// the format takes only one, the first of [PreferredIn].
 	Certificate string
 	Out         string // empty means that File is replaced
 	Force       bool   // Out may exist
@@ -65,7 +66,11 @@ func Attach(ctx context.Context, o AttachOptions) (*AttachResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, chosen, err := o.choose(from, report)
+	policies, err := o.knownPolicies(bundle)
+	if err != nil {
+		return nil, err
+	}
+	file, chosen, err := o.choose(from, report, PreferredIn(policies, report))
 	if err == nil {
 		err = to.write(ctx, file, chosen, report)
 	}
@@ -90,16 +95,35 @@ func (o AttachOptions) openEvidence() (*evidence.Bundle, *evidence.Report, error
 	if err != nil {
 		return nil, nil, err
 	}
+	report, err := evidence.Verify(bundle, o.trustFor(bundle))
+	return bundle, report, err
+}
+
+func (o AttachOptions) trustFor(bundle *evidence.Bundle) evidence.Trust {
 	trust := o.Trust
 	if trust.Policy == nil && len(bundle.Policies) > 0 {
 		trust.Policy = bundle.Policies[len(bundle.Policies)-1]
 	}
-	report, err := evidence.Verify(bundle, trust)
-	return bundle, report, err
+	return trust
+}
+
+// knownPolicies returns the policies of the trust file, and the later policies in the evidence that
+// follow from them. After a rotation the proof has the policy that retired the old key, even if the
+// trust file is older.
+func (o AttachOptions) knownPolicies(bundle *evidence.Bundle) (*policy.Chain, error) {
+	trust := o.trustFor(bundle)
+	if bundle.Proof == nil {
+		return trust.Chain()
+	}
+	newest, err := verify.Follow(trust, slices.Concat(bundle.Policies, bundle.Proof.Policies))
+	if err != nil { // The evidence has verified without these policies, so they only lose their say.
+		return trust.Chain()
+	}
+	return newest.Chain()
 }
 
 // choose requires that a file is exactly as it was decided, and returns the signatures that go into it.
-func (o AttachOptions) choose(from *os.File, report *evidence.Report) (*derive.SignedFile, *evidence.Embedded, error) {
+func (o AttachOptions) choose(from *os.File, report *evidence.Report, preferred []string) (*derive.SignedFile, *evidence.Embedded, error) {
 	file, err := derive.ReadSigned(from)
 	switch {
 	case errors.Is(err, derive.ErrOtherFormat):
@@ -123,13 +147,13 @@ func (o AttachOptions) choose(from *os.File, report *evidence.Report) (*derive.S
 	if err != nil {
 		return nil, nil, err
 	}
-	chosen.Signatures, err = o.pick(chosen.Signatures, file.Room())
+	chosen.Signatures, err = o.pick(chosen.Signatures, file.Room(), preferred)
 	return file, chosen, err
 }
 
-func (o AttachOptions) pick(all []evidence.EmbeddedSignature, room int) ([]evidence.EmbeddedSignature, error) {
+func (o AttachOptions) pick(all []evidence.EmbeddedSignature, room int, preferred []string) ([]evidence.EmbeddedSignature, error) {
 	if o.Certificate == "" {
-		return all[:min(len(all), room)], nil
+		return mostPreferred(all, room, preferred), nil
 	}
 	// gpg prints fingerprints with spaces, and openssl with colons.
 	wanted := strings.ToUpper(strings.NewReplacer(" ", "", ":", "").Replace(o.Certificate))
@@ -139,6 +163,17 @@ func (o AttachOptions) pick(all []evidence.EmbeddedSignature, room int) ([]evide
 		return nil, failure.Advise(failure.Usagef("the evidence has no signature for it by certificate %s", o.Certificate), "--certificate takes %s", strings.Join(by, " or "))
 	}
 	return all[i : i+1], nil
+}
+
+// mostPreferred returns as many signatures as a file has room for.
+func mostPreferred(all []evidence.EmbeddedSignature, room int, preferred []string) []evidence.EmbeddedSignature {
+	if len(all) <= room {
+		return all
+	}
+	sorted := slices.SortedStableFunc(slices.Values(all), func(a, b evidence.EmbeddedSignature) int {
+		return cmp.Compare(slices.Index(preferred, a.Certificate), slices.Index(preferred, b.Certificate))
+	})
+	return sorted[:room]
 }
 
 func certificatesOf(signatures []evidence.EmbeddedSignature) (fingerprints []string) {

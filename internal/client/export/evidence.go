@@ -48,7 +48,11 @@ func (c *collection) addBundle(b *evidence.Bundle, report *evidence.Report) erro
 	if keyring := bytes.Join(b.Certificates, nil); len(keyring) > 0 {
 		c.add("certificate.pgp", keyring)
 	}
-	if err := c.addSignatures(b, &policy.Version{Policy: last}); err != nil {
+	var pinned *policy.Version
+	if report != nil {
+		pinned = report.Pinned
+	}
+	if err := c.addSignatures(b, pinned, &policy.Version{Policy: last}); err != nil {
 		return err
 	}
 	if report != nil {
@@ -76,13 +80,14 @@ func (c *collection) addPolicies(policies []*attest.Envelope) (last policy.Polic
 	return last, nil
 }
 
-// addSignatures adds one OpenPGP signature over each file, and all those for Secure Boot.
-func (c *collection) addSignatures(b *evidence.Bundle, p *policy.Version) error {
+// addSignatures adds one OpenPGP signature over each file, and all those for Secure Boot. It prefers
+// the keys of the pinned policy, if there is one, because the user got them with the trust file.
+func (c *collection) addSignatures(b *evidence.Bundle, pinned, own *policy.Version) error {
 	q, err := attest.ParseRequest(b.Request.Payload)
 	if err != nil {
 		return err
 	}
-	chosen := Signatures(b, Preferred(q.Suite, p))
+	chosen := Signatures(b, Preferred(q.Suite, pinned, own))
 	byArtifact := map[string][]evidence.Signature{}
 	for _, s := range b.Signatures {
 		byArtifact[s.Artifact] = append(byArtifact[s.Artifact], s)
@@ -169,12 +174,20 @@ func Preferred(suite string, policies ...*policy.Version) []string {
 			continue
 		}
 		for _, c := range s.Certificates {
-			if c.Use == policy.UseArtifacts {
+			if c.Use == policy.UseArtifacts && !slices.Contains(fingerprints, c.Fingerprint) {
 				fingerprints = append(fingerprints, c.Fingerprint)
 			}
 		}
 	}
 	return fingerprints
+}
+
+// PreferredIn is [Preferred] for a release, with the policies of a chain from the newest back to the
+// release's own. So a current certificate comes first, and then the certificate that was retired last.
+func PreferredIn(chain *policy.Chain, r *evidence.Report) []string {
+	policies := append([]*policy.Version{r.Policy}, chain.Since(r.Policy.Serial)...)
+	slices.Reverse(policies)
+	return Preferred(r.Request.Suite, policies...)
 }
 
 // Signatures returns one binary signature for each signed artifact, by the artifact's name. It

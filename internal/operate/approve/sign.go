@@ -195,7 +195,23 @@ func (q *request) obtain(ctx context.Context, state attest.State) (e verified, e
 	if err != nil {
 		return e, err
 	}
-	return e, q.checkAbout(e.report)
+	if err := q.checkAbout(e.report); err != nil {
+		return e, err
+	}
+	e.data, err = q.evidenceForUsers(ctx, e)
+	return e, err
+}
+
+// evidenceForUsers adds the proof that the newest trust file may require of an earlier signature.
+func (q *request) evidenceForUsers(ctx context.Context, e verified) ([]byte, error) {
+	if e.report.Policy.Digest == q.Policy.Digest {
+		return e.data, nil
+	}
+	newest, err := q.NewestTrust(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return newest.AddProof(ctx, "the "+q.approval.Subject(), e.data)
 }
 
 // await waits until the approval is signed or refused.
