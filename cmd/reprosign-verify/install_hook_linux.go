@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -46,7 +45,6 @@ func (a *app) refreshAfterDownload(ctx context.Context, m *installcheck.Machine)
 }
 
 func (a *app) checkTransaction(ctx context.Context, m *installcheck.Machine, manager policy.IndexFormat) error {
-	debug.SetGCPercent(400) // the heap is small, so the default collects after every few packages
 	verdicts, err := m.Check(ctx, manager, a.stdin)
 	if errors.Is(err, installcheck.ErrOnlyWarn) {
 		a.Warnf("%v", err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -42,6 +43,7 @@ func (a *app) onMachine(cmd *cobra.Command, action func(context.Context, *instal
 			return err
 		}
 		scratch := installcheck.Scratch{State: dir}
+		debug.SetGCPercent(400) // the heap is small, so the default collects after every few packages
 		return action(ctx, &installcheck.Machine{
 			State: dir, Program: program, Now: time.Now,
 			Waiting: func(why string) { a.Say(installcheck.OwnPackage, why) },

@@ -43,11 +43,7 @@ func (s *survey) prepareOffline(ctx context.Context, x *source) error {
 	if err != nil {
 		return err
 	}
-	files := slices.Collect(maps.Keys(entries))
-	failures := x.owner.obtainEvidence(ctx, x.Index, files, func(file attest.Digest, data []byte) error {
-		_, err := x.verifyPackageEvidence(file, data)
-		return err
-	})
+	failures := x.obtainEvidenceInAdvance(ctx, slices.Collect(maps.Keys(entries)))
 	if !answered {
 		return nil
 	}
@@ -58,6 +54,26 @@ func (s *survey) prepareOffline(ctx context.Context, x *source) error {
 		}
 	}
 	return nil
+}
+
+// obtainEvidenceInAdvance is [repository.obtainEvidence], but does not verify evidence again that has a receipt.
+func (x *source) obtainEvidenceInAdvance(ctx context.Context, files []attest.Digest) map[attest.Digest]error {
+	earlier := x.readReceipts()
+	verified := map[attest.Digest]attest.Digest{}
+	failures := x.owner.obtainEvidence(ctx, x.Index, files, func(file attest.Digest, data []byte) error {
+		digest := attest.SHA256(data)
+		if digest != earlier[file] {
+			if _, err := x.verifyPackageEvidence(file, data); err != nil {
+				return err
+			}
+		}
+		verified[file] = digest
+		return nil
+	})
+	if !maps.Equal(verified, earlier) {
+		_ = x.storeReceipts(verified) // without receipts, the next refresh only takes longer
+	}
+	return failures
 }
 
 // mustHaveEvidence reports whether an honest repository serves evidence for an entry.

@@ -119,14 +119,14 @@ func (m *Machine) addOptionalHooks(ctx context.Context, manager policy.IndexForm
 	return nil
 }
 
-// prune deletes the evidence that this refresh has not needed, and the copies of indexes that are gone.
+// prune deletes the evidence that this refresh has not needed, and the copies and receipts of indexes that are gone.
 func (s *survey) prune() (failures []error) {
 	stored := map[string]bool{}
 	for _, x := range s.checked {
 		stored[x.ID] = true
 	}
 	for _, r := range s.enabled {
-		err := errors.Join(deleteAllBut(r.path(evidenceDir), r.needed), deleteAllBut(r.path(copiesDir), stored))
+		err := errors.Join(deleteAllBut(r.path(evidenceDir), r.needed), deleteAllBut(r.path(copiesDir), stored), deleteAllBut(r.path(receiptsDir), stored))
 		if err != nil {
 			failures = append(failures, err)
 		}

@@ -26,8 +26,9 @@ var forms = []struct {
 		"cmd/reprosign-demo/workspace.go", // once, for the programs that it starts
 	}},
 	{regexp.MustCompile(`\.WriteFile\(|\b(os|root)\.Create(Temp)?\(|\.O_(CREATE?|TRUNC)\b`), "durable.Replace or userfile.Write", []string{
-		"internal/client/installcheck/apt",         // temporary files with passwords, which should not reach the disk
-		"internal/client/installcheck/evidence.go", // a cache, which is verified at each use
+		"internal/client/installcheck/apt",                 // temporary files with passwords, which should not reach the disk
+		"internal/client/installcheck/evidence.go",         // a cache, which is verified at each use
+		"internal/client/installcheck/offline_receipts.go", // a cache, whose loss only costs time
 		// These fill new directories, which are not used after a failure.
 		"cmd/internal/localbuild/job.go", "cmd/internal/localbuild/source.go", "cmd/reprosign-demo", "deploy/package", "tools/site",
 		"internal/source/archive/pacman/packaging.go", "internal/operate/backup/unpack.go", "internal/source/gitsource/checkout.go",

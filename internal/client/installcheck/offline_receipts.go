@@ -1,0 +1,72 @@
+package installcheck
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/durable"
+)
+
+// receiptsDir has the receipts of each source, in a file that is named by the ID of its index.
+const receiptsDir = "receipts"
+
+// receipts say which stored evidence has verified, so that a refresh need not verify all of it again to find out
+// what to download. No package passes because of a receipt: an installation always verifies the evidence itself.
+type receipts struct {
+	Conditions attest.Digest                   `json:"conditions"` // see [source.conditions]
+	Evidence   map[attest.Digest]attest.Digest `json:"evidence"`   // the SHA-256 of each file's evidence
+}
+
+// conditions returns a digest of everything but the evidence on which [source.verifyPackageEvidence] depends. It
+// also covers the keys that this method learns, so that the machine learns them again if it has lost them.
+func (x *source) conditions() (attest.Digest, error) {
+	r := x.owner
+	trust, err := r.trust.Encode()
+	if err != nil {
+		return attest.Digest{}, err
+	}
+	var program string // another version may refuse more
+	if info, err := os.Stat(r.machine.Program); err == nil {
+		program = fmt.Sprint(info.Size(), info.ModTime().UnixNano())
+	}
+	keys := slices.Sorted(maps.Keys(r.policyKeys))
+	all, err := json.Marshal([]any{program, trust, r.Settings, x.rules.Also, keys})
+	return attest.SHA256(all), err
+}
+
+func (x *source) receiptsPath() string { return x.owner.path(filepath.Join(receiptsDir, x.ID)) }
+
+// readReceipts returns nothing if the receipts are unreadable, or were made under other conditions.
+func (x *source) readReceipts() map[attest.Digest]attest.Digest {
+	var stored receipts
+	if err := readJSON(x.receiptsPath(), &stored); err != nil {
+		return nil
+	}
+	conditions, err := x.conditions()
+	if err != nil || conditions != stored.Conditions {
+		return nil
+	}
+	return stored.Evidence
+}
+
+// storeReceipts does not sync the file to disk, because damaged receipts only cost time.
+func (x *source) storeReceipts(verified map[attest.Digest]attest.Digest) error {
+	conditions, err := x.conditions()
+	if err != nil {
+		return err
+	}
+	data, err := json.Marshal(receipts{conditions, verified})
+	if err != nil {
+		return err
+	}
+	if err := durable.InstallDirectory(x.owner.path(receiptsDir), 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(x.receiptsPath(), data, 0o600)
+}
