@@ -51,6 +51,7 @@ func (s *survey) verifyIndex(ctx context.Context, x *source) error {
 		}
 		x.isNew = true
 	}
+	kept.Checked = true
 	x.verified = kept
 	return nil
 }

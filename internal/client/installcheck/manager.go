@@ -66,6 +66,7 @@ type Store interface {
 	Indexes() []*Index
 	// Read calls each for the entries of an index whose name is wanted. It compares the digests of the
 	// lists, and reads them as the signer does. With a nil wanted, it checks every field of every entry.
+	// If the index is already Checked, it may read only the wanted entries.
 	Read(x *Index, wanted func(name string) bool, each func(repoindex.Entry) error) error
 	// StrayLists returns the lists of an index whose digests are not in the signed text of its Release file.
 	StrayLists(x *Index) []List
@@ -104,6 +105,9 @@ type Index struct {
 	Signature string
 	Lists     []List
 	Extras    []string // all other stored files of the source, such as translations
+
+	// Checked says that Dir has the machine's own copy, which [Store.Read] has accepted as a whole.
+	Checked bool
 }
 
 func (x *Index) isStored() bool { return x.Main != "" || len(x.Lists) > 0 }

@@ -30,12 +30,24 @@ func (*store) Read(x *installcheck.Index, wanted func(string) bool, each func(re
 		named := release.Files[i]
 		// The SHA-256 is enough to verify the list, so the hook skips the slower SHA-512.
 		named.SHA512 = attest.Digest512{}
-		search := func(content io.Reader) error { return repoindex.SearchList(named, content, wanted, each) }
-		if err := readList(x, l, search); err != nil {
+		if err := searchList(x, l, named, wanted, each); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// searchList is [store.Read] for one list, which the Release file describes as named.
+func searchList(x *installcheck.Index, l installcheck.List, named repoindex.File, wanted func(string) bool, each func(repoindex.Entry) error) error {
+	if x.Checked && wanted != nil {
+		excerpt, err := readExcerpt(x, l, wanted)
+		if err == nil {
+			// The digest of the whole list was compared when the machine made its copy.
+			part := repoindex.File{Name: named.Name, Size: int64(len(excerpt)), SHA256: attest.SHA256(excerpt)}
+			return repoindex.SearchList(part, bytes.NewReader(excerpt), wanted, each)
+		}
+	}
+	return readList(x, l, func(list io.Reader) error { return repoindex.SearchList(named, list, wanted, each) })
 }
 
 // readRelease reads an InRelease or Release file, whose size apt has limited.
