@@ -46,6 +46,9 @@ type config struct {
 	listsDir, cacheDir      string
 	parsedLists             []string // files in which apt keeps the lists in its own form
 	trustedDir, trustedFile string   // keyrings for the sources without Signed-By
+	statusFile              string   // of dpkg
+	preferencesDir          string
+	preferencesFile         string
 	authFile                string
 	sandboxUser             string
 }
@@ -80,6 +83,9 @@ func (m Manager) readConfig(ctx context.Context, inherited []setting, dir string
 		"parsedSources", "Dir::Cache::srcpkgcache/f",
 		"trustedParts", "Dir::Etc::trustedparts/d",
 		"trusted", "Dir::Etc::trusted/f",
+		"status", "Dir::State::status/f",
+		"preferenceParts", "Dir::Etc::preferencesparts/d",
+		"preferences", "Dir::Etc::preferences/f",
 		"auth", "Dir::Etc::netrc/f",
 		"user", "APT::Sandbox::User")
 	if err != nil {
@@ -100,6 +106,9 @@ func (m Manager) readConfig(ctx context.Context, inherited []setting, dir string
 	c.parsedLists = []string{path("parsed"), path("parsedSources")}
 	c.trustedDir = path("trustedParts")
 	c.trustedFile = path("trusted")
+	c.statusFile = path("status")
+	c.preferencesDir = path("preferenceParts")
+	c.preferencesFile = path("preferences")
 	c.authFile = path("auth")
 	c.sandboxUser = values["user"]
 	return c, nil

@@ -81,20 +81,11 @@ func (s *store) ChangeIndexes(change func() error) error {
 func (s *store) IsUsual() bool { return !s.unusual }
 
 // Upcoming implements [installcheck.Store].
-func (s *store) Upcoming(ctx context.Context) (versions []installcheck.Version) {
-	// If apt finds no way to upgrade, it downloads nothing either.
-	out, _ := s.run(ctx, aptGet, "dist-upgrade", "--print-uris", "--yes", "-o", "quiet=2", "-o", "Debug::NoLocking=true",
-		"--allow-downgrades", "--allow-change-held-packages")
-	var names []string
-	for _, d := range readDownloads(out) {
-		names = append(names, d.file)
-	}
+func (s *store) Upcoming(ctx context.Context) []installcheck.Version {
+	versions := s.upgrades(ctx)
 	cached, _ := os.ReadDir(s.cacheDir) // a missing cache is empty
 	for _, entry := range cached {
-		names = append(names, entry.Name())
-	}
-	for _, name := range names {
-		if id, ok := identityOfFile(name); ok {
+		if id, ok := identityOfFile(entry.Name()); ok {
 			versions = append(versions, installcheck.Version{Name: id.name, Version: id.version})
 		}
 	}
