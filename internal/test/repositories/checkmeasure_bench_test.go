@@ -30,6 +30,9 @@ type measurement struct {
 	names    []string // of the entries
 	upgrades int      // how often the first entry has got a new version
 
+	// hidesCPU says that the sandbox of the machine does not report the CPU time of its processes.
+	hidesCPU bool
+
 	// These are scripts.
 	install string // is followed by the names
 	remove  string // is followed by the names
@@ -139,8 +142,8 @@ func (m *measurement) logTimes(checked, plain *trial, ch change) {
 		printed := with.install.measure(checked, install)
 		harness.Expect(checked.t, printed, words.Count(len(names), "package")+" from "+checkName)
 	}
-	checked.t.Logf("update:  %s", compareTimings(with.update, without.update))
-	checked.t.Logf("install: %s", compareTimings(with.install, without.install))
+	checked.t.Logf("update:  %s", m.compareTimings(with.update, without.update))
+	checked.t.Logf("install: %s", m.compareTimings(with.install, without.install))
 }
 
 // measure runs a script that must succeed, adds its times, and returns what it printed.
@@ -157,8 +160,12 @@ func (ts *timings) measure(c *trial, script string) string {
 	return string(out)
 }
 
-func compareTimings(with, without timings) string {
-	return fmt.Sprintf("wall %s; CPU %s", compareMedians(with.wall, without.wall), compareMedians(with.cpu, without.cpu))
+func (m *measurement) compareTimings(with, without timings) string {
+	wall := "wall " + compareMedians(with.wall, without.wall)
+	if m.hidesCPU {
+		return wall
+	}
+	return wall + "; CPU " + compareMedians(with.cpu, without.cpu)
 }
 
 func compareMedians(with, without []time.Duration) string {

@@ -25,6 +25,8 @@ func TestBenchPacmanChecks200Packages(t *testing.T) {
 		forget:  "rm -f /var/cache/pacman/pkg/* /var/lib/pacman/sync/* /var/lib/reprosign-verify/*/evidence/*",
 		wrap:    "sed -i 's|^Exec =|& /usr/bin/python3 /" + usageProgram + "|' /usr/share/libalpm/hooks/*",
 		unwrap:  "sed -i 's| /usr/bin/python3 [^ ]*||' /usr/share/libalpm/hooks/*",
+
+		hidesCPU: true,
 	}
 	m.packPackages()
 	arch := archSizedDatabase(t)
