@@ -54,9 +54,12 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 
 // listAhead begins to read which files the index before the next one lists, as far as they are known.
 // Call await before that index is replaced.
-func (b *base) listAhead() (await func() []repoindex.Entry) {
+func (b *base) listAhead(m *move) (await func() []repoindex.Entry) {
 	last, path := b.last, b.path
 	await = sync.OnceValue(func() []repoindex.Entry {
+		if m != nil {
+			return m.old.Packages
+		}
 		if last != nil {
 			return last.Packages
 		}

@@ -17,7 +17,8 @@ func (run *publishRun) compareAhead(before []repoindex.Entry, index string) (awa
 		if err != nil {
 			return offer.Difference{}, err
 		}
-		return offer.Between(run.format, before, after), nil
+		twin := run.twinIn(index)
+		return offer.Between(run.format, withTwinAsMain(before, twin), withTwinAsMain(after, twin)), nil
 	})
 	go func() { _, _ = await() }() // The next call gets the result.
 	return await

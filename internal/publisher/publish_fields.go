@@ -60,9 +60,6 @@ func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
 	return repository.FieldsUnder(b.target.publishedAs(b.format), fields)
 }
 
-// TwinOfMain returns the component that lists the same packages as main, or "". Packages has the entries of main.
-func (x *SignedIndex) TwinOfMain() string { return repository.TwinOfMain(x.content) }
-
 // confirmReleaseInfo warns if apt will stop at the next Release file until its user confirms a change. It
 // then asks the person, if there is somebody to ask.
 func (b *base) confirmReleaseInfo(ctx context.Context, before, next *repoindex.Release) error {

@@ -31,12 +31,8 @@ type move struct {
 // that index by accident, so findMove refuses a run that does not name the component, as the advised command does.
 func (run *publishRun) findMove() (*move, error) {
 	old, err := run.repo.Predecessor()
-	if err != nil {
+	if err != nil || old == nil {
 		return nil, err
-	}
-	if old == nil {
-		run.warnOfUnseenIndex()
-		return nil, nil
 	}
 	foreign := fmt.Errorf("%s was not created by this program", old.Dir)
 	if !old.HasOneComponent() {
@@ -50,12 +46,17 @@ func (run *publishRun) findMove() (*move, error) {
 	return m, nil
 }
 
-// warnOfUnseenIndex is for a person who has moved the other tool's index away, or has chosen another name.
-func (run *publishRun) warnOfUnseenIndex() {
-	if run.format.Name == policy.IndexApt && !osfile.Exists(run.repo.Base()) && run.repo.HasForeignPool() {
-		run.Progress.Warnf("%s has packages of another tool, but no dists/%s/Release to compare with. That tool's clients get these updates only if the name, "+
-			"Components, Codename, Origin and Label stay the same; --field sets the fields", run.request.Dir, run.target.publishedAs(run.format))
+// warnOfUnseenIndex is for a person who has moved the other tool's index away, or has chosen another name or directory.
+func (run *publishRun) warnOfUnseenIndex(b *base) {
+	if run.format.Name != policy.IndexApt || osfile.Exists(b.path) || b.last != nil {
+		return
 	}
+	if !run.repo.HasForeignPool() {
+		run.Progress.Notef("if clients already use a repository of another tool, publish in a copy of that repository, so that they go on getting updates")
+		return
+	}
+	run.Progress.Warnf("%s has packages of another tool, but no dists/%s/Release to compare with. That tool's clients get these updates only if the name, "+
+		"Components, Codename, Origin and Label stay the same; --field sets the fields", run.request.Dir, run.target.publishedAs(run.format))
 }
 
 // advise adds to a refusal the command that does what the person has asked for, and keeps all that publish can keep.

@@ -103,8 +103,11 @@ func (run *publishRun) findStartingPoint(ctx context.Context) (*startingPoint, e
 	if err != nil {
 		return nil, err
 	}
+	if m == nil {
+		run.warnOfUnseenIndex(continued)
+	}
 	fields := append(continued.inheritedFields(ctx), run.request.fields...)
-	return &startingPoint{base: continued, move: m, supersedes: supersedes, fields: fields, awaitListed: continued.listAhead()}, nil
+	return &startingPoint{base: continued, move: m, supersedes: supersedes, fields: fields, awaitListed: continued.listAhead(m)}, nil
 }
 
 // attemptUntilDateFits repeats an attempt whose date the signer refuses. It needs no pause, because

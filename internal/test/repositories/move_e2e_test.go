@@ -83,7 +83,9 @@ func TestE2EClientsOfRepreproNoticeNothingOfTheMove(t *testing.T) {
 	}
 	l.wantUndisturbed(first, other)
 
-	l.shell(failure.OK, advised)
+	if moved := l.shell(failure.OK, advised, "hello: 1.1-1 -> 1.2-1"); strings.Count(moved, " -> ") != 1 {
+		t.Errorf("publish announces more than the one change:\n%s", moved)
+	}
 	l.wantUndisturbed(second, other)
 	l.shell(failure.OK, advised, "lists these packages already")
 	l.shell(failure.OK, publishLine(third))
