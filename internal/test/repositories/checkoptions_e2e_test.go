@@ -30,6 +30,8 @@ var optionScenarios = []scenario{
 		c.wantAlarm(c.run(`eval "$(apt-config shell etc Dir::Etc/d)"; cd "$etc"; mv sources.list.d moved; apt-get update -o Dir::Etc::sourceparts=./moved`))
 	}},
 	{name: "an update of a large index ends with the setting Download-Only", only: policy.IndexApt, run: func(c *trial) {
+		// With such a pin, the check has apt plan the upgrade, and that apt must not run the hooks.
+		c.run(`eval "$(apt-config shell pins Dir::Etc::preferences/f)"; printf "Package: none\nPin: version 1\nPin-Priority: 1001\n" >"$pins"`)
 		for _, value := range []string{"false", "true"} {
 			c.listAmongMany(c.hello)
 			c.configureApt(`APT::Get::Download-Only "` + value + `";`)
