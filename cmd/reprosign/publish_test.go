@@ -78,7 +78,7 @@ func TestPublishSendsNoIndexThatTheSignerCannotRead(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexApt)
 	spelled, odd := filepath.Join(t.TempDir(), "a_1_all.deb"), filepath.Join(t.TempDir(), "b_1_all.deb")
-	write(t, spelled, debOf(t, "package: a\nVERSION: 1 \narchitecture: all\nsha256: 00\nFilename: /etc/passwd\nEmpty:\n"), nil)
+	write(t, spelled, debOf(t, "package: a\nVERSION: 1 \narchitecture: all\nsha256: 00\nEmpty:\nFilename: /etc/passwd\n"), nil)
 	write(t, odd, debOf(t, "Package: b\nVersion: 1\nArchitecture: all\nDescription: a\x00b\n"), nil)
 	p.run(t, failure.OK, "publish", p.dir, spelled)
 	if out := p.run(t, failure.Failed, "publish", p.dir, odd); !strings.Contains(out, "b_1_all.deb: no index can list it") {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -55,13 +54,6 @@ func (q *indexRequest) servePublished(ctx context.Context) error {
 		return err
 	}
 	return q.serve(ctx, bundle)
-}
-
-// readAhead reads the packages while the signer does. Call wait before the files may change.
-func (x *Index) readAhead() (wait func()) {
-	var reading sync.WaitGroup
-	reading.Go(func() { _, _ = x.digests() }) // the next call gets the result
-	return reading.Wait
 }
 
 // usualRoot returns the directory at the base URL of the index's repository. This is the directory that

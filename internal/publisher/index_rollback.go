@@ -146,13 +146,17 @@ func (q *indexRequest) adviseRollback(refusal error, packages []string) error {
 	if q.publication != nil && q.publication.IsRollback {
 		return refusal // A rollback is under way, and its caller knows the other packages that belong into the command.
 	}
+	return failure.Advise(refusal, "to withdraw the bad version and go back to the earlier version, an admin runs `%s`", q.rollbackCommand(packages...))
+}
+
+func (q *indexRequest) rollbackCommand(packages ...string) string {
 	command := append([]string{"rollback"}, packages...)
 	if q.publication != nil {
 		command = slices.Concat(command, q.publication.Name.Flags(), []string{"--dir", q.publication.Dir})
 	} else {
 		command = append(command, q.as.Flags()...)
 	}
-	return failure.Advise(refusal, "to withdraw the bad version and go back to the earlier version, an admin runs `%s`", q.Invocation.Here(command...))
+	return q.Invocation.Here(command...)
 }
 
 // Stored returns all versions of some packages that the repository in dir contains for the index, listed or not.

@@ -37,6 +37,14 @@ func (q *indexRequest) result(ctx context.Context, v *bus.IndexVerdict) *IndexRe
 	return &IndexResult{IndexName: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v, ToRollBack: q.findPackagesToRollBack(v)}
 }
 
+// resultOfRefusal returns a result without a verdict if err is a refusal, and otherwise nil.
+func (q *indexRequest) resultOfRefusal(ctx context.Context, err error) *IndexResult {
+	if !errors.Is(err, ErrRefused) {
+		return nil
+	}
+	return q.result(ctx, nil)
+}
+
 // CheckIndex returns what [Client.SignIndex] would make of an index, and changes nothing. There is
 // a result whenever a server has accepted or refused the index, also with an error.
 func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
@@ -52,6 +60,9 @@ func (q *indexRequest) preview(ctx context.Context) (*IndexResult, error) {
 	files, err := q.index.filesBeside()
 	if err != nil {
 		return nil, err
+	}
+	if err := q.checkReadable(ctx); err != nil {
+		return q.resultOfRefusal(ctx, err), err
 	}
 	verdict, err := q.check(ctx)
 	if verdict == nil && !errors.Is(err, ErrRefused) {
@@ -156,13 +167,12 @@ func (q *indexRequest) sign(ctx context.Context, decide func(*filesDatabase) (*b
 	if err != nil {
 		return nil, err
 	}
-	defer q.index.readAhead()()
+	if err := q.checkReadable(ctx); err != nil {
+		return q.resultOfRefusal(ctx, err), err
+	}
 	status, err := decide(files)
-	switch {
-	case status == nil && errors.Is(err, ErrRefused):
-		return q.result(ctx, nil), err
-	case status == nil:
-		return nil, err
+	if status == nil {
+		return q.resultOfRefusal(ctx, err), err
 	}
 	result := q.result(ctx, status.Verdict)
 	if err != nil {

@@ -132,6 +132,9 @@ func (m *machine) buildTwice(ctx context.Context, src *source, shipped []Shipped
 	if err != nil {
 		return nil, err
 	}
+	if err := checkPublishable(first.Artifacts, firstDir); err != nil {
+		return nil, err
+	}
 	m.Step("second build")
 	second, err := b.runSecond(ctx, varied, first, secondDir)
 	if err != nil {

@@ -85,15 +85,17 @@ func (r *Repository) readFile(from string) (indexEntry, packaging.Description, e
 
 // add copies a package into the draft, and lists it in place of the old entries.
 func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
-	if _, err := r.writer.parse(p); err != nil {
-		return fmt.Errorf("no index can list it; fix its metadata, and build it again: %w", err)
+	isListed := slices.ContainsFunc(old, p.hasSameText)
+	if !isListed {
+		if err := r.checkNew(from, p); err != nil {
+			return err
+		}
 	}
 	for _, l := range old {
 		if l.file != p.file && slices.Contains(r.given, l.file) {
 			return r.bothAddedError(p, l)
 		}
 	}
-	isListed := slices.ContainsFunc(old, p.hasSameText)
 	// During a restore, the directory may lack the file with which take would compare. And a version that
 	// stays may have the same file name, because that name has no epoch.
 	hasSameFile := func(l indexEntry) bool { return l.file == p.file }

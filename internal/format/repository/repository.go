@@ -32,6 +32,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/webfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/readable"
 )
 
 // ErrInUse says that another process has opened the repository.
@@ -104,6 +105,8 @@ type writer interface {
 	neighbours(dir string) ([]string, error)
 	// describe reads the metadata of a package whose name has one of the format's [Endings].
 	describe(f io.ReaderAt, size int64, ending string) (packaging.Description, deb822.Paragraph, error)
+	// findFaults returns the fields of a package that clients refuse.
+	findFaults(f *os.File) ([]readable.Fault, error)
 	// stem returns the only name under which a decision can cover a package, without the ending.
 	stem(d packaging.Description) string
 	// list returns the entry for a file of the repository.

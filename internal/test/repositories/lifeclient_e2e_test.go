@@ -31,7 +31,7 @@ func (l *life) packTree(f *packageFile) {
 		f.path = fmt.Sprintf("%s_%s_amd64.deb", f.name, f.version())
 		l.Write(l.t, "tree/DEBIAN/control", fmt.Sprintf(
 			"Package: %s\nVersion: %s\nArchitecture: amd64\nSection: misc\nPriority: optional\nMaintainer: A Person <person@example.org>\nDescription: lives\n", f.name, f.version())+f.fields)
-		l.Run(l.t, 0, "dpkg-deb", "--root-owner-group", "-Zgzip", "--build", "tree", f.path)
+		l.Run(l.t, 0, "dpkg-deb", "--nocheck", "--root-owner-group", "-Zgzip", "--build", "tree", f.path)
 		return
 	}
 	f.path = fmt.Sprintf("%s-%s-x86_64.pkg.tar.zst", f.name, f.version())

@@ -34,7 +34,7 @@ func (l *life) changeRelations() {
 	victim, bait := &packageFile{name: "victim"}, &packageFile{name: "bait", fields: "Suggests: a(>=1)|b ,\n c\nProvides: d\n"}
 	index, forge, differing := "www/dists/stable/InRelease", l.forgeList, "(conflicts, essential, replaces)"
 	if l.tool.format == policy.IndexPacman {
-		bait.fields = "optdepend = a>=1:  for b\ngroup = c  d\n"
+		bait.fields = "optdepend = a>=1:  for b\ngroup = c d\n"
 		index, forge, differing = "www/main.db", l.forgeDatabase, "(conflict, replaces)"
 	}
 	if l.tool.name == "repo-add" {

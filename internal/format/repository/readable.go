@@ -1,0 +1,122 @@
+package repository
+
+import (
+	"archive/tar"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/readable"
+)
+
+// CheckPackage returns the reason for which [Repository.Add] would refuse a package file even in an empty
+// repository. It returns nil for a file whose name has none of the [Endings] of a package.
+func CheckPackage(file string) error {
+	for _, format := range indexformat.All() {
+		if EndingOf(format, file) == "" {
+			continue
+		}
+		r, err := locate("", format.Name, "any")
+		if err != nil {
+			return err
+		}
+		p, err := r.describe(file)
+		if err != nil {
+			return err
+		}
+		return r.checkNew(file, p)
+	}
+	return nil
+}
+
+// checkNew refuses a package that the signer or a client could not read.
+func (r *Repository) checkNew(file string, p indexEntry) error {
+	unreadable := r.checkReadable(file, p)
+	if _, err := r.writer.parse(p); err != nil {
+		if unreadable != nil {
+			err = unreadable // This error also names the right spelling.
+		}
+		return fmt.Errorf("no index can list it; fix its metadata, and build it again: %w", err)
+	}
+	if unreadable != nil {
+		return failure.Advise(failure.New(failure.Refused, unreadable), "fix the package's metadata, and build it again")
+	}
+	return nil
+}
+
+func (r *Repository) checkReadable(file string, p indexEntry) error {
+	f, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	faults, err := r.writer.findFaults(f)
+	if err != nil || len(faults) == 0 {
+		return err
+	}
+	sentences := make([]string, len(faults))
+	for i, fault := range faults {
+		sentences[i] = fault.String()
+	}
+	return fmt.Errorf("clients cannot use the package %.80q: %s", p.name, strings.Join(sentences, "; "))
+}
+
+// findFaults reads the control file itself, because [apt.describe] drops blanks that matter to dpkg.
+// The caller has described the package, so the archive is well-formed.
+func (a apt) findFaults(f *os.File) ([]readable.Fault, error) {
+	var header [60]byte // of a member, see ar(5)
+	for at := int64(len("!<arch>\n")); ; {
+		if _, err := f.ReadAt(header[:], at); err != nil {
+			return nil, fmt.Errorf("looking for control.tar: %w", err)
+		}
+		at += int64(len(header))
+		name := strings.TrimRight(string(header[:16]), " /")
+		size, err := strconv.ParseUint(strings.TrimSpace(string(header[48:58])), 10, 63)
+		if err != nil {
+			return nil, fmt.Errorf("looking for control.tar: %w", err)
+		}
+		if ending, found := strings.CutPrefix(name, "control.tar"); found {
+			text, err := readControl(io.NewSectionReader(f, at, int64(size)), ending)
+			return readable.InControl(text), err
+		}
+		at += int64(size + size%2)
+	}
+}
+
+func readControl(member io.Reader, ending string) (string, error) {
+	unpacked, err := repoindex.Unpack("control"+ending, member)
+	if err != nil {
+		return "", err
+	}
+	return readMetadata(unpacked, "control")
+}
+
+// findFaults reads .PKGINFO itself, because [pacman.describe] drops blanks that matter to pacman.
+func (p pacman) findFaults(f *os.File) ([]readable.Fault, error) {
+	unpacked, err := repoindex.UnpackDatabase(f) // Packages have the same compressions.
+	if err != nil {
+		return nil, err
+	}
+	text, err := readMetadata(unpacked, ".PKGINFO")
+	return readable.InPackageInfo(text), err
+}
+
+// readMetadata returns a file at the top of a tar archive, and reads no further.
+func readMetadata(archive io.Reader, name string) (string, error) {
+	for members := tar.NewReader(archive); ; {
+		h, err := members.Next()
+		if err != nil {
+			return "", fmt.Errorf("looking for %s: %w", name, err)
+		}
+		if path.Clean("/"+h.Name) == "/"+name {
+			text, err := io.ReadAll(io.LimitReader(members, maxMetadata))
+			return string(text), err
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package publisher
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/readable"
+)
+
+// findFaults returns the fields that clients refuse, each once, and the lowest version of a package first.
+// It keeps the digests of the packages, so that signing reads the lists only once.
+func (x *Index) findFaults() ([]readable.Finding, error) {
+	report, err := inspectIndex(x.format, x.parsed.Content, x.open)
+	if err != nil {
+		return nil, err
+	}
+	x.digests = func() ([]attest.Digest, error) { return report.Files, nil }
+	slices.SortFunc(report.Findings, func(a, b readable.Finding) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), x.format.CompareVersions(a.Version, b.Version),
+			cmp.Compare(a.File, b.File), cmp.Compare(a.Fault.Field, b.Fault.Field))
+	})
+	return slices.Compact(report.Findings), nil
+}
+
+// inspectIndex reads one form of each list. The signer checks that the other forms have the same content.
+func inspectIndex(format *indexformat.Format, content []byte, open repository.OpenList) (all readable.Report, _ error) {
+	if format.SelfContained {
+		return readable.InDatabase(bytes.NewReader(content))
+	}
+	release, err := repoindex.ParseRelease(content)
+	if err != nil {
+		return all, err
+	}
+	isRead := map[attest.Digest]bool{} // Lists of several architectures are often equal.
+	for _, list := range release.Lists {
+		for _, form := range append([]repoindex.File{list.File}, list.Packed...) {
+			if form.Size == 0 || isRead[form.SHA256] {
+				break
+			}
+			report, err := inspectList(form, open)
+			if errors.Is(err, repoindex.ErrMissing) {
+				continue
+			}
+			if err != nil {
+				return all, fmt.Errorf("list %s: %w", form.Name, err)
+			}
+			all.Add(report)
+			isRead[form.SHA256] = true
+			break
+		}
+	}
+	return all, nil
+}
+
+func inspectList(list repoindex.File, open repository.OpenList) (readable.Report, error) {
+	file, err := open(list)
+	if err != nil {
+		return readable.Report{}, err
+	}
+	defer file.Close()
+	plain, err := repoindex.Unpack(list.Name, file)
+	if err != nil {
+		return readable.Report{}, err
+	}
+	return readable.InList(plain)
+}

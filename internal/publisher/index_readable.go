@@ -1,0 +1,158 @@
+package publisher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/readable"
+)
+
+// checkReadable refuses an index with a new entry that clients cannot use. It only warns of such an entry
+// that is listed already, because a refusal would also hold back every fix.
+func (q *indexRequest) checkReadable(ctx context.Context) error {
+	found, err := q.index.findFaults()
+	if err != nil {
+		if _, malformed := q.index.read(); malformed != nil {
+			return nil //nolint:nilerr // The signer refuses this index, and says why.
+		}
+		return fmt.Errorf("%s: %w", q.index.path, err)
+	}
+	if len(found) == 0 {
+		return nil
+	}
+	added, err := q.selectNew(ctx, found)
+	if errors.Is(err, ErrIndexUnavailable) {
+		return failure.Advise(q.refuseUnreadable(found), "%v, so every entry counts as new", err)
+	}
+	if err != nil {
+		return err
+	}
+	if len(added) > 0 {
+		return q.refuseUnreadable(added)
+	}
+	return q.warnOfUnreadable(found)
+}
+
+// selectNew returns the faults that no signature has brought to clients yet.
+func (q *indexRequest) selectNew(ctx context.Context, found []readable.Finding) ([]readable.Finding, error) {
+	if q.publication != nil {
+		return nil, nil // The repository has checked each file that it added.
+	}
+	status, err := q.status(ctx)
+	if err != nil || status != nil && status.State == bus.IndexSigned {
+		return nil, err
+	}
+	signed, err := q.findSignedFaults(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// A tool may move the file, or write the same field in another way.
+	key := func(f readable.Finding) string { return f.SHA256.String() + strings.ToLower(f.Fault.Field) }
+	isSigned := map[string]bool{}
+	for _, f := range signed {
+		isSigned[key(f)] = true
+	}
+	return slices.DeleteFunc(slices.Clone(found), func(f readable.Finding) bool { return isSigned[key(f)] }), nil
+}
+
+// findSignedFaults returns the faults of the last signed index. It does not verify that index: a coordinator
+// that lies can only turn the refusal of the publisher's own mistake into a warning.
+func (q *indexRequest) findSignedFaults(ctx context.Context) ([]readable.Finding, error) {
+	last, err := q.lastStatus(ctx, q.as)
+	if err != nil || last == nil {
+		return nil, err
+	}
+	signed := &SignedIndex{name: q.as, request: last.Request}
+	var report readable.Report
+	err = q.downloadIndexFile(ctx, signed)
+	if err == nil {
+		report, err = inspectIndex(q.index.format, signed.content, q.listOpener(ctx, signed))
+	}
+	if bus.KindOf(err) == bus.KindInvalid {
+		return nil, ErrIndexUnavailable
+	}
+	if err != nil {
+		return nil, AdviseRetry(fmt.Errorf("downloading the last signed %v: %w", q.as, err))
+	}
+	return report.Findings, nil
+}
+
+func describeFinding(f readable.Finding) string {
+	return words.Plain(fmt.Sprintf("clients cannot use the package %.80q in %s: %v", f.Name, path.Base(f.File), f.Fault))
+}
+
+func (q *indexRequest) refuseUnreadable(found []readable.Finding) error {
+	sentences := make([]string, len(found))
+	for i, f := range found {
+		sentences[i] = describeFinding(f)
+	}
+	err := refusedf("%v is refused: %s", q.as, firstOf(sentences))
+	return failure.Advise(err, "fix the package's metadata, build it again, and put the new file in its place")
+}
+
+func (q *indexRequest) warnOfUnreadable(found []readable.Finding) error {
+	shown := found[:min(len(found), maxExplained)]
+	var namesakes []repoindex.Entry
+	err := q.index.Packages(func(e repoindex.Entry) error {
+		if slices.ContainsFunc(shown, func(f readable.Finding) bool { return f.Name == e.Name }) {
+			namesakes = append(namesakes, e)
+		}
+		return nil
+	})
+	if err != nil {
+		return refusedf("%v is refused: %w", q.as, err)
+	}
+	for _, f := range shown {
+		step := q.describeRemoval(f)
+		if q.index.hidesLowerVersion(f, namesakes) {
+			step = fmt.Sprintf("an admin runs `%s`", q.rollbackCommand(f.Name+"="+f.Version))
+		}
+		q.Progress.Warnf("%s. It is listed already; to take it out, %s", describeFinding(f), words.Plain(step))
+	}
+	if more := len(found) - len(shown); more > 0 {
+		q.Progress.Warnf("the index has %s that clients refuse", words.Count(more, "more field"))
+	}
+	return nil
+}
+
+// hidesLowerVersion reports whether some machines would be offered a lower version without an entry.
+// The signer allows that only in a rollback.
+func (x *Index) hidesLowerVersion(f readable.Finding, listed []repoindex.Entry) bool {
+	return slices.ContainsFunc(listed, func(lower repoindex.Entry) bool {
+		if lower.Name != f.Name || !x.format.ShareClients(lower.Architecture, f.Architecture) {
+			return false
+		}
+		outranksBoth := func(e repoindex.Entry) bool {
+			servesTheirMachines := x.format.ServesAllOf(e.Architecture, f.Architecture) || x.format.ServesAllOf(e.Architecture, lower.Architecture)
+			return e.Name == f.Name && servesTheirMachines && x.format.CompareVersions(e.Version, f.Version) > 0
+		}
+		return x.format.CompareVersions(lower.Version, f.Version) < 0 && !slices.ContainsFunc(listed, outranksBoth)
+	})
+}
+
+// describeRemoval says how the program that has written the index removes an entry.
+func (q *indexRequest) describeRemoval(f readable.Finding) string {
+	x := q.index
+	if p := q.publication; p != nil {
+		args := append([]string{"publish", p.Dir, "--remove", path.Base(f.File)}, p.Name.Flags()...)
+		return fmt.Sprintf("run `%s`", q.Invocation.Here(args...))
+	}
+	if x.format.SelfContained {
+		database := filepath.Join(x.Root, filepath.Base(x.path))
+		return fmt.Sprintf("run `%s`, through repo-sign if you use that hook", words.Shell("repo-remove", database, f.Name))
+	}
+	query := fmt.Sprintf("Package (= %s), Version (= %s)", f.Name, f.Version)
+	reprepro := words.Shell("reprepro", "removefilter", cmp.Or(x.parsed.Codename, "CODENAME"), query)
+	aptly := words.Shell("aptly", "repo", "remove", "REPOSITORY", f.Name+"_"+f.Version+"_"+f.Architecture)
+	return fmt.Sprintf("use your repository's tool, as in `%s` or `%s`, and publish again", reprepro, aptly)
+}

@@ -1,0 +1,141 @@
+package readable
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+)
+
+var (
+	architectureCharacters = alphabetOf(lettersAndDigits + "-")
+	operatorCharacters     = alphabetOf("<=>")
+)
+
+// relationField says how clients read a field such as Depends. dpkg is stricter than apt in nearly every
+// respect, so the grammar follows f_dependency in dpkg's fields.c.
+type relationField struct {
+	hasAlternatives bool // "a | b" is allowed
+	isExact         bool // the only operator is =
+	isUnknownToApt  bool
+}
+
+// relation is an item such as "libc6:any (>= 2.36)".
+type relation struct{ name, operator, version string }
+
+func checkProvides(value string) *Fault {
+	if value == "" {
+		return &Fault{Client: "apt 2.6", Rule: "leave the empty field out"}
+	}
+	return relationField{isExact: true}.check(value)
+}
+
+func (f relationField) check(value string) *Fault {
+	if value == "" {
+		return nil
+	}
+	if blanks.begins(value) {
+		return &Fault{Client: "dpkg", Value: value, Rule: "begin the list on the line of the field's name"}
+	}
+	var item string
+	for group := range strings.SplitSeq(value, ",") {
+		if !f.hasAlternatives && strings.Contains(group, "|") {
+			return &Fault{Client: "dpkg", Value: squeezeBlanks(group), Rule: "write a comma in place of |"}
+		}
+		for alternative := range strings.SplitSeq(group, "|") {
+			item = blanks.trimRight(blanks.trimLeft(alternative))
+			if item == "" {
+				return &Fault{Client: "dpkg", Value: value, Rule: "write a comma or | only between two packages"}
+			}
+			if fault := f.checkItem(item); fault != nil {
+				return fault
+			}
+		}
+	}
+	return f.checkLastItem(item)
+}
+
+func (f relationField) checkItem(item string) *Fault {
+	r, ok := parseRelation(item)
+	if !ok {
+		return f.misspelled("dpkg", item)
+	}
+	if f.isExact && r.operator != "" && r.operator != "=" {
+		return f.misspelled("dpkg 1.22", item)
+	}
+	if f.isUnknownToApt {
+		return nil
+	}
+	if fault := checkLength(r.name); fault != nil {
+		return fault
+	}
+	return checkLength(r.version)
+}
+
+// checkLastItem refuses "a (=1)", because apt 2.6 wants four more bytes in the field after an opening parenthesis.
+func (f relationField) checkLastItem(item string) *Fault {
+	_, condition, found := strings.Cut(item, "(")
+	if !found || f.isUnknownToApt || len(blanks.trimLeft(condition)) >= len("= 1)") {
+		return nil
+	}
+	return f.misspelled("apt 2.6", item)
+}
+
+// parseRelation reads an item without blanks at its ends.
+func parseRelation(item string) (r relation, ok bool) {
+	if !alphanumeric.begins(item) {
+		return r, false
+	}
+	rest := nameCharacters.trimLeft(item)
+	if architecture, found := strings.CutPrefix(rest, ":"); found && alphanumeric.begins(architecture) {
+		rest = architectureCharacters.trimLeft(architecture)
+	}
+	r.name = item[:len(item)-len(rest)]
+	if rest == "" {
+		return r, true
+	}
+	rest, isOpened := strings.CutPrefix(blanks.trimLeft(rest), "(")
+	r.operator, rest = operatorCharacters.cut(blanks.trimLeft(rest))
+	r.version, rest = versionCharacters.cut(blanks.trimLeft(rest))
+	isClosed := blanks.trimLeft(rest) == ")"
+	return r, isOpened && isOperator(r.operator) && isVersion(r.version) && isClosed
+}
+
+// isOperator includes the obsolete forms, of which dpkg only warns.
+func isOperator(text string) bool {
+	switch text {
+	case "<<", "<=", "=", ">=", ">>", "<", ">", "":
+		return true
+	}
+	return false
+}
+
+func (f relationField) misspelled(client, item string) *Fault {
+	return &Fault{
+		Client: client, Value: item, Spelling: f.respell(item),
+		Rule: `write "name" or "name (= 1.0)", with commas between packages`,
+	}
+}
+
+// looseRelation matches a name, an operator and a version in the spelling of any package manager.
+var looseRelation = regexp.MustCompile(`\A([^\s(<=>]+)[\s(]*(\(|[<=>]+)\s*([^\s()<=>]+)[\s)]*\z`)
+
+// debianOperators translates what looseRelation finds. For dpkg, a single > would mean >=.
+var debianOperators = map[string]string{"(": "=", "==": "=", "=>": ">=", "=<": "<=", ">": ">>", "<": "<<"}
+
+// respell returns a valid item that resembles a wrong item, or "".
+func (f relationField) respell(item string) string {
+	parts := looseRelation.FindStringSubmatch(item)
+	if parts == nil {
+		return ""
+	}
+	name, operator, version := parts[1], parts[2], parts[3]
+	operator = cmp.Or(debianOperators[operator], operator)
+	if f.isExact {
+		operator = "="
+	}
+	spelling := name + " (" + operator + " " + respellVersion(version) + ")"
+	if _, ok := parseRelation(spelling); !ok {
+		return ""
+	}
+	return spelling
+}

@@ -1,0 +1,134 @@
+package readable
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// maxPacmanDirectory bounds NAME-VERSION, which names a directory on each client, in bytes.
+const maxPacmanDirectory = 255
+
+// InPackageInfo returns the faults in the file .PKGINFO of a pacman package, and in an entry with its fields.
+func InPackageInfo(text string) []Fault {
+	var p pacmanPackage
+	for line := range strings.SplitSeq(text, "\n") {
+		field, value, _ := strings.Cut(line, "=")
+		field = squeezeBlanks(field)
+		value = squeezeBlanks(value)
+		p.checkLine(line, field, value)
+		p.addField(field, value)
+	}
+	p.checkIdentity()
+	return p.faults
+}
+
+// pacmanPackage collects the faults of one package.
+type pacmanPackage struct {
+	name, version string
+	faults        []Fault
+}
+
+func (p *pacmanPackage) add(f Fault) { p.faults = append(p.faults, f) }
+
+func (p *pacmanPackage) addField(field, value string) {
+	switch field {
+	case "pkgname":
+		p.name = value
+	case "pkgver":
+		p.version = value
+	case "depend":
+		p.checkDependency(value)
+	}
+}
+
+// checkLine compares what pacman reads in a line of .PKGINFO with the value that a database lists for it.
+// pacman skips a line without " = ", keeps all other blanks, and refuses a package that differs from its entry.
+func (p *pacmanPackage) checkLine(line, field, listed string) {
+	read, isRead := strings.CutPrefix(line, field+" = ")
+	if !isRead {
+		read = ""
+	}
+	isListed := listed != ""
+	fault := Fault{Client: "pacman 7", Field: field, Value: line, Rule: "leave the empty field out"}
+	if isListed {
+		fault.Spelling = field + " = " + listed
+	}
+	var isRefused bool
+	switch field {
+	case "pkgname", "pkgver", "group":
+		isRefused = isRead != isListed || read != listed
+	case "depend", "conflict", "replaces", "provides":
+		isRefused = isRead != isListed || withoutDescription(read) != withoutDescription(listed)
+	case "size":
+		isRefused = installedSize(read, isRead) != installedSize(listed, isListed)
+	case "xdata":
+		isRefused = isRead && !strings.Contains(read, "=")
+		fault = Fault{Client: "pacman 7", Field: field, Value: read, Rule: "write NAME=VALUE"}
+	}
+	if isRefused {
+		p.add(fault)
+	}
+}
+
+// installedSize reads a size as pacman does: a missing size is 0, and an invalid size is -1.
+func installedSize(text string, isGiven bool) int64 {
+	if !isGiven {
+		return 0
+	}
+	size, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return -1
+	}
+	return int64(size)
+}
+
+func withoutDescription(relation string) string {
+	relation, _, _ = strings.Cut(relation, ": ")
+	return relation
+}
+
+var pacmanOperators = map[string]string{"==": "=", "=>": ">=", "=<": "<=", ">>": ">", "<<": "<"}
+
+// checkDependency refuses the spellings of rpm and Debian. pacman takes all that precedes the operator for
+// the name, so it finds no package for "good >= 1.0", and refuses the installation.
+func (p *pacmanPackage) checkDependency(value string) {
+	relation := withoutDescription(value)
+	at := strings.IndexAny(relation, "<=>")
+	if at < 0 {
+		return
+	}
+	name := strings.TrimRight(relation[:at], " \t(")
+	if name == relation[:at] {
+		return
+	}
+	operator, version := operatorCharacters.cut(relation[at:])
+	operator = cmp.Or(pacmanOperators[operator], operator)
+	p.add(Fault{Client: "pacman", Field: "depend", Value: value, Spelling: name + operator + strings.Trim(version, " \t)")})
+}
+
+// checkIdentity follows _alpm_pkg_check_meta in libalpm's package.c. That function means to refuse further
+// characters in a name, but lets them pass.
+func (p *pacmanPackage) checkIdentity() {
+	if name := strings.TrimLeft(p.name, "-."); name != p.name {
+		p.add(Fault{Client: "pacman 7", Field: "pkgname", Value: p.name, Spelling: name, Rule: "begin the name with a letter or a digit"})
+	}
+	if strings.Count(p.version, "-") != 1 || strings.Contains(p.version, "/") {
+		p.add(Fault{Client: "pacman", Field: "pkgver", Value: p.version, Spelling: respellPacmanVersion(p.version)})
+	}
+	if len(p.name)+len("-")+len(p.version) > maxPacmanDirectory {
+		rule := fmt.Sprintf("shorten NAME-VERSION to %d bytes", maxPacmanDirectory)
+		p.add(Fault{Client: "pacman", Field: "pkgname", Value: p.name, Rule: rule})
+	}
+}
+
+// respellPacmanVersion returns a version with exactly one hyphen, which precedes the number of the release.
+func respellPacmanVersion(version string) string {
+	version = strings.ReplaceAll(version, "/", "_")
+	hyphens := strings.Count(version, "-")
+	if hyphens == 0 {
+		return version + "-1"
+	}
+	return strings.Replace(version, "-", "_", hyphens-1)
+}

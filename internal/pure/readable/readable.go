@@ -1,0 +1,90 @@
+// Package readable finds the fields of a package that apt, dpkg or pacman refuse. One such field in an
+// index can stop the package manager on every client.
+//
+// The rules follow the parsers of apt 2.6 and 3.0, dpkg 1.21 and 1.22, and pacman 6.0 and 7.0, and not the
+// policy of a distribution. A field is a fault if one of these programs fails on it; a warning is not enough.
+//
+// Only publishers use these rules. They can therefore follow new clients without changing what the signer
+// or a monitor makes of a logged index.
+package readable
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Fault is a field that a client refuses.
+type Fault struct {
+	Field string
+	Value string // in a list of packages, only the first wrong item
+	// Client is a program that refuses the field. It has a version if other versions may accept the field.
+	Client string
+	// Spelling is what the author probably meant by Value. If it is empty, Rule says what to do.
+	Spelling, Rule string
+}
+
+// String names the field and its right spelling. It quotes and shortens the values.
+func (f Fault) String() string {
+	remedy := f.Rule
+	if f.Spelling != "" {
+		remedy = fmt.Sprintf("write %.200q", f.Spelling)
+	}
+	return fmt.Sprintf("%s refuses %.200q in the field %s; %s", f.Client, f.Value, f.Field, remedy)
+}
+
+// alphabet is a set of bytes. Regular expressions would be too slow for a list of Debian's size.
+type alphabet [256]bool
+
+func alphabetOf(characters string) *alphabet {
+	var a alphabet
+	for _, c := range []byte(characters) {
+		a[c] = true
+	}
+	return &a
+}
+
+const lettersAndDigits = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+
+var (
+	digits       = alphabetOf("0123456789")
+	alphanumeric = alphabetOf(lettersAndDigits)
+	blanks       = alphabetOf(" \t\n\v\f\r") // Clients know no blanks beyond ASCII.
+	lineBlanks   = alphabetOf(" \t\v\f\r")
+)
+
+// cut splits a text before its first byte that is not in the alphabet.
+func (a *alphabet) cut(text string) (word, rest string) {
+	end := 0
+	for end < len(text) && a[text[end]] {
+		end++
+	}
+	return text[:end], text[end:]
+}
+
+func (a *alphabet) trimLeft(text string) string {
+	_, rest := a.cut(text)
+	return rest
+}
+
+func (a *alphabet) trimRight(text string) string {
+	for text != "" && a[text[len(text)-1]] {
+		text = text[:len(text)-1]
+	}
+	return text
+}
+
+func (a *alphabet) begins(text string) bool { return text != "" && a[text[0]] }
+
+func (a *alphabet) spells(text string) bool { return text != "" && a.trimLeft(text) == "" }
+
+func (a *alphabet) has(c rune) bool { return int(c) < len(a) && a[c] }
+
+// joinWords returns the parts of a text that are in the alphabet, with a separator between them.
+func (a *alphabet) joinWords(text, separator string) string {
+	return strings.Join(strings.FieldsFunc(text, func(c rune) bool { return !a.has(c) }), separator)
+}
+
+// squeezeBlanks leaves one space between the words of a text, and none around them.
+func squeezeBlanks(text string) string {
+	return strings.Join(strings.FieldsFunc(text, blanks.has), " ")
+}
