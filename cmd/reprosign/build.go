@@ -41,6 +41,9 @@ $CARGO_REGISTRIES_CRATES_IO_INDEX.
 If both builds agree, the files are printed with their SHA-256. If they differ, the exit status is 3. Warnings say
 what the build skips, and what looks wrong with the files.
 
+--once leaves out the second build, and so does not show whether the files are reproducible. It is for a CI job that
+passes the files to submit --claim, which has the rebuilders build them again.
+
 --compare compares each file that you ship with the built file of the same name, or else with the only built file of
 its format. For tarballs, zip files, wheels and packages it lists the added, missing and changed members, or says that
 only times and owners differ. It shows how small text files differ, and names other versions of tools such as autoconf
@@ -50,6 +53,7 @@ and Go. If a file differs, the exit status is 3, and nothing is written to --out
 a file.`,
 		Example: `  reprosign build .
   reprosign build --init
+  reprosign build .@v1.2 --once --out built
   reprosign build --compare hello-1.2.tar.gz
   reprosign build hello_1.2.dsc --compare hello_1.2_amd64.deb
   reprosign build git+https://example.org/hello.git@v1.2 --suite releases --trust policy-2.json --out dist`,
@@ -102,7 +106,8 @@ a file.`,
 	f := cmd.Flags()
 	f.StringVar(&template, "init", "", "write a build file, and build nothing; --init=`KIND` chooses "+words.Or(scaffold.Kinds()))
 	f.Lookup("init").NoOptDefVal = anyTemplate
-	f.StringVar(&o.Out, "out", "", "directory for the files, if both builds agree")
+	f.StringVar(&o.Out, "out", "", "directory for the files, unless the builds differ")
+	f.BoolVar(&o.Once, "once", false, "build only once, and do not check that the files are reproducible")
 	f.StringArrayVar(&o.Compare, "compare", nil, "`files` that you ship, a pattern for them, or their directory, to compare with the built files")
 	f.StringVar(&o.Source, "source", "", "name of the release (default the project's)")
 	f.StringVar(&o.Version, "version", "", "version of the release (default the tag's, or else the project's)")
@@ -117,7 +122,7 @@ a file.`,
 	f.BoolVar(&verbose, "verbose", false, "show the full output of the builds")
 	a.addSettingFlags(cmd, "trust")
 	cmd.MarkFlagsMutuallyExclusive("no-environment", "debian", "suite")
-	for _, other := range []string{"out", "compare", "source", "version", "rules", "clear-cache", "url-base", "build", "build-options"} {
+	for _, other := range []string{"out", "once", "compare", "source", "version", "rules", "clear-cache", "url-base", "build", "build-options"} {
 		cmd.MarkFlagsMutuallyExclusive("init", other)
 	}
 	return cmd
@@ -156,10 +161,14 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 		for _, file := range r.Same {
 			a.Printf("%v  %s", file.SHA256, file.Name)
 		}
-		if same := "both builds made the same " + words.Count(len(r.Same), "file"); scaffold.Doubtful(r.Findings) {
-			a.Warnf("%s, but this may not be the release that you want", same)
+		summary := "both builds made the same " + words.Count(len(r.Same), "file")
+		if r.Once {
+			summary = "built " + words.Count(len(r.Same), "file") + " once, with no second build to compare"
+		}
+		if scaffold.Doubtful(r.Findings) {
+			a.Warnf("%s, but this may not be the release that you want", summary)
 		} else {
-			a.Say("ok", same)
+			a.Say("ok", summary)
 		}
 		if r.Provisional {
 			a.Hintf("a release may have different digests: commit and tag first if you need files for --claim")

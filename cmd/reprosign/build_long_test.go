@@ -59,6 +59,22 @@ func projectWith(t *testing.T, command string) *gitsourcetest.Repository {
 	return gitsourcetest.New(t, map[string]string{".reprosign.yaml": "name: hello\noutputs: ['*.txt']\ncommand: |\n  " + command + "\n"})
 }
 
+func TestLongBuildOnceGivesTheFilesAndDoesNotCallThemReproducible(t *testing.T) {
+	t.Parallel()
+	r := projectWith(t, "head -c 16 /dev/urandom | base64 >random.txt")
+	r.Tag("v1.0")
+	out := t.TempDir()
+	b := buildLocally(t.Context(), t, io.Discard, r.Dir+"@v1.0", "--once", "--out", out)
+	b.expect(t, failure.OK, "  random.txt\n", "ok: built 1 file once")
+	for _, claim := range []string{"reproduc", "both builds", "same"} {
+		if strings.Contains(b.said, claim) {
+			t.Errorf("got %q in:\n%s", claim, b.said)
+		}
+	}
+	_, err := os.Stat(filepath.Join(out, "random.txt"))
+	testkit.Check(t, err)
+}
+
 func TestLongBuildUsesOnlyTheBuildFileOfWhatIsUncommitted(t *testing.T) {
 	t.Parallel()
 	lib := gitsourcetest.New(t, map[string]string{"b": "submodule\n"})

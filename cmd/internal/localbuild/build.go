@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 // Options say what to build, and how.
@@ -40,6 +41,8 @@ type Options struct {
 	Mirrors          lockfile.Mirrors
 	// Cache is the directory for all that is kept between runs. It is required.
 	Cache string
+	// Once leaves out the second build. All files are then treated as if both builds agreed.
+	Once bool
 	// Out is a directory for the files if both builds agree. It may be empty.
 	Out string
 	// Compare are files, patterns or directories to compare with the built files, if both builds agree.
@@ -55,6 +58,8 @@ type Options struct {
 
 // Result compares two builds.
 type Result struct {
+	// Once is set if there was only one build. Same then has its files, which may not be reproducible.
+	Once bool
 	// Same are the files that both builds made alike, and Different all others, sorted by name.
 	Same      attest.Artifacts
 	Different []Difference
@@ -68,8 +73,8 @@ type Result struct {
 	Shipped []Shipped
 }
 
-// Run builds twice. That the files differ is a result and no error. The error of a build that
-// failed is a [*BuildError]. Runs that share a cache wait for one another.
+// Run builds twice, unless Options.Once is set. That the files differ is a result and no error. The error
+// of a build that failed is a [*BuildError]. Runs that share a cache wait for one another.
 func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	defer o.Progress.Idle()
 	if err := cmp.Or(o.Rules, project.NewestRules).Check(); err != nil {
@@ -94,14 +99,14 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := m.buildTwice(ctx, src, shipped)
+	result, err := m.buildAndInspect(ctx, src, shipped)
 	// The version is in a file of the project, or only in what it builds.
 	if c, ok := errors.AsType[*packaging.Contradiction](err); ok && c.What == "version" && src.guessedVersion {
 		o.Step("HEAD has no tag, so the project's version " + c.Found + " is used")
 		if err := src.setVersion(ctx, c.Found); err != nil {
 			return nil, err
 		}
-		result, err = m.buildTwice(ctx, src, shipped)
+		result, err = m.buildAndInspect(ctx, src, shipped)
 	}
 	if ctx.Err() != nil {
 		return nil, failure.Newf(failure.Interrupted, "interrupted")
@@ -112,7 +117,7 @@ func Run(ctx context.Context, o Options) (_ *Result, err error) {
 	return result, err
 }
 
-func (m *machine) buildTwice(ctx context.Context, src *source, shipped []Shipped) (r *Result, err error) {
+func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Shipped) (r *Result, err error) {
 	b, err := m.prepare(ctx, src)
 	if err != nil {
 		return nil, err
@@ -126,27 +131,19 @@ func (m *machine) buildTwice(ctx context.Context, src *source, shipped []Shipped
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}()
-	firstDir, secondDir := filepath.Join(dir, "first"), filepath.Join(dir, "second")
-	m.Step("first build")
-	first, varied, err := b.runFirst(ctx, firstDir)
+	r = &Result{Provisional: src.copy != nil, Once: m.Once}
+	firstDir := filepath.Join(dir, "first")
+	var first backend.Report
+	if m.Once {
+		first, err = b.buildOnce(ctx, r, firstDir)
+	} else {
+		first, err = b.buildTwice(ctx, r, firstDir, dir)
+	}
 	if err != nil {
 		return nil, err
 	}
-	if err := checkPublishable(first.Artifacts, firstDir); err != nil {
-		return nil, err
-	}
-	m.Step("second build")
-	second, err := b.runSecond(ctx, varied, first, secondDir)
-	if err != nil {
-		return nil, err
-	}
-	r = &Result{Provisional: src.copy != nil}
-	r.Same, r.Different = split(first.Artifacts, second.Artifacts)
 	if len(r.Different) > 0 {
 		r.Dir = dir
-		m.explain(ctx, r.Different, firstDir, secondDir)
-		listMembers(ctx, r.Different, firstDir, secondDir, dir)
-		b.adviseNormalize(r.Different)
 		return r, nil
 	}
 	m.warnOfNames(r.Same, b.work)
@@ -162,4 +159,41 @@ func (m *machine) buildTwice(ctx context.Context, src *source, shipped []Shipped
 		return r, nil
 	}
 	return r, m.export(r.Same, firstDir)
+}
+
+// buildOnce builds into dir, and adds the files to r.
+func (j *job) buildOnce(ctx context.Context, r *Result, dir string) (backend.Report, error) {
+	j.Step("one build")
+	report, err := j.runInNewSlot(ctx, dir)
+	if err != nil {
+		return report, err
+	}
+	r.Same = report.Artifacts
+	return report, checkPublishable(report.Artifacts, dir)
+}
+
+// buildTwice builds into firstDir and into another directory below dir, and adds the comparison to r.
+// It returns the report of the first build.
+func (j *job) buildTwice(ctx context.Context, r *Result, firstDir, dir string) (backend.Report, error) {
+	j.Step("first build")
+	first, varied, err := j.runFirst(ctx, firstDir)
+	if err != nil {
+		return first, err
+	}
+	if err := checkPublishable(first.Artifacts, firstDir); err != nil {
+		return first, err
+	}
+	j.Step("second build")
+	secondDir := filepath.Join(dir, "second")
+	second, err := j.runSecond(ctx, varied, first, secondDir)
+	if err != nil {
+		return first, err
+	}
+	r.Same, r.Different = split(first.Artifacts, second.Artifacts)
+	if len(r.Different) > 0 {
+		j.explain(ctx, r.Different, firstDir, secondDir)
+		listMembers(ctx, r.Different, firstDir, secondDir, dir)
+		j.adviseNormalize(r.Different)
+	}
+	return first, nil
 }

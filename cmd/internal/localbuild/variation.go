@@ -74,15 +74,20 @@ func (j *job) runSecond(ctx context.Context, varied *sandbox.Slot, first backend
 	if err := errors.Join(varied.Close(), os.RemoveAll(dir)); err != nil {
 		return report, err
 	}
-	slot, err := j.box.Acquire(ctx)
-	if err != nil {
-		return report, err
-	}
-	defer slot.Close()
-	if report, err = j.run(ctx, slot, dir); err != nil {
+	if report, err = j.runInNewSlot(ctx, dir); err != nil {
 		return report, failure.Advise(err, "the first build succeeded, so the failure depends on time, chance or this machine's load")
 	}
 	return report, nil
+}
+
+// runInNewSlot builds as this machine is.
+func (j *job) runInNewSlot(ctx context.Context, dir string) (backend.Report, error) {
+	slot, err := j.box.Acquire(ctx)
+	if err != nil {
+		return backend.Report{}, err
+	}
+	defer slot.Close()
+	return j.run(ctx, slot, dir)
 }
 
 // openVaried opens the sandbox for the second run of a build with this size in bytes and this duration.
