@@ -392,16 +392,51 @@ func TestAnEntryThatCanNeverBeCoveredIsUncovered(t *testing.T) {
 	t.Parallel()
 	for _, p := range []evidencetest.Package{
 		{Name: "Hello", Version: "1", Content: "capital"},
-		{Name: "hello_world", Version: "1", Content: "underscore"},
+		{Name: "hello_2", Version: "1", Content: "underscore"},
 		{Name: "hello", Version: "1:1", Content: "escape", File: "hello_1%3a1_amd64.deb"},
 	} {
 		if got := newRepository(t, attest.IndexReport).publish(t, p); got.Refused != 0 || len(got.Uncovered) != 1 {
 			t.Errorf("%s under rule report: %+v", p.Content, got)
 		}
 		r := newRepository(t, attest.IndexAll)
-		r.wantRefused(t, "exempt", p)
+		r.wantRefused(t, "; correct that in the package or in its entry, or ask the admins to exempt", p)
 		r.exempt(t, p)
 		r.wantSigned(t, p)
+	}
+}
+
+func TestAnUnderscoreIsCoveredOnlyInAPackageOfATag(t *testing.T) {
+	t.Parallel()
+	p := evidencetest.Package{Name: "tiny_exporter", Version: "1.0", Content: "underscore"}
+	r := newRepository(t, attest.IndexAll)
+	r.decide(t, p)
+	r.wantRefused(t, "only the packages of a Git tag may have; correct that", p)
+
+	_, l := listing(t, p)
+	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, At: r.now}
+	if got := coverage.Judge(tagged{r.follower}, q, l, nil); got.Counts.Covered != 1 {
+		t.Errorf("from a tag: got %+v, want it covered", got)
+	}
+}
+
+// A monitor must find the removals that an older signer has logged, for which these files were only exempt.
+func TestARollbackOfANameWithAnUnderscoreRecordsWhatOlderSignersRecord(t *testing.T) {
+	t.Parallel()
+	lower := evidencetest.Package{Name: "tiny_exporter", Version: "1", Content: "lower"}
+	higher := evidencetest.Package{Name: "tiny_exporter", Version: "2", Content: "higher"}
+	r := newRepository(t, attest.IndexAll)
+	r.decide(t, lower, higher)
+	r.exempt(t, lower)
+	_, before := listing(t, higher)
+	_, now := listing(t, lower)
+	q := coverage.Question{Suite: evidencetest.Suite, Index: r.rules, At: r.now}
+	covered := coverage.Judge(tagged{r.follower}, q, now, before)
+	exempt := coverage.Judge(r.follower, q, now, before)
+	if len(exempt.Removed) == 0 {
+		t.Fatalf("the rollback removes nothing: %+v", exempt)
+	}
+	if !reflect.DeepEqual(covered.Removed, exempt.Removed) {
+		t.Errorf("got the removals %v, want %v", covered.Removed, exempt.Removed)
 	}
 }
 

@@ -43,6 +43,19 @@ func (e *evaluation) findDecision(p *listed) (why string, hasOtherSHA512 bool) {
 	return why, false
 }
 
+const underscoreWithoutTag = "name or source has the character '_', which only the packages of a Git tag may have"
+
+// adviseOnCover says how a package gets covered. why is the result of [evaluation.findDecision].
+func (e *evaluation) adviseOnCover(p *listed, why string) string {
+	if p.irregular != "" || why == underscoreWithoutTag {
+		return "correct that in the package or in its entry"
+	}
+	if why == otherName && !fitsNameFromTag(p.file(), e.entryOf(p), false) {
+		return "release and list it under a file name with its name, version and architecture"
+	}
+	return "have its release signed first"
+}
+
 // isDecidedAsListed reports whether a decision confirms the name, version and architecture in a
 // package's entry. The decision may be stopped.
 func (e *evaluation) isDecidedAsListed(p *listed) bool {
@@ -73,16 +86,26 @@ func (e *evaluation) hasStoppedDecision(p *listed) bool {
 	return false
 }
 
+// entryOf returns what the index says of a package.
+func (e *evaluation) entryOf(p *listed) tagpackage.Package {
+	entry := p.called.split()
+	entry.Kind = e.format.PackageKind
+	return entry
+}
+
 // findContradiction says how an entry differs from what was decided about its file, "" if it does not.
 func (e *evaluation) findContradiction(p *listed, suite string) string {
 	file := p.file()
 	source, version := e.log.DecidedSource(suite, file)
-	entry := p.called.split()
-	entry.Kind = e.format.PackageKind
-
+	entry := e.entryOf(p)
+	isFromTag := e.log.DecidedFromTag(suite, file)
+	// The log reads such a file name only for a tag. Any other file would have no version in the floor.
+	if entry.HasUnderscore() && !isFromTag {
+		return underscoreWithoutTag
+	}
 	fitsName := !p.otherName
 	fitsSource := version == "" || source == entry.Source && version == entry.SourceVersion
-	if e.log.DecidedFromTag(suite, file) {
+	if isFromTag {
 		fitsName = fitsNameFromTag(file, entry, fitsName)
 		fitsVersion := version == entry.SourceVersion || entry.IsOfVersion(version)
 		fitsSource = entry.IsOfSource(source) && fitsVersion

@@ -127,7 +127,7 @@ func (e *evaluation) judge(p, earlier *listed, r rank) {
 		return
 	}
 
-	s := standing{why: why, advice: "have its release signed first", kept: e.mayStay(p, earlier, ofFile)}
+	s := standing{why: why, advice: e.adviseOnCover(p, why), kept: e.mayStay(p, earlier, ofFile)}
 	if e.q.Index.Relations {
 		s = e.compareRelations(p, earlier, r, s)
 	}

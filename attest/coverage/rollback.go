@@ -108,7 +108,8 @@ func (e *evaluation) rememberFloor(displaced []*listed) {
 		return // This rule holds no file to a version that the log does not know.
 	}
 	for _, p := range displaced {
-		if !e.isDecidedAsListed(p) || e.wasReplaced(p) {
+		// Older signers confirmed no file with an underscore, and monitors compare their decisions with this result.
+		if !e.isDecidedAsListed(p) || e.wasReplaced(p) || e.entryOf(p).HasUnderscore() {
 			e.result.Removed = append(e.result.Removed, p.asRemoved()...)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/internal/relations"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
 // readPackages streams the entries of a Packages file.
@@ -73,6 +74,7 @@ func (p *Paragraph) Entry() (Entry, error) {
 	e := Entry{Name: string(name), Version: string(version), Architecture: string(architecture), File: string(file)}
 	e.noteDebianIrregularities()
 	e.setSource(source)
+	e.noteAmbiguousName()
 	e.setSize(size)
 	e.setSHA512(sha512)
 	if err := e.setSHA256(sha256); err != nil {
@@ -98,7 +100,7 @@ func (p *Paragraph) entryWithRelations() (Entry, error) {
 // noteDebianIrregularities notes why no decision can cover the entry, if there is a reason. It then
 // changes an irregular name or architecture to the value that apt would use.
 func (e *Entry) noteDebianIrregularities() {
-	e.noteIrregular("name", debianName.checkWord(e.Name))
+	e.noteIrregular("name", underscoredName.checkWord(e.Name))
 	e.noteIrregular("version", debianVersion.checkWord(e.Version))
 	e.noteIrregular("architecture", architecture.checkWord(e.Architecture))
 	e.noteIrregular("file name", checkPath(e.File))
@@ -107,6 +109,16 @@ func (e *Entry) noteDebianIrregularities() {
 	}
 	if e.Architecture == "" {
 		e.Architecture = "none"
+	}
+}
+
+// noteAmbiguousName makes an entry with _ in a name irregular if its file could pass for another package.
+func (e *Entry) noteAmbiguousName() {
+	p := tagpackage.Package{
+		Kind: "deb", Name: e.Name, Version: e.Version, Architecture: e.Architecture, Source: e.Source, SourceVersion: e.SourceVersion,
+	}
+	if p.HasUnderscore() {
+		e.noteIrregular("name or source has the character '_', so", p.CheckUnambiguous(path.Base(e.File)))
 	}
 }
 
@@ -119,7 +131,7 @@ func (e *Entry) setSource(text []byte) {
 	}
 	name, rest, versioned := strings.Cut(string(text), " ")
 	e.Source = name
-	e.noteIrregular("source", debianName.checkWord(name))
+	e.noteIrregular("source", underscoredName.checkWord(name))
 	if !versioned {
 		return
 	}

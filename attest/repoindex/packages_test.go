@@ -63,7 +63,8 @@ func TestHarmlessSpellingsOfAListSayTheSame(t *testing.T) {
 func TestEntriesThatNoDecisionCanCoverAreIrregular(t *testing.T) {
 	for _, test := range []struct{ old, by, why string }{
 		{"foo", "Foo", `name "Foo" has the character 'F'`},
-		{"foo", "foo_bar", `name "foo_bar" has the character '_'`},
+		{"foo", "foo_bar", "name or source has the character '_', so the file must be named foo_bar_VERSION"},
+		{"foo", "foo_2", `name or source has the character '_', so "_2" in the name`},
 		{"foo", "-foo", `name "-foo" begins with '-'`},
 		{"foo", "foo evil", "name"},
 		{"foo", "föö", "name"},

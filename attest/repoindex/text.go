@@ -24,7 +24,8 @@ const (
 
 var (
 	firstCharacters = alphabetOf(alphanumeric)
-	debianName      = alphabetOf(lowerCase + "+-.") // dpkg takes Foo for foo
+	debianName      = alphabetOf(lowerCase + "+-.")  // dpkg takes Foo for foo
+	underscoredName = alphabetOf(lowerCase + "+-._") // see [Entry.noteAmbiguousName]
 	debianVersion   = alphabetOf(alphanumeric + "+-.:~")
 	pacmanName      = alphabetOf(alphanumeric + "+-._@")
 	pacmanVersion   = alphabetOf(alphanumeric + "+-._:~")

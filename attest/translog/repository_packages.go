@@ -2,6 +2,7 @@ package translog
 
 import (
 	"regexp"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
@@ -115,10 +116,7 @@ func (x *index) describePackage(r *entryRelease, fileName string) (packaging.Fil
 	}
 	if fromTag && (!hasUsualForm || !usualVersion.MatchString(p.Version)) {
 		p.Version = tagpackage.FromTag(p.Kind, sourceVersion)
-		p.Name = x.words[r.source]
-		if guessed, ok := tagpackage.Guess(fileName, p.Kind, sourceVersion); ok {
-			p.Name = guessed.Name
-		}
+		p.Name = nameOfTagPackage(fileName, p.Kind, x.words[r.source], sourceVersion)
 	}
 	// The file name of a Debian package leaves out the epoch, so the package gets its release's epoch.
 	epoch, _, _ := packaging.SplitVersion(sourceVersion)
@@ -126,4 +124,16 @@ func (x *index) describePackage(r *entryRelease, fileName string) (packaging.Fil
 		p.Version = epoch + ":" + p.Version
 	}
 	return p, true
+}
+
+// nameOfTagPackage returns the name of a tag's package whose file name lacks the usual form.
+func nameOfTagPackage(fileName, kind, source, tagged string) string {
+	// An index can list a deb with _ in its name only under this name.
+	if name := tagpackage.NameBeforeVersion(fileName); kind == packaging.Deb && strings.Contains(name, "_") {
+		return name
+	}
+	if guessed, ok := tagpackage.Guess(fileName, kind, tagged); ok {
+		return guessed.Name
+	}
+	return source
 }

@@ -30,3 +30,24 @@ func TestTheLogKnowsTheVersionOfATagsPackageUnderAnyName(t *testing.T) {
 		}
 	}
 }
+
+// Under any other name, the file would not count for the floor of its package.
+func TestTheLogKnowsAPackageWithAnUnderscoreByItsWholeName(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]string{
+		"tiny_exporter_1.2.0_linux_amd64.deb":     "tiny_exporter",
+		"tiny_exporter_1.2.0.amd64.deb":           "tiny_exporter",
+		"tiny_exporter-doc_1.2.0-1_all.deb":       "tiny_exporter-doc",
+		"tiny_exporter-cli_v1.2.0_linux_mips.deb": "tiny_exporter-cli",
+	} {
+		f := &Follower{index: newIndex()}
+		x := &f.index
+		got, _ := x.describePackage(&entryRelease{tag: x.intern("v1.2.0"), source: x.intern("tiny_exporter"), sourceVersion: x.intern("1.2.0")}, name)
+		if got.Name != want {
+			t.Errorf("%s: got name %q, want %q", name, got.Name, want)
+		}
+		if got.Version != "1.2.0" {
+			t.Errorf("%s: got version %q, want 1.2.0", name, got.Version)
+		}
+	}
+}
