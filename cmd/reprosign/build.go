@@ -50,7 +50,7 @@ only times and owners differ. It shows how small text files differ, and names ot
 and Go. If a file differs, the exit status is 3, and nothing is written to --out.
 
 --init writes a .reprosign.yaml for the project's build system, and says what it could not detect. It never replaces
-a file.`,
+a file. With --init=nfpm, a Go program gets tarballs, debs and rpms.`,
 		Example: `  reprosign build .
   reprosign build --init
   reprosign build .@v1.2 --once --out built

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/source/lockfile/lockfiletest"
+	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -204,4 +205,42 @@ func TestLongTheErrorOfAMissingLockHasACommandThatWritesIt(t *testing.T) {
 		t.Fatalf("%s: %v\n%s", command, err, said)
 	}
 	buildLocally(t.Context(), t, io.Discard, dir).expect(t, failure.OK, "a-1.0.0.tgz")
+}
+
+func TestLongInitWritesTheSameLockOfNfpmAsTheCommandInTheError(t *testing.T) {
+	t.Parallel()
+	r := gitsourcetest.New(t, map[string]string{"go.mod": "module hello\ngo 1.23.0\n", "main.go": "package main\n"})
+	lock := filepath.Join(r.Dir, goreleaser.NfpmLock)
+	for range 2 { // The second run finds the uncommitted lock of the first.
+		testkit.Check(t, os.RemoveAll(filepath.Join(r.Dir, ".reprosign.yaml")))
+		buildLocally(t.Context(), t, io.Discard, r.Dir, "--init=nfpm").expect(t, failure.OK, "commit tools/nfpm/go.mod and tools/nfpm/go.sum")
+	}
+	written := testkit.Must(os.ReadFile(lock))
+
+	testkit.Check(t, os.RemoveAll(filepath.Dir(lock)))
+	buildLocally(t.Context(), t, io.Discard, r.Dir).expect(t, failure.Usage, goreleaser.NfpmLockCommand)
+	sh := exec.CommandContext(t.Context(), "sh", "-c", goreleaser.NfpmLockCommand)
+	sh.Dir = r.Dir
+	if said, err := sh.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, said)
+	}
+	if got := testkit.Must(os.ReadFile(lock)); !bytes.Equal(got, written) {
+		t.Errorf("the command wrote another lock than --init:\n%s", got)
+	}
+}
+
+func TestLongInitAddsOnlyAnExportedKeyringEvenIfItIsUncommitted(t *testing.T) {
+	t.Parallel()
+	own := gitsourcetest.New(t, map[string]string{"keyring/build": "make"})
+	if b := buildLocally(t.Context(), t, io.Discard, own.Dir, "--init"); strings.Contains(b.said, "keyring/") {
+		t.Errorf("the project's own script is used:\n%s", b.said)
+	}
+
+	const script = `echo keys >"$1/keys-$REPROSIGN_VERSION"`
+	r := gitsourcetest.New(t, map[string]string{"keyring/key.asc": "key"})
+	testkit.Check(t, os.WriteFile(filepath.Join(r.Dir, "keyring/build"), []byte(script), 0o644))
+	buildLocally(t.Context(), t, io.Discard, r.Dir, "--init").expect(t, failure.OK, "commit keyring/ before you build")
+	r.Commit(map[string]string{"keyring/build": script})
+	r.Tag("v1.0")
+	buildLocally(t.Context(), t, io.Discard, r.Dir, "--once").expect(t, failure.OK, "  keys-1.0\n", "-1.0.tar.gz\n")
 }

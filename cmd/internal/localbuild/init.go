@@ -3,15 +3,19 @@ package localbuild
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
@@ -20,7 +24,7 @@ import (
 )
 
 // Init writes a build file for the HEAD of a checkout that has none, and returns it with its path.
-// kind is as in [scaffold.Options].
+// It also writes the locks of that file. kind is as in [scaffold.Options].
 func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, path string, err error) {
 	defer o.Progress.Idle()
 	if _, err := os.Lstat(filepath.Join(o.Target.Dir, ".git")); err != nil || o.Target.Dir == "" {
@@ -41,16 +45,62 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 		return nil, "", err
 	}
 	defer head.Close()
-	if head.Dirty {
+	keyring, err := hasKeyringScript(o.Target.ProjectDir())
+	if err != nil {
+		return nil, "", err
+	}
+	if file, err = scaffold.Generate(ctx, scaffold.SourceOf(head), scaffold.Options{Kind: kind, Keyring: keyring, Archives: o.archiveConfig}); err != nil {
+		return nil, "", err
+	}
+	if _, err := fs.Stat(head.Project(), scaffold.KeyringScript); keyring && err != nil {
+		file.Notes = append(file.Notes, "commit keyring/ before you build, because the command makes the keyring package from it; other uncommitted files are ignored")
+	} else if head.Dirty {
 		o.Progress.Warnf("the checkout has uncommitted changes or untracked files, which are ignored")
 	}
-	if file, err = scaffold.Generate(ctx, scaffold.SourceOf(head), scaffold.Options{Kind: kind, Archives: o.archiveConfig}); err != nil {
+	if err := writeLocks(o.Target.ProjectDir(), file.Locks); err != nil {
 		return nil, "", err
+	}
+	if len(file.Locks) > 0 {
+		names := slices.Sorted(maps.Keys(file.Locks))
+		file.Notes = append(file.Notes, "commit "+words.And(names)+" with the build file; they lock the tools of its command")
 	}
 	if isIgnored(ctx, path) {
 		file.Notes = append(file.Notes, "git ignores the file; add it with: git add --force "+project.FileName)
 	}
 	return file, path, userfile.Write(path, file.Text, false)
+}
+
+// hasKeyringScript looks in the checkout and not in the commit, because users commit the exported
+// keys together with the build file.
+func hasKeyringScript(dir string) (bool, error) {
+	info, err := os.Lstat(filepath.Join(dir, scaffold.KeyringScript))
+	isFile := err == nil && info.Mode().IsRegular()
+	if !isFile {
+		return false, nil
+	}
+	script, err := workingFile(dir, scaffold.KeyringScript, scaffold.MaxFile)
+	return scaffold.IsKeyringScript(string(script)), err
+}
+
+// writeLocks writes the files that dir lacks. It follows no link out of dir, since the repository may be a stranger's.
+func writeLocks(dir string, locks map[string]string) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for name, text := range locks {
+		if _, err := root.Lstat(name); err == nil {
+			continue
+		}
+		if err := root.MkdirAll(filepath.Dir(name), 0o777); err != nil {
+			return fmt.Errorf("writing %s: %w", name, err)
+		}
+		if err := userfile.WriteIn(root, name, []byte(text), false); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (o Options) archiveConfig() (archive.Config, error) {

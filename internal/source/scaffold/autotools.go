@@ -200,7 +200,7 @@ func (d *draft) addConfigureToArchive(t *tree, script string) {
 	}
 	d.run(`cd "$top"`)
 	d.bootstrap(t, script)
-	d.run(`tar -czf "../$top.tar.gz" -C .. --exclude=autom4te.cache "$top"`)
+	d.run("cd ..", `tar -czf "$top.tar.gz" --exclude=autom4te.cache "$top"`)
 	d.outputs = []string{"$REPROSIGN_NAME-$REPROSIGN_VERSION.tar.gz"}
 	d.normalize = d.outputs
 	d.warnOfOtherFormats(t)

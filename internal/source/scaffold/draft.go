@@ -30,6 +30,8 @@ type draft struct {
 	// more has further lines of YAML, such as "tarball: true".
 	more []string
 
+	// lockFiles are described at [File.Locks].
+	lockFiles map[string]string
 	// copied has the scripts of the release job that the command runs in another spelling.
 	copied []string
 	// needs become packages, if the archives can be read.

@@ -51,18 +51,30 @@ func draftGo(t *tree) (*draft, error) {
 	if r == nil {
 		return draftGoFlags(t, module)
 	}
-	d := &draft{
-		kind: "goreleaser", packages: r.Packages, locks: r.Locks, command: r.Script,
-		outputs: []string{goreleaser.Out + "/*"}, normalize: r.Normalize, checksums: r.Checksums, copied: r.Copied,
-		notes: r.Notes, warnings: r.Warnings, omissions: r.Omissions, toolchain: r.Toolchain,
-	}
-	if r.Name != t.Name {
-		d.name = r.Name
-	}
+	d := &draft{kind: "goreleaser"}
+	d.addTranslation(t, r)
 	for _, other := range files[1:] {
 		d.omitf("left out: %q; only %q was read", other, files[0])
 	}
 	return d, nil
+}
+
+// addTranslation fills in a draft that has no settings yet.
+func (d *draft) addTranslation(t *tree, r *goreleaser.Release) {
+	if r.Name != t.Name {
+		d.name = r.Name
+	}
+	d.packages = r.Packages
+	d.locks = r.Locks
+	d.toolchain = r.Toolchain
+	d.command = r.Script
+	d.copied = r.Copied
+	d.outputs = []string{goreleaser.Out + "/*"}
+	d.normalize = r.Normalize
+	d.checksums = r.Checksums
+	d.notes = append(d.notes, r.Notes...)
+	d.warnings = append(d.warnings, r.Warnings...)
+	d.omissions = append(d.omissions, r.Omissions...)
 }
 
 // findGoreleaser returns the files that show that a project uses goreleaser, and its configuration.

@@ -28,13 +28,21 @@ var (
 	goWithoutV = regexp.MustCompile(`\A\d|#(refs/tags/)?v|s.\^?v[/|,#]|v%|subst v,|-c ?2-|tr -d .?v`)
 )
 
+// The build's shell computes these values.
+const (
+	goVersionStamp   = "$(go env GOVERSION)"
+	dateStamp        = "$(date -ud @$SOURCE_DATE_EPOCH +%FT%TZ)"
+	shortCommitStamp = "$(printf %.7s $REPROSIGN_COMMIT)"
+	nativePlatform   = "linux/$(go env GOARCH)"
+)
+
 // goStamps guess by a variable's name what it is set to. The first that matches counts.
 var goStamps = []struct {
 	name  *regexp.Regexp
 	value string
 }{
-	{regexp.MustCompile(`(?i)\Ago_?version`), "$(go env GOVERSION)"},
-	{regexp.MustCompile(`(?i)date|time`), "$(date -ud @$SOURCE_DATE_EPOCH +%FT%TZ)"},
+	{regexp.MustCompile(`(?i)\Ago_?version`), goVersionStamp},
+	{regexp.MustCompile(`(?i)date|time`), dateStamp},
 	{regexp.MustCompile(`(?i)commit|sha|hash|rev(ision)?\z`), "$REPROSIGN_COMMIT"},
 	{regexp.MustCompile(`(?i)treestate`), "clean"},
 	{regexp.MustCompile(`(?i)\A(app|build|cli|current|git|release)?_?(version(str|string|number)?|tag|release)\z`), "$REPROSIGN_TAG"},
@@ -66,14 +74,14 @@ func draftGoFlags(t *tree, module string) (*draft, error) {
 	if script == "" && platforms == nil {
 		return nil, nil
 	}
-	m, err := gomodules.Read(t.Tree, gomodules.Options{SeriesAsToolchain: true})
-	if err != nil || len(m.Programs) == 0 {
+	programs, err := goPrograms(t)
+	if err != nil || len(programs) == 0 {
 		return nil, err
 	}
 	d := &draft{kind: "Go", more: []string{"tarball: true"}}
 	d.notef("the release has bare programs, named NAME_vVERSION_GOOS_GOARCH; other names, archives and build tags require your own command")
 	if platforms == nil {
-		platforms = []string{"linux/$(go env GOARCH)"}
+		platforms = []string{nativePlatform}
 		d.notef("the programs are only for Linux; add your other platforms to the command")
 	} else {
 		d.notef("the platforms are taken from %q; check them", from)
@@ -87,19 +95,43 @@ func draftGoFlags(t *tree, module string) (*draft, error) {
 		return d, nil
 	}
 	d.notef("the -X flags are taken from %q; check their values", script)
+	d.buildGoPrograms(programs, platforms, d.goLinkerFlags(t.code(script), module, t.Name))
+	return d, nil
+}
+
+// goPrograms returns the programs that the built-in rule builds.
+func goPrograms(t *tree) ([]gomodules.Program, error) {
+	o := gomodules.Options{Dir: t.subdirectory, SeriesAsToolchain: true}
+	top := t.Tree
+	if t.subdirectory != "" {
+		top = t.top
+	}
+	m, err := gomodules.Read(top, o)
+	if err != nil {
+		return nil, err
+	}
+	return m.Programs, nil
+}
+
+// goPackagePath returns the argument with which go builds a program.
+func goPackagePath(p gomodules.Program) string {
+	return "." + strings.TrimSuffix(path.Join("/", p.Dir), "/")
+}
+
+// buildGoPrograms adds commands that build bare programs, and name them as the built-in rule does.
+func (d *draft) buildGoPrograms(programs []gomodules.Program, platforms, linkerFlags []string) {
 	d.outputs = []string{goreleaser.Out + "/*"}
 	d.run(
-		`flags="`+strings.Join(d.goLinkerFlags(t.code(script), module, t.Name), " ")+`"`,
+		`flags="`+strings.Join(linkerFlags, " ")+`"`,
 		goreleaser.MakeOut,
 		"for platform in "+strings.Join(platforms, " ")+"; do",
 		"  export CGO_ENABLED=0 GOARM=7 GOOS=${platform%/*} GOARCH=${platform#*/}",
 		"  end=v${REPROSIGN_VERSION}_${GOOS}_$GOARCH$(go env GOEXE)",
 	)
-	for _, p := range m.Programs {
-		d.run(fmt.Sprintf(`  go build -trimpath -ldflags "$flags" -o "%s/%s_$end" .%s`, goreleaser.Out, p.Name, strings.TrimSuffix(path.Join("/", p.Dir), "/")))
+	for _, p := range programs {
+		d.run(fmt.Sprintf(`  go build -trimpath -ldflags "$flags" -o "%s/%s_$end" %s`, goreleaser.Out, p.Name, goPackagePath(p)))
 	}
 	d.run("done")
-	return d, nil
 }
 
 // goLinkerFlags returns a script's flags, for use in double quotes.
@@ -153,7 +185,7 @@ func goStamp(name, written, expanded string) string {
 		case s.value == "$REPROSIGN_TAG" && !strings.HasPrefix(expanded, "v") && goWithoutV.MatchString(expanded):
 			return "$REPROSIGN_VERSION"
 		case s.value == "$REPROSIGN_COMMIT" && (strings.Contains(expanded, "--short") || strings.Contains(expanded, "%h")):
-			return "$(printf %.7s $REPROSIGN_COMMIT)"
+			return shortCommitStamp
 		default:
 			return s.value
 		}

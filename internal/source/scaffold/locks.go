@@ -35,6 +35,21 @@ func lockCommand(ctx context.Context, t *tree, file string) string {
 	return ""
 }
 
+// supplyNfpmLock adds the lock of nfpm, which is the same for all projects. It does not if the tree has
+// one of the lock's files, because that file may be for another version.
+func (d *draft) supplyNfpmLock(t *tree) {
+	if !slices.Contains(d.locks, goreleaser.NfpmLock) {
+		return
+	}
+	files := goreleaser.NfpmLockFiles()
+	for name := range files {
+		if t.has(name) {
+			return
+		}
+	}
+	d.lockFiles = files
+}
+
 // warnOfMissingLocks says how to write each lock file that the build requires and the tree lacks.
 func (d *draft) warnOfMissingLocks(ctx context.Context, t *tree) {
 	if d.usesGo(t) {
@@ -44,13 +59,13 @@ func (d *draft) warnOfMissingLocks(ctx context.Context, t *tree) {
 		}
 	}
 	for _, file := range d.locks {
-		if !t.has(file) {
+		if !t.has(file) && d.lockFiles[file] == "" {
 			d.warnf("the build requires %s; write it now, and commit it later with the build file: %s", file, lockCommand(ctx, t, file))
 		}
 	}
 }
 
-// AdviseOnMissingLocks adds to an error the commands that [Generate] gave for the lock files which the
+// AdviseOnMissingLocks adds to an error the commands that write the lock files which the
 // build file names and the commit still lacks.
 func AdviseOnMissingLocks(ctx context.Context, s Source, err error) error {
 	t := &tree{Source: s}

@@ -18,7 +18,7 @@ func TestTheErrorOfAMissingLockRepeatsTheCommandOfTheWarning(t *testing.T) {
 		"Cargo.lock":        projects["crate without lock"].files,
 		"package-lock.json": projects["yarn"].files,
 		project.PythonLock:  projects["Python without lock"].files,
-		"tools/nfpm/go.sum": {"go.mod": "module hello", ".goreleaser.yaml": "nfpms: [{formats: [deb]}]"},
+		"tools/nfpm/go.sum": {"go.mod": "module hello", ".goreleaser.yaml": "nfpms: [{formats: [deb]}]", "tools/nfpm/go.mod": "module nfpm"},
 	} {
 		t.Run(lock, func(t *testing.T) {
 			tree := maps.Clone(f)

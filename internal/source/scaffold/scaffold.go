@@ -65,6 +65,7 @@ type kind struct {
 var kinds = []kind{
 	{"autotools", passedOverAutotools, draftAutotools},
 	{"go", passedOverGo, draftGo},
+	{nfpmKind, func(*tree) string { return "" }, draftNfpm},
 	{"python", func(*tree) string { return "" }, draftPython},
 	{"meson", passedOverMeson, draftMeson},
 	{"cargo", passedOverCargo, draftCargo},
@@ -85,6 +86,8 @@ func Kinds() []string {
 type Options struct {
 	// Kind is one of [Kinds]. If it is empty, the first that suits the tree is taken.
 	Kind string
+	// Keyring says that the checkout has the [KeyringScript], which need not be committed yet.
+	Keyring bool
 	// Archives is called if packages must be looked up. It is required. Its error becomes a note.
 	Archives func() (archive.Config, error)
 }
@@ -94,6 +97,8 @@ type File struct {
 	// Kind names the build system, such as "autotools".
 	Kind string
 	Text []byte
+	// Locks are the texts of the lock files to write with the build file, by their paths from its directory.
+	Locks map[string]string
 	// Notes say what could not be known, and what the maintainer has to do or check.
 	Notes []string
 	// Warnings say why the build is likely to fail, or to make other
@@ -118,6 +123,9 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 			err = refusal
 		}
 	}
+	if err == nil && o.Keyring {
+		err = d.addKeyringPackage(t)
+	}
 	if err == nil {
 		d.noteReleaseJobs(t)
 		d.followGoVersion(t)
@@ -140,9 +148,11 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 		d.omitf("debian/ is ignored: Debian's packages are built from a source package; " +
 			"make it with dpkg-source --build ., and check it with: reprosign build ../NAME_VERSION.dsc")
 	}
+	d.mentionNfpm(t)
 	d.lookUpNeeds(ctx, o)
+	d.supplyNfpmLock(t)
 	d.warnOfMissingLocks(ctx, t)
-	return &File{Kind: d.kind, Text: d.encode(), Notes: d.notes, Warnings: d.warnings}, context.Cause(ctx)
+	return &File{Kind: d.kind, Text: d.encode(), Locks: d.lockFiles, Notes: d.notes, Warnings: d.warnings}, context.Cause(ctx)
 }
 
 // readWithoutBuildFile returns the project as the built-in rules alone would build it.
@@ -174,6 +184,9 @@ func choose(t *tree, only string) (*draft, error) {
 		if only != "" && only != k.name {
 			continue
 		}
+		if only == "" && k.name == nfpmKind {
+			continue
+		}
 		d, err := k.draft(t)
 		if err != nil {
 			return nil, err
@@ -187,7 +200,7 @@ func choose(t *tree, only string) (*draft, error) {
 		if text := passedOverOthers(t); text != "" {
 			d.omitf("%s", text)
 		}
-		if k.name != "go" && len(d.command) > 0 && t.has("go.mod") {
+		if k.name != "go" && k.name != nfpmKind && len(d.command) > 0 && t.has("go.mod") {
 			d.withoutGo = true // a command would get a toolchain
 		}
 		return d, nil

@@ -9,19 +9,6 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// A module of its own locks nfpm, so that the project's dependencies stay as they are.
-const (
-	nfpmDir     = "tools/nfpm"
-	nfpmPackage = "github.com/goreleaser/nfpm/v2/cmd/nfpm"
-	buildNfpm   = `GOWORK=off GOFLAGS= go build -C ` + nfpmDir + ` -trimpath -o "$out/.nfpm" ` + nfpmPackage
-
-	// NfpmLock is among [Release.Locks] if the release has packages.
-	NfpmLock = nfpmDir + "/go.sum"
-	// NfpmLockCommand writes [NfpmLock]. It can be repeated after a failed download.
-	NfpmLockCommand = "mkdir -p " + nfpmDir + " && (cd " + nfpmDir + " && (test -f go.mod || go mod init nfpm) && " +
-		"go mod edit -go=1.23.0 && go get " + nfpmPackage + "@v2.41.3 toolchain@none)"
-)
-
 var packageEndings = map[string]string{"deb": "deb", "rpm": "rpm", "apk": "apk", "ipk": "ipk", "archlinux": "pkg.tar.zst"}
 
 func (s scope) packageName(n *node) string {
