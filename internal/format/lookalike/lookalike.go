@@ -1,8 +1,8 @@
 // Package lookalike finds built files that a client would take for something else.
 //
 // An OpenPGP signature does not say what kind of file it is for. So the signature of a built file
-// also serves as the signature of a pacman database, apt's Release file, an rpm package or a Git
-// tag, if the client can read the file in that format. docs/spec/what-is-built.md lists the rules.
+// also serves as the signature of a pacman database, apt's Release file, repomd.xml, an rpm package
+// or a Git tag, if the client can read the file in that format. docs/spec/what-is-built.md lists the rules.
 //
 // The rules follow the clients' parsers, which are far more lenient than their formats. Files
 // are read as streams. The result depends on their bytes alone, so all agents come to the same.
@@ -24,7 +24,7 @@ type Error struct {
 // Error implements error.
 func (e *Error) Error() string { return e.Reason + "; " + e.Remedy }
 
-// Check returns an *[Error] if apt, pacman, rpm or Git would read the file as an index, a header or an object,
+// Check returns an *[Error] if apt, pacman, dnf, zypper, rpm or Git would read the file as an index, a header or an object,
 // or if that cannot be ruled out. size is in bytes. Any other error is one of ctx or of r.
 func Check(ctx context.Context, r io.ReaderAt, size int64) error {
 	return check(ctx, r, size, func([]byte) error { return nil })

@@ -54,7 +54,7 @@ type search struct {
 	checkHead func([]byte) error
 }
 
-// layer looks for a database in a layer, and in those within it.
+// layer looks for a database or a repomd.xml in a layer, and in those within it.
 func (s *search) layer(l layer, depth int) error {
 	var head []byte
 	if err := l(func(r *bufio.Reader) error {
@@ -65,6 +65,9 @@ func (s *search) layer(l layer, depth int) error {
 		return err
 	}
 	if err := s.checkHead(head); err != nil {
+		return err
+	}
+	if err := checkRepomd(l, head); err != nil {
 		return err
 	}
 	if name := unreadFormat(head); name != "" {

@@ -9,19 +9,12 @@ import (
 	"regexp"
 )
 
-var (
-	// storedObject matches the beginning of an object as Git hashes and stores it.
-	storedObject = regexp.MustCompile(`^(?:blob|commit|tag|tree) \d+\x00`)
-	// repomd matches the beginning of the index of an rpm repository.
-	repomd = regexp.MustCompile(`(?s)^\x{feff}?\s*(?:<\?.*?\?>\s*|<!.*?>\s*)*<(?:\w+:)?repomd[\s>]`)
-)
+// storedObject matches the beginning of an object as Git hashes and stores it.
+var storedObject = regexp.MustCompile(`^(?:blob|commit|tag|tree) \d+\x00`)
 
-// ErrRepomd refuses the index of an rpm repository, which no command signs.
-var ErrRepomd = &Error{"dnf would read it as the index repomd.xml", "publish it unsigned"}
-
-// CheckStrictly is [Check] for a file that nobody rebuilds. It also refuses dnf's repomd.xml, objects
-// as Git stores them, and indexes and objects that are compressed. For these it only reads the
-// beginning of the file.
+// CheckStrictly is [Check] for a file that nobody rebuilds. It also refuses objects as Git stores
+// them, and Release files and objects that are compressed. For these it only reads the beginning
+// of the file.
 func CheckStrictly(ctx context.Context, r io.ReaderAt, size int64) error {
 	return check(ctx, r, size, checkHead)
 }
@@ -35,8 +28,6 @@ func checkHead(head []byte) error {
 	// The headers of an archive have zero bytes. Its members are not what is signed.
 	text, _, _ := bytes.Cut(head, []byte{0})
 	switch {
-	case repomd.Match(text):
-		return ErrRepomd
 	case checkGit(bufio.NewReader(bytes.NewReader(text))) != nil:
 		return &Error{"it is a compressed Git object", remedy}
 	case checkApt(bufio.NewReader(bytes.NewReader(text))) != nil:

@@ -114,7 +114,7 @@ func TestTheIndexOfAnRPMRepositoryIsNotSentToIndexSign(t *testing.T) {
 	t.Parallel()
 	d := newDesk(t, evidencetest.Options{})
 	_, err := d.begin("", approve.Request{File: d.write("repomd.xml", "<repomd></repomd>")})
-	expectError(t, err, failure.Refused, "dnf would read")
+	expectError(t, err, failure.Refused, "dnf or zypper would read")
 	advice := strings.Join(failure.Advice(err), "\n")
 	if strings.Contains(advice, "index sign") || !strings.Contains(advice, "docs/guides/rpm.md") {
 		t.Errorf("got the advice %q, want the guide for rpm", advice)

@@ -1,0 +1,103 @@
+package lookalike
+
+import (
+	"bufio"
+	"bytes"
+	"regexp"
+)
+
+const (
+	repomdRemedy = "put it into a tar archive"
+
+	zchunkMagic = "\x00ZCK1"
+	ebcdicMagic = "\x4c\x6f\xa7\x94" // <?xm
+
+	// maxDeclaration is the most bytes that an XML declaration may have in [xmlText].
+	maxDeclaration = 128
+)
+
+// ErrRepomd refuses the index of an rpm repository, which no command signs.
+var ErrRepomd = &Error{"dnf or zypper would read it as the index repomd.xml", repomdRemedy}
+
+var (
+	errZchunk   = &Error{"zypper might read it as the index repomd.xml, and the format zchunk cannot be checked", repomdRemedy}
+	errEncoding = &Error{
+		"dnf might read it as the index repomd.xml, and its XML declaration or encoding cannot be checked",
+		"convert it to UTF-8, or " + repomdRemedy,
+	}
+)
+
+// knownDeclaration matches a declaration in [xmlText] after which ASCII has only one spelling.
+// libxml2 accepts every encoding of iconv, and encodings such as UTF-7 can hide any markup.
+var knownDeclaration = regexp.MustCompile(`(?i)^<\?xml version ?= ?["'][\d.]+["']` +
+	`( encoding ?= ?["'](utf-?(8|16|32)([lb]e)?|(us-)?ascii|iso-8859-\d+|latin1|windows-125\d)["'])?` +
+	`( standalone ?= ?["'](yes|no)["'])? ?\?`)
+
+// repomdSigns lists what makes a document an index. A sign applies if all its words are in [xmlText].
+// The words count anywhere, even in a comment, so the check need not agree with any XML parser.
+var repomdSigns = [][]string{
+	// librepo and libsolv require this root element, which no entity can supply.
+	{"<repomd "},
+	{":repomd "},
+	// libzypp ignores the root, and downloads the lists that these elements name.
+	{"<location ", "<data ", "href"},
+	{"<location ", "<data ", "<!ENTITY "}, // An entity can declare a default for href.
+	// libzypp imports the key that this element names, and rpm then trusts that key.
+	{"gpg-pubkey", "<content "},
+}
+
+// checkRepomd refuses a layer from which dnf or zypper would take packages or keys. They trust the same
+// keys for packages and for the index. libzypp also unpacks the index. head is the layer's beginning.
+func checkRepomd(l layer, head []byte) error {
+	switch {
+	case at(head, 0, zchunkMagic):
+		return errZchunk
+	case at(head, 0, ebcdicMagic):
+		return errEncoding
+	case !mayBeXML(head):
+		return nil
+	}
+	if err := l(checkDeclaration); err != nil {
+		return err
+	}
+	for _, words := range repomdSigns {
+		found, err := hasAllWords(l, words)
+		if err != nil {
+			return err
+		}
+		if found {
+			return ErrRepomd
+		}
+	}
+	return nil
+}
+
+// mayBeXML reports whether markup is the first thing in a file, or could follow after a blank head.
+func mayBeXML(head []byte) bool {
+	if at(head, 0, "\x00\x00\x00\x00") { // Disk images begin like this, and no encoding of XML does.
+		return false
+	}
+	first, err := xmlText(bufio.NewReader(bytes.NewReader(head))).ReadByte()
+	return err != nil || first == '<'
+}
+
+func checkDeclaration(r *bufio.Reader) error {
+	start, err := xmlText(r).Peek(maxDeclaration)
+	if at(start, 0, "<?xml ") && !knownDeclaration.Match(start) {
+		return errEncoding
+	}
+	return unlessEOF(err)
+}
+
+func hasAllWords(l layer, words []string) (found bool, err error) {
+	for _, word := range words {
+		err = l(func(r *bufio.Reader) (err error) {
+			found, err = contains(xmlText(r), word)
+			return err
+		})
+		if err != nil || !found {
+			return false, err
+		}
+	}
+	return true, nil
+}
