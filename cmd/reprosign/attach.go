@@ -44,7 +44,8 @@ one signature: during a rotation from the old key, and from the new key once the
 that the old key is removed.
 
 With --dir, which requires --trust, each verified file in and below the directory gets its signature if it lacks one.
-Other files are left alone, so run verify --dir afterwards.`,
+Other files are left alone, so run verify --dir afterwards. An rpm package whose release has no signature for its header
+gets a warning.`,
 		Example: `  reprosign attach dist/loader.efi --trust trust.json
   reprosign attach loader.efi loader.evidence.json --out esp/EFI/BOOT/BOOTX64.EFI --trust trust.json
   reprosign attach --dir dist --trust trust.json`,
@@ -94,7 +95,7 @@ func (a *app) attachAll(ctx context.Context, dir, output string) error {
 	if err != nil {
 		return err
 	}
-	results, err := export.AttachAll(ctx, dir, trust)
+	results, err := export.AttachAll(ctx, dir, trust, a.Warnf)
 	if output == "json" {
 		return errors.Join(err, a.PrintJSON(attachDirDocument{"reprosign/attach-dir/v1", results}))
 	}

@@ -207,21 +207,26 @@ func adviseFetch(err error, report *evidence.Report) error {
 	return failure.Advise(err, "start from the file as it was built: reprosign fetch %v --out DIRECTORY", report.Release)
 }
 
-// noSignature says how to get a release with the signature that this one lacks.
+// noSignature refuses a file whose release lacks the signature that would go into it.
 func noSignature(d attest.Derivation, report *evidence.Report) error {
-	suite := report.Request.Suite
 	what := "for Secure Boot"
-	how := "reprosign secure-boot enable --suite " + suite + " --key ADMINKEY"
 	if d == attest.DeriveRPMHeader {
 		what = "over its rpm header"
-		how = "reprosign policy edit --suite " + suite + " --rpm-headers on --key ADMINKEY"
 	}
-	err := failure.Newf(failure.Refused, "its release has no signature %s", what)
+	return failure.Advise(failure.Newf(failure.Refused, "its release has no signature %s", what), "%s", signatureAdvice(d, report))
+}
+
+// signatureAdvice says how to get a release with the signature that this release lacks.
+func signatureAdvice(d attest.Derivation, report *evidence.Report) string {
 	if derive.Allowed(report, d) {
-		return failure.Advise(err, "the suite allows one, but the request did not ask for it; submit the source again with --trust and without "+
-			"the recipe's parameter %s, and use the evidence of that release", attest.DeriveParameter)
+		return "the suite allows the signature, but the request did not ask for it; submit the source again with --trust and without " +
+			"the recipe's parameter " + attest.DeriveParameter + ", and use the evidence of that release"
 	}
-	return failure.Advise(err, "the admins can enable it with %s; then submit the source again, and use the evidence of that release", how)
+	how := "reprosign secure-boot enable --suite " + report.Request.Suite
+	if d == attest.DeriveRPMHeader {
+		how = "reprosign policy edit --suite " + report.Request.Suite + " --rpm-headers on"
+	}
+	return "the admins can enable the signature with " + how + " --key ADMINKEY; then submit the source again, and use the evidence of that release"
 }
 
 // destination is where the signed file goes.

@@ -3,17 +3,22 @@ package export
 import (
 	"context"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
 // AttachAll does [Attach] for each verified file in and below a directory that lacks its signature.
 // It leaves all other files alone, also those that [verify.Directory] refuses. With an error, it
-// returns the files that were signed before.
-func AttachAll(ctx context.Context, dir string, trust evidence.Trust) ([]AttachResult, error) {
+// returns the files that were signed before. It warns of each rpm package that must stay unsigned.
+func AttachAll(ctx context.Context, dir string, trust evidence.Trust, warn func(string, ...any)) ([]AttachResult, error) {
 	gate, err := verify.Directory(dir, trust, verify.Expected{}, verify.Approvals{})
 	if err != nil {
 		return nil, err
+	}
+	for file, report := range gate.UnsignableRPMs(dir) {
+		warn("%s stays unsigned, so dnf and zypper will refuse it: %s", words.Plain(file), signatureAdvice(attest.DeriveRPMHeader, report))
 	}
 	var results []AttachResult
 	for file, proof := range gate.Unattached(dir) {
