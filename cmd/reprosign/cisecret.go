@@ -16,12 +16,15 @@ func (a *app) ciSecretCommand() *cobra.Command {
 It contains the publisher's two keys, the configuration, the trusted policy and the certificate of the bus, and no other file.
 The line is not encrypted, so whoever has it can publish.
 
+On the server, the command packs the publisher that reprosign init created. It never packs an admin's key.
+
 A job unpacks the line into any directory, with tr -cd 'A-Za-z0-9+/=' | base64 -d | tar -xz -C DIR, and passes
 --config DIR/config.toml to reprosign.
 
 The job follows later policies by itself. Create the secret again after you have replaced the trust file or have run join
 again; docs/guides/ci.md says when that is necessary.`,
-		Example: `  reprosign ci-secret --config ci/config.toml | gh secret set PUBLISHER_SECRET --env release`,
+		Example: `  reprosign ci-secret | gh secret set PUBLISHER_SECRET --env release
+  reprosign ci-secret --config ci/config.toml | gh secret set PUBLISHER_SECRET --env release`,
 		Args:    cobra.NoArgs,
 		RunE: a.do(func(context.Context, []string) error {
 			trust, err := a.trust()

@@ -31,6 +31,10 @@ or with --dir, everything is in one directory, and reprosign run starts the proc
 With --repository the installation also signs the index of an apt or pacman repository, for reprosign publish or the
 hooks of your repository's tool. The index starts with the rule report, which allows packages that were not rebuilt.
 
+With --tag-key the first suite releases the tarballs, debs and rpms of Git tags that this key has signed. The flag
+includes --confirmed-builds, and the index starts with the rule all. A new key for the files is of type rsa4096,
+because it also signs rpm headers.
+
 --import-key uses the key that your users already trust. For apt, that key signs the index. For pacman, it signs the
 index and the packages. Without --repository, it signs the released files.
 
@@ -63,6 +67,7 @@ As long as the device has no signing key, you can still pass flags to correct th
 fingerprint, or the key's user id and type.`,
 		Example: `  reprosign init
   reprosign init --name log.example.org --user-id 'Example <packages@example.org>' --hsm https://192.168.1.1
+  reprosign init --name log.example.org --user-id Example --hsm software --address rs.example.org --repository apt --tag-key widget=me.pub
   gpg --export-secret-keys FINGERPRINT | reprosign init --name log.example.org --user-id Example --hsm software --repository apt --import-key /dev/stdin
   gpg --export FINGERPRINT | reprosign init --name log.example.org --hsm gpg-agent --certificate /dev/stdin
   reprosign init --name log.example.org --hsm 'program:/usr/lib/reprosign/aws-kms --region eu-central-1' --hsm-pin credentials
@@ -106,7 +111,9 @@ fingerprint, or the key's user id and type.`,
 	busFlags(cmd, &o.Answers.Bus, &o.BusCA)
 	hsm.firstKeyFlags(cmd, &o.Answers, &o.Import)
 	flags.StringVar(&o.Answers.Repository, "repository", "", "sign the index of a repository too: "+setup.RepositoryChoices()+" (default none)")
-	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp)
+	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp+" (the default with --tag-key)")
+	flags.StringArrayVar(&o.TagKeys, "tag-key", nil,
+		"release from Git: [SOURCE=]FILE with the public OpenPGP or SSH keys that sign the tags of SOURCE; may be given several times")
 	flags.StringVar(&o.Answers.PublishedAs, "published-as", "", publishedAsHelp+" (default for pacman the suite's name)")
 	flags.BoolVar(&o.Answers.ConfirmedBuilds, "confirmed-builds", false, "sign only files that both the publisher and the rebuilder have built")
 	serviceFlags(cmd, &o.Answers.Services, " (default debian)")

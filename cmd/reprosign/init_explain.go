@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
@@ -19,6 +20,12 @@ func (a *app) explainInstallation(in setup.Installation, o setup.Outcome, adminF
 		command += " --config " + shellPath(in.PublisherSettings())
 	}
 	switch {
+	case in.HasSigner() && in.Git:
+		a.explainBusServers(in)
+		a.explainFirstTag(in, command)
+		a.Printf("")
+		a.warnOfOneKey(in)
+		a.warnOfOneMachine(in, command)
 	case in.HasSigner():
 		a.explainBusServers(in)
 		a.explainFirstRelease(in, command)
@@ -58,6 +65,42 @@ func (a *app) explainFirstRelease(in setup.Installation, command string) {
 	a.Printf("  %s submit %s --suite %s%s --wait --out dist", command, shellPath(in.SampleFile()), in.Suite, claim)
 }
 
+// explainFirstTag prints the steps that lead to the release of a signed tag by CI.
+func (a *app) explainFirstTag(in setup.Installation, command string) {
+	a.Printf("")
+	if in.System() {
+		a.Printf("Next, create the secret PUBLISHER_SECRET for your CI, and export the public keys:")
+	} else {
+		a.Printf("Next, start the processes:")
+		a.Printf("  reprosign run %s", shellPath(in.Dir))
+		a.Printf("In a second terminal, create the secret PUBLISHER_SECRET for your CI, and export the public keys:")
+	}
+	a.Printf("  (umask 077 && %s ci-secret >secret.txt)", command)
+	if in.Repository == "" {
+		a.Printf("  %s trust export --dir trust", command)
+	} else {
+		a.Printf("  %s trust export --dir trust --url URL", command)
+		a.Printf("URL is the address of your repository. Upload the content of trust/web there.")
+	}
+	a.Printf("")
+	a.Printf("In your project's checkout:")
+	if in.Index().Format == policy.IndexApt {
+		a.Printf("  cp -r trust/keyring .")
+		a.Printf("  reprosign build --init=nfpm    # for a plain Go program; otherwise --init")
+	} else {
+		a.Printf("  reprosign build --init")
+	}
+	a.Printf("Commit the new files with the release workflow (docs/guides/ci.md), and push a signed tag.")
+	a.Printf("The release then appears at %s.", in.PagesURL())
+	a.warnOfLocalBus(in, command)
+}
+
+func (a *app) warnOfLocalBus(in setup.Installation, command string) {
+	if in.OwnBus() && in.Local() {
+		a.Warnf("other machines cannot reach the bus at %s; %s address HOST changes that", in.Address, command)
+	}
+}
+
 func (a *app) warnOfSoftHSM(in setup.Installation) {
 	if in.HSM == setup.SoftwareHSM {
 		a.Warnf("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellPath(in.HSMState()))
@@ -94,9 +137,7 @@ func (a *app) explainBusServers(in setup.Installation) {
 
 // explainJoining says how an installation gets its first signer and rebuilder.
 func (a *app) explainJoining(in setup.Installation, command string) {
-	if in.OwnBus() && in.Local() {
-		a.Warnf("other machines cannot reach the bus at %s; %s address HOST changes that", in.Address, command)
-	}
+	a.warnOfLocalBus(in, command)
 	if !in.System() {
 		a.Printf("")
 		a.Printf("Next, start the processes:")
@@ -133,8 +174,12 @@ func (a *app) explainRepository(in setup.Installation, command string) error {
 	a.Printf("Publish signed packages (to keep your repository's own tool, see docs/guides/move-a-repository.md):")
 	a.Printf("  %s publish DIRECTORY PACKAGE…", command)
 	a.explainClients(r)
+	a.warnOfOneKey(in)
+	return nil
+}
+
+func (a *app) warnOfOneKey(in setup.Installation) {
 	if in.OneKey() {
 		a.Warnf("one key signs both packages and index, so clients cannot tell from the key what a signature is for; every verdict says so")
 	}
-	return nil
 }

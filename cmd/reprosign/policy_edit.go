@@ -260,7 +260,8 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 	}
 	known, err := next.Known()
 	e.operators.Known = known
-	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply), err
+	reviewRPM := setup.WarnOfRPMKeys(&next.Current.Policy, e.rotation.Signer, a.Warnf)
+	return policyedit.All(e.theft.Change(e.operators, known), e.approvals.Apply, e.rotation.Apply, e.git.Apply, e.services.Apply, e.derived.Apply, e.confirmed.Apply, reviewRPM), err
 }
 
 // showRequest names the role, because the sender of a request chooses it.

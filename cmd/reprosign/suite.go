@@ -31,7 +31,8 @@ the publisher chooses the commit. --image allows builds in a container image. --
 environments are made from; by default they come from the archives of the other suite.
 
 With --git --rpm it signs only rpm packages, and also makes the signatures that rpm and dnf read; reprosign attach inserts
-them. A new key is then of type rsa4096 by default.
+them. A new key is then of type rsa4096 by default. If your tags also build tarballs or debs, pass --key-type rsa4096
+instead of --rpm, and then turn on --rpm-headers with reprosign policy edit.
 
 ` + additionHelp + `
 
@@ -51,7 +52,7 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 				return failure.Usagef("--debian, --tag-key, --signed-tags-only and --image require --git")
 			}
 			if rpm && !fromGit {
-				return failure.Usagef("--rpm requires --git; for another suite, run reprosign policy edit --suite NAME --rpm-headers on")
+				return failure.Usagef("--rpm requires --git; for another suite, run reprosign policy edit --suite NAME --rpm-headers on --key ADMINKEY")
 			}
 			f.proposal.ownKey = true
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
@@ -64,6 +65,9 @@ Without --key, it signs with the admin key that reprosign init or reprosign join
 				return i.AddSuite(ctx, addition, args[0], like)
 			}, func(added setup.Added) {
 				a.Printf("Users verify the files of suite %s with %s.", args[0], shellPath(added.Certificate.File))
+				if rpm {
+					a.Notef("this suite refuses a release that has other files than rpm packages; docs/guides/rpm.md#older-rebuilders shows how to allow them")
+				}
 				if fromGit && added.State == policyedit.Submitted {
 					a.Hintf("release a tag with %s submit git+URL@TAG --suite %s --wait --out dist", a.self(), args[0])
 				}

@@ -15,9 +15,10 @@ import (
 type InitOptions struct {
 	Answers Answers // empty where nothing was said
 	Import  KeyImport
-	Dir     string // empty means the system's directories for root under systemd, otherwise ./reprosign
-	Seal    bool   // the driver has holders for the NetHSM's passphrases
-	PIN     bool   // the devices have a file with a PIN
+	TagKeys []string // each is [SOURCE=]FILE; with any, the first suite releases from Git
+	Dir     string   // empty means the system's directories for root under systemd, otherwise ./reprosign
+	Seal    bool     // the driver has holders for the NetHSM's passphrases
+	PIN     bool     // the devices have a file with a PIN
 	DryRun  bool
 
 	Database string // file with the connection string of a separate server's admin
@@ -43,14 +44,15 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 	if err := o.readServers(); err != nil {
 		return in, out, err
 	}
+	in.tagKeys, err = o.readTagKeys()
+	if err != nil {
+		return in, out, err
+	}
 	in.Answers, err = i.answers(ctx, in.Place, &o, in.Archives != nil)
 	if err != nil {
 		return in, out, err
 	}
-	if err := o.checkNoDevice(in.Answers); err != nil {
-		return in, out, err
-	}
-	if err := in.checkGivenBusCA(o.BusCA); err != nil {
+	if err := in.checkOptions(o); err != nil {
 		return in, out, err
 	}
 	if err := i.chooseAccess(ctx, &in, o.Seal, o.PIN); err != nil {
@@ -77,6 +79,17 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 		err = i.launch(ctx, in.Units())
 	}
 	return in, out, err
+}
+
+// checkOptions refuses options that do not fit the answers or the files that exist.
+func (in Installation) checkOptions(o InitOptions) error {
+	if err := o.checkNoDevice(in.Answers); err != nil {
+		return err
+	}
+	if err := in.checkGivenBusCA(o.BusCA); err != nil {
+		return err
+	}
+	return in.checkTagKeys()
 }
 
 // chooseSealing sets Sealed. It refuses holders that init would ignore.
@@ -117,7 +130,13 @@ func (i Installer) install(ctx context.Context, in Installation, o InitOptions) 
 	plan := in.Plan()
 	// The server comes last, so that an installation that is given up does not occupy it.
 	plan.BeforeLast = func(ctx context.Context) error { return i.createDatabase(ctx, in, o.admin) }
-	return i.create(ctx, plan, "reprosign init")
+	if err := i.create(ctx, plan, "reprosign init"); err != nil {
+		return err
+	}
+	if in.Git {
+		i.warnOfGitSuite(in)
+	}
+	return nil
 }
 
 // resume returns the answers for another run of init. Until there is a signing key, flags may

@@ -31,11 +31,12 @@ type Answers struct {
 	Address  string `toml:"address"`   // host name or IP address for the bus and the pages
 
 	Repository  string `toml:"repository,omitempty"`   // format of the suite's index; empty if it has none
-	Rule        string `toml:"rule,omitempty"`         // of the index; empty means [firstRule]
+	Rule        string `toml:"rule,omitempty"`         // of the index; empty means [Answers.usualRule]
 	PublishedAs string `toml:"published_as,omitempty"` // name of the index that clients know
 	Imported    bool   `toml:"imported,omitempty"`     // a key that users trust already is used
 	Shared      bool   `toml:"shared,omitempty"`       // one key signs files and index
 
+	Git             bool `toml:"git,omitempty"`              // the suite releases signed Git tags, and signs rpm headers
 	ConfirmedBuilds bool `toml:"confirmed_builds,omitempty"` // the suite signs only files that the publisher has built too
 
 	KeyType KeyType `toml:"key_type,omitempty"` // of the keys that the HSM creates

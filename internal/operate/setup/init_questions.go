@@ -42,9 +42,9 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 	if err := i.askBasics(ctx, &a); err != nil {
 		return a, err
 	}
-	// With a flag for the repository the others have their defaults, so that nobody is asked
+	// With a flag for the repository or for tag keys the others have their defaults, so that nobody is asked
 	// who has said all that is required.
-	if a.Repository == "" && i.Ask != nil {
+	if a.Repository == "" && !a.Git && i.Ask != nil {
 		if err := i.askCertificate(ctx, a, &o.Import); err != nil {
 			return a, err
 		}
@@ -90,8 +90,8 @@ func (a Answers) checkFlags(given Answers) error {
 	if given.Address != "" && given.Address != a.Address {
 		return failure.Advise(failure.Usagef("--address is %q, but this installation has %q", given.Address, a.Address), "reprosign address changes it")
 	}
-	if given.ConfirmedBuilds && !a.ConfirmedBuilds {
-		return failure.Advise(failure.Usagef("this installation was created without --confirmed-builds"), "use reprosign policy edit --confirmed-builds on")
+	if err := a.checkSuiteFlags(given); err != nil {
+		return err
 	}
 	if !given.Services.IsZero() && !slices.Equal(given.Services.orDebian().URLs(), a.Services.URLs()) {
 		return failure.Advise(failure.Usagef("--snapshots or --buildinfo differs from what this installation was created with"),
@@ -103,7 +103,7 @@ func (a Answers) checkFlags(given Answers) error {
 		{"hsm", a.HSM, given.HSM},
 		{"hsm-trust", a.HSMTrust, given.HSMTrust},
 		{"suite", a.Suite, given.Suite},
-		{"key-type", string(cmp.Or(a.KeyType, Ed25519)), string(given.KeyType)},
+		{"key-type", string(cmp.Or(a.FilesKey().Type, Ed25519)), string(given.KeyType)},
 	} {
 		if f.given != "" && f.given != f.stored {
 			return failure.Advise(failure.Usagef("--%s is %q, but this installation was created with %q", f.flag, f.given, f.stored),
@@ -128,6 +128,18 @@ func (a Answers) checkFlags(given Answers) error {
 	return a.checkServerFlags(given)
 }
 
+// checkSuiteFlags refuses flags that ask for stricter rules than the first suite was created with.
+func (a Answers) checkSuiteFlags(given Answers) error {
+	if given.Git && !a.Git {
+		return failure.Advise(failure.Usagef("this installation was created without --tag-key"),
+			"omit the flag here, and pass it to reprosign suite add releases --git")
+	}
+	if given.ConfirmedBuilds && !a.ConfirmedBuilds {
+		return failure.Advise(failure.Usagef("this installation was created without --confirmed-builds"), "use reprosign policy edit --confirmed-builds on")
+	}
+	return nil
+}
+
 // ask asks for a value that no flag has set. Enter alone leaves it empty; usual says what that means.
 func (i Installer) ask(ctx context.Context, value *string, question, usual string) (err error) {
 	if *value == "" {
@@ -139,7 +151,7 @@ func (i Installer) ask(ctx context.Context, value *string, question, usual strin
 // askBasics asks for the answers that every installation needs.
 func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 	const firstSuite = "stable"
-	if i.Ask == nil {
+	if i.Ask == nil || a.Git {
 		a.Suite = cmp.Or(a.Suite, firstSuite)
 	}
 	var missing []string

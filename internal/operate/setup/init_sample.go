@@ -61,8 +61,11 @@ func (in Installation) SampleFile() string {
 	return filepath.Join(in.sampleDir(), samplePackage.DSCName())
 }
 
-// sample returns the files of the sample.
+// sample returns the files of the sample. A suite for Git tags could not release them.
 func (in Installation) sample() []File {
+	if in.Git {
+		return nil
+	}
 	return []File{
 		{filepath.Join(in.sampleDir(), samplePackage.ArchiveName()), "source of a sample package", public, func(context.Context) ([]byte, error) { return samplePackage.Archive() }},
 		{in.SampleFile(), "description of the sample package", public, func(context.Context) ([]byte, error) { return samplePackage.DSC() }},

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
 // The processes and parties, by the names that are in the policy and in paths.
@@ -37,6 +38,9 @@ type Installation struct {
 	Sealed bool
 	// Certify has the HSM make or import a signing key, and returns its OpenPGP certificate.
 	Certify func(ctx context.Context, k SigningKey) ([]byte, error)
+
+	// tagKeys go into the first policy.
+	tagKeys []policyedit.TagKeyFile
 
 	// These are set while init works with a device other than the NetHSM.
 	device Device

@@ -125,6 +125,7 @@ func (a *Answers) takeSuite(p *policy.Policy) error {
 	}
 	a.Name = p.Log.Origin
 	a.Suite = s.Name
+	a.Git = s.RPMHeaders
 	for _, x := range s.Indexes {
 		if len(s.IndexCertificates(x.Name)) > 0 {
 			continue

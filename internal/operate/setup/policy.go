@@ -81,6 +81,11 @@ func (in Installation) rules(now attest.Time) (policy.Policy, error) {
 		}
 	}
 	p.Suites = []policy.Suite{suite}
+	if in.Git {
+		if err := in.releaseFromGit(&p); err != nil {
+			return p, err
+		}
+	}
 	return p, parties.err
 }
 

@@ -3,7 +3,6 @@ package setup
 import (
 	"cmp"
 	"context"
-	"crypto/rsa"
 	"reflect"
 	"slices"
 
@@ -27,10 +26,8 @@ func (i Installer) AddRPMSuite(ctx context.Context, a Addition, git policyedit.G
 		a.Type = cmp.Or(a.Type, RSA4096)
 	}
 	added, err := i.addGitSuite(ctx, a, git, like, true)
-	if c := added.Certificate.Certificate; err == nil && c != nil {
-		if _, isRSA := c.SigningKey().(*rsa.PublicKey); !isRSA {
-			i.Warn("the key of suite %s is not an RSA key, so older versions of rpm cannot verify its packages", git.Suite)
-		}
+	if err == nil && added.Certificate.Certificate != nil {
+		warnOfRPMKey(git.Suite, added.Certificate, i.Warn)
 	}
 	return added, err
 }
@@ -80,7 +77,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 	return i.add(ctx, a, it)
 }
 
-// forRPM allows no other files than packages, because dnf trusts the same key for repomd.xml.
+// forRPM allows no other files than packages, so even older rebuilders cannot get a repomd.xml signed.
 func forRPM(s *policy.Suite, key additionKey) error {
 	if key.certificate != nil {
 		if err := key.certificate.CheckRPM(); err != nil {
@@ -116,6 +113,10 @@ func aptArchives(p *policy.Policy, like string) []string {
 	return apt(p.Archives)
 }
 
+// noArchivesWarning takes the name of a suite that releases from Git.
+const noArchivesWarning = "the policy has no apt archives, so suite %s builds only in an image, or with submit --no-environment; " +
+	"for lists of packages, install debian-archive-keyring and run: reprosign policy edit --suite %[1]s --debian trixie --key ADMINKEY"
+
 // localArchives returns the archives of this machine's distribution, as init takes them.
 func (i Installer) localArchives(suite string) ([]policy.Archive, error) {
 	tools, err := findTools()
@@ -123,8 +124,7 @@ func (i Installer) localArchives(suite string) ([]policy.Archive, error) {
 	case err != nil:
 		return nil, err
 	case tools.Archives == nil:
-		i.Warn("the policy has no apt archives, so suite %s builds only in an image, or with submit --no-environment; "+
-			"for lists of packages, install debian-archive-keyring and run: reprosign policy edit --suite %[1]s --debian trixie", suite)
+		i.Warn(noArchivesWarning, suite)
 	default:
 		i.Note("the policy has no apt archives, so suite %s gets the archives of this machine's Debian release; --debian chooses another", suite)
 	}
@@ -139,7 +139,7 @@ func hasGitSuite(current *policy.Version, git policyedit.Git, rpm bool) error {
 	}
 	if rpm && !s.RPMHeaders {
 		return failure.Advise(failure.Usagef("policy %d has suite %s already, without signatures for rpm", current.Serial, git.Suite),
-			"choose another name, or run reprosign policy edit --suite %s --rpm-headers on", git.Suite)
+			"choose another name, or run reprosign policy edit --suite %s --rpm-headers on --key ADMINKEY", git.Suite)
 	}
 	next, err := policy.Parse(current.Envelope.Payload) // a deep copy
 	if err != nil {

@@ -16,6 +16,15 @@ import (
 // refuse the first index of a repository that exists, because nothing in it is rebuilt yet.
 const firstRule = attest.IndexReport
 
+// usualRule returns the rule of the first index if no flag names one. With tag keys, any other rule
+// than all could admit packages that come from no signed tag.
+func (a Answers) usualRule() attest.IndexRule {
+	if a.Git {
+		return attest.IndexAll
+	}
+	return firstRule
+}
+
 // checkRepository says which answer about the repository cannot be used.
 func (a Answers) checkRepository() error {
 	if a.Repository == "" {
@@ -44,7 +53,7 @@ func (a Answers) format() (*indexformat.Format, error) {
 // Index returns the index of the first suite. It is named after its format.
 func (a Answers) Index() policy.Index {
 	x := policy.Index{
-		Name: a.Repository, Format: policy.IndexFormat(a.Repository), Rule: cmp.Or(attest.IndexRule(a.Rule), firstRule),
+		Name: a.Repository, Format: policy.IndexFormat(a.Repository), Rule: cmp.Or(attest.IndexRule(a.Rule), a.usualRule()),
 		PublishedAs: a.PublishedAs, Publishers: []string{publisherName}, Relations: true, KeepExempted: true,
 	}
 	// An index that does not state its own name would otherwise be published under the format's.
@@ -67,6 +76,9 @@ func (a Answers) FilesKey() SigningKey {
 	k := suiteKey(a.Suite, a.UserID)
 	k.Type = a.KeyType
 	k.Imported = a.Imported && (a.Repository == "" || a.OneKey())
+	if a.Git && !k.Imported { // The key signs rpm headers too, and older versions of rpm lack Ed25519.
+		k.Type = cmp.Or(k.Type, RSA4096)
+	}
 	return k
 }
 

@@ -54,7 +54,7 @@ func Unusable(file string, why error) health.Finding {
 // OfCertificates reports on each certificate that a policy names: when it ends, or that it is
 // revoked, or that the signer lacks it. One that cannot sign is a [health.Problem] while some suite can
 // still sign its files and all its indexes, and [health.Stopped] otherwise. It also reports outdated
-// copies of held certificates among the tag keys.
+// copies of held certificates among the tag keys, and keys that do not suit rpm.
 func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Finding {
 	holds := map[string]Held{}
 	for _, h := range held {
@@ -80,6 +80,7 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Findi
 	}
 	for _, h := range held {
 		findings = append(findings, h.asTagKey(p, now)...)
+		findings = append(findings, h.asRPMKey(p)...)
 	}
 	return health.Merge(findings)
 }

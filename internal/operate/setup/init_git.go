@@ -1,0 +1,58 @@
+package setup
+
+import (
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// readTagKeys reads the files of --tag-key, and sets the answers that this flag implies.
+func (o *InitOptions) readTagKeys() (keys []policyedit.TagKeyFile, err error) {
+	if len(o.TagKeys) > 0 {
+		o.Answers.Git = true
+		o.Answers.ConfirmedBuilds = true
+	}
+	return policyedit.ReadTagKeys(o.TagKeys)
+}
+
+// checkTagKeys requires the tag keys until the first policy exists, because no other file keeps them.
+// From then on, it refuses keys that init would ignore.
+func (in Installation) checkTagKeys() error {
+	hasPolicy := osfile.NameExists(in.PolicyFile())
+	if in.Git && !hasPolicy && len(in.tagKeys) == 0 {
+		return failure.Usagef("this installation was started with --tag-key; pass the flag again")
+	}
+	if !hasPolicy || len(in.tagKeys) == 0 {
+		return nil
+	}
+	policies, err := config.LoadPolicy(in.PolicyFile())
+	if err != nil {
+		return err
+	}
+	if hasGitSuite(policies.Newest(), policyedit.Git{Suite: in.Suite, TagKeys: in.tagKeys}, false) != nil {
+		return failure.Advise(failure.Usagef("--tag-key differs from the tag keys in %s", in.PolicyFile()),
+			"omit the flag here, and pass it to reprosign policy edit --suite %s --key ADMINKEY", in.Suite)
+	}
+	return nil
+}
+
+// releaseFromGit makes the first suite release all kinds of files, but only from signed tags.
+func (in Installation) releaseFromGit(p *policy.Policy) error {
+	s := &p.Suites[0]
+	*s = policyedit.ForGit(*s)
+	s.RPMHeaders = true
+	return policyedit.Git{TagKeys: in.tagKeys, SignedTagsOnly: new(true)}.Apply(p)
+}
+
+// warnOfGitSuite says what would keep a new first suite from building a tag, or rpm from accepting its packages.
+func (i Installer) warnOfGitSuite(in Installation) {
+	if len(in.Archives) == 0 {
+		i.Warn(noArchivesWarning, in.Suite)
+	}
+	// An installation without a signer has no certificate yet.
+	if c, err := readCertificate(in.certificateOf(in.FilesKey().ID)); err == nil {
+		warnOfRPMKey(in.Suite, c, i.Warn)
+	}
+}
