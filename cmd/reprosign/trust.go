@@ -93,8 +93,14 @@ func (a *app) trustExportCommand() *cobra.Command {
   tlog-policy            the log and its witnesses (C2SP tlog-policy), for tools that check tlog-proofs
   README                 what a check with each tool proves, and what it does not
 
-On standard error the command prints the checksum of the trust file. For each index, it also prints the lines with
-which users add the repository and enable reprosign-verify. The README has the same lines.
+With --url, the address of your repository, the command also writes these directories, and prints only your next
+steps and the two lines for your users. Later exports into the directory remember the address.
+
+  web/                   an installation page with the keys, for you to upload
+  keyring/               for a Git suite: commit it, so that each tag builds the keyring package
+
+Without an address, the command prints longer lines on standard error, with which users add each repository and
+enable reprosign-verify. The README has the same lines.
 
 The command exports the newest policy that a chain of signed policies links to your trust file. It asks the
 dashboard or the coordinator for that policy and for revocations, if either is configured. It also reads earlier
@@ -106,8 +112,10 @@ file and on the dashboard. Pass other certificates as files (--certificate), or 
 Export into the same directory after each change of a policy or certificate. The command keeps the policies and
 certificates that are there, and replaces its own files without --force.
 
-Distribute these files over a channel that people already trust, and never together with the evidence.`,
-		Example: `  reprosign trust export --dir trust
+Whoever can change your copy of these files on the web chooses the keys of new users. If you can, keep them on
+another server than the repository (--web-url).`,
+		Example: `  reprosign trust export --dir trust --url https://pkg.example.org/apt
+  reprosign trust export --dir trust
   reprosign trust export --trust policy.json --dashboard https://releases.example.org --dir trust
   reprosign trust export --trust policy.json --certificate stable.pgp --dir trust`,
 		Args: cobra.NoArgs,
@@ -119,6 +127,10 @@ Distribute these files over a channel that people already trust, and never toget
 		r, err := a.exportTrust(ctx, options)
 		if err != nil {
 			return a.explainEvidence(err, options.Bundle)
+		}
+		if r.Web != nil && to.output != "json" {
+			a.printWebSteps(to.dir, r)
+			return nil
 		}
 		if err := a.printExported(to, filesDocument{Policy: r.Policy.Serial, Version: r.Version}, r.Files); err != nil {
 			return err
@@ -134,9 +146,39 @@ Distribute these files over a channel that people already trust, and never toget
 	cmd.Flags().StringVar(&options.Bundle, "bundle", "", "evidence to take the certificates from")
 	cmd.Flags().StringVar(&options.Keyring, "keyring", "", "start of the names of the keyring packages and their files (default as before, or the log's first name)")
 	cmd.Flags().StringVar(&options.LogURL, "log-url", "", "URL of the log, for the tlog-policy (default none)")
+	cmd.Flags().StringArrayVar(&options.URLs, "url", nil, "address of the repository, for an installation page; with several indexes, SUITE.INDEX=URL for each (default as before)")
+	cmd.Flags().StringVar(&options.WebURL, "web-url", "", "address at which you serve the page and the keys (default as before, or the repository's address)")
 	to.define(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "trust", "dashboard")...)
 	return cmd
+}
+
+// printWebSteps says what to upload and what to commit. Only the lines for users go to standard output.
+func (a *app) printWebSteps(dir string, r *export.Exported) {
+	web := r.Web
+	a.Donef("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
+	if !strings.HasPrefix(web.URL, "https://") {
+		a.Warnf("users download the keys without TLS, so anybody on their network can replace them; use an https address")
+	}
+	a.Hintf("upload the content of %s to %s/, but keep an index.html of your own; whoever can write there chooses the keys of new users",
+		filepath.Join(dir, export.WebDir), web.URL)
+	for _, k := range web.Commit {
+		a.Hintf("copy %s into your project and commit it, so that the next tag builds %s", filepath.Join(dir, k.Dir), k.Package)
+	}
+	for _, offer := range web.Offers {
+		if !offer.FromGit {
+			a.Hintf("%s has version %s; if that is new, build and publish it (docs/operate/trust-files.md#keyring-packages)", offer.Keyring, r.Version)
+		}
+	}
+	a.Notef("%s tells users to run as root:", web.Page)
+	for _, offer := range web.Offers {
+		if len(web.Offers) > 1 {
+			a.Printf("# %s", offer.Title)
+		}
+		for _, line := range offer.Install {
+			a.Printf("%s", line)
+		}
+	}
 }
 
 // hintUsers prints the lines for users without a prefix, so that they can be pasted. They go to standard

@@ -36,6 +36,18 @@ type Repository struct {
 	Notes []string // sentences
 	// Keys are the fingerprints of the keys that sign the index. The lines install their certificates.
 	Keys []string
+
+	ID          string // SUITE.INDEX
+	Suite       string
+	FromGit     bool // whether the suite releases Git tags
+	Format      policy.IndexFormat
+	PublishedAs string // apt's distribution, or pacman's database
+	AptKeyring  string // where the lines for apt install the keys; a keyring package updates that file
+}
+
+// EnableLine returns the line that enables the check, for the repository at a URL.
+func (r Repository) EnableLine(url string) string {
+	return strings.Replace(r.Lines[len(r.Lines)-1], "--apt "+repositoryURL, words.Shell("--apt", url), 1)
 }
 
 // For returns the instructions for the pinned policy of a trust file. first is the earliest policy that is
@@ -68,12 +80,22 @@ type index struct {
 }
 
 func (x index) repository() Repository {
-	r := Repository{Title: fmt.Sprintf("%s, index %s of suite %s", x.Format, x.Name, x.suite.Name), Keys: x.fingerprints()}
+	r := Repository{
+		Title:   fmt.Sprintf("%s, index %s of suite %s", x.Format, x.Name, x.suite.Name),
+		Keys:    x.fingerprints(),
+		ID:      x.suite.Name + "." + x.Name,
+		Suite:   x.suite.Name,
+		FromGit: slices.Contains(x.suite.Backends, attest.GitBackend),
+		Format:  x.Format,
+	}
 	switch x.Format {
 	case policy.IndexApt:
-		r.Lines = x.aptLines()
+		r.PublishedAs = cmp.Or(x.PublishedAs, x.suite.Name)
+		r.AptKeyring = "/etc/apt/keyrings/" + x.localName() + ".gpg"
+		r.Lines = x.aptLines(r.PublishedAs, r.AptKeyring)
 	case policy.IndexPacman:
-		r.Lines = x.pacmanLines()
+		r.PublishedAs = cmp.Or(x.PublishedAs, x.Name)
+		r.Lines = x.pacmanLines(r.PublishedAs)
 	}
 	if x.Rule != attest.IndexAll {
 		r.Notes = append(r.Notes, fmt.Sprintf("Under the rule %q, this index may list packages that were not rebuilt. reprosign-verify refuses those packages.", x.Rule))
@@ -83,7 +105,7 @@ func (x index) repository() Repository {
 
 // aptLines add an entry only if apt has none for the URL and distribution, because apt refuses all its sources
 // if two such entries differ in Signed-By. apt itself lists the entries, so their files and formats do not matter.
-func (x index) aptLines() []string {
+func (x index) aptLines(distribution, keyring string) []string {
 	const (
 		// To apt, URLs that differ only in scheme, credentials or the final slash are one repository.
 		setSite = `site=$(echo ` + repositoryURL + ` | sed -E 's,^[^/]*/+([^/]*@)?,,; s,/+$,,')`
@@ -91,10 +113,8 @@ func (x index) aptLines() []string {
 		listSources = "apt-get indextargets --no-release-info"
 		found       = "'$(SITE) $(RELEASE) is already in $(SOURCESENTRY)'"
 	)
-	keyring := "/etc/apt/keyrings/" + x.localName() + ".gpg"
 	sources := "/etc/apt/sources.list.d/" + x.localName() + ".list"
 	entry := "deb [signed-by=" + keyring + `] %s %s main\n`
-	distribution := cmp.Or(x.PublishedAs, x.suite.Name)
 	return []string{
 		words.Shell("install", "-D", "-m", "644", x.certificateFile(), keyring),
 		setSite,
@@ -102,24 +122,26 @@ func (x index) aptLines() []string {
 		fmt.Sprintf("  printf %s %s %s >%s", words.Shell(entry), repositoryURL, words.Shell(distribution), sources),
 		// A mistyped URL, or a spelling that grep has missed, must not leave apt unusable either.
 		listSources + " >/dev/null || rm -v " + sources,
-		"apt-get update",
+		// After a wrong URL or without the key, apt has no list from the entry, and every update would fail.
+		// The entry stays if the update has failed because of another source.
+		fmt.Sprintf("apt-get update --error-on=any || apt-get indextargets | grep -F %s >/dev/null || rm -fv %s", x.localName()+".list", sources),
 		x.enableLine("--apt " + repositoryURL),
 	}
 }
 
-func (x index) pacmanLines() []string {
-	const (
-		config  = "/etc/pacman.conf"
-		section = `\n%s\nSigLevel = PackageNever DatabaseRequired\nServer = %s\n`
-	)
-	database := cmp.Or(x.PublishedAs, x.Name)
-	heading := words.Shell("[" + database + "]")
+// AppendPacmanSection returns the command that adds a repository to pacman.conf. It takes the URL as a shell reads it.
+func AppendPacmanSection(database, quotedURL string) string {
+	const section = `\n%s\nSigLevel = PackageNever DatabaseRequired\nServer = %s\n`
+	return words.Shell("printf", section, "["+database+"]") + " " + quotedURL + " >>/etc/pacman.conf"
+}
+
+func (x index) pacmanLines(database string) []string {
 	return []string{
 		words.Shell("pacman-key", "--add", x.certificateFile()),
 		"pacman-key --lsign-key " + words.Shell(x.fingerprints()...),
 		// pacman refuses a second section of the same name. pacman-conf also finds a section in an included file.
 		"pacman-conf --repo-list | grep -qxF -- " + words.Shell(database) + " ||",
-		fmt.Sprintf("  printf %s %s %s >>%s", words.Shell(section), heading, repositoryURL, config),
+		"  " + AppendPacmanSection(database, repositoryURL),
 		"pacman -Sy",
 		x.enableLine(words.Shell("--pacman", database)),
 	}

@@ -25,6 +25,7 @@ func (p *packages) addDebian(to *collection, v version) {
 	}
 	c.add("debian/source/format", []byte("3.0 (native)\n"))
 	c.encode("usr/share/"+source.Name+"/"+trustFile, p.trust.Encode)
+	p.addTakeover(&c, p.name, "debian/", "usr/share/"+source.Name+"/")
 	for _, r := range p.history.keyrings() {
 		if len(r.current) > 0 {
 			c.add("usr/share/keyrings/"+p.name+"-"+r.name()+".gpg", p.only(r.current).binary())

@@ -28,6 +28,7 @@ const (
 type manifest struct {
 	Schema   string   `json:"schema"`
 	Packages edition  `json:"packages,omitzero"`
+	Site     site     `json:"site,omitzero"`
 	Files    []string `json:"files"` // which the next export replaces or removes
 }
 
@@ -42,11 +43,18 @@ func readManifest(dir string) (manifest, error) {
 		return manifest{}, err
 	}
 	var m manifest
-	if json.Unmarshal(data, &m) != nil || m.Schema != manifestSchema || m.Packages.Name != "" && !packageName.MatchString(m.Packages.Name) {
+	if json.Unmarshal(data, &m) != nil || !m.isValid() {
 		return manifest{}, failure.Advise(fmt.Errorf("%s is damaged, or was not written by reprosign trust export", name),
 			"choose another directory, or remove this file and pass --force")
 	}
 	return m, nil
+}
+
+func (m manifest) isValid() bool {
+	if m.Packages.Name != "" && !packageName.MatchString(m.Packages.Name) {
+		return false
+	}
+	return m.Schema == manifestSchema && m.Site.isValid()
 }
 
 func (m manifest) write(root *os.Root) error {
@@ -62,7 +70,7 @@ func (m manifest) write(root *os.Root) error {
 // files alone. If such a file is in the way and o.Force is not set, update changes nothing.
 //
 // A web server hands out the export, or at least its Web Key Directory, so the umask does not count.
-func update(o Options, files []File, packages edition, before manifest) error {
+func update(o Options, files []File, now, before manifest) error {
 	if err := webfile.MakeDirectory(o.Dir); err != nil {
 		return fmt.Errorf("creating the directory: %w", err)
 	}
@@ -71,7 +79,6 @@ func update(o Options, files []File, packages edition, before manifest) error {
 		return err
 	}
 	defer root.Close()
-	now := manifest{Packages: packages}
 	var changed []File
 	for _, f := range files {
 		now.Files = append(now.Files, f.Name)
@@ -87,7 +94,9 @@ func update(o Options, files []File, packages edition, before manifest) error {
 	obsolete := slices.DeleteFunc(slices.Clone(before.Files), func(name string) bool { return slices.Contains(now.Files, name) })
 
 	// Until the end, the manifest lists old and new files, so that an interrupted export can be repeated.
-	if err := (manifest{Packages: packages, Files: slices.Concat(now.Files, obsolete)}).write(root); err != nil {
+	meanwhile := now
+	meanwhile.Files = slices.Concat(now.Files, obsolete)
+	if err := meanwhile.write(root); err != nil {
 		return err
 	}
 	for _, f := range changed {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/client/enrol"
 )
 
 // packageName matches the names that both dpkg and pacman accept, and that need no quotes.
@@ -16,7 +17,9 @@ var packageName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*$`)
 // packages are the keyring packages. Their names begin with name.
 type packages struct {
 	*keys
-	name string
+	name         string
+	repositories []enrol.Repository
+	offers       []Offer
 }
 
 // version is the version of the keyring packages. It follows from their content, so that exports on

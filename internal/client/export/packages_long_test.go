@@ -19,6 +19,8 @@ import (
 type system struct {
 	*admins
 	work string
+	// usesLoopback lets scripts reach a server of the test. Otherwise they have no network.
+	usesLoopback bool
 }
 
 // scratch precedes each script. Each command has its own line, so that sh -e stops at a failure.
@@ -36,7 +38,11 @@ trap 'gpgconf --kill all; gpgconf --homedir /etc/pacman.d/gnupg --kill all' EXIT
 `
 
 func (s *system) try(script string) (string, error) {
-	c := exec.Command("unshare", "--mount", "--net", "sh", "-ec", scratch+script)
+	args := []string{"--mount"}
+	if !s.usesLoopback {
+		args = append(args, "--net")
+	}
+	c := exec.Command("unshare", append(args, "sh", "-ec", scratch+script)...)
 	c.Dir, c.Env = s.work, []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", "GNUPGHOME=" + s.work + "/gnupg", "TRUST=" + s.dir}
 	out, err := c.CombinedOutput()
 	return string(out), err
@@ -115,7 +121,7 @@ func TestLongAnUpgradeBringsTheExtendedAndTheNextKeyAndRetiresTheOld(t *testing.
 	for format, c := range clients {
 		t.Run(string(format), func(t *testing.T) {
 			t.Parallel()
-			s := &system{newAdmins(t, evidencetest.Options{Index: format}), workDir(t)}
+			s := &system{admins: newAdmins(t, evidencetest.Options{Index: format}), work: workDir(t)}
 			const generate = "gpg --batch --passphrase '' --faked-system-time 20200101T000000 --quick-generate-key "
 			s.run("mkdir -m 700 gnupg\necho disable-dirmngr >gnupg/gpg.conf")
 			old, oldKey := s.certificate("old", generate+"'Old <old@example.org>' ed25519 sign 70y")

@@ -48,6 +48,12 @@ type Options struct {
 	Keyring string
 	// LogURL goes into the tlog-policy.
 	LogURL string
+	// URLs are the addresses of repositories, each as URL or SUITE.INDEX=URL. They add to the
+	// addresses of the previous export. The installation page has each repository with an address.
+	URLs []string
+	// WebURL is where the content of [WebDir] is served. The default is the value of the previous
+	// export, or else the first repository's address.
+	WebURL string
 
 	Now  time.Time // only for warnings; no file depends on it
 	Warn func(format string, args ...any)
@@ -59,6 +65,7 @@ type Exported struct {
 	Version string          // of the keyring packages; empty if there are none
 	Files   []File
 	Users   enrol.Instructions // as in the README
+	Web     *Web               // nil if there is no installation page
 }
 
 // Trust writes the newest policy that follows from a trust file, and the keys of all policies, to a
@@ -79,11 +86,30 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	if err != nil {
 		return nil, err
 	}
-	if k.foreign {
-		before.Packages = edition{}
+	var now manifest
+	if !k.foreign {
+		now = manifest{Packages: before.Packages, Site: before.Site}
 	}
+	result, err := k.render(o, &now)
+	if err != nil {
+		return nil, err
+	}
+	if err := update(o, result.Files, now, before); err != nil {
+		return nil, err
+	}
+	if result.Web != nil {
+		result.Web.tellDashboard(o)
+	}
+	return result, nil
+}
+
+// render makes all files. It updates what the manifest says about the packages and the site.
+func (k *keys) render(o Options, m *manifest) (*Exported, error) {
 	users, err := enrol.For(k.trust, &k.policies[0].Policy)
 	if err != nil {
+		return nil, err
+	}
+	if err := m.Site.apply(o, k.policy, users.Repositories); err != nil {
 		return nil, err
 	}
 	users.Repositories = k.installable(users.Repositories, o.Warn)
@@ -91,16 +117,20 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	k.addFiles(&c, o.LogURL, users)
 	k.addArchives(&c, o)
 	result := &Exported{Policy: k.policy, Users: users}
-	now := before.Packages
-	if p := k.withoutApproved().packages(cmp.Or(o.Keyring, now.Name), o.Warn); p != nil {
-		now = p.add(&c, now)
-		result.Version = now.Version.String()
+	if p := k.withoutApproved().packages(cmp.Or(o.Keyring, m.Packages.Name), o.Warn); p != nil {
+		p.repositories = users.Repositories
+		p.offers = p.offersAt(&m.Site)
+		m.Packages = p.add(&c, m.Packages)
+		result.Version = m.Packages.Version.String()
+		result.Web = p.addWeb(&c, &m.Site, users.Checksum)
+	} else if len(m.Site.Locations) > 0 {
+		o.Warn("no installation page is written either, because its lines install the keyring package")
 	}
 	if c.err != nil {
 		return nil, failure.New(failure.Unverified, c.err)
 	}
 	result.Files = c.files
-	return result, update(o, c.files, now, before)
+	return result, nil
 }
 
 // keys are the keys to export.
@@ -244,7 +274,7 @@ func (k *keys) packages(name string, warn func(string, ...any)) *packages {
 	case name == "" && !first.Previous.IsZero():
 		warn("no keyring package is written, because its name comes from the first policy; pass the name with --keyring")
 	default:
-		return &packages{k, cmp.Or(name, first.Log.Origin)}
+		return &packages{keys: k, name: cmp.Or(name, first.Log.Origin)}
 	}
 	return nil
 }

@@ -11,11 +11,12 @@ import (
 
 // Dashboard is dashboard.toml.
 type Dashboard struct {
-	Listen   string `toml:"listen" help:"public address, host:port"`
-	Metrics  string `toml:"metrics" help:"address for metrics and health"`
-	Owner    Owner  `toml:"owner"`
-	Log      Log    `toml:"log"`
-	Database struct {
+	Listen      string `toml:"listen" help:"public address, host:port"`
+	Metrics     string `toml:"metrics" help:"address for metrics and health"`
+	InstallPage string `toml:"install_page" help:"link to the page that tells users how to install"`
+	Owner       Owner  `toml:"owner"`
+	Log         Log    `toml:"log"`
+	Database    struct {
 		DSN string `toml:"dsn" secret:"true"`
 		// DSNFile is read again at every attempt to start: on a single box the
 		// coordinator writes it.

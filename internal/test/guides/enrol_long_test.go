@@ -100,6 +100,22 @@ func pasteBesideEntries(t *testing.T, user *harness.Machine, lines string) {
 		user.Run(t, "sed -i 'p; s/deb-src/deb/' /etc/apt/sources.list; apt-get update")
 		wantWorkingApt(t, user)
 	})
+	for name, mistake := range map[string]string{
+		"a wrong path in the URL": "repository=${repository}wrong\n" + paste,
+		"no key file":             "set +e\n" + lines,
+	} {
+		t.Run(name, func(t *testing.T) {
+			user.Run(t, emptyApt)
+			out, _ := user.Command(mistake).CombinedOutput() // only the state of apt matters here
+			harness.Expect(t, string(out), "removed '/etc/apt/sources.list.d/")
+			user.Run(t, "apt-get update --error-on=any")
+		})
+	}
+	t.Run("another source that fails", func(t *testing.T) {
+		user.Run(t, emptyApt+`stanza 's/stable/gone/'`)
+		user.Run(t, paste)
+		wantWorkingApt(t, user)
+	})
 	t.Run("a mistyped URL", func(t *testing.T) {
 		user.Run(t, emptyApt)
 		if out, err := user.Command("repository=apt.example.org\n" + paste).CombinedOutput(); err == nil {
@@ -119,12 +135,25 @@ func TestLongTheExportedLinesEnableTheCheckForApt(t *testing.T) {
 	lines, checksum := exportForUsers(t, one, "/srv/one")
 
 	user := g.Machines["user"]
+	one.In(t, "/srv/one", "reprosign trust export --dir page --url http://"+one.Address+`:8000 >two-lines
+cp -r page/web/. apt
+reprosign submit page/debian/*.dsc --suite stable --wait --out keyring
+reprosign publish apt keyring/*.deb`)
 	mirrorFor(t, user, one, "apt")
 	user.Run(t, emptyApt)
 	harness.Expect(t, user.Run(t, "cd trust\n"+lines), checksum)
 	harness.Expect(t, user.Run(t, "apt-get install -y reprosign-sample"),
 		"1 package from log-example-org-stable-apt, built by at least 1 operator", "Setting up reprosign-sample (1.1)")
 	pasteBesideEntries(t, user, lines)
+
+	t.Run("the lines of the installation page", func(t *testing.T) {
+		user.Run(t, emptyApt)
+		harness.Expect(t, user.Run(t, `curl -fsSL ${repository}install/index.html | sed -n 's/&amp;/\&/g; s,^<pre><code>\(.*\)</code></pre>,\1,p' >page-lines
+head -n 2 page-lines | cmp - two-lines
+sh -e page-lines`), "Setting up log.example.org-keyring", checksum)
+		user.Run(t, "apt-get update\napt-get install -y --reinstall log.example.org-keyring")
+		wantWorkingApt(t, user)
+	})
 }
 
 func TestLongTheExportedLinesEnableTheCheckForPacman(t *testing.T) {

@@ -37,7 +37,7 @@ reprosign verify InRelease index.json
 curl -fsS $dashboard/api/v1/artifacts/$(sha256sum <$deb | cut -c -64)/evidence | cmp - release.json
 curl -fsS $dashboard$(curl -fsS $dashboard/indexes | grep -o '/api/v1/indexes/[0-9a-f]*/evidence' | tail -n 1) | cmp - index.json
 
-reprosign trust export --trust reprosign/policy.json --dashboard $dashboard --dir again
+reprosign trust export --trust reprosign/policy.json --dashboard $dashboard --dir again --url https://pkg.example.org/apt
 diff -r trust again
 reprosign log verify $dashboard
 `

@@ -1,0 +1,135 @@
+package export
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/client/enrol"
+)
+
+// site says where users find the repositories and the installation page. No policy has these
+// addresses, so each export passes them on to the next export in its manifest.
+type site struct {
+	Web       string     `json:"web,omitzero"` // where web/ is served; empty means at the first location
+	Locations []location `json:"locations"`
+}
+
+// location is where one index is served.
+type location struct {
+	Index string `json:"index"` // SUITE.INDEX
+	URL   string `json:"url"`
+	// Source is the project after which files and packages are named; it may be empty. It is chosen
+	// once, because users would get no further keys if a later tag key renamed their keyring package.
+	Source string `json:"source,omitzero"`
+}
+
+var (
+	// plainURL matches the URLs that mean the same to a shell, to apt and to pacman.
+	plainURL = regexp.MustCompile(`^https?://[\w.:\[\]-]{1,260}(/[\w.~%+/-]{0,700})?$`)
+	// plainSource matches the sources after which a package can be named.
+	plainSource = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]*$`)
+)
+
+// downloads returns the URL of the directory with the installation page and its files.
+func (s *site) downloads() string { return s.web() + "/" + installDir }
+
+func (s *site) web() string { return cmp.Or(s.Web, s.Locations[0].URL) }
+
+// isValid reports whether the values from a manifest are safe in scripts and in apt's sources.
+func (s *site) isValid() bool {
+	for _, l := range s.Locations {
+		if !plainURL.MatchString(l.URL) {
+			return false
+		}
+		if l.Source != "" && !plainSource.MatchString(l.Source) {
+			return false
+		}
+	}
+	return s.Web == "" || plainURL.MatchString(s.Web)
+}
+
+// apply takes over the addresses in the options.
+func (s *site) apply(o Options, p *policy.Version, repositories []enrol.Repository) (err error) {
+	for _, given := range o.URLs {
+		index, address := "", given
+		if before, after, found := strings.Cut(given, "="); found && !strings.Contains(before, "/") {
+			index, address = before, after
+		}
+		address, err := cleanURL("--url", address)
+		if err != nil {
+			return err
+		}
+		r, err := s.choose(index, repositories)
+		if err != nil {
+			return err
+		}
+		suite, err := p.Suite(r.Suite)
+		if err != nil {
+			return err
+		}
+		s.locate(location{Index: r.ID, URL: address, Source: firstSource(suite)})
+	}
+	if o.WebURL == "" {
+		return nil
+	}
+	if len(s.Locations) == 0 {
+		return failure.Advise(failure.Usagef("--web-url is given, but the repository's address is unknown"), "pass that address with --url")
+	}
+	s.Web, err = cleanURL("--web-url", o.WebURL)
+	return err
+}
+
+// cleanURL removes the final slash. Its error does not quote the URL, which may contain a password.
+func cleanURL(flag, address string) (string, error) {
+	if !plainURL.MatchString(address) {
+		return "", failure.Advise(failure.Usagef("%s is not a plain web address", flag),
+			"write it like https://pkg.example.org/apt, without login, query or spaces")
+	}
+	return strings.TrimRight(address, "/"), nil
+}
+
+// choose returns the index that a URL is for. The name may be empty if only one index can be meant.
+func (s *site) choose(name string, all []enrol.Repository) (enrol.Repository, error) {
+	switch {
+	case len(all) == 0:
+		return enrol.Repository{}, failure.Advise(failure.Usagef("--url is given, but the policy has no repository index"),
+			"add an index with reprosign index add, or leave out --url")
+	case name == "" && len(all) == 1:
+		return all[0], nil
+	case name == "" && len(s.Locations) == 1:
+		name = s.Locations[0].Index
+	}
+	var choices []string
+	for _, r := range all {
+		if r.ID == name {
+			return r, nil
+		}
+		choices = append(choices, "--url "+r.ID+"=URL")
+	}
+	return enrol.Repository{}, failure.Advise(failure.Usagef("--url does not name an index of the policy"),
+		"pass one or more of: %s", strings.Join(choices, ", "))
+}
+
+// locate adds a location. If the index has a location already, only its URL changes.
+func (s *site) locate(l location) {
+	i := slices.IndexFunc(s.Locations, func(known location) bool { return known.Index == l.Index })
+	if i < 0 {
+		s.Locations = append(s.Locations, l)
+		return
+	}
+	s.Locations[i].URL = l.URL
+}
+
+// firstSource returns the first source that has tag keys of its own, if there is such a source.
+func firstSource(suite *policy.Suite) string {
+	for _, rule := range suite.Tags {
+		if source := strings.ToLower(rule.Source); plainSource.MatchString(source) {
+			return source
+		}
+	}
+	return ""
+}

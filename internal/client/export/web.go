@@ -1,0 +1,83 @@
+package export
+
+import (
+	"bytes"
+	"html/template"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/webfile"
+	"github.com/reprosign/reprosign/internal/service/settings"
+)
+
+const (
+	// WebDir is the directory of an export whose content the admins upload.
+	WebDir     = "web/"
+	installDir = "install/"
+)
+
+// Web describes the installation page, and what the admins must do with the exported files.
+type Web struct {
+	URL    string // where the content of [WebDir] belongs
+	Page   string // the page's URL; it names index.html, because an object store serves no directory
+	Files  string // the URL of the page's directory, with a final slash
+	Offers []Offer
+	Commit []TagKeyring
+}
+
+// addWeb adds the installation page with its downloads, and the keyring packages that tags build.
+// It returns nil if no repository has a location.
+func (p *packages) addWeb(to *collection, s *site, checksum string) *Web {
+	if len(p.offers) == 0 {
+		return nil
+	}
+	const dir = WebDir + installDir
+	web := &Web{URL: s.web(), Page: s.downloads() + "index.html", Files: s.downloads(), Offers: p.offers}
+	for _, o := range p.offers {
+		to.add(dir+o.KeyFile(), p.armoredKeys(o))
+		if o.IsApt() {
+			p.addSourcesFile(to, dir, o)
+		}
+	}
+	to.encode(dir+trustFile, p.trust.Encode)
+	page := struct {
+		*Web
+		Title, Checksum string
+	}{web, pageTitle(p.offers[0]), checksum}
+	to.renderPage(dir+"index.html", "page.html", page)
+	to.renderPage(WebDir+"index.html", "forward.html", page)
+	web.Commit = p.addTagKeyrings(to)
+	return web
+}
+
+func pageTitle(first Offer) string {
+	if first.Source == "" {
+		return "Install packages from " + first.Name
+	}
+	return "Install " + first.Source
+}
+
+// renderPage is [collection.render] for HTML, in which all values are escaped.
+func (c *collection) renderPage(name, file string, data any) {
+	c.encode(name, func() ([]byte, error) {
+		page, err := template.ParseFS(templateFiles, "templates/"+file)
+		if err != nil {
+			return nil, err
+		}
+		var out bytes.Buffer
+		err = page.Execute(&out, data)
+		return out.Bytes(), err
+	})
+}
+
+// tellDashboard leaves the page's URL where the installation's dashboard reads it. The URL never
+// travels over the bus, so a publisher cannot send the dashboard's visitors to other keys.
+func (w *Web) tellDashboard(o Options) {
+	if !osfile.NameExists(filepath.Join(o.Installation, "dashboard.toml")) {
+		return
+	}
+	file := filepath.Join(o.Installation, settings.InstallPageFile)
+	if err := webfile.File(file, []byte(w.Page+"\n")).Write(); err != nil {
+		o.Warn("the dashboard's link to the page was not updated: %v; set install_page = %q in dashboard.toml", err, w.Page)
+	}
+}

@@ -1,0 +1,174 @@
+package export_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+const repositoryURL = "https://pkg.example.org/apt"
+
+// changeSuite makes the next policy.
+func (a *admins) changeSuite(change func(*policy.Suite)) {
+	p := a.world.Policy
+	p.Serial++
+	p.Previous = a.world.Version.Digest
+	p.Suites = slices.Clone(p.Suites)
+	p.Suites[0].Indexes = slices.Clone(p.Suites[0].Indexes)
+	change(&p.Suites[0])
+	a.world.Use(a.t, a.world.Seal(a.t, p))
+	a.policies = append(a.policies, a.world.Envelope)
+}
+
+// releaseTagsOf makes the suite a Git suite with a tag key for each source.
+func (a *admins) releaseTagsOf(sources ...string) {
+	key := policy.TagKey{SSH: "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIG0mtnungURzdb7FBFBrfuXZ/WSsukVp4FpRJa2sQJFZ"}
+	a.changeSuite(func(s *policy.Suite) {
+		s.Backends = []string{attest.GitBackend}
+		s.Tags = nil
+		for _, source := range sources {
+			s.Tags = append(s.Tags, policy.TagRule{Source: source, Keys: []policy.TagKey{key}})
+		}
+	})
+}
+
+// newProject returns admins who release the tags of a source for apt, and have exported without a URL.
+func newProject(t *testing.T, source string) *admins {
+	a := newAdmins(t, evidencetest.Options{Index: policy.IndexApt})
+	a.releaseTagsOf(source)
+	a.export(a.world.Certificate.Armor(), evidencetest.Certify(t, evidencetest.IndexName).Armor())
+	return a
+}
+
+func (a *admins) exportWeb(o export.Options) *export.Web {
+	a.t.Helper()
+	o.Coordinator = a.coordinator
+	r, err := a.try(o)
+	testkit.Check(a.t, err)
+	return r.Web
+}
+
+func (a *admins) wantInFile(name, want string) {
+	a.t.Helper()
+	if got := a.files()[name]; !strings.Contains(got, want) {
+		a.t.Errorf("%s lacks %q:\n%s", name, want, got)
+	}
+}
+
+func TestLaterExportsKeepTheAddressesAndTheNames(t *testing.T) {
+	t.Parallel()
+	a := newProject(t, "widget")
+	a.exportWeb(export.Options{URLs: []string{repositoryURL + "/"}, WebURL: "https://example.org"})
+	a.releaseTagsOf("gadget", "widget")
+	want := []string{
+		"curl -fsSLO https://example.org/install/widget.sources && install -m644 widget.sources /etc/apt/sources.list.d/",
+		"apt update && apt install widget widget-keyring",
+	}
+	if diff := cmp.Diff(want, a.export().Web.Offers[0].Install); diff != "" {
+		t.Errorf("the lines differ (-want +got):\n%s", diff)
+	}
+	a.wantInFile("web/install/widget.sources", "\nURIs: "+repositoryURL+"\n")
+	a.wantInFile("web/index.html", "url=https://example.org/install/index.html")
+	a.wantInFile("web/install/index.html", "--apt "+repositoryURL+" --trust trust.json")
+}
+
+func TestAnUnusableAddressChangesNothing(t *testing.T) {
+	t.Parallel()
+	a := newProject(t, "widget")
+	before := a.files()
+	for _, address := range []string{
+		"", "pkg.example.org", "https://ann:secret@example.org", "https://example.org/a b",
+		"https://example.org/?a=b", repositoryURL + "\nTrusted: yes", "stable.other=" + repositoryURL,
+	} {
+		if _, err := a.try(export.Options{URLs: []string{address}}); err == nil {
+			t.Errorf("%q is accepted", address)
+		}
+	}
+	if _, err := a.try(export.Options{WebURL: repositoryURL}); err == nil {
+		t.Error("a page without a repository is accepted")
+	}
+	if diff := cmp.Diff(before, a.files()); diff != "" {
+		t.Errorf("the export has changed:\n%s", diff)
+	}
+}
+
+func TestEachOfSeveralIndexesHasItsOwnAddressAndItsNameStaysText(t *testing.T) {
+	t.Parallel()
+	a := newProject(t, "widget")
+	key := evidencetest.Certify(t, "Pacman")
+	a.changeSuite(func(s *policy.Suite) {
+		s.Indexes = append(s.Indexes, policy.Index{
+			Name: "pacman", Format: policy.IndexPacman, PublishedAs: "<i>", Rule: attest.IndexAll, Publishers: s.Indexes[0].Publishers,
+		})
+		s.Certificates = append(slices.Clone(s.Certificates), policy.Certificate{Fingerprint: key.Fingerprint(), Use: policy.UseIndex, Index: "pacman"})
+	})
+	a.export(key.Armor())
+	if _, err := a.try(export.Options{URLs: []string{repositoryURL}}); err == nil {
+		t.Error("the export has guessed which index is at the address")
+	}
+	a.exportWeb(export.Options{URLs: []string{"stable.main=" + repositoryURL, "stable.pacman=https://pkg.example.org/arch"}})
+	a.wantInFile("web/install/index.html", "https://pkg.example.org/arch ")
+	a.wantInFile("web/install/widget-stable.pacman.asc", string(key.Armor()))
+	if strings.Contains(a.files()["web/install/index.html"], "<i>") {
+		t.Error("a name has become markup")
+	}
+}
+
+func TestTheInstallationsDashboardLearnsOfThePage(t *testing.T) {
+	t.Parallel()
+	config := filepath.Join(t.TempDir(), "dashboard.toml")
+	testkit.Check(t, os.WriteFile(config, nil, 0o600))
+	web := newProject(t, "widget").exportWeb(export.Options{URLs: []string{repositoryURL}, Installation: filepath.Dir(config)})
+	var dashboard settings.Dashboard
+	if got := dashboard.FindInstallPage(config); got != web.Page {
+		t.Errorf("the dashboard links to %q, want %s", got, web.Page)
+	}
+	dashboard.InstallPage = "https://example.org/download"
+	if got := dashboard.FindInstallPage(config); got != dashboard.InstallPage {
+		t.Errorf("the dashboard links to %q, and not to its setting", got)
+	}
+}
+
+// buildKeyring runs keyring/build for a tag of widget, and returns the package's path.
+func (a *admins) buildKeyring(version, umask string) string {
+	out := a.t.TempDir()
+	run(a.t, "env", "REPROSIGN_NAME=widget", "REPROSIGN_VERSION="+version, "SOURCE_DATE_EPOCH=4000000000",
+		"sh", "-c", "umask "+umask+`; sh "$0" "$1"`, filepath.Join(a.dir, "keyring/build"), out)
+	return testkit.Must(filepath.Glob(out + "/*.deb"))[0]
+}
+
+func TestATagBuildsAReproducibleKeyringPackageThatRebuildersAccept(t *testing.T) {
+	t.Parallel()
+	for version, rule := range map[string]string{"1.0.0": "widget", "1.0.0-rc.1": "widget", "2.0-beta-2": "*"} {
+		a := newProject(t, rule)
+		a.exportWeb(export.Options{URLs: []string{repositoryURL}})
+		deb := a.buildKeyring(version, "022")
+		if !bytes.Equal(testkit.Must(os.ReadFile(deb)), testkit.Must(os.ReadFile(a.buildKeyring(version, "077")))) {
+			t.Errorf("two builds of %s differ", version)
+		}
+		fields := strings.Fields(run(t, "dpkg-deb", "--show", "--showformat=${Package} ${Version} ${source:Package}", deb))
+		p := tagpackage.Package{Kind: "deb", Architecture: "all", Name: fields[0], Version: fields[1], Source: fields[2], SourceVersion: fields[1]}
+		if !p.IsOfSource("widget") {
+			t.Errorf("%+v does not belong to widget", p)
+		}
+		if !p.IsOfVersion(version) {
+			t.Errorf("%+v does not belong to the tag %s", p, version)
+		}
+		if fits, _ := p.FitsName(filepath.Base(deb)); !fits {
+			t.Errorf("%+v may not have the name %s", p, filepath.Base(deb))
+		}
+	}
+}
