@@ -43,7 +43,7 @@ publish-deb:
   rules:
     - if: $CI_COMMIT_TAG =~ /^v[0-9]/
   variables:
-    INSTALL_URL: https://downloads.example.org/reprosign_0.3.0_linux_amd64.tar.gz
+    INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
     INSTALL_SHA256: the archive's digest from SHA256SUMS
     SUITE: stable
     REMOTE: store:packages/apt # the remote in STORE_CONFIG, the bucket and the path

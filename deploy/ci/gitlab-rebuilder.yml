@@ -15,7 +15,7 @@ rebuild:
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   variables:
-    INSTALL_URL: https://downloads.example.org/reprosign_0.3.0_linux_amd64.tar.gz
+    INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
     INSTALL_SHA256: the archive's digest from SHA256SUMS
     NATS_URL: tls://nats.example.org:4222 # wss://nats.example.org uses port 443
     NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities

@@ -23,7 +23,7 @@
     secrets:
       - reprosign
     vars:
-      reprosign_install_url: https://downloads.example.org/reprosign_0.3.0_linux_amd64.tar.gz
+      reprosign_install_url: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
       reprosign_install_sha256: the archive's digest from SHA256SUMS
       reprosign_nats_url: tls://nats.example.org:4222
       # These files are beside the playbook.
