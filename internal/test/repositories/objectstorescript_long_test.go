@@ -73,3 +73,90 @@ func TestLongObjectStoreScriptLeavesAnExactCopy(t *testing.T) {
 		})
 	}
 }
+
+func TestLongObjectStoreScriptLeavesTheAdminsPagesAlone(t *testing.T) {
+	t.Parallel()
+	smallStore(t).Run(t, 0, "sh", "-exc", `mkdir empty/install
+echo old | tee empty/index.html empty/install/trust.json
+object-store download empty job
+echo new | tee empty/index.html empty/install/trust.json
+cp -r first/* job
+object-store upload job empty
+grep new empty/index.html
+grep new empty/install/trust.json`)
+}
+
+// withBranch begins a script in a [smallStore]. $remote is in a branch that does not exist yet, and
+// push_site adds the files of the directory site to that branch.
+const withBranch = `export HOME=$PWD
+git init -q --bare -b pages origin
+git init -q -b pages site
+remote=git+file://$PWD/origin#pages:apt
+push_site() {
+	git -C site add .
+	git -C site -c user.name=V -c user.email=v@example.org commit -q -m Site
+	git -C site push -q ../origin pages
+}
+refused() {
+	if object-store "$@" 2>said; then exit 1; fi
+}
+`
+
+func TestLongObjectStoreScriptKeepsARepositoryInABranch(t *testing.T) {
+	for name, script := range map[string]string{
+		"a new branch gets plain files": `ln -s stable first/dists/link
+			touch first/pool/a+b.deb
+			object-store upload first "$remote"
+			git clone -q origin served
+			test -f served/.nojekyll
+			test ! -L served/apt/dists/link
+			diff -r --exclude=.reprosign-upload first served/apt`,
+		"an upload without changes makes no commit": `object-store upload first "$remote"
+			object-store upload first "$remote"
+			test "$(git -C origin rev-list --count pages)" = 1`,
+		"the vendor's site stays, and does not affect the packages": `echo example.org >site/CNAME
+			echo '*.deb' >site/.gitignore
+			echo '* text' >site/.gitattributes
+			touch site/index.md
+			push_site
+			object-store download "${remote%:apt}" job
+			echo new.example.org >site/CNAME
+			push_site
+			cp -r first/* job
+			printf '1\r\n' >job/pool/hello.deb
+			object-store upload job "${remote%:apt}"
+			git -C origin diff --exit-code pages~ pages -- ':!dists' ':!pool'
+			git -C origin show pages:pool/hello.deb | cmp - job/pool/hello.deb`,
+		"a refused push can be repeated": `object-store upload first "$remote"
+			rm first/pool/hello.deb
+			ln -s /bin/false origin/hooks/pre-receive
+			refused upload first "$remote"
+			grep 'repeat the upload' said
+			rm origin/hooks/pre-receive
+			object-store upload first "$remote"
+			test -z "$(git -C origin ls-tree pages apt/pool)"`,
+		"an outdated download is refused": `object-store upload first "$remote"
+			object-store download "$remote" job
+			echo 2 >first/dists/stable/InRelease
+			echo 3 >job/dists/stable/InRelease
+			object-store upload first "$remote"
+			refused upload job "$remote"
+			grep 'another job has replaced' said`,
+		"links are refused": `ln -s ../store site/apt
+			push_site
+			refused download "$remote" job
+			grep 'symbolic links' said`,
+		"wrong names are refused": `refused download "git+file://$PWD/missing#pages" job
+			refused download "$remote/../.." job
+			grep 'not a plain path' said
+			refused download "git+file://$PWD/origin" job
+			grep 'names no branch' said
+			refused download "git+file://user:word@/origin#pages" job
+			grep 'contains a password' said`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			smallStore(t).Run(t, 0, "sh", "-exc", withBranch+script)
+		})
+	}
+}
