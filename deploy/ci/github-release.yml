@@ -1,8 +1,9 @@
-# Releases a tag: submit, wait, verify, upload. Copy it to .github/workflows/release.yml, and set
-# the values under env. docs/guides/ci.md explains them.
+# Releases a tag: build it, have the build confirmed and signed, add the debs to an apt repository, and
+# create a GitHub release. Copy it to .github/workflows/release.yml, and set INSTALL_SHA256.
+# docs/guides/ci.md explains the other values under env.
 #
-# Store the secrets PUBLISHER_KEY and NATS_SEED in the environment "release". Allow only the tags v* to
-# use that environment, and let only maintainers push these tags.
+# Store the secret PUBLISHER_SECRET in the environment "release". Allow only the tags v* to use that
+# environment, and let only maintainers push these tags.
 name: Release
 
 on:
@@ -11,10 +12,6 @@ on:
 
 permissions: {}
 
-concurrency:
-  group: release-${{ github.ref }}
-  queue: max # otherwise a third run would cancel the run that waits
-
 defaults:
   run:
     shell: bash
@@ -22,73 +19,152 @@ defaults:
 env:
   INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
   INSTALL_SHA256: the archive's digest from SHA256SUMS
-  NATS_URL: tls://nats.example.org:4222 # wss://nats.example.org uses port 443
-  NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
-  POLICY: .ci/reprosign/trust.json # with archives.keyring beside it
-  PUBLISHER: publisher # "name" in config.toml
-  SUITE: releases
-  # If the rebuilders should confirm your own build, name its artifact here, and add its job to "needs".
-  CLAIM: ""
+  # The apt repository is the directory apt of the branch gh-pages. For an object store, write
+  # store:BUCKET/PATH, and add the secret STORE_CONFIG. For no repository, write "".
+  REMOTE: git+https://github.com/${{ github.repository }}#gh-pages:apt
+  PUBLISH_PRERELEASES: "false"
+  SUITE: stable
+  KEYRING: keyring # the committed directory with trust.json and archives.keyring
 
 jobs:
-  release:
+  # This job runs the project's code, so it gets no secrets and may write nothing.
+  build:
     runs-on: ubuntu-24.04
-    environment: release
-    timeout-minutes: 330
     permissions:
-      contents: write # only the last step gets the token
+      contents: read
     steps:
       # Versions before 6.0.2 replace a signed tag with an unsigned tag.
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - &checkout
+        uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           fetch-depth: 0 # builds see the history and the earlier tags
           persist-credentials: false
           submodules: recursive
 
-      - if: env.CLAIM != ''
-        uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
-        with:
-          name: ${{ env.CLAIM }}
-          path: ${{ runner.temp }}/claim
-
-      - name: Install reprosign
+      - &install
+        name: Install reprosign
         working-directory: ${{ runner.temp }}
         run: |
           curl --fail --silent --show-error --location --retry 3 --output reprosign.tar.gz "$INSTALL_URL"
           echo "$INSTALL_SHA256  reprosign.tar.gz" | sha256sum --check --strict
           mkdir reprosign
           tar -xzf reprosign.tar.gz -C reprosign --strip-components=1
-          echo "$PWD/reprosign/bin" >>"$GITHUB_PATH"
+          printf '%s\n' "$PWD/reprosign/bin" "$PWD/reprosign/lib/reprosign" >>"$GITHUB_PATH"
 
-      # This is a step of its own, so that the keys are not in the environment of reprosign.
-      - name: Write the keys to files
+      # The sandbox needs user namespaces, which Ubuntu denies to ordinary users. On a runner that
+      # outlives the job, install reprosign's AppArmor profile instead of running sysctl.
+      - name: Prepare the sandbox
+        run: |
+          sudo apt-get -q update
+          sudo apt-get -q -y install bubblewrap uidmap
+          sudo sysctl --ignore --write kernel.apparmor_restrict_unprivileged_userns=0
+
+      # The trust file names the Debian release from which the suite's rebuilders take their tools.
+      - name: Build
+        run: reprosign build ".@$GITHUB_REF_NAME" --once --suite "$SUITE" --trust "$KEYRING/trust.json" --out "$RUNNER_TEMP/built"
+
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: built
+          path: ${{ runner.temp }}/built
+          overwrite: true
+
+  release:
+    needs: build
+    runs-on: ubuntu-24.04
+    environment: release
+    timeout-minutes: 330
+    concurrency:
+      group: apt # all tags update the same repository
+      queue: max # otherwise a third job would cancel the job that waits
+    permissions:
+      contents: write # no step that runs reprosign gets the token
+      pages: write # to have GitHub Pages serve the new commit
+    steps:
+      - *checkout
+      - *install
+
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: built
+          path: ${{ runner.temp }}/built
+
+      # This is a step of its own, so that the secrets are not in the environment of reprosign.
+      - name: Write the secrets to files
         env:
-          PUBLISHER_KEY: ${{ secrets.PUBLISHER_KEY }}
-          NATS_SEED: ${{ secrets.NATS_SEED }}
+          PUBLISHER_SECRET: ${{ secrets.PUBLISHER_SECRET }}
+          STORE_CONFIG: ${{ secrets.STORE_CONFIG }}
         run: |
+          : "${PUBLISHER_SECRET:?is not set in the environment release}"
           umask 077
-          mkdir "$RUNNER_TEMP/keys"
-          printenv PUBLISHER_KEY >"$RUNNER_TEMP/keys/publisher.pem"
-          printenv NATS_SEED >"$RUNNER_TEMP/keys/nats.seed"
+          mkdir "$RUNNER_TEMP/ci"
+          # tr drops the spaces and line ends that pasting adds.
+          printenv PUBLISHER_SECRET | tr -cd 'A-Za-z0-9+/=' | base64 -d | tar -xz -C "$RUNNER_TEMP/ci"
+          echo "$STORE_CONFIG" >"$RUNNER_TEMP/ci/rclone.conf"
+          echo "REPROSIGN_CONFIG=$RUNNER_TEMP/ci/config.toml" >>"$GITHUB_ENV"
+          echo "RCLONE_CONFIG=$RUNNER_TEMP/ci/rclone.conf" >>"$GITHUB_ENV"
 
+      # Whoever can read the project can download the build job's files, so a rebuilder could copy them.
       - name: Submit and wait
+        env:
+          PUBLIC: ${{ github.event.repository.visibility != 'private' }}
         run: |
-          reprosign submit ".@$GITHUB_REF_NAME" --commit "$GITHUB_SHA" --suite "$SUITE" ${CLAIM:+--claim "$RUNNER_TEMP/claim"} \
-            --wait --timeout 5h --out "$RUNNER_TEMP/dist" --output github \
-            --name "$PUBLISHER" --trust "$POLICY" --key "$RUNNER_TEMP/keys/publisher.pem" \
-            --nats-url "$NATS_URL" --nats-ca "$NATS_CA" --nats-seed "$RUNNER_TEMP/keys/nats.seed" --nats-patience 5m
+          reprosign submit ".@$GITHUB_REF_NAME" --commit "$GITHUB_SHA" --suite "$SUITE" \
+            --claim "$RUNNER_TEMP/built" --claim-public="$PUBLIC" --archive-keyring "$KEYRING/archives.keyring" \
+            --wait --timeout 4h --nats-patience 5m --out "$RUNNER_TEMP/dist" --output github
 
-      - name: Remove the keys
+      - name: Attach the signatures of rpm packages and EFI programs, and verify
+        run: |
+          reprosign attach --dir "$RUNNER_TEMP/dist"
+          reprosign verify --dir "$RUNNER_TEMP/dist" --suite "$SUITE" --version "$GITHUB_REF_NAME"
+
+      - name: Decide where the files go
+        run: |
+          prerelease=false # such as v2.0.0-rc1 or v2.0b1
+          if [[ ${GITHUB_REF_NAME%%+*} =~ [0-9](-[A-Za-z]|[._]?(alpha|beta|dev|pre|rc)|[ab][0-9]) ]]; then prerelease=true; fi
+          echo "PRERELEASE=$prerelease" >>"$GITHUB_ENV"
+          if [[ $prerelease == true && $PUBLISH_PRERELEASES != true ]]; then
+            echo "A pre-release stays out of the apt repository."
+          elif [[ -n $REMOTE ]] && compgen -G "$RUNNER_TEMP/dist/*.deb"; then
+            echo PUBLISH=true >>"$GITHUB_ENV"
+          fi
+
+      - name: Download the apt repository
+        if: env.PUBLISH
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          sudo apt-get -q update
+          sudo apt-get -q -y install rclone
+          gh auth setup-git
+          object-store download "$REMOTE" "$RUNNER_TEMP/repo"
+
+      # A repository remembers --keep, so only the first run sets it. In later runs, --restore completes
+      # the work of a job that has died between the signature and the upload.
+      - name: Add the packages
+        if: env.PUBLISH
+        working-directory: ${{ runner.temp }}
+        run: |
+          flag=--keep=all
+          if [[ -d repo/dists ]]; then flag=--restore; fi
+          reprosign publish repo dist/*.deb --suite "$SUITE" "$flag"
+
+      - name: Upload the apt repository
+        if: env.PUBLISH
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          object-store upload "$RUNNER_TEMP/repo" "$REMOTE"
+          # A push with a workflow's token does not always update the site.
+          if [[ $REMOTE == git+* ]] && ! gh api --silent --method POST "repos/$GITHUB_REPOSITORY/pages/builds"; then
+            echo "::warning::GitHub Pages was not updated. Under Settings, Pages, choose the branch of $REMOTE."
+          fi
+
+      - name: Remove the secrets
         if: always()
-        run: rm -rf "$RUNNER_TEMP/keys"
+        run: rm -rf "$RUNNER_TEMP/ci"
 
-      - name: Attach the signatures of rpm packages and EFI programs
-        run: reprosign attach --dir "$RUNNER_TEMP/dist" --trust "$POLICY"
-
-      - name: Verify
-        run: reprosign verify --dir "$RUNNER_TEMP/dist" --trust "$POLICY" --suite "$SUITE" --version "$GITHUB_REF_NAME"
-
-      - name: Upload
+      - name: Upload the release
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
@@ -97,8 +173,5 @@ jobs:
           if gh release view --json id -- "$GITHUB_REF_NAME" >/dev/null; then
             gh release upload --clobber -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
           else
-            # GitHub would otherwise offer a tag such as v2.0.0-rc1 or v2.0b1 as the latest release.
-            prerelease=false
-            if [[ ${GITHUB_REF_NAME%%+*} =~ [0-9](-[A-Za-z]|[._]?(alpha|beta|dev|pre|rc)|[ab][0-9]) ]]; then prerelease=true; fi
-            gh release create --verify-tag --generate-notes --prerelease="$prerelease" -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
+            gh release create --verify-tag --generate-notes --prerelease="$PRERELEASE" -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
           fi

@@ -1,14 +1,12 @@
-# Releases a tag: submit, wait, verify, upload to the project's package registry. Include it in
-# .gitlab-ci.yml, and set the variables. docs/guides/ci.md explains them.
+# Releases a tag: build it, have the build confirmed and signed, add the debs to an apt repository, and
+# upload all files to the project's package registry. Include it in .gitlab-ci.yml, and set
+# INSTALL_SHA256 and REMOTE. docs/guides/ci.md explains the variables.
 #
-# PUBLISHER_KEY and NATS_SEED are protected variables of the type File, for the environment
+# PUBLISHER_SECRET and STORE_CONFIG are protected variables of the type File, for the environment
 # "release". Protect the tags v*. In the project's CI/CD settings, turn off "Prevent outdated deployment
 # jobs", or a release that is overtaken by a later release is never published.
-release:
-  stage: deploy
+.reprosign: &reprosign
   image: debian:13
-  environment: release
-  resource_group: release-$CI_COMMIT_REF_SLUG
   timeout: 3h
   rules:
     # The tag becomes part of a URL.
@@ -16,41 +14,91 @@ release:
   variables:
     INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
     INSTALL_SHA256: the archive's digest from SHA256SUMS
-    NATS_URL: tls://nats.example.org:4222 # wss://nats.example.org uses port 443
-    NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
-    POLICY: .ci/reprosign/trust.json # with archives.keyring beside it
-    PUBLISHER: publisher # "name" in config.toml
-    SUITE: releases
-    # If the rebuilders should confirm your own build, name the directory that an earlier job keeps as
-    # artifacts.
-    CLAIM: ""
+    # The apt repository: the remote in STORE_CONFIG, the bucket and the path. For a branch, write
+    # git+URL#BRANCH:PATH, and set GIT_CREDENTIALS instead of STORE_CONFIG. For no repository, write "".
+    REMOTE: store:packages/apt
+    PUBLISH_PRERELEASES: "false"
+    SUITE: stable
+    KEYRING: keyring # the committed directory with trust.json and archives.keyring
     GIT_DEPTH: "0" # builds see the history and the earlier tags
     GIT_SUBMODULE_STRATEGY: recursive
-  script:
+  before_script:
     # Install reprosign.
     - apt-get -q update
     - apt-get -q -y install --no-install-recommends ca-certificates curl git xz-utils
+    - umask 022
     - work=$(mktemp -d)
+    - trap 'rm -rf "$work"' EXIT
     - curl --fail --silent --show-error --location --retry 3 --output "$work/reprosign.tar.gz" "$INSTALL_URL"
     - echo "$INSTALL_SHA256  $work/reprosign.tar.gz" | sha256sum --check --strict
     - tar -xzf "$work/reprosign.tar.gz" -C "$work" --strip-components=1
-    # The runner lets every user read the files of variables, and puts tokens into the environment.
-    - install -m 600 "$PUBLISHER_KEY" "$work/publisher.pem"
-    - install -m 600 "$NATS_SEED" "$work/nats.seed"
-    - clean() ( export -n $(compgen -e | grep -viEx 'PATH|(https?|no)_proxy'); exec env "$@" )
-    - reprosign() { clean HOME="$work" "$work/bin/reprosign" "$@"; }
+    # The runner puts tokens into the environment.
+    - clean() ( export -n $(compgen -e | grep -viEx 'PATH|(https?|no)_proxy'); exec env HOME="$work" "$@" )
     # The checkout may belong to another user.
     - git config --file "$work/.gitconfig" safe.directory '*'
-    # Submit and wait.
+
+# This job runs the project's code, so it gets no secrets. The sandbox requires a privileged container,
+# as the hosted runners of GitLab.com provide.
+build-tag:
+  <<: *reprosign
+  stage: build
+  script:
     - |
-      reprosign submit ".@$CI_COMMIT_TAG" --commit "$CI_COMMIT_SHA" --suite "$SUITE" ${CLAIM:+--claim "$CLAIM"} \
-        --wait --timeout 170m --out "$work/dist" \
-        --name "$PUBLISHER" --trust "$POLICY" --key "$work/publisher.pem" \
-        --nats-url "$NATS_URL" --nats-ca "$NATS_CA" --nats-seed "$work/nats.seed" --nats-patience 5m
+      if [[ -n $PUBLISHER_SECRET$STORE_CONFIG$GIT_CREDENTIALS ]]; then
+        echo "the build job must have no secrets; limit PUBLISHER_SECRET, STORE_CONFIG and GIT_CREDENTIALS to the environment release" >&2
+        exit 1
+      fi
+    - apt-get -q -y install --no-install-recommends bubblewrap uidmap
+    # The trust file names the Debian release from which the suite's rebuilders take their tools.
+    - clean "$work/bin/reprosign" build ".@$CI_COMMIT_TAG" --once --suite "$SUITE" --trust "$KEYRING/trust.json" --out reprosign-built
+  artifacts:
+    paths: [reprosign-built]
+
+release:
+  <<: *reprosign
+  stage: deploy
+  dependencies: [build-tag]
+  environment: release
+  resource_group: apt # all tags update the same repository
+  script:
+    - |
+      if [[ ! -f $PUBLISHER_SECRET ]]; then
+        echo "PUBLISHER_SECRET must be a variable of the type File, and the tag must be protected" >&2
+        exit 1
+      fi
+    - mkdir "$work/ci"
+    # tr drops the spaces and line ends that pasting adds.
+    - tr -cd 'A-Za-z0-9+/=' <"$PUBLISHER_SECRET" | base64 -d | tar -xz -C "$work/ci"
+    - if [[ -f $STORE_CONFIG ]]; then cp "$STORE_CONFIG" "$work/.rclone.conf"; fi
+    - if [[ -f $GIT_CREDENTIALS ]]; then tr -d ' \r' <"$GIT_CREDENTIALS" >"$work/.git-credentials"; fi
+    - git config --file "$work/.gitconfig" credential.helper store
+    - reprosign() { clean "$work/bin/reprosign" "$@" --config "$work/ci/config.toml"; }
+    # Whoever can read the project can download the build job's files, so a rebuilder could copy them.
+    - public=true
+    - if [[ $CI_PROJECT_VISIBILITY == private ]]; then public=false; fi
+    - |
+      reprosign submit ".@$CI_COMMIT_TAG" --commit "$CI_COMMIT_SHA" --suite "$SUITE" \
+        --claim reprosign-built --claim-public="$public" --archive-keyring "$KEYRING/archives.keyring" \
+        --wait --timeout 2h --nats-patience 5m --out "$work/dist"
     # Attach the signatures of rpm packages and EFI programs, and verify.
-    - reprosign attach --dir "$work/dist" --trust "$POLICY"
-    - reprosign verify --dir "$work/dist" --trust "$POLICY" --suite "$SUITE" --version "$CI_COMMIT_TAG"
-    # Upload. The token goes through standard input, so that it does not appear in the process list.
+    - reprosign attach --dir "$work/dist"
+    - reprosign verify --dir "$work/dist" --suite "$SUITE" --version "$CI_COMMIT_TAG"
+    # Update the apt repository. It remembers --keep, so only the first run sets it. In later runs,
+    # --restore completes the work of a job that has died between the signature and the upload.
+    - |
+      prerelease=false # such as v2.0.0-rc1 or v2.0b1
+      if [[ ${CI_COMMIT_TAG%%+*} =~ [0-9](-[A-Za-z]|[._]?(alpha|beta|dev|pre|rc)|[ab][0-9]) ]]; then prerelease=true; fi
+      if [[ $prerelease == true && $PUBLISH_PRERELEASES != true ]]; then
+        echo "A pre-release stays out of the apt repository."
+      elif [[ -n $REMOTE ]] && compgen -G "$work/dist/*.deb"; then
+        apt-get -q -y install --no-install-recommends rclone || exit
+        clean "$work/lib/reprosign/object-store" download "$REMOTE" "$work/repo" || exit
+        flag=--keep=all
+        if [[ -d $work/repo/dists ]]; then flag=--restore; fi
+        reprosign publish "$work/repo" "$work"/dist/*.deb --suite "$SUITE" "$flag" || exit
+        clean "$work/lib/reprosign/object-store" upload "$work/repo" "$REMOTE" || exit
+      fi
+    # Upload the release. The token goes through standard input, so that it does not appear in the process list.
     - |
       for file in "$work"/dist/*; do
         printf 'JOB-TOKEN: %s\n' "$CI_JOB_TOKEN" |

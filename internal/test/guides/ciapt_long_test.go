@@ -3,14 +3,10 @@
 package guides_test
 
 import (
-	"net/http"
-	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
-	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // debianProject is a Git repository with a Debian package that has no changelog yet.
@@ -51,29 +47,25 @@ END
 chmod +x shims/rclone
 mkdir -p bucket/packages/apt`
 
+const storeConfig = "[store]\ntype = alias\nsecret_access_key = key-of-the-store\nremote = /home/bucket"
+
 const asAdmin = "export REPROSIGN_CONFIG=reprosign/config.toml\nkey=" + firstAdmin + "\n"
 
 // newAptService returns an installation at step 3 of the adoption guide. The publisher's directory is
 // gone, and only its secret is left. That secret has the first policy, which does not name the publisher.
 func newAptService(t *testing.T) *ciService {
 	t.Helper()
-	g := harness.NewGuide(t, "ci")
-	c := &ciService{Machine: g.Machines["ci"], home: filepath.Join(g.Dir, "home")}
+	c := newCIRunner(t, harness.NewGuide(t, "ci").Machines["ci"], "hello")
 	c.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --address 192.0.2.1 "+
 		"--repository apt --published-as trixie --confirmed-builds --rule all --dir ./reprosign")
 	c.Start(t, "reprosign run ./reprosign")
-	downloads := &httptest.Server{Listener: c.listen(t), Config: &http.Server{Handler: http.FileServer(http.Dir(c.home)), ReadHeaderTimeout: testkit.Patience}}
-	downloads.Start()
-	t.Cleanup(downloads.Close)
-	c.address = downloads.URL
-	c.offerPrograms(t)
 	c.Run(t, failingStore)
 	c.Run(t, debianProject)
 	c.Ready(t)
 	c.Run(t, asAdmin+`reprosign invite publisher >publisher.json
 reprosign join publisher.json --role publisher --name ci --dir ./ci
 reprosign policy edit --add ci/publisher-request.txt --key $key`)
-	c.secrets = map[string]string{"release/STORE_CONFIG": "[store]\ntype = alias\nsecret_access_key = key-of-the-store\nremote = /home/bucket"}
+	c.secrets["release/STORE_CONFIG"] = storeConfig
 	c.storeSecret(t)
 	c.Run(t, "mv ci /srv/kept")
 	return c

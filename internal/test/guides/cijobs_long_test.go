@@ -3,6 +3,7 @@
 package guides_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -18,8 +19,9 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 
 	"github.com/goccy/go-yaml"
@@ -38,16 +40,24 @@ const ciToken = "token-of-the-job"
 
 const debianMirror = "http://deb.debian.org"
 
-// ciService is a machine with an installation, on which the jobs of deploy/ci run as their
-// services would run them. Its only rebuilder is a scheduled job.
+// ciServer is where the machines reach the server of [ciService.serve].
+const ciServer = "127.0.0.1:8099"
+
+// useCIMirror is a command for an admin, after which the suites take Debian's packages from [ciServer].
+const useCIMirror = `EDITOR="sed -i s,` + debianMirror + `,http://` + ciServer + `," reprosign policy edit`
+
+// ciService is a machine on which the jobs of deploy/ci run as their services would run them.
 type ciService struct {
 	*harness.Machine
 
-	home     string            // /home of the machine
-	settings map[string]string // what users change in the jobs
-	secrets  map[string]string
-	address  string // of the server for downloads and uploads
-	jobs     int
+	home       string            // /home of the machine
+	project    string            // the name of the Git repository in /home
+	visibility string            // of the project: public or private
+	settings   map[string]string // what users change in the jobs
+	secrets    map[string]string // by ENVIRONMENT/NAME
+	afterBuild string            // a script that runs in the directory with a job's artifacts
+	address    string            // of the server for downloads and uploads
+	jobs       int
 }
 
 // ciPrograms are in the archive that the jobs install. Each notes what it was given.
@@ -57,6 +67,8 @@ for program in reprosign reprosign-rebuilder; do
 	cat >reprosign_linux/bin/$program <<END
 #!/bin/sh
 { echo "\$*"; env; } >>/home/seen
+export XDG_CACHE_HOME=/home/.cache
+if [ -e /home/host-tools ]; then . /home/host-tools; fi
 exec $(command -v $program) "\$@"
 END
 done
@@ -64,28 +76,70 @@ cat >shims/apt-get <<'END'
 #!/bin/sh
 for word; do case $word in -* | update | upgrade | install | build-dep | ./) ;; *) dpkg-query -W "$word" || exit ;; esac; done
 END
+echo '#!/bin/sh' >shims/sysctl # no job may configure the host's kernel
 chmod +x reprosign_linux/bin/* shims/*
 tar -czf reprosign.tar.gz reprosign_linux
 sha256sum <reprosign.tar.gz | head -c 64`
 
+// newCIRunner makes a machine of [harness.NewGuide] the CI service of the public project /home/PROJECT.
+// That Git repository also stands for https://github.com/example/PROJECT.
+func newCIRunner(t *testing.T, m *harness.Machine, project string) *ciService {
+	t.Helper()
+	c := &ciService{Machine: m, home: filepath.Join(m.Guide.Dir, "home"), project: project, visibility: "public", secrets: map[string]string{}}
+	c.serve(t)
+	c.offerPrograms(t)
+	c.Run(t, "git config --global url.file:///home/.insteadOf https://github.com/example/")
+	return c
+}
+
+// useHostTools saves the time for build environments: the jobs' commands get --no-environment.
+func (c *ciService) useHostTools(t *testing.T) {
+	t.Helper()
+	c.Run(t, `cat >host-tools <<'END'
+case $1 in
+build) set -- $(echo "$*" | sed 's/--suite [^ ]*/--no-environment/') ;;
+submit) set -- "$@" --no-environment ;;
+esac
+END`)
+}
+
+// runWorkflow runs github-release.yml for a tag. The script tamper runs between the two jobs, in the
+// directory with the built files.
+func (c *ciService) runWorkflow(t *testing.T, tag, tamper string) (printed string, err error) {
+	t.Helper()
+	c.afterBuild = tamper
+	out, err := c.Command(c.github(t, "github-release.yml", "refs/tags/"+tag, c.commitOf(t, tag), nil)).CombinedOutput()
+	return string(out), err
+}
+
+func (c *ciService) commitOf(t *testing.T, tag string) string {
+	t.Helper()
+	return strings.TrimSpace(c.Run(t, "git -C "+c.project+" rev-list -1 "+tag))
+}
+
+// newMaintainer creates a tag key, and the empty Git repository hello.
+const newMaintainer = `ssh-keygen -q -t ed25519 -N '' -f maintainer
+printf '[user]\nname = M\nemail = m@example.org\nsigningKey = /home/maintainer\n[gpg]\nformat = ssh\n' >>.gitconfig
+git init -q -b main hello`
+
+// newCIService returns a machine with an installation whose only rebuilder is a scheduled job.
 func newCIService(t *testing.T) *ciService {
 	t.Helper()
-	g := harness.NewGuide(t, "ci")
-	c := &ciService{Machine: g.Machines["ci"], home: filepath.Join(g.Dir, "home")}
+	c := newCIRunner(t, harness.NewGuide(t, "ci").Machines["ci"], "hello")
+	c.Run(t, newMaintainer)
 	c.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --address 192.0.2.1 --dir ./reprosign")
 	c.Start(t, "reprosign run ./reprosign softhsm coordinator signer")
-	c.serve(t)
 	c.Ready(t)
 	// Only the admins have Debian's keys. The jobs lack them, as on Ubuntu.
 	c.Mounts = "mount -t tmpfs none /etc/apt"
 	c.Run(t, `umount /usr/share/keyrings
-ssh-keygen -q -t ed25519 -N '' -f maintainer
 export REPROSIGN_CONFIG=reprosign/config.toml
 key=`+firstAdmin+`
 reprosign suite add releases --git --tag-key maintainer.pub --key $key
 reprosign secure-boot enable --suite releases --key $key
 reprosign policy edit --suite releases --rpm-headers on --key $key
-EDITOR="sed -i s,`+debianMirror+`,`+c.address+`," reprosign policy edit --key $key
+`+useCIMirror+` --key $key
+reprosign ci-secret >secret.txt
 reprosign trust export --dir trust`)
 
 	var publisher, agent struct {
@@ -100,11 +154,9 @@ reprosign trust export --dir trust`)
 		"release/PUBLISHER_KEY": secret(publisher.Key), "release/NATS_SEED": secret(publisher.NATS.Seed),
 		"rebuilder/ATTESTATION_KEY": secret(agent.Key), "rebuilder/NATS_SEED": secret(agent.NATS.Seed),
 	}
-	c.offerPrograms(t)
-	maps.Copy(c.settings, map[string]string{"NATS_URL": publisher.NATS.URL, "PUBLISHER": publisher.Name, "REBUILDER": agent.Name})
-	c.Run(t, `printf '[user]\nname = M\nemail = m@example.org\nsigningKey = /home/maintainer\n[gpg]\nformat = ssh\n' >.gitconfig
-git init -q -b main hello
-mkdir -p hello/.ci/reprosign
+	c.secrets["release/PUBLISHER_SECRET"] = secret("secret.txt")
+	maps.Copy(c.settings, map[string]string{"SUITE": "releases", "KEYRING": ".ci/reprosign", "NATS_URL": publisher.NATS.URL, "PUBLISHER": publisher.Name, "REBUILDER": agent.Name})
+	c.Run(t, `mkdir -p hello/.ci/reprosign
 cp reprosign/policy.json trust/trust.json trust/archives.keyring hello/.ci/reprosign
 cp `+publisher.NATS.CA+` hello/.ci/reprosign/nats-ca.pem
 cat >hello/.reprosign.yaml <<'END'
@@ -145,7 +197,7 @@ func (c *ciService) serve(t *testing.T) {
 	}
 	const release = `{"url": "https://api.github.com/release", "upload_url": "https://uploads.github.com/assets{?name,label}",
 		"assets": [{"name": "hello-1.0.txt", "url": "https://api.github.com/asset"}]}`
-	var created atomic.Bool
+	var created sync.Map // the tags that have a release
 	mux := http.NewServeMux()
 	mux.Handle("GET /reprosign.tar.gz", http.FileServer(http.Dir(c.home)))
 	mirror := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(testkit.Must(url.Parse(debianMirror))) }}
@@ -158,24 +210,33 @@ func (c *ciService) serve(t *testing.T) {
 		}
 		fmt.Fprint(w, `{"data": {"repository": {}}}`) // there is no draft
 	})
-	mux.HandleFunc("POST /repos/example/hello/releases", func(w http.ResponseWriter, _ *http.Request) {
-		if created.Swap(true) {
+	mux.HandleFunc("POST /repos/example/{project}/releases", func(w http.ResponseWriter, r *http.Request) {
+		var request map[string]any
+		if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
+			t.Errorf("the request for a release: %v", err)
+		}
+		tag := fmt.Sprint(request["tag_name"])
+		if want := strings.Contains(tag, "-rc"); request["prerelease"] != want {
+			t.Errorf("%s is a pre-release: got %v, want %t", tag, request["prerelease"], want)
+		}
+		if _, exists := created.Swap(tag, true); exists {
 			w.WriteHeader(http.StatusUnprocessableEntity)
 		}
 		fmt.Fprint(w, release)
 	})
-	mux.HandleFunc("GET /repos/example/hello/releases/tags/v1.0", func(w http.ResponseWriter, _ *http.Request) {
-		if !created.Load() {
+	mux.HandleFunc("GET /repos/example/{project}/releases/tags/{tag}", func(w http.ResponseWriter, r *http.Request) {
+		if _, exists := created.Load(r.PathValue("tag")); !exists {
 			w.WriteHeader(http.StatusNotFound)
 		}
 		fmt.Fprint(w, release)
 	})
+	mux.Handle("POST /repos/example/{project}/pages/builds", answer("{}"))
 	mux.Handle("DELETE /asset", answer(""))
 	mux.Handle("PATCH /release", answer(release))
 	mux.HandleFunc("POST /assets", func(w http.ResponseWriter, r *http.Request) {
 		store(w, r, "github", r.URL.Query().Get("name"), strings.TrimPrefix(r.Header.Get("Authorization"), "token "))
 	})
-	mux.HandleFunc("PUT /api/v4/projects/7/packages/generic/hello/v1.1/{name}", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("PUT /api/v4/projects/7/packages/generic/hello/{tag}/{name}", func(w http.ResponseWriter, r *http.Request) {
 		store(w, r, "gitlab", r.PathValue("name"), r.Header.Get("Job-Token"))
 	})
 	mux.HandleFunc("PUT /tarballs/{name}", func(w http.ResponseWriter, r *http.Request) {
@@ -185,9 +246,12 @@ func (c *ciService) serve(t *testing.T) {
 
 	socket, err := net.Listen("unix", filepath.Join(c.home, "gh")) // gh sends everything there
 	testkit.Check(t, err)
-	loopback := c.listen(t)
-	c.address = "http://" + loopback.Addr().String()
-	for _, listener := range []net.Listener{socket, loopback} {
+	listeners := []net.Listener{socket}
+	for _, m := range c.Guide.Machines { // rebuilders download Debian's packages too
+		listeners = append(listeners, listenOn(t, m, ciServer))
+	}
+	c.address = "http://" + ciServer
+	for _, listener := range listeners {
 		server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: mux, ReadHeaderTimeout: testkit.Patience}}
 		server.Start()
 		t.Cleanup(server.Close)
@@ -195,10 +259,10 @@ func (c *ciService) serve(t *testing.T) {
 	c.Run(t, "mkdir -p .config/gh && echo 'http_unix_socket: /home/gh' >.config/gh/config.yml")
 }
 
-// listen listens on the loopback address of the machine.
-func (c *ciService) listen(t *testing.T) (listener net.Listener) {
+// listenOn listens in the network of a machine.
+func listenOn(t *testing.T, m *harness.Machine, address string) (listener net.Listener) {
 	t.Helper()
-	namespace, err := os.Open("/run/netns/" + c.Namespace)
+	namespace, err := os.Open("/run/netns/" + m.Namespace)
 	testkit.Check(t, err)
 	defer namespace.Close()
 	done := make(chan struct{})
@@ -207,7 +271,7 @@ func (c *ciService) listen(t *testing.T) (listener net.Listener) {
 		runtime.LockOSThread() // and the thread ends with the goroutine
 		err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET)
 		if err == nil {
-			listener, err = net.Listen("tcp", "127.0.0.1:0")
+			listener, err = net.Listen("tcp", address)
 		}
 	}()
 	<-done
@@ -253,16 +317,23 @@ func (c *ciService) runner(own, changes map[string]string) (dir, script string, 
 }
 
 // checkout is what the runners of GitHub and GitLab do. Only with depth 0 do they fetch history and tags.
-func checkout(ref, origin, depth string) string {
+func (c *ciService) checkout(ref, origin, depth string) string {
 	extent := "--no-tags --depth 1"
 	if depth == "0" {
 		extent = "--tags"
 	}
-	return fmt.Sprintf("git init -q\ngit fetch -q %s file:///home/hello %s\ngit checkout -q --detach FETCH_HEAD\ngit remote add origin %s\n",
-		extent, words.ShellQuote("+"+ref+":"+strings.Replace(ref, "heads", "remotes/origin", 1)), origin)
+	return fmt.Sprintf("git init -q\ngit fetch -q %s file:///home/%s %s\ngit checkout -q --detach FETCH_HEAD\ngit remote add origin %s\n",
+		extent, c.project, words.ShellQuote("+"+ref+":"+strings.Replace(ref, "heads", "remotes/origin", 1)), origin)
 }
 
 var pinnedAction = regexp.MustCompile(`^actions/([a-z-]+)@[0-9a-f]{40}$`)
+
+// githubStep is a step of a job for GitHub Actions.
+type githubStep struct {
+	Uses, Run, If string
+	Dir           string `yaml:"working-directory"`
+	Env, With     map[string]string
+}
 
 // github returns a script that runs a workflow as GitHub Actions does.
 func (c *ciService) github(t *testing.T, file, ref, commit string, changes map[string]string) string {
@@ -271,53 +342,78 @@ func (c *ciService) github(t *testing.T, file, ref, commit string, changes map[s
 		Env  map[string]string
 		Jobs map[string]struct {
 			Environment string
-			Steps       []struct {
-				Uses, Run, If string
-				Dir           string `yaml:"working-directory"`
-				Env, With     map[string]string
-			}
+			Steps       []githubStep
 		}
 	}
 	readJob(t, file, &workflow)
 	var script string
-	for _, id := range slices.Sorted(maps.Keys(workflow.Jobs)) { // build comes before publish
+	for _, id := range slices.Sorted(maps.Keys(workflow.Jobs)) { // build comes first
 		job := workflow.Jobs[id]
 		dir, start, env := c.runner(workflow.Env, changes)
 		maps.Copy(env, map[string]string{
-			"GITHUB_REF_NAME": path.Base(ref), "GITHUB_SHA": commit, "GITHUB_REPOSITORY": "example/hello", "RUNNER_TEMP": dir + "/temp",
-			"GITHUB_PATH": dir + "/path", "GITHUB_OUTPUT": dir + "/output", "GITHUB_STEP_SUMMARY": dir + "/summary", "GITHUB_WORKSPACE": dir + "/checkout",
+			"GITHUB_REF_NAME": path.Base(ref), "GITHUB_SHA": commit, "GITHUB_REPOSITORY": "example/" + c.project,
+			"RUNNER_TEMP": dir + "/temp", "GITHUB_WORKSPACE": dir + "/checkout",
+			"GITHUB_PATH": dir + "/path", "GITHUB_ENV": dir + "/env", "GITHUB_OUTPUT": dir + "/output", "GITHUB_STEP_SUMMARY": dir + "/summary",
 		})
-		script += start + exports(env) + `touch "$GITHUB_PATH" "$GITHUB_OUTPUT" "$GITHUB_STEP_SUMMARY"` + "\n"
-		expressions := []string{"${{ runner.temp }}", dir + "/temp", "${{ github.token }}", ciToken, "${{ env.CLAIM }}", env["CLAIM"]}
-		for name, value := range c.secrets {
-			if name, ok := strings.CutPrefix(name, job.Environment+"/"); ok {
-				expressions = append(expressions, "${{ secrets."+name+" }}", pasted(value))
-			}
-		}
-		expand := strings.NewReplacer(expressions...).Replace
+		expressions := c.githubExpressions(dir, job.Environment)
+		script += start + exports(expanded(env, expressions)) + `touch "$GITHUB_PATH" "$GITHUB_ENV" "$GITHUB_OUTPUT" "$GITHUB_STEP_SUMMARY"` + "\n"
 		for _, step := range job.Steps {
+			with := expanded(step.With, expressions)
 			switch action := pinnedAction.ReplaceAllString(step.Uses, "$1"); {
 			case strings.Contains(step.Run, "${{"):
 				t.Fatalf("%s puts an expression into shell text: %s", file, step.Run)
-			case step.If == "env.CLAIM != ''" && env["CLAIM"] == "":
 			case action == "checkout":
-				script += checkout(ref, "https://example.org/example/hello", step.With["fetch-depth"])
+				script += c.checkout(ref, "https://example.org/example/"+c.project, with["fetch-depth"])
 			case action == "upload-artifact":
-				script += fmt.Sprintf("rm -rf /home/%s\ncp -r %s /home/%[1]s\n", expand(step.With["name"]), expand(step.With["path"]))
+				script += fmt.Sprintf("rm -rf /home/%s\ncp -r %s /home/%[1]s\n(\ncd /home/%[1]s\n%[3]s\n)\n", with["name"], with["path"], c.afterBuild)
 			case action == "download-artifact":
-				script += fmt.Sprintf("cp -r /home/%s %s\n", expand(step.With["name"]), expand(step.With["path"]))
+				script += fmt.Sprintf("cp -r /home/%s %s\n", with["name"], with["path"])
 			case action != "":
 				t.Fatalf("%s uses %s, which is unknown or not pinned", file, step.Uses)
 			default:
-				for name, value := range step.Env {
-					step.Env[name] = expand(value)
-				}
-				script += fmt.Sprintf("(\n%scd ./%s\nPATH=$(tr '\\n' : <\"$GITHUB_PATH\")$PATH\nbash --noprofile --norc -eo pipefail -c %s\n)\n",
-					exports(step.Env), strings.Replace(expand(step.Dir), dir, "..", 1), words.ShellQuote(step.Run))
+				script += step.script(expressions)
 			}
 		}
 	}
 	return script
+}
+
+// githubExpressions evaluates the expressions of a job that runs in dir, with the secrets of an environment.
+func (c *ciService) githubExpressions(dir, environment string) *strings.Replacer {
+	pairs := []string{
+		"${{ runner.temp }}", dir + "/temp", "${{ github.token }}", ciToken, "${{ github.repository }}", "example/" + c.project,
+		"${{ github.event.repository.visibility != 'private' }}", strconv.FormatBool(c.visibility != "private"),
+	}
+	for name, value := range c.secrets {
+		if name, ok := strings.CutPrefix(name, environment+"/"); ok {
+			pairs = append(pairs, "${{ secrets."+name+" }}", pasted(value))
+		}
+	}
+	return strings.NewReplacer(append(pairs, "${{ secrets.STORE_CONFIG }}", "")...) // a secret that is not set is empty
+}
+
+func expanded(values map[string]string, expressions *strings.Replacer) map[string]string {
+	result := map[string]string{}
+	for name, value := range values {
+		result[name] = expressions.Replace(value)
+	}
+	return result
+}
+
+// script runs the step's commands, with the variables that earlier steps have set.
+func (s githubStep) script(expressions *strings.Replacer) string {
+	condition := "true"
+	if name, ok := strings.CutPrefix(s.If, "env."); ok {
+		condition = `[ -n "${` + name + `}" ]`
+	}
+	return fmt.Sprintf(`(
+set -a
+. "$GITHUB_ENV"
+PATH=$(tr '\n' : <"$GITHUB_PATH")$PATH
+%scd %s
+if %s; then bash --noprofile --norc -eo pipefail -c %s; fi
+)
+`, exports(expanded(s.Env, expressions)), cmp.Or(expressions.Replace(s.Dir), "."), condition, words.ShellQuote(s.Run))
 }
 
 // gitlab returns a script that runs the jobs of a file as GitLab's runner does.
@@ -326,20 +422,22 @@ func (c *ciService) gitlab(t *testing.T, file, ref, commit string, changes map[s
 	var jobs map[string]struct {
 		Environment string
 		Variables   map[string]string
+		Before      []string `yaml:"before_script"`
 		Script      []string
 		Artifacts   struct{ Paths []string }
 	}
 	readJob(t, file, &jobs)
-	var artifacts string // copies them from the earlier jobs
+	delete(jobs, ".reprosign") // a template
+	var artifacts string       // copies them from the earlier jobs
 
-	for _, id := range slices.Sorted(maps.Keys(jobs)) { // build comes before publish
+	for _, id := range slices.Sorted(maps.Keys(jobs)) { // build comes first
 		job := jobs[id]
 		dir, start, env := c.runner(job.Variables, changes)
 		maps.Copy(env, map[string]string{
-			"CI_COMMIT_TAG": path.Base(ref), "CI_COMMIT_SHA": commit, "CI_JOB_TOKEN": ciToken,
+			"CI_COMMIT_TAG": path.Base(ref), "CI_COMMIT_SHA": commit, "CI_JOB_TOKEN": ciToken, "CI_PROJECT_VISIBILITY": c.visibility,
 			"CI_API_V4_URL": c.address + "/api/v4", "CI_PROJECT_ID": "7", "CI_PROJECT_NAME": "hello", "CI_PROJECT_DIR": dir + "/checkout",
 		})
-		script += start + checkout(ref, "https://gitlab-ci-token:"+ciToken+"@example.org/example/hello.git", env["GIT_DEPTH"])
+		script += start + c.checkout(ref, "https://gitlab-ci-token:"+ciToken+"@example.org/example/hello.git", env["GIT_DEPTH"])
 		script += "chmod -R a+w .\n" + artifacts
 		for name, value := range c.secrets {
 			if name, ok := strings.CutPrefix(name, job.Environment+"/"); ok {
@@ -347,9 +445,9 @@ func (c *ciService) gitlab(t *testing.T, file, ref, commit string, changes map[s
 				script += fmt.Sprintf("printf %%s %s >%s\nchmod 666 %[2]s\n", words.ShellQuote(pasted(value)), env[name])
 			}
 		}
-		script += "(\n" + exports(env) + "bash -eo pipefail -c " + words.ShellQuote(strings.Join(job.Script, "\n")) + "\n)\n"
+		script += "(\n" + exports(env) + "bash -eo pipefail -c " + words.ShellQuote(strings.Join(slices.Concat(job.Before, job.Script), "\n")) + "\n)\n"
 		for _, name := range job.Artifacts.Paths {
-			artifacts += fmt.Sprintf("cp -r %s/checkout/%s .\n", dir, name)
+			artifacts += fmt.Sprintf("cp -r %s/checkout/%s .\n(\ncd %[2]s\n%s\n)\n", dir, name, c.afterBuild)
 		}
 	}
 	return script
@@ -465,17 +563,12 @@ rm -r "$PWD"`),
 
 	first, firstCommit := tag("1.0")
 	released("github", "1.0", c.github(t, "github-release.yml", first, firstCommit, nil), onGitHub)
-	logs += c.Run(t, c.github(t, "github-release.yml", first, firstCommit, nil)) // again, and the release exists
-	harness.Expect(t, c.Run(t, "ls uploads/github && rm -r uploads/github"), "hello-1.0.txt\n", "hello-1.0.txt.asc")
 	ref, commit := tag("1.1")
 	refused(c.github(t, "github-release.yml", ref, firstCommit, nil), firstCommit) // the tag was moved after the run began
 	refused(c.gitlab(t, "gitlab-release.yml", ref, commit, map[string]string{"INSTALL_SHA256": strings.Repeat("0", 64)}), "did NOT match")
-	released("gitlab", "1.1", c.gitlab(t, "gitlab-release.yml", ref, commit, map[string]string{"CLAIM": "/home/own-1.1"}), onGitLab)
+	released("gitlab", "1.1", c.gitlab(t, "gitlab-release.yml", ref, commit, nil), onGitLab)
 	tag("1.2")
 	released("zuul", "1.2", c.zuul(t, "v1.2", "/home/own-1.2"), onGitLab)
-	ref, commit = tag("1.3")
-	c.Run(t, "echo other >own-1.3/hello-1.3.txt")
-	refused(c.github(t, "github-release.yml", ref, commit, map[string]string{"CLAIM": "own-1.3"}), "conflict")
 
 	const once = "reprosign-rebuilder once --config reprosign/rebuilder.toml"
 	harness.Expect(t, c.Run(t, once), "no task is waiting")
@@ -483,7 +576,7 @@ rm -r "$PWD"`),
 	harness.Expect(t, c.Run(t, once+" --once-patience 1s || echo status $?"), "connecting to NATS", "gave up after 1s", "status 5")
 
 	seen := c.Run(t, "cat seen")
-	harness.Expect(t, seen, "--claim /home/own-1.1", "--claim=/home/own-1.2")
+	harness.Expect(t, seen, "--claim reprosign-built", "--claim=/home/own-1.2")
 	c.wantNoSecrets(t, seen+logs)
 }
 

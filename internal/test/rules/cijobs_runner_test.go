@@ -29,14 +29,16 @@ func runStep(t *testing.T, dir, script string, env ...string) string {
 func TestThePublishersSecretIsUnpackedHoweverItWasPasted(t *testing.T) {
 	secret := runStep(t, t.TempDir(), "printf settings >config.toml; tar -cz config.toml | base64 -w0")
 	unpacking := regexp.MustCompile(`\b.*base64 -d.*`)
-	for _, file := range []string{"docs/guides/ci.md", "deploy/ci/github-apt.yml", "deploy/ci/gitlab-apt.yml"} {
+	for _, file := range []string{
+		"docs/guides/ci.md", "deploy/ci/github-apt.yml", "deploy/ci/gitlab-apt.yml", "deploy/ci/github-release.yml", "deploy/ci/gitlab-release.yml",
+	} {
 		t.Run(file, func(t *testing.T) {
 			script := string(unpacking.Find(testkit.Must(os.ReadFile(testkit.Path(file)))))
 			if strings.Contains(file, "gitlab") { // GitLab's variable names a file
 				script = "printenv PUBLISHER_SECRET >variable; PUBLISHER_SECRET=variable\n" + script
 			}
 			for _, pasted := range []string{secret, secret + "\r\n", secret + " ", "\ufeff" + secret + "\u00a0", secret[:70] + "\r\n\t" + secret[70:]} {
-				got := runStep(t, t.TempDir(), "mkdir ci\n"+script+"\ncat ci/config.toml", "dir=ci", "PUBLISHER_SECRET="+pasted)
+				got := runStep(t, t.TempDir(), "mkdir ci\n"+script+"\ncat ci/config.toml", "dir=ci", "work=.", "PUBLISHER_SECRET="+pasted)
 				if got != "settings" {
 					t.Errorf("%q: got %q", pasted, got)
 				}

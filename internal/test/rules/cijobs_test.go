@@ -2,14 +2,13 @@ package rules_test
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -34,21 +33,17 @@ func TestTheRebuilderJobsInstallTheToolsThatARebuilderRuns(t *testing.T) {
 	}
 }
 
-func TestTheJobForGitHubMarksPreReleases(t *testing.T) {
-	text := testkit.Must(os.ReadFile(testkit.Path("deploy/ci/github-release.yml")))
-	steps := testkit.Must(yamlnode.Parse(string(text))).Get("jobs").Get("release").Get("steps").Items()
-	// This gh finds no release, and prints its other calls.
-	script := `gh() { [ "$2" != view ] && echo "$@"; }` + "\n" + steps[len(steps)-1].Text("run")
-	for tag, want := range map[string]bool{
-		"v2.0.0-rc1": true, "v2.0.0-next.1": true, "v2.0b1": true, "v2.0rc1": true, "v2.0.dev3": true,
-		"v2.0.0": false, "v2.0-1": false, "v9.9p1": false, "v1.1.1a": false, "v2.0.0+1-ga1b2": false,
-	} {
-		bash := exec.CommandContext(t.Context(), "bash", "-ec", script)
-		bash.Env = []string{"GITHUB_REF_NAME=" + tag}
-		said, err := bash.CombinedOutput()
-		testkit.Check(t, err)
-		if got := strings.Contains(string(said), "--prerelease=true"); got != want {
-			t.Errorf("%s is a pre-release: got %t, want %t", tag, got, want)
+func TestTheReleaseJobsRecogniseAPreRelease(t *testing.T) {
+	for _, file := range []string{"github-release.yml", "gitlab-release.yml"} {
+		text := testkit.Must(os.ReadFile(testkit.Path("deploy/ci", file)))
+		script := string(regexp.MustCompile(`prerelease=false.*\n.*\n`).Find(text)) + `printf %s "$prerelease"`
+		for tag, want := range map[string]bool{
+			"v2.0.0-rc1": true, "v2.0.0-next.1": true, "v2.0b1": true, "v2.0rc1": true, "v2.0.dev3": true,
+			"v2.0.0": false, "v2.0-1": false, "v9.9p1": false, "v1.1.1a": false, "v2.0.0+1-ga1b2": false,
+		} {
+			if got := runStep(t, t.TempDir(), script, "GITHUB_REF_NAME="+tag, "CI_COMMIT_TAG="+tag); got != strconv.FormatBool(want) {
+				t.Errorf("%s: %s is a pre-release: got %q, want %t", file, tag, got, want)
+			}
 		}
 	}
 }
