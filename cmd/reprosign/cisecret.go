@@ -40,7 +40,7 @@ again; docs/guides/ci.md says when that is necessary.`,
 			}
 			if len(secret) > setup.MaxCISecret {
 				a.Warnf("the secret has %d characters; GitLab accepts %d, and GitHub 48 KB", len(secret), setup.MaxCISecret)
-				a.Hintf("if that is too long, store the keys as separate secrets, as the release jobs in docs/guides/ci.md do")
+				a.Hintf("if that is too long, store the keys as separate secrets, as the job for Zuul in docs/guides/ci.md does")
 			}
 			a.Printf("%s", secret)
 			return nil
