@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/client/enrol"
+	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
 // takeover lists the files that users have installed by hand, and that a keyring package for apt
@@ -60,10 +61,21 @@ func (p *packages) addTagKeyrings(to *collection) (added []TagKeyring) {
 		t := p.addTakeover(to, o.Name, dir, dir)
 		to.render(dir+"control", "tag-control", t)
 		to.render(dir+"build", "tag-build", t)
+		// CI's build job has no secret, so it learns the suite's package archives from these files.
+		to.copyInto(dir, trustFile, archive.KeyringFile)
 		// Many projects ignore files that are named build, and Git on Windows may change line ends.
 		to.add(dir+".gitignore", []byte("!*\n"))
 		to.add(dir+".gitattributes", []byte("* -text\n"))
 		added = append(added, TagKeyring{Dir: dir, Package: t.Package})
 	}
 	return added
+}
+
+// copyInto adds a copy in dir of each named file that the collection has.
+func (c *collection) copyInto(dir string, names ...string) {
+	for _, f := range c.files {
+		if slices.Contains(names, f.Name) {
+			c.add(dir+f.Name, f.Data)
+		}
+	}
 }

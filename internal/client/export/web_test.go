@@ -16,6 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 	"github.com/reprosign/reprosign/internal/service/settings"
+	"github.com/reprosign/reprosign/internal/source/archive"
+	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -170,5 +172,22 @@ func TestATagBuildsAReproducibleKeyringPackageThatRebuildersAccept(t *testing.T)
 		if fits, _ := p.FitsName(filepath.Base(deb)); !fits {
 			t.Errorf("%+v may not have the name %s", p, filepath.Base(deb))
 		}
+	}
+}
+
+func TestTheCommittedKeyringTellsABuildJobTheSuitesArchives(t *testing.T) {
+	t.Parallel()
+	named := apttest.New(t, "named")
+	a := newAdmins(t, evidencetest.Options{Index: policy.IndexApt, Change: func(p *policy.Policy) {
+		p.Archives = []policy.Archive{named.Policy}
+		p.Suites[0].Archives = []string{"named"}
+	}})
+	a.releaseTagsOf("widget")
+	a.export(a.world.Certificate.Armor(), evidencetest.Certify(t, evidencetest.IndexName).Armor())
+	installation := t.TempDir()
+	writeAt(t, filepath.Join(installation, archive.KeyringFile), testkit.Must(os.ReadFile(named.Keyring)))
+	a.exportWeb(export.Options{URLs: []string{repositoryURL}, Installation: installation})
+	for _, name := range []string{"trust.json", archive.KeyringFile} {
+		run(t, "cmp", filepath.Join(a.dir, name), filepath.Join(a.dir, "keyring", name))
 	}
 }
