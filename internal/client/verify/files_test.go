@@ -112,6 +112,7 @@ func TestArchiveNameUndoesWhatAptDoes(t *testing.T) {
 		"hello_1%3a2.0-1_all.deb": "hello_2.0-1_all.deb",
 		"g%2b%2b_1:12_amd64.deb":  "g++_12_amd64.deb",
 		"hello_x:2.0_all.deb":     "hello_x:2.0_all.deb",
+		"a%5fb_1%3a2.0_all.deb":   "a_b_2.0_all.deb",
 		"100%.deb":                "100%.deb",
 	} {
 		if got := verify.ArchiveName(saved); got != want {

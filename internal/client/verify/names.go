@@ -4,8 +4,6 @@ import (
 	"net/url"
 	"path/filepath"
 	"regexp"
-	"strconv"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -53,13 +51,10 @@ func ArchiveName(base string) string {
 	if err != nil {
 		return base
 	}
-	source, rest, _ := strings.Cut(name, "_")
-	epoch, rest, ok := strings.Cut(rest, ":")
-	if _, err := strconv.ParseUint(epoch, 10, 32); ok && err == nil {
-		return source + "_" + rest
-	}
-	return name
+	return epochInName.ReplaceAllString(name, "_")
 }
+
+var epochInName = regexp.MustCompile(`_[0-9]+:`)
 
 // nameOfFile returns the name to verify a file under: its own, or its [ArchiveName] if only
 // that was decided. A pipe has no name.
