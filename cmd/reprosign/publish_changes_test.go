@@ -102,6 +102,26 @@ func TestPublishWarnsOfFilesThatAreNotWhatTheySeem(t *testing.T) {
 	p.publishWith(t, failure.OK, appDeb(t, "app_2.0_arm64.deb", "1.0", "amd64")).has("another version and architecture: clients see it as app 1.0 for amd64")
 }
 
+func TestPublishChoosesTheVariantThatRunsOnMoreMachines(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexApt)
+	const choice = "leaves out app_1.0_linux_armv7.deb: clients cannot tell it from app_1.0_linux_armv6.deb"
+	older, newer := appDeb(t, "app_1.0_linux_armv6.deb", "1.0", "armhf"), appDeb(t, "app_1.0_linux_armv7.deb", "1.0", "armhf")
+	p.publishWith(t, failure.OK, newer, older).has(choice).has("app: nothing -> 1.0 (armhf)")
+	p.publishWith(t, failure.OK, older, newer).has(choice).lacks("replaces")
+	p.publishWith(t, failure.OK, newer).has("replaces app_1.0_linux_armv6.deb")
+}
+
+func TestPublishNamesAllClashesAtOnce(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexApt)
+	intel, arm := appDeb(t, "app_1.0_amd64.deb", "1.0", "amd64"), appDeb(t, "app_1.0_arm64.deb", "1.0", "arm64")
+	p.publishWith(t, failure.Failed, intel, appDeb(t, "app_1.0_x86_64.deb", "1.0", "amd64"), arm, appDeb(t, "app_1.0_aarch64.deb", "1.0", "arm64")).
+		has("app_1.0_amd64.deb is added too").has("app_1.0_arm64.deb is added too")
+	p.publishWith(t, failure.Usage, appDeb(t, "app.deb", "1.0", "all"), intel, arm).has("amd64 machines").has("arm64 machines")
+	p.publishWith(t, failure.OK, intel, arm)
+}
+
 func TestPublishExplainsASecondArchitectureInADatabase(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexPacman)

@@ -81,6 +81,9 @@ func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, erro
 	if err != nil {
 		return nil, err
 	}
+	if !p.IsRollback {
+		p.Add = c.chooseVariants(p.Add)
+	}
 	run := &publishRun{Client: c, request: p, target: t, format: format}
 	if !osfile.Exists(p.Dir) && !p.Restore {
 		if err := run.checkMayCreate(ctx); err != nil {

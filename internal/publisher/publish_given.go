@@ -8,6 +8,15 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
+// chooseVariants returns the files to add, and tells the publisher of the others.
+func (c *Client) chooseVariants(given []string) []string {
+	kept, choices := repository.ChooseVariants(given)
+	for _, choice := range choices {
+		c.Progress.Notef("%v", choice)
+	}
+	return kept
+}
+
 // reviewGiven looks for files that are not what the publisher takes them for, before the run changes anything.
 func (run *publishRun) reviewGiven(start *startingPoint) error {
 	if run.request.IsRollback {

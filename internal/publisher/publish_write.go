@@ -3,6 +3,7 @@ package publisher
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
 // writeIndex adds and removes packages, and returns the path of the new index; "" if none is needed.
@@ -53,10 +55,17 @@ func (run *publishRun) changeListing() error {
 	if run.request.IsRollback {
 		return run.repo.Exchange(run.request.Remove, run.request.Add)
 	}
+	var clashes []error
 	for _, file := range run.request.Add {
-		if err := run.repo.Add(file); err != nil {
-			return err
+		err := run.repo.Add(file)
+		if errors.Is(err, repository.ErrClash) {
+			clashes = append(clashes, err)
+		} else if err != nil {
+			return errors.Join(append(clashes, err)...)
 		}
+	}
+	if clashes != nil {
+		return errors.Join(clashes...)
 	}
 	for _, d := range run.repo.Downgrades() {
 		run.Progress.Warnf("%s has a lower version than %s, which it replaces; the signer accepts that only if the admins have allowed the rollback", d.Lower, d.Higher)
@@ -90,16 +99,19 @@ func (run *publishRun) dropOldVersions() error {
 // checkOverlaps refuses two files of the same version for the same machines, because a user could not choose
 // between them. It also tells a user who expects one version of each package why two versions are listed.
 func (run *publishRun) checkOverlaps() error {
+	var clashes []error
 	for _, o := range run.repo.Overlaps() {
 		if o.IsSameVersion {
-			return failure.Advise(failure.Usagef("%s and %s have the same version, and %s machines would be offered both", o.ForOne, o.ForAll, o.Architecture),
+			err := failure.Advise(failure.Usagef("%s and %s have the same version, and %s machines would be offered both", o.ForOne, o.ForAll, o.Architecture),
 				"build the new file with a higher version; or, to take the package away from the other architectures, pass --remove %s", words.Shell(o.ForAll))
+			clashes = append(clashes, err)
+			continue
 		}
 		if run.repo.VersionsKept() == 1 {
 			run.Progress.Notef("%s is listed for %s, and %s for architectures without a higher version; --remove takes a file out", o.ForOne, o.Architecture, o.ForAll)
 		}
 	}
-	return nil
+	return errors.Join(clashes...)
 }
 
 // needsSignature reports whether the signature or the evidence of a published index, or for pacman

@@ -69,18 +69,27 @@ func (r *Repository) readFile(from string) (indexEntry, packaging.Description, e
 	if err != nil {
 		return indexEntry{}, packaging.Description{}, err
 	}
-	name := filepath.Base(from)
-	stem := r.writer.stem(d)
-	_, fromTag := tagpackage.Package(d).FitsName(name) // a decision covers it only under this name
-	if !fromTag && !strings.HasPrefix(name, stem+".") || !plainName.MatchString(name) {
-		name = stem + ending
-	}
-	if !plainName.MatchString(name) {
-		return indexEntry{}, packaging.Description{}, fmt.Errorf("%.300q cannot be the name of a file in a repository; build the package with a shorter name and version, of ASCII letters, digits and +-.~", name)
+	name, err := r.nameInPool(PackageFile{Description: d, Path: from, Ending: ending})
+	if err != nil {
+		return indexEntry{}, packaging.Description{}, err
 	}
 	p := r.writer.list(path.Join(r.writer.pool(), name), size, digest, d, fields)
 	p.size = strconv.FormatInt(size, 10)
 	return p, d, nil
+}
+
+// nameInPool returns the name that a package file gets in the repository.
+func (r *Repository) nameInPool(file PackageFile) (string, error) {
+	name := filepath.Base(file.Path)
+	stem := r.writer.stem(file.Description)
+	_, fromTag := tagpackage.Package(file.Description).FitsName(name) // a decision covers it only under this name
+	if !fromTag && !strings.HasPrefix(name, stem+".") || !plainName.MatchString(name) {
+		name = stem + file.Ending
+	}
+	if !plainName.MatchString(name) {
+		return "", fmt.Errorf("%.300q cannot be the name of a file in a repository; build the package with a shorter name and version, of ASCII letters, digits and +-.~", name)
+	}
+	return name, nil
 }
 
 // add copies a package into the draft, and lists it in place of the old entries.
@@ -91,10 +100,8 @@ func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 			return err
 		}
 	}
-	for _, l := range old {
-		if l.file != p.file && slices.Contains(r.given, l.file) {
-			return r.bothAddedError(p, l)
-		}
+	if rival, found := r.findGiven(p, old); found {
+		return r.bothAddedError(p, rival)
 	}
 	// During a restore, the directory may lack the file with which take would compare. And a version that
 	// stays may have the same file name, because that name has no epoch.
@@ -126,11 +133,25 @@ func (r *Repository) add(from string, p indexEntry, old []indexEntry) error {
 	return nil
 }
 
+// findGiven returns another file of this run among the old entries that a package would replace.
+func (r *Repository) findGiven(p indexEntry, old []indexEntry) (indexEntry, bool) {
+	for _, l := range old {
+		if l.file != p.file && slices.Contains(r.given, l.file) {
+			return l, true
+		}
+	}
+	return indexEntry{}, false
+}
+
+// ErrClash is wrapped by the error of [Repository.Add] for a file that would replace another file of the
+// same run. Add has then changed nothing, so the caller can go on to find all such files.
+var ErrClash = errors.New("is added too")
+
 func (r *Repository) bothAddedError(p, other indexEntry) error {
 	if r.isSameVersion(p, other) {
-		return fmt.Errorf("%s is added too, and is the same version of %s; name only the file that clients are to get", path.Base(other.file), p.name)
+		return fmt.Errorf("%s %w, and is the same version of %s; name only the file that clients are to get", path.Base(other.file), ErrClash, p.name)
 	}
-	err := fmt.Errorf("%s is added too, and only one version of %s can be listed; name only the one that clients are to get", path.Base(other.file), p.name)
+	err := fmt.Errorf("%s %w, and only one version of %s can be listed; name only the one that clients are to get", path.Base(other.file), ErrClash, p.name)
 	if r.format.Name != policy.IndexApt {
 		return err
 	}

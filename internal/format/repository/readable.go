@@ -11,28 +11,21 @@ import (
 
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/pure/readable"
 )
 
 // CheckPackage returns the reason for which [Repository.Add] would refuse a package file even in an empty
 // repository. It returns nil for a file whose name has none of the [Endings] of a package.
 func CheckPackage(file string) error {
-	for _, format := range indexformat.All() {
-		if EndingOf(format, file) == "" {
-			continue
-		}
-		r, err := locate("", format.Name, "any")
-		if err != nil {
-			return err
-		}
-		p, err := r.describe(file)
-		if err != nil {
-			return err
-		}
-		return r.checkNew(file, p)
+	r := emptyFor(file)
+	if r == nil {
+		return nil
 	}
-	return nil
+	p, err := r.describe(file)
+	if err != nil {
+		return err
+	}
+	return r.checkNew(file, p)
 }
 
 // checkNew refuses a package that the signer or a client could not read.

@@ -1,0 +1,149 @@
+package repository
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+)
+
+// Preview says what would happen if the packages of a release were published together, in a new
+// repository with the rule all. Their author can then change them before the version is used up.
+type Preview struct {
+	Choices []Choice
+	// Warnings say what publish or the signer would refuse, and how to avoid that.
+	Warnings []string
+}
+
+// PreviewFiles is [PreviewPackages] for the packages among some files. It leaves the faults inside a
+// package to [CheckPackage].
+func PreviewFiles(paths []string, isFromTag bool) Preview {
+	return PreviewPackages(inspectAll(paths), isFromTag)
+}
+
+// PreviewPackages reads no file, so the packages need not be built yet. A package without a Path has
+// the usual file name. isFromTag says that the release is built from a Git tag.
+func PreviewPackages(files []PackageFile, isFromTag bool) Preview {
+	p := Preview{Choices: chooseAmong(files)}
+	indexes := map[string]*Repository{}
+	for _, file := range files {
+		r := emptyFor(file.Ending)
+		if r == nil || isPassedOver(p.Choices, file.Path) {
+			continue
+		}
+		key := file.Kind
+		if !r.format.ManyArchitectures {
+			key += " " + file.Architecture
+		}
+		if indexes[key] == nil {
+			indexes[key] = r
+		}
+		p.tryToList(indexes[key], file, isFromTag)
+	}
+	return p
+}
+
+// tryToList does what [Repository.Add] does, without the file.
+func (p *Preview) tryToList(r *Repository, file PackageFile, isFromTag bool) {
+	name, err := r.nameInPool(file)
+	if err != nil {
+		p.warnf("publish would refuse a package: %v", err)
+		return
+	}
+	const anySize = 1
+	entry := r.writer.list(path.Join(r.writer.pool(), name), anySize, attest.SHA256(nil), file.Description, namingFieldsOf(file.Description))
+	if err := r.checkCoverable(entry, file, isFromTag); err != nil {
+		p.warnf("an index for %s with the rule all would refuse the package %.80q: %v", r.format.Name, file.Name, err)
+	}
+	const clash = "publish would refuse %s together with %s, because both are %s for the same machines; build only one of them, or give each its own package name"
+	old := r.replacedBy(entry)
+	if rival, found := r.findGiven(entry, old); found {
+		p.warnf(clash, name, path.Base(rival.file), file.Name)
+		return
+	}
+	r.list(entry, old)
+	r.given = append(r.given, entry.file)
+	r.entered = []string{entry.file}
+	for _, o := range r.Overlaps() {
+		if o.IsSameVersion {
+			p.warnf(clash, o.ForOne, o.ForAll, file.Name)
+		}
+	}
+}
+
+// warnf adds a warning once, although each architecture may give rise to it.
+func (p *Preview) warnf(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.Warnings, text) {
+		p.Warnings = append(p.Warnings, text)
+	}
+}
+
+// checkCoverable returns why no decision could cover an entry, even if its release is signed.
+func (r *Repository) checkCoverable(p indexEntry, file PackageFile, isFromTag bool) error {
+	entry, err := r.writer.parse(p)
+	if err != nil {
+		return err
+	}
+	if entry.Irregular != "" {
+		return fmt.Errorf("%s; change that in the build (in goreleaser's nfpms, package_name and file_name_template set the names)", entry.Irregular)
+	}
+	if tagpackage.Package(file.Description).HasUnderscore() && !isFromTag {
+		return errors.New("only the packages of a Git tag may have _ in their name or source; write a hyphen instead")
+	}
+	// publish renames such a file, and no decision has the new name.
+	if fits, hasVersion := tagpackage.Package(file.Description).FitsName(filepath.Base(file.Path)); fits && !hasVersion {
+		return errors.New("its file name lacks the version; add the version in the build (in goreleaser's nfpms, with file_name_template)")
+	}
+	return nil
+}
+
+// namingFieldsOf returns the metadata of a package that says no more than a description.
+func namingFieldsOf(d packaging.Description) deb822.Paragraph {
+	if d.Kind == packaging.Deb {
+		return deb822.Paragraph{
+			{Name: "Package", Value: d.Name},
+			{Name: "Version", Value: d.Version},
+			{Name: "Architecture", Value: d.Architecture},
+			{Name: "Source", Value: d.Source + " (" + d.SourceVersion + ")"},
+		}
+	}
+	return deb822.Paragraph{
+		{Name: "pkgname", Value: d.Name},
+		{Name: "pkgver", Value: d.Version},
+		{Name: "arch", Value: d.Architecture},
+		{Name: "pkgbase", Value: d.Source},
+	}
+}
+
+// inspectAll returns the readable packages among some files. [Repository.Add] and [CheckPackage] report the others.
+func inspectAll(paths []string) []PackageFile {
+	var files []PackageFile
+	for _, name := range paths {
+		r := emptyFor(name)
+		if r == nil {
+			continue
+		}
+		if file, err := r.Inspect(name); err == nil {
+			files = append(files, file)
+		}
+	}
+	return files
+}
+
+// emptyFor returns a repository without a directory that could list a file, or nil if the file's name
+// has none of the [Endings] of a package.
+func emptyFor(file string) *Repository {
+	for _, format := range indexformat.All() {
+		if r, err := locate("", format.Name, "any"); err == nil && EndingOf(format, file) != "" {
+			return r
+		}
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package repository
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	floatInName = regexp.MustCompile(`[-_.](softfloat|hardfloat)\z`)
+	levelInName = regexp.MustCompile(`([-_.](?:arm|amd64|x86_64))(?:_?v?([1-7]))?\z`)
+)
+
+// variant is what the name of a package file says about the processors that its programs need. The
+// package's metadata does not say this: builds for armv6 and armv7 both have the architecture armhf.
+type variant struct {
+	rest        string // the name without the variant
+	level       string // the digit of armv6 or amd64v3; "" if it is unknown
+	isSoftFloat bool
+}
+
+func variantOf(path string) variant {
+	stem := strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(filepath.Base(path)), ".deb"), ".pkg.tar.zst")
+	v := variant{rest: floatInName.ReplaceAllString(stem, ""), isSoftFloat: strings.HasSuffix(stem, "softfloat")}
+	m := levelInName.FindStringSubmatch(v.rest)
+	if m == nil {
+		return v
+	}
+	v.rest = strings.TrimSuffix(v.rest, m[0]) + m[1]
+	v.level = m[2]
+	if !strings.HasSuffix(v.rest, "arm") { // For arm, Go's default depends on the machine that builds.
+		v.level = cmp.Or(v.level, "1")
+	}
+	return v
+}
+
+// runsOnMoreThan reports whether v runs on all machines of another variant, and on further machines.
+func (v variant) runsOnMoreThan(other variant) bool {
+	if v == other || v.rest != other.rest {
+		return false
+	}
+	if other.isSoftFloat && !v.isSoftFloat {
+		return false
+	}
+	return v.level == other.level || v.level != "" && v.level < other.level
+}
+
+// Choice has the paths of two variants of a package, which have the same version and architecture.
+type Choice struct{ Chosen, PassedOver string }
+
+// String explains the choice.
+func (c Choice) String() string {
+	return fmt.Sprintf("publish leaves out %s: clients cannot tell it from %s, which runs on more machines", filepath.Base(c.PassedOver), filepath.Base(c.Chosen))
+}
+
+// ChooseVariants returns the files to give to [Repository.Add]. It leaves a file out if another variant of
+// the same package runs on more machines, whatever their order is.
+func ChooseVariants(paths []string) (kept []string, choices []Choice) {
+	// A run may have thousands of files, so only files with similar names are read.
+	similar := map[string]int{}
+	for _, path := range paths {
+		similar[variantOf(path).rest]++
+	}
+	candidates := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return similar[variantOf(path).rest] == 1 })
+	choices = chooseAmong(inspectAll(candidates))
+	kept = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return isPassedOver(choices, path) })
+	return kept, choices
+}
+
+func chooseAmong(files []PackageFile) []Choice {
+	var choices []Choice
+	for _, file := range files {
+		best := file
+		for _, other := range files {
+			if other.Description == file.Description && variantOf(other.Path).runsOnMoreThan(variantOf(best.Path)) {
+				best = other
+			}
+		}
+		if best != file {
+			choices = append(choices, Choice{Chosen: best.Path, PassedOver: file.Path})
+		}
+	}
+	return choices
+}
+
+func isPassedOver(choices []Choice, path string) bool {
+	return slices.ContainsFunc(choices, func(c Choice) bool { return c.PassedOver == path })
+}
