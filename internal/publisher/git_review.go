@@ -18,6 +18,11 @@ func (c *Client) reviewGit(ctx context.Context, s Source, t gitsource.Target, g 
 	source.Version = g.Version
 	findings := scaffold.Review(source, g.Summary(), t.ProjectDir())
 	c.Progress.Report(findings)
+	if len(s.Claim) == 0 { // Claimed packages have been examined themselves.
+		for _, warning := range source.ReviewPackageName(g.Source) {
+			c.Progress.Warnf("%s", warning)
+		}
+	}
 	if s.Confirm == nil || s.Again || source.HasBuildFile() || !scaffold.Doubtful(findings) {
 		return nil
 	}

@@ -168,6 +168,7 @@ func (c *Client) complete(r *Request, s Source) (err error) {
 	if err != nil {
 		return err
 	}
+	c.warnOfUnpublishable(r.Statement.Recipe, s.Claim)
 	_, err = c.statementOf(*r)
 	return err
 }

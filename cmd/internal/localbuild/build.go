@@ -169,7 +169,7 @@ func (j *job) buildOnce(ctx context.Context, r *Result, dir string) (backend.Rep
 		return report, err
 	}
 	r.Same = report.Artifacts
-	return report, checkPublishable(report.Artifacts, dir)
+	return report, j.checkPublishable(report.Artifacts, dir)
 }
 
 // buildTwice builds into firstDir and into another directory below dir, and adds the comparison to r.
@@ -180,7 +180,7 @@ func (j *job) buildTwice(ctx context.Context, r *Result, firstDir, dir string) (
 	if err != nil {
 		return first, err
 	}
-	if err := checkPublishable(first.Artifacts, firstDir); err != nil {
+	if err := j.checkPublishable(first.Artifacts, firstDir); err != nil {
 		return first, err
 	}
 	j.Step("second build")

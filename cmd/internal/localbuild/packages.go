@@ -9,13 +9,17 @@ import (
 	packagerepo "github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// checkPublishable refuses the built files in dir if publish would refuse a package among them. The author
-// can then fix the package before a release has used up its version.
-func checkPublishable(files attest.Artifacts, dir string) error {
+// checkPublishable refuses the built files in dir if clients could not use a package among them, and warns of
+// what else publish would refuse. The author can then fix the package before a release has used up its version.
+func (j *job) checkPublishable(files attest.Artifacts, dir string) error {
+	var paths []string
 	for _, file := range files {
-		if err := packagerepo.CheckPackage(filepath.Join(dir, file.Name)); err != nil {
+		path := filepath.Join(dir, file.Name)
+		paths = append(paths, path)
+		if err := packagerepo.CheckPackage(path); err != nil {
 			return failure.New(failure.Refused, fmt.Errorf("publish would refuse %s: %w", file.Name, err))
 		}
 	}
+	j.Progress.PreviewPublication(j.work.Recipe, paths)
 	return nil
 }

@@ -115,6 +115,37 @@ $pacman -Q`),
 			"2 of 2 packages covered", "hello "+v.pacman+"-1\nhello-server "+v.pacman+"-1")
 	}
 
+	t.Run("also with an underscore and with variants", func(t *testing.T) {
+		harness.Expect(t, one.Run(t, `cd hello
+cat >.goreleaser.yaml <<'END'
+builds: [{targets: [linux_amd64, linux_arm_6, linux_arm_7]}]
+nfpms:
+  - {package_name: hello-ping_exporter, formats: [deb], maintainer: a}
+  - {package_name: hello-usual, formats: [deb], maintainer: a, bindir: '/v{{.Arm}}', file_name_template: '{{.ConventionalFileName}}'}
+  - {package_name: hello-Big, formats: [deb], maintainer: a}
+END
+git rm -q .reprosign.yaml
+git commit -qam 'Add packages'
+reprosign build --init 2>&1 | sed 's/^/init: /'
+sed -i 's|^locks:.*|go: false|; s|^command:.*|&\n  PATH=$PWD/bin:$PATH|' .reprosign.yaml
+git add .
+git commit -qm 1.3.0
+git tag --sign v1.3.0 -m 1.3.0
+cd ..
+reprosign build hello --once --out own-1.3.0 2>&1 | sed 's/^/build: /'
+reprosign submit hello@v1.3.0 --suite tags --claim own-1.3.0 --wait --out 1.3.0 2>&1 | sed 's/^/submit: /'
+! reprosign publish ./apt 1.3.0/*.deb --suite tags --index apt
+rm 1.3.0/hello-Big*
+reprosign publish ./apt 1.3.0/*.deb --suite tags --index apt
+apt="apt-get -o Dir::Etc=$PWD -o Dir::State::lists=$PWD/lists -o Dir::Cache=$PWD -o APT::Sandbox::User=root -o APT::Architectures=amd64,armhf"
+$apt update --error-on=any
+$apt download hello-ping_exporter:armhf hello-usual:armhf
+cmp hello-ping*.deb 1.3.0/hello-ping*armv6.deb
+dpkg-deb --contents hello-usual*.deb`),
+			"init: warning: an index for apt", "build: warning: an index for apt", "submit: warning: an index for apt",
+			"has the character 'B'; correct that", "8 of 8 packages covered", "./v6/hello")
+	})
+
 	t.Run("but not one under the name of another source", func(t *testing.T) {
 		harness.Expect(t, one.Run(t, `cat >hello/.reprosign.yaml <<'END'
 go: false

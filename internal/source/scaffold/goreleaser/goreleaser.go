@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 )
 
@@ -59,8 +60,10 @@ type translator struct {
 	tree         fs.FS
 	config       *node
 	variables    []*variable
-	hasHooks     bool            // so files may exist that the tree lacks
-	made         map[string]bool // names of files
+	hasHooks     bool              // so files may exist that the tree lacks
+	made         map[string]bool   // names of files
+	packaged     map[string]target // the first target of each package, format and architecture
+	expected     []repository.PackageFile
 	preparations []*preparation
 	usesPlace    bool // see [placeFunction]
 	noted        map[string]bool
@@ -76,7 +79,10 @@ func Translate(text string, p Project) (*Release, error) {
 	if config.Get("includes") != nil && config.Get("builds") == nil {
 		return nil, errors.New("its builds are in included files, which are not read; copy them into this file")
 	}
-	t := &translator{Release: Release{Name: p.Name}, tree: p.Tree, config: config, made: map[string]bool{}, noted: map[string]bool{}}
+	t := &translator{
+		Release: Release{Name: p.Name}, tree: p.Tree, config: config,
+		made: map[string]bool{}, packaged: map[string]target{}, noted: map[string]bool{},
+	}
 	top, env := t.projectScope(p).withEnv(config.Get("env"))
 	builds := t.builds(top)
 	if len(builds) == 0 && len(t.Warnings) == 0 {
@@ -90,8 +96,12 @@ func Translate(text string, p Project) (*Release, error) {
 	t.nameAfterPackages(top)
 	for _, plan := range plans {
 		t.planArchives(plan)
+	}
+	// If several variants would get one file name, the first variant keeps it.
+	for _, plan := range slices.SortedStableFunc(slices.Values(plans), func(a, b *plan) int { return compareDemands(a.target, b.target) }) {
 		t.planPackages(plan)
 	}
+	t.previewPublication(top)
 	t.setChecksums(top)
 	t.noteSections()
 	t.addPreparations(&start)
@@ -104,7 +114,7 @@ func Translate(text string, p Project) (*Release, error) {
 	switch {
 	case t.work > MaxWork:
 		return nil, errors.New("it has too many targets and settings for one build file")
-	case len(t.made) == 0 || len(plans) == 0:
+	case len(t.made)+len(t.packaged) == 0 || len(plans) == 0:
 		return nil, fmt.Errorf("none of its files can be built: %s", cmp.Or(strings.Join(t.Warnings, "; "), "it has no valid target"))
 	}
 	return &t.Release, nil

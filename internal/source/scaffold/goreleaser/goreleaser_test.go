@@ -177,6 +177,10 @@ var warnings = map[string]string{
 	"nfpms: [{formats: [rpm], contents: [{src: '{{.Format}}.service', dst: /a}]}]": `left out: "rpm.service"`,
 	"nfpms: [{formats: [rpm], contents: [{src: '{{.Env.CI}}', dst: /a}]}]":         `the file "/a" of packages`,
 
+	"nfpms: [{formats: [deb], package_name: Tiny}]":                    "package_name",
+	"nfpms: [{formats: [deb], dependencies: [a >= 1]}]":                `write "a (>= 1)"`,
+	"nfpms: [{formats: [deb], file_name_template: 'hello_{{.Arch}}'}]": "lacks the version",
+
 	oneProgram + `ldflags: -X a={{.PreviousTag}}`:             `"-X a=…"`,
 	oneProgram + `ldflags: -X a={{replace .Version "." "_"}}`: "line 4, which cannot be evaluated",
 	oneProgram + `ldflags: -s {{if .Prerelease}}-w{{end}}`:    "cannot be evaluated",
@@ -194,6 +198,32 @@ func TestWhatIsLeftOutIsAWarning(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", config, got, want)
 		}
+	}
+}
+
+const variantBuilds = "build: {goos: [linux], goarch: [amd64, arm, mips], goarm: [5, 6, 7], goamd64: [v1, v3], gomips: [hardfloat, softfloat]}\n"
+
+func TestTheNotesNameTheVariantsThatPublishLeavesOut(t *testing.T) {
+	t.Parallel()
+	r := testkit.Must(translate(variantBuilds + "nfpms: [{formats: [deb, archlinux], package_name: a_b}]"))
+	notes := strings.Join(r.Notes, "\n")
+	for _, file := range []string{"armv7.deb", "amd64v3.deb", "amd64v3.pkg.tar.zst", "mips_hardfloat.deb"} {
+		if !strings.Contains(notes, "leaves out a_b_VERSION_linux_"+file) {
+			t.Errorf("no note of %s in:\n%s", file, notes)
+		}
+	}
+	if r.Warnings != nil {
+		t.Errorf("got the warnings %q", r.Warnings)
+	}
+}
+
+func TestTheConventionalFileNameGoesToTheVariantForMoreMachines(t *testing.T) {
+	t.Parallel()
+	r := testkit.Must(translate(variantBuilds + "nfpms: [{formats: [deb], file_name_template: '{{.ConventionalFileName}}'}]"))
+	got := regexp.MustCompile(`linux_\w+`).FindAllString(strings.Join(r.Warnings, "\n"), -1)
+	leftOutAndKept := []string{"linux_amd64_v3", "linux_amd64_v1", "linux_arm_7", "linux_arm_6", "linux_mips_hardfloat", "linux_mips_softfloat"}
+	if diff := cmp.Diff(got, leftOutAndKept); diff != "" {
+		t.Errorf("%q: got - want +:\n%s", r.Warnings, diff)
 	}
 }
 

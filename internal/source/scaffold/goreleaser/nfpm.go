@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
@@ -76,17 +78,38 @@ func (t *translator) planPackage(p *plan, s scope, n *node, programs []program, 
 	b.add(`printf '%s\n' >"$work/nfpm.yaml"`, s.describePackage(n, arch, programs, formats)...)
 	p.add(packaging, b)
 	for _, format := range formats {
-		var b block
-		command := `"$out/.nfpm" package -f "$work/nfpm.yaml" -p ` + format + " -t"
-		switch {
-		case format != "archlinux":
-			b.add(command, t.out(s.packageFile(n, format, arch)))
-		case slices.Contains([]string{"amd64", "arm64", "386", "arm7"}, arch):
-			// nfpm would drop the pre-release of 1.2.0-rc1 from the package.
-			b.add(`REPROSIGN_VERSION=$(echo "$REPROSIGN_VERSION" | sed 's/-//; s/-/_/g') `+command, t.out(s.packageFile(n, format, arch)))
-		}
-		p.add(packaging, b) // also an empty one, so that the next has the same place for all targets
+		// An empty block is added too, so that the next has the same place for all targets.
+		p.add(packaging, s.packageCommand(n, p.target, format, arch))
 	}
+}
+
+// packageCommand returns the command that makes one package, or nothing if the target gets no such package.
+func (s scope) packageCommand(n *node, platform target, format, arch string) block {
+	if format == "archlinux" && !slices.Contains([]string{"amd64", "arm64", "386", "arm7"}, arch) {
+		return nil
+	}
+	file := s.packageFile(n, format, arch)
+	key := path.Join(s.fields["PackageName"], format, arch)
+	if format == "deb" {
+		key = path.Join(s.fields["PackageName"], format, repository.ClientsArchitecture(policy.IndexApt, arch))
+		s.warnOfUnreadableFields(n)
+	}
+	first, isTaken := s.t.packaged[key]
+	if isTaken && file == "" {
+		s.t.omitf("left out: the %s package for %v, whose file name would not tell it from the package for %v", format, platform, first)
+		return nil
+	}
+	s.t.packaged[key] = cmp.Or(first, platform)
+	s.expectPackage(format, arch, file)
+
+	command := `"$out/.nfpm" package -f "$work/nfpm.yaml" -p ` + format + " -t"
+	if format == "archlinux" {
+		// nfpm would drop the pre-release of 1.2.0-rc1 from the package.
+		command = `REPROSIGN_VERSION=$(echo "$REPROSIGN_VERSION" | sed 's/-//; s/-/_/g') ` + command
+	}
+	var b block
+	b.add(command, s.t.out(file))
+	return b
 }
 
 // packageFile returns the name of a package's file, or "" for the one that nfpm chooses.
@@ -97,10 +120,7 @@ func (s scope) packageFile(n *node, format, arch string) string {
 	name := s.with(fields{"Format": format, "ConventionalFileName": conventional, "ConventionalExtension": "." + kind}).
 		textOr(setting, "{{.PackageName}}"+platformSuffix)
 	file := strings.TrimSuffix(name, "."+kind) + "." + kind
-	sample := tagpackage.Package{
-		Kind: kind, Name: s.fields["PackageName"], Architecture: arch,
-		Version: s.t.sample(s.fields["Version"], 0) + "-" + cmp.Or(s.fields["Release"], "1"),
-	}
+	sample := tagpackage.Package{Kind: kind, Name: s.fields["PackageName"], Version: s.sampleVersion(), Architecture: arch}
 	switch fits, _ := sample.FitsName(s.t.sample(file, 0)); {
 	case name == conventional:
 	case !fits && (format != "apk" && format != "ipk" || strings.Contains(name, conventional)):
@@ -108,13 +128,5 @@ func (s scope) packageFile(n *node, format, arch string) string {
 	case s.t.claim(file):
 		return file
 	}
-	if format == "deb" && (arch == "arm6" || arch == "arm7") {
-		arch = "armhf"
-	}
-	key := path.Join(sample.Name, format, arch)
-	if s.t.made[key] {
-		s.t.warnf("several %s packages for %s have one file name; only the last is released", format, arch)
-	}
-	s.t.made[key] = true
 	return ""
 }

@@ -41,6 +41,18 @@ var variants = map[string]struct{ setting, field, variable, fallback string }{
 
 func (p target) String() string { return strings.TrimSuffix(p.os+"_"+p.arch+"_"+p.variant, "_") }
 
+// compareDemands sorts the variants of an architecture so that the variant for the most machines comes first.
+func compareDemands(a, b target) int {
+	levelA, levelB := a.level(), b.level()
+	return cmp.Or(cmp.Compare(a.arch, b.arch), cmp.Compare(len(levelA), len(levelB)), cmp.Compare(levelA, levelB)) // power9 is below power10
+}
+
+// level is the generation of processors that a variant needs. It is empty for softfloat, which needs the least.
+func (p target) level() string {
+	level, _, _ := strings.Cut(p.variant, ",")
+	return strings.TrimSuffix(level, "softfloat")
+}
+
 // explicitVariant is empty if go has the same default. For arm, that depends on the machine.
 func (p target) explicitVariant() string {
 	if p.arch != "arm" && p.variant == variants[p.arch].fallback {

@@ -1,0 +1,22 @@
+package scaffold
+
+import (
+	"regexp"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/source/project"
+)
+
+// makesDeb matches a line of a build file that names a deb, or has nfpm make a deb.
+var makesDeb = regexp.MustCompile(`(?m)^[^#\n]*(\.|-p |--packager[ =])deb\b`)
+
+// ReviewPackageName returns warnings if the build file seems to make debs, and no index could cover a deb
+// of a source with this name. It needs no built files, because each deb has its source's name in it.
+func (s Source) ReviewPackageName(name string) []string {
+	if !makesDeb.MatchString((&tree{Source: s}).text(project.FileName)) {
+		return nil
+	}
+	sample := packaging.Description{Kind: packaging.Deb, Name: name, Version: "1", Architecture: "all", Source: name, SourceVersion: "1"}
+	return repository.PreviewPackages([]repository.PackageFile{{Description: sample, Ending: ".deb"}}, true).Warnings
+}
