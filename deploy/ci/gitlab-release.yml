@@ -66,6 +66,7 @@ release:
         echo "PUBLISHER_SECRET must be a variable of the type File, and the tag must be protected" >&2
         exit 1
       fi
+    - mv reprosign-built "$work/built" # submit would warn of files that are not committed
     - mkdir "$work/ci"
     # tr drops the spaces and line ends that pasting adds.
     - tr -cd 'A-Za-z0-9+/=' <"$PUBLISHER_SECRET" | base64 -d | tar -xz -C "$work/ci"
@@ -78,7 +79,7 @@ release:
     - if [[ $CI_PROJECT_VISIBILITY == private ]]; then public=false; fi
     - |
       reprosign submit ".@$CI_COMMIT_TAG" --commit "$CI_COMMIT_SHA" --suite "$SUITE" \
-        --claim reprosign-built --claim-public="$public" --archive-keyring "$KEYRING/archives.keyring" \
+        --claim "$work/built" --claim-public="$public" --archive-keyring "$KEYRING/archives.keyring" \
         --wait --timeout 2h --nats-patience 5m --out "$work/dist"
     # Attach the signatures of rpm packages and EFI programs, and verify.
     - reprosign attach --dir "$work/dist"

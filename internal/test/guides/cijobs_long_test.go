@@ -576,7 +576,7 @@ rm -r "$PWD"`),
 	harness.Expect(t, c.Run(t, once+" --once-patience 1s || echo status $?"), "connecting to NATS", "gave up after 1s", "status 5")
 
 	seen := c.Run(t, "cat seen")
-	harness.Expect(t, seen, "--claim reprosign-built", "--claim=/home/own-1.2")
+	harness.Expect(t, seen, "/built --claim-public=true", "--claim=/home/own-1.2")
 	c.wantNoSecrets(t, seen+logs)
 }
 

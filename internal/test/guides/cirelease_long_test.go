@@ -115,7 +115,7 @@ func (j *releaseJob) releaseAndRollBack(t *testing.T) {
 	j.wantFailure(t, "v1.1", "withdrawn")
 	j.wantSuccess(t, "v1.0")
 
-	j.afterBuild = "echo more >>hello_1.2_all.deb"
+	j.afterBuild = "dpkg-deb --raw-extract *.deb root\ntouch root/extra\ndpkg-deb --build root *.deb\nrm -r root"
 	j.wantFailure(t, "v1.2", "conflict")
 	j.wantListed(t, "1.0")
 	j.afterBuild = ""
