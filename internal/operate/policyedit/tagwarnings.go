@@ -68,8 +68,28 @@ func tagWarnings(p *policy.Policy, now attest.Time) []string {
 				warnings = append(warnings, fmt.Sprintf("suite %s signs with the key of suite %s, but without its tag rule for %s: gpg cannot tell such files apart, "+
 					"only reprosign verify --suite %[2]s can; give both suites the rule, or keys of their own", other.Name, s.Name, source))
 			}
-			if slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return slices.Contains(x.Also, other.Name) }) {
-				warnings = append(warnings, fmt.Sprintf("an index of suite %s also counts the decisions of suite %s, which lacks its tag rule for %s", s.Name, other.Name, source))
+		}
+		for _, x := range s.Indexes {
+			warnings = append(warnings, indexTagWarnings(p, s.Name, x)...)
+		}
+	}
+	return warnings
+}
+
+// indexTagWarnings compares all suites that an index counts, because a publisher can choose the weakest of them.
+func indexTagWarnings(p *policy.Policy, owner string, x policy.Index) (warnings []string) {
+	var counted []*policy.Suite
+	for i, s := range p.Suites {
+		if s.Name == owner || slices.Contains(x.Also, s.Name) {
+			counted = append(counted, &p.Suites[i])
+		}
+	}
+	for _, strict := range counted {
+		for _, other := range counted {
+			if source, weaker := weakerRule(strict, other); weaker {
+				warnings = append(warnings, fmt.Sprintf("index %s of suite %s counts the decisions of suite %s, which lacks the tag rule of suite %s for %s, "+
+					"so a publisher can get around these tag keys; give both suites the rule, or replace `also` by an index for each suite",
+					x.Name, owner, other.Name, strict.Name, source))
 			}
 		}
 	}
