@@ -40,6 +40,7 @@ type Home struct {
 	PublishedHistory  rateHistory                 `json:"publishedHistory"`            // of the rate that the page shows
 	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"` // of the suites with few packages
 	Shown             []publishedPart             `json:"-"`
+	Note              *policyNote                 `json:"-"`
 }
 
 // home shows the first page. Links from before there was one show the list of releases.
@@ -77,6 +78,7 @@ func (b *Board) home(r *http.Request) (any, error) {
 	case err != nil:
 		return nil, err
 	default:
+		h.Note = noteOn(o.policy)
 		h.Level = ifInsecure(o.policy, level.Of(o.policy))
 		h.Insecure, h.Attention = o.policy.Insecure, append(attention(o, c, findings, attest.At(now)), unsigned...)
 	}

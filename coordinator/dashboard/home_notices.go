@@ -103,13 +103,13 @@ func (b *Board) unsigned(ctx context.Context, findings []health.Finding, now att
 		if err != nil {
 			return nil, err
 		}
-		notices = append(notices, unsignedNotice(s, view.Diagnosis.Text, published))
+		notices = append(notices, unsignedNotice(s, reason.Short(view.Reason, view.Code), view.Diagnosis.Text, published))
 	}
 	return notices, nil
 }
 
 // unsignedNotice says why the newest version of a package was not signed, and which version users get instead.
-func unsignedNotice(s coordinator.Standing, diagnosis string, published []standing.PublishedVersion) Notice {
+func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published []standing.PublishedVersion) Notice {
 	var own standing.PublishedVersion
 	for _, v := range published {
 		if v.Release == s.Release || v.Refused.Release == s.Release {
@@ -124,11 +124,11 @@ func unsignedNotice(s coordinator.Standing, diagnosis string, published []standi
 	what, why := "Not reproduced", "has builds that differ"
 	switch {
 	case s.Result == coordinator.ResultFailed:
-		what, why = "Rebuild failed", "was not built by enough rebuilders"
+		what, why = "Rebuild failed", "has no accepted build: "+cause
 	case rating == standing.RatedPublisherDiffers:
 		what, why = "Publisher's build differs", "was rebuilt, but the publisher built different files"
 	}
-	title := fmt.Sprintf("%s %s (%s)", s.Source, s.Version, s.Architecture)
+	title := fmt.Sprintf("%s %s (%s) in %s", s.Source, s.Version, s.Architecture, s.Suite)
 	n := Notice{What: what, Text: title + " " + why + ".", Link: "/releases/" + s.Release.String()}
 	if !isRefused {
 		return n

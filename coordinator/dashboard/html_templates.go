@@ -40,7 +40,8 @@ const (
 // templates are the parsed pages and the files they load.
 type templates struct {
 	pages  map[string]*template.Template
-	assets map[string]response.File // by file name with digest
+	marked map[string]*template.Template // the same pages, without a mark beside each insecure verdict
+	assets map[string]response.File      // by file name with digest
 	paths  map[string]string
 	owner  settings.Owner
 }
@@ -50,6 +51,7 @@ var sharedLooks = sync.OnceValues(loadTemplates)
 
 func loadTemplates() (*templates, error) {
 	l := &templates{pages: map[string]*template.Template{}, assets: map[string]response.File{}, paths: map[string]string{}}
+	l.marked = map[string]*template.Template{}
 	if err := l.loadAssets(); err != nil {
 		return nil, err
 	}
@@ -65,7 +67,13 @@ func loadTemplates() (*templates, error) {
 		if err != nil {
 			return nil, err
 		}
-		l.pages[strings.TrimSuffix(path.Base(name), ".html")] = page
+		marked, err := page.Clone()
+		if err != nil {
+			return nil, err
+		}
+		key := strings.TrimSuffix(path.Base(name), ".html")
+		l.pages[key] = page
+		l.marked[key] = marked.Funcs(template.FuncMap{"pageIsMarked": func() bool { return true }})
 	}
 	return l, nil
 }
@@ -112,6 +120,8 @@ type frame struct {
 	Topic       string      // see [followed]
 	Live        bool        // whether updates are told
 	Read        attest.Time // when the page's data was read
+	Marked      bool        // the page says once that its policy is insecure
+	Policy      *policyNote // says so for a page that describes no policy itself
 }
 
 // render makes a page as a whole, so that an error in the middle shows nothing
@@ -120,6 +130,9 @@ func (ts *templates) render(name string, value frame) ([]byte, error) {
 	page, ok := ts.pages[name]
 	if !ok {
 		return nil, fmt.Errorf("no page %q", name)
+	}
+	if value.Marked {
+		page = ts.marked[name]
 	}
 	var b bytes.Buffer
 	if err := page.Execute(&b, value); err != nil {
@@ -171,6 +184,8 @@ func (ts *templates) functions() template.FuncMap {
 		"unconfirmed": unconfirmed,
 		"tone":        toneOf,
 		"outcome":     wordsOf,
+
+		"pageIsMarked": func() bool { return false },
 	}
 }
 

@@ -61,6 +61,7 @@ func (b *Board) render(ctx context.Context, name string, value any, read time.Ti
 		framed.Topic = open.topic()
 		_, framed.Live = b.updates.newest()
 	}
+	b.markPage(ctx, &framed)
 	data, err := b.looks.render(name, framed)
 	return response.File{Data: data, ContentType: response.TypeHTML, Cache: response.CacheCheck}, err
 }

@@ -77,7 +77,7 @@ func TestABuildAndARefusedReleaseChangeNoRate(t *testing.T) {
 		wantText(t, page, "<b>100 %</b>", "was refused: publisher's build differs", "1 refused release", "1 release that is not decided yet")
 		refuseText(t, page, "not reproduced", "Not reproduced")
 	}
-	wantText(t, h.page("/"), "hello 1.5 (amd64) was not signed. The rebuilders of ", "or it is compromised. The published version is 1.4.")
+	wantText(t, h.page("/"), "hello 1.5 (amd64) in stable was not signed. The rebuilders of ", "or it is compromised. The published version is 1.4.")
 	wantText(t, h.page("/releases?published=refused"), refused.ID.String())
 	wantText(t, h.page("/releases?published=reproduced"), signed.ID.String())
 	files := h.page("/api/v1/export?published=true")

@@ -3,6 +3,7 @@ package dashboard
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/reprosign/reprosign/attest"
@@ -56,4 +57,56 @@ func ifInsecure(p *policy.Policy, l level.Level) *level.Level {
 		return nil
 	}
 	return &l
+}
+
+// policyNote describes the newest policy to visitors, if that policy is marked as insecure.
+type policyNote struct {
+	Fact  string // who builds the releases; if it is empty, the page shows what Level says
+	Level level.Level
+}
+
+// noteOn returns nil for a policy without the mark.
+func noteOn(p *policy.Policy) *policyNote {
+	if !p.Insecure {
+		return nil
+	}
+	note := &policyNote{Level: level.Of(p)}
+	if len(p.Rebuilders) == 0 || note.Level.Unisolated {
+		return note
+	}
+	operator := p.Rebuilders[0].Operator
+	if slices.ContainsFunc(p.Rebuilders, func(r policy.Rebuilder) bool { return r.Operator != operator }) {
+		return note
+	}
+	// Earlier releases may have had a weaker policy, so the sentence speaks only of new releases.
+	built := "built from source by "
+	if note.Level.Confirmed {
+		built = "built twice, by the publisher and by the rebuilder of "
+	}
+	note.Fact = "New releases are " + built + operator + "; no second, independent rebuilder yet."
+	return note
+}
+
+// describesPolicy is a page that shows the level of a policy in a place of its own.
+type describesPolicy interface{ shownLevel() *level.Level }
+
+func (h Home) shownLevel() *level.Level         { return h.Level }
+func (l Log) shownLevel() *level.Level          { return l.Level }
+func (p PolicyPage) shownLevel() *level.Level   { return p.Level }
+func (r Release) shownLevel() *level.Level      { return r.Level }
+func (a ApprovalPage) shownLevel() *level.Level { return a.Level }
+
+// markPage has a page show the mark once, if the policy that it describes is insecure. Pages that
+// describe no policy take the newest. On a page without the mark, each insecure verdict has its own.
+func (b *Board) markPage(ctx context.Context, f *frame) {
+	if page, ok := f.Page.(describesPolicy); ok {
+		f.Marked = page.shownLevel() != nil
+		return
+	}
+	newest, err := b.policies.newest(ctx)
+	if err != nil { // The page is still true, because its verdicts keep their marks.
+		return
+	}
+	f.Policy = noteOn(newest)
+	f.Marked = f.Policy != nil
 }

@@ -44,8 +44,8 @@ func TestVerdictsOnOneReleaseOrFileHaveTheMarkOfAnInsecurePolicy(t *testing.T) {
 		"/api/v1/artifacts/" + build(t, "same", "signed.deb").artifacts[0].SHA256.String(),
 		"/api/v1/artifacts/" + build(t, "0", "split.deb").artifacts[0].SHA256.String(),
 	} {
-		if page := strings.ReplaceAll(h.page(path), " ", ""); !strings.Contains(page, ">insecure</span>") && !strings.Contains(page, `"insecure":true`) {
-			t.Errorf("%s has no mark", path)
+		if page := strings.ReplaceAll(h.page(path), " ", ""); strings.Count(page, ">insecure<") != 1 && !strings.Contains(page, `"insecure":true`) {
+			t.Errorf("%s does not have the mark once", path)
 		}
 	}
 }

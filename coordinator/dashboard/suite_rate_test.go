@@ -86,7 +86,7 @@ func TestTheShareCountsTheNewestVersionOfEachPackage(t *testing.T) {
 	h.wantShare("with a newer version", [4]int{0, 0, 1, 1})
 	wantText(t, h.badge("hello"), "reproducible: signed 1.10")
 	wantText(t, h.badge("world"), "rebuild failed: 1.0")
-	wantText(t, h.page("/"), "world 1.0 (amd64) was not built")
+	wantText(t, h.page("/"), "world 1.0 (amd64) in stable has no accepted build: ")
 
 	h.withdraw(newer)
 	h.wantShare("after its withdrawal", [4]int{1, 0, 1, 0})
@@ -167,9 +167,9 @@ func TestEveryVerdictUnderAnInsecurePolicySaysSo(t *testing.T) {
 		h.end(h.open("hello", "1.0"), "libhello_1.0_amd64.deb", coordinator.ResultEqual)
 		h.catalogue()
 		h.announce()
-		marked := regexp.MustCompile(`>insecure</span>|\(insecure\)|"insecure": ?true`)
+		marked := regexp.MustCompile(`>insecure<|\(insecure\)|"insecure": ?true`)
 		for path, n := range map[string]int{
-			"/": 3, "/releases": 1, "/suites/stable": 2, "/packages/hello": 3, "/packages/libhello": 3,
+			"/": 1, "/releases": 1, "/suites/stable": 1, "/packages/hello": 1, "/packages/libhello": 1, "/log": 1, "/indexes": 1,
 			"/api/v1/home": 5, "/api/v1/releases": 1, "/api/v1/suites/stable": 3, "/api/v1/sources/hello": 3, "/api/v1/packages": 1,
 			"/api/v1/export": 1, "/reproducible.json": 1, "/api/v1/packages/hello/badge.svg": 3, "/api/v1/packages/libhello/badge.svg": 3,
 			"/feeds/suites/stable.atom": 1, "/feeds/packages/hello.atom": 1,

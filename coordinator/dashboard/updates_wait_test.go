@@ -31,6 +31,8 @@ func (c *counted) Counts(context.Context) (map[string]map[coordinator.State]int,
 
 func (c *counted) Exemptions(context.Context) ([]coordinator.Exemption, error) { return nil, nil }
 
+func (c *counted) Policies(context.Context) ([]*attest.Envelope, error) { return nil, nil }
+
 // queue is a board whose time and changes are the test's.
 type queue struct {
 	t       *testing.T
