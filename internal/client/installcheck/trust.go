@@ -74,7 +74,8 @@ func (r *repository) adviseIfMissing(err error) error {
 	if !errors.Is(err, ErrMissing) {
 		return err
 	}
-	return failure.Advise(err, "ask the repository's admins to serve %s/: reprosign publish and the repository hooks write it, mirrors must copy it, and proxies must let it pass",
+	return failure.Advise(err, "check that this machine has the repository's whole URL, including a path such as /apt; "+
+		"if it has, ask the repository's admins to serve %s/: reprosign publish and the repository hooks write it, mirrors must copy it, and proxies must let it pass",
 		repoevidence.Directory(r.Suite))
 }
 

@@ -125,3 +125,13 @@ func TestARepositoryCannotChooseTheWitnesses(t *testing.T) {
 	testkit.Check(t, f.enable(f.Envelope))
 	f.wantRebuilt()
 }
+
+func TestALocationWithoutFilesLeadsToACheckOfTheURL(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	clear(f.served)
+	advice := fmt.Sprint(failure.Advice(f.enable(f.Envelope)))
+	if !strings.Contains(advice, "the repository's whole URL") {
+		t.Errorf("the advice is %s", advice)
+	}
+}
