@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/format/archivediff"
+	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
@@ -106,8 +107,21 @@ func (a *app) explain(ctx context.Context, t query.Target) (query.Explanation, e
 		if x.Comparison != nil && x.Differences != nil && len(x.Differences.Files) == 0 {
 			x.Differences.NotCompared = "" // it advises this very command
 		}
+	case t.File != "" && x.Release != nil && x.Release.State == "signed" && !x.Uncovered:
+		a.noteUncounted(ctx, conn, &x, t.File)
 	}
 	return x, err
+}
+
+// noteUncounted says why an index refuses a package although the package is signed.
+func (a *app) noteUncounted(ctx context.Context, conn *bus.Conn, x *query.Explanation, file string) {
+	p, err := a.newestPolicy(ctx, conn)
+	if err != nil { // The rest of the explanation needs no trust file.
+		return
+	}
+	if note := publisher.ExplainUncounted(&p.Policy, x.Release.Suite, file); note != "" {
+		x.Notes = append(x.Notes, note)
+	}
 }
 
 // warnOfMissingAgents names the stopped or missing processes that a release waits for.

@@ -31,7 +31,7 @@ func (a *app) additionFlags(cmd *cobra.Command, f *additionFlags) {
 }
 
 func (f *additionFlags) publisherFlag(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&f.addition.Publishers, "publisher", nil, "who may request it; may be given several times (default the setting name)")
+	cmd.Flags().StringArrayVar(&f.addition.Publishers, "publisher", nil, "who may request it, even if it exists already; may be given several times (default the setting name)")
 }
 
 // withAddition calls add with what the flags describe, and prints its result: first what becomes
@@ -39,6 +39,7 @@ func (f *additionFlags) publisherFlag(cmd *cobra.Command) {
 func (a *app) withAddition(ctx context.Context, f additionFlags, add func(setup.Installer, setup.Addition) (setup.Added, error), explain func(setup.Added)) error {
 	addition := f.addition
 	addition.NewKey, addition.SignerIsHere = a.newKey(f.key), f.key.signer.settings != ""
+	addition.PublishersAreNamed = addition.Publishers != nil
 	if addition.Publishers == nil && a.settings.Name != "" {
 		addition.Publishers = []string{a.settings.Name}
 	}

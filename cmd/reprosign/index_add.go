@@ -16,6 +16,10 @@ import (
 const (
 	ruleHelp        = "which packages must be rebuilt: report (none; the default), new or all"
 	publishedAsHelp = "name that clients know: the Codename or Suite for apt, the database's name for pacman"
+	ownKeyHelp      = `
+
+Without --key, it signs with the admin key that reprosign init or reprosign join stored beside the configuration.
+With --out and without --key, it only writes the unsigned policy.`
 )
 
 func (a *app) indexAddCommand() *cobra.Command {
@@ -23,13 +27,13 @@ func (a *app) indexAddCommand() *cobra.Command {
 	var suite string
 	var x policy.Index
 	cmd := &cobra.Command{
-		Use:   "add NAME --repository apt|pacman --key KEY…",
+		Use:   "add NAME --repository apt|pacman",
 		Short: "Add an index to a suite, with a signing key of its own",
 		Long: `Add the index of an apt or pacman repository to a suite, and print the entry for its clients. NAME is its name in the
 policy. For pacman it is also the name of the database, unless you pass --published-as.
 
-` + additionHelp,
-		Example: `  reprosign index add apt --repository apt --suite testing --published-as trixie --key admin-1.pem
+` + additionHelp + ownKeyHelp,
+		Example: `  reprosign index add apt --repository apt --suite testing --published-as trixie
   reprosign index add core --repository pacman --architecture x86_64 --import-key old.key --key admin-1.pem`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
@@ -37,6 +41,7 @@ policy. For pacman it is also the name of the database, unless you pass --publis
 				return failure.Usagef("--repository: %w", err)
 			}
 			x.Name = args[0]
+			f.proposal.ownKey = f.proposal.out == ""
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
 				return i.AddIndex(ctx, addition, suite, x)
 			}, func(added setup.Added) { a.explainClients(added.Repository) })
@@ -76,7 +81,7 @@ func (a *app) indexRuleCommand() *cobra.Command {
 	var f proposalFlags
 	var suite, index string
 	cmd := &cobra.Command{
-		Use:   "rule report|new|all --key KEY…",
+		Use:   "rule report|new|all",
 		Short: "Change which packages of an index need a decision",
 		Long: `Change the rule of an index. The rule says which packages need a decision, the record that the rebuilders agreed,
 before the signer signs an index that lists them:
@@ -86,12 +91,13 @@ before the signer signs an index that lists them:
   all      all packages
 
 The command creates the next policy as reprosign policy edit does: it shows what changes, signs with the keys of --key,
-and submits the policy when enough admins have signed.`,
-		Example: `  reprosign index rule new --key admin-1.pem
+and submits the policy when enough admins have signed.` + ownKeyHelp,
+		Example: `  reprosign index rule new
   reprosign index rule all --suite stable --index apt --key admin-1.pem --key admin-2.pem`,
 		Args:      cobra.ExactArgs(1),
 		ValidArgs: indexRules,
 		RunE: a.do(func(ctx context.Context, args []string) error {
+			f.ownKey = f.out == ""
 			return a.withProposal(ctx, f, func(p policyedit.Proposal) (policyedit.Result, error) {
 				return p.SetRule(ctx, suite, index, attest.IndexRule(args[0]))
 			})

@@ -161,7 +161,11 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 	}
 	q.Claim = attest.Digest{1} // the claim is added later, and SubmitSource has checked whether the suite requires one
 	if err := c.Policy.Admit(q); err != nil {
-		return failure.Advise(failure.New(failure.Denied, err), "nothing was requested; only the admins can change the policy, with reprosign policy edit")
+		err = failure.New(failure.Denied, err)
+		if c.isLeftOutOf(suite.Name) {
+			return failure.Advise(err, leftOutAdvice, suite.Name, c.Name)
+		}
+		return failure.Advise(err, "nothing was requested; only the admins can change the policy, with reprosign policy edit")
 	}
 	if keys := suite.TagKeys(q.Source); keys != nil {
 		key, err := source.VerifyTag(keys)
@@ -176,8 +180,10 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 				return failure.Advise(err, "the tag must be signed by %s; to have a new tag approved, run: reprosign approve --tag NAME --commit COMMIT --suite %s",
 					anyOf(keys), suite.Name)
 			}
-			return failure.Advise(err, "sign the tag (git tag --sign) with %s; the admins add another key with: reprosign policy edit --suite %s --tag-key SOURCE=FILE --key KEY",
-				anyOf(keys), suite.Name)
+			err = failure.Advise(err, "the admins add another key with: reprosign policy edit --suite %s --tag-key SOURCE=FILE --key KEY", suite.Name)
+			// Without the commit, Git would move the tag to whatever is checked out.
+			return failure.Advise(err, "check that the commit is yours; then sign the tag with %s and replace it: "+
+				"git tag --sign --force --message %[2]s %[2]s %[3]s && git push --force origin tag %[2]s", anyOf(keys), words.Shell(source.Tag), source.Commit)
 		}
 		c.Progress.Notef("the tag is signed by %v", key)
 		chosen := project.Choices{Source: q.Source, Version: q.Version, Tag: source.Tag, Subdirectory: source.Subdirectory, OnHosts: noEnvironment && g.Image == ""}

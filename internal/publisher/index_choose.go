@@ -38,6 +38,11 @@ func (n IndexName) Flags() []string {
 // String names the index for people.
 func (n IndexName) String() string { return fmt.Sprintf("index %s of suite %s", n.Index, n.Suite) }
 
+// allows reports whether an index has those parts of the name that are not empty.
+func (n IndexName) allows(t IndexTarget) bool {
+	return IndexName{cmp.Or(n.Suite, t.Suite.Name), cmp.Or(n.Index, t.Index.Name)} == t.Name()
+}
+
 func nameOf(r attest.IndexRequest) IndexName { return IndexName{r.Suite, r.Index} }
 
 // IndexTarget is an index of the policy.
@@ -98,39 +103,25 @@ func (ts indexTargets) one(what string) (IndexTarget, error) {
 	return ts[0], nil
 }
 
+func (c *Client) mayRequest(t IndexTarget) bool { return slices.Contains(t.Index.Publishers, c.Name) }
+
 // allowed returns the indexes that the publisher may request and that a name allows: at least
 // one. An empty format allows any.
 func (c *Client) allowed(format policy.IndexFormat, n IndexName) (indexTargets, error) {
 	if key, err := c.Policy.PublisherKey(c.Name); err != nil || key.Fingerprint() != c.Key.Fingerprint() {
 		return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no publisher %s with this key", c.Policy.Serial, c.Name), "check the settings name and key")
 	}
-	var all indexTargets
-	for i := range c.Policy.Suites {
-		s := &c.Policy.Suites[i]
-		for j := range s.Indexes {
-			all = append(all, IndexTarget{s, &s.Indexes[j]})
-		}
-	}
-	all = all.filter(func(t IndexTarget) bool {
-		return cmp.Or(format, t.Index.Format) == t.Index.Format && slices.Contains(t.Index.Publishers, c.Name)
-	})
-	advice := "the admins name indexes and their publishers in the policy; reprosign policy check shows them"
-	if len(all) > 0 {
-		advice = c.Name + " may request " + all.flags()
-	}
 	if n.Suite != "" && n.Index != "" {
 		s, x, err := c.Policy.AdmitIndex(c.Name, n.Suite, n.Index)
 		if err != nil {
-			return nil, failure.Advise(failure.New(failure.Denied, err), "%s", advice)
+			return nil, failure.Advise(failure.New(failure.Denied, err), "%s", c.missingIndexAdvice(format, n))
 		}
 		if format != "" && x.Format != format {
 			return nil, failure.Usagef("%v is for %s, not for %s", n, x.Format, format)
 		}
 		return indexTargets{{s, x}}, nil
 	}
-	all = all.filter(func(t IndexTarget) bool {
-		return IndexName{cmp.Or(n.Suite, t.Suite.Name), cmp.Or(n.Index, t.Index.Name)} == t.Name()
-	})
+	all := targetsOf(&c.Policy.Policy, format).filter(c.mayRequest).filter(n.allows)
 	if len(all) > 0 {
 		return all, nil
 	}
@@ -140,7 +131,8 @@ func (c *Client) allowed(format policy.IndexFormat, n IndexName) (indexTargets, 
 	} else if n.Suite != "" {
 		wanted = fmt.Sprintf("index of suite %q", n.Suite)
 	}
-	return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no %s for %s that %s may request", c.Policy.Serial, wanted, cmp.Or(format, policy.IndexFormat(indexformat.Names())), c.Name), "%s", advice)
+	return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no %s for %s that %s may request", c.Policy.Serial, wanted, cmp.Or(format, policy.IndexFormat(indexformat.Names())), c.Name),
+		"%s", c.missingIndexAdvice(format, n))
 }
 
 // ChooseIndex returns the index of the policy that a file is. Of those that the name allows, it is

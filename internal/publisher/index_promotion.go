@@ -30,39 +30,28 @@ func (q *indexRequest) explainOtherSuites(ctx context.Context, lines []string) {
 		}
 		return nil
 	})
-	for _, suite := range q.suitesThatDoNotCount() {
+	own, index, err := q.Policy.AdmitIndex(q.Name, q.as.Suite, q.as.Index)
+	if err != nil {
+		return
+	}
+	target := IndexTarget{own, index}
+	for _, suite := range q.Policy.Suites {
+		if target.counts(suite.Name) {
+			continue
+		}
 		if len(paths) == 0 {
 			return
 		}
-		decisions, err := q.Conn.FileDecisions(ctx, []string{suite}, slices.Collect(maps.Keys(paths)))
+		decisions, err := q.Conn.FileDecisions(ctx, []string{suite.Name}, slices.Collect(maps.Keys(paths)))
 		if err != nil {
 			return
 		}
 		for _, d := range decisions {
 			if file, asked := paths[d.File]; asked {
-				*byPath[file] = fmt.Sprintf("%s: it was decided in suite %s, which does not count for this index; submit its source with --suite %s, "+
-					"or ask the admins to give the index `also: [%[2]s]` (docs/guides/repositories.md#promote-a-package)", file, suite, q.as.Suite)
+				*byPath[file] = fmt.Sprintf("%s: it was decided in suite %s, which does not count for this index; %s",
+					file, suite.Name, otherSuiteAdvice(&q.Policy.Policy, target, &suite))
 				delete(paths, d.File)
 			}
 		}
 	}
-}
-
-// suitesThatDoNotCount returns the suites of the policy whose decisions cover nothing in the index.
-func (q *indexRequest) suitesThatDoNotCount() []string {
-	own, err := q.Policy.Suite(q.as.Suite)
-	if err != nil {
-		return nil
-	}
-	index, err := own.Index(q.as.Index)
-	if err != nil {
-		return nil
-	}
-	var others []string
-	for _, s := range q.Policy.Suites {
-		if s.Name != own.Name && !slices.Contains(index.Also, s.Name) {
-			others = append(others, s.Name)
-		}
-	}
-	return others
 }

@@ -3,6 +3,7 @@ package publisher
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -102,6 +103,9 @@ func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, cl
 		reply, err = c.send(ctx, bus.SubmitRequest{Request: sealed, Claim: claim, Files: filesOf(files)})
 		return reply.Missing, err
 	})
+	if bus.KindOf(err) == bus.KindDenied && c.isLeftOutOf(statement.Suite) {
+		return Submitted{}, failure.Advise(err, leftOutAdvice, statement.Suite, c.Name)
+	}
 	if err != nil {
 		return Submitted{}, submitFailed(err)
 	}
@@ -121,6 +125,20 @@ func (c *Client) send(ctx context.Context, q bus.SubmitRequest) (bus.SubmitReply
 		c.Progress.Warnf("the request is not marked as urgent, because the coordinator is older than this program")
 	}
 	return reply, err
+}
+
+const leftOutAdvice = "nothing was opened; the admins can allow it: reprosign suite add %s --publisher %s"
+
+// isLeftOutOf reports whether the policy has a suite, but does not let this publisher request it.
+func (c *Client) isLeftOutOf(suite string) bool {
+	if c.Policy == nil {
+		return false
+	}
+	if _, err := c.Policy.Suite(suite); err != nil {
+		return false
+	}
+	own, err := c.Policy.Publisher(c.Name)
+	return err == nil && !slices.Contains(own.Suites, suite)
 }
 
 // submitFailed adds what a publisher can do.

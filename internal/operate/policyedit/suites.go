@@ -56,12 +56,30 @@ func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []str
 		like.Tags[i].Keys = slices.Clone(like.Tags[i].Keys)
 	}
 	p.Suites = append(p.Suites, like)
+	return AllowSuite(p, name, publishers)
+}
+
+// AllowSuite lets publishers request the releases of a suite.
+func AllowSuite(p *policy.Policy, name string, publishers []string) error {
 	for _, who := range publishers {
 		entry, err := p.Publisher(who)
 		if err != nil {
 			return err
 		}
 		entry.Suites = with(entry.Suites, name)
+	}
+	return nil
+}
+
+// AllowIndex lets publishers request an index.
+func AllowIndex(p *policy.Policy, suite, index string, publishers []string) error {
+	i, j, err := findIndex(p, suite, index)
+	if err != nil {
+		return err
+	}
+	x := &p.Suites[i].Indexes[j]
+	for _, who := range publishers {
+		x.Publishers = with(x.Publishers, who)
 	}
 	return nil
 }

@@ -29,6 +29,8 @@ type Addition struct {
 	Certificate  string   // file with the certificate of a key that the signer has already
 	Shared       bool     // the key may have other uses in the policy
 	Publishers   []string // who may request the suite or index
+	// PublishersAreNamed says that the person has named Publishers. Only then does an existing suite or index get them.
+	PublishersAreNamed bool
 }
 
 // hasKey reports whether the key exists already, so that clients may trust it.
@@ -76,6 +78,7 @@ func suiteItem(a Addition, name, like string) (item, error) {
 			}
 			return policyedit.AddSuite(next, name, *rules, a.Publishers, key.Signing)
 		},
+		access: suiteAccess(current, name),
 	}
 	if s, err := current.Suite(name); err == nil {
 		it.present = fileKeys(s)
@@ -97,6 +100,7 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		apply: func(next *policy.Policy, key additionKey) error {
 			return policyedit.AddIndex(next, s.Name, x, key.Signing)
 		},
+		access: indexAccess(s, x),
 	}
 	if existing, err := s.Index(x.Name); err != nil {
 		if err := a.checkPublishers(); err != nil {
@@ -169,6 +173,7 @@ type item struct {
 	noClients bool     // it takes over no repository
 	key       func(owner string) SigningKey
 	apply     func(*policy.Policy, additionKey) error
+	access    *access // nil if the item has no publishers of its own
 }
 
 // additionKey is the key of an item.
@@ -186,7 +191,7 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 	}
 	defer old.Forget()
 	if it.present != nil {
-		return addedBefore(a, it, c)
+		return addedBefore(ctx, a, it, c)
 	}
 	change := func(c Certificate) policyedit.Change {
 		key := additionKey{policyedit.Signing{Fingerprint: strings.Repeat("0", 40), Shared: a.Shared}, c.Certificate}
@@ -203,6 +208,7 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 		i.Warn("%s gets a new key, which the clients of an existing repository do not trust; "+
 			"to keep their key, pass --import-key FILE, and --shared if the policy has that key already", it.what)
 	}
+	i.noteLeftOut(a, it)
 	if a.Proposal.DryRun {
 		result, err := a.Proposal.Apply(ctx, change(i.previewKey(a, it, c)))
 		return Added{Result: result}, err
@@ -259,8 +265,8 @@ func (i Installer) existingKey(a Addition) (Certificate, *signingkey.Existing, e
 }
 
 // addedBefore is the result for an item that the policy in force has already. It must have the
-// key of c, unless that is empty.
-func addedBefore(a Addition, it item, c Certificate) (Added, error) {
+// key of c, unless that is empty. Only its publishers can change.
+func addedBefore(ctx context.Context, a Addition, it item, c Certificate) (Added, error) {
 	current := a.Proposal.Current
 	if a.hasKey() && !slices.Contains(it.present, c.Fingerprint()) {
 		err := failure.Usagef("policy %d has %s already, with another key than %s", current.Serial, it.what, c.Fingerprint())
@@ -272,6 +278,10 @@ func addedBefore(a Addition, it item, c Certificate) (Added, error) {
 	}
 	if s, err := ReadSigner(a.Signer); err == nil && c.File == "" {
 		c, _ = s.find(it.present[0])
+	}
+	if a.PublishersAreNamed && it.access.lacksAny(a.Publishers) {
+		result, err := a.Proposal.Apply(ctx, func(next *policy.Policy) error { return it.access.allow(next, a.Publishers) })
+		return Added{Result: result, Certificate: c}, err
 	}
 	return Added{Result: a.Proposal.InForce(it.what), Certificate: c}, nil
 }

@@ -1,0 +1,60 @@
+package setup
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+)
+
+// access says which publishers may request a suite or an index, and how others get that right.
+type access struct {
+	allowed []string // by the policy in force
+	allow   func(next *policy.Policy, publishers []string) error
+	command string // allows a further publisher if --publisher follows it
+}
+
+func suiteAccess(current *policy.Version, suite string) *access {
+	a := &access{
+		command: "reprosign suite add " + suite,
+		allow: func(next *policy.Policy, publishers []string) error {
+			return policyedit.AllowSuite(next, suite, publishers)
+		},
+	}
+	for _, p := range current.Publishers {
+		if slices.Contains(p.Suites, suite) {
+			a.allowed = append(a.allowed, p.Key.Name())
+		}
+	}
+	return a
+}
+
+func indexAccess(s *policy.Suite, x policy.Index) *access {
+	a := &access{
+		command: fmt.Sprintf("reprosign index add %s --repository %s --suite %s", x.Name, x.Format, s.Name),
+		allow: func(next *policy.Policy, publishers []string) error {
+			return policyedit.AllowIndex(next, s.Name, x.Name, publishers)
+		},
+	}
+	if existing, err := s.Index(x.Name); err == nil {
+		a.allowed = existing.Publishers
+	}
+	return a
+}
+
+func (a *access) lacksAny(publishers []string) bool {
+	return slices.ContainsFunc(publishers, func(name string) bool { return !slices.Contains(a.allowed, name) })
+}
+
+// noteLeftOut names the publishers that may not request a new item, so that the admin learns it before CI is refused.
+func (i Installer) noteLeftOut(a Addition, it item) {
+	if it.access == nil {
+		return
+	}
+	for _, p := range a.Proposal.Current.Publishers {
+		if name := p.Key.Name(); !slices.Contains(a.Publishers, name) {
+			i.Note("publisher %s may not request %s; to allow that afterwards, run: %s --publisher %[1]s", name, it.what, it.access.command)
+		}
+	}
+}

@@ -1,0 +1,106 @@
+package publisher
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// targetsOf returns the indexes of a policy that have a format. An empty format allows any.
+func targetsOf(p *policy.Policy, format policy.IndexFormat) indexTargets {
+	var all indexTargets
+	for i := range p.Suites {
+		s := &p.Suites[i]
+		for j := range s.Indexes {
+			all = append(all, IndexTarget{s, &s.Indexes[j]})
+		}
+	}
+	return all.filter(func(t IndexTarget) bool { return format == "" || t.Index.Format == format })
+}
+
+// counts reports whether the decisions of a suite cover packages in the index.
+func (t IndexTarget) counts(suite string) bool {
+	return t.Suite.Name == suite || slices.Contains(t.Index.Also, suite)
+}
+
+// publishingAdvice says how the packages of a suite get into a repository without a second release.
+func publishingAdvice(p *policy.Policy, suite string, format policy.IndexFormat) string {
+	counting := targetsOf(p, format).filter(func(t IndexTarget) bool { return t.counts(suite) })
+	if len(counting) > 0 {
+		return fmt.Sprintf("publish the packages of suite %s with %s", suite, counting.flags())
+	}
+	command := []string{fmt.Sprintf("reprosign index add %s --repository %[1]s --suite %s --rule all", format, suite)}
+	for _, publisher := range p.Publishers {
+		if slices.Contains(publisher.Suites, suite) {
+			command = append(command, "--publisher", publisher.Key.Name())
+		}
+	}
+	return fmt.Sprintf("publish with --suite %s after the admins have given that suite an index: %s", suite, strings.Join(command, " "))
+}
+
+// missingIndexAdvice is for a publisher who may request no index that fits a name and a format.
+func (c *Client) missingIndexAdvice(format policy.IndexFormat, n IndexName) string {
+	all := targetsOf(&c.Policy.Policy, format)
+	// Another index would refuse the packages of a suite that it does not count.
+	_, err := c.Policy.Suite(n.Suite)
+	if err == nil && format != "" && !slices.ContainsFunc(all, func(t IndexTarget) bool { return t.counts(n.Suite) }) {
+		return publishingAdvice(&c.Policy.Policy, n.Suite, format)
+	}
+	var advice []string
+	if own := all.filter(c.mayRequest); len(own) > 0 {
+		advice = append(advice, c.Name+" may request "+own.flags())
+	}
+	for _, t := range all.filter(n.allows) {
+		if !c.mayRequest(t) {
+			advice = append(advice, fmt.Sprintf("the admins can allow %v: reprosign index add %s --repository %s --suite %s --publisher %s",
+				t.Name(), t.Index.Name, t.Index.Format, t.Suite.Name, c.Name))
+		}
+	}
+	if advice == nil {
+		return "the admins add an index with reprosign index add; reprosign policy check shows the indexes and their publishers"
+	}
+	return strings.Join(advice, "; ")
+}
+
+// otherSuiteAdvice is for a package that was decided in a suite that the index does not count.
+func otherSuiteAdvice(p *policy.Policy, t IndexTarget, decidedIn *policy.Suite) string {
+	if !takesSourcesOf(t.Suite, decidedIn) {
+		return publishingAdvice(p, decidedIn.Name, t.Index.Format)
+	}
+	return fmt.Sprintf("submit its source with --suite %s, or ask the admins to give the index `also: [%s]` (docs/guides/repositories.md#promote-a-package)",
+		t.Suite.Name, decidedIn.Name)
+}
+
+// takesSourcesOf reports whether a suite has a back-end for the sources of another suite.
+func takesSourcesOf(s, other *policy.Suite) bool {
+	if slices.Contains(other.Backends, attest.GitBackend) {
+		return slices.Contains(s.Backends, attest.GitBackend)
+	}
+	return slices.ContainsFunc(other.Backends, func(backend string) bool { return slices.Contains(s.Backends, backend) })
+}
+
+// ExplainUncounted names the indexes for which a package that a suite has signed does not count as rebuilt,
+// and says how to publish the package. It returns "" if there is no such index.
+func ExplainUncounted(p *policy.Policy, suite, file string) string {
+	for _, format := range indexformat.All() {
+		if repository.EndingOf(format, file) == "" {
+			continue
+		}
+		var names []string
+		for _, t := range targetsOf(p, format.Name) {
+			if !t.counts(suite) {
+				names = append(names, t.Name().String())
+			}
+		}
+		if names != nil {
+			return fmt.Sprintf("A release of suite %s does not count for %s; %s", suite, words.Or(names), publishingAdvice(p, suite, format.Name))
+		}
+	}
+	return ""
+}
