@@ -45,7 +45,11 @@ func defaults() settings.Dashboard {
 }
 
 func newCommand(environ []string) *cobra.Command {
-	cmd := program.Command(environ, "reprosign-dashboard", "Show releases, votes and evidence, and serve the log", defaults(), run)
+	var cmd *cobra.Command
+	serve := func(ctx context.Context, s settings.Dashboard) error {
+		return run(ctx, s, cmd.Flag("config").Value.String())
+	}
+	cmd = program.Command(environ, "reprosign-dashboard", "Show releases, votes and evidence, and serve the log", defaults(), serve)
 	cmd.AddCommand(program.CheckCommand(environ, "Check whether a dashboard could start with this configuration", defaults(), check))
 	return cmd
 }
@@ -54,6 +58,9 @@ func newCommand(environ []string) *cobra.Command {
 func checkRequired(s settings.Dashboard) error {
 	if (s.Database.DSN == "") == (s.Database.DSNFile == "") {
 		return &program.UsageError{Err: errors.New("the configuration names no database, or two; set either database.dsn or database.dsn_file")}
+	}
+	if err := s.CheckInstallPage(); err != nil {
+		return &program.UsageError{Err: err}
 	}
 	if err := s.Owner.Check(); err != nil {
 		return &program.UsageError{Err: err}
@@ -74,7 +81,7 @@ func check(ctx context.Context, c *program.Checkup, s settings.Dashboard) {
 	c.Report("database", "its schema is up to date", err)
 }
 
-func run(ctx context.Context, s settings.Dashboard) error {
+func run(ctx context.Context, s settings.Dashboard, configFile string) error {
 	p, err := program.New(s.Log, s.Metrics)
 	if err != nil {
 		return err
@@ -98,6 +105,7 @@ func run(ctx context.Context, s settings.Dashboard) error {
 		if err := board.SetOwner(s.Owner.Name, s.Owner.URL); err != nil {
 			return err
 		}
+		board.SetInstallPage(func() string { return s.FindInstallPage(configFile) })
 		p.Measure(board)
 		group.Go(func() error { board.Run(ctx); return nil })
 		group.Go(func() error {

@@ -41,6 +41,8 @@ type Config struct {
 type Board struct {
 	readers
 
+	findInstallPage func() string // may be nil
+
 	marks        *insecureMarks
 	waiting      *longPoll
 	updates      *stream

@@ -111,6 +111,8 @@ func (ts *templates) asset(r *http.Request) (any, error) {
 // frame is a page with what every page shows.
 type frame struct {
 	Page any
+	// InstallPage is the URL of the instructions for users; it may be empty.
+	InstallPage string
 	// Exempt is how many files are exempt from the rules of indexes now, and
 	// EndSoon for how many of them that ends within two weeks.
 	Exempt, EndSoon int

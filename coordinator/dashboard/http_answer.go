@@ -41,7 +41,7 @@ func (b *Board) render(ctx context.Context, name string, value any, read time.Ti
 	if err != nil {
 		return response.File{}, err
 	}
-	framed := frame{Page: value, Exempt: len(exemptions), Read: attest.At(read)}
+	framed := frame{Page: value, InstallPage: b.installPage(), Exempt: len(exemptions), Read: attest.At(read)}
 	for _, e := range exemptions {
 		if endsSoon(e) {
 			framed.EndSoon++

@@ -50,6 +50,7 @@ func TestLongTheKeyringIsPublishedAsThePageSaysAndOldEvidenceGetsItsProof(t *tes
 	m.Env = append(m.Env, "REPROSIGN_CONFIG=/home/reprosign/config.toml")
 	_, printed := g.Follow(t, "operate/trust-files.md", func(*harness.Machine, string) {})
 	harness.Expect(t, printed, "exported policy 1,", "ok: log.example.org-keyring 1.", "signed, verified")
+	harness.Expect(t, m.Run(t, "curl -fsS http://127.0.0.1:8080/"), `href="https://pkg.example.org/apt/install/index.html">Install</a>`)
 
 	harness.Expect(t, m.Run(t, stricter), "exported policy 2,")
 	harness.Expect(t, m.Run(t, withTheNewestTrustFile),

@@ -1,0 +1,24 @@
+package dashboard_test
+
+import (
+	"net/http/httptest"
+	"testing"
+
+	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func TestThePagesLeadToTheInstallationPageIfThereIsOne(t *testing.T) {
+	t.Parallel()
+	h := newHouse(t)
+	refuseText(t, h.get("/").body, ">Install</a>")
+
+	board, err := dashboard.New(dashboard.Config{Reader: h.reader})
+	testkit.Check(t, err)
+	board.SetInstallPage(func() string { return "https://example.org/install/" })
+	h.server = httptest.NewServer(board.Handler())
+	t.Cleanup(h.server.Close)
+	for _, path := range []string{"/", "/indexes"} {
+		wantText(t, h.get(path).body, `href="https://example.org/install/">Install</a>`)
+	}
+}
