@@ -25,7 +25,7 @@ The job follows later policies by itself. Create the secret again after you have
 again; docs/guides/ci.md says when that is necessary.`,
 		Example: `  reprosign ci-secret | gh secret set PUBLISHER_SECRET --env release
   reprosign ci-secret --config ci/config.toml | gh secret set PUBLISHER_SECRET --env release`,
-		Args:    cobra.NoArgs,
+		Args: cobra.NoArgs,
 		RunE: a.do(func(context.Context, []string) error {
 			trust, err := a.trust()
 			if err != nil {

@@ -90,7 +90,7 @@ func (a *app) explainFirstTag(in setup.Installation, command string) {
 	} else {
 		a.Printf("  reprosign build --init")
 	}
-	a.Printf("Commit the new files with the release workflow (docs/guides/ci.md), and push a signed tag.")
+	a.Printf("Commit the new files with the release workflow (docs/start/quick-start.md), and push a signed tag.")
 	a.Printf("The release then appears at %s.", in.PagesURL())
 	a.warnOfLocalBus(in, command)
 }

@@ -36,6 +36,7 @@ mkdir planted && cp hello-doc_1.2_all.deb planted && dpkg-deb --root-owner-group
 func TestLongAVendorReachesConfirmedBuildsAndAddsAPartnerAsThePageSays(t *testing.T) {
 	t.Parallel()
 	g := harness.NewGuide(t, "one", "ci", "gamma")
+	g.Others = []string{"tags"}
 	ci := g.Machines["ci"]
 	ci.Run(t, theOldKey+builtInCI+"build 1.3 hello\n"+plantedInCI)
 	follow := func(step string) string {

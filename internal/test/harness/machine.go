@@ -26,6 +26,8 @@ type Machine struct {
 	Logs      []string
 	Env       []string
 	Mounts    string // further commands that prepare each shell, one a line
+	// HasArchiveKeys lets a machine in a namespace keep Debian's keys, because a proxy leads it to the archives.
+	HasArchiveKeys bool
 
 	host *host // nil unless [NewHosts] made it
 }
@@ -47,6 +49,9 @@ cd
 	switch {
 	case m.host != nil:
 		c = exec.Command("nsenter", "--all", "--target="+m.host.init, "sh", "-ec", "cd\n"+script)
+		inherited = nil
+	case m.HasArchiveKeys:
+		c = exec.Command("ip", "netns", "exec", m.Namespace, "unshare", "-m", "sh", "-ec", mounts+connected)
 		inherited = nil
 	case m.Namespace != "":
 		// Without the keys of Debian's archives, which nobody here could reach, builds use what is installed.

@@ -1,0 +1,139 @@
+//go:build long
+
+package guides_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+const quickStart = "start/quick-start.md#"
+
+// plainGoProgram is all that the vendor has at the beginning.
+const plainGoProgram = `mkdir .ssh
+ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
+cp .ssh/id_ed25519.pub me.pub
+git config --global user.name Maintainer
+git config --global user.email maintainer@example.org
+git init -q -b main widget
+cd widget
+git remote add origin https://github.com/example/widget
+printf 'module github.com/example/widget\n\ngo 1.24\n' >go.mod
+printf 'package main\n\nfunc main() { println("widget 1.0.0") }\n' >main.go
+git add .
+git commit -qm Begin`
+
+// rewriteInShell makes the later releases quick, because each build of the Go program takes minutes.
+const rewriteInShell = `cat >widget/.reprosign.yaml <<'END'
+go: false
+command: |
+  install -d -m 755 root/DEBIAN root/usr/bin
+  printf '#!/bin/sh\necho widget %s\n' "$REPROSIGN_VERSION" >root/usr/bin/widget
+  chmod 755 root/usr/bin/widget
+  sh keyring/build out
+  for arch in amd64 arm64; do
+    printf 'Package: widget\nVersion: %s\nArchitecture: %s\nMaintainer: M <m@example.org>\nDescription: works\n' "$REPROSIGN_VERSION" $arch >root/DEBIAN/control
+    dpkg-deb --root-owner-group --build root out
+  done
+outputs: ["out/*.deb"]
+END`
+
+const plantInBuiltPackage = `dpkg-deb --raw-extract widget_1.2.0_amd64.deb /srv/unpacked
+echo backdoor >/srv/unpacked/planted
+dpkg-deb --root-owner-group --build /srv/unpacked widget_1.2.0_amd64.deb`
+
+func TestLongACustomerOfTheQuickStartGetsEveryGoodRelease(t *testing.T) {
+	t.Parallel()
+	v := newVendor(t)
+	v.laptop.Run(t, plainGoProgram)
+
+	v.followQuickStart(t)
+	v.laptop.Run(t, rewriteInShell)
+	v.release(t, "1.1.0")
+	v.survivesTamperedBuild(t)
+	v.rollBack(t)
+	v.addPartner(t)
+	v.rotateIndexKey(t)
+}
+
+func (v *vendor) followQuickStart(t *testing.T) {
+	t.Helper()
+	twoLines := harness.Block(t, quickStart+"5-install", "customer")
+	harness.Expect(t, v.follow(t, quickStart+"1-set-up-the-server"), twoLines)
+	v.storeSecret(t)
+	v.follow(t, quickStart+"2-upload-the-installation-page")
+	v.follow(t, quickStart+"3-prepare-the-project")
+	v.follow(t, quickStart+"4-release")
+	v.wantWorkflowToSucceed(t, "v1.0.0")
+
+	harness.Expect(t, v.asCustomer(t, "curl -fsSL https://example.github.io/widget/apt/"), "install/")
+	v.asCustomer(t, twoLines)
+	v.wantAfterUpgrade(t, "1.0.0")
+	checkRPMs := "rpmkeys --dbpath /srv/rpm --import trust/stable.asc\nrpmkeys --dbpath /srv/rpm -K uploads/github/*.rpm"
+	harness.Expect(t, v.laptop.Run(t, checkRPMs), "digests signatures OK")
+}
+
+func (v *vendor) survivesTamperedBuild(t *testing.T) {
+	t.Helper()
+	v.tag(t, "v1.2.0")
+	printed, err := v.ci.runWorkflow(t, "v1.2.0", plantInBuiltPackage)
+	if err == nil {
+		t.Fatalf("the tampered build was released:\n%s", printed)
+	}
+	harness.Expect(t, printed, "planted")
+	v.wantAfterUpgrade(t, "1.1.0")
+
+	v.wantWorkflowToSucceed(t, "v1.2.0")
+	v.wantAfterUpgrade(t, "1.2.0")
+}
+
+var downgradeCommand = regexp.MustCompile("apt(-get)? install [^`\n]*")
+
+func (v *vendor) rollBack(t *testing.T) {
+	t.Helper()
+	printed := v.follow(t, quickStart+"if-a-release-is-bad")
+	v.wantAfterUpgrade(t, "1.2.0")
+	v.asCustomer(t, downgradeCommand.FindString(printed))
+	v.wantAfterUpgrade(t, "1.1.0")
+}
+
+func (v *vendor) addPartner(t *testing.T) {
+	t.Helper()
+	const step = "start/adopt.md#4-add-a-partner"
+	v.follow(t, step)
+	v.partner.Ready(t)
+	harness.Expect(t, v.server.Run(t, harness.Block(t, step, "tags")), "widget 1.1.0 amd64 (stable): signed, verified")
+	v.storeSecret(t)
+	if printed := v.release(t, "1.3.0"); strings.Contains(printed, "insecure") {
+		t.Errorf("a release that the partner has rebuilt is marked as insecure:\n%s", printed)
+	}
+}
+
+func (v *vendor) rotateIndexKey(t *testing.T) {
+	t.Helper()
+	v.follow(t, "operate/signing-key.md#1-create-the-new-key")
+	v.changeKeys(t, "--add-certificate rotation/new.asc --beside rotation/old.asc")
+	v.release(t, "1.4.0")
+	v.changeKeys(t, "--remove-certificate rotation/old.asc")
+	v.release(t, "1.5.0")
+
+	const checkWithOldKey = `git -C widget show gh-pages:apt/dists/stable/InRelease >InRelease
+gpg --no-options --homedir /srv --dearmor <rotation/old.asc >old.pgp
+! gpgv --keyring "$PWD/old.pgp" InRelease`
+	if printed := v.laptop.Run(t, checkWithOldKey); strings.Contains(printed, "Good signature") {
+		t.Errorf("the old key still signs the index:\n%s", printed)
+	}
+}
+
+// changeKeys has both admins sign a change of the policy, and gives the exported keys to the project.
+func (v *vendor) changeKeys(t *testing.T, flags string) {
+	t.Helper()
+	v.server.Run(t, "rm next.json\nreprosign policy edit "+flags+" --out next.json --yes --key "+firstAdmin)
+	v.partner.Run(t, "reprosign countersign next.json --key gamma/private/admin/gamma.pem")
+	v.server.Run(t, "reprosign policy edit next.json\nreprosign trust export --dir trust")
+	v.follow(t, quickStart+"2-upload-the-installation-page")
+	v.laptop.Run(t, "cp -r trust/keyring widget")
+}
