@@ -27,6 +27,21 @@ func (m *Machine) adviseOnDisk(err error) error {
 	return failure.Advise(err, "give %s free space on a writable file system, and retry; you can still remove packages", m.State)
 }
 
+// checkStateHasRoom returns an error if not even root can store a file in the state directory. The check then
+// cannot record its refusals, so the status has no other sign of them.
+func (m *Machine) checkStateHasRoom() error {
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(m.State, &disk); err != nil {
+		return fmt.Errorf("looking for free space in %s: %w", m.State, err)
+	}
+	lacksBlocks := disk.Blocks > 0 && disk.Bfree*uint64(disk.Bsize) < probeBytes
+	lacksInodes := disk.Files > 0 && disk.Ffree == 0
+	if lacksBlocks || lacksInodes {
+		return m.adviseOnDisk(fmt.Errorf("a new index or withdrawal stops installations, because it cannot be stored: %w", syscall.ENOSPC))
+	}
+	return nil
+}
+
 // Plan is what the input of a hook says about a transaction.
 type Plan interface {
 	// IsRemoval reports whether the user wants to remove packages, and the transaction unpacks nothing.

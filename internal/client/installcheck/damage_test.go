@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -130,6 +131,20 @@ func TestANewIndexOnAFullDiskWaitsForSpace(t *testing.T) {
 	f.wantRebuilt()
 	if f.storedIndex() != next {
 		t.Error("the index was rolled back")
+	}
+}
+
+func TestTheStatusReportsAFullDiskUntilSpaceIsFreed(t *testing.T) {
+	t.Parallel()
+	f := enableOnSmallDisk(t)
+	problems := func() string { return strings.Join(testkit.Must(f.machine.Status(t.Context()))[0].Problems, "\n") }
+	free := f.fillDisk()
+	if got := problems(); !strings.Contains(got, "no space left") {
+		t.Errorf("on a full disk, the problems are %q", got)
+	}
+	free()
+	if got := problems(); got != "" {
+		t.Errorf("with free space, the problems are %q", got)
 	}
 }
 

@@ -50,7 +50,7 @@ func (r *repository) status(ctx context.Context, enabled []*repository) *Status 
 	_, locateErr := r.locate(ctx)
 	checksum, checksumErr := verify.TrustChecksum(r.trust)
 	s.Checksum = checksum
-	problems := []error{checksumErr, adviseIfMoved(locateErr), r.checkHooks(ctx), r.checkPolicy(), r.checkNothingLost()}
+	problems := []error{checksumErr, adviseIfMoved(locateErr), r.checkHooks(ctx), r.checkPolicy(), r.checkNothingLost(), r.machine.checkStateHasRoom()}
 	for _, err := range append(problems, r.alarms()...) {
 		if err != nil {
 			s.Problems = append(s.Problems, failure.InlineAdvice(err).Error())
