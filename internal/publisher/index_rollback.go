@@ -146,7 +146,7 @@ func (q *indexRequest) adviseRollback(refusal error, packages []string) error {
 	if q.publication != nil && q.publication.IsRollback {
 		return refusal // A rollback is under way, and its caller knows the other packages that belong into the command.
 	}
-	return failure.Advise(refusal, "to withdraw the bad version and go back to the earlier version, an admin runs `%s`", q.rollbackCommand(packages...))
+	return failure.Advise(refusal, "if the newest published version is bad, an admin runs `%s`, which withdraws that version and goes back", q.rollbackCommand(packages...))
 }
 
 func (q *indexRequest) rollbackCommand(packages ...string) string {

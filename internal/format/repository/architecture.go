@@ -57,6 +57,9 @@ func ClientsArchitecture(format policy.IndexFormat, name string) string {
 }
 
 func dpkgArchitecture(name string) string {
+	if name == "any" {
+		return "" // In Debian's sources, any means one package for each architecture, and so is not pacman's word for all.
+	}
 	for _, k := range machineKinds {
 		if k.isCalled(name) {
 			return k.dpkg

@@ -57,7 +57,7 @@ func TestArchitecturesGetTheNamesThatClientsUse(t *testing.T) {
 	t.Parallel()
 	for format, names := range map[policy.IndexFormat]map[string]string{
 		policy.IndexApt: {
-			"aarch64": "arm64", "x86_64": "amd64", "AMD64": "amd64", "armv7": "armhf", "any": "all", "ppc64le": "ppc64el", "adm64": "",
+			"aarch64": "arm64", "x86_64": "amd64", "AMD64": "amd64", "armv7": "armhf", "any": "", "ppc64le": "ppc64el", "adm64": "",
 			"all": "all", "armel": "armel", "s390x": "s390x", "mips": "mips", "musl-linux-arm64": "musl-linux-arm64",
 		},
 		policy.IndexPacman: {
