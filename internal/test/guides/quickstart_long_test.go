@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
-const quickStart = "start/quick-start.md#"
+const quickStartPage = "start/quick-start.md#"
 
 // plainGoProgram is all that the vendor has at the beginning.
 const plainGoProgram = `mkdir .ssh
@@ -61,12 +61,12 @@ func TestLongACustomerOfTheQuickStartGetsEveryGoodRelease(t *testing.T) {
 
 func (v *vendor) followQuickStart(t *testing.T) {
 	t.Helper()
-	twoLines := harness.Block(t, quickStart+"5-install", "customer")
-	harness.Expect(t, v.follow(t, quickStart+"1-set-up-the-server"), twoLines)
+	twoLines := harness.Block(t, quickStartPage+"5-install", "customer")
+	harness.Expect(t, v.follow(t, quickStartPage+"1-set-up-the-server"), twoLines)
 	v.storeSecret(t)
-	v.follow(t, quickStart+"2-upload-the-installation-page")
-	v.follow(t, quickStart+"3-prepare-the-project")
-	v.follow(t, quickStart+"4-release")
+	v.follow(t, quickStartPage+"2-upload-the-installation-page")
+	v.follow(t, quickStartPage+"3-prepare-the-project")
+	v.follow(t, quickStartPage+"4-release")
 	v.wantWorkflowToSucceed(t, "v1.0.0")
 
 	harness.Expect(t, v.asCustomer(t, "curl -fsSL https://example.github.io/widget/apt/"), "install/")
@@ -94,7 +94,7 @@ var downgradeCommand = regexp.MustCompile("apt(-get)? install [^`\n]*")
 
 func (v *vendor) rollBack(t *testing.T) {
 	t.Helper()
-	printed := v.follow(t, quickStart+"if-a-release-is-bad")
+	printed := v.follow(t, quickStartPage+"if-a-release-is-bad")
 	v.wantAfterUpgrade(t, "1.2.0")
 	v.asCustomer(t, downgradeCommand.FindString(printed))
 	v.wantAfterUpgrade(t, "1.1.0")
@@ -134,6 +134,6 @@ func (v *vendor) changeKeys(t *testing.T, flags string) {
 	v.server.Run(t, "rm next.json\nreprosign policy edit "+flags+" --out next.json --yes --key "+firstAdmin)
 	v.partner.Run(t, "reprosign countersign next.json --key gamma/private/admin/gamma.pem")
 	v.server.Run(t, "reprosign policy edit next.json\nreprosign trust export --dir trust")
-	v.follow(t, quickStart+"2-upload-the-installation-page")
+	v.follow(t, quickStartPage+"2-upload-the-installation-page")
 	v.laptop.Run(t, "cp -r trust/keyring widget")
 }
