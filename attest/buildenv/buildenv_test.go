@@ -222,8 +222,8 @@ func TestOtherReleasesAndEarlierKeysVouchOnlyInSnapshots(t *testing.T) {
 
 func TestAnIrregularEntryVouchesForNothingAndStopsNothing(t *testing.T) {
 	t.Parallel()
-	a := newAptOf(t, "g_cc", "make")
-	if err := a.vouch(); !errors.Is(err, buildenv.ErrUnvouched) || !strings.Contains(err.Error(), "no list names package g_cc") {
+	a := newAptOf(t, "gcc_12", "make")
+	if err := a.vouch(); !errors.Is(err, buildenv.ErrUnvouched) || !strings.Contains(err.Error(), "no list names package gcc_12") {
 		t.Errorf("got %v", err)
 	}
 	a.list.Packages = a.list.Packages[1:]

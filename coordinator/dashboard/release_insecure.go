@@ -90,6 +90,14 @@ func noteOn(p *policy.Policy) *policyNote {
 // describesPolicy is a page that shows the level of a policy in a place of its own.
 type describesPolicy interface{ shownLevel() *level.Level }
 
+var (
+	_ describesPolicy = Home{}
+	_ describesPolicy = Log{}
+	_ describesPolicy = PolicyPage{}
+	_ describesPolicy = Release{}
+	_ describesPolicy = ApprovalPage{}
+)
+
 func (h Home) shownLevel() *level.Level         { return h.Level }
 func (l Log) shownLevel() *level.Level          { return l.Level }
 func (p PolicyPage) shownLevel() *level.Level   { return p.Level }

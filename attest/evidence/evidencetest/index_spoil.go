@@ -125,7 +125,7 @@ func IndexSpoils() []IndexSpoil {
 		{Name: "date in the future", Step: "dates", Why: "after the signer's clock", Before: decided(func(d *attest.IndexDecision) { d.Date = d.Decided + 301 })},
 		{Name: "no end", World: week, Step: "dates", Why: "no Valid-Until", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = 0 })},
 		{Name: "late end", World: week, Step: "dates", Why: "the policy allows", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = d.Date + 7*day + 1 })},
-		{Name: "end after more than a year", Step: "dates", Why: "the policy allows", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = d.Date + 366*day + 1 })},
+		{Name: "end after more than a year", Step: "dates", Why: "at most 366 days", Before: decided(func(d *attest.IndexDecision) { d.ValidUntil = d.Date + 366*day + 1 })},
 		{Name: "database with a date", World: Options{Index: policy.IndexPacman}, Step: "dates", Why: "has no dates", Before: decided(func(d *attest.IndexDecision) {
 			d.Date = d.Decided
 		})},

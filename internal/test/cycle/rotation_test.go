@@ -43,6 +43,7 @@ func TestAPublisherWithTheFirstTrustFileWritesForTheNewestPolicy(t *testing.T) {
 	}
 	fetch := func() *evidence.Bundle {
 		client.Deadline = time.Now().Add(testkit.Patience)
+		client.Conn.RepeatUntil(client.Deadline) // The command also asks again after a lost connection.
 		results := client.Wait(t.Context(), []query.Target{{Digest: release}}, publisher.WaitOptions{Until: "signed", OutDir: dir, BinarySignatures: true})
 		testkit.Check(t, results[0].Err)
 		return testkit.Must(verify.ReadBundle(filepath.Join(dir, release.String()+".evidence.json")))
