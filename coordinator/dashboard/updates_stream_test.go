@@ -222,6 +222,8 @@ func (r *told) Parts(context.Context, []attest.Digest) (map[attest.Digest]string
 
 func (r *told) Exemptions(context.Context) ([]coordinator.Exemption, error) { return nil, nil }
 
+func (r *told) Policies(context.Context) ([]*attest.Envelope, error) { return nil, nil }
+
 // wire connects clients to a server without a network, in a test whose time passes as soon as
 // everybody waits.
 type wire struct {
