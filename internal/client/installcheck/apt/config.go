@@ -161,6 +161,10 @@ func (c *config) runWrapped(ctx context.Context, wrapper []string, program strin
 	if err := os.WriteFile(file, c.text(), 0o600); err != nil {
 		return "", err
 	}
+	// apt's download user must reach the list of mirrors, which apt puts into a directory below TMPDIR.
+	if err := os.Chmod(dir, 0o711); err != nil {
+		return "", err
+	}
 	command := slices.Concat(wrapper, []string{program, "--config-file", file}, args)
 	// apt copies each InRelease file that it reads to TMPDIR.
 	out, stderr, err := c.tool(command, "TMPDIR="+dir).Output(ctx)
