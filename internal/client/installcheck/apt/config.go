@@ -156,13 +156,13 @@ func (c *config) runWrapped(ctx context.Context, wrapper []string, program strin
 	if err != nil {
 		return "", err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // nobody else can read it
+	defer os.RemoveAll(dir) //nolint:errcheck // nobody else can read its files
 	file := filepath.Join(dir, "apt.conf")
 	if err := os.WriteFile(file, c.text(), 0o600); err != nil {
 		return "", err
 	}
 	// apt's download user must reach the list of mirrors, which apt puts into a directory below TMPDIR.
-	if err := os.Chmod(dir, 0o711); err != nil {
+	if err := os.Chmod(dir, 0o711); err != nil { //nolint:gosec // that user must pass through it
 		return "", err
 	}
 	command := slices.Concat(wrapper, []string{program, "--config-file", file}, args)
