@@ -23,7 +23,8 @@ func (a *app) suiteAddCommand() *cobra.Command {
 		Use:   "add NAME",
 		Short: "Add a suite, with a signing key of its own",
 		Long: `Add a suite, which is a group of releases with the same rules. The new suite copies the rules of an existing suite,
-and gets its own signing key. To give it a repository index, run reprosign index add afterwards.
+and gets its own signing key. If the suite signs rpm packages, a new key is of type rsa4096 by default. To give the suite
+a repository index, run reprosign index add afterwards.
 
 With --git the suite releases from Git tags, and signs all kinds of files. --tag-key names the keys that must have signed
 the tags. The suite then releases no source that lacks a tag key, unless you pass --signed-tags-only off. Without --tag-key,
@@ -31,8 +32,8 @@ the publisher chooses the commit. --image allows builds in a container image. --
 environments are made from; by default they come from the archives of the other suite.
 
 With --git --rpm it signs only rpm packages, and also makes the signatures that rpm and dnf read; reprosign attach inserts
-them. A new key is then of type rsa4096 by default. If your tags also build tarballs or debs, pass --key-type rsa4096
-instead of --rpm, and then turn on --rpm-headers with reprosign policy edit.
+them. If your tags also build tarballs or debs, pass --key-type rsa4096 instead of --rpm, and then turn on --rpm-headers
+with reprosign policy edit.
 
 ` + additionHelp + `
 

@@ -66,7 +66,8 @@ func (i Installer) AddSuite(ctx context.Context, a Addition, name, like string) 
 func suiteItem(a Addition, name, like string) (item, error) {
 	current := a.Proposal.Current
 	like = cmp.Or(like, current.Suites[0].Name)
-	if _, err := current.Suite(like); err != nil {
+	model, err := current.Suite(like)
+	if err != nil {
 		return item{}, failure.Usagef("--like: %w", err)
 	}
 	it := item{
@@ -78,7 +79,8 @@ func suiteItem(a Addition, name, like string) (item, error) {
 			}
 			return policyedit.AddSuite(next, name, *rules, a.Publishers, key.Signing)
 		},
-		access: suiteAccess(current, name),
+		access:    suiteAccess(current, name),
+		signsRPMs: model.RPMHeaders,
 	}
 	if s, err := current.Suite(name); err == nil {
 		it.present = fileKeys(s)
@@ -171,6 +173,7 @@ type item struct {
 	suite     string
 	present   []string // fingerprints of its certificates, if the policy in force has it
 	noClients bool     // it takes over no repository
+	signsRPMs bool     // its key signs rpm headers
 	key       func(owner string) SigningKey
 	apply     func(*policy.Policy, additionKey) error
 	access    *access // nil if the item has no publishers of its own
@@ -220,6 +223,9 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 	}
 	if err != nil {
 		return Added{}, err
+	}
+	if it.signsRPMs {
+		warnOfRPMKey(it.suite, c, i.Warn)
 	}
 	if n := len(a.Proposal.Current.Signers); n > 1 {
 		i.Warn("the policy has %d signers; %s", n, shareKeysAdvice)
@@ -304,6 +310,9 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *signing
 	k := it.key(answers.UserID)
 	k.UserID = cmp.Or(a.UserID, k.UserID)
 	k.Type = a.Type
+	if it.signsRPMs && old == nil { // Older versions of rpm lack Ed25519.
+		k.Type = cmp.Or(k.Type, RSA4096)
+	}
 	s, here, err := a.signer()
 	if err != nil {
 		return Certificate{}, err

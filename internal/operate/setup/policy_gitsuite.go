@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"cmp"
 	"context"
 	"reflect"
 	"slices"
@@ -20,16 +19,8 @@ func (i Installer) AddGitSuite(ctx context.Context, a Addition, git policyedit.G
 }
 
 // AddRPMSuite is [Installer.AddGitSuite] for a suite that signs only rpm packages, also inside.
-// A new key is an RSA key by default, which every rpm can verify.
 func (i Installer) AddRPMSuite(ctx context.Context, a Addition, git policyedit.Git, like string) (Added, error) {
-	if !a.hasKey() {
-		a.Type = cmp.Or(a.Type, RSA4096)
-	}
-	added, err := i.addGitSuite(ctx, a, git, like, true)
-	if err == nil && added.Certificate.Certificate != nil {
-		warnOfRPMKey(git.Suite, added.Certificate, i.Warn)
-	}
-	return added, err
+	return i.addGitSuite(ctx, a, git, like, true)
 }
 
 func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.Git, like string, rpm bool) (Added, error) {
@@ -51,6 +42,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		}
 	}
 	it.noClients = true
+	it.signsRPMs = it.signsRPMs || rpm
 	addSuite := it.apply
 	it.apply = func(next *policy.Policy, key additionKey) error {
 		if err := addSuite(next, key); err != nil {
