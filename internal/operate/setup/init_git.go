@@ -1,11 +1,14 @@
 package setup
 
 import (
+	"strings"
+
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/source/project"
 )
 
 // readTagKeys reads the files of --tag-key, and sets the answers that this flag implies.
@@ -14,7 +17,29 @@ func (o *InitOptions) readTagKeys() (keys []policyedit.TagKeyFile, err error) {
 		o.Answers.Git = true
 		o.Answers.ConfirmedBuilds = true
 	}
-	return policyedit.ReadTagKeys(o.TagKeys)
+	keys, err = policyedit.ReadTagKeys(o.TagKeys)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range keys {
+		if err := checkTagSource(key.Source); err != nil {
+			return nil, err
+		}
+	}
+	return keys, nil
+}
+
+// checkTagSource refuses a source that no project can have, such as OWNER/NAME. The policy would accept
+// it, and the admin would learn of the mistake only when CI submits the first tag.
+func checkTagSource(source string) error {
+	prefix := strings.TrimSuffix(source, "*")
+	if prefix == "" {
+		return nil
+	}
+	if err := project.CheckName(prefix); err != nil {
+		return failure.Advise(failure.Usagef("--tag-key: %w", err), "write only the project's name before the =, as in --tag-key widget=me.pub")
+	}
+	return nil
 }
 
 // checkTagKeys requires the tag keys until the first policy exists, because no other file keeps them.

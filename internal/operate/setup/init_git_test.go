@@ -82,6 +82,20 @@ func TestInitAsksNothingMoreWithATagKey(t *testing.T) {
 	}
 }
 
+func TestInitRefusesATagKeyForASourceThatNoProjectCanHave(t *testing.T) {
+	t.Parallel()
+	file := strings.TrimPrefix(newTagKey(t)[0], "widget=")
+	for source, wantRefusal := range map[string]bool{
+		"widget": false, "Ping_exporter": false, "tools-*": false, "*": false,
+		"example/widget": true, "https://github.com/example/widget": true, "my widget": true, "*-tools": true,
+	} {
+		o := InitOptions{TagKeys: []string{source + "=" + file}}
+		if _, err := o.readTagKeys(); (err != nil) != wantRefusal {
+			t.Errorf("%s: got %v, want a refusal: %t", source, err, wantRefusal)
+		}
+	}
+}
+
 func TestARepeatedInitNeitherLosesNorIgnoresTagKeys(t *testing.T) {
 	t.Parallel()
 	keys := newTagKey(t)

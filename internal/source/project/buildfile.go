@@ -117,7 +117,7 @@ func parseBuildFile(data []byte, rules Rules) (buildFile, error) {
 // settings returns the readers of the settings that a version of the rules has.
 func (f *buildFile) settings(rules Rules) map[string]reader {
 	known := map[string]reader{
-		"name":     text(&f.name, checkName),
+		"name":     text(&f.name, CheckName),
 		"packages": texts("packages", &f.packages, checkPackage),
 		"image":    text(&f.image, policy.CheckImage),
 		"command":  text(&f.command, checkCommand),
@@ -207,8 +207,8 @@ func (f *buildFile) readGo(n ast.Node) error {
 
 var namePattern = regexp.MustCompile(`\A[A-Za-z0-9][A-Za-z0-9._+-]{0,99}\z`)
 
-// checkName admits names of sources that can begin a file name.
-func checkName(s string) error {
+// CheckName admits the names of sources that can begin a file name. No project has another name.
+func CheckName(s string) error {
 	if !namePattern.MatchString(s) {
 		return fmt.Errorf("%.100q is not a name: expected a letter or digit, then at most 99 letters, digits and . _ + -", s)
 	}
@@ -228,7 +228,7 @@ func checkInputName(s string) error {
 	if s == buildenv.SourceName || gitsource.IsPackName(s) {
 		return fmt.Errorf("the name %s is reserved", s)
 	}
-	return checkName(s)
+	return CheckName(s)
 }
 
 // checkInputURL refuses file URLs, by which a tree could probe the files of whoever builds it.

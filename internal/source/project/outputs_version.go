@@ -27,7 +27,7 @@ func (p *Project) otherVersion(built fs.FS, pattern, name, version string) error
 	}
 	matches, err := p.glob(built, strings.ReplaceAll(marked, mark, "*"))
 	for _, match := range matches {
-		if m := expression.FindStringSubmatch(path.Base(match)); m != nil && checkName(m[0]) == nil {
+		if m := expression.FindStringSubmatch(path.Base(match)); m != nil && CheckName(m[0]) == nil {
 			c := &packaging.Contradiction{File: m[0], What: "version", Requested: version, Found: m[1]}
 			return fmt.Errorf("%w; %s", c, versionAdvice(c, "fix the version in the project and tag again, or have the command set it"))
 		}

@@ -143,7 +143,7 @@ func (f buildFile) wants(setting *bool) bool {
 
 // nameBy takes a file's name for the project, unless an earlier file had one.
 func (p *Project) nameBy(file, name string) {
-	if p.name == "" && checkName(name) == nil {
+	if p.name == "" && CheckName(name) == nil {
 		p.name = name
 		p.namedIn = file
 	}
@@ -217,7 +217,7 @@ var versionPattern = regexp.MustCompile(`\A[A-Za-z0-9][A-Za-z0-9._+~-]{0,99}\z`)
 // CheckRelease returns an error if the tree cannot be released under this name and version. If it
 // names others, the error is a *[packaging.Contradiction].
 func (p *Project) CheckRelease(source, version string) error {
-	if err := checkName(source); err != nil {
+	if err := CheckName(source); err != nil {
 		return fmt.Errorf("source name: %w; write a name into %s", err, FileName)
 	}
 	if !versionPattern.MatchString(version) {

@@ -26,7 +26,7 @@ func (f *buildFile) readSubdirectories(n ast.Node) error {
 	f.subdirectories = map[string]string{}
 	for _, pair := range mapping.Values {
 		var name string
-		if err := text(&name, checkName).read("subdirectories", pair.Key); err != nil {
+		if err := text(&name, CheckName).read("subdirectories", pair.Key); err != nil {
 			return err
 		}
 		err := scalar(func(dir string) error {
