@@ -65,7 +65,7 @@ func (a *app) explainClients(r setup.Repository) {
 	}
 	who := "Clients"
 	if r.KeepsClients {
-		a.Printf("Existing clients that trust this key change nothing.")
+		a.Printf("Existing clients that trust this key change nothing, if you publish in a copy of their repository.")
 		who = "New clients"
 	}
 	a.Printf("%s need the certificate %s, and this entry with your URL:", who, shellPath(r.Certificate))

@@ -46,13 +46,12 @@ func (run *publishRun) findMove() (*move, error) {
 	return m, nil
 }
 
-// warnOfUnseenIndex is for a person who has moved the other tool's index away, or has chosen another name or directory.
+// warnOfUnseenIndex is for a person who has moved the other tool's index away, or has chosen another name.
 func (run *publishRun) warnOfUnseenIndex(b *base) {
 	if run.format.Name != policy.IndexApt || osfile.Exists(b.path) || b.last != nil {
 		return
 	}
 	if !run.repo.HasForeignPool() {
-		run.Progress.Notef("if clients already use a repository of another tool, publish in a copy of that repository, so that they go on getting updates")
 		return
 	}
 	run.Progress.Warnf("%s has packages of another tool, but no dists/%s/Release to compare with. That tool's clients get these updates only if the name, "+
