@@ -50,7 +50,8 @@ only times and owners differ. It shows how small text files differ, and names ot
 and Go. If a file differs, the exit status is 3, and nothing is written to --out.
 
 --init writes a .reprosign.yaml for the project's build system, and says what it could not detect. It never replaces
-a file. With --init=nfpm, a Go program gets tarballs, debs and rpms.`,
+a file. A Go program also gets debs and rpms if the checkout has the directory keyring from reprosign trust export, or
+if you pass --init=nfpm.`,
 		Example: `  reprosign build .
   reprosign build --init
   reprosign build .@v1.2 --once --out built

@@ -86,10 +86,8 @@ func (a *app) explainFirstTag(in setup.Installation, command string) {
 	a.Printf("In your project's checkout:")
 	if in.Index().Format == policy.IndexApt {
 		a.Printf("  cp -r trust/keyring .")
-		a.Printf("  reprosign build --init=nfpm    # for a plain Go program; otherwise --init")
-	} else {
-		a.Printf("  reprosign build --init")
 	}
+	a.Printf("  reprosign build --init")
 	a.Printf("Commit the new files with the release workflow (docs/start/quick-start.md), and push a signed tag.")
 	a.Printf("The release then appears at %s.", in.PagesURL())
 	a.warnOfLocalBus(in, command)

@@ -30,7 +30,7 @@ func passedOverGo(t *tree) string {
 	return ""
 }
 
-// draftGo returns nil also for a Go module that the built-in rule builds as its project does.
+// draftGo returns nil also for a Go module that needs no packages, and that the built-in rule builds as its project does.
 func draftGo(t *tree) (*draft, error) {
 	if !t.has("go.mod") {
 		return nil, nil
@@ -38,9 +38,9 @@ func draftGo(t *tree) (*draft, error) {
 	module := modfile.ModulePath([]byte(t.text("go.mod")))
 	files, config := findGoreleaser(t)
 	if files == nil {
-		return draftGoFlags(t, module)
+		return draftWithoutGoreleaser(t, module)
 	}
-	p := goreleaser.Project{Tree: t.Tree, Name: t.Name, Module: module}
+	p := goreleaser.Project{Tree: t.Tree, Name: t.Name, Module: module, NeedsPackages: t.needsPackages}
 	for _, file := range t.list(".github/workflows", "*.y*ml") {
 		p.Workflows = append(p.Workflows, t.text(file))
 	}
@@ -49,7 +49,7 @@ func draftGo(t *tree) (*draft, error) {
 		return nil, fmt.Errorf("%s: %w", words.Plain(files[0]), err)
 	}
 	if r == nil {
-		return draftGoFlags(t, module)
+		return draftWithoutGoreleaser(t, module)
 	}
 	d := &draft{kind: "goreleaser"}
 	d.addTranslation(t, r)
@@ -57,6 +57,13 @@ func draftGo(t *tree) (*draft, error) {
 		d.omitf("left out: %q; only %q was read", other, files[0])
 	}
 	return d, nil
+}
+
+func draftWithoutGoreleaser(t *tree, module string) (*draft, error) {
+	if t.needsPackages {
+		return draftNfpm(t, module)
+	}
+	return draftGoFlags(t, module)
 }
 
 // addTranslation fills in a draft that has no settings yet.

@@ -50,7 +50,7 @@ var goStamps = []struct {
 
 // goScripts returns the files in which projects call go build.
 func goScripts(t *tree) []string {
-	top := []string{"GNUmakefile", "Makefile", "makefile", "justfile", "Justfile", "Taskfile.yml", "Taskfile.yaml", "magefile.go", "build.sh"}
+	top := []string{"GNUmakefile", "Makefile", "makefile", "justfile", "Justfile", "Taskfile.yml", "Taskfile.yaml", "magefile.go", "build.sh", ".promu.yml"}
 	return slices.Concat(top, t.list("scripts", "*build*"), t.list("scripts", "*release*"), t.list("hack", "*build*"), t.list(".github/workflows", "*.y*ml"))
 }
 

@@ -5,24 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/mod/modfile"
-
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 )
 
-// nfpmKind is the template for packages of a Go program. It applies only on request.
+// nfpmKind is the template for packages of a Go program.
 const nfpmKind = "nfpm"
-
-// nfpmConfig is a configuration for goreleaser, without the name and the builds. A deb gets Debian's
-// usual file name, except that a pre-release has no ~, which GitHub would replace.
-const nfpmConfig = `checksum: {name_template: SHA256SUMS}
-nfpms:
-  - formats: [deb, rpm]
-    file_name_template: "{{.PackageName}}_{{.Version}}_{{.Arch}}"
-    maintainer: "The maintainers of {{.ProjectName}}"
-    description: "The program {{.ProjectName}}"
-`
 
 // stampsAsTemplates translates the values of [goStamp] into goreleaser's templates. No template gives the
 // version of Go, so the translation leaves that flag out with a warning.
@@ -32,34 +20,27 @@ var stampsAsTemplates = strings.NewReplacer(
 )
 
 // draftNfpm describes the module's programs as a user of goreleaser would, and translates that description.
-func draftNfpm(t *tree) (*draft, error) {
-	if !t.has("go.mod") {
-		return nil, nil
-	}
+func draftNfpm(t *tree, module string) (*draft, error) {
 	programs, err := goPrograms(t)
 	if err != nil || len(programs) == 0 {
 		return nil, err
 	}
 	d := &draft{kind: nfpmKind}
-	module := modfile.ModulePath([]byte(t.text("go.mod")))
 	flags := d.nfpmLinkerFlags(t, module)
 
 	var config strings.Builder
-	config.WriteString(nfpmConfig)
-	if license := t.first("LICENSE", "LICENSE.md", "LICENSE.txt", "COPYING"); license != "" {
-		fmt.Fprintf(&config, "    contents: [{src: %s, dst: '/usr/share/doc/{{.PackageName}}/copyright'}]\n", license)
-	}
+	config.WriteString("checksum: {name_template: SHA256SUMS}\n")
 	fmt.Fprintf(&config, "project_name: %q\nbuilds:\n", strings.ToLower(t.Name)) // Debian allows no capitals.
 	for _, p := range programs {
 		fmt.Fprintf(&config, "  - {main: %q, binary: %q, ldflags: %q, targets: [linux_amd64, linux_arm64]}\n", goPackagePath(p), p.Name, flags)
 	}
-	r, err := goreleaser.Translate(config.String(), goreleaser.Project{Tree: t.Tree, Name: t.Name, Module: module})
+	r, err := goreleaser.Translate(config.String(), goreleaser.Project{Tree: t.Tree, Name: t.Name, Module: module, NeedsPackages: true})
 	if err != nil {
 		return nil, fmt.Errorf("the template %s: %w", nfpmKind, err)
 	}
 	d.addTranslation(t, r)
-	d.notef("the release has tarballs, debs and rpms for Linux on amd64 and arm64; you can change their maintainer and description in the command")
-	d.warnOfWhatNfpmIgnores(t)
+	d.notef("the programs are built for Linux on amd64 and arm64")
+	d.warnOfOtherPlatforms(t)
 	return d, nil
 }
 
@@ -73,10 +54,7 @@ func (d *draft) nfpmLinkerFlags(t *tree, module string) string {
 	return stampsAsTemplates.Replace(strings.Join(d.goLinkerFlags(t.code(script), module, t.Name), " "))
 }
 
-func (d *draft) warnOfWhatNfpmIgnores(t *tree) {
-	if files, _ := findGoreleaser(t); files != nil {
-		d.omitf("left out: what goreleaser builds for %q; to translate that, remove the build file and pass --init=go", files[0])
-	}
+func (d *draft) warnOfOtherPlatforms(t *tree) {
 	script, platforms := goPlatforms(t)
 	platforms = slices.DeleteFunc(platforms, func(p string) bool { return p == "linux/amd64" || p == "linux/arm64" })
 	if len(platforms) > 0 {
@@ -86,7 +64,7 @@ func (d *draft) warnOfWhatNfpmIgnores(t *tree) {
 
 // mentionNfpm names the template to the maintainer of a Go program whose build makes no packages.
 func (d *draft) mentionNfpm(t *tree) {
-	if t.rules.GoPrograms && !slices.Contains(d.locks, goreleaser.NfpmLock) {
+	if t.rules.GoPrograms && !t.needsPackages && !slices.Contains(d.locks, goreleaser.NfpmLock) {
 		d.notef("the programs get no deb or rpm packages; for those, remove the build file and pass --init=%s", nfpmKind)
 	}
 }

@@ -42,9 +42,18 @@ func TestTheTemplateNfpmPacksAPlainGoProgram(t *testing.T) {
 			files{"Makefile": "go build -ldflags '-X a.Version=$(V) -X a.Date=$(D) -X a.GoVersion=$(G)'"},
 			[]string{"-X a.Version=$REPROSIGN_TAG -X a.Date=$date", `left out: the linker flag "-X a.GoVersion`},
 		},
+		"linker flags for promu": {
+			files{".promu.yml": "build:\n  ldflags: |\n    -X a.Version={{.Version}}\n    -X a.Revision={{.Revision}}\n    -X a.Branch={{.Branch}}\n"},
+			[]string{"-X a.Version=$REPROSIGN_TAG -X a.Revision=$REPROSIGN_COMMIT", `left out: the linker flag "-X a.Branch`},
+		},
 		"other platforms": {files{"Makefile": "gox linux/amd64 darwin/arm64"}, []string{"builds for darwin/arm64\n"}},
-		"goreleaser":      {files{".goreleaser.yaml": ""}, []string{"-p deb", "--init=go"}},
-		"library":         {files{"main.go": "package hello"}, []string{"error: the commit has nothing to release with nfpm"}},
+		"goreleaser":      {files{".goreleaser.yaml": ""}, []string{"-p deb", "-p rpm", "darwin", "!left out"}},
+		"goreleaser with variants": {
+			files{".goreleaser.yaml": "{project_name: Hello, builds: [{goos: [linux], goarch: [arm, 386], goarm: [6, 7]}]}"},
+			[]string{"name: hello", "-p deb", "armv6.deb", "!left out", "!usual file names", "!would refuse"},
+		},
+		"goreleaser with packages": {files{".goreleaser.yaml": "nfpms: [{formats: [deb]}]"}, []string{"-p deb", "!-p rpm"}},
+		"library":                  {files{"main.go": "package hello"}, []string{"error: the commit has nothing to release with nfpm"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			expect(t, generated(t, goProgramWith(c.files), scaffold.Options{Kind: "nfpm", Archives: noArchives}), c.want...)
@@ -52,7 +61,7 @@ func TestTheTemplateNfpmPacksAPlainGoProgram(t *testing.T) {
 	}
 }
 
-func TestAGoProgramGetsPackagesOnlyOnRequestAndIsToldHow(t *testing.T) {
+func TestAGoProgramWithoutARepositoryGetsNoPackagesAndIsToldHow(t *testing.T) {
 	t.Parallel()
 	expect(t, generated(t, goProgramWith(nil), scaffold.Options{Archives: noArchives}), "--init=nfpm", "!-p deb")
 }

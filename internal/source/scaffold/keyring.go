@@ -17,6 +17,10 @@ func IsKeyringScript(text string) bool { return strings.Contains(text, "REPROSIG
 // addKeyringPackage adds the step that builds the keyring package. The step comes last, so that the
 // package cannot get into an archive of the checkout.
 func (d *draft) addKeyringPackage(t *tree) error {
+	if !makesDeb.MatchString(strings.Join(d.command, "\n")) {
+		d.warnf("the command makes no deb of your project, so your apt repository would offer only the keyring package; " +
+			"add steps that make a deb (docs/reference/build-file.md#a-deb-of-your-own)")
+	}
 	if len(d.command) == 0 {
 		if err := d.replaceRuleForGo(t); err != nil {
 			return err

@@ -13,23 +13,43 @@ func TestEveryTemplateBuildsTheKeyringPackageBesideItsOwnFiles(t *testing.T) {
 		files files
 		keeps string
 	}{
-		"autotools":         {"", files{"configure.ac": ""}, "\n  cd ..\n"},
-		"goreleaser":        {"", goProgramWith(files{".goreleaser.yaml": ""}), "bsdtar"},
-		"nfpm":              {"nfpm", goProgramWith(nil), "-p deb"},
-		"Go":                {"", goProgramWith(nil), "go build"},
-		"Go with platforms": {"", goProgramWith(files{"Makefile": "gox linux/arm darwin/arm64"}), "darwin/arm64 linux/arm; do"},
-		"Go library":        {"", goProgramWith(files{"main.go": "package hello"}), "go: false"},
-		"Python":            {"", projects["Python with locks"].files, "python: true"},
-		"Meson":             {"", projects["meson with dist scripts"].files, "meson dist"},
-		"Cargo":             {"", projects["unpublished program"].files, "cargo build"},
-		"npm":               {"", projects["npm without a build"].files, "npm pack"},
-		"CMake":             {"", projects["CPack that no script uses"].files, ".tar.xz"},
-		"no build system":   {"", files{"README": ""}, "tarball: true"},
+		"autotools":        {"", files{"configure.ac": ""}, "\n  cd ..\n"},
+		"goreleaser":       {"", goProgramWith(files{".goreleaser.yaml": ""}), "bsdtar"},
+		"nfpm":             {"nfpm", goProgramWith(nil), "-p deb"},
+		"Go":               {"", goProgramWith(nil), "go build"},
+		"Go beside Python": {"python", goProgramWith(projects["Python with locks"].files), "python: true"},
+		"Go library":       {"", goProgramWith(files{"main.go": "package hello"}), "go: false"},
+		"Python":           {"", projects["Python with locks"].files, "python: true"},
+		"Meson":            {"", projects["meson with dist scripts"].files, "meson dist"},
+		"Cargo":            {"", projects["unpublished program"].files, "cargo build"},
+		"npm":              {"", projects["npm without a build"].files, "npm pack"},
+		"CMake":            {"", projects["CPack that no script uses"].files, ".tar.xz"},
+		"no build system":  {"", files{"README": ""}, "tarball: true"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := scaffold.Options{Kind: c.kind, Keyring: true, Archives: noArchives}
 			expect(t, generated(t, c.files, o), "\n  sh keyring/build reprosign-out\noutputs:", "mkdir reprosign-out", "reprosign-out/*", c.keeps)
 			checkGenerated(t, c.files, o)
+		})
+	}
+}
+
+func TestAProjectWithAKeyringGetsADebOfItsOwnOrAWarning(t *testing.T) {
+	t.Parallel()
+	const warning = "would offer only the keyring package"
+	for name, c := range map[string]struct {
+		files files
+		want  []string
+	}{
+		"Go":                          {goProgramWith(nil), []string{"-p deb", "!" + warning}},
+		"goreleaser without packages": {goProgramWith(files{".goreleaser.yaml": "version: 2"}), []string{"-p deb", "!" + warning}},
+		"goreleaser with only rpms":   {goProgramWith(files{".goreleaser.yaml": "nfpms: [{formats: [rpm]}]"}), []string{warning, "!--init=nfpm"}},
+		"goreleaser without Linux":    {goProgramWith(files{".goreleaser.yaml": "builds: [{goos: [darwin]}]"}), []string{warning}},
+		"Go library":                  {goProgramWith(files{"main.go": "package hello"}), []string{warning}},
+		"Cargo":                       {projects["unpublished program"].files, []string{warning}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			expect(t, generated(t, c.files, scaffold.Options{Keyring: true, Archives: noArchives}), c.want...)
 		})
 	}
 }

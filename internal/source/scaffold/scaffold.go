@@ -65,7 +65,7 @@ type kind struct {
 var kinds = []kind{
 	{"autotools", passedOverAutotools, draftAutotools},
 	{"go", passedOverGo, draftGo},
-	{nfpmKind, func(*tree) string { return "" }, draftNfpm},
+	{nfpmKind, func(*tree) string { return "" }, draftGo}, // It is the template go with [tree].needsPackages.
 	{"python", func(*tree) string { return "" }, draftPython},
 	{"meson", passedOverMeson, draftMeson},
 	{"cargo", passedOverCargo, draftCargo},
@@ -86,7 +86,8 @@ func Kinds() []string {
 type Options struct {
 	// Kind is one of [Kinds]. If it is empty, the first that suits the tree is taken.
 	Kind string
-	// Keyring says that the checkout has the [KeyringScript], which need not be committed yet.
+	// Keyring says that the checkout has the [KeyringScript], which need not be committed yet. The
+	// project thus has an apt repository, and its release needs debs.
 	Keyring bool
 	// Archives is called if packages must be looked up. It is required. Its error becomes a note.
 	Archives func() (archive.Config, error)
@@ -108,7 +109,7 @@ type File struct {
 
 // Generate returns the build file for a source, whatever one it has. Errors have a [failure] status.
 func Generate(ctx context.Context, s Source, o Options) (*File, error) {
-	t := &tree{Source: s}
+	t := &tree{Source: s, needsPackages: o.Keyring || o.Kind == nfpmKind}
 	// The built-in rules may refuse a tree that a command can build, such as a program with cgo.
 	p, refusal := s.readWithoutBuildFile(ctx)
 	if refusal == nil {
@@ -182,9 +183,6 @@ func (w withoutBuildFile) Open(name string) (fs.File, error) {
 func choose(t *tree, only string) (*draft, error) {
 	for _, k := range kinds {
 		if only != "" && only != k.name {
-			continue
-		}
-		if only == "" && k.name == nfpmKind {
 			continue
 		}
 		d, err := k.draft(t)

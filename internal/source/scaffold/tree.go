@@ -24,8 +24,11 @@ type tree struct {
 
 	rules     project.Summary // what is built without a new build file
 	procedure procedure       // set only for templates
-	read      int
-	err       error
+	// needsPackages says that the release is for a package repository, so a Go program must be packed for it.
+	needsPackages bool
+
+	read int
+	err  error
 }
 
 // has reports whether there is a regular file, or a link to one.

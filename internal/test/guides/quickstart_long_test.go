@@ -22,28 +22,13 @@ git init -q -b main widget
 cd widget
 git remote add origin https://github.com/example/widget
 printf 'module github.com/example/widget\n\ngo 1.24\n' >go.mod
-printf 'package main\n\nfunc main() { println("widget 1.0.0") }\n' >main.go
+printf 'package main\n\nvar version string\n\nfunc main() { println("widget", version) }\n' >main.go
 git add .
 git commit -qm Begin`
 
-// rewriteInShell makes the later releases quick, because each build of the Go program takes minutes.
-const rewriteInShell = `cat >widget/.reprosign.yaml <<'END'
-go: false
-command: |
-  install -d -m 755 root/DEBIAN root/usr/bin
-  printf '#!/bin/sh\necho widget %s\n' "$REPROSIGN_VERSION" >root/usr/bin/widget
-  chmod 755 root/usr/bin/widget
-  sh keyring/build out
-  for arch in amd64 arm64; do
-    printf 'Package: widget\nVersion: %s\nArchitecture: %s\nMaintainer: M <m@example.org>\nDescription: works\n' "$REPROSIGN_VERSION" $arch >root/DEBIAN/control
-    dpkg-deb --root-owner-group --build root out
-  done
-outputs: ["out/*.deb"]
-END`
-
-const plantInBuiltPackage = `dpkg-deb --raw-extract widget_1.2.0_amd64.deb /srv/unpacked
+const plantInBuiltPackage = `dpkg-deb --raw-extract widget_1.2.0_all.deb /srv/unpacked
 echo backdoor >/srv/unpacked/planted
-dpkg-deb --root-owner-group --build /srv/unpacked widget_1.2.0_amd64.deb`
+dpkg-deb --root-owner-group --build /srv/unpacked widget_1.2.0_all.deb`
 
 func TestLongACustomerOfTheQuickStartGetsEveryGoodRelease(t *testing.T) {
 	t.Parallel()
@@ -51,8 +36,8 @@ func TestLongACustomerOfTheQuickStartGetsEveryGoodRelease(t *testing.T) {
 	v.laptop.Run(t, plainGoProgram)
 
 	v.followQuickStart(t)
-	v.laptop.Run(t, rewriteInShell)
 	v.release(t, "1.1.0")
+	v.rewriteInShell(t)
 	v.survivesTamperedBuild(t)
 	v.rollBack(t)
 	v.addPartner(t)
@@ -74,6 +59,13 @@ func (v *vendor) followQuickStart(t *testing.T) {
 	v.wantAfterUpgrade(t, "1.0.0")
 	checkRPMs := "rpmkeys --dbpath /srv/rpm --import trust/stable.asc\nrpmkeys --dbpath /srv/rpm -K uploads/github/*.rpm"
 	harness.Expect(t, v.laptop.Run(t, checkRPMs), "digests signatures OK")
+}
+
+// rewriteInShell makes the later releases quick, because each build of the Go program takes minutes.
+func (v *vendor) rewriteInShell(t *testing.T) {
+	t.Helper()
+	v.laptop.Run(t, "git -C widget rm -qr go.mod main.go tools")
+	v.follow(t, "reference/build-file.md#a-deb-of-your-own")
 }
 
 func (v *vendor) survivesTamperedBuild(t *testing.T) {

@@ -135,6 +135,7 @@ func (v *vendor) storeSecret(t *testing.T) {
 
 func (v *vendor) tag(t *testing.T, tag string) {
 	t.Helper()
+	v.laptop.Run(t, `printf '#!/bin/sh\necho widget %s\n' `+strings.TrimPrefix(tag, "v")+" >widget/widget.sh")
 	v.laptop.Run(t, "cd widget\ngit add .\ngit commit -q --allow-empty -m Next\ngit tag --sign -m Next "+tag)
 }
 

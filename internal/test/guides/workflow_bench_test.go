@@ -27,11 +27,12 @@ git config user.email maintainer@example.org
 git config user.signingKey /home/maintainer
 git config gpg.format ssh
 release() { git add -f . && git commit -qm "$1" && git tag --sign -m "$1" "$1"; }
+rm -f .goreleaser.y*ml # The plain release builds only two targets too.
 go mod edit -toolchain="$(go env GOVERSION)"
 git add -f .
 git commit -qm Import
 cp -r ../trust/keyring .
-reprosign build --init=nfpm
+reprosign build --init
 cp .reprosign.yaml ../build-file
 sed -i 's|^command:.*|&\n  mkdir reprosign-out; tar -czf reprosign-out/warm-up.tar.gz go.mod; exit|' .reprosign.yaml
 release v0.1.0

@@ -8,8 +8,11 @@ import (
 	"strings"
 )
 
-// platformSuffix ends goreleaser's default names.
-const platformSuffix = `_{{.Version}}_{{.Os}}_{{.Arch}}{{with .Arm}}v{{.}}{{end}}{{with .Mips}}_{{.}}{{end}}{{if ne .Amd64 "v1"}}{{.Amd64}}{{end}}`
+const (
+	// platformSuffix ends goreleaser's default names.
+	platformSuffix = `_{{.Version}}_{{.Os}}_{{.Arch}}` + variantSuffix
+	variantSuffix  = `{{with .Arm}}v{{.}}{{end}}{{with .Mips}}_{{.}}{{end}}{{if ne .Amd64 "v1"}}{{.Amd64}}{{end}}`
+)
 
 const archiveSettings = `id ids builds name_template format formats format_overrides files wrap_in_directory replacements
 	strip_binary_directory strip_parent_binary_folder builds_info allow_different_binary_count rlcp meta`

@@ -30,6 +30,8 @@ type Project struct {
 	Name, Module string
 	// Workflows are the texts of those for GitHub.
 	Workflows []string
+	// NeedsPackages asks for debs and rpms even if the configuration describes no packages.
+	NeedsPackages bool
 }
 
 // Release is what a build file needs to make a configuration's files.
@@ -82,6 +84,11 @@ func Translate(text string, p Project) (*Release, error) {
 	t := &translator{
 		Release: Release{Name: p.Name}, tree: p.Tree, config: config,
 		made: map[string]bool{}, packaged: map[string]target{}, noted: map[string]bool{},
+	}
+	if p.NeedsPackages && config.Get("nfpms") == nil {
+		if err := t.addDefaultPackages(); err != nil {
+			return nil, err
+		}
 	}
 	top, env := t.projectScope(p).withEnv(config.Get("env"))
 	builds := t.builds(top)

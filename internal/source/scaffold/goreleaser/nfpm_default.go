@@ -1,0 +1,40 @@
+package goreleaser
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
+)
+
+// defaultPackages stands in for the section nfpms. Debian allows no capitals in a package's name. A deb
+// gets Debian's usual file name, except that a pre-release has no ~, which GitHub would replace.
+const defaultPackages = `nfpms:
+  - formats: [deb, rpm]
+    package_name: "{{tolower .ProjectName}}"
+    file_name_template: '{{.PackageName}}_{{.Version}}_{{.Arch}}` + variantSuffix + `'
+    maintainer: "The maintainers of {{.ProjectName}}"
+    description: "The program {{.ProjectName}}"
+`
+
+var licenseFiles = []string{"LICENSE", "LICENSE.md", "LICENSE.txt", "COPYING"}
+
+// addDefaultPackages gives debs and rpms to a configuration that describes no packages.
+func (t *translator) addDefaultPackages() error {
+	text := defaultPackages
+	if at := slices.IndexFunc(licenseFiles, t.exists); at >= 0 {
+		text += fmt.Sprintf("    contents: [{src: %s, dst: '/usr/share/doc/{{.PackageName}}/copyright'}]\n", licenseFiles[at])
+	}
+	completed, err := yamlnode.Parse(text)
+	if err != nil {
+		return err
+	}
+	if t.config != nil {
+		maps.Copy(completed.Members, t.config.Members)
+	}
+	t.config = completed
+	t.notef("the debs and rpms contain only the programs and the license; in the command, check their maintainer and description, " +
+		"and add files such as systemd units to their contents")
+	return nil
+}
