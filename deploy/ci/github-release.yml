@@ -1,5 +1,5 @@
 # Releases a tag: build it, have the build confirmed and signed, add the debs to an apt repository, and
-# create a GitHub release. Copy it to .github/workflows/release.yml, and set INSTALL_SHA256.
+# create a GitHub release. Copy it to .github/workflows/reprosign.yml, and set INSTALL_SHA256.
 # docs/guides/ci.md explains the other values under env.
 #
 # Store the secret PUBLISHER_SECRET in the environment "release". Allow only the tags v* to use that
