@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
@@ -113,6 +114,9 @@ func (a *Agent) publishedURLs(f bus.BuildFile) ([]string, error) {
 	built := slices.ContainsFunc(vote.Artifacts, func(a attest.Artifact) bool { return a.Name == f.Name })
 	if !built || !j.request.ClaimPublic || f.File.Size > f.Limit() {
 		return nil, fs.ErrNotExist
+	}
+	if !reproduced.MeasuresPublished(j.request) {
+		return nil, &missingFileError{reason: "only the publisher has it, and reprosign explain FILE compares it on the publisher's machine"}
 	}
 	// The newest policy may name a mirror that was added for this purpose.
 	p := a.Trust.Newest()

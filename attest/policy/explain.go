@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
 // why is what an explanation begins with.
@@ -173,7 +174,7 @@ func (t *tally) claimHead(v *Verdict, builders int) (string, ReasonKind) {
 	}
 	head := headClaim
 	kind := ReasonClaimDiffers
-	if t.c.Request.ClaimPublic {
+	if reproduced.MeasuresPublished(t.c.Request) {
 		head = headPublished
 		kind = ReasonPublishedDiffers
 	}

@@ -119,6 +119,11 @@ func TestIdenticalBuildsThatAreNotTheClaimDiffer(t *testing.T) {
 	if got := policy.Evaluate(c, opened).Explanation; !strings.HasPrefix(got, "a rebuilt file differs from the published one") {
 		t.Errorf("with a public claim: %s", got)
 	}
+	c.Policy.Suites[0].Backends = []string{attest.GitBackend}
+	c.Request.Recipe = attest.Recipe{Backend: attest.GitBackend}
+	if got := policy.Evaluate(c, opened).Explanation; got != v.Explanation {
+		t.Errorf("with a public claim for a Git tag: %s", got)
+	}
 }
 
 func TestLateVotesAreComparedWithTheClaimedFiles(t *testing.T) {

@@ -42,12 +42,16 @@ func (d *diagnoses) write(ctx context.Context, tx pgx.Tx) error {
 // at a machine, and how many there are. It leaves out diagnoses that are older than within, and releases
 // that an admin has withdrawn. A publisher's withdrawal does not count, because the publisher may be the suspect.
 func (w *Writer) Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []coordinator.Suspect, count int, err error) {
-	// One rebuilder that differs from a published package is an everyday result of an import.
+	// One rebuilder that differs from a published package is an everyday result of an import. The claim
+	// for a Git tag is the publisher's own build, even if it is public.
 	rows, err := w.pool.Query(ctx, `
 		SELECT r.id, r.source, r.version, d.diagnosis, count(*) OVER ()
-		  FROM diagnoses d JOIN public_face.releases r ON r.id = d.release
+		  FROM diagnoses d
+		  JOIN public_face.releases r ON r.id = d.release
+		  JOIN openings o ON o.id = d.release
+		  JOIN requests q ON q.digest = o.request
 		 WHERE d.at > now() - $2::interval AND r.suite = ANY($1) AND r.embargo_over AND r.logged_at IS NULL AND r.id = r.newest
-		   AND (d.diagnosis ->> 'kind' IN ($3, $4) OR d.diagnosis ->> 'kind' = $5 AND r.claimed AND r.blind)
+		   AND (d.diagnosis ->> 'kind' IN ($3, $4) OR d.diagnosis ->> 'kind' = $5 AND r.claimed AND (r.blind OR q.git_source <> ''))
 		   AND NOT EXISTS (SELECT FROM withdrawals w WHERE w.release = r.id AND `+byAdmin+`)
 		 ORDER BY d.at DESC, r.id LIMIT $6`,
 		suites, within, bus.PublisherDiffers, bus.RebuilderDiffers, bus.TooFewBuilds, limit)

@@ -137,6 +137,29 @@ func TestAClaimedFileIsFoundIfNoRebuilderBuiltItAndTheEmbargoIsOver(t *testing.T
 	}
 }
 
+func TestOneRebuildMakesAPublicBuildASuspectOnlyIfItIsFromGit(t *testing.T) {
+	t.Parallel()
+	claim := evidencetest.PartialClaim(t, build(t, "planted", "hello.deb").artifacts)
+	for _, isFromGit := range []bool{true, false} {
+		w := newWorld(t)
+		s := w.submission("hello", "1.2", claim)
+		s.Request.ClaimPublic = true
+		if isFromGit {
+			s.Request.Recipe = evidencetest.GitRecipe(attest.GitSource{Tag: "v1.2", Commit: commitOf(1)})
+		}
+		s.Envelope = testkit.Must(s.Request.Seal(ed(t, s.Request.Publisher)))
+		s.Digest = s.Envelope.Digest()
+		release := w.openTagged(s)
+		rebuilt := build(t, "content", "hello.deb")
+		w.ingest(w.vote(release, "alpha", rebuilt), w.vote(release, "beta", rebuilt))
+		_, err := w.writer.EvaluateDue(t.Context(), 10, judging(coordinator.Conflict, tooFewBuilds))
+		testkit.Check(t, err)
+		if isSuspect := w.suspects() > 0; isSuspect != isFromGit {
+			t.Errorf("from Git: %t; suspect: %t", isFromGit, isSuspect)
+		}
+	}
+}
+
 func TestABuildThatVariesMakesNoMachineASuspect(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
@@ -143,7 +144,7 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*ranked) (
 		t.Signed = state == coordinator.Signed
 		t.Recipe = request.Recipe
 		t.Claimed = !request.Claim.IsZero()
-		t.ClaimPublic = request.ClaimPublic
+		t.MeasuresPublished = reproduced.MeasuresPublished(request)
 		tries[number-1] = append(tries[number-1], t)
 		return nil
 	})

@@ -20,6 +20,13 @@ func File(operators int, claim *attest.Claim, name string) bool {
 	return ByOperators(operators) || operators == 1 && isClaimed(claim, name)
 }
 
+// MeasuresPublished reports whether a request compares rebuilds with packages that users get already,
+// whatever the result is. A public claim for a Git tag is no such request: CI of a public project shows its
+// files to everybody, but they still wait for their signature. If they differ, CI may be compromised.
+func MeasuresPublished(r attest.Request) bool {
+	return r.ClaimPublic && r.Recipe.Backend != attest.GitBackend
+}
+
 // isClaimed compares no bytes, because a release that contradicts its claim is never decided.
 func isClaimed(claim *attest.Claim, name string) bool {
 	if claim == nil {

@@ -6,13 +6,14 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
 // builds are all builds of a release, in groups of equal builds.
 type builds struct {
 	groups    []group  // the largest first
 	silent    []string // the operators that have not answered, sorted
-	published bool     // the claim is about files that are public already
+	published bool     // the claim is about files that users get already
 }
 
 // group is the parties that built the same files.
@@ -23,7 +24,7 @@ type group struct {
 }
 
 func buildsOf(c policy.Case) builds {
-	b := builds{published: c.Request.ClaimPublic}
+	b := builds{published: reproduced.MeasuresPublished(c.Request)}
 	suite, err := c.Policy.Suite(c.Request.Suite)
 	if err != nil {
 		return b // nobody is invited to build for an unknown suite

@@ -115,6 +115,17 @@ func TestOneRebuildOfAPublishedPackageCastsNoSuspicion(t *testing.T) {
 	}
 }
 
+func TestThePublicBuildOfAGitTagIsAsSuspectAsASecretBuild(t *testing.T) {
+	t.Parallel()
+	c := caseOf(t, "y", "x")
+	want := diagnosis.Of(c)
+	c.Request.ClaimPublic = true
+	c.Request.Recipe.Backend = attest.GitBackend
+	if got := diagnosis.Of(c); got != want {
+		t.Errorf("got %q, want %q", got.Text, want.Text)
+	}
+}
+
 // forRandomCases calls test with seeded cases of up to four operators.
 func forRandomCases(t *testing.T, test func(c policy.Case, random *rand.Rand)) {
 	t.Helper()

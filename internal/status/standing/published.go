@@ -107,7 +107,7 @@ func (p Package) Published() (Published, error) {
 func (p Package) isPublishedUnlisted(t Try) bool {
 	makesPackages := t.Recipe.Backend == "debian" || t.Recipe.Backend == "archlinux"
 	switch {
-	case t.ClaimPublic: // The try only measures files that are public already.
+	case t.MeasuresPublished:
 		return true
 	case makesPackages && p.HasIndex: // The repository does not have the package yet, or no longer.
 		return false
@@ -120,7 +120,7 @@ func (p Package) isPublishedUnlisted(t Try) bool {
 
 // waitsForSignature reports whether there is a sign that the publisher publishes a try only if it is signed.
 func (p Package) waitsForSignature(t Try) bool {
-	return p.HasIndex || t.Claimed && !t.ClaimPublic || t.Recipe.Backend == attest.GitBackend
+	return p.HasIndex || t.Claimed && !t.MeasuresPublished || t.Recipe.Backend == attest.GitBackend
 }
 
 // stillCounts reports whether an earlier result holds while its version is built again. A good result

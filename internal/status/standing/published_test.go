@@ -21,8 +21,8 @@ var kindsOfTries = map[string]standing.Try{
 	"git-differs":   {Result: standing.Differs, Recipe: attest.Recipe{Backend: attest.GitBackend}},
 	"dsc-signed":    {Result: standing.Equal, Recipe: attest.Recipe{Backend: "debian"}},
 	"dsc-differs":   {Result: standing.Differs, Recipe: attest.Recipe{Backend: "debian"}},
-	"import-varies": {Result: standing.Differs, Claimed: true, ClaimPublic: true},
-	"import-other":  {Result: standing.Differs, Claimed: true, ClaimPublic: true, RebuildsAgree: true},
+	"import-varies": {Result: standing.Differs, Claimed: true, MeasuresPublished: true},
+	"import-other":  {Result: standing.Differs, Claimed: true, MeasuresPublished: true, RebuildsAgree: true},
 }
 
 // packageWith returns a package whose version 1 has the first tries, version 2 the second, and so on.

@@ -39,7 +39,9 @@ type Try struct {
 	Result   Result
 	Signed   bool
 
-	Claimed, ClaimPublic bool
+	Claimed bool
+	// MeasuresPublished says that the claim is about packages that users get already.
+	MeasuresPublished bool
 	// RebuildsAgree says of a try with the result [Differs] that all rebuilders built the same files.
 	RebuildsAgree bool
 }
