@@ -71,7 +71,7 @@ func (s *site) apply(o Options, p *policy.Version, repositories []enrol.Reposito
 		if err != nil {
 			return err
 		}
-		s.locate(location{Index: r.ID, URL: address, Source: firstSource(suite)})
+		s.locate(location{Index: r.ID, URL: address, Source: s.sourceOf(suite)})
 	}
 	if o.WebURL == "" {
 		return nil
@@ -124,12 +124,20 @@ func (s *site) locate(l location) {
 	s.Locations[i].URL = l.URL
 }
 
-// firstSource returns the first source that has tag keys of its own, if there is such a source.
-func firstSource(suite *policy.Suite) string {
+// sourceOf returns the source that users of a suite come for, or "" if no source has tag keys of its own. A later
+// suite copies the tag keys of the first suite, so a source that no other location offers is preferred.
+func (s *site) sourceOf(suite *policy.Suite) string {
+	first := ""
 	for _, rule := range suite.Tags {
-		if source := strings.ToLower(rule.Source); plainSource.MatchString(source) {
+		source := strings.ToLower(rule.Source)
+		if !plainSource.MatchString(source) {
+			continue
+		}
+		isOffered := slices.ContainsFunc(s.Locations, func(l location) bool { return l.Source == source })
+		if !isOffered {
 			return source
 		}
+		first = cmp.Or(first, source)
 	}
-	return ""
+	return first
 }

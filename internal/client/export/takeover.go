@@ -14,6 +14,7 @@ import (
 type takeover struct {
 	Package    string
 	Maintainer string
+	Version    version            // of the keys
 	Sources    []string           // the names of the .sources files
 	Keyrings   []enrol.Repository // whose lines install a keyring file
 }
@@ -21,7 +22,7 @@ type takeover struct {
 // addTakeover adds the files of the package NAME-keyring: its scripts to one directory, and the
 // files that the scripts install to another directory.
 func (p *packages) addTakeover(to *collection, name, scriptDir, dataDir string) takeover {
-	t := takeover{Package: name + "-keyring", Maintainer: p.maintainer()}
+	t := takeover{Package: name + "-keyring", Maintainer: p.maintainer(), Version: p.leastVersion()}
 	for _, o := range p.offers {
 		if o.IsApt() && o.Name == name {
 			p.addSourcesFile(to, dataDir, o)

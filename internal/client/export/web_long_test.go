@@ -113,12 +113,24 @@ func (s *shop) upgradeThroughRotation() {
 	s.wantUnknownKey(s.oldKey)
 }
 
+// downgradeKeyring follows the advice of a rollback after a rotation, which must not undo the rotation.
+func (s *shop) downgradeKeyring() {
+	s.signIndex(s.nextKey)
+	s.run("apt-get update --error-on=any\napt-get install --allow-downgrades widget-keyring=1.0")
+	s.signIndex(s.nextKey)
+	s.run("apt-get update --error-on=any")
+
+	s.signIndex(s.oldKey)
+	s.wantUnknownKey(s.oldKey)
+}
+
 func TestLongTheTwoLinesLastThroughARotation(t *testing.T) {
 	t.Parallel()
 	s := newAptShop(t)
 	s.run(s.lines)
 	s.run("echo '# an edit' >>/etc/apt/sources.list.d/widget.sources")
 	s.upgradeThroughRotation()
+	s.downgradeKeyring()
 	s.run("apt-get purge widget-keyring\ntest ! -e /etc/apt/sources.list.d/widget.sources")
 }
 
@@ -129,6 +141,7 @@ func TestLongTheKeyringPackageAlsoServesTheEntryOfTheLongerLines(t *testing.T) {
 	withoutCheck := strings.Join(lines[:len(lines)-1], "\n")
 	s.run("cd $TRUST\nrepository=" + s.url + "\n" + withoutCheck + "\napt-get install widget-keyring")
 	s.upgradeThroughRotation()
+	s.downgradeKeyring()
 }
 
 func TestLongRepeatingTheLinesRepairsAMissedRotationEvenWithAnOlderPackage(t *testing.T) {

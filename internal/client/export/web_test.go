@@ -107,6 +107,19 @@ func TestAnUnusableAddressChangesNothing(t *testing.T) {
 	}
 }
 
+func TestAnEditedManifestCannotPutCommandsIntoTheLines(t *testing.T) {
+	t.Parallel()
+	for _, value := range []string{repositoryURL, "https://example.org", "widget"} {
+		a := newProject(t, "widget")
+		a.exportWeb(export.Options{URLs: []string{repositoryURL}, WebURL: "https://example.org"})
+		edited := strings.Replace(a.files()["export.json"], `"`+value+`"`, `"`+value+`; reboot"`, 1)
+		testkit.Check(t, os.WriteFile(filepath.Join(a.dir, "export.json"), []byte(edited), 0o644))
+		if _, err := a.try(export.Options{}); err == nil {
+			t.Errorf("a command after %s is accepted", value)
+		}
+	}
+}
+
 func TestEachOfSeveralIndexesHasItsOwnAddressAndItsNameStaysText(t *testing.T) {
 	t.Parallel()
 	a := newProject(t, "widget")
@@ -127,6 +140,24 @@ func TestEachOfSeveralIndexesHasItsOwnAddressAndItsNameStaysText(t *testing.T) {
 	if strings.Contains(a.files()["web/install/index.html"], "<i>") {
 		t.Error("a name has become markup")
 	}
+}
+
+func TestTheSuiteOfAFurtherProjectIsNotNamedAfterTheTagKeysThatItHasCopied(t *testing.T) {
+	t.Parallel()
+	a := newProject(t, "widget")
+	a.exportWeb(export.Options{URLs: []string{repositoryURL}})
+	a.releaseTagsOf("widget", "gadget")
+	key := evidencetest.Certify(t, "Gadget")
+	a.changeSuite(func(s *policy.Suite) {
+		further := s.Indexes[0]
+		further.Name = "gadget"
+		s.Indexes = append(s.Indexes, further)
+		s.Certificates = append(slices.Clone(s.Certificates), policy.Certificate{Fingerprint: key.Fingerprint(), Use: policy.UseIndex, Index: "gadget"})
+	})
+	a.export(key.Armor())
+	a.exportWeb(export.Options{URLs: []string{"stable.gadget=https://pkg.example.org/gadget"}})
+	a.wantInFile("web/install/index.html", "apt install gadget gadget-keyring")
+	a.wantInFile("projects/gadget/keyring/control", "Package: gadget-keyring")
 }
 
 func TestTheInstallationsDashboardLearnsOfThePage(t *testing.T) {
