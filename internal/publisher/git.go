@@ -78,6 +78,9 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	case existing != nil:
 		return *existing, nil
 	}
+	if !s.Again {
+		c.Progress.warnOfOldKeyring(g.Checked.Project(), c.Policy, suite.Name)
+	}
 	if err := c.reviewGit(ctx, s, t, g); err != nil {
 		return Submitted{}, err
 	}

@@ -57,6 +57,9 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 	} else if head.Dirty {
 		o.Progress.Warnf("the checkout has uncommitted changes or untracked files, which are ignored")
 	}
+	if keyring {
+		o.Progress.WarnOfMissingTagKey(os.DirFS(o.Target.ProjectDir()), file.Source)
+	}
 	if err := writeLocks(o.Target.ProjectDir(), file.Locks); err != nil {
 		return nil, "", err
 	}

@@ -97,7 +97,9 @@ type Options struct {
 type File struct {
 	// Kind names the build system, such as "autotools".
 	Kind string
-	Text []byte
+	// Source is the name under which the project is released.
+	Source string
+	Text   []byte
 	// Locks are the texts of the lock files to write with the build file, by their paths from its directory.
 	Locks map[string]string
 	// Notes say what could not be known, and what the maintainer has to do or check.
@@ -153,7 +155,8 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 	d.lookUpNeeds(ctx, o)
 	d.supplyNfpmLock(t)
 	d.warnOfMissingLocks(ctx, t)
-	return &File{Kind: d.kind, Text: d.encode(), Locks: d.lockFiles, Notes: d.notes, Warnings: d.warnings}, context.Cause(ctx)
+	file := &File{Kind: d.kind, Source: cmp.Or(d.name, t.Name), Text: d.encode(), Locks: d.lockFiles, Notes: d.notes, Warnings: d.warnings}
+	return file, context.Cause(ctx)
 }
 
 // readWithoutBuildFile returns the project as the built-in rules alone would build it.

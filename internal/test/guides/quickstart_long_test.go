@@ -44,6 +44,31 @@ func TestLongACustomerOfTheQuickStartGetsEveryGoodRelease(t *testing.T) {
 	v.rotateIndexKey(t)
 }
 
+func TestLongTheAdviceForAMistypedProjectNameCorrectsTheInstallationPage(t *testing.T) {
+	t.Parallel()
+	one := harness.NewGuide(t, "one").Machines["one"]
+	one.Run(t, plainGoProgram)
+	one.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --tag-key wigdet=me.pub --dir ./reprosign")
+	one.Start(t, "reprosign run ./reprosign")
+	one.Ready(t)
+	one.Env = append(one.Env, "REPROSIGN_CONFIG=/home/reprosign/config.toml")
+	const prepare = `reprosign trust export --dir $trust --url https://pkg.example.org/apt
+rm -rf widget/keyring widget/.reprosign.yaml
+cp -r $trust/keyring widget
+reprosign build widget --init`
+
+	advice := regexp.MustCompile(`reprosign policy edit [^;]*`).FindString(one.Run(t, "trust=first\n"+prepare))
+	if advice == "" {
+		t.Fatal("build --init has not noticed the other name")
+	}
+	one.Run(t, strings.NewReplacer("FILE", "me.pub", "ADMINKEY", firstAdmin).Replace(advice)+" --remove-tag-rule wigdet --yes")
+	printed := one.Run(t, "trust=second\n"+prepare)
+	harness.Expect(t, printed, "apt install widget widget-keyring")
+	if strings.Contains(printed, "wigdet") {
+		t.Errorf("the mistyped name is still in use:\n%s", printed)
+	}
+}
+
 func (v *vendor) followQuickStart(t *testing.T) {
 	t.Helper()
 	twoLines := harness.Block(t, quickStartPage+"5-install", "customer")
@@ -52,7 +77,10 @@ func (v *vendor) followQuickStart(t *testing.T) {
 	v.follow(t, quickStartPage+"2-upload-the-installation-page")
 	v.follow(t, quickStartPage+"3-prepare-the-project")
 	v.follow(t, quickStartPage+"4-release")
-	v.wantWorkflowToSucceed(t, "v1.0.0")
+	printed := v.wantWorkflowToSucceed(t, "v1.0.0")
+	if n := strings.Count(printed, "note: insecure policy"); n > 3 {
+		t.Errorf("submit, attach and verify describe the policy %d times, want once each", n)
+	}
 
 	harness.Expect(t, v.asCustomer(t, "curl -fsSL https://example.github.io/widget/apt/"), "install/")
 	v.asCustomer(t, twoLines)
@@ -75,7 +103,12 @@ func (v *vendor) survivesTamperedBuild(t *testing.T) {
 	if err == nil {
 		t.Fatalf("the tampered build was released:\n%s", printed)
 	}
-	harness.Expect(t, printed, "planted")
+	harness.Expect(t, printed, "planted", "treat the publisher's machine as compromised")
+	if strings.Contains(printed, "archives failed") {
+		t.Errorf("the rebuilder has looked for the tampered file in Debian's archives:\n%s", printed)
+	}
+	// An attacker in CI can hide that output.
+	harness.Expect(t, v.server.Run(t, "! reprosign doctor"), "widget 1.2.0", "is compromised")
 	v.wantAfterUpgrade(t, "1.1.0")
 
 	v.wantWorkflowToSucceed(t, "v1.2.0")
@@ -108,8 +141,15 @@ func (v *vendor) rotateIndexKey(t *testing.T) {
 	t.Helper()
 	v.follow(t, "operate/signing-key.md#1-create-the-new-key")
 	v.changeKeys(t, "--add-certificate rotation/new.asc --beside rotation/old.asc")
-	v.release(t, "1.4.0")
+	harness.Expect(t, v.release(t, "1.4.0"), "keyring/ is from policy")
+
+	v.laptop.Run(t, "cp -r trust/keyring widget")
+	if printed := v.release(t, "1.4.1"); strings.Contains(printed, "keyring/ is from policy") {
+		t.Errorf("the warning stays after its advice was followed:\n%s", printed)
+	}
+
 	v.changeKeys(t, "--remove-certificate rotation/old.asc")
+	v.laptop.Run(t, "cp -r trust/keyring widget")
 	v.release(t, "1.5.0")
 
 	const checkWithOldKey = `git -C widget show gh-pages:apt/dists/stable/InRelease >InRelease
@@ -120,12 +160,11 @@ gpg --no-options --homedir /srv --dearmor <rotation/old.asc >old.pgp
 	}
 }
 
-// changeKeys has both admins sign a change of the policy, and gives the exported keys to the project.
+// changeKeys has both admins sign a change of the policy, and uploads the exported keys.
 func (v *vendor) changeKeys(t *testing.T, flags string) {
 	t.Helper()
 	v.server.Run(t, "rm next.json\nreprosign policy edit "+flags+" --out next.json --yes --key "+firstAdmin)
 	v.partner.Run(t, "reprosign countersign next.json --key gamma/private/admin/gamma.pem")
 	v.server.Run(t, "reprosign policy edit next.json\nreprosign trust export --dir trust")
 	v.follow(t, quickStartPage+"2-upload-the-installation-page")
-	v.laptop.Run(t, "cp -r trust/keyring widget")
 }
