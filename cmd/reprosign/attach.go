@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -99,7 +100,14 @@ func (a *app) attachAll(ctx context.Context, dir, output string) error {
 	if output == "json" {
 		return errors.Join(err, a.PrintJSON(attachDirDocument{"reprosign/attach-dir/v1", results}))
 	}
+	var said []string
 	for _, r := range results {
+		// The files of one release have the same caveats.
+		if slices.Equal(r.Caveats, said) {
+			r.Caveats = nil
+		} else {
+			said = r.Caveats
+		}
 		err = errors.Join(err, a.printAttached(&r, output))
 	}
 	if err == nil && len(results) == 0 {

@@ -125,7 +125,7 @@ jobs:
           echo "PRERELEASE=$prerelease" >>"$GITHUB_ENV"
           if [[ $prerelease == true && $PUBLISH_PRERELEASES != true ]]; then
             echo "A pre-release stays out of the apt repository."
-          elif [[ -n $REMOTE ]] && compgen -G "$RUNNER_TEMP/dist/*.deb"; then
+          elif [[ -n $REMOTE ]] && compgen -G "$RUNNER_TEMP/dist/*.deb" >/dev/null; then
             echo PUBLISH=true >>"$GITHUB_ENV"
           fi
 
@@ -170,7 +170,7 @@ jobs:
         run: |
           export GH_REPO=$GITHUB_REPOSITORY
           # The release exists if it was made on the web site, or by an earlier run. A draft stays a draft.
-          if gh release view --json id -- "$GITHUB_REF_NAME" >/dev/null; then
+          if gh release view --json id -- "$GITHUB_REF_NAME" &>/dev/null; then
             gh release upload --clobber -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
           else
             gh release create --verify-tag --generate-notes --prerelease="$PRERELEASE" -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*

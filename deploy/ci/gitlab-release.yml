@@ -91,7 +91,7 @@ release:
       if [[ ${CI_COMMIT_TAG%%+*} =~ [0-9](-[A-Za-z]|[._]?(alpha|beta|dev|pre|rc)|[ab][0-9]) ]]; then prerelease=true; fi
       if [[ $prerelease == true && $PUBLISH_PRERELEASES != true ]]; then
         echo "A pre-release stays out of the apt repository."
-      elif [[ -n $REMOTE ]] && compgen -G "$work/dist/*.deb"; then
+      elif [[ -n $REMOTE ]] && compgen -G "$work/dist/*.deb" >/dev/null; then
         apt-get -q -y install --no-install-recommends rclone || exit
         clean "$work/lib/reprosign/object-store" download "$REMOTE" "$work/repo" || exit
         flag=--keep=all

@@ -215,7 +215,7 @@ func (f *fetcher) warnOfTags(r *repository, release resolvedTag, earlier []earli
 	case len(earlier) == 0 && r.isCheckoutWithOrigin():
 		f.warnf("the checkout has no earlier tags; if the project has some, run git fetch --tags, so that the build sees them")
 	case len(earlier) > 0 && release.isLightweight() && !slices.ContainsFunc(earlier, func(t earlierTag) bool { return t.object == nil }):
-		f.warnf("tag %s is lightweight, unlike the earlier tags, so git describe names an earlier tag; create release tags with git tag --annotate", release.tag)
+		f.warnf("tag %s is lightweight, unlike the earlier tags, so git describe names an earlier tag; create release tags with git tag --annotate, or with --sign if the suite has tag keys", release.tag)
 	}
 }
 
