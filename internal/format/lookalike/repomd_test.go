@@ -41,6 +41,8 @@ func TestEveryFormOfRepomdIsRefused(t *testing.T) {
 	t.Parallel()
 	forms := repomdForms(t, primaryRecord)
 	forms["zchunk"] = "\x00ZCK1\x81"
+	forms["root with a prefix"] = `<r:repomd xmlns:r="http://linux.duke.edu/metadata/repo"/>`
+	forms["href from an entity"] = `<!DOCTYPE x [<!ENTITY % a "&#38;#104;ref">]><x><data type="primary"><location/></data></x>`
 	forms["key for zypper"] = "<feed><content>gpg-pubkey-1.asc?fpr=0123456789ABCDEF</content></feed>"
 	forms["key with references"] = "<content\n>&#0000103;pg&#x2D;pubkey-1.asc</content>"
 	for name, file := range forms {
