@@ -89,7 +89,7 @@ func (a *app) explainFirstTag(in setup.Installation, command string) {
 	}
 	a.Printf("  reprosign build --init")
 	a.Printf("Commit the new files with the release workflow (docs/start/quick-start.md), and push a signed tag.")
-	a.Printf("The release then appears at %s.", in.PagesURL())
+	a.Printf("CI must reach this server at %s. The release then appears at %s.", in.BusURL(), in.PagesURL())
 	a.warnOfLocalBus(in, command)
 }
 

@@ -48,6 +48,7 @@ func draftNfpm(t *tree, module string) (*draft, error) {
 func (d *draft) nfpmLinkerFlags(t *tree, module string) string {
 	script := goVersionScript(t)
 	if script == "" {
+		d.notef("the version goes into the variable main.version; if your program has another variable, change -ldflags in the command")
 		return "-s -w -X main.version={{.Version}} -X main.commit={{.Commit}}"
 	}
 	d.notef("the -X flags are taken from %q; check their values", script)

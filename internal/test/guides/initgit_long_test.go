@@ -39,7 +39,7 @@ func TestLongTheFirstSuiteReleasesTarballDebAndRPMFromAnotherHost(t *testing.T) 
 	harness.Expect(t, server.Run(t, `ssh-keygen -q -t ed25519 -N '' -f me
 reprosign init --name log.example.org --user-id Example --hsm software --address server.example.org --repository apt --tag-key widget=me.pub
 reprosign ci-secret >secret.txt
-reprosign trust export --dir trust`), "reprosign ci-secret >secret.txt", "reprosign build --init")
+reprosign trust export --dir trust`), "reprosign ci-secret >secret.txt", "reprosign build --init", "tls://server.example.org:4222")
 
 	ci.Run(t, mixedProject)
 	harness.Expect(t, ci.Run(t, `reprosign build widget@v1.0.0 --no-environment --out built
