@@ -29,6 +29,10 @@ type Entry struct {
 	Size          int64  // bytes
 	SHA256        attest.Digest
 	SHA512        attest.Digest512 // zero if the entry has none
+
+	// Served is zero, except in an index for dnf and zypper. Their packages contain a signature, so SHA256 is
+	// there the digest of the file as it was built, and Served is the digest of the file that clients download.
+	Served attest.Digest
 	// HasSignature says that the entry contains a signature of the package. pacman then checks
 	// this signature, and not SHA256.
 	HasSignature bool
@@ -43,7 +47,8 @@ type Entry struct {
 	// Relations is the text of docs/spec/relations.md. If the entry is correct, packaging.Relations
 	// returns the same text for the package file.
 	Relations string
-	// Text is set by [Release.ReadAgain], for most entries. An entry whose Text is zero cannot be recalled.
+	// Text is set by [Release.ReadAgain] for most entries, and for every entry of an rpm package. An entry
+	// whose Text is zero cannot be recalled.
 	Text TextID
 }
 

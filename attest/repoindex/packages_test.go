@@ -26,9 +26,9 @@ func TestEntriesSayWhatIdentifiesAPackage(t *testing.T) {
 	}
 	const installer = "main/debian-installer/binary-all/Packages"
 	want := []repoindex.Entry{
-		{"Packages", "libfoo", "2:1.0~rc1-1+b1", "amd64", "foo", "2:1.0~rc1-1", "libfoo.deb", 17, sha256, sha512, false, false, "", "", repoindex.TextID{}},
-		{installer, "foo-udeb", "1", "amd64", "foo-udeb", "1", "pool/foo-udeb_1.deb", 5, [32]byte{31: 1}, [64]byte{}, false, false, "", "", repoindex.TextID{}},
-		{installer, "bar", "1", "amd64", "foo", "1", "pool/bar_1.deb", 5, [32]byte{31: 2}, [64]byte{}, false, false, "", "", repoindex.TextID{}},
+		{"Packages", "libfoo", "2:1.0~rc1-1+b1", "amd64", "foo", "2:1.0~rc1-1", "libfoo.deb", 17, sha256, sha512, [32]byte{}, false, false, "", "", repoindex.TextID{}},
+		{installer, "foo-udeb", "1", "amd64", "foo-udeb", "1", "pool/foo-udeb_1.deb", 5, [32]byte{31: 1}, [64]byte{}, [32]byte{}, false, false, "", "", repoindex.TextID{}},
+		{installer, "bar", "1", "amd64", "foo", "1", "pool/bar_1.deb", 5, [32]byte{31: 2}, [64]byte{}, [32]byte{}, false, false, "", "", repoindex.TextID{}},
 	}
 	if diff := cmp.Diff(got, want, exceptRelations); diff != "" {
 		t.Errorf("got - want +:\n%s", diff)

@@ -26,11 +26,13 @@ const (
 
 // Types of values.
 const (
-	typeInt32   = 4
-	typeInt64   = 5
-	typeString  = 6
-	typeBytes   = 7
-	typeStrings = 8
+	typeInt16      = 3
+	typeInt32      = 4
+	typeInt64      = 5
+	typeString     = 6
+	typeBytes      = 7
+	typeStrings    = 8
+	typeTranslated = 9 // one string for each language
 )
 
 // entry says where in the data of a header the value of a tag is.

@@ -1,5 +1,5 @@
 // Package rpmfile finds the header of an rpm package, and inserts and removes the OpenPGP signature
-// over it (docs/spec/rpm.md). It verifies no signature.
+// over it (docs/spec/rpm.md). [Scan] reads a package for the index of a repository.
 //
 // It does not use go-rpmutils. That library stores only RSA signatures, and only together with a second
 // one over the payload. It also drops bytes that it does not understand, which would hide a change.
@@ -31,7 +31,9 @@ var (
 	// ErrSigned says that a package has an OpenPGP signature already.
 	ErrSigned = errors.New("the rpm package is already signed")
 
-	errTruncated = errors.New("the file is truncated")
+	errTruncated       = errors.New("the file is truncated")
+	errNotRPM          = errors.New("not an rpm package")
+	errNoPayloadDigest = errors.New("it has no SHA-256 of the payload, so its signature would not cover the payload; build with rpm 4.14 or newer")
 )
 
 // Package is a binary or source rpm. It reads from its file, which must stay open and unchanged.
@@ -51,8 +53,20 @@ func Is(r io.ReaderAt, size int64) bool {
 // Read reads the two headers of a package. It refuses a package that a signature over the header
 // would not protect. It does not read the payload; see [Package.CheckPayload].
 func Read(r io.ReaderAt, size int64) (*Package, error) {
+	p, err := readHeaders(r, size)
+	if err != nil {
+		return nil, err
+	}
+	p.payloadSHA256, err = payloadDigest(p.header)
+	if err != nil {
+		return nil, fmt.Errorf("reading the rpm header: %w", err)
+	}
+	return p, nil
+}
+
+func readHeaders(r io.ReaderAt, size int64) (*Package, error) {
 	if !Is(r, size) {
-		return nil, errors.New("not an rpm package")
+		return nil, errNotRPM
 	}
 	file := io.NewSectionReader(r, 0, size)
 	signatures, end, err := readSignatureHeader(file)
@@ -63,18 +77,14 @@ func Read(r io.ReaderAt, size int64) (*Package, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the rpm header: %w", err)
 	}
-	digest, err := payloadDigest(h)
-	if err != nil {
-		return nil, fmt.Errorf("reading the rpm header: %w", err)
-	}
-	return &Package{file: file, signatures: signatures, header: h, payloadSHA256: digest}, nil
+	return &Package{file: file, signatures: signatures, header: h}, nil
 }
 
 func payloadDigest(h header) (string, error) {
 	isDigest := func(e entry) bool { return e.Tag == tagPayloadSHA256 }
 	i := slices.IndexFunc(h.entries, isDigest)
 	if i < 0 {
-		return "", errors.New("it has no SHA-256 of the payload, so its signature would not cover the payload; build with rpm 4.14 or newer")
+		return "", errNoPayloadDigest
 	}
 	e := h.entries[i]
 	if e.Type != typeStrings || e.Count != 1 || slices.ContainsFunc(h.entries[i+1:], isDigest) {
@@ -102,7 +112,11 @@ func (p *Package) CheckPayload() error {
 	if _, err := io.Copy(h, p.from(p.header.end)); err != nil {
 		return fmt.Errorf("reading the rpm payload: %w", err)
 	}
-	if !strings.EqualFold(hex.EncodeToString(h.Sum(nil)), p.payloadSHA256) {
+	return p.comparePayload(h.Sum(nil))
+}
+
+func (p *Package) comparePayload(digest []byte) error {
+	if !strings.EqualFold(hex.EncodeToString(digest), p.payloadSHA256) {
 		return errors.New("the rpm payload does not have the SHA-256 that the header states: the file is truncated or was changed")
 	}
 	return nil
@@ -118,7 +132,12 @@ func (p *Package) Signed(signature []byte) (io.Reader, error) {
 	if len(p.Signatures()) > 0 {
 		return nil, ErrSigned
 	}
-	signed, err := p.signatures.signed(signature)
+	return p.Resigned(signature)
+}
+
+// Resigned is [Package.Signed], but first removes the signatures that the package has.
+func (p *Package) Resigned(signature []byte) (io.Reader, error) {
+	signed, err := p.signatures.unsigned().signed(signature)
 	if err != nil {
 		return nil, err
 	}

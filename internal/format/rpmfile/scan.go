@@ -1,0 +1,227 @@
+package rpmfile
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/rpmindex"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
+)
+
+// Limits of a package in a repository, in bytes. [Scan] holds both headers in memory.
+const (
+	MaxListedSize            = 2 << 30
+	maxListedHeader          = 32 << 20
+	maxListedSignatureHeader = 8 << 20
+)
+
+// ErrUnsigned says that a package has no signature, so that clients refuse to install it.
+var ErrUnsigned = errors.New("the rpm package has no signature")
+
+// Scanned is a package of which all bytes were read.
+type Scanned struct {
+	rpmindex.Package
+
+	// Path is the package's place in a repository, without the name of its file.
+	Path     rpmname.Path
+	IsSigned bool // by reprosign or by another program; no signature is verified
+
+	head *Package // only the lead and the two headers
+}
+
+// Describe reads only the headers of a package. The result lacks the size and the digest of the file.
+func Describe(r io.Reader) (rpmindex.Package, error) {
+	s, err := scanHead(r)
+	if err != nil {
+		return rpmindex.Package{}, err
+	}
+	return s.Package, nil
+}
+
+// Scan reads a package once, from its first byte to its last. It hashes the payload, and does not unpack it.
+func Scan(r io.Reader) (*Scanned, error) {
+	s, err := scanHead(r)
+	if err != nil {
+		return nil, err
+	}
+	builtHead, err := s.findSigner()
+	if err != nil {
+		return nil, err
+	}
+	header, served, built, payload := sha256.New(), sha256.New(), sha256.New(), sha256.New()
+	if _, err := io.Copy(header, s.head.Header()); err != nil {
+		return nil, err
+	}
+	if _, err := io.Copy(served, s.head.from(0)); err != nil {
+		return nil, err
+	}
+	if _, err := io.Copy(built, builtHead); err != nil {
+		return nil, err
+	}
+	payloadSize, err := io.Copy(io.MultiWriter(served, built, payload), io.LimitReader(r, MaxListedSize))
+	if err != nil {
+		return nil, fmt.Errorf("reading the rpm payload: %w", err)
+	}
+	s.Size = s.HeaderEnd + payloadSize
+	if s.Size > MaxListedSize {
+		return nil, errTooLarge
+	}
+	s.SHA256 = attest.Digest(served.Sum(nil))
+	s.Path.Built = attest.Digest(built.Sum(nil))
+	s.Path.Header = attest.Digest(header.Sum(nil))
+	if s.head.payloadSHA256 == "" {
+		return s, nil // rpm before 4.14 has built the package, and protects its payload in another way.
+	}
+	if err := s.head.comparePayload(payload.Sum(nil)); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+var errTooLarge = fmt.Errorf("the rpm package has more than %d GiB, which is the limit for a repository", MaxListedSize>>30)
+
+func scanHead(r io.Reader) (*Scanned, error) {
+	head, err := readHeadBytes(r)
+	if err != nil {
+		return nil, err
+	}
+	p, err := readHeaders(bytes.NewReader(head), int64(len(head)))
+	if err != nil {
+		return nil, err
+	}
+	p.payloadSHA256, err = payloadDigest(p.header)
+	if err != nil && !errors.Is(err, errNoPayloadDigest) {
+		return nil, fmt.Errorf("reading the rpm header: %w", err)
+	}
+	metadata, err := readMetadata(p.header)
+	if err != nil {
+		return nil, fmt.Errorf("reading the rpm header: %w", err)
+	}
+	return &Scanned{Package: metadata, head: p}, nil
+}
+
+// readHeadBytes returns the bytes before the payload. Its memory grows only with the bytes that arrive.
+func readHeadBytes(r io.Reader) ([]byte, error) {
+	var head bytes.Buffer
+	take := func(size int64) error {
+		_, err := io.CopyN(&head, r, size)
+		if errors.Is(err, io.EOF) {
+			return errTruncated
+		}
+		return err
+	}
+	takeHeader := func(limit int64) error {
+		if err := take(introSize); err != nil {
+			return err
+		}
+		intro := head.Bytes()[head.Len()-introSize:]
+		size := int64(binary.BigEndian.Uint32(intro[8:]))*entrySize + int64(binary.BigEndian.Uint32(intro[12:]))
+		if size > limit {
+			return fmt.Errorf("it is damaged or too large: %d bytes, at most %d allowed", size, limit)
+		}
+		return take(size)
+	}
+	err := take(leadSize)
+	if err != nil && !errors.Is(err, errTruncated) {
+		return nil, err
+	}
+	if !bytes.HasPrefix(head.Bytes(), []byte(leadMagic)) {
+		return nil, errNotRPM
+	}
+	if err := takeHeader(maxListedSignatureHeader); err != nil {
+		return nil, fmt.Errorf("reading the rpm signature header: %w", err)
+	}
+	padding := (headerAlignment - head.Len()%headerAlignment) % headerAlignment
+	if err := take(int64(padding)); err != nil {
+		return nil, fmt.Errorf("reading the rpm signature header: %w", err)
+	}
+	if err := takeHeader(maxListedHeader); err != nil {
+		return nil, fmt.Errorf("reading the rpm header: %w", err)
+	}
+	return head.Bytes(), nil
+}
+
+// findSigner notes who has signed the package, and returns its head without the signature of reprosign.
+//
+// That signature must be exactly where attach writes it. Otherwise the file could have further bytes that
+// nobody has built, and still pass for the built file.
+func (s *Scanned) findSigner() (builtHead io.Reader, _ error) {
+	signatures := s.head.Signatures()
+	s.IsSigned = len(signatures) > 0
+	if slices.ContainsFunc(signatures, isNoPacket) {
+		return nil, errors.New("the rpm package has a signature that is not OpenPGP")
+	}
+	if !slices.ContainsFunc(signatures, namesDecision) {
+		return s.head.from(0), nil
+	}
+	builtHead, err := s.head.Unsigned()
+	if err != nil {
+		return nil, fmt.Errorf("%w; start from the file as it was built", err)
+	}
+	parsed, err := openpgp.ParseSignature(signatures[0])
+	if err != nil {
+		return nil, err
+	}
+	s.Path.Certificate = parsed.IssuerFingerprint
+	return builtHead, nil
+}
+
+// isNoPacket looks at the first bit, which is set in every OpenPGP packet.
+func isNoPacket(signature []byte) bool { return len(signature) == 0 || signature[0] < 0x80 }
+
+// namesDecision recognizes a signature of reprosign in any encoding, because the notation is signed.
+func namesDecision(signature []byte) bool {
+	return bytes.Contains(signature, []byte(evidence.NotationEvidence))
+}
+
+// LinesAs returns the entries of the package, if its file has this name in the repository.
+func (s *Scanned) LinesAs(fileName string) (rpmindex.Lines, error) {
+	at := s.Path
+	at.FileName = fileName
+	return s.Lines(at)
+}
+
+// VerifySignature verifies the signature of reprosign with the certificate of s.Path.
+func (s *Scanned) VerifySignature(c *openpgp.Certificate) error {
+	if s.Path.Certificate == "" {
+		return errors.New("the rpm package has no signature of reprosign")
+	}
+	_, err := openpgp.Verify(c, s.head.Signatures()[0], s.head.Header())
+	return err
+}
+
+// ErrOtherEntry says that an index misstates a package.
+var ErrOtherEntry = errors.New("its entry in the index is not what reprosign publish writes for this file")
+
+// ScanListed reads the file of an entry, and refuses it unless it gives exactly the lines of the entry. The
+// lines contain the size and the digest of the file, and its path. So they also tie it to the built file.
+func ScanListed(e repoindex.Entry, r io.Reader) (*Scanned, error) {
+	if e.Size > MaxListedSize {
+		return nil, errTooLarge
+	}
+	s, err := Scan(r)
+	if err != nil {
+		return nil, err
+	}
+	if !s.IsSigned {
+		return nil, ErrUnsigned
+	}
+	lines, err := s.LinesAs(path.Base(e.File))
+	if err != nil {
+		return nil, err
+	}
+	if lines.ID() != e.Text {
+		return nil, ErrOtherEntry
+	}
+	return s, nil
+}

@@ -1,0 +1,77 @@
+package rpmindex
+
+import (
+	"cmp"
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
+)
+
+var errOtherEntry = errors.New("it does not have the form that reprosign publish writes")
+
+// Entry returns the identity of the package. Only the package file shows whether the lines are true.
+func (l Lines) Entry() (repoindex.Entry, error) {
+	c := cursor{rest: l[0]}
+	var p Package
+	p.Name = c.between(`<package type="rpm"><name>`, "<")
+	p.Architecture = c.between("/name><arch>", "<")
+	epoch, errEpoch := strconv.ParseUint(c.between(`/arch><version epoch="`, `"`), 10, 32)
+	p.Epoch = uint32(epoch)
+	p.Version = c.between(` ver="`, `"`)
+	p.Release = c.between(` rel="`, `"`)
+	errDigest := p.SHA256.UnmarshalText([]byte(c.between(`/><checksum type="sha256" pkgid="YES">`, "<")))
+	file := c.between(`/checksum><location href="`, `"`)
+	size, errSize := strconv.ParseUint(c.between(`/><size package="`, `"`), 10, 63)
+	c.between(" installed=", "<format>")
+	p.SourceRPM = c.between("<rpm:sourcerpm>", "<")
+	if c.hasFailed || size == 0 || errors.Join(errEpoch, errDigest, errSize, p.checkIdentity()) != nil {
+		return repoindex.Entry{}, errOtherEntry
+	}
+	at, err := rpmname.ParsePath(file)
+	if err != nil {
+		return repoindex.Entry{}, err
+	}
+	e := repoindex.Entry{
+		Name:         rpmname.Listed(p.Name, p.Architecture),
+		Version:      p.FullVersion(),
+		Architecture: p.Architecture,
+		File:         file,
+		Size:         int64(size),
+		SHA256:       at.Built,
+		Served:       p.SHA256,
+		Text:         l.ID(),
+	}
+	e.Source, e.SourceVersion = p.Source()
+	return e, nil
+}
+
+// cursor reads the fields at the beginning of a line in their fixed order.
+type cursor struct {
+	rest      string
+	hasFailed bool
+}
+
+// between requires the text before, and returns what follows it up to the text after. It returns a copy,
+// because the caller keeps the field and must not keep the whole line.
+func (c *cursor) between(before, after string) string {
+	rest, hasBefore := strings.CutPrefix(c.rest, before)
+	field, rest, hasAfter := strings.Cut(rest, after)
+	if !hasBefore || !hasAfter {
+		c.hasFailed = true
+		return ""
+	}
+	c.rest = rest
+	return strings.Clone(field)
+}
+
+// compareEntries is the order of the lists. Clients cannot tell two packages apart for which it returns 0.
+func compareEntries(a, b repoindex.Entry) int {
+	if order := cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Architecture, b.Architecture)); order != 0 {
+		return order
+	}
+	return packaging.CompareRPMVersions(a.Version, b.Version)
+}

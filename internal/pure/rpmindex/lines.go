@@ -1,0 +1,174 @@
+package rpmindex
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"golang.org/x/crypto/blake2b"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
+)
+
+// MaxLine bounds the line of one package in a list, in bytes. That is room for about 150,000 files.
+const MaxLine = 16 << 20
+
+// Lines are the entries of one package in the three lists, without their line ends.
+type Lines [len(lists)]string
+
+// ID identifies the exact bytes of the lines.
+func (l Lines) ID() repoindex.TextID {
+	return blake2b.Sum256([]byte(strings.Join(l[:], "\n")))
+}
+
+// Lines returns the entries of a package that lies at a path. It refuses a package that clients could not
+// read as its header has it.
+func (p *Package) Lines(at rpmname.Path) (Lines, error) {
+	if err := p.checkIdentity(); err != nil {
+		return Lines{}, err
+	}
+	if !rpmname.IsFileName(at.FileName) {
+		return Lines{}, fmt.Errorf("%.300q cannot be the name of a package in a repository", at.FileName)
+	}
+	var primary, filelists, other line
+	p.writePrimary(&primary, at)
+
+	p.beginFurther(&filelists)
+	for _, f := range p.Files {
+		f.write(&filelists)
+	}
+	filelists.markup("</package>")
+
+	p.beginFurther(&other)
+	other.markup("</package>")
+
+	var lines Lines
+	for i, l := range []*line{&primary, &filelists, &other} {
+		if l.err != nil {
+			return Lines{}, l.err
+		}
+		lines[i] = l.String()
+	}
+	return lines, nil
+}
+
+func (p *Package) checkIdentity() error {
+	for _, field := range []struct{ what, value string }{
+		{"name", p.Name}, {"version", p.Version}, {"release", p.Release}, {"architecture", p.Architecture},
+	} {
+		if !isWord(field.value) {
+			return fmt.Errorf("its %s %.80q must be 1 to %d ASCII letters, digits and @._+~^-", field.what, field.value, maxWord)
+		}
+	}
+	// Clients join the two with a hyphen, and split them at the last hyphen.
+	if strings.Contains(p.Release, "-") {
+		return fmt.Errorf("its release %.80q contains a hyphen", p.Release)
+	}
+	return nil
+}
+
+// writePrimary begins with the fields that [Lines.Entry] reads.
+func (p *Package) writePrimary(l *line, at rpmname.Path) {
+	l.markup(`<package type="rpm"><name>`, p.Name, "</name><arch>", p.Architecture, "</arch>")
+	p.writeVersion(l)
+	l.markup(`<checksum type="sha256" pkgid="YES">`, p.SHA256.String(), "</checksum>")
+	l.markup(`<location href="`, at.String(), `"/>`)
+	l.markupf(`<size package="%d" installed="%d"/>`, p.Size, p.InstalledSize)
+	// The time of the file is the time of the build, so that the line follows from the package alone.
+	l.markupf(`<time file="%d" build="%[1]d"/>`, p.BuildTime)
+	l.prose("summary", p.Summary)
+	l.prose("description", p.Description)
+	l.prose("packager", p.Packager)
+	l.prose("url", p.URL)
+
+	l.markup("<format>")
+	l.element("rpm:sourcerpm", p.SourceRPM)
+	l.prose("rpm:license", p.License)
+	l.element("rpm:vendor", p.Vendor) // Clients compare vendors, so no character may be replaced.
+	l.prose("rpm:group", p.Group)
+	l.prose("rpm:buildhost", p.BuildHost)
+	l.markupf(`<rpm:header-range start="%d" end="%d"/>`, p.HeaderStart, p.HeaderEnd)
+	for i, relations := range p.Relations {
+		writeRelations(l, RelationKinds[i], relations)
+	}
+	for _, f := range p.Files {
+		if f.isPrimary() {
+			f.write(l)
+		}
+	}
+	l.markup("</format></package>")
+}
+
+func (p *Package) writeVersion(l *line) {
+	l.markupf(`<version epoch="%d" ver="%s" rel="%s"/>`, p.Epoch, p.Version, p.Release)
+}
+
+// beginFurther begins a line of filelists or other. Clients find its package by the digest.
+func (p *Package) beginFurther(l *line) {
+	l.markup(`<package pkgid="`, p.SHA256.String(), `" name="`, p.Name, `" arch="`, p.Architecture, `">`)
+	p.writeVersion(l)
+}
+
+func writeRelations(l *line, kind string, relations []Relation) {
+	if len(relations) == 0 {
+		return
+	}
+	l.markup("<rpm:", kind, ">")
+	for _, r := range relations {
+		r.write(l)
+	}
+	l.markup("</rpm:", kind, ">")
+}
+
+func (r Relation) write(l *line) {
+	l.markup("<rpm:entry")
+	l.attribute("name", r.Name)
+	if r.Comparison != "" && r.Version != "" {
+		epoch, version, release := splitRequired(r.Version)
+		l.attribute("flags", r.Comparison)
+		l.attribute("epoch", epoch)
+		l.attribute("ver", version)
+		if release != "" {
+			l.attribute("rel", release)
+		}
+	}
+	if r.IsPre {
+		l.markup(` pre="1"`)
+	}
+	l.markup("/>")
+}
+
+// splitRequired splits the version in a relation, which may be any text. Clients join the parts again.
+func splitRequired(text string) (epoch, version, release string) {
+	epoch, rest, hasColon := strings.Cut(text, ":")
+	if _, err := strconv.ParseUint(epoch, 10, 32); err != nil || !hasColon {
+		epoch = "0"
+		rest = text
+	}
+	hyphen := strings.LastIndexByte(rest, '-')
+	if hyphen < 0 {
+		return epoch, rest, ""
+	}
+	return epoch, rest[:hyphen], rest[hyphen+1:]
+}
+
+// isPrimary reports whether the primary list has a file too. Clients may read no other list when a package
+// requires a path. Distributions require only these files of /usr, but vendors also require paths in /opt.
+func (f File) isPrimary() bool {
+	if !strings.HasPrefix(f.Directory, "/usr/") {
+		return strings.HasPrefix(f.Directory, "/")
+	}
+	return strings.Contains(f.Directory, "bin/") || f.Directory == "/usr/lib/" && f.Name == "sendmail"
+}
+
+func (f File) write(l *line) {
+	l.markup("<file")
+	if f.Type != "" {
+		l.attribute("type", f.Type)
+	}
+	l.markup(">")
+	l.text("path", f.Directory)
+	l.text("path", f.Name)
+	l.markup("</file>")
+}

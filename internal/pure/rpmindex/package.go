@@ -1,0 +1,79 @@
+package rpmindex
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// Package is what the lists say of an rpm package. The header of the package has all of it, except for the
+// fields about the file.
+type Package struct {
+	Name, Version, Release string
+	Epoch                  uint32
+	Architecture           string // src for a source rpm
+	SourceRPM              string // the name of a file; empty for a source rpm
+
+	Summary, Description, Packager, URL string
+	License, Vendor, Group, BuildHost   string
+	BuildTime, InstalledSize            uint64
+
+	Relations [len(RelationKinds)][]Relation
+	Files     []File
+
+	// These describe the file that clients download.
+	SHA256                 attest.Digest
+	Size                   int64
+	HeaderStart, HeaderEnd int64
+}
+
+// RelationKinds are the elements for the relations of a package, in the order of [Package].Relations.
+var RelationKinds = [...]string{"provides", "requires", "conflicts", "obsoletes", "suggests", "enhances", "recommends", "supplements"}
+
+// Relation is one dependency of any kind.
+type Relation struct {
+	Name       string // also a path, or a rich dependency in parentheses
+	Comparison string // LT, GT, EQ, LE or GE; empty if any version will do
+	Version    string // [epoch:]version[-release]
+	IsPre      bool   // a script needs it during the installation
+}
+
+// File is a path that a package owns. Directory ends with a slash, except in a source rpm.
+type File struct {
+	Directory, Name string
+	Type            string // dir, ghost, or empty for other files
+}
+
+// FullVersion returns [epoch:]version-release. It leaves out the epoch 0, as rpm does.
+func (p *Package) FullVersion() string {
+	version := p.Version + "-" + p.Release
+	if p.Epoch == 0 {
+		return version
+	}
+	return strconv.FormatUint(uint64(p.Epoch), 10) + ":" + version
+}
+
+// Source returns the name and the version of the source rpm, which has no epoch. A package that names no
+// source in the usual way is its own source.
+func (p *Package) Source() (name, version string) {
+	stem := strings.TrimSuffix(strings.TrimSuffix(p.SourceRPM, ".src.rpm"), ".nosrc.rpm")
+	beforeRelease := strings.LastIndexByte(stem, '-')
+	beforeVersion := strings.LastIndexByte(stem[:max(beforeRelease, 0)], '-')
+	if stem == p.SourceRPM || beforeVersion <= 0 || !isWord(stem) {
+		return p.Name, p.Version + "-" + p.Release
+	}
+	return stem[:beforeVersion], stem[beforeVersion+1:]
+}
+
+// maxWord bounds the name, the version, the release and the architecture of a package, in bytes.
+const maxWord = 255
+
+// isWord reports whether a text can identify a package. Such a text needs no escape in XML.
+func isWord(text string) bool {
+	isOther := func(r rune) bool {
+		isAlphanumeric := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9'
+		return !isAlphanumeric && !strings.ContainsRune("@._+~^-", r)
+	}
+	return text != "" && len(text) <= maxWord && !strings.ContainsFunc(text, isOther)
+}

@@ -1,0 +1,209 @@
+package rpmindex
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+)
+
+// MaxPackages bounds the packages of one index.
+const MaxPackages = 250_000
+
+// Read calls each for every package, and stops at the first error. It reads the three lists side by side,
+// and compares them with their digests at the end. So do not use the packages before Read returns nil.
+func (r *Repomd) Read(open func(repoindex.File) (io.ReadCloser, error), each func(repoindex.Entry, Lines) error) error {
+	var readers [len(lists)]*listReader
+	for i, l := range r.Lists {
+		file, err := open(l.File)
+		if err != nil {
+			return fmt.Errorf("list %s: %w", l.Name, err)
+		}
+		defer file.Close() //nolint:gocritic,revive // All lists stay open until the end.
+		readers[i], err = beginList(file, l, lists[i])
+		if err != nil {
+			return fmt.Errorf("list %s: %w", l.Name, err)
+		}
+		if readers[i].packages != readers[0].packages {
+			return malformed(errors.New("the lists have different numbers of packages"))
+		}
+	}
+	if err := readPackages(readers, each); err != nil {
+		return err
+	}
+	for _, reader := range readers {
+		if err := reader.finish(); err != nil {
+			return fmt.Errorf("list %s: %w", reader.list.Name, err)
+		}
+	}
+	return nil
+}
+
+func readPackages(readers [len(lists)]*listReader, each func(repoindex.Entry, Lines) error) error {
+	var previous repoindex.Entry
+	for number := range readers[0].packages {
+		var lines Lines
+		for i, reader := range readers {
+			line, err := reader.nextLine()
+			if err != nil {
+				return fmt.Errorf("list %s: %w", reader.list.Name, err)
+			}
+			lines[i] = line[:len(line)-1]
+		}
+		entry, err := lines.Entry()
+		if err != nil {
+			return malformed(fmt.Errorf("entry %d of the primary list: %w", number+1, err))
+		}
+		if err := checkOrder(previous, entry); err != nil {
+			return malformed(err)
+		}
+		if err := each(entry, lines); err != nil {
+			return err
+		}
+		previous = entry
+	}
+	return nil
+}
+
+func checkOrder(previous, next repoindex.Entry) error {
+	order := compareEntries(previous, next)
+	if order == 0 {
+		return fmt.Errorf("%s and %s have the same name, architecture and version", previous.File, next.File)
+	}
+	if order > 0 {
+		return fmt.Errorf("%s is not in the place where reprosign publish lists it", next.File)
+	}
+	return nil
+}
+
+// listReader returns the lines of one list.
+type listReader struct {
+	list     List
+	form     listForm
+	packages int // as its head says
+
+	packed, unpacked *measured
+	afterMember      *bufio.Reader // from which gzip takes no byte too many
+	lines            *bufio.Scanner
+}
+
+var errOtherList = malformed(errors.New("it is not exactly as reprosign publish writes it"))
+
+// beginList reads the head of a list.
+func beginList(file io.Reader, l List, form listForm) (*listReader, error) {
+	r := &listReader{list: l, form: form, packed: measure(file, l.Size)}
+	r.afterMember = bufio.NewReader(r.packed)
+	member, err := gzip.NewReader(r.afterMember)
+	if err != nil {
+		return nil, r.explain(err)
+	}
+	member.Multistream(false) // Some clients would read a second member, and others would not.
+	r.unpacked = measure(member, l.UnpackedSize)
+	r.lines = bufio.NewScanner(r.unpacked)
+	r.lines.Buffer(make([]byte, bufio.MaxScanTokenSize), MaxLine+len("\n"))
+	r.lines.Split(splitAfterLine)
+
+	var head string
+	for range strings.Count(form.head(0), "\n") {
+		line, err := r.nextLine()
+		if err != nil {
+			return nil, err
+		}
+		head += line
+	}
+	_, count, _ := strings.Cut(head, ` packages="`)
+	r.packages, err = strconv.Atoi(strings.TrimSuffix(count, "\">\n"))
+	if err != nil || r.packages < 0 || head != form.head(r.packages) {
+		return nil, errOtherList
+	}
+	if r.packages > MaxPackages {
+		return nil, malformed(fmt.Errorf("it has more than %d packages; split the repository", MaxPackages))
+	}
+	return r, nil
+}
+
+// splitAfterLine keeps the line end, and yields no line without one.
+func splitAfterLine(data []byte, isAtEnd bool) (int, []byte, error) {
+	length := bytes.IndexByte(data, '\n') + 1
+	if length > 0 {
+		return length, data[:length], nil
+	}
+	if isAtEnd && len(data) > 0 {
+		return 0, nil, io.ErrUnexpectedEOF
+	}
+	return 0, nil, nil
+}
+
+func (r *listReader) nextLine() (string, error) {
+	if r.lines.Scan() {
+		return r.lines.Text(), nil
+	}
+	if err := r.lines.Err(); err != nil {
+		return "", r.explain(err)
+	}
+	return "", errOtherList
+}
+
+// explain tells a damaged list from a download that has failed, which the caller may repeat.
+func (r *listReader) explain(err error) error {
+	if r.packed.err != nil {
+		return r.packed.err
+	}
+	return malformed(err)
+}
+
+// finish requires that only the tail follows the last package, and that the list has its digests.
+func (r *listReader) finish() error {
+	tail, err := r.nextLine()
+	if err != nil {
+		return err
+	}
+	if tail != r.form.tail() || r.lines.Scan() {
+		return errOtherList
+	}
+	if err := r.lines.Err(); err != nil {
+		return r.explain(err)
+	}
+	if _, err := r.afterMember.ReadByte(); !errors.Is(err, io.EOF) {
+		return r.explain(errors.New("other data follow its first gzip member"))
+	}
+	if !r.packed.is(r.list.SHA256, r.list.Size) || !r.unpacked.is(r.list.UnpackedSHA256, r.list.UnpackedSize) {
+		return malformed(errors.New("it has another size or digest than repomd.xml states"))
+	}
+	return nil
+}
+
+// measured counts and hashes what it reads. It ends one byte after the expected size.
+type measured struct {
+	from   io.Reader
+	size   int64
+	digest hash.Hash
+	err    error // of from, except for its end
+}
+
+func measure(from io.Reader, expected int64) *measured {
+	return &measured{from: io.LimitReader(from, expected+1), digest: sha256.New()}
+}
+
+func (m *measured) Read(p []byte) (int, error) {
+	n, err := m.from.Read(p)
+	m.size += int64(n)
+	m.digest.Write(p[:n])
+	if err != nil && !errors.Is(err, io.EOF) {
+		m.err = err
+	}
+	return n, err
+}
+
+func (m *measured) is(digest attest.Digest, size int64) bool {
+	return m.size == size && attest.Digest(m.digest.Sum(nil)) == digest
+}

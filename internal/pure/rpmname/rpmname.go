@@ -1,0 +1,89 @@
+// Package rpmname says under which name and path an index for dnf and zypper lists a package
+// (docs/spec/rpm-index.md). It is apart from package rpmindex, so that readers of the log link no parser.
+package rpmname
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+// SourceArchitecture is the architecture of a source rpm in an index.
+const SourceArchitecture = "src"
+
+// Listed returns the name under which reprosign compares the versions of a package. A source rpm never takes
+// the place of a binary rpm, so it counts as a package of its own, such as hello.src.
+func Listed(name, architecture string) string {
+	if architecture == SourceArchitecture {
+		return name + "." + SourceArchitecture
+	}
+	return name
+}
+
+// Pool is the directory of a repository below which the packages lie.
+const Pool = "Packages"
+
+// Path is the place of a package in a repository. An index lists the digest of the signed file, on which
+// nobody has voted. So the path says which file the rebuilders have built, and the signer checks the path.
+type Path struct {
+	// Built is the SHA-256 of the file without the signature of reprosign. If the file has no such
+	// signature, Built is the SHA-256 of the file as it is.
+	Built attest.Digest
+	// Header is the SHA-256 of the package's header. No signature covers the bytes before the header, so anybody
+	// can give a package another Built. A withdrawal still finds the package by its header.
+	Header attest.Digest
+	// Certificate is the fingerprint in the signature of reprosign. It is empty if another program has signed the file.
+	Certificate string
+	FileName    string
+}
+
+// String returns the path below the root of the repository.
+func (p Path) String() string {
+	signed := p.Header.String()
+	if p.Certificate != "" {
+		signed += "-" + p.Certificate
+	}
+	return Pool + "/" + p.Built.String() + "/" + signed + "/" + p.FileName
+}
+
+// fileName matches the names that need no escape in XML, and that all clients can download.
+var fileName = regexp.MustCompile(`^[A-Za-z0-9@_+][A-Za-z0-9@_+.:~^-]*\.rpm$`)
+
+// maxFileName leaves room in every file system for the name of a temporary copy.
+const maxFileName = 240
+
+// IsFileName reports whether a package can have this name in a repository.
+func IsFileName(name string) bool { return len(name) <= maxFileName && fileName.MatchString(name) }
+
+// ParsePath is the reverse of [Path.String].
+func ParsePath(text string) (Path, error) {
+	parts := strings.Split(text, "/")
+	if len(parts) != 4 || parts[0] != Pool || !IsFileName(parts[3]) {
+		return Path{}, errOtherPath(text)
+	}
+	header, certificate, hasCertificate := strings.Cut(parts[2], "-")
+	if hasCertificate && attest.CheckFingerprint(certificate) != nil {
+		return Path{}, errOtherPath(text)
+	}
+	p := Path{Certificate: certificate, FileName: parts[3]}
+	if p.Built.UnmarshalText([]byte(parts[1])) != nil || p.Header.UnmarshalText([]byte(header)) != nil {
+		return Path{}, errOtherPath(text)
+	}
+	return p, nil
+}
+
+// Abbreviate returns the path of an rpm package for messages, as a pattern for the shell. The whole path would
+// leave little room for the reason beside it. Abbreviate returns any other path as it is.
+func Abbreviate(path string) string {
+	p, err := ParsePath(path)
+	if err != nil {
+		return path
+	}
+	return Pool + "/" + p.Built.Short() + "*/*/" + p.FileName
+}
+
+func errOtherPath(text string) error {
+	return fmt.Errorf("%.300q is not a path of the form %s/BUILT/HEADER-KEY/NAME.rpm", text, Pool)
+}
