@@ -14,6 +14,9 @@ import (
 type indexContent struct {
 	listed []*indexrecord.Span // only File and Component are set; several lists can name one file
 	keep   int                 // how many versions of a package the index is set to list
+	// needed are the index file and its lists, if its request has named packages too. The signer reads a
+	// package only until an index with it is signed.
+	needed []bus.RepositoryFile
 }
 
 // shareContent reads a signed index. After each signature, the record, the dashboard's rates and the note of
@@ -30,6 +33,12 @@ func readContent(ctx context.Context, store pieceStore, rules *policy.Index, fil
 		return indexContent{}, err
 	}
 	content := indexContent{keep: indexrecord.VersionsKept(index.Keep)}
+	if index.Format.SignerReadsPackages {
+		content.needed = []bus.RepositoryFile{{SHA256: file.SHA256, Size: file.Size}}
+		for _, list := range index.Lists {
+			content.needed = append(content.needed, bus.RepositoryFile{SHA256: list.SHA256, Size: list.Size})
+		}
+	}
 	err = readUploadedLists(ctx, store, rules, index, func(e repoindex.Entry) error {
 		s := &indexrecord.Span{File: indexrecord.FileOf(e), Component: indexrecord.ComponentOf(e)}
 		for _, text := range []*string{&s.Component, &s.Name, &s.Version, &s.Architecture, &s.Source, &s.SourceVersion, &s.FileName} {

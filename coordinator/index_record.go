@@ -19,6 +19,8 @@ type recordStore interface {
 	// RecordIndex adds a signed index to the record, unless the record has it. keep is for the spans that
 	// end. ErrTooLate if a later version was signed first.
 	RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error
+	// ReleaseIndexFiles has a signed request name only some of its files from now on.
+	ReleaseIndexFiles(ctx context.Context, request attest.Digest, needed []bus.RepositoryFile) error
 	// IndexRecord returns a page of the record.
 	IndexRecord(ctx context.Context, q bus.RecordRequest) (bus.RecordPage, error)
 }
@@ -57,6 +59,11 @@ func (c *Coordinator) recordIndex(ctx context.Context, decision *attest.Envelope
 	content, err := c.shareContent(ctx, rules, d)
 	if err != nil {
 		return err
+	}
+	if content.needed != nil {
+		if err := c.store.ReleaseIndexFiles(ctx, d.Request, content.needed); err != nil {
+			return err
+		}
 	}
 	return c.store.RecordIndex(ctx, decision.Digest(), content.listed, content.keep)
 }

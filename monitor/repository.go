@@ -32,7 +32,9 @@ const (
 type Repository struct {
 	Suite, Index string
 	Source       Source // the folder of the index file
-	File         string // its name there: InRelease, or of a pacman database
+	File         string // its name there: InRelease, repomd.xml, or the name of a pacman database
+	// Root is the folder above Source. It is required for repomd.xml, whose new packages are read too.
+	Root Source
 }
 
 // String names the repository for people.
@@ -46,6 +48,9 @@ type reading struct {
 	counted attest.Digest     // decision whose packages were counted last
 	listing *coverage.Listing // of that index
 	since   attest.Time       // when it was first seen that this does not fit the log
+
+	// confirmed has the entries that were compared with their packages since listing was counted.
+	confirmed map[repoindex.TextID]bool
 }
 
 // errDiffers says that a published index is not what the log says.
@@ -75,6 +80,9 @@ func (w *watch) repositories(ctx context.Context) {
 			return
 		}
 		cause := r.String()
+		if errors.Is(err, errUnfinished) {
+			continue
+		}
 		if err != nil && !errors.Is(err, errDiffers) {
 			// It may be under way to the log, or to the mirror.
 			if known.since.IsZero() {
@@ -138,8 +146,16 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	if err != nil {
 		return err
 	}
+	misstated := r.confirmEntries(ctx, listing, known)
+	if misstated != nil && !errors.Is(misstated, errDiffers) {
+		return misstated
+	}
 	before, counted := known.listing, known.counted
 	known.counted, known.listing = decided.Statement, listing
+	known.confirmed = nil
+	if misstated != nil {
+		return misstated
+	}
 	return w.recount(decided.Index, rules, listing, before, counted)
 }
 

@@ -77,6 +77,8 @@ type indexCase struct {
 	suite   *policy.Suite
 	rules   *policy.Index
 
+	policies []*policy.Version // all that the log has
+
 	// newest is the newest decision about this index in the log. If there is none, decided is false.
 	newest  translog.IndexState
 	decided bool
@@ -89,6 +91,7 @@ type indexCase struct {
 	signed *decidedIndex
 
 	signedIndexes *sync.Map // see [Signer].signedIndexes
+	isRevoked     func(fingerprint string) bool
 }
 
 // openIndexCase verifies a request by the newest log. Unless check is nil, it then calls check with
@@ -97,7 +100,7 @@ func (s *Signer) openIndexCase(ctx context.Context, sealed *attest.Envelope, rea
 	if sealed == nil {
 		return nil, refusal(bus.KindInvalid, "request missing")
 	}
-	c := &indexCase{digest: sealed.Digest(), at: attest.At(s.now()), signedIndexes: &s.signedIndexes}
+	c := &indexCase{digest: sealed.Digest(), at: attest.At(s.now()), signedIndexes: &s.signedIndexes, isRevoked: s.isRevoked}
 	err := s.checkAgainstLog(ctx, ready, func(v ledger.View) error {
 		if err := c.verifyRequest(sealed, v); err != nil {
 			return err
@@ -114,6 +117,7 @@ func (s *Signer) openIndexCase(ctx context.Context, sealed *attest.Envelope, rea
 // fills in the case from the given view of the log.
 func (c *indexCase) verifyRequest(sealed *attest.Envelope, v ledger.View) error {
 	c.version = v.Chain().Newest()
+	c.policies = v.Policies()
 	var err error
 	c.request, err = attest.OpenIndexRequest(sealed, c.version.PublisherKey)
 	if err != nil {
@@ -189,5 +193,6 @@ func (c *indexCase) evaluate(v ledger.View, requested *repository, earlier earli
 		Suite: c.suite.Name, Index: c.rules, Publisher: c.request.Publisher,
 		At: c.at, Previous: c.previous, MayStay: earlier.signed.listing,
 	}
-	return coverage.Judge(stop.History{Follower: v.Follower}, q, requested.listing, earlier.decided.listing)
+	result := coverage.Judge(stop.History{Follower: v.Follower}, q, requested.listing, earlier.decided.listing)
+	return c.refuseRevoked(result, requested)
 }

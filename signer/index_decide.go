@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 	"github.com/reprosign/reprosign/internal/status/theft"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
@@ -128,13 +129,18 @@ func verdictOf(rule attest.IndexRule, r coverage.Result) bus.IndexVerdict {
 		Uncompared: r.Counts.Uncompared,
 	}
 	for _, p := range r.Problems {
-		v.Problems = append(v.Problems, attest.CleanReason(p.String()))
+		v.Problems = append(v.Problems, describeProblem(p))
 	}
 	for _, path := range r.Uncompared {
 		v.UncomparedFiles = append(v.UncomparedFiles, attest.CleanReason(path))
 	}
 	for _, p := range r.Uncovered {
-		v.Uncovered = append(v.Uncovered, attest.CleanReason(p.String()))
+		v.Uncovered = append(v.Uncovered, describeProblem(p))
 	}
 	return v
+}
+
+func describeProblem(p coverage.Problem) string {
+	p.File = rpmname.Abbreviate(p.File)
+	return attest.CleanReason(p.String())
 }

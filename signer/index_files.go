@@ -36,7 +36,8 @@ type earlierIndexes struct {
 	signed  *repository // the last index that was signed
 }
 
-// readIndexes reads the requested index, and the indexes that it is compared with.
+// readIndexes reads the requested index, and the indexes that it is compared with. It also reads the new
+// packages, if the format requires that.
 func (s *Signer) readIndexes(ctx context.Context, c *indexCase) (requested *repository, earlier earlierIndexes, err error) {
 	if s.files == nil {
 		return nil, earlier, refusal(bus.KindUnavailable, "this signer reads no repositories")
@@ -50,7 +51,10 @@ func (s *Signer) readIndexes(ctx context.Context, c *indexCase) (requested *repo
 		return nil, earlier, err
 	}
 	requested, err = s.readIndex(ctx, c.rules, c.request.File, earlier.decided.listing)
-	return requested, earlier, err
+	if err != nil {
+		return nil, earlier, err
+	}
+	return requested, earlier, s.confirmEntries(ctx, c, requested, earlier)
 }
 
 func (s *Signer) readEarlierIndex(ctx context.Context, index *decidedIndex, similar *coverage.Listing) (*repository, error) {

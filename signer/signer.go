@@ -88,6 +88,7 @@ type Signer struct {
 	files       Files
 	listings    listingCache
 	agreements  agreements
+	confirmed   confirmedEntries
 	// signedIndexes maps an [indexName] to the decision that this process has signed last. A publisher can
 	// request the next index before the published log reports that signature.
 	signedIndexes sync.Map

@@ -95,6 +95,9 @@ func (e *evaluation) entryOf(p *listed) tagpackage.Package {
 
 // findContradiction says how an entry differs from what was decided about its file, "" if it does not.
 func (e *evaluation) findContradiction(p *listed, suite string) string {
+	if p.served != nil {
+		return "" // The signer has compared the entry with the decided bytes, which says more than their name.
+	}
 	file := p.file()
 	source, version := e.log.DecidedSource(suite, file)
 	entry := e.entryOf(p)

@@ -107,7 +107,7 @@ func (s standing) isCovered() bool { return s.why == "" }
 // judge counts or refuses a package. earlier is the same file in the last signed index, or nil.
 func (e *evaluation) judge(p, earlier *listed, r rank) {
 	e.result.Counts.Packages++
-	if w, withdrawn := e.withdrawn[p.sha256]; withdrawn {
+	if w, withdrawn := e.findWithdrawal(p); withdrawn {
 		e.refuse(p, fmt.Sprintf("it was withdrawn by %s (log entry %d); remove it from the repository", w.By, w.Index))
 		return
 	}

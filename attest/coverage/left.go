@@ -27,6 +27,7 @@ func (e *evaluation) recordDepartures(before, now *Listing) {
 
 	r := &e.result
 	for _, p := range gone {
+		r.Removed = append(r.Removed, p.epochRecords()...)
 		hasSuccessor := isListed[p.id] || isListed[p.instead]
 		if hasSuccessor && !e.wasReplaced(p) {
 			r.Barred = append(r.Barred, p.key())

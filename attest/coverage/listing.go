@@ -47,6 +47,7 @@ type listed struct {
 	relations attest.Digest // of their text, whether or not the policy compares them
 	sha256    attest.Digest
 	sha512    *attest.Digest512 // nil if the index names none
+	served    *servedFile       // nil unless the signer reads the packages of the format
 	id        attest.Key        // of the package in its architecture, whatever its version
 	// A package for all architectures takes the place of a package for a single architecture, and
 	// the other way round. So a file that is listed under the key beside replaces the files that

@@ -75,6 +75,9 @@ func (p *listed) isPlainlyNamed() bool {
 	if p.irregular != "" || p.otherName {
 		return false
 	}
+	if p.served != nil {
+		return true // The signer has found the name in the package itself.
+	}
 	// The prefix alone would let the package linux in version lts-1-1 have the file of linux-lts.
 	file, isPackage := packaging.ParseFileName(p.file())
 	return isPackage && file.Name == p.called.name()

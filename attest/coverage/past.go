@@ -112,7 +112,7 @@ func (pf *packageFloors) findPerhapsDisplaced(architecture string) map[attest.Ke
 
 // decidedFilesFor returns the decided files of the package that the clients of an architecture can install.
 func (pf *packageFloors) decidedFilesFor(architecture string) []translog.Package {
-	return slices.DeleteFunc(pf.log.DecidedPackages(pf.name), func(d translog.Package) bool {
+	return slices.DeleteFunc(pf.decidedPackages(), func(d translog.Package) bool {
 		if d.Kind != pf.format.PackageKind {
 			return true
 		}

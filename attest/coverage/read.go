@@ -15,9 +15,9 @@ import (
 
 // ReadIndex reads the packages of an index file in the format that its rules name, and refuses an
 // unknown format. It stops at the next entry when ctx ends. open opens the lists that the index
-// names, as for [repoindex.Release.Read].
+// names, as for [repoindex.Release.Read]. An index for dnf and zypper also needs [Listing.Unconfirmed].
 func ReadIndex(ctx context.Context, rules *policy.Index, content []byte, open func(repoindex.File) (io.ReadCloser, error)) (*Listing, error) {
-	return read(ctx, rules.Format, nil, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
+	return read(ctx, rules.Format, byText{}, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
 		index, err := indexfile.Parse(f, content)
 		if err != nil {
 			return err
@@ -144,6 +144,9 @@ func (l *Listing) addEntry(e repoindex.Entry) error {
 	p.relations = attest.SHA256([]byte(e.Relations))
 	if !e.SHA512.IsZero() {
 		p.sha512 = new(e.SHA512)
+	}
+	if l.format.SignerReadsPackages {
+		p.served = servedFileOf(e)
 	}
 	p.otherName = !strings.HasPrefix(p.file(), filePrefix)
 	return l.add(e.List, p)

@@ -160,7 +160,7 @@ func (e *evaluation) versionFor(l level, p *listed) string {
 	if l.file != nil {
 		return version
 	}
-	decided := e.log.DecidedVersion(p.key())
+	decided := e.decidedVersion(p)
 	if decided != "" && e.format.CompareVersions(decided, version) < 0 {
 		return decided
 	}
@@ -170,7 +170,7 @@ func (e *evaluation) versionFor(l level, p *listed) string {
 // gainsEpoch reports whether an epoch that only the index gives could make an old file the newest
 // version. Some packages have always had another epoch than their source, and they may keep it.
 func (e *evaluation) gainsEpoch(p, offered *listed) bool {
-	decided := e.log.DecidedVersion(p.key())
+	decided := e.decidedVersion(p)
 	if decided == "" || compareEpochs(p.called.version(), decided) <= 0 {
 		return false
 	}

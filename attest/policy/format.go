@@ -39,6 +39,8 @@ var later = []func(*Policy) bool{
 		return slices.ContainsFunc(p.Suites, func(s Suite) bool { return s.SettleFromQuorum }) || p.keepsExempted() || p.usesExemptNames() ||
 			p.usesConfirmedBuilds()
 	},
+	// 6: an index for dnf and zypper.
+	(*Policy).usesRPMIndex,
 }
 
 // KnownFormat returns the newest format of policies that this program reads.

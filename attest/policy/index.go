@@ -18,19 +18,21 @@ type IndexFormat string
 const (
 	IndexApt    IndexFormat = "apt"    // a Release file with its lists of packages
 	IndexPacman IndexFormat = "pacman" // a database
+	IndexRPM    IndexFormat = "rpm"    // repomd.xml with its lists of packages, for dnf and zypper
 )
 
 // formatMembers says which optional members of the policy a format may have.
 type formatMembers struct {
-	validity, unchecked, architecture bool // of an [Index]
+	validity, unchecked, architecture, relations, publishedAs bool // of an [Index]
 	// archive says that an [Archive] may have the format. With components it must name some.
 	archive, components bool
 }
 
 // indexFormats are the formats that a policy may name. Package internal/pure/indexformat describes them.
 var indexFormats = map[IndexFormat]formatMembers{
-	IndexApt:    {validity: true, unchecked: true, archive: true, components: true},
-	IndexPacman: {architecture: true, archive: true},
+	IndexApt:    {validity: true, unchecked: true, relations: true, publishedAs: true, archive: true, components: true},
+	IndexPacman: {architecture: true, relations: true, publishedAs: true, archive: true},
+	IndexRPM:    {},
 }
 
 // IndexFormats returns all formats that an [Index] may have, sorted.
@@ -91,6 +93,13 @@ func (p *Policy) tiesIndexes() bool {
 func (p *Policy) keepsExempted() bool {
 	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
 		return slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.KeepExempted })
+	})
+}
+
+// usesRPMIndex reports whether the policy has an index for dnf and zypper.
+func (p *Policy) usesRPMIndex() bool {
+	return slices.ContainsFunc(p.Suites, func(s Suite) bool {
+		return slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.Format == IndexRPM })
 	})
 }
 
@@ -178,6 +187,12 @@ func (p Policy) checkIndex(s *Suite, x *Index) error {
 	}
 	if x.Architecture != "" && !may.architecture {
 		return malformed("an index for %s has no architecture", x.Format)
+	}
+	if x.PublishedAs != "" && !may.publishedAs {
+		return malformed("an index for %s has no published_as, because clients know it only by its URL", x.Format)
+	}
+	if x.Relations && !may.relations {
+		return malformed("an index for %s has no member relations, because the signer always compares its entries with the packages", x.Format)
 	}
 	const most = Seconds(MaxValidity / time.Second)
 	if x.Validity < 0 || x.Validity > most {

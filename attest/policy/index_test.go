@@ -17,7 +17,10 @@ func TestInvalidIndexesAreRefused(t *testing.T) {
 	}{
 		"an empty list":               {func(s *policy.Suite) { s.Indexes = []policy.Index{} }, "indexes: 0 entries"},
 		"a name twice":                {func(s *policy.Suite) { s.Indexes[1].Name = "main" }, `two indexes are named "main"`},
-		"an unknown format":           {func(s *policy.Suite) { s.Indexes[0].Format = "rpm" }, "expected one of [apt pacman]"},
+		"an unknown format":           {func(s *policy.Suite) { s.Indexes[0].Format = "apk" }, "expected one of [apt pacman rpm]"},
+		"rpm with a validity":         {func(s *policy.Suite) { s.Indexes[0] = forRPM(policy.Index{Validity: 60}) }, "has no validity"},
+		"rpm with relations":          {func(s *policy.Suite) { s.Indexes[0] = forRPM(policy.Index{Relations: true}) }, "has no member relations"},
+		"rpm with a published name":   {func(s *policy.Suite) { s.Indexes[0] = forRPM(policy.Index{PublishedAs: "el9"}) }, "has no published_as"},
 		"an unknown rule":             {func(s *policy.Suite) { s.Indexes[0].Rule = "some" }, `rule "some"`},
 		"an unknown publisher":        {func(s *policy.Suite) { s.Indexes[0].Publishers = []string{"eve"} }, `publisher "eve"`},
 		"nobody who may request it":   {func(s *policy.Suite) { s.Indexes[0].Publishers = nil }, "publisher: 0 entries"},
@@ -47,6 +50,27 @@ func TestInvalidIndexesAreRefused(t *testing.T) {
 		if err := p.Check(); !errors.Is(err, attest.ErrMalformed) || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v, want %q", name, err, test.want)
 		}
+	}
+}
+
+func forRPM(x policy.Index) policy.Index {
+	x.Name = "main"
+	x.Format = policy.IndexRPM
+	x.Rule = attest.IndexAll
+	x.Publishers = []string{"builds"}
+	return x
+}
+
+func TestOnlyAnIndexForRPMNeedsFormat6(t *testing.T) {
+	t.Parallel()
+	p := goldenIndexes()
+	p.Suites[0].RPMHeaders = true
+	if p.Format() >= 6 {
+		t.Fatalf("format %d without such an index", p.Format())
+	}
+	p.Suites[0].Indexes[0] = forRPM(policy.Index{})
+	if err := p.Check(); err != nil || p.Format() != 6 {
+		t.Errorf("format %d, %v", p.Format(), err)
 	}
 }
 

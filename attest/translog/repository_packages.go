@@ -6,18 +6,19 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// Package is a decided file that an index for apt or pacman can list. Its name, version and
+// Package is a decided file that a repository index can list. Its name, version and
 // architecture come from the file's name, which the rebuilders have compared with the file.
 type Package struct {
 	SHA256 attest.Digest
 	Suite  string // in which it was decided
-	Kind   string // [packaging.Deb] or [packaging.Pacman]
-	Name   string
+	Kind   string // [packaging.Deb], [packaging.Pacman] or [packaging.RPM]
+	Name   string // ends with .src for a source rpm
 	// Version has the epoch of the release if the file's name has none, as with Debian. If the name of a
-	// tag's package has an unusual form, Version is the tag's version.
+	// tag's package has an unusual form, Version is the tag's version. The version of an rpm has no epoch.
 	Version string
 	// Architecture is empty for a tag's package, because its file name may use other words than an index.
 	Architecture string
@@ -100,16 +101,19 @@ func (x *index) learnPackage(r *entryRelease, fileName string, file uint32) {
 var usualVersion = regexp.MustCompile(`\A[0-9]([^-]*|.*-[0-9][^-]*)\z`)
 
 // describePackage reads the name of a file in a release. It returns false if the file is no package
-// for apt or pacman.
+// that an index can list.
 func (x *index) describePackage(r *entryRelease, fileName string) (packaging.FileName, bool) {
 	p, hasUsualForm := packaging.ParseFileName(fileName)
-	if p.Kind != packaging.Deb && p.Kind != packaging.Pacman {
+	if p.Kind != packaging.Deb && p.Kind != packaging.Pacman && p.Kind != packaging.RPM {
 		return p, false
 	}
 	sourceVersion := x.words[r.sourceVersion]
 	fromTag := x.words[r.tag] != ""
 	if !fromTag && !hasUsualForm {
 		return p, false
+	}
+	if p.Kind == packaging.RPM {
+		p.Name = rpmname.Listed(p.Name, p.Architecture)
 	}
 	if fromTag {
 		p.Architecture = ""

@@ -16,10 +16,11 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 func (a *app) indexCommand() *cobra.Command {
-	return group("index", "Check and sign the index of an apt or pacman repository",
+	return group("index", "Check and sign the index of a package repository",
 		a.indexCheckCommand(), a.indexSignCommand(), a.indexExemptCommand(), a.indexAddCommand(), a.indexRuleCommand())
 }
 
@@ -198,7 +199,9 @@ func (a *app) printChanges(changes []offer.Update) {
 	}
 }
 
-func (a *app) printUnlisted(file string) { a.PrintStep("unlisted", words.Plain(file)) }
+func (a *app) printUnlisted(file string) {
+	a.PrintStep("unlisted", words.Plain(rpmname.Abbreviate(file)))
+}
 
 func (a *app) printPackages(word string, lines []string, all int) {
 	for _, line := range lines {

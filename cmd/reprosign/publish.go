@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,12 +18,15 @@ func (a *app) publishCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "publish DIR [FILE…]",
-		Short: "Publish packages in a small apt or pacman repository with a signed index",
-		Long: `Add packages (.deb, .ddeb, .udeb or .pkg.tar.*) and their signatures (FILE.sig) to the repository in DIR, and have
-its index signed, as reprosign index sign does. Clients see the new index only when it is signed, and all at once.
+		Short: "Publish packages in a signed repository for apt, dnf, zypper or pacman",
+		Long: `Add packages (.deb, .ddeb, .udeb, .rpm or .pkg.tar.*) and their signatures (FILE.sig) to the repository in DIR, and
+have its index signed. Clients see the new index only when it is signed, and all at once.
 
 The directory is created when you add a package; for an empty repository, create it yourself first. DIR may be a
 copy from an object store. The command prints what changes for clients, such as app: 1.0 -> 1.1 (amd64).
+
+Debs and rpms can share DIR, and each kind gets its own index. An rpm package gets the signature of its release on
+its way into DIR; your file stays as it is. A package that you have signed with another program keeps its signature.
 
 The signer tracks one repository per index, so the command refuses a DIR that lacks the last signed index. A new
 directory is accepted if you pass or replace each package that this index lists. To undo the index on purpose,
@@ -34,7 +36,7 @@ pass --supersede.
 packages. It downloads the missing files from the server. If the server does not have a file, nothing is signed:
 pass the file or a directory that contains it, or leave it out with --remove.
 
-By default, a new version replaces the old version in the index. For apt, --keep lists the newest versions of each
+By default, a new version replaces the old version in the index. For apt and rpm, --keep lists the newest versions of each
 package instead, so that users can choose a version; later runs remember the number. A file that leaves the index stays
 in DIR for clients that still have the old index. Lowering the newest version requires the admins; see
 reprosign rollback.
@@ -64,8 +66,10 @@ signer refuses it.
 For clients, with the index's certificate in FILE:
   deb [signed-by=FILE] https://repo.example.org/ SUITE main      in apt's sources.list
   [INDEX] and Server = https://repo.example.org/                 in pacman.conf
-If the policy sets published_as for the index, use that value in place of SUITE or INDEX.`,
+If the policy sets published_as for the index, use that value in place of SUITE or INDEX. For dnf and zypper,
+reprosign trust export --url writes a .repo file.`,
 		Example: `  reprosign publish /srv/apt hello_2.10-3_amd64.deb --suite stable --keep 5
+  reprosign publish /srv/packages dist/*.deb dist/*.rpm
   reprosign publish /srv/apt --remove hello_2.10-3_amd64.deb
   reprosign publish /srv/apt --restore`,
 		Args: cobra.MinimumNArgs(1),
@@ -86,16 +90,20 @@ If the policy sets published_as for the index, use that value in place of SUITE 
 			p.Name = s.name
 			p.Confirm = a.asker(yes)
 			p.AcceptsLosses = yes
-			result, err := c.Publish(ctx, p)
-			if result == nil && err == nil {
+			hasResult := false
+			err = c.PublishAll(ctx, p, func(result *publisher.IndexResult) error {
+				hasResult = true
+				return a.printIndex(result, output)
+			})
+			if !hasResult && err == nil {
 				a.Donef("%s lists these packages already; only the evidence for clients was updated, where necessary", args[0])
 			}
-			return errors.Join(a.printIndex(result, output), err)
+			return err
 		}),
 	}
 	cmd.Flags().StringArrayVar(&p.Remove, "remove", nil, "package file to remove; may be given several times")
 	cmd.Flags().StringArrayVar(&p.Fields, "field", nil, "NAME=VALUE for the Release file, such as Origin=Example; later runs keep it; may be given several times")
-	cmd.Flags().StringVar(&p.Keep, "keep", "", "list the newest `N` versions of each apt package, or all; later runs remember it (1 in a new repository)")
+	cmd.Flags().StringVar(&p.Keep, "keep", "", "list the newest `N` versions of each deb or rpm, or all; later runs remember it (1 in a new repository)")
 	cmd.Flags().BoolVar(&yes, "yes", false, "publish even if existing clients get no more updates, and do not ask at a terminal")
 	cmd.Flags().BoolVar(&p.Supersede, "supersede", false, "continue from DIR even if it lacks the last signed index, and undo the changes of that index")
 	cmd.Flags().BoolVar(&p.Restore, "restore", false, "first bring DIR back to what the last signed index lists, with files from the server")

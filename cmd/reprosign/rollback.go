@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/admin"
+	"github.com/reprosign/reprosign/internal/publisher"
 )
 
 func (a *app) rollbackCommand() *cobra.Command {
@@ -20,7 +20,8 @@ func (a *app) rollbackCommand() *cobra.Command {
 		Use:   "rollback NAME[=VERSION]|FILE… [--dir REPOSITORY]",
 		Short: "Take a bad version of a package back, and offer the previous version again",
 		Long: `Take a bad release back, so that the index offers each architecture what it would offer without that release.
-All its binary packages go back together. Versions that were withdrawn or removed do not return.
+All its binary packages go back together. Versions that were withdrawn or removed do not return. If the suite has an
+index for apt and an index for rpm, the release leaves both, unless --index names one.
 
 The command shows what machines get now and afterwards, and at a terminal it asks you to confirm. It then withdraws the
 bad version, and permits this index to go back to the old files. The permission requires as many admins as a new
@@ -60,8 +61,7 @@ The command requires a publisher's configuration. Without --key, it uses the adm
 			if q.Keys == nil {
 				q.OwnKeys = a.ownAdminKeys(c.Policy)
 			}
-			result, err := a.askingAdmin(yes).RollBack(ctx, c, q)
-			return errors.Join(a.printIndex(result, "text"), err)
+			return a.askingAdmin(yes).RollBack(ctx, c, q, func(result *publisher.IndexResult) error { return a.printIndex(result, "text") })
 		}),
 	}
 	cmd.Flags().StringVar(&q.Dir, "dir", "", "directory of the repository, if reprosign publish manages it")

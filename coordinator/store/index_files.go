@@ -171,6 +171,15 @@ func markNamed(b *pgx.Batch, digests [][]byte, sizes []int64) {
 		 WHERE f.sha256 = u.sha256 AND f.size = u.size AND NOT f.named`, digests, sizes)
 }
 
+// ReleaseIndexFiles has a request name only the files that are still needed. [Writer.DropFiles] removes the others.
+func (w *Writer) ReleaseIndexFiles(ctx context.Context, request attest.Digest, needed []bus.RepositoryFile) error {
+	digests, _ := fileColumns(needed)
+	return w.mark(ctx, "releasing the packages of a signed index", func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, `DELETE FROM index_request_files WHERE request = $1 AND sha256 <> ALL($2::bytea[])`, request[:], digests)
+		return err
+	})
+}
+
 // DropFiles removes files that were named and no longer are, and those that nobody
 // has named for long.
 func (w *Writer) DropFiles(ctx context.Context) error {

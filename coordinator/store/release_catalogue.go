@@ -173,8 +173,11 @@ func (c *catalogued) markNewest(ctx context.Context, tx pgx.Tx) error {
 	var kind string
 	if _, err := pgx.ForEachRow(rows, []any{&p.id, &of[0], &of[1], &of[2], &p.version, &was, &kind}, func() error {
 		compare := packaging.CompareVersions
-		if kind == packaging.Pacman {
+		switch kind {
+		case packaging.Pacman:
 			compare = packaging.ComparePacmanVersions
+		case packaging.RPM:
+			compare = packaging.CompareRPMVersions
 		}
 		if best, ok := newest[of]; !ok || compare(p.version, best.version) >= 0 {
 			newest[of] = p

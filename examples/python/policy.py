@@ -17,7 +17,7 @@ GRACE = 600  # seconds
 # File name patterns: * and ?, sets such as [a-z] and [^a-z], and a backslash to escape a character.
 PATTERN = r"([^\\\[]|\\.|\[(\^|(?!\^))(([^\\\]-]|\\.)(-([^\\\]-]|\\.))?)+\])*"
 PATH = r"(?=.{1,128}$)[0-9A-Za-z][!-.0-\[\]-~]*(/[0-9A-Za-z][!-.0-\[\]-~]*)*"
-FORMAT = 5  # the latest policy format that this program reads
+FORMAT = 6  # the latest policy format that this program reads
 RECORDED = {"buildinfo", "builtIn", "snapshotKeys"}  # the fields of an archive that are used to repeat recorded builds
 
 
@@ -31,8 +31,9 @@ class IndexFormat(NamedTuple):
 
 
 FORMATS = {
-    "apt": IndexFormat(True, ["cleartext", "detached-binary"], True, {"components", "unchecked", "validity"}),
-    "pacman": IndexFormat(False, ["detached-binary"], False, {"architecture"}),
+    "apt": IndexFormat(True, ["cleartext", "detached-binary"], True, {"components", "publishedAs", "relations", "unchecked", "validity"}),
+    "pacman": IndexFormat(False, ["detached-binary"], False, {"architecture", "publishedAs", "relations"}),
+    "rpm": IndexFormat(True, ["detached-binary"], False, set()),
 }
 
 
@@ -120,6 +121,8 @@ class Policy:
 
     def lowest_format(self, v: Object) -> int:
         suites = self.suites.values()
+        if any(x["format"] == "rpm" for s in suites for x in s.get("indexes", [])):
+            return 6
         if any({"confirmedBuilds", "settleFromQuorum"} & set(s) for s in suites):
             return 5
         if any({"exemptNames", "keepExempted"} & set(x) for s in suites for x in s.get("indexes", [])):
@@ -252,7 +255,8 @@ class Policy:
         if "unchecked" in x:
             words(x["unchecked"], "index: unchecked", lambda s, what: string(text(s, what), PATTERN, what))
         number(x.get("validity", 1), "index: validity", 1, 366 * 86400)
-        need({"architecture", "unchecked", "validity"} & set(x) <= index_format(x["format"]).members, "index: a member that its format does not have")
+        optional = {"architecture", "publishedAs", "relations", "unchecked", "validity"}
+        need(optional & set(x) <= index_format(x["format"]).members, "index: a member that its format does not have")
         for member in {"architecture", "publishedAs"} & set(x):
             text(x[member], "index: " + member)
         return name(x["name"], "index")
@@ -369,6 +373,7 @@ def archives(value: JSON) -> list[str]:
     for a in items(value, "archives", 1, 64):
         shape(a, "archive", ["format", "keys", "name", "release", "urls"], ["components", "snapshots", "with", *RECORDED])
         found.append(name(a["name"], "archive"))
+        need(a["format"] != "rpm", "archive: a format that only an index has")
         need(("components" in a) == ("components" in index_format(a["format"]).members), "archive: components")
         for path in [a["release"], *(words(a["components"], "archive: components", text) if "components" in a else [])]:
             string(path, PATH, "archive: path")

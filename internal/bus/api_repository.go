@@ -50,8 +50,8 @@ func (p *Piece) Check() *Error {
 // IndexSubmission asks to have a repository index signed.
 type IndexSubmission struct {
 	Request *attest.Envelope `json:"request"`
-	// Files are all that the signer reads: the index file and, for apt, every list of
-	// packages in every form that is there.
+	// Files are all that the signer reads: the index file, every list of packages in every form
+	// that is there, and each rpm package whose entry the last signed index lacks.
 	Files []RepositoryFile `json:"files"`
 	// Check asks for the verdict alone: nothing is stored, decided or signed.
 	Check bool `json:"check,omitzero"`

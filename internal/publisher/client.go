@@ -62,6 +62,8 @@ type Client struct {
 	WatchWork bool
 	// Agents, if not nil, warns of missing rebuilders that a release waits for.
 	Agents *query.MissingAgents
+
+	signedRPMs *SignedIndex // see [Client.lastSignedRPMs]
 }
 
 // SetTimeout sets the deadline. Until then, the client also retries if a server is unavailable.

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
@@ -230,11 +231,17 @@ func (o *outDir) finish() (paths []string, err error) {
 	for _, a := range o.artifacts {
 		path := filepath.Join(o.path, outputname.Short(a.Name))
 		paths = append(paths, path)
-		if !o.attached[a.Name] && derive.HasSignatureFor(o.report, a.Name) {
+		if !o.attached[a.Name] && derive.HasSignatureFor(o.report, a.Name) && !o.isSignedByPublish(a) {
 			o.progress.Hintf("rpm and firmware read only a signature inside the file; before you publish it, run: reprosign attach %s", path)
 		}
 	}
 	return paths, durable.SyncDirectory(o.path)
+}
+
+// isSignedByPublish reports whether a file is an rpm package of a suite with an index for such packages.
+func (o *outDir) isSignedByPublish(a attest.Artifact) bool {
+	indexes := targetsOf(&o.report.Policy.Policy, policy.IndexRPM).filter(IndexName{Suite: o.report.Request.Suite}.allows)
+	return filepath.Ext(a.Name) == ".rpm" && len(indexes) > 0
 }
 
 // put gives a file its name when fill has succeeded and the content is on the disk.

@@ -67,16 +67,21 @@ func isUndeliverable(err error) bool {
 	}
 }
 
-// fetchFromRelease downloads one artifact of a release, after it has verified the release's evidence.
-func (c *Client) fetchFromRelease(ctx context.Context, deadline time.Time, release, file attest.Digest, dir string) (string, error) {
+// verifyReleaseOf returns the verified evidence of a signed release that has a file.
+func (c *Client) verifyReleaseOf(ctx context.Context, release, file attest.Digest) (*evidence.Report, []byte, error) {
 	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Release: release})
 	if err != nil {
-		return "", err
+		return nil, nil, err
 	}
 	if reply.Release == nil {
-		return "", unverified("the coordinator returned no status of release %s", release.Short())
+		return nil, nil, unverified("the coordinator returned no status of release %s", release.Short())
 	}
-	report, bundle, err := c.verifyRelease(ctx, query.Target{Digest: file}, reply.Release)
+	return c.verifyRelease(ctx, query.Target{Digest: file}, reply.Release)
+}
+
+// fetchFromRelease downloads one artifact of a release, after it has verified the release's evidence.
+func (c *Client) fetchFromRelease(ctx context.Context, deadline time.Time, release, file attest.Digest, dir string) (string, error) {
+	report, bundle, err := c.verifyReleaseOf(ctx, release, file)
 	if err != nil {
 		return "", err
 	}

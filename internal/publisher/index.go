@@ -35,9 +35,11 @@ type Index struct {
 	path    string
 	format  *indexformat.Format
 	parsed  *indexfile.Index
-	files   []File                          // the index first
-	listing *coverage.Listing               // once it was read
-	digests func() ([]attest.Digest, error) // of its packages, read once
+	files   []File                            // the index first
+	listing *coverage.Listing                 // once it was read
+	digests func() ([]attest.Digest, error)   // of its packages, read once
+	entries func() ([]repoindex.Entry, error) // read once, and only if the signer reads the packages
+	pathOf  func(file string) string          // where a listed package is on this machine
 
 	// stored is the file at path. It is another one than the first of files if that is to replace
 	// it, for the reason in renewedBecause.
@@ -58,9 +60,11 @@ func ReadIndex(path string) (*Index, error) {
 		x.parsed, err = indexfile.Parse(x.format, data)
 	}
 	if err != nil {
-		return nil, failure.Advise(failure.Usagef("%s: %w", path, err), "name the Release file that is to be signed, or a pacman database")
+		return nil, failure.Advise(failure.Usagef("%s: %w", path, err), "name the Release file that is to be signed, a pacman database, or the repomd.xml of reprosign publish")
 	}
 	x.digests = sync.OnceValues(func() ([]attest.Digest, error) { return x.parsed.Digests(x.open) })
+	x.entries = sync.OnceValues(x.readEntries)
+	x.pathOf = func(file string) string { return filepath.Join(x.Root, filepath.FromSlash(file)) }
 	if x.Root, err = x.usualRoot(); err != nil {
 		return nil, err
 	}

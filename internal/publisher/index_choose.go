@@ -143,6 +143,9 @@ func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 	if err != nil {
 		return IndexTarget{}, err
 	}
+	if x.format.SignerReadsPackages {
+		return all.prefer(x.wasSignedAs()).one("repomd.xml")
+	}
 	if x.format.Unnamed {
 		return chooseForDatabase(x, all, n.Index != "")
 	}

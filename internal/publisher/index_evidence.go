@@ -57,11 +57,14 @@ func (q *indexRequest) servePublished(ctx context.Context) error {
 }
 
 // usualRoot returns the directory at the base URL of the index's repository. This is the directory that
-// contains dists or, for a flat repository or a database, the directory that contains the index file.
+// contains dists or repodata or, for a flat repository or a database, the directory that contains the index file.
 func (x *Index) usualRoot() (string, error) {
 	own, err := filepath.Abs(filepath.Dir(x.path))
 	if err != nil {
 		return "", err
+	}
+	if x.format.SignerReadsPackages {
+		return filepath.Dir(own), nil
 	}
 	if inCopyOfOldHook(x.path) {
 		return filepath.Join(own, "..", ".."), nil

@@ -33,8 +33,12 @@ func readEntries(path string) ([]repoindex.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	return x.readEntries()
+}
+
+func (x *Index) readEntries() ([]repoindex.Entry, error) {
 	var entries []repoindex.Entry
-	err = x.Packages(func(e repoindex.Entry) error {
+	err := x.Packages(func(e repoindex.Entry) error {
 		entries = append(entries, e)
 		return nil
 	})

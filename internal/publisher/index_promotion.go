@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -25,8 +26,8 @@ func (q *indexRequest) explainOtherSuites(ctx context.Context, lines []string) {
 	}
 	paths := map[attest.Digest]string{}
 	_ = q.index.Packages(func(e repoindex.Entry) error {
-		if byPath[e.File] != nil {
-			paths[e.SHA256] = e.File
+		if file := rpmname.Abbreviate(e.File); byPath[file] != nil {
+			paths[e.SHA256] = file
 		}
 		return nil
 	})

@@ -20,6 +20,9 @@ import (
 // checkReadable refuses an index with a new entry that clients cannot use. It only warns of such an entry
 // that is listed already, because a refusal would also hold back every fix.
 func (q *indexRequest) checkReadable(ctx context.Context) error {
+	if q.index.format.SignerReadsPackages {
+		return nil // The signer refuses an entry that clients cannot read.
+	}
 	found, err := q.index.findFaults()
 	if err != nil {
 		if _, malformed := q.index.read(); malformed != nil {

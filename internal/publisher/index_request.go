@@ -3,6 +3,7 @@ package publisher
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -22,8 +23,8 @@ type indexRequest struct {
 
 	index      *Index
 	as         IndexName
-	digest     attest.Digest // by which its status is asked for
-	submission bus.IndexSubmission
+	digest     attest.Digest       // by which its status is asked for
+	submission bus.IndexSubmission // without its files
 
 	base        *base               // what the index continues; nil if it may follow any index
 	served      *evidencedir.Writer // gets the evidence; nil if the index is only checked
@@ -35,7 +36,7 @@ func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &indexRequest{Client: c, index: x, as: as, digest: sealed.Digest(), submission: bus.IndexSubmission{Request: sealed, Files: filesOf(x.files)}}, nil
+	return &indexRequest{Client: c, index: x, as: as, digest: sealed.Digest(), submission: bus.IndexSubmission{Request: sealed}}, nil
 }
 
 // forFile returns the request for another file of the same index and repository.
@@ -52,8 +53,15 @@ func (q *indexRequest) forFile(x *Index) (*indexRequest, error) {
 // send calls SubmitIndex or CheckIndex of the connection, and uploads the files that the
 // coordinators do not have.
 func (q *indexRequest) send(ctx context.Context, call func(context.Context, string, bus.IndexSubmission) (bus.IndexSubmitted, error)) (reply bus.IndexSubmitted, err error) {
-	err = q.withFiles(ctx, q.index.files, func() ([]attest.Digest, error) {
-		reply, err = call(ctx, q.Name, q.submission)
+	packages, err := q.findNewPackages(ctx)
+	if err != nil {
+		return reply, err
+	}
+	files := slices.Concat(q.index.files, packages)
+	submission := q.submission
+	submission.Files = filesOf(files)
+	err = q.withFiles(ctx, files, func() ([]attest.Digest, error) {
+		reply, err = call(ctx, q.Name, submission)
 		if IsRefusal(err) {
 			return nil, refusedf("%v is refused: %w", q.as, err)
 		}

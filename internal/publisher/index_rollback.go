@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"path/filepath"
@@ -13,20 +14,32 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // statementDelay bounds the time that an accepted permission or withdrawal needs to reach the signer through the log.
 const statementDelay = 6 * time.Minute
 
-// FindIndex returns the index of the policy that a name allows. If the name allows several, it returns the
-// index that was published in dir, which may be empty.
-func (c *Client) FindIndex(n IndexName, dir string) (IndexTarget, error) {
+// FindIndexes returns the index of the policy that a name allows. If the name allows several, it returns the
+// index that was published in dir, which may be empty. It returns more than one index only if they are the
+// indexes of one suite for different clients, which can share a directory.
+func (c *Client) FindIndexes(n IndexName, dir string) ([]IndexTarget, error) {
 	all, err := c.allowed("", n)
 	if err != nil {
-		return IndexTarget{}, err
+		return nil, err
 	}
-	return all.prefer(func(t IndexTarget) bool { return t.IsPublishedIn(dir) }).one("the repository")
+	found := all.prefer(func(t IndexTarget) bool { return t.IsPublishedIn(dir) })
+	if len(found) == 2 && found[0].CanShareDirectoryWith(found[1]) {
+		return found, nil
+	}
+	only, err := found.one("the repository")
+	return []IndexTarget{only}, err
+}
+
+// CanShareDirectoryWith reports whether two indexes serve the releases of one suite to different clients.
+func (t IndexTarget) CanShareDirectoryWith(other IndexTarget) bool {
+	return t.Suite.Name == other.Suite.Name && indexformat.CanShareDirectory(t.Index.Format, other.Index.Format)
 }
 
 // IsPublishedIn reports whether [Client.Publish] has written the index into a directory, which may be empty.
@@ -72,7 +85,7 @@ func (q *indexRequest) findAdded(file string) string {
 	}
 	for _, added := range q.publication.Add {
 		if filepath.Base(added) == path.Base(file) {
-			return added
+			return cmp.Or(q.publication.originals[added], added)
 		}
 	}
 	return ""
@@ -100,9 +113,9 @@ func (q *indexRequest) findPackagesToRollBack(v *bus.IndexVerdict) []string {
 	_ = q.index.Packages(func(e repoindex.Entry) error { // the verdict is complete without this
 		switch {
 		case e.Irregular != "": // its name must not become an argument
-		case withdrawn[e.File]:
+		case withdrawn[rpmname.Abbreviate(e.File)]:
 			packages = append(packages, e.Name+"="+e.Version)
-		case older[e.File]:
+		case older[rpmname.Abbreviate(e.File)]:
 			olderEntries = append(olderEntries, e)
 		}
 		return nil

@@ -2,17 +2,12 @@ package publisher
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/deb822"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/webfile"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // Publication is a change to a repository that [repository] manages.
@@ -43,6 +38,11 @@ type Publication struct {
 
 	copies []string       // the directories of Add
 	fields []deb822.Field // from Fields and Keep
+
+	// These are set if Add has rpm packages that this program has signed, or only some of the named files.
+	given        []string          // Add as the person has named it
+	originals    map[string]string // the named file for each signed copy
+	isLaterRound bool
 }
 
 // Publish changes a repository, has its index signed, and shows it to clients. Before that it
@@ -51,79 +51,63 @@ type Publication struct {
 // refuses. It refuses a directory that lacks the last signed index, unless the directory is new and
 // loses no listed package. After [ErrRefused] the index is as it was, and so are the
 // packages, except for the files that a restore has put back and the unlisted files that were pruned.
+//
+// Publish is for one index. If [Client.PublishAll] has several results, Publish returns the last of them.
 func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, error) {
+	var last *IndexResult
+	err := c.PublishAll(ctx, p, func(result *IndexResult) error {
+		last = result
+		return nil
+	})
+	return last, err
+}
+
+// PublishAll is [Client.Publish] for each index that a publication concerns, because a directory can serve
+// both debs and rpms. It passes each result to report, and stops at the first error. An index with more new
+// rpm packages than the signer reads at once is published in several rounds, each with a result.
+func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*IndexResult) error) error {
 	if p.Prune != nil && *p.Prune < 0 {
-		return nil, failure.Usagef("--prune is negative; pass the time for which unlisted files are kept, such as 7d")
+		return failure.Usagef("--prune is negative; pass the time for which unlisted files are kept, such as 7d")
 	}
 	if p.Restore && p.Supersede {
-		return nil, failure.Usagef("--restore continues the last signed index, and --supersede undoes it; pass only one of them")
+		return failure.Usagef("--restore continues the last signed index, and --supersede undoes it; pass only one of them")
 	}
 	if p.Restore {
 		p = p.separateCopies()
 	}
-	name, err := p.format()
+	runs, err := c.planRuns(p)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	all, err := c.allowed(name, p.Name)
-	if err != nil {
-		return nil, err
+	scratch := &scratchDirectory{}
+	defer scratch.remove()
+	// No index changes before all packages are known to be readable.
+	for _, run := range runs {
+		if err := run.prepareFiles(ctx, scratch, len(runs) > 1); err != nil {
+			return err
+		}
 	}
-	t, err := all.prefer(func(t IndexTarget) bool { return t.isIn(p.Dir) }).one(p.Dir)
-	if err != nil {
-		return nil, err
+	for _, run := range runs {
+		if err := run.joinOtherIndexes(ctx, runs); err != nil {
+			return err
+		}
+		if err := run.publishInRounds(ctx, report); err != nil {
+			return err
+		}
 	}
-	format, err := indexformat.Lookup(t.Index.Format)
-	if err != nil {
-		return nil, err
-	}
-	p.fields, err = p.parseFields(format)
-	if err != nil {
-		return nil, err
-	}
-	if !p.IsRollback {
-		p.Add = c.chooseVariants(p.Add)
-	}
-	run := &publishRun{Client: c, request: p, target: t, format: format}
+	return nil
+}
+
+// publishOnce makes one new index, if that is needed.
+func (run *publishRun) publishOnce(ctx context.Context) (*IndexResult, error) {
+	p := run.request
 	if !osfile.Exists(p.Dir) && !p.Restore {
 		if err := run.checkMayCreate(ctx); err != nil {
 			return nil, err
 		}
 	}
-	webfile.RepairTop(p.Dir, c.Progress.Warnf)
+	webfile.RepairTop(p.Dir, run.Progress.Warnf)
 	result, err := run.makeRoomAndPublish(ctx)
-	c.warnOfContradicted(ctx, p.Add, result)
+	run.warnOfContradicted(ctx, p.Add, result)
 	return run.withChanges(result), err
-}
-
-// format tells by the packages for whom the repository is, or by what is there. It is empty if
-// there is nothing yet.
-func (p Publication) format() (policy.IndexFormat, error) {
-	var format policy.IndexFormat
-	formats := indexformat.All()
-	for _, file := range slices.Concat(p.Add, p.Remove) {
-		i := slices.IndexFunc(formats, func(f *indexformat.Format) bool { return repository.EndingOf(f, file) != "" })
-		if strings.HasSuffix(file, ".dsc") || strings.HasSuffix(file, ".src.tar.gz") {
-			return "", failure.Advise(failure.Usagef("%s is a source package, and publish writes no list of sources", file),
-				"publish the packages that reprosign submit builds from it; to serve sources too, use reprepro or aptly with its hook")
-		}
-		if i < 0 {
-			var endings []string
-			for _, f := range formats {
-				endings = append(endings, repository.Endings(f)...)
-			}
-			return "", failure.New(failure.Usage, &NotPackageError{File: file, endings: endings})
-		}
-		if own := formats[i].Name; format == "" {
-			format = own
-		} else if format != own {
-			return "", failure.Usagef("packages for %s and for %s are given; publish them in two repositories", format, own)
-		}
-	}
-	for _, f := range formats {
-		if format == "" && repository.Find(p.Dir, f.Name) != nil {
-			format = f.Name
-		}
-	}
-	return format, nil
 }

@@ -45,7 +45,7 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 		return supersedes, err
 	}
 	if neverSigned := b.accepted != nil && b.accepted.Request.IsZero(); neverSigned {
-		b.Progress.Notef("starting a new repository in %s", b.request.Dir)
+		b.Progress.Notef("starting a new repository in %s, for %v", b.request.Dir, b.as)
 	} else {
 		b.Progress.Warnf("starting a new repository in %s; the signer tracks one repository per index, so this supersedes any earlier repository for %v", b.request.Dir, b.as)
 	}

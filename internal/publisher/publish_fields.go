@@ -21,7 +21,7 @@ func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, er
 	if len(p.Fields) > 0 && format.Name != policy.IndexApt {
 		return nil, failure.Usagef("an index for %s has no fields; leave out --field", format.Name)
 	}
-	if p.Keep != "" && format.Name != policy.IndexApt {
+	if p.Keep != "" && !format.ManyVersions {
 		return nil, failure.Advise(failure.Usagef("%s knows only one version of each package in a repository; leave out --keep", format.Name),
 			"to go on offering an old version, build it as a package with a name of its own, such as hello1")
 	}
@@ -46,7 +46,7 @@ func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, er
 // inheritedFields returns the fields of the last signed Release file for a new repository. Without
 // the same Origin and Label, apt would stop updating on the machines of existing clients.
 func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
-	if b.last == nil || b.request.Restore || osfile.Exists(b.path) || b.target.Index.Format != policy.IndexApt {
+	if b.last == nil || b.request.Restore || osfile.Exists(b.path) || !b.format.ManyVersions {
 		return nil
 	}
 	fields, err := repository.ParseFields(b.last.content)

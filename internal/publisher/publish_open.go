@@ -16,8 +16,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// publishedAs returns the name that clients know: the suite for apt, the database for pacman.
+// publishedAs returns the name that clients know: the suite for apt, the database for pacman, or the
+// directory for dnf and zypper.
 func (t IndexTarget) publishedAs(format *indexformat.Format) string {
+	if format.SignerReadsPackages {
+		return repository.Repodata
+	}
 	if format.Unnamed {
 		return cmp.Or(t.Index.PublishedAs, t.Index.Name)
 	}
@@ -36,8 +40,7 @@ func (run *publishRun) open(ctx context.Context) (*repository.Repository, *Index
 		case found.Name != name && owner == run.target.Name():
 			earlier = append(earlier, found.Name)
 		case found.Name == name && owner != run.target.Name() && run.isPublishedAs(owner, name):
-			return nil, nil, failure.Advise(failure.Usagef("%s in %s is %v, not %v", name, dir, owner, run.target.Name()),
-				"publish each of them in a directory of its own, or have the admins change published_as for one of them")
+			return nil, nil, run.errOtherOwner(name, owner)
 		}
 	}
 	r, result, err := run.openNamed(ctx, name)
@@ -55,6 +58,14 @@ func (run *publishRun) open(ctx context.Context) (*repository.Repository, *Index
 		}
 	}
 	return r, result, nil
+}
+
+func (run *publishRun) errOtherOwner(name string, owner IndexName) error {
+	advice := "publish each of them in a directory of its own"
+	if name != repository.Repodata {
+		advice += ", or have the admins change published_as for one of them"
+	}
+	return failure.Advise(failure.Usagef("%s in %s is %v, not %v", name, run.request.Dir, owner, run.target.Name()), "%s", advice)
 }
 
 // ownerOf returns the index of the policy as which a repository was signed; zero if unknown.
@@ -129,7 +140,7 @@ func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Reposito
 	if !there {
 		return nil, nil
 	}
-	x, err := ReadIndex(kept.Path)
+	x, err := readWritten(r, kept.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		run.Progress.Warnf("the index of an interrupted run was deleted from %s, and is not published", run.request.Dir)
 		return nil, r.Discard()

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 // firstOf joins the first names of a list, and counts the others.
@@ -82,7 +83,7 @@ func (run *publishRun) makeRoom(ctx context.Context) (err error) {
 
 func (run *publishRun) noteDeleted(files []string) {
 	for _, file := range files {
-		run.Progress.Notef("deleted %s, which no index lists", words.Plain(file))
+		run.Progress.Notef("deleted %s, which no index lists", words.Plain(rpmname.Abbreviate(file)))
 	}
 }
 

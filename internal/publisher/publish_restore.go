@@ -33,6 +33,9 @@ func (c *Client) restoreCommand(p Publication) string {
 
 // publishCommand returns the command line of a publication, with more arguments at its end.
 func (c *Client) publishCommand(p Publication, more ...string) string {
+	if p.given != nil {
+		p.Add = p.given
+	}
 	args := slices.Concat([]string{"publish", p.Dir}, p.Add, p.copies)
 	if p.Restore {
 		args = append(args, "--restore")
@@ -208,7 +211,7 @@ func (run *publishRun) restoreFiles(ctx context.Context) error {
 // restoreFile takes the file of an entry from the first candidate that has its digest, or else from the server.
 func (run *publishRun) restoreFile(ctx context.Context, e repoindex.Entry, candidates []string, deadline time.Time) error {
 	for _, candidate := range candidates {
-		same, err := fileMatches(candidate, bus.RepositoryFile{SHA256: e.SHA256, Size: e.Size})
+		same, err := fileMatches(candidate, bus.RepositoryFile{SHA256: repository.ServedSHA256(e), Size: e.Size})
 		if err != nil {
 			return err
 		}
@@ -218,6 +221,12 @@ func (run *publishRun) restoreFile(ctx context.Context, e repoindex.Entry, candi
 	}
 	return run.repo.WithScratch(func(dir string) error {
 		downloaded, err := run.FetchPackage(ctx, deadline, run.target, e.SHA256, dir)
+		if err != nil {
+			return err
+		}
+		if run.format.SignerReadsPackages {
+			downloaded, err = run.signAsListed(ctx, e, downloaded)
+		}
 		if err != nil {
 			return err
 		}

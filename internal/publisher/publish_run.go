@@ -30,13 +30,15 @@ const maxRedates = int(maxAhead/time.Second) + 1
 // checkTimeout bounds the check of an index that is published already. The signer takes at most 50 seconds.
 const checkTimeout = time.Minute
 
-// publishRun is the state of one call of [Client.Publish].
+// publishRun is the work of [Client.PublishAll] on one index.
 type publishRun struct {
 	*Client
 
 	request Publication
 	target  IndexTarget
 	format  *indexformat.Format
+
+	isListed map[string]bool // the rpm packages of request.Add that the last signed index has already
 
 	// These are set by [publishRun.publish].
 	served  *evidencedir.Writer
@@ -188,7 +190,7 @@ func (run *publishRun) keepPublished(ctx context.Context) (*IndexResult, error) 
 // lists a package that must not be listed any more. Other failures of this check are warnings: a run
 // that changes nothing needs no signer.
 func (run *publishRun) checkPublished(ctx context.Context) (*IndexResult, error) {
-	x, err := ReadIndex(run.repo.Current())
+	x, err := readWritten(run.repo, run.repo.Current())
 	if err != nil {
 		return nil, err
 	}
@@ -221,6 +223,16 @@ func (run *publishRun) signAndPublish(ctx context.Context, path string, continue
 	return q.finish(ctx, run.repo, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, run.AwaitPackages) })
 }
 
+// readWritten is [ReadIndex] for an index of a repository, which knows where the packages are.
+func readWritten(r *repository.Repository, path string) (*Index, error) {
+	x, err := ReadIndex(path)
+	if err != nil {
+		return nil, err
+	}
+	x.pathOf = r.Path
+	return x, nil
+}
+
 // newRequest returns the request for an index in the run's directory.
 func (run *publishRun) newRequest(x *Index, as IndexName) (*indexRequest, error) {
 	q, err := run.newIndexRequest(x, as)
@@ -235,7 +247,7 @@ func (run *publishRun) newRequest(x *Index, as IndexName) (*indexRequest, error)
 // storePending makes the request for a written index, unless the signer could not read it, and stores
 // both in the repository.
 func (run *publishRun) storePending(path string) (*indexRequest, error) {
-	x, err := ReadIndex(path)
+	x, err := readWritten(run.repo, path)
 	if err != nil {
 		return nil, err
 	}

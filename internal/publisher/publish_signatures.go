@@ -34,7 +34,7 @@ var errRetired = errors.New("signed only by a certificate that the policy no lon
 // It does nothing for other clients, creates no file, and leaves signatures alone that were not
 // made on a decision. What it cannot update is a warning, and does not hold back the index.
 func (c *Client) UpdatePackageSignatures(ctx context.Context, x *Index, find func(file string) string) error {
-	if !x.format.ClientsVerifyPackages {
+	if !x.format.HasSignatureFiles() {
 		return nil
 	}
 	named := artifactCertificates(&c.Policy.Policy)

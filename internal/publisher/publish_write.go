@@ -40,7 +40,7 @@ func (run *publishRun) writeIndex(ctx context.Context) (string, error) {
 		return "", err
 	}
 	path, err := run.repo.Write(date, run.target.Index.Validity.Duration())
-	if err != nil || !run.format.ClientsVerifyPackages {
+	if err != nil || !run.format.HasSignatureFiles() {
 		return path, err
 	}
 	x, err := ReadIndex(cmp.Or(path, run.repo.Current()))
@@ -89,7 +89,7 @@ func (run *publishRun) dropOldVersions() error {
 		return nil
 	}
 	err := failure.Usagef("the index keeps the newest %s of each package, so it does not list %s", words.Count(run.repo.VersionsKept(), "version"), firstOf(passedOver))
-	if len(passedOver) < len(run.request.Add) {
+	if len(passedOver) < len(run.request.Add) || run.request.isLaterRound {
 		run.Progress.Warnf("%v", err)
 		return nil
 	}

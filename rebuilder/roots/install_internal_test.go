@@ -12,6 +12,9 @@ import (
 func TestEveryIndexFormatHasAnInstallerAndOthersAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, format := range policy.IndexFormats() {
+		if format == policy.IndexRPM {
+			continue // No archive may have this format.
+		}
 		if i, err := installerOf(format); err != nil || i.install == nil || i.open == nil || i.steps == nil || i.steps.NumSubexp() != 2 {
 			t.Errorf("%s: got %+v, %v", format, i, err)
 		}

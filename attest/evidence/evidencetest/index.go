@@ -61,6 +61,9 @@ func (w *World) NewIndex() *Index {
 		Signer: w.Signer.Name(), Policy: w.Version.Digest, PolicySerial: w.Version.Serial, Suite: Suite, Index: IndexName,
 		Rule: w.Policy.Suites[0].Indexes[0].Rule, Decided: decided, Counts: attest.Counts{Packages: 1893, Covered: 412},
 	}
+	if w.Options.Index == policy.IndexRPM {
+		x.Decision.Date = decided - 60
+	}
 	if w.Options.Index == policy.IndexApt {
 		x.Decision.Date, x.Decision.ValidUntil = decided-60, decided+7*day
 		content = fmt.Appendf(nil, "Suite: %s\nDate: %s\nValid-Until: %s\nSHA256:\n", Suite,

@@ -23,7 +23,7 @@ func TestNamesAreSortedAndUnique(t *testing.T) {
 
 func TestEveryIndexFormatNamesAKnownBackend(t *testing.T) {
 	for _, format := range indexformat.All() {
-		if !slices.Contains(backends.Names(), format.Backend) {
+		if format.Backend != "" && !slices.Contains(backends.Names(), format.Backend) {
 			t.Errorf("%s: back-end %q is not in the list", format.Name, format.Backend)
 		}
 	}

@@ -23,7 +23,7 @@ artifacts, their signatures NAME.asc, and their evidence *.evidence.json. Every 
 Any other file fails the check, including hidden files and links, and so does an empty directory. If a file of a
 release is missing, the command only warns.
 
-With the evidence of a repository index, the file is an InRelease or Release file of apt, or a pacman database. The
+With the evidence of a repository index, the file is an InRelease or Release file of apt, a pacman database, or repomd.xml. The
 last line then says how many of its packages a rebuilder has built. It calls them reproduced only if every policy so far
 required a second build.
 

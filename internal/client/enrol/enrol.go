@@ -26,12 +26,19 @@ type Instructions struct {
 	Repositories []Repository // one for each index of the policy
 }
 
+// Checkable returns the repositories whose packages reprosign-verify can check at install time. It has no such
+// check for dnf and zypper.
+func (all Instructions) Checkable() []Repository {
+	return slices.DeleteFunc(slices.Clone(all.Repositories), func(r Repository) bool { return r.Lines == nil })
+}
+
 // Repository has the instructions for one index.
 type Repository struct {
 	Title string // such as "apt, index main of suite stable"
 	// Lines are for a shell of root, in a directory with the files of reprosign trust export. The
 	// variable repository must have the URL. The last line enables the check, so that a script fails if
 	// the machine is left without it. The lines keep any entry that the machine has for the repository.
+	// An index for rpm has no lines.
 	Lines []string
 	Notes []string // sentences
 	// Keys are the fingerprints of the keys that sign the index. The lines install their certificates.
@@ -96,6 +103,8 @@ func (x index) repository() Repository {
 	case policy.IndexPacman:
 		r.PublishedAs = cmp.Or(x.PublishedAs, x.Name)
 		r.Lines = x.pacmanLines(r.PublishedAs)
+	case policy.IndexRPM:
+		return r
 	}
 	if x.Rule != attest.IndexAll {
 		r.Notes = append(r.Notes, fmt.Sprintf("Under the rule %q, this index may list packages that were not rebuilt. reprosign-verify refuses those packages.", x.Rule))

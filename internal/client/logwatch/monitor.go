@@ -203,15 +203,27 @@ func watched(l settings.WatchedLog) (monitor.Watched, error) {
 		}
 	}
 	for _, x := range l.Indexes {
-		folder, file := path.Split(x.URL)
-		source, err := monitor.Open(folder)
-		if err == nil && (x.Suite == "" || x.Name == "" || file == "") {
-			err = errors.New("suite, name and the URL of the index file are required")
-		}
+		r, err := openRepository(x)
 		if err != nil {
 			return w, failure.Usagef("setting indexes, of log %s: %w", l.URL, err)
 		}
-		w.Repositories = append(w.Repositories, monitor.Repository{Suite: x.Suite, Index: x.Name, Source: source, File: file})
+		w.Repositories = append(w.Repositories, r)
 	}
 	return w, nil
+}
+
+func openRepository(x settings.WatchedIndex) (r monitor.Repository, err error) {
+	folder, file := path.Split(x.URL)
+	r = monitor.Repository{Suite: x.Suite, Index: x.Name, File: file}
+	r.Source, err = monitor.Open(folder)
+	if err != nil {
+		return r, err
+	}
+	if x.Suite == "" || x.Name == "" || file == "" {
+		return r, errors.New("suite, name and the URL of the index file are required")
+	}
+	if root, isForRPM := strings.CutSuffix(x.URL, "repodata/repomd.xml"); isForRPM {
+		r.Root, err = monitor.Open(cmp.Or(root, "."))
+	}
+	return r, err
 }

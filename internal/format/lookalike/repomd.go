@@ -16,7 +16,7 @@ const (
 	maxDeclaration = 128
 )
 
-// ErrRepomd refuses the index of an rpm repository, which no command signs.
+// ErrRepomd refuses the index of an rpm repository, which only the key of an index may sign.
 var ErrRepomd = &Error{"dnf or zypper would read it as the index repomd.xml", repomdRemedy}
 
 var (

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -23,6 +24,10 @@ import (
 type apt struct{ suite string }
 
 func (a apt) pool() string { return "pool/" + a.suite }
+
+func (a apt) poolDepth() int { return 0 }
+
+func (a apt) namesIn(dir string) []string { return namesOfEntries(dir) }
 
 func (a apt) index() string { return "Release" }
 
@@ -89,16 +94,22 @@ var ownFields = []string{"filename", "size", "md5sum", "sha1", "sha256", "sha512
 // namingFields identify a package. dpkg reads their names in any case, but not every client does.
 var namingFields = []string{"Package", "Version", "Architecture", "Source"}
 
-func (a apt) list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) indexEntry {
+func (a apt) list(content io.Reader, name string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error) {
+	sha256, size, err := osfile.ReadDigest(content)
+	if err != nil {
+		return indexEntry{}, err
+	}
+	p := indexEntry{name: d.Name, architecture: d.Architecture, version: d.Version, file: path.Join(a.pool(), name), size: strconv.FormatInt(size, 10)}
 	entry := slices.DeleteFunc(slices.Clone(fields), func(f deb822.Field) bool { return slices.Contains(ownFields, strings.ToLower(f.Name)) })
 	for i, f := range entry {
 		if j := slices.IndexFunc(namingFields, func(name string) bool { return strings.EqualFold(name, f.Name) }); j >= 0 {
 			entry[i].Name = namingFields[j]
 		}
 	}
-	entry = append(entry, deb822.Field{Name: "Filename", Value: file},
-		deb822.Field{Name: "Size", Value: strconv.FormatInt(size, 10)}, deb822.Field{Name: "SHA256", Value: sha256.String()})
-	return indexEntry{name: d.Name, architecture: d.Architecture, version: d.Version, file: file, text: paragraph(entry)}
+	entry = append(entry, deb822.Field{Name: "Filename", Value: p.file},
+		deb822.Field{Name: "Size", Value: p.size}, deb822.Field{Name: "SHA256", Value: sha256.String()})
+	p.text = paragraph(entry)
+	return p, nil
 }
 
 func (a apt) parse(p indexEntry) (entry repoindex.Entry, err error) {
@@ -173,7 +184,7 @@ func readLists(release *repoindex.Release, open OpenList) ([]indexEntry, error) 
 		}
 		packages = append(packages, listed...)
 	}
-	slices.SortFunc(packages, compareEntries)
+	sortEntries(packages)
 	return slices.Compact(packages), nil
 }
 

@@ -47,10 +47,15 @@ func (a apt) prepare(next string) error {
 		return err
 	}
 	indexes := filepath.Dir(next)
-	if err := keepReplacedLists(filepath.Join(indexes, current), next, release, time.Now()); err != nil {
+	isOwn := map[string]bool{}
+	for _, f := range release.Files {
+		isOwn[pathByDigest(f)] = true
+	}
+	published := filepath.Join(indexes, current)
+	if err := keepReplacedLists(published, next, listsByDigest(published), isOwn, keepLists); err != nil {
 		return err
 	}
-	if osfile.Exists(filepath.Join(indexes, current, replacedLists)) { // The published index has its own lists.
+	if osfile.Exists(filepath.Join(published, replacedLists)) { // The published index has its own lists.
 		if err := os.RemoveAll(filepath.Join(indexes, sharedLists)); err != nil {
 			return err
 		}
@@ -77,21 +82,18 @@ func storeByDigest(dir string, release *repoindex.Release) error {
 	return nil
 }
 
-// keepReplacedLists gives the next index the lists of the published index, except for the lists that
-// were replaced long ago.
-func keepReplacedLists(published, next string, own *repoindex.Release, now time.Time) error {
+// keepReplacedLists gives the next index the lists in the directory of the published index, except for its own
+// lists and for the lists that were replaced more than keep ago.
+func keepReplacedLists(published, next string, lists []string, isOwn map[string]bool, keep time.Duration) error {
+	now := time.Now()
 	noted := readTimes(filepath.Join(published, replacedLists))
-	isOwn := map[string]bool{}
-	for _, f := range own.Files {
-		isOwn[pathByDigest(f)] = true
-	}
 	kept := map[string]time.Time{}
-	for _, name := range listsByDigest(published) {
+	for _, name := range lists {
 		since, known := noted[name]
 		if !known {
 			since = now.UTC()
 		}
-		if isOwn[name] || now.Sub(since) > keepLists {
+		if isOwn[name] || now.Sub(since) > keep {
 			continue
 		}
 		if err := linkOrCopy(filepath.Join(published, name), filepath.Join(next, name)); err != nil {

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -50,11 +51,18 @@ func (k machineKind) isCalled(name string) bool {
 // ClientsArchitecture returns what the clients of a format call an architecture, such as arm64 for aarch64 with
 // apt. It returns "" if no client has the architecture under any name.
 func ClientsArchitecture(format policy.IndexFormat, name string) string {
-	if format == policy.IndexPacman {
+	switch format {
+	case policy.IndexPacman:
 		return pacmanArchitecture(name)
+	case policy.IndexRPM:
+		return cmp.Or(rpmArchitectures[name], name)
+	default:
+		return dpkgArchitecture(name)
 	}
-	return dpkgArchitecture(name)
 }
+
+// rpmArchitectures corrects the names of other package managers. rpm knows many further names.
+var rpmArchitectures = map[string]string{"all": "noarch", "any": "noarch", "amd64": "x86_64", "arm64": "aarch64", "ppc64el": "ppc64le", "loong64": "loongarch64"}
 
 func dpkgArchitecture(name string) string {
 	if name == "any" {

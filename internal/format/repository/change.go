@@ -264,7 +264,9 @@ func (r *Repository) link() error {
 
 // linkTarget returns what the link to a file of the current index says.
 func (r *Repository) linkTarget(file string) string {
-	return filepath.Join(filepath.Base(r.indexes), current, file)
+	// Both paths begin with r.dir. The links lie beside the served directory, or in it if that is the top.
+	indexes, _ := filepath.Rel(filepath.Join(r.dir, filepath.Dir(r.writer.served())), r.indexes)
+	return filepath.Join(indexes, current, file)
 }
 
 // removeOld deletes removed packages and old indexes. Readers may still be in the index before

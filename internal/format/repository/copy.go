@@ -92,6 +92,9 @@ func sameFile(a, b string) bool {
 // foreign returns the error for a name that another tool has taken.
 func (r *Repository) foreign(link string) error {
 	err := fmt.Errorf("%s was not created by this program; move it elsewhere, or choose another directory for the repository", link)
+	if r.format.SignerReadsPackages {
+		return failure.Advise(err, "to bring the packages of its index along, name them all, and pass --keep all (docs/guides/rpm.md#bring-along-your-packages)")
+	}
 	fields, _ := r.writer.readFields(r.served()) // the advice is optional
 	if len(fields) == 0 {
 		return err

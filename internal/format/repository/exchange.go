@@ -2,7 +2,6 @@ package repository
 
 import (
 	"fmt"
-	"path"
 	"path/filepath"
 	"slices"
 )
@@ -15,8 +14,8 @@ func (r *Repository) Exchange(remove, add []string) error {
 		name := filepath.Base(file)
 		wasListed := r.remove(name)
 		// Clients with an older index could still download a file that has left the index.
-		if stored := path.Join(r.writer.pool(), name); !wasListed && r.isPoolFile(stored) {
-			r.change.Removed = append(r.change.Removed, stored)
+		if !wasListed {
+			r.change.Removed = append(r.change.Removed, r.storedAs(name)...)
 		}
 	}
 	for _, from := range add {

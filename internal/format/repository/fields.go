@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 )
 
 // freeFields are the fields of a Release file that the publisher chooses, in the order in which
@@ -49,7 +50,7 @@ func ParseField(text string) (deb822.Field, error) {
 func (r *Repository) Field(name string) string { return r.fields.Get(name) }
 
 // SetField sets a field from [ParseField] for the next index and all later ones. An empty value
-// removes the field. Only indexes for apt have fields.
+// removes the field. An index for rpm has only the field of [ParseKeep], and a database has none.
 func (r *Repository) SetField(f deb822.Field) {
 	before := r.fields
 	r.fields = withField(before, f)
@@ -102,9 +103,12 @@ func readAllFields(dir string) (deb822.Paragraph, error) {
 	return parseAllFields(text)
 }
 
-// ParseFields returns the fields of a Release file that the publisher has chosen.
-func ParseFields(release []byte) (deb822.Paragraph, error) {
-	all, err := parseAllFields(release)
+// ParseFields returns the fields of a Release file, or of repomd.xml, that the publisher has chosen.
+func ParseFields(index []byte) (deb822.Paragraph, error) {
+	if repomd, err := rpmindex.ParseRepomd(index); err == nil {
+		return fieldsOfRepomd(repomd), nil
+	}
+	all, err := parseAllFields(index)
 	return chosenAmong(all), err
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // PackageFile is a file outside the repository, with what its content says.
@@ -18,6 +19,15 @@ type PackageFile struct {
 
 	Path   string
 	Ending string // of Path
+}
+
+// InspectFor is [Repository.Inspect] for a repository of a format that is not open yet.
+func InspectFor(kind policy.IndexFormat, path string) (PackageFile, error) {
+	r, err := locate("", kind, "any")
+	if err != nil {
+		return PackageFile{}, err
+	}
+	return r.Inspect(path)
 }
 
 // Inspect reads the metadata of a package, and changes nothing.
@@ -84,7 +94,7 @@ func cutPackageName(stem, name string) (rest string, found bool) {
 
 // cutArchitecture takes the last architecture out of a part of the file's name.
 func (p PackageFile) cutArchitecture(text string) (rest, architecture string) {
-	for _, separator := range []string{"_", "-"} {
+	for _, separator := range []string{"_", "-", "."} {
 		if rest, isOwn := strings.CutSuffix(text, separator+p.Architecture); isOwn {
 			return rest, p.Architecture
 		}

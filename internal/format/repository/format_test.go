@@ -20,7 +20,7 @@ func TestEveryKnownFormatCanBeWrittenAndNoOther(t *testing.T) {
 			t.Errorf("%s: %v", format, err)
 		}
 	}
-	if _, err := repository.Open(t.TempDir(), "rpm", "stable"); !errors.Is(err, indexformat.ErrUnknown) {
+	if _, err := repository.Open(t.TempDir(), "apk", "stable"); !errors.Is(err, indexformat.ErrUnknown) {
 		t.Errorf("got %v, want ErrUnknown", err)
 	}
 }

@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"os"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -27,13 +26,14 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 		added[path.Base(file)] = true
 	}
 	stored := webfile.Find(r.dir, indexes, func(base string) bool {
-		return aptFile.MatchString(base) || links[base] != "" || added[base] || base == replacedLists
+		isForRPM := rpmList.MatchString(base) || strings.HasPrefix(base, rpm{}.index())
+		return aptFile.MatchString(base) || isForRPM || links[base] != "" || added[base] || base == replacedLists
 	})
 	// An interrupted run may have moved some added files already.
 	webfile.Repair(r.dir, slices.Concat(stored, r.change.Added, r.servedPackages(), []string{indexes + unlistedEnding}), warn)
 }
 
-// servedPackages returns the packages that clients may ask for, and their signatures. For apt, these
+// servedPackages returns the packages that clients may ask for, and their signatures. For apt and rpm, these
 // include the replaced packages. pacman's packages lie in the top directory, where an unlisted file may
 // be the operator's.
 func (r *Repository) servedPackages() []string {
@@ -43,15 +43,13 @@ func (r *Repository) servedPackages() []string {
 		files = append(files, p.file)
 		listed[p.file] = true
 	}
-	pool := r.writer.pool()
-	entries, _ := os.ReadDir(r.Path(pool)) // a new repository has none
-	for _, e := range entries {
-		file := path.Join(pool, e.Name())
+	stored, _ := r.poolFiles() // The listed files are repaired even if the pool cannot be read.
+	for _, file := range stored {
 		if listed[file] {
 			continue
 		}
 		isSignature := listed[strings.TrimSuffix(file, ".sig")]
-		isReplaced := pool != "." && r.isPackage(e)
+		isReplaced := r.writer.pool() != "." && r.isPoolFile(file)
 		if isSignature || isReplaced {
 			files = append(files, file)
 		}

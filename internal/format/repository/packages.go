@@ -11,20 +11,27 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/webfile"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
 // plainName matches the names of package files that all clients and web servers read alike.
 // With an ending for the signature, they still fit into every file system.
 var plainName = regexp.MustCompile(`^[A-Za-z0-9@_+][A-Za-z0-9@_+.:~-]{0,239}$`)
+
+// isPlainName reports whether a package can have this name. Only the version of an rpm can contain a caret.
+func (r *Repository) isPlainName(name string) bool {
+	if r.format.SignerReadsPackages {
+		return rpmname.IsFileName(name)
+	}
+	return plainName.MatchString(name)
+}
 
 // Add copies a package into the repository, with its signature if there is one next to it,
 // and lists it in the index. It replaces the other versions of the package, unless the index keeps
@@ -60,12 +67,12 @@ func (r *Repository) readFile(from string) (indexEntry, packaging.Description, e
 		return indexEntry{}, packaging.Description{}, err
 	}
 	defer f.Close()
-	digest, size, err := osfile.ReadDigest(f)
+	info, err := f.Stat()
 	if err != nil {
 		return indexEntry{}, packaging.Description{}, err
 	}
 	ending := cmp.Or(EndingOf(r.format, from), r.format.PackageEnding)
-	d, fields, err := r.writer.describe(f, size, ending)
+	d, fields, err := r.writer.describe(f, info.Size(), ending)
 	if err != nil {
 		return indexEntry{}, packaging.Description{}, err
 	}
@@ -73,9 +80,8 @@ func (r *Repository) readFile(from string) (indexEntry, packaging.Description, e
 	if err != nil {
 		return indexEntry{}, packaging.Description{}, err
 	}
-	p := r.writer.list(path.Join(r.writer.pool(), name), size, digest, d, fields)
-	p.size = strconv.FormatInt(size, 10)
-	return p, d, nil
+	p, err := r.writer.list(f, name, d, fields)
+	return p, d, err
 }
 
 // nameInPool returns the name that a package file gets in the repository.
@@ -83,10 +89,10 @@ func (r *Repository) nameInPool(file PackageFile) (string, error) {
 	name := filepath.Base(file.Path)
 	stem := r.writer.stem(file.Description)
 	_, fromTag := tagpackage.Package(file.Description).FitsName(name) // a decision covers it only under this name
-	if !fromTag && !strings.HasPrefix(name, stem+".") || !plainName.MatchString(name) {
+	if !fromTag && !strings.HasPrefix(name, stem+".") || !r.isPlainName(name) {
 		name = stem + file.Ending
 	}
-	if !plainName.MatchString(name) {
+	if !r.isPlainName(name) {
 		return "", fmt.Errorf("%.300q cannot be the name of a file in a repository; build the package with a shorter name and version, of ASCII letters, digits and +-.~", name)
 	}
 	return name, nil
@@ -152,18 +158,21 @@ func (r *Repository) bothAddedError(p, other indexEntry) error {
 		return fmt.Errorf("%s %w, and is the same version of %s; name only the file that clients are to get", path.Base(other.file), ErrClash, p.name)
 	}
 	err := fmt.Errorf("%s %w, and only one version of %s can be listed; name only the one that clients are to get", path.Base(other.file), ErrClash, p.name)
-	if r.format.Name != policy.IndexApt {
+	if !r.format.ManyVersions {
 		return err
 	}
 	return failure.Advise(err, "to list older versions too, pass --keep with their number, or --keep all")
 }
 
-// Path returns where a file of the repository is until [Repository.Keep]: in the draft if it is new, else in its place.
+// Path returns where a file of the repository is now. A new file gets its place only when the index is published.
 func (r *Repository) Path(file string) string {
-	if slices.Contains(r.change.Added, file) {
-		return r.in(draft, addedFiles, path.Base(file))
+	switch {
+	case !slices.Contains(r.change.Added, file):
+		return filepath.Join(r.dir, filepath.FromSlash(file))
+	case r.kept:
+		return r.in(pending, addedFiles, path.Base(file))
 	}
-	return filepath.Join(r.dir, filepath.FromSlash(file))
+	return r.in(draft, addedFiles, path.Base(file))
 }
 
 // take copies a package into the draft. Its name in the repository stands for the same bytes for ever.
@@ -210,6 +219,11 @@ func (r *Repository) takeSignature(from, name string) error {
 }
 
 func (r *Repository) copyIn(data io.Reader, name string) error {
+	// The draft has no directories, and the name of an rpm leaves out its epoch.
+	isNamesake := func(added string) bool { return added != name && path.Base(added) == path.Base(name) }
+	if slices.ContainsFunc(r.change.Added, isNamesake) {
+		return fmt.Errorf("another file with the name %s %w; name only the file that clients are to get", path.Base(name), ErrClash)
+	}
 	if err := webfile.MakeDirectory(r.in(draft, addedFiles)); err != nil {
 		return err
 	}
@@ -245,7 +259,11 @@ func (r *Repository) Remove(file string) error {
 		return nil
 	}
 	for _, own := range names {
-		if stored := r.Path(path.Join(r.writer.pool(), own)); osfile.Exists(stored) {
+		for _, unlisted := range r.storedAs(own) {
+			stored := r.Path(unlisted)
+			if !osfile.Exists(stored) {
+				continue
+			}
 			return failure.Advise(fmt.Errorf("removing %s: the file is in the repository, but the index does not list it any more", name),
 				"replaced files stay for clients with an older index; delete %s yourself, or all such files with --prune", stored)
 		}

@@ -18,11 +18,11 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/webfile"
 	"github.com/reprosign/reprosign/internal/pure/decompress"
 )
@@ -31,6 +31,10 @@ import (
 type pacman struct{ name string }
 
 func (p pacman) pool() string { return "." }
+
+func (p pacman) poolDepth() int { return 0 }
+
+func (p pacman) namesIn(dir string) []string { return namesOfEntries(dir) }
 
 func (p pacman) index() string { return p.name + ".db" }
 
@@ -161,7 +165,11 @@ var blanks = regexp.MustCompile(`[[:space:]]+`)
 // likeField reports whether a line looks like the name of a field. The signer refuses it as a value.
 func likeField(line string) bool { return strings.HasPrefix(line, "%") && strings.HasSuffix(line, "%") }
 
-func (p pacman) list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) indexEntry {
+func (p pacman) list(content io.Reader, file string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error) {
+	sha256, size, err := osfile.ReadDigest(content)
+	if err != nil {
+		return indexEntry{}, err
+	}
 	values := map[string][]string{"FILENAME": {file}, "CSIZE": {strconv.FormatInt(size, 10)}, "SHA256SUM": {sha256.String()}}
 	var text strings.Builder
 	for _, f := range databaseFields {
@@ -183,7 +191,7 @@ func (p pacman) list(file string, size int64, sha256 attest.Digest, d packaging.
 			fmt.Fprintf(&text, "%%%s%%\n%s\n\n", f.field, strings.Join(values[f.field], "\n"))
 		}
 	}
-	return indexEntry{name: d.Name, version: d.Version, file: file, text: text.String()}
+	return indexEntry{name: d.Name, version: d.Version, file: file, size: strconv.FormatInt(size, 10), text: text.String()}, nil
 }
 
 func (p pacman) parse(l indexEntry) (entry repoindex.Entry, err error) {

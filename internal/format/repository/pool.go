@@ -5,6 +5,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -120,15 +121,14 @@ func (r *Repository) unlisted(listed map[string]bool, now time.Time, age time.Du
 	for _, p := range r.packages {
 		needed[p.file] = true
 	}
-	entries, err := os.ReadDir(r.Path(r.writer.pool()))
-	if osfile.IgnoreMissing(err) != nil {
+	stored, err := r.poolFiles()
+	if err != nil {
 		return nil, nil, fmt.Errorf("pruning %s: %w", r.dir, err)
 	}
 	noted := readTimes(r.unlistedPath())
 	stay = map[string]time.Time{}
-	for _, e := range entries {
-		file := path.Join(r.writer.pool(), e.Name())
-		if needed[file] || !r.isPackage(e) {
+	for _, file := range stored {
+		if needed[file] || !r.isPoolFile(file) {
 			continue
 		}
 		since, known := noted[file]
@@ -153,9 +153,41 @@ func (r *Repository) deletePackages(files []string) (deleted []string, _ error) 
 	return files, nil
 }
 
-// isPackage reports whether [Repository.Add] can have written a file of the pool.
-func (r *Repository) isPackage(e os.DirEntry) bool {
-	return e.Type().IsRegular() && plainName.MatchString(e.Name()) && EndingOf(r.format, e.Name()) != ""
+// poolFiles returns the paths of the regular files in the places where the pool has its packages.
+func (r *Repository) poolFiles() ([]string, error) {
+	return r.filesBelow(r.writer.pool(), r.writer.poolDepth())
+}
+
+func (r *Repository) filesBelow(dir string, depth int) ([]string, error) {
+	entries, err := os.ReadDir(filepath.Join(r.dir, filepath.FromSlash(dir)))
+	if err != nil {
+		return nil, osfile.IgnoreMissing(err)
+	}
+	var files []string
+	for _, e := range entries {
+		name := path.Join(dir, e.Name())
+		if depth == 0 && e.Type().IsRegular() {
+			files = append(files, name)
+		}
+		if depth == 0 || !e.IsDir() {
+			continue
+		}
+		below, err := r.filesBelow(name, depth-1)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, below...)
+	}
+	return files, nil
+}
+
+// storedAs returns the paths at which the pool may have a package with some name, whether or not it is listed.
+func (r *Repository) storedAs(name string) []string {
+	files := []string{path.Join(r.writer.pool(), name)}
+	if r.writer.poolDepth() > 0 {
+		files, _ = r.poolFiles() // A pool that cannot be read has nothing to delete.
+	}
+	return slices.DeleteFunc(files, func(file string) bool { return path.Base(file) != name || !r.isPoolFile(file) })
 }
 
 // deletePackage deletes the signature first, because nothing would find it without its package.
@@ -164,6 +196,11 @@ func (r *Repository) deletePackage(file string) error {
 		if err := osfile.IgnoreMissing(os.Remove(filepath.Join(r.dir, filepath.FromSlash(file)) + ending)); err != nil {
 			return err
 		}
+	}
+	dir := file
+	for range r.writer.poolDepth() {
+		dir = path.Dir(dir)
+		_ = os.Remove(filepath.Join(r.dir, filepath.FromSlash(dir))) // This fails while another package is in it.
 	}
 	return nil
 }

@@ -6,8 +6,8 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
@@ -29,13 +29,14 @@ func PreviewFiles(paths []string, isFromTag bool) Preview {
 }
 
 // PreviewPackages reads no file, so the packages need not be built yet. A package without a Path has
-// the usual file name. isFromTag says that the release is built from a Git tag.
+// the usual file name. isFromTag says that the release is built from a Git tag. For rpm packages it makes
+// only the choices, because their entries depend on their signatures.
 func PreviewPackages(files []PackageFile, isFromTag bool) Preview {
 	p := Preview{Choices: chooseAmong(files)}
 	indexes := map[string]*Repository{}
 	for _, file := range files {
 		r := emptyFor(file.Ending)
-		if r == nil || isPassedOver(p.Choices, file.Path) {
+		if r == nil || r.format.SignerReadsPackages || isPassedOver(p.Choices, file.Path) {
 			continue
 		}
 		key := file.Kind
@@ -57,8 +58,7 @@ func (p *Preview) tryToList(r *Repository, file PackageFile, isFromTag bool) {
 		p.warnf("publish would refuse a package: %v", err)
 		return
 	}
-	const anySize = 1
-	entry := r.writer.list(path.Join(r.writer.pool(), name), anySize, attest.SHA256(nil), file.Description, namingFieldsOf(file.Description))
+	entry, _ := r.writer.list(strings.NewReader("any content"), name, file.Description, namingFieldsOf(file.Description)) // Only reading could fail.
 	if err := r.checkCoverable(entry, file, isFromTag); err != nil {
 		p.warnf("an index for %s with the rule all would refuse the package %.80q: %v", r.format.Name, file.Name, err)
 	}

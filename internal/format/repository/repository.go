@@ -1,4 +1,4 @@
-// Package repository writes small package repositories for apt and pacman. Call [Open], add
+// Package repository writes small package repositories for apt, pacman, dnf and zypper. Call [Open], add
 // and remove packages, write the index, sign it, and publish it.
 //
 // Publish replaces the old index, together with its signatures, by a single rename. Clients
@@ -8,7 +8,7 @@
 // stores it with its packages, and whoever opens the repository next publishes or discards it.
 //
 // The same packages and the same date give the same index. It lists the version of each package
-// that was added last. An index for apt can instead list the newest versions; see [ParseKeep].
+// that was added last. An index for apt or rpm can instead list the newest versions; see [ParseKeep].
 package repository
 
 import (
@@ -24,7 +24,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -95,12 +94,18 @@ func compareEntries(a, b indexEntry) int {
 	return cmp.Or(packaging.CompareVersions(a.version, b.version), cmp.Compare(a.architecture, b.architecture), cmp.Compare(a.file, b.file))
 }
 
+func sortEntries(packages []indexEntry) { slices.SortFunc(packages, compareEntries) }
+
 func (p indexEntry) hasSameText(other indexEntry) bool { return p.text == other.text }
 
 // writer writes and reads the indexes of one format.
 type writer interface {
 	// pool is the directory of the packages.
 	pool() string
+	// poolDepth is how many directories lie between the pool and a package.
+	poolDepth() int
+	// namesIn returns the names that an index may have, if it is stored in a directory of indexes below dir.
+	namesIn(dir string) []string
 	// neighbours returns the paths of all indexes of the format that clients can get from a directory.
 	neighbours(dir string) ([]string, error)
 	// describe reads the metadata of a package whose name has one of the format's [Endings].
@@ -109,8 +114,8 @@ type writer interface {
 	findFaults(f *os.File) ([]readable.Fault, error)
 	// stem returns the only name under which a decision can cover a package, without the ending.
 	stem(d packaging.Description) string
-	// list returns the entry for a file of the repository.
-	list(file string, size int64, sha256 attest.Digest, d packaging.Description, fields deb822.Paragraph) indexEntry
+	// list reads a whole package, and returns its entry. name is the name of its file in the repository.
+	list(content io.Reader, name string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error)
 	// parse reads an entry as the signer does.
 	parse(p indexEntry) (repoindex.Entry, error)
 	// index is the name of the file that is signed.
@@ -138,8 +143,8 @@ type writer interface {
 	links() map[string]string
 }
 
-// Open opens an index of the repository in dir, or creates it. name is the suite for apt, or
-// the name of the database for pacman. The directory may be a copy without symbolic links.
+// Open opens an index of the repository in dir, or creates it. name is the suite for apt, the
+// name of the database for pacman, or [Repodata]. The directory may be a copy without symbolic links.
 // Only one process at a time can open a repository; for
 // others the error wraps [ErrInUse]. Call [Repository.Close] at the end.
 func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
@@ -205,6 +210,7 @@ var layouts = map[policy.IndexFormat]func(dir, name string) (indexes string, w w
 		return filepath.Join(dir, "dists", "."+name), apt{name}
 	},
 	policy.IndexPacman: func(dir, name string) (string, writer) { return filepath.Join(dir, "."+name), pacman{name} },
+	policy.IndexRPM:    func(dir, _ string) (string, writer) { return filepath.Join(dir, ".rpm", Repodata), rpm{} },
 }
 
 func locate(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
@@ -347,6 +353,20 @@ type Found struct {
 	Note    []byte // of its pending index; nil if there is none
 }
 
+// namesOfEntries is [writer.namesIn] for the formats whose indexes are named after a file or a directory.
+func namesOfEntries(dir string) []string {
+	var names []string
+	entries, _ := os.ReadDir(dir) // a new repository has none
+	for _, e := range entries {
+		name, hidden := strings.CutPrefix(e.Name(), ".")
+		if !hidden && !e.IsDir() {
+			name = strings.TrimSuffix(name, ".db")
+		}
+		names = append(names, name)
+	}
+	return names
+}
+
 // Find returns the indexes of a format in a directory. It takes no lock.
 func Find(dir string, kind policy.IndexFormat) []Found {
 	example, err := locate(dir, kind, "any")
@@ -354,12 +374,7 @@ func Find(dir string, kind policy.IndexFormat) []Found {
 		return nil // none can have been written
 	}
 	var all []Found
-	entries, _ := os.ReadDir(filepath.Dir(example.indexes)) // a new repository has none
-	for _, e := range entries {
-		name, hidden := strings.CutPrefix(e.Name(), ".")
-		if !hidden && !e.IsDir() {
-			name = strings.TrimSuffix(name, ".db")
-		}
+	for _, name := range example.writer.namesIn(filepath.Dir(example.indexes)) {
 		if slices.ContainsFunc(all, func(f Found) bool { return f.Name == name }) {
 			continue
 		}

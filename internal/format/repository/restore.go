@@ -1,20 +1,22 @@
 package repository
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/webfile"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 // ErrOtherTool says that an index has a form that this package does not write, and so cannot continue.
@@ -43,7 +45,7 @@ func (r *Repository) Adopt(content []byte, open OpenList) error {
 			return fmt.Errorf("%w: it lists the file %.200q", ErrOtherTool, p.file)
 		}
 	}
-	slices.SortFunc(signed.packages, compareEntries)
+	sortEntries(signed.packages)
 	r.packages = signed.packages
 	r.fields = FieldsUnder(r.name(), signed.fields)
 	r.date = signed.date
@@ -54,6 +56,10 @@ func (r *Repository) Adopt(content []byte, open OpenList) error {
 // isPoolFile reports whether [Repository.Add] can have given a package this path. For apt, the pool of
 // any suite will do, because an index keeps its files when the policy gives it another name.
 func (r *Repository) isPoolFile(file string) bool {
+	if r.format.SignerReadsPackages {
+		_, err := rpmname.ParsePath(file)
+		return err == nil
+	}
 	name := path.Base(file)
 	if !plainName.MatchString(name) || EndingOf(r.format, name) == "" {
 		return false
@@ -79,7 +85,10 @@ func (r *Repository) Packages() ([]repoindex.Entry, error) {
 }
 
 // Has reports whether the repository has the file of an entry, with the right content.
-func (r *Repository) Has(e repoindex.Entry) bool { return hasDigest(r.Path(e.File), e.SHA256) }
+func (r *Repository) Has(e repoindex.Entry) bool { return hasDigest(r.Path(e.File), ServedSHA256(e)) }
+
+// ServedSHA256 returns the digest of the file that clients download for an entry.
+func ServedSHA256(e repoindex.Entry) attest.Digest { return cmp.Or(e.Served, e.SHA256) }
 
 // PutBack copies the file of an entry into the pool, with its signature if there is one next to it. It
 // does that at once, so the file stays even if no index is published afterwards.
@@ -87,7 +96,7 @@ func (r *Repository) PutBack(e repoindex.Entry, from string) error {
 	if !r.isPoolFile(e.File) {
 		return fmt.Errorf("%.200q cannot be a file of this repository", e.File)
 	}
-	if !hasDigest(from, e.SHA256) {
+	if !hasDigest(from, ServedSHA256(e)) {
 		return fmt.Errorf("%s does not have the SHA-256 that the index lists for %s", from, e.File)
 	}
 	to := r.Path(e.File)

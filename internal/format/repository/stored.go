@@ -2,7 +2,6 @@ package repository
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // Package is a package file on this machine.
@@ -19,7 +17,7 @@ type Package struct {
 	packaging.Description
 
 	Path   string
-	SHA256 attest.Digest
+	SHA256 attest.Digest // of an rpm without the signature of reprosign
 	// Entry is what the signer reads once the file is added. A package for all architectures is in every
 	// list of an index for apt, and Entry.List names binary-all.
 	Entry repoindex.Entry
@@ -51,19 +49,19 @@ func Stored(dir string, kind policy.IndexFormat, index string, packages []string
 	if err != nil {
 		return nil, err
 	}
-	pool := r.Path(r.writer.pool())
-	entries, err := os.ReadDir(pool)
-	if osfile.IgnoreMissing(err) != nil {
+	files, err := r.poolFiles()
+	if err != nil {
 		return nil, err
 	}
 	var stored []Package
-	for _, e := range entries {
-		beginsFile := func(name string) bool { return strings.HasPrefix(e.Name(), name) }
-		if !r.isPackage(e) || !slices.ContainsFunc(packages, beginsFile) {
+	for _, file := range files {
+		fileName := filepath.Base(file)
+		beginsFile := func(name string) bool { return strings.HasPrefix(fileName, name) }
+		if !r.isPoolFile(file) || !slices.ContainsFunc(packages, beginsFile) {
 			continue
 		}
-		p, err := ReadPackage(kind, index, filepath.Join(pool, e.Name()))
-		if err == nil && (slices.Contains(packages, p.Name) || slices.Contains(packages, e.Name())) {
+		p, err := ReadPackage(kind, index, r.Path(file))
+		if err == nil && (slices.Contains(packages, p.Name) || slices.Contains(packages, fileName)) {
 			stored = append(stored, p)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 var (
@@ -23,7 +25,10 @@ type variant struct {
 }
 
 func variantOf(path string) variant {
-	stem := strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(filepath.Base(path)), ".deb"), ".pkg.tar.zst")
+	stem := strings.ToLower(filepath.Base(path))
+	for _, format := range indexformat.All() {
+		stem = strings.TrimSuffix(stem, format.PackageEnding)
+	}
 	v := variant{rest: floatInName.ReplaceAllString(stem, ""), isSoftFloat: strings.HasSuffix(stem, "softfloat")}
 	m := levelInName.FindStringSubmatch(v.rest)
 	if m == nil {

@@ -18,7 +18,7 @@ const (
 	keepAll   = "all"
 )
 
-// ParseKeep reads how many versions of each package an index for apt is to list: a number, or "all".
+// ParseKeep reads how many versions of each package an index for apt or rpm is to list: a number, or "all".
 // Pass the result to [Repository.SetField].
 func ParseKeep(text string) (deb822.Field, error) {
 	if text == keepAll {
@@ -171,7 +171,7 @@ func NotReplacedBy(kind policy.IndexFormat, listed []repoindex.Entry, fields []d
 		entries[p] = e
 		r.packages = append(r.packages, p)
 	}
-	slices.SortFunc(r.packages, compareEntries)
+	sortEntries(r.packages)
 	for _, file := range files {
 		added, err := r.describe(file)
 		if err != nil {

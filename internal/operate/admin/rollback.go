@@ -38,6 +38,7 @@ type rollback struct {
 	publisher *publisher.Client
 	conn      *bus.Conn
 	index     publisher.IndexTarget
+	together  []publisher.IndexTarget // the indexes that this command rolls back, with index among them
 	format    *indexformat.Format
 
 	requests  []offer.Request
@@ -51,20 +52,74 @@ type rollback struct {
 
 // RollBack withdraws a bad release, has the admins permit the versions before it, and publishes them. It
 // goes as far as the keys and the directory allow, and says what is left to do. It can be called again
-// wherever it has stopped. The result is nil unless an index was signed or refused.
-func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback) (*publisher.IndexResult, error) {
+// wherever it has stopped. It passes the result of each index that was signed or refused to report.
+//
+// A suite can serve its releases to both apt and dnf. The first of these indexes that knows the packages says
+// which release is bad, and the other index then takes back the same release.
+func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback, report func(*publisher.IndexResult) error) error {
+	indexes, err := as.FindIndexes(q.Index, q.Dir)
+	if err != nil {
+		return err
+	}
 	downloads, err := os.MkdirTemp("", "reprosign-rollback-")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { _ = os.RemoveAll(downloads) }() // The repository has its own copies.
-	r := &rollback{
-		Client: c, Rollback: q, publisher: as, conn: as.Conn,
-		copies: map[attest.Digest]repository.Package{}, downloads: downloads,
+	plan := func(q Rollback, index publisher.IndexTarget) (*rollback, error) {
+		r := &rollback{
+			Client: c, Rollback: q, publisher: as, conn: as.Conn, index: index, together: indexes,
+			copies: map[attest.Digest]repository.Package{}, downloads: downloads,
+		}
+		return r, r.makePlan(ctx)
 	}
-	if err := r.makePlan(ctx); err != nil {
-		return nil, err
+	first, err := plan(q, indexes[0])
+	if errors.Is(err, errNotInIndex) && len(indexes) > 1 {
+		if second, other := plan(q, indexes[1]); !errors.Is(other, errNotInIndex) {
+			first, err = second, other
+		}
 	}
+	if err != nil {
+		return err
+	}
+	defer first.nameOtherIndexes(ctx)
+	// The other admins get the permissions of both indexes at once, so missing signatures do not end the work.
+	unfinished := first.carryOutAndReport(ctx, report)
+	if unfinished != nil && !errors.Is(unfinished, errSignaturesMissing) {
+		return unfinished
+	}
+	for _, index := range indexes {
+		q.Index = index.Name()
+		q.Packages, err = first.findBadVersionsIn(ctx, index)
+		if err != nil || len(q.Packages) == 0 {
+			unfinished = errors.Join(unfinished, err)
+			continue
+		}
+		next, err := plan(q, index)
+		if err == nil {
+			err = next.carryOutAndReport(ctx, report)
+		}
+		unfinished = errors.Join(unfinished, err)
+	}
+	return unfinished
+}
+
+var (
+	// errNotInIndex marks the errors that say that an index knows nothing of the arguments.
+	errNotInIndex        = errors.New("the index does not have the package")
+	errSignaturesMissing = errors.New("further admins must sign")
+)
+
+func (r *rollback) carryOutAndReport(ctx context.Context, report func(*publisher.IndexResult) error) error {
+	result, err := r.carryOut(ctx)
+	if result == nil {
+		return err
+	}
+	return errors.Join(report(result), err)
+}
+
+// carryOut returns a result only if an index was signed or refused.
+func (r *rollback) carryOut(ctx context.Context) (*publisher.IndexResult, error) {
 	statements, err := r.findMissingStatements(ctx)
 	if err != nil {
 		return nil, err
@@ -77,7 +132,6 @@ func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback) 
 	if err := r.fetchReturning(ctx); err != nil {
 		return nil, err
 	}
-	defer r.nameOtherIndexes(ctx)
 	if err := r.sign(ctx, statements); err != nil {
 		return nil, err
 	}
@@ -89,7 +143,7 @@ func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback) 
 }
 
 func (r *rollback) makePlan(ctx context.Context) error {
-	if err := r.findIndex(); err != nil {
+	if err := r.checkIndex(); err != nil {
 		return err
 	}
 	for _, argument := range r.Packages {
@@ -114,16 +168,15 @@ func (r *rollback) makePlan(ctx context.Context) error {
 	}
 	r.plan, err = r.facts.Choose(r.requests...)
 	if refusal, isRefusal := errors.AsType[*offer.Refusal](err); isRefusal {
-		return r.explainRefusal(refusal)
+		err = r.explainRefusal(refusal)
+		if errors.Is(refusal, offer.ErrUnknownPackage) || errors.Is(refusal, offer.ErrUnknownVersion) {
+			err = failure.Mark(err, errNotInIndex)
+		}
 	}
 	return err
 }
 
-func (r *rollback) findIndex() (err error) {
-	r.index, err = r.publisher.FindIndex(r.Index, r.Dir)
-	if err != nil {
-		return err
-	}
+func (r *rollback) checkIndex() (err error) {
 	if r.Dir != "" && !r.index.IsPublishedIn(r.Dir) {
 		err := failure.Usagef("%s has no repository that reprosign publish has written for %v", r.Dir, r.index.Name())
 		// A restore comes last, because on the wrong machine it signs an index that the real repository lacks.
@@ -148,9 +201,9 @@ func (r *rollback) addRequest(argument string) error {
 		return nil
 	}
 	name, version, _ := strings.Cut(argument, "=")
-	if attest.CheckPackageName(name) != nil {
-		return failure.Advise(failure.Usagef("%s is neither the name of a package nor a package file for %s", argument, r.format.Name),
-			"name the package, as in reprosign rollback hello, and the directory of the repository with --dir")
+	if attest.CheckPackageName(name) != nil || formatOfPackage(argument) != nil {
+		err := failure.Usagef("%s is neither the name of a package nor a package file for %s", argument, r.format.Name)
+		return failure.Advise(failure.Mark(err, errNotInIndex), "name the package, as in reprosign rollback hello, and the directory of the repository with --dir")
 	}
 	r.requests = append(r.requests, offer.Request{Name: name, Version: version})
 	return nil
@@ -163,7 +216,7 @@ func (r *rollback) readLastSigned(ctx context.Context) (*publisher.SignedIndex, 
 		return nil, err
 	}
 	if last == nil {
-		return nil, failure.Usagef("%v has never been signed, so there is nothing to roll back", r.index.Name())
+		return nil, failure.Mark(failure.Usagef("%v has never been signed, so there is nothing to roll back", r.index.Name()), errNotInIndex)
 	}
 	_, err = r.publisher.VerifySigned(ctx, last)
 	return last, err

@@ -98,7 +98,7 @@ func (r *rollback) errLostRelease(lost []offer.File) error {
 // errMissingSignatures has the status for pending work, so that no script takes the bad version for gone.
 // The advice that is added last is printed first.
 func (r *rollback) errMissingSignatures(pending *Approval, file string) error {
-	err := failure.Newf(failure.Timeout, "the rollback is not finished: it needs %s", pending.Tally)
+	err := failure.Mark(failure.Newf(failure.Timeout, "the rollback is not finished: it needs %s", pending.Tally), errSignaturesMissing)
 	if bad := r.findRemovable(); len(bad) > 0 {
 		err = failure.Advise(err, "until then, clients can install the bad version; to take it out at once, run `%s`", r.removeCommand(bad))
 	}

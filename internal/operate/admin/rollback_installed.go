@@ -2,9 +2,11 @@ package admin
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 // warnOfInstalled tells how the machines that have installed a bad version get rid of it.
@@ -12,7 +14,7 @@ func (r *rollback) warnOfInstalled() {
 	var stuck []offer.Change
 	var bad []string
 	for _, c := range r.plan.Offers {
-		if higher := r.findHigherVersions(c); len(higher) > 0 {
+		if higher := r.findHigherVersions(c); len(higher) > 0 && c.Architecture != rpmname.SourceArchitecture {
 			stuck = append(stuck, c)
 			bad = appendNew(bad, higher...)
 		}
@@ -24,12 +26,13 @@ func (r *rollback) warnOfInstalled() {
 
 	var architectures, commands []string
 	for _, c := range r.sortedOffers() {
-		architectures = appendNew(architectures, c.Architecture)
+		if c.Architecture != rpmname.SourceArchitecture { // Nobody installs a source rpm.
+			architectures = appendNew(architectures, c.Architecture)
+		}
 	}
 	users := map[string][]string{} // the architectures for each command
 	for _, architecture := range architectures {
-		if versions := r.findDowngrades(stuck, architecture); len(versions) > 0 {
-			command := r.format.DowngradeCommand(words.Shell(versions...))
+		for _, command := range r.downgradeCommands(r.findDowngrades(stuck, architecture)) {
 			commands = appendNew(commands, command)
 			users[command] = append(users[command], architecture)
 		}
@@ -46,6 +49,19 @@ func (r *rollback) warnOfInstalled() {
 			r.Hint("%s has no earlier version, so its users remove it", r.describeSlots(c.Slot))
 		}
 	}
+}
+
+// downgradeCommands takes NAME=VERSION for each package.
+func (r *rollback) downgradeCommands(versions []string) []string {
+	if len(versions) == 0 {
+		return nil
+	}
+	var names []string
+	for _, version := range versions {
+		name, _, _ := strings.Cut(version, "=")
+		names = append(names, name)
+	}
+	return r.format.DowngradeCommands(words.Shell(names...), words.Shell(versions...))
 }
 
 // findHigherVersions returns the versions that the machines of a slot may have, and that no upgrade will replace.

@@ -12,14 +12,14 @@ import (
 
 // nameOtherIndexes warns of the other indexes that list a bad release. Whoever reads one of them is not helped yet.
 func (r *rollback) nameOtherIndexes(ctx context.Context) {
-	if len(r.plan.Bad) == 0 || ctx.Err() != nil {
+	if ctx.Err() != nil {
 		return
 	}
 	suites := r.publisher.Policy.Suites
 	for i := range suites {
 		for j := range suites[i].Indexes {
 			other := publisher.IndexTarget{Suite: &suites[i], Index: &suites[i].Indexes[j]}
-			if other.Name() == r.index.Name() {
+			if slices.Contains(r.together, other) {
 				continue
 			}
 			if err := r.nameOtherIndex(ctx, other); err != nil {
@@ -30,10 +30,23 @@ func (r *rollback) nameOtherIndexes(ctx context.Context) {
 }
 
 func (r *rollback) nameOtherIndex(ctx context.Context, other publisher.IndexTarget) error {
+	listed, err := r.findBadVersionsIn(ctx, other)
+	if len(listed) > 0 {
+		command := append(rollbackArguments(other.Name(), findRepository(other, r.Dir), listed), keyFlags(r.Keys)...)
+		r.Warn("%v still lists the bad version; run `%s`", other.Name(), r.Invocation.Here(command...))
+	}
+	return err
+}
+
+// findBadVersionsIn returns the arguments with which a rollback takes the same releases out of another index.
+func (r *rollback) findBadVersionsIn(ctx context.Context, other publisher.IndexTarget) ([]string, error) {
+	if len(r.plan.Bad) == 0 || other == r.index {
+		return nil, nil
+	}
 	// A tag's release can have packages for several package managers.
 	files, err := r.findBadFiles(ctx, func(release *bus.ReleaseStatus) []bus.ArtifactStatus { return release.Artifacts })
 	if err != nil {
-		return err
+		return nil, err
 	}
 	q := bus.IndexRecordQuery{Index: bus.IndexName(other.Name()), Files: slices.Collect(maps.Keys(files))}
 	var badVersions []string
@@ -43,7 +56,7 @@ func (r *rollback) nameOtherIndex(ctx context.Context, other publisher.IndexTarg
 	}
 	spans, err := r.readOtherIndex(ctx, other, q)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var listed []string
 	for _, s := range spans {
@@ -52,11 +65,7 @@ func (r *rollback) nameOtherIndex(ctx context.Context, other publisher.IndexTarg
 			listed = appendNew(listed, argumentFor(s.File))
 		}
 	}
-	if len(listed) > 0 {
-		command := append(rollbackArguments(other.Name(), findRepository(other, r.Dir), listed), keyFlags(r.Keys)...)
-		r.Warn("%v still lists the bad version; run `%s`", other.Name(), r.Invocation.Here(command...))
-	}
-	return nil
+	return listed, nil
 }
 
 // readOtherIndex returns at least the listed spans that a query asks for.

@@ -88,13 +88,21 @@ func (r *rollback) sign(ctx context.Context, s *rollbackStatements) error {
 		return err
 	}
 	for _, a := range approvals {
-		// The file is named after a package, so that a later run finds the signatures in it.
-		if err := r.approve(ctx, a, "rollback-"+r.nameOfSource(s.permit[0])+".json"); err != nil {
+		if err := r.approve(ctx, a, r.approvalFile(s.permit[0])); err != nil {
 			return err
 		}
 	}
 	r.Done("the coordinator has accepted the admins' signatures")
 	return nil
+}
+
+// approvalFile is named after a package, so that a later run finds the signatures in it. One command can write
+// the files for both the debs and the rpms of that package.
+func (r *rollback) approvalFile(f offer.File) string {
+	if r.format.SignerReadsPackages {
+		return "rollback-" + r.nameOfSource(f) + "-rpm.json"
+	}
+	return "rollback-" + r.nameOfSource(f) + ".json"
 }
 
 func (r *rollback) signingKeys() []string {

@@ -47,7 +47,7 @@ func (f *file) hash(ctx context.Context, name string, inspect inspection, progre
 		// Its remedy is for those who build a file.
 		advice := "approve a tag with --tag, and have an index signed with reprosign index sign; put any other such file into a tar archive"
 		if errors.Is(err, lookalike.ErrRepomd) {
-			advice = "reprosign signs rpm packages, but not their index; docs/guides/rpm.md#publish has the settings for dnf and zypper"
+			advice = "have reprosign publish write the index, and have it signed (docs/guides/rpm.md#publish)"
 		}
 		return a, nil, failure.Advise(failure.Newf(failure.Refused, "%s cannot be approved as a file: %s", f.path, refusal.Reason), "%s", advice)
 	}

@@ -205,9 +205,6 @@ func (c Command) explainPublish(err error) error {
 		return failure.Advise(err, "name the packages in this directory, for example %s/*.deb", words.Shell(filepath.Clean(given.File)))
 	case !osfile.NameExists(given.File):
 		return failure.Advise(err, "no file has the name %s; check the name and the current directory", given.File)
-	case filepath.Ext(given.File) == ".rpm":
-		err = failure.Advise(err, "publish writes no repository for dnf; make that with createrepo_c (docs/guides/rpm.md)")
-		return failure.Advise(err, "leave out the rpm packages, and name for example %s/*.deb", words.Shell(filepath.Dir(given.File)))
 	}
 	return failure.Advise(err, "name only the packages, without evidence or signatures, for example %s/*.deb", words.Shell(filepath.Dir(given.File)))
 }

@@ -21,6 +21,7 @@ var codecs = map[policy.IndexFormat]struct {
 }{
 	policy.IndexApt:    {parseRelease, renewRelease},
 	policy.IndexPacman: {parseDatabase, renewDatabase},
+	policy.IndexRPM:    {parseRepomd, renewRepomd},
 }
 
 // Index is an index file with what it says about itself. Only [Parse] makes one.

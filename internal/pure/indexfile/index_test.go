@@ -22,7 +22,7 @@ func TestEveryFormatCanBeReadAndRenewed(t *testing.T) {
 
 func TestAFormatGetsEveryCheckUnlessItSaysOtherwise(t *testing.T) {
 	const now attest.Time = 1_800_000_000
-	x := &Index{Format: &indexformat.Format{Name: "rpm"}}
+	x := &Index{Format: &indexformat.Format{Name: "apk"}}
 	rules := &policy.Index{PublishedAs: "stable"}
 	if x.Format.CheckDates(x.Dates, rules, now) == nil || x.Format.CheckNewDates(x.Dates, rules, now, 0) == nil {
 		t.Error("an index without a date passes")

@@ -16,6 +16,7 @@ var apt = Format{
 	Name:              policy.IndexApt,
 	MaxSize:           4 << 20, // repoindex.MaxRelease
 	ManyArchitectures: true,
+	ManyVersions:      true,
 
 	Signatures: []Signature{
 		{cleartext, besideRelease("InRelease"), openpgp.EncodeCleartext},
@@ -32,11 +33,11 @@ var apt = Format{
 	AnyArchitecture: "all",
 	CompareVersions: packaging.CompareVersions,
 	Identify:        identifyDeb,
-	DowngradeCommand: func(versions string) string {
-		return "apt-get update && apt-get install --only-upgrade --allow-downgrades " + versions
+	DowngradeCommands: func(_, versions string) []string {
+		return []string{"apt-get update && apt-get install --only-upgrade --allow-downgrades " + versions}
 	},
 
-	recognizes: isText,
+	recognizes: func(content []byte) bool { return isText(content) && !isXML(content) },
 	evidenceOf: func(index string) string {
 		dir, _ := path.Split(index)
 		return dir + "InRelease"

@@ -19,7 +19,7 @@ import (
 )
 
 // formats has one entry for each of [policy.IndexFormats].
-var formats = []*Format{&apt, &pacman}
+var formats = []*Format{&apt, &pacman, &rpm}
 
 // Format describes one format of repository indexes. Callers must not change it.
 type Format struct {
@@ -34,11 +34,17 @@ type Format struct {
 	Unnamed bool
 	// ManyArchitectures says that one index may list packages of several architectures.
 	ManyArchitectures bool
+	// ManyVersions says that one index may list several versions of a package.
+	ManyVersions bool
 	// SelfContained says that the index file lists the packages itself, and names no lists.
 	SelfContained bool
 	// FilesDatabase says that a second index, NAME.files, may be stored beside NAME.db. It lists
 	// the same packages with their files, and is signed after it.
 	FilesDatabase bool
+
+	// SignerReadsPackages says that the packages contain their signature, so that the index lists digests on
+	// which nobody has voted. The signer reads each new package, and compares its whole entry with it.
+	SignerReadsPackages bool
 
 	// Signatures are all signatures of one certificate over an index, sorted by kind.
 	Signatures []Signature
@@ -58,7 +64,7 @@ type Format struct {
 	PackageKind string
 	// PackageEnding is how the names of the listed files end, with the dot.
 	PackageEnding string
-	// Backend is the name of the back-end that builds the listed files.
+	// Backend is the name of the back-end that builds the listed files. It is empty if only Git tags do.
 	Backend string
 	// ClientsVerifyPackages says that clients also verify signatures of single packages, with
 	// the keys that they trust for the index.
@@ -67,9 +73,9 @@ type Format struct {
 	AnyArchitecture string
 	// CompareVersions orders versions of packages as clients do.
 	CompareVersions func(a, b string) int
-	// DowngradeCommand returns the command with which users go back to some versions, if they have installed
-	// these packages. versions are arguments of the form NAME=VERSION, quoted for a shell.
-	DowngradeCommand func(versions string) string
+	// DowngradeCommands returns a command for each client, with which users go back to some versions of their
+	// packages. versions are arguments of the form NAME=VERSION. Both lists are quoted for a shell.
+	DowngradeCommands func(names, versions string) []string
 	// Identify returns the name under which clients know a listed package, and how the name of
 	// its file must begin.
 	Identify func(name, version, architecture string) (knownAs, filePrefix string)
@@ -96,13 +102,14 @@ func Lookup(name policy.IndexFormat) (*Format, error) {
 // All returns all formats.
 func All() []*Format { return slices.Clone(formats) }
 
-// Names returns the names of all formats for a message: "apt or pacman".
+// Names returns the names of all formats for a message: "apt, pacman or rpm".
 func Names() string {
 	names := make([]string, len(formats))
 	for i, f := range formats {
 		names[i] = string(f.Name)
 	}
-	return strings.Join(names, " or ")
+	last := len(names) - 1
+	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
 // Detect returns the format that an index file seems to have, or an error that wraps

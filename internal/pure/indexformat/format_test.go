@@ -13,12 +13,12 @@ import (
 )
 
 // missingParts returns the members that a format must have and does not. Booleans have a
-// strict default, and FilePrefix may be empty.
+// strict default, and FilePrefix and Backend may be empty.
 func missingParts(f *Format) []string {
 	var missing []string
 	collect := func(part any) {
 		for field, value := range reflect.ValueOf(part).Fields() {
-			if value.IsZero() && value.Kind() != reflect.Bool && field.Name != "FilePrefix" {
+			if value.IsZero() && value.Kind() != reflect.Bool && field.Name != "FilePrefix" && field.Name != "Backend" {
 				missing = append(missing, field.Name)
 			}
 		}
@@ -48,7 +48,7 @@ func TestEveryFormatHasAllItsParts(t *testing.T) {
 }
 
 func TestAFormatWithoutItsPartsIsFoundOut(t *testing.T) {
-	missing := missingParts(&Format{Name: "rpm", Signatures: []Signature{{scheme: detached}}})
+	missing := missingParts(&Format{Name: "apk", Signatures: []Signature{{scheme: detached}}})
 	for _, part := range []string{"recognizes", "CompareVersions", "Identify", "PackageKind", "Path"} {
 		if !slices.Contains(missing, part) {
 			t.Errorf("got %v, want %s among them", missing, part)
@@ -57,7 +57,7 @@ func TestAFormatWithoutItsPartsIsFoundOut(t *testing.T) {
 }
 
 func TestUnknownFormatsAreRefused(t *testing.T) {
-	for _, name := range []policy.IndexFormat{"", "rpm", "APT"} {
+	for _, name := range []policy.IndexFormat{"", "apk", "APT"} {
 		if f, err := Lookup(name); f != nil || !errors.Is(err, ErrUnknown) {
 			t.Errorf("%q: got %v, %v, want ErrUnknown", name, f, err)
 		}

@@ -29,7 +29,7 @@ var pacman = Format{
 	ClientsVerifyPackages: true,
 	AnyArchitecture:       "any",
 	CompareVersions:       packaging.ComparePacmanVersions,
-	DowngradeCommand:      func(string) string { return "pacman -Syuu" },
+	DowngradeCommands:     func(_, _ string) []string { return []string{"pacman -Syuu"} },
 	Identify: func(name, version, architecture string) (knownAs, filePrefix string) {
 		return name, name + "-" + version + "-" + architecture + ".pkg."
 	},

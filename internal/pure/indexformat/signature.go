@@ -52,6 +52,9 @@ func (f *Format) Kinds() []attest.SignatureKind {
 	return kinds
 }
 
+// HasSignatureFiles reports whether clients verify a file FILE.sig beside each package.
+func (f *Format) HasSignatureFiles() bool { return f.ClientsVerifyPackages && !f.SignerReadsPackages }
+
 // HasCleartext reports whether one of the signatures contains the index, as InRelease does.
 func (f *Format) HasCleartext() bool { return slices.Contains(f.Kinds(), attest.Cleartext) }
 

@@ -75,6 +75,9 @@ func TestEveryFormatPlansWhatItOffers(t *testing.T) {
 	_, forPacman := pacmantest.Sesame(t)
 	configs := map[policy.IndexFormat]archive.Config{policy.IndexApt: apttest.Config(t.TempDir(), a), policy.IndexPacman: forPacman}
 	for _, format := range policy.IndexFormats() {
+		if format == policy.IndexRPM {
+			continue // No archive may have this format.
+		}
 		catalog, err := formats.Open(t.Context(), format, configs[format])
 		if err != nil {
 			t.Fatal(err)

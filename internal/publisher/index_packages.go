@@ -1,0 +1,60 @@
+package publisher
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+)
+
+// findNewPackages returns the packages that the signer must read with the index. These are the rpm packages
+// whose entries the last signed index lacks.
+func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
+	if !q.index.format.SignerReadsPackages {
+		return nil, nil
+	}
+	suite, rules, err := q.Policy.AdmitIndex(q.Name, q.as.Suite, q.as.Index)
+	if err != nil {
+		return nil, refusedf("%v is refused: %w", q.as, err)
+	}
+	signed, err := q.lastSignedRPMs(ctx, IndexTarget{suite, rules})
+	if err != nil {
+		return nil, err
+	}
+	isSigned := make(map[repoindex.TextID]bool, len(signed))
+	for _, e := range signed {
+		isSigned[e.Text] = true
+	}
+	entries, err := q.index.entries()
+	if err != nil {
+		return nil, refusedf("%v is refused: %w", q.as, err)
+	}
+	var packages []File
+	for _, e := range entries {
+		if !isSigned[e.Text] {
+			packages = append(packages, File{RepositoryFile: bus.RepositoryFile{SHA256: e.Served, Size: e.Size}, Path: q.index.pathOf(e.File)})
+		}
+	}
+	if len(packages)+len(q.index.files) > bus.MaxRepositoryFiles {
+		err := refusedf("%v is refused: it has %d packages that the last signed index lacks, and the signer cannot read so many at once", q.as, len(packages))
+		return nil, failure.Advise(err, "pass the packages to reprosign publish for a new directory, which adds them in several rounds")
+	}
+	return packages, nil
+}
+
+// lastSignedRPMs returns the entries of the last signed version of an index. A publication asks several times,
+// so the client keeps the last download. Nothing is verified: a wrong answer only makes the signer miss a package.
+func (c *Client) lastSignedRPMs(ctx context.Context, t IndexTarget) ([]repoindex.Entry, error) {
+	last, err := c.lastStatus(ctx, t.Name())
+	if err != nil || last == nil {
+		return nil, err
+	}
+	if c.signedRPMs == nil || c.signedRPMs.request != last.Request {
+		c.signedRPMs, err = c.downloadSigned(ctx, t, last.Request)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return c.signedRPMs.Packages, nil
+}

@@ -1,0 +1,317 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/format/derive"
+	"github.com/reprosign/reprosign/internal/format/rpmfile"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
+)
+
+// scratchDirectory holds the signed copies of rpm packages until the repository has taken them.
+type scratchDirectory struct{ path string }
+
+// newFolder returns an empty directory, so that each copy can have its decided name.
+func (s *scratchDirectory) newFolder() (dir string, err error) {
+	if s.path == "" {
+		s.path, err = os.MkdirTemp("", "reprosign-publish-")
+		if err != nil {
+			return "", err
+		}
+	}
+	return os.MkdirTemp(s.path, "")
+}
+
+func (s *scratchDirectory) remove() {
+	if s.path != "" {
+		_ = os.RemoveAll(s.path) // The repository has its own copies.
+	}
+}
+
+// attachment is the state of [publishRun.attachSignatures].
+type attachment struct {
+	*publishRun
+
+	scratch *scratchDirectory
+	current []string                          // the certificates for artifacts in the newest policy
+	listed  map[attest.Digest]repoindex.Entry // by the last signed index
+
+	signedByOthers []string // the new files that another program has signed
+}
+
+// attachSignatures replaces each rpm package of the run by the file that clients are to get. That file has the
+// decided name, and the signature of a current key if its release has one.
+func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDirectory) error {
+	defer run.Progress.Idle()
+	last, err := run.lastSignedRPMs(ctx, run.target)
+	if err != nil {
+		return err
+	}
+	a := &attachment{publishRun: run, scratch: scratch, current: artifactCertificates(&run.Policy.Policy), listed: map[attest.Digest]repoindex.Entry{}}
+	for _, e := range last {
+		a.listed[e.SHA256] = e
+	}
+	p := &run.request
+	p.given = p.Add
+	p.Add = nil
+	p.originals = map[string]string{}
+	run.isListed = map[string]bool{}
+	for i, given := range p.given {
+		run.Progress.Count("reading packages", i, len(p.given))
+		ready, err := a.prepare(ctx, given)
+		if err != nil {
+			return fmt.Errorf("adding %s: %w", given, err)
+		}
+		p.Add = append(p.Add, ready)
+		p.originals[ready] = given
+	}
+	if len(a.signedByOthers) > 0 {
+		run.Progress.Hintf("another program has signed %s; unless you have imported that key, put it into rpm-keys.asc in the directory of "+
+			"reprosign trust export, and export again (docs/guides/rpm.md#bring-along-your-packages)", firstOf(a.signedByOthers))
+	}
+	return nil
+}
+
+// prepare returns the path of the file that the repository takes for a given package.
+func (a *attachment) prepare(ctx context.Context, given string) (string, error) {
+	scanned, err := scanRPM(given)
+	if err != nil {
+		return "", err
+	}
+	if ready, isListed := a.findListed(given, scanned); isListed {
+		a.isListed[ready] = true
+		return ready, nil
+	}
+	isSignedByOther := scanned.IsSigned && scanned.Path.Certificate == ""
+	if isSignedByOther {
+		a.signedByOthers = append(a.signedByOthers, given)
+		return given, nil
+	}
+	signatures, err := a.awaitSignatures(ctx, given, scanned)
+	if err != nil {
+		return "", err
+	}
+	if len(signatures) == 0 && scanned.IsSigned {
+		return given, nil // The signer says why no decision covers the package.
+	}
+	if len(signatures) == 0 {
+		return "", a.explainUnsigned(ctx, given, scanned.Path.Built)
+	}
+	chosen := a.choose(signatures)
+	if chosen.Certificate == scanned.Path.Certificate && chosen.fileName == filepath.Base(given) {
+		return given, nil
+	}
+	dir, err := a.scratch.newFolder()
+	if err != nil {
+		return "", err
+	}
+	return writeSigned(given, chosen, dir)
+}
+
+// scanRPM also refuses a package that no index can state.
+func scanRPM(file string) (*rpmfile.Scanned, error) {
+	f, err := userfile.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	scanned, err := rpmfile.Scan(f)
+	if err != nil {
+		return nil, err
+	}
+	_, err = scanned.LinesAs("any.rpm")
+	return scanned, err
+}
+
+// findListed returns the file with which the last signed index lists a package, unless the package could get
+// the signature of a newer key. So a job that names all its packages each time downloads no evidence.
+func (a *attachment) findListed(given string, scanned *rpmfile.Scanned) (string, bool) {
+	e, isListed := a.listed[scanned.Path.Built]
+	if !isListed {
+		return "", false
+	}
+	at, _ := rpmname.ParsePath(e.File) // The reader has refused other paths.
+	if at.Certificate != "" && !slices.Contains(a.current, at.Certificate) {
+		return "", false
+	}
+	if scanned.SHA256 == e.Served && (at.Certificate == "" || filepath.Base(given) == at.FileName) {
+		return given, true
+	}
+	stored := filepath.Join(a.request.Dir, filepath.FromSlash(e.File))
+	isIntact, _ := fileMatches(stored, bus.RepositoryFile{SHA256: e.Served, Size: e.Size})
+	return stored, isIntact
+}
+
+// headerSignature is a verified signature over the header of a built package.
+type headerSignature struct {
+	evidence.EmbeddedSignature
+
+	fileName string // as it was decided
+}
+
+// choose prefers the key that all clients have, which is the first in the policy.
+func (a *attachment) choose(signatures []headerSignature) headerSignature {
+	for _, fingerprint := range a.current {
+		if i := slices.IndexFunc(signatures, func(s headerSignature) bool { return s.Certificate == fingerprint }); i >= 0 {
+			return signatures[i]
+		}
+	}
+	a.Progress.Warnf("%s is %v, so clients need that key too; to get a signature of the current key, submit its source again", signatures[0].fileName, errRetired)
+	return signatures[0]
+}
+
+// awaitSignatures waits while the release of an unsigned package is still being signed.
+func (a *attachment) awaitSignatures(ctx context.Context, file string, scanned *rpmfile.Scanned) (found []headerSignature, err error) {
+	err = a.poll(ctx, func() (reason string, err error) {
+		var isWaiting bool
+		found, isWaiting, err = a.findSignatures(ctx, file, scanned.Path.Built)
+		if err != nil || len(found) > 0 || scanned.IsSigned || !isWaiting {
+			return "", err
+		}
+		return "the release of " + filepath.Base(file) + " is not signed yet", nil
+	})
+	return found, err
+}
+
+// findSignatures returns the signatures over the header of a built package, from all releases that count for the index.
+func (run *publishRun) findSignatures(ctx context.Context, file string, built attest.Digest) (found []headerSignature, isWaiting bool, _ error) {
+	suites := append([]string{run.target.Suite.Name}, run.target.Index.Also...)
+	decisions, err := run.Conn.FileDecisions(ctx, suites, []attest.Digest{built})
+	if err != nil {
+		return nil, false, AdviseRetry(err)
+	}
+	isWaiting = len(decisions) == 0 && run.AwaitPackages
+	for _, d := range decisions {
+		isWaiting = isWaiting || d.Evidence == bus.EvidenceWaiting
+		if d.Evidence != bus.EvidenceReady {
+			continue
+		}
+		signatures, err := run.readSignatures(ctx, d.Release, file, built)
+		// After a theft, the evidence of a later release of the same file may still verify.
+		if errors.Is(err, evidence.ErrNotVerified) && len(decisions) > 1 {
+			continue
+		}
+		if err != nil {
+			return nil, false, err
+		}
+		found = append(found, signatures...)
+	}
+	return found, isWaiting, nil
+}
+
+// readSignatures verifies the evidence of a release, and returns its signatures over the header of a file.
+func (c *Client) readSignatures(ctx context.Context, release attest.Digest, file string, built attest.Digest) ([]headerSignature, error) {
+	report, _, err := c.verifyReleaseOf(ctx, release, built)
+	if err != nil {
+		return nil, AdviseRetry(err)
+	}
+	files := report.Decision.Files()
+	i := slices.IndexFunc(files, func(a attest.Agreed) bool { return a.SHA256 == built })
+	if i < 0 || !derive.HasSignatureFor(report, files[i].Name) {
+		return nil, nil
+	}
+	var signatures []headerSignature
+	err = withRPM(file, func(p *rpmfile.Package) error {
+		embedded, err := report.CheckDerived(files[i].Name, attest.DeriveRPMHeader, p.Header())
+		if err != nil {
+			return err
+		}
+		for _, s := range embedded.Signatures {
+			signatures = append(signatures, headerSignature{s, outputname.Short(files[i].Name)})
+		}
+		return nil
+	})
+	return signatures, err
+}
+
+func withRPM(file string, use func(*rpmfile.Package) error) error {
+	f, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	p, err := rpmfile.Read(f, info.Size())
+	if err != nil {
+		return err
+	}
+	return use(p)
+}
+
+// writeSigned copies a package into a directory, with a signature in place of any that it has.
+func writeSigned(file string, signature headerSignature, dir string) (string, error) {
+	signed := filepath.Join(dir, signature.fileName)
+	return signed, withRPM(file, func(p *rpmfile.Package) error {
+		content, err := p.Resigned(signature.Data)
+		if err != nil {
+			return err
+		}
+		fill := func(to *os.File) error {
+			_, err := io.Copy(to, content)
+			return err
+		}
+		return durable.File{Path: signed, Fill: fill, Mode: userfile.Mode}.Write()
+	})
+}
+
+// explainUnsigned says why a package cannot get a signature. Clients would refuse to install it.
+func (a *attachment) explainUnsigned(ctx context.Context, file string, built attest.Digest) error {
+	const refusal = "dnf and zypper install only signed packages, and %s; nothing was published"
+	suites := append([]string{a.target.Suite.Name}, a.target.Index.Also...)
+	decisions, err := a.Conn.FileDecisions(ctx, suites, []attest.Digest{built})
+	if err != nil {
+		return AdviseRetry(err)
+	}
+	if len(decisions) > 0 && decisions[0].Evidence == bus.EvidenceReady {
+		report, _, err := a.verifyReleaseOf(ctx, decisions[0].Release, built)
+		if err != nil {
+			return err
+		}
+		return failure.Advise(refusedf(refusal, "its release has no signature over its header"), "%s", export.SignatureAdvice(attest.DeriveRPMHeader, report))
+	}
+	if err := query.WarnIfContradicted(ctx, a.Conn, built, file, a.Progress.Warnf); err != nil {
+		return AdviseRetry(err)
+	}
+	err = refusedf(refusal, "no signed release of suite "+words.Or(suites)+" has this file, or that release is withdrawn")
+	err = failure.Advise(err, "to offer a package that nobody has rebuilt, sign it with a key of your own (docs/guides/rpm.md#bring-along-your-packages)")
+	return failure.Advise(err, "`%s` says what has become of the file", a.Invocation.Here("status", file))
+}
+
+// signAsListed gives a downloaded package the signature with which the index lists it, and returns its path.
+func (run *publishRun) signAsListed(ctx context.Context, e repoindex.Entry, downloaded string) (string, error) {
+	at, _ := rpmname.ParsePath(e.File) // The reader has refused other paths.
+	if at.Certificate == "" {
+		return downloaded, nil // The build itself has signed the package.
+	}
+	signatures, _, err := run.findSignatures(ctx, downloaded, e.SHA256)
+	if err != nil {
+		return "", err
+	}
+	i := slices.IndexFunc(signatures, func(s headerSignature) bool { return s.Certificate == at.Certificate })
+	if i < 0 {
+		return "", failure.Mark(fmt.Errorf("no release has its signature by %s", at.Certificate), ErrNoCopy)
+	}
+	signatures[i].fileName = "signed-" + path.Base(e.File)
+	return writeSigned(downloaded, signatures[i], filepath.Dir(downloaded))
+}

@@ -1,0 +1,190 @@
+package publisher
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+)
+
+// planRuns returns a run for each index that a publication concerns, with the files of that index.
+func (c *Client) planRuns(p Publication) ([]*publishRun, error) {
+	formats, err := p.formats()
+	if err != nil {
+		return nil, err
+	}
+	if len(formats) > 1 {
+		formats = c.keepFormatsWithIndex(p, formats)
+	}
+	var runs []*publishRun
+	for _, name := range formats {
+		part := p
+		if len(formats) > 1 && name != policy.IndexApt {
+			part.Fields = nil
+		}
+		run, err := c.planRun(part, name)
+		if err != nil {
+			return nil, err
+		}
+		runs = append(runs, run)
+	}
+	return runs, nil
+}
+
+// planRun chooses the index of a format. If the format is empty, the policy must allow only one index.
+func (c *Client) planRun(p Publication, name policy.IndexFormat) (*publishRun, error) {
+	all, err := c.allowed(name, p.Name)
+	if err != nil {
+		return nil, err
+	}
+	t, err := all.prefer(func(t IndexTarget) bool { return t.isIn(p.Dir) }).one(p.Dir)
+	if err != nil {
+		return nil, err
+	}
+	format, err := indexformat.Lookup(t.Index.Format)
+	if err != nil {
+		return nil, err
+	}
+	p.fields, err = p.parseFields(format)
+	if err != nil {
+		return nil, err
+	}
+	p.Add = packagesFor(format, p.Add)
+	p.Remove = packagesFor(format, p.Remove)
+	if !p.IsRollback {
+		p.Add = c.chooseVariants(p.Add)
+	}
+	return &publishRun{Client: c, request: p, target: t, format: format}, nil
+}
+
+func packagesFor(format *indexformat.Format, files []string) []string {
+	return slices.DeleteFunc(slices.Clone(files), func(file string) bool { return repository.EndingOf(format, file) == "" })
+}
+
+// keepFormatsWithIndex lets a job pass all packages of a release, although the policy has an index for only
+// some of them. If it has none at all, the formats stay, so that the run says what the admins must do.
+func (c *Client) keepFormatsWithIndex(p Publication, formats []policy.IndexFormat) []policy.IndexFormat {
+	var kept, lacking []policy.IndexFormat
+	for _, name := range formats {
+		if len(targetsOf(&c.Policy.Policy, name).filter(p.Name.allows)) > 0 {
+			kept = append(kept, name)
+		} else {
+			lacking = append(lacking, name)
+		}
+	}
+	if kept == nil {
+		return formats
+	}
+	for _, name := range lacking {
+		format, _ := indexformat.Lookup(name) // The publication has taken the name from the list of formats.
+		if files := packagesFor(format, slices.Concat(p.Add, p.Remove)); len(files) > 0 {
+			c.Progress.Warnf("the %s files are left out, because %s; %s", format.PackageEnding, describeMissingIndex(name, p.Name), c.missingIndexAdvice(name, p.Name))
+		}
+	}
+	return kept
+}
+
+func describeMissingIndex(format policy.IndexFormat, n IndexName) string {
+	if n.Index != "" {
+		return fmt.Sprintf("index %s is not for %s", n.Index, format)
+	}
+	if n.Suite != "" {
+		return fmt.Sprintf("suite %s has no index for %s", n.Suite, format)
+	}
+	return fmt.Sprintf("the policy has no index for %s", format)
+}
+
+// formats tells by the packages for whom the repository is, or else by what is there. If there is nothing
+// yet, it returns one empty name.
+func (p Publication) formats() ([]policy.IndexFormat, error) {
+	files := slices.Concat(p.Add, p.Remove)
+	for _, file := range files {
+		if err := checkIsPackage(file); err != nil {
+			return nil, err
+		}
+	}
+	var formats []policy.IndexFormat
+	for _, f := range indexformat.All() {
+		isNamed := len(packagesFor(f, files)) > 0
+		isThere := len(files) == 0 && repository.Find(p.Dir, f.Name) != nil
+		fits := len(formats) == 0 || indexformat.CanShareDirectory(formats[0], f.Name)
+		if isNamed && !fits {
+			return nil, failure.Usagef("packages for %s and for %s are given; publish them in two repositories", formats[0], f.Name)
+		}
+		if fits && (isNamed || isThere) {
+			formats = append(formats, f.Name)
+		}
+	}
+	if formats == nil {
+		return []policy.IndexFormat{""}, nil
+	}
+	return formats, nil
+}
+
+func checkIsPackage(file string) error {
+	if strings.HasSuffix(file, ".dsc") || strings.HasSuffix(file, ".src.tar.gz") {
+		return failure.Advise(failure.Usagef("%s is a source package, and publish writes no list of sources", file),
+			"publish the packages that reprosign submit builds from it; to serve sources too, use reprepro or aptly with its hook")
+	}
+	var endings []string
+	for _, f := range indexformat.All() {
+		if repository.EndingOf(f, file) != "" {
+			return nil
+		}
+		endings = append(endings, repository.Endings(f)...)
+	}
+	return failure.New(failure.Usage, &NotPackageError{File: file, endings: endings})
+}
+
+// prepareFiles makes the packages of a run ready to be added. With several runs it also checks them, which a
+// single run does when it adds them.
+func (run *publishRun) prepareFiles(ctx context.Context, scratch *scratchDirectory, isOneOfSeveral bool) error {
+	if run.format.SignerReadsPackages {
+		return run.attachSignatures(ctx, scratch)
+	}
+	if !isOneOfSeveral {
+		return nil
+	}
+	for _, file := range run.request.Add {
+		if err := repository.CheckPackage(file); err != nil {
+			return fmt.Errorf("adding %s: %w", file, err)
+		}
+	}
+	return nil
+}
+
+// joinOtherIndexes is for an index that was never signed, beside an index that was. A job passes the same flags
+// for both. So the new index has nothing to restore, and keeps as many versions as the other index.
+func (run *publishRun) joinOtherIndexes(ctx context.Context, runs []*publishRun) error {
+	if len(runs) == 1 {
+		return nil
+	}
+	last, err := run.lastStatus(ctx, run.target.Name())
+	if err != nil || last != nil {
+		return err
+	}
+	for _, other := range runs {
+		for _, found := range repository.Find(run.request.Dir, other.format.Name) {
+			if ownerOf(found, other.format) == other.target.Name() && other != run {
+				run.request.Restore = false
+				run.keepAsIn(found.Current)
+			}
+		}
+	}
+	return nil
+}
+
+func (run *publishRun) keepAsIn(index string) {
+	content, _ := os.ReadFile(index) // The run for that index reports its faults.
+	fields, _ := repository.ParseFields(content)
+	if keep, err := repository.ParseKeep(fields.Get(indexrecord.KeepField)); err == nil && run.request.Keep == "" {
+		run.request.fields = append(run.request.fields, keep)
+	}
+}

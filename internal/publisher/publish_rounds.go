@@ -1,0 +1,107 @@
+package publisher
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/repository"
+)
+
+// The signer reads each new rpm package, and has 50 seconds for an index. These limits of one round leave it
+// time on a slow machine. A larger package gets a round of its own.
+const (
+	maxRoundPackages = 1000
+	maxRoundBytes    = 256 << 20
+)
+
+// publishInRounds publishes the run's index, and reports each result.
+func (run *publishRun) publishInRounds(ctx context.Context, report func(*IndexResult) error) error {
+	rounds, err := run.splitIntoRounds()
+	if err != nil {
+		return err
+	}
+	for i, files := range rounds {
+		round := &publishRun{Client: run.Client, request: run.request.forRound(i, files), target: run.target, format: run.format}
+		if len(rounds) > 1 {
+			run.Progress.Notef("round %d of %d adds %s, because the signer reads only some packages at once", i+1, len(rounds), words.Count(len(files), "package"))
+		}
+		result, err := round.publishOnce(ctx)
+		if result != nil {
+			err = errors.Join(report(result), err)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forRound leaves to the first round all that is to happen only once.
+func (p Publication) forRound(round int, files []string) Publication {
+	p.Add = files
+	if round > 0 {
+		p.Remove = nil
+		p.Restore = false
+		p.Supersede = false
+		p.isLaterRound = true
+	}
+	return p
+}
+
+// splitIntoRounds returns the files of each round. The first round has the files that are listed already. A
+// rollback is one change, so it is never split.
+func (run *publishRun) splitIntoRounds() ([][]string, error) {
+	if !run.format.SignerReadsPackages || run.request.IsRollback {
+		return [][]string{run.request.Add}, nil
+	}
+	rounds := [][]string{nil}
+	var added []newFile
+	for _, path := range run.request.Add {
+		if run.isListed[path] {
+			rounds[0] = append(rounds[0], path)
+			continue
+		}
+		file, err := run.describeNew(path)
+		if err != nil {
+			return nil, err
+		}
+		added = append(added, file)
+	}
+	// The newest version of a package comes first, so that no client is offered an old version in between.
+	slices.SortStableFunc(added, func(a, b newFile) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), run.format.CompareVersions(b.Version, a.Version))
+	})
+	var packages, bytes int64
+	for _, file := range added {
+		if packages == maxRoundPackages || packages > 0 && bytes+file.size > maxRoundBytes {
+			rounds = append(rounds, nil)
+			packages = 0
+			bytes = 0
+		}
+		last := len(rounds) - 1
+		rounds[last] = append(rounds[last], file.Path)
+		packages++
+		bytes += file.size
+	}
+	return rounds, nil
+}
+
+// newFile is a package that the signer has to read.
+type newFile struct {
+	repository.PackageFile
+
+	size int64
+}
+
+func (run *publishRun) describeNew(path string) (newFile, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return newFile{}, err
+	}
+	file, err := repository.InspectFor(run.format.Name, path)
+	return newFile{file, info.Size()}, err
+}

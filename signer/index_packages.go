@@ -1,0 +1,155 @@
+package signer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/coverage"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/rpmfile"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
+)
+
+// maxConfirmed bounds [confirmedEntries]. A request can bring no more packages than a quarter of that.
+const maxConfirmed = 4 * bus.MaxRepositoryFiles
+
+// logDelay bounds the time in which the published log reports that an index was signed.
+const logDelay = 10 * time.Minute
+
+// confirmedEntries remembers the entries that the signer has compared with their packages. So it reads a
+// package once, although it judges the index both to decide it and to sign it.
+type confirmedEntries struct {
+	mu    sync.Mutex
+	texts map[repoindex.TextID]bool
+}
+
+func (c *confirmedEntries) has(text repoindex.TextID) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.texts[text]
+}
+
+func (c *confirmedEntries) add(text repoindex.TextID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.texts == nil || len(c.texts) == maxConfirmed {
+		c.texts = map[repoindex.TextID]bool{}
+	}
+	c.texts[text] = true
+}
+
+// confirmEntries compares each new entry of an index for dnf and zypper with its package. These clients
+// believe an entry, and never compare it themselves. The signer has confirmed the other entries before it
+// signed the last index.
+func (s *Signer) confirmEntries(ctx context.Context, c *indexCase, requested *repository, earlier earlierIndexes) error {
+	for _, e := range requested.listing.Unconfirmed(earlier.signed.listing) {
+		if s.confirmed.has(e.Text) {
+			continue
+		}
+		if err := s.confirmEntry(ctx, c, e); err != nil {
+			return c.refusePackage(e, err)
+		}
+		s.confirmed.add(e.Text)
+	}
+	return nil
+}
+
+// confirmEntry parses the headers of a package before it knows the package's digest, because it reads the
+// package only once. The parser is bounded, and no decompressor sees these bytes.
+func (s *Signer) confirmEntry(ctx context.Context, c *indexCase, e repoindex.Entry) error {
+	file := &pieceReader{ctx: ctx, files: s.files, file: bus.RepositoryFile{SHA256: e.Served, Size: e.Size}}
+	scanned, err := rpmfile.ScanListed(e, file)
+	if err != nil {
+		return err
+	}
+	fingerprint := scanned.Path.Certificate
+	if fingerprint == "" {
+		return nil // Another program has signed the package. It is known by its own digest, so the rule judges it.
+	}
+	if s.isRevoked(fingerprint) {
+		return nil // [indexCase.refuseRevoked] refuses the package whenever it is judged, and revocations are final.
+	}
+	certificate, isHeld := s.certificate(fingerprint)
+	if !isHeld || !c.hasSignedArtifacts(fingerprint) {
+		return fmt.Errorf("it is signed by %s, which is no certificate for artifacts that this signer holds; %s", fingerprint, howToSignAgain)
+	}
+	return scanned.VerifySignature(certificate.Certificate)
+}
+
+const howToSignAgain = "submit its source again, and publish the file again to give it the signature of the current key"
+
+// hasSignedArtifacts reports whether any policy has named a certificate for artifacts. An old package keeps
+// its signature when the key is replaced.
+func (c *indexCase) hasSignedArtifacts(fingerprint string) bool {
+	return slices.ContainsFunc(c.policies, func(v *policy.Version) bool {
+		suites, _ := v.Uses(fingerprint)
+		return suites > 0
+	})
+}
+
+// refusePackage turns the error of [Signer.confirmEntry] into a refusal.
+func (c *indexCase) refusePackage(e repoindex.Entry, err error) error {
+	if !errors.Is(err, repoindex.ErrMissing) {
+		return refuseIndex(fmt.Errorf("%s: %w", rpmname.Abbreviate(e.File), err))
+	}
+	// The coordinators delete a package once it is in a signed index, which another signer may have signed.
+	if c.before != c.signed && c.at < c.newest.Decision.Decided.Add(logDelay) {
+		return refusal(bus.KindNotReady, "the published log does not show yet whether the previous index %s of %s was signed", c.rules.Name, c.suite.Name)
+	}
+	return refusal(bus.KindDenied, "the entry of %s is new, but the package was not uploaded with the index; run the command again", rpmname.Abbreviate(e.File))
+}
+
+// refuseRevoked adds to a result the packages that contain the signature of a revoked key. Clients have to
+// drop that key, and could then not install them.
+func (c *indexCase) refuseRevoked(result coverage.Result, requested *repository) coverage.Result {
+	// Otherwise a package could be counted twice.
+	if !requested.index.Format.SignerReadsPackages || result.Refused > 0 {
+		return result
+	}
+	for file := range requested.listing.Files() {
+		at, _ := rpmname.ParsePath(file) // The reader has refused other paths.
+		if at.Certificate == "" || !c.isRevoked(at.Certificate) {
+			continue
+		}
+		result.Refused++
+		if len(result.Problems) < coverage.MaxProblems {
+			why := "the key that has signed it is revoked; " + howToSignAgain + ", or remove it from the repository"
+			result.Problems = append(result.Problems, coverage.Problem{File: file, Why: why})
+		}
+	}
+	return result
+}
+
+// pieceReader downloads a file piece by piece, and verifies nothing.
+type pieceReader struct {
+	ctx    context.Context //nolint:containedctx // an io.Reader knows no contexts
+	files  Files
+	file   bus.RepositoryFile
+	next   int
+	unread []byte
+}
+
+// Read implements [io.Reader].
+func (r *pieceReader) Read(b []byte) (int, error) {
+	for len(r.unread) == 0 {
+		if r.next == r.file.Pieces() {
+			return 0, io.EOF
+		}
+		piece, err := downloadPiece(r.ctx, r.files, r.file, r.next)
+		if err != nil {
+			return 0, err
+		}
+		r.unread = piece
+		r.next++
+	}
+	n := copy(b, r.unread)
+	r.unread = r.unread[n:]
+	return n, nil
+}
