@@ -85,7 +85,7 @@ func TestLongBuildNamesAProgramThatMakeDistLacksAndItsAdviceHelps(t *testing.T) 
 	})
 	m.Tag("v1.0")
 	m.build("--init").expect(t, failure.OK)
-	m.build().expect(t, failure.OK, "warning: both builds", "warning: the build did not find the program hello", "to packages in .reprosign.yaml")
+	m.build().expect(t, failure.OK, "warning: both builds", `warning: the build did not find the program "hello"`, "to packages in .reprosign.yaml")
 
 	path := filepath.Join(m.Dir, ".reprosign.yaml")
 	fixed := strings.Replace(string(testkit.Must(os.ReadFile(path))), "packages: [", "packages: [hello, ", 1)

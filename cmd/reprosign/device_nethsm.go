@@ -33,7 +33,7 @@ func (f *hsmFlags) firstKeyFlags(cmd *cobra.Command, a *setup.Answers, old *setu
 	flags := cmd.Flags()
 	flags.StringVar(&a.UserID, "user-id", "", "owner of the signing key, as users see it: Name <address>")
 	flags.StringVar(&a.HSMTrust, "hsm-trust", "", "how to authenticate the NetHSM: sha256: and the digest of its TLS certificate")
-	flags.BoolVar(&a.Shared, "shared", false, "let one key sign both files and index; for pacman, --import-key includes this")
+	flags.BoolVar(&a.Shared, "shared", false, "let one key sign both files and index; for pacman and rpm, --import-key includes this")
 	keyTypeFlag(cmd, &a.KeyType)
 	f.deviceFlags(cmd)
 	f.holders.define(cmd)

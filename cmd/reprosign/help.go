@@ -17,7 +17,7 @@ Everyday commands:
   submit              Have a release rebuilt and signed
   list, status        List the releases, or show the state of one
   explain             Explain why a package is not published yet
-  publish             Put signed packages into an apt or pacman repository
+  publish             Put signed packages into an apt, rpm or pacman repository
   verify              Verify files and their evidence, offline
   rollback, withdraw  Take a bad version back, or stop a release
   init, run           Create an installation on this machine, and run it

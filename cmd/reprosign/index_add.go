@@ -27,20 +27,32 @@ func (a *app) indexAddCommand() *cobra.Command {
 	var suite string
 	var x policy.Index
 	cmd := &cobra.Command{
-		Use:   "add NAME --repository apt|pacman",
+		Use:   "add [NAME] --repository apt|pacman|rpm",
 		Short: "Add an index to a suite, with a signing key of its own",
-		Long: `Add the index of an apt or pacman repository to a suite, and print the entry for its clients. NAME is its name in the
-policy. For pacman it is also the name of the database, unless you pass --published-as.
+		Long: `Add the index of a repository to a suite, and say what its clients need. NAME is its name in the policy, by default
+the format. For pacman it is also the name of the database, unless you pass --published-as.
+
+An index for rpm serves dnf and zypper, and has the suite sign rpm headers. It requires policy format 6, so upgrade
+all parties and your customers' verifiers first. The command asks whether you have; in a script, pass --yes.
 
 ` + additionHelp + ownKeyHelp,
 		Example: `  reprosign index add apt --repository apt --suite testing --published-as trixie
+  reprosign index add --repository rpm --rule all
   reprosign index add core --repository pacman --architecture x86_64 --import-key old.key --key admin-1.pem`,
-		Args: cobra.ExactArgs(1),
+		Args: cobra.MaximumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
+			if x.Format == "" {
+				return failure.Usagef("--repository is required; pass %s", indexformat.Names())
+			}
 			if _, err := indexformat.Lookup(x.Format); err != nil {
 				return failure.Usagef("--repository: %w", err)
 			}
-			x.Name = args[0]
+			x.Name = string(x.Format)
+			if len(args) > 0 {
+				x.Name = args[0]
+			}
+			f.addition.AcceptsUpgrade = f.proposal.yes
+			f.addition.ConfirmUpgrade = a.asker(false)
 			f.proposal.ownKey = f.proposal.out == ""
 			return a.withAddition(ctx, f, func(i setup.Installer, addition setup.Addition) (setup.Added, error) {
 				return i.AddIndex(ctx, addition, suite, x)
@@ -54,6 +66,7 @@ policy. For pacman it is also the name of the database, unless you pass --publis
 	flags.StringVar(&x.PublishedAs, "published-as", "", publishedAsHelp)
 	flags.StringVar(&x.Architecture, "architecture", "", "architecture of a pacman database, such as x86_64 (default the architecture of the first database)")
 	a.additionFlags(cmd, &f)
+	cmd.Flags().Lookup("yes").Usage = "sign without asking, and confirm that all programs are upgraded if the index requires that"
 	f.publisherFlag(cmd)
 	return cmd
 }
@@ -68,7 +81,11 @@ func (a *app) explainClients(r setup.Repository) {
 		a.Printf("Existing clients that trust this key change nothing, if you publish in a copy of their repository.")
 		who = "New clients"
 	}
-	a.Printf("%s need the certificate %s, and this entry with your URL:", who, shellPath(r.Certificate))
+	if r.ClientConfig == nil {
+		a.Printf("%s with dnf or zypper need the keys and the .repo file that reprosign trust export --url %s.%s=URL writes.", who, r.Suite, r.Index.Name)
+	} else {
+		a.Printf("%s need the certificate %s, and this entry with your URL:", who, shellPath(r.Certificate))
+	}
 	for _, line := range r.ClientConfig {
 		a.Printf("  %s", line)
 	}

@@ -28,15 +28,16 @@ keys, settings, database, message bus and a first policy. The command asks at th
 As root on a machine with systemd, the processes become services, with their settings in /etc/reprosign. Otherwise,
 or with --dir, everything is in one directory, and reprosign run starts the processes.
 
-With --repository the installation also signs the index of an apt or pacman repository, for reprosign publish or the
-hooks of your repository's tool. The index starts with the rule report, which allows packages that were not rebuilt.
+With --repository the installation also signs the index of a repository, for reprosign publish or the hooks of your
+repository's tool. rpm is for dnf and zypper, and apt,rpm makes both indexes. An index starts with the rule report,
+which allows packages that were not rebuilt.
 
 With --tag-key the first suite releases the tarballs, debs and rpms of Git tags that this key has signed. The flag
 includes --confirmed-builds, and the index starts with the rule all. A new key for the files is of type rsa4096,
 because it also signs rpm headers.
 
---import-key uses the key that your users already trust. For apt, that key signs the index. For pacman, it signs the
-index and the packages. Without --repository, it signs the released files.
+--import-key uses the key that your users already trust. For apt, that key signs the index. With pacman or rpm, it
+signs the indexes and the packages. Without --repository, it signs the released files.
 
 With --confirmed-builds your CI builds each release, this machine rebuilds it, and only identical files are signed
 (docs/start/adopt.md).
@@ -110,7 +111,7 @@ fingerprint, or the key's user id and type.`,
 	secretFileFlag(cmd, &o.Database, "database", databaseHelp+" (default: the coordinator runs its own)")
 	busFlags(cmd, &o.Answers.Bus, &o.BusCA)
 	hsm.firstKeyFlags(cmd, &o.Answers, &o.Import)
-	flags.StringVar(&o.Answers.Repository, "repository", "", "sign the index of a repository too: "+setup.RepositoryChoices()+" (default none)")
+	flags.StringVar(&o.Answers.Repository, "repository", "", "sign the index of a repository too: "+setup.RepositoryChoices()+", or a list such as apt,rpm (default none)")
 	flags.StringVar(&o.Answers.Rule, "rule", "", ruleHelp+" (the default with --tag-key)")
 	flags.StringArrayVar(&o.TagKeys, "tag-key", nil,
 		"release from Git: [SOURCE=]FILE with the public OpenPGP or SSH keys that sign the tags of SOURCE; may be given several times")

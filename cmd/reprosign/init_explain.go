@@ -84,7 +84,7 @@ func (a *app) explainFirstTag(in setup.Installation, command string) {
 	}
 	a.Printf("")
 	a.Printf("In your project's checkout:")
-	if in.Index().Format == policy.IndexApt {
+	if in.HasIndex(policy.IndexApt) {
 		a.Printf("  cp -r trust/keyring .")
 	}
 	a.Printf("  reprosign build --init")
@@ -164,14 +164,16 @@ func (a *app) explainRepository(in setup.Installation, command string) error {
 	if in.Repository == "" {
 		return nil
 	}
-	r, err := in.FirstRepository()
+	repositories, err := in.FirstRepositories()
 	if err != nil {
 		return err
 	}
 	a.Printf("")
 	a.Printf("Publish signed packages (to keep your repository's own tool, see docs/guides/move-a-repository.md):")
 	a.Printf("  %s publish DIRECTORY PACKAGE…", command)
-	a.explainClients(r)
+	for _, r := range repositories {
+		a.explainClients(r)
+	}
 	a.warnOfOneKey(in)
 	return nil
 }

@@ -25,7 +25,8 @@ func (a *app) explainJoinedSigner(j setup.Joined) {
 		return
 	}
 	a.warnOfSoftHSM(in)
-	if r, err := in.FirstRepository(); err == nil { // the suite may have no index
+	repositories, _ := in.FirstRepositories() // The signer has joined, even if these cannot be shown.
+	for _, r := range repositories {
 		a.Printf("")
 		a.explainClients(r)
 	}

@@ -166,7 +166,7 @@ func (a *app) printWebSteps(dir string, r *export.Exported) {
 		a.Hintf("copy %s into your project and commit it, so that the next tag builds %s", filepath.Join(dir, k.Dir), k.Package)
 	}
 	for _, offer := range web.Offers {
-		if !offer.FromGit {
+		if !offer.FromGit && offer.Keyring != "" {
 			a.Hintf("%s has version %s; if that is new, build and publish it (docs/operate/trust-files.md#keyring-packages)", offer.Keyring, r.Version)
 		}
 	}
@@ -178,6 +178,12 @@ func (a *app) printWebSteps(dir string, r *export.Exported) {
 		for _, line := range offer.Install {
 			a.Printf("%s", line)
 		}
+		if offer.Zypper != nil {
+			a.Printf("# with zypper in place of dnf")
+		}
+		for _, line := range offer.Zypper {
+			a.Printf("%s", line)
+		}
 	}
 }
 
@@ -185,13 +191,13 @@ func (a *app) printWebSteps(dir string, r *export.Exported) {
 // error, because scripts read the list of files.
 func (a *app) hintUsers(users enrol.Instructions) {
 	a.Notef("%s", users.Checksum)
-	if len(users.Repositories) == 0 {
+	if len(users.Checkable()) == 0 {
 		return
 	}
 	a.Hintf("reprosign-verify enable prints that checksum too; give users the checksum and these files over a channel other than the repository's server")
 	a.Hintf("to check packages at install time, users set repository=URL, and run these lines as root beside the files")
 	a.Hintf("a machine that already has the repository keeps its entry; if apt then misses a key, set the entry's signed-by to the keyring of the first line")
-	for _, r := range users.Repositories {
+	for _, r := range users.Checkable() {
 		fmt.Fprintf(a.Stderr, "\n# %s\n", r.Title)
 		for _, note := range r.Notes {
 			fmt.Fprintf(a.Stderr, "# %s\n", note)

@@ -1,4 +1,4 @@
-# Releases a tag: build it, have the build confirmed and signed, add the debs to an apt repository, and
+# Releases a tag: build it, have the build confirmed and signed, add the debs and rpms to a repository, and
 # create a GitHub release. Copy it to .github/workflows/reprosign.yml, and set INSTALL_SHA256.
 # docs/guides/ci.md explains the other values under env.
 #
@@ -19,9 +19,9 @@ defaults:
 env:
   INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
   INSTALL_SHA256: the archive's digest from SHA256SUMS
-  # The apt repository is the directory apt of the branch gh-pages. For an object store, write
+  # The package repository is the directory packages of the branch gh-pages. For an object store, write
   # store:BUCKET/PATH, and add the secret STORE_CONFIG. For no repository, write "".
-  REMOTE: git+https://github.com/${{ github.repository }}#gh-pages:apt
+  REMOTE: git+https://github.com/${{ github.repository }}#gh-pages:packages
   PUBLISH_PRERELEASES: "false"
   SUITE: stable
   KEYRING: keyring # the committed directory with trust.json and archives.keyring
@@ -75,7 +75,7 @@ jobs:
     environment: release
     timeout-minutes: 330
     concurrency:
-      group: apt # all tags update the same repository
+      group: packages # all tags update the same repository
       queue: max # otherwise a third job would cancel the job that waits
     permissions:
       contents: write # no step that runs reprosign gets the token
@@ -124,12 +124,12 @@ jobs:
           if [[ ${GITHUB_REF_NAME%%+*} =~ [0-9](-[A-Za-z]|[._]?(alpha|beta|dev|pre|rc)|[ab][0-9]) ]]; then prerelease=true; fi
           echo "PRERELEASE=$prerelease" >>"$GITHUB_ENV"
           if [[ $prerelease == true && $PUBLISH_PRERELEASES != true ]]; then
-            echo "A pre-release stays out of the apt repository."
-          elif [[ -n $REMOTE ]] && compgen -G "$RUNNER_TEMP/dist/*.deb" >/dev/null; then
+            echo "A pre-release stays out of the package repository."
+          elif [[ -n $REMOTE && -n $(find "$RUNNER_TEMP/dist" -name '*.deb' -o -name '*.rpm') ]]; then
             echo PUBLISH=true >>"$GITHUB_ENV"
           fi
 
-      - name: Download the apt repository
+      - name: Download the package repository
         if: env.PUBLISH
         env:
           GH_TOKEN: ${{ github.token }}
@@ -146,10 +146,11 @@ jobs:
         working-directory: ${{ runner.temp }}
         run: |
           flag=--keep=all
-          if [[ -d repo/dists ]]; then flag=--restore; fi
-          reprosign publish repo dist/*.deb --suite "$SUITE" "$flag"
+          if [[ -d repo/dists || -d repo/repodata ]]; then flag=--restore; fi
+          shopt -s nullglob # A project may have only debs, or only rpms.
+          reprosign publish repo dist/*.deb dist/*.rpm --suite "$SUITE" "$flag"
 
-      - name: Upload the apt repository
+      - name: Upload the package repository
         if: env.PUBLISH
         env:
           GH_TOKEN: ${{ github.token }}

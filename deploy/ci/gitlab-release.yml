@@ -1,4 +1,4 @@
-# Releases a tag: build it, have the build confirmed and signed, add the debs to an apt repository, and
+# Releases a tag: build it, have the build confirmed and signed, add the debs and rpms to a repository, and
 # upload all files to the project's package registry. Include it in .gitlab-ci.yml, and set
 # INSTALL_SHA256 and REMOTE. docs/guides/ci.md explains the variables.
 #
@@ -14,7 +14,7 @@
   variables:
     INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
     INSTALL_SHA256: the archive's digest from SHA256SUMS
-    # The apt repository: the remote in STORE_CONFIG, the bucket and the path. For a branch, write
+    # The package repository: the remote in STORE_CONFIG, the bucket and the path. For a branch, write
     # git+URL#BRANCH:PATH, and set GIT_CREDENTIALS instead of STORE_CONFIG. For no repository, write "".
     REMOTE: store:packages/apt
     PUBLISH_PRERELEASES: "false"
@@ -59,7 +59,7 @@ release:
   stage: deploy
   dependencies: [build-tag]
   environment: release
-  resource_group: apt # all tags update the same repository
+  resource_group: packages # all tags update the same repository
   script:
     - |
       if [[ ! -f $PUBLISHER_SECRET ]]; then
@@ -84,19 +84,21 @@ release:
     # Attach the signatures of rpm packages and EFI programs, and verify.
     - reprosign attach --dir "$work/dist"
     - reprosign verify --dir "$work/dist" --suite "$SUITE" --version "$CI_COMMIT_TAG"
-    # Update the apt repository. It remembers --keep, so only the first run sets it. In later runs,
+    # Update the package repository. It remembers --keep, so only the first run sets it. In later runs,
     # --restore completes the work of a job that has died between the signature and the upload.
     - |
       prerelease=false # such as v2.0.0-rc1 or v2.0b1
       if [[ ${CI_COMMIT_TAG%%+*} =~ [0-9](-[A-Za-z]|[._]?(alpha|beta|dev|pre|rc)|[ab][0-9]) ]]; then prerelease=true; fi
+      shopt -s nullglob # A project may have only debs, or only rpms.
+      packages=("$work"/dist/*.deb "$work"/dist/*.rpm)
       if [[ $prerelease == true && $PUBLISH_PRERELEASES != true ]]; then
-        echo "A pre-release stays out of the apt repository."
-      elif [[ -n $REMOTE ]] && compgen -G "$work/dist/*.deb" >/dev/null; then
+        echo "A pre-release stays out of the package repository."
+      elif [[ -n $REMOTE && ${#packages[@]} -gt 0 ]]; then
         apt-get -q -y install --no-install-recommends rclone || exit
         clean "$work/lib/reprosign/object-store" download "$REMOTE" "$work/repo" || exit
         flag=--keep=all
-        if [[ -d $work/repo/dists ]]; then flag=--restore; fi
-        reprosign publish "$work/repo" "$work"/dist/*.deb --suite "$SUITE" "$flag" || exit
+        if [[ -d $work/repo/dists || -d $work/repo/repodata ]]; then flag=--restore; fi
+        reprosign publish "$work/repo" "${packages[@]}" --suite "$SUITE" "$flag" || exit
         clean "$work/lib/reprosign/object-store" upload "$work/repo" "$REMOTE" || exit
       fi
     # Upload the release. The token goes through standard input, so that it does not appear in the process list.

@@ -90,7 +90,7 @@ func (j *job) inspectLog(path string) ([]scaffold.Finding, error) {
 	var found []scaffold.Finding
 	for _, program := range programs {
 		found = append(found, scaffold.Finding{
-			Text:   fmt.Sprintf("the build did not find the program %.100s and went on without it, so the files may be incomplete", program),
+			Text:   fmt.Sprintf("the build did not find the program %.100q and went on without it, so the files may be incomplete", program),
 			Advice: j.adviceOnMissingProgram() + "; build --verbose shows where it is called",
 		})
 	}

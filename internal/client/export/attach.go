@@ -213,11 +213,11 @@ func noSignature(d attest.Derivation, report *evidence.Report) error {
 	if d == attest.DeriveRPMHeader {
 		what = "over its rpm header"
 	}
-	return failure.Advise(failure.Newf(failure.Refused, "its release has no signature %s", what), "%s", signatureAdvice(d, report))
+	return failure.Advise(failure.Newf(failure.Refused, "its release has no signature %s", what), "%s", SignatureAdvice(d, report))
 }
 
-// signatureAdvice says how to get a release with the signature that this release lacks.
-func signatureAdvice(d attest.Derivation, report *evidence.Report) string {
+// SignatureAdvice says how to get a release with the signature that this release lacks.
+func SignatureAdvice(d attest.Derivation, report *evidence.Report) string {
 	if derive.Allowed(report, d) {
 		return "the suite allows the signature, but the request did not ask for it; submit the source again with --trust and without " +
 			"the recipe's parameter " + attest.DeriveParameter + ", and use the evidence of that release"

@@ -18,7 +18,7 @@ func AttachAll(ctx context.Context, dir string, trust evidence.Trust, warn func(
 		return nil, err
 	}
 	for file, report := range gate.UnsignableRPMs(dir) {
-		warn("%s stays unsigned, so dnf and zypper will refuse it: %s", words.Plain(file), signatureAdvice(attest.DeriveRPMHeader, report))
+		warn("%s stays unsigned, so dnf and zypper will refuse it: %s", words.Plain(file), SignatureAdvice(attest.DeriveRPMHeader, report))
 	}
 	var results []AttachResult
 	for file, proof := range gate.Unattached(dir) {

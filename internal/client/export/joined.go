@@ -18,6 +18,15 @@ func (j joined) binary() []byte {
 	return keyring
 }
 
+// armored gives each certificate a block of its own, because older versions of rpm read only the first of a block.
+func (j joined) armored() []byte {
+	var blocks []byte
+	for _, c := range j {
+		blocks = append(blocks, c.Armor()...)
+	}
+	return blocks
+}
+
 // only returns certificates in which no other subkeys sign than the given ones.
 func (k *keys) only(fingerprints []string) joined {
 	return openpgp.Join(k.certificates.of(fingerprints)...)
@@ -48,16 +57,11 @@ func (k *keys) addPrimaryKeys(to *collection) {
 	add(approvedDir+primaryDir, approved)
 }
 
-// addKeyring adds NAME.pgp and NAME.asc, unless they would be empty. Each certificate gets an armored
-// block of its own.
+// addKeyring adds NAME.pgp and NAME.asc, unless they would be empty.
 func (c *collection) addKeyring(name string, keyring joined) {
 	if len(keyring) == 0 {
 		return
 	}
-	var armored []byte
-	for _, certificate := range keyring {
-		armored = append(armored, certificate.Armor()...)
-	}
 	c.add(name+".pgp", keyring.binary())
-	c.add(name+".asc", armored)
+	c.add(name+".asc", keyring.armored())
 }

@@ -23,38 +23,55 @@ type Offer struct {
 	Source  string   // the package that users come for; empty if it is unknown
 	Name    string   // begins the names of the keyring package and of the downloads
 	Keyring string   // the keyring package that the lines install; empty if the suite cannot release it
-	Install []string // the two lines for a shell of root
+	Install []string // the lines for a shell of root; for an index of rpm packages, they use dnf
+	Zypper  []string // the lines for zypper; nil for other indexes
+	OwnKeys []string // the fingerprints from [ownRPMKeysFile]; nil for other indexes
 	Check   []string // the further lines that enable the install-time check
 
 	stem string // the name of the downloads without their ending
 }
 
-// IsApt reports whether the repository is for apt. Otherwise it is for pacman.
+// IsApt reports whether the repository is for apt.
 func (o Offer) IsApt() bool { return o.Format == policy.IndexApt }
 
 // SourcesFile returns the name of the file that tells apt the repository and its keys.
 func (o Offer) SourcesFile() string { return o.stem + ".sources" }
 
 // KeyFile returns the name of the file that has only the keys.
-func (o Offer) KeyFile() string { return o.stem + ".asc" }
+func (o Offer) KeyFile() string {
+	if o.IsRPM() {
+		return "RPM-GPG-KEY-" + o.stem
+	}
+	return o.stem + ".asc"
+}
 
 // offersAt returns the repositories that have a location.
 func (p *packages) offersAt(s *site) (offers []Offer) {
-	taken := map[string]bool{}
+	// The downloads for rpm have other endings than the downloads of all other formats, so they can have the same name.
+	type download struct {
+		name  string
+		isRPM bool
+	}
+	taken := map[download]bool{}
 	for _, l := range s.Locations {
 		// dpkg-deb builds no package with an underscore in its name.
 		o := Offer{URL: l.URL, Source: l.Source, Name: cmp.Or(strings.ReplaceAll(l.Source, "_", "-"), p.name)}
 		o.stem = o.Name
-		if taken[o.Name] {
+		name := download{o.Name, l.IsRPM}
+		if taken[name] {
 			o.stem += "-" + l.Index
 		}
 		// An index that has left the policy keeps its name, so that no other index gets its users.
-		taken[o.Name] = true
+		taken[name] = true
 		i := slices.IndexFunc(p.repositories, func(r enrol.Repository) bool { return r.ID == l.Index })
 		if i < 0 {
 			continue
 		}
 		o.Repository = p.repositories[i]
+		if o.IsRPM() {
+			offers = append(offers, p.completeForRPM(o, s.downloads()))
+			continue
+		}
 		o.Keyring = p.keyringPackage(o)
 		o.Install = o.installLines(s.downloads())
 		o.Check = []string{downloadCommand(s.downloads() + trustFile), o.EnableLine(o.URL)}

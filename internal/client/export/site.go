@@ -9,6 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/enrol"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
 // site says where users find the repositories and the installation page. No policy has these
@@ -25,6 +26,7 @@ type location struct {
 	// Source is the project after which files and packages are named; it may be empty. It is chosen
 	// once, because users would get no further keys if a later tag key renamed their keyring package.
 	Source string `json:"source,omitzero"`
+	IsRPM  bool   `json:"rpm,omitzero"`
 }
 
 var (
@@ -63,15 +65,18 @@ func (s *site) apply(o Options, p *policy.Version, repositories []enrol.Reposito
 		if err != nil {
 			return err
 		}
-		r, err := s.choose(index, repositories)
+		chosen, err := s.choose(index, address, repositories)
 		if err != nil {
 			return err
 		}
-		suite, err := p.Suite(r.Suite)
-		if err != nil {
-			return err
+		for _, r := range chosen {
+			suite, err := p.Suite(r.Suite)
+			if err != nil {
+				return err
+			}
+			isRPM := r.Format == policy.IndexRPM
+			s.locate(location{Index: r.ID, URL: address, Source: s.sourceOf(suite, isRPM), IsRPM: isRPM})
 		}
-		s.locate(location{Index: r.ID, URL: address, Source: s.sourceOf(suite)})
 	}
 	if o.WebURL == "" {
 		return nil
@@ -92,26 +97,42 @@ func cleanURL(flag, address string) (string, error) {
 	return strings.TrimRight(address, "/"), nil
 }
 
-// choose returns the index that a URL is for. The name may be empty if only one index can be meant.
-func (s *site) choose(name string, all []enrol.Repository) (enrol.Repository, error) {
+// choose returns the indexes that a URL is for. The name may be empty if only one directory can be meant.
+func (s *site) choose(name, address string, all []enrol.Repository) ([]enrol.Repository, error) {
+	shareDirectory := len(all) == 2 && all[0].Suite == all[1].Suite && indexformat.CanShareDirectory(all[0].Format, all[1].Format)
 	switch {
 	case len(all) == 0:
-		return enrol.Repository{}, failure.Advise(failure.Usagef("--url is given, but the policy has no repository index"),
+		return nil, failure.Advise(failure.Usagef("--url is given, but the policy has no repository index"),
 			"add an index with reprosign index add, or leave out --url")
-	case name == "" && len(all) == 1:
-		return all[0], nil
-	case name == "" && len(s.Locations) == 1:
-		name = s.Locations[0].Index
+	case name == "" && (len(all) == 1 || shareDirectory && s.mayShare(address)):
+		return all, nil
 	}
 	var choices []string
 	for _, r := range all {
 		if r.ID == name {
-			return r, nil
+			return []enrol.Repository{r}, nil
 		}
 		choices = append(choices, "--url "+r.ID+"=URL")
 	}
-	return enrol.Repository{}, failure.Advise(failure.Usagef("--url does not name an index of the policy"),
+	return nil, failure.Advise(failure.Usagef("--url does not name an index of the policy"),
 		"pass one or more of: %s", strings.Join(choices, ", "))
+}
+
+// mayShare reports whether an address is meant for both indexes of a suite. If only one index is known to be
+// elsewhere, the address may be for the other index, and the customers of the first index must not be sent there.
+func (s *site) mayShare(address string) bool {
+	areTogether := len(s.Locations) == 2 && s.Locations[0].URL == s.Locations[1].URL
+	return areTogether || !slices.ContainsFunc(s.Locations, func(l location) bool { return l.URL != address })
+}
+
+// warnOfMissingRPMIndex is for admins who have added the index after their first export.
+func (s *site) warnOfMissingRPMIndex(all []enrol.Repository, warn func(string, ...any)) {
+	if len(s.Locations) == 0 || slices.ContainsFunc(s.Locations, func(l location) bool { return l.IsRPM }) {
+		return
+	}
+	if i := slices.IndexFunc(all, func(r enrol.Repository) bool { return r.Format == policy.IndexRPM }); i >= 0 {
+		warn("the installation page has no lines for dnf and zypper, because their address is unknown; pass --url %s=URL", all[i].ID)
+	}
 }
 
 // locate adds a location. If the index has a location already, only its URL changes.
@@ -125,15 +146,15 @@ func (s *site) locate(l location) {
 }
 
 // sourceOf returns the source that users of a suite come for, or "" if no source has tag keys of its own. A later
-// suite copies the tag keys of the first suite, so a source that no other location offers is preferred.
-func (s *site) sourceOf(suite *policy.Suite) string {
+// suite copies the tag keys of the first suite, so a source that no other location offers to the same clients is preferred.
+func (s *site) sourceOf(suite *policy.Suite, isRPM bool) string {
 	first := ""
 	for _, rule := range suite.Tags {
 		source := strings.ToLower(rule.Source)
 		if !plainSource.MatchString(source) {
 			continue
 		}
-		isOffered := slices.ContainsFunc(s.Locations, func(l location) bool { return l.Source == source })
+		isOffered := slices.ContainsFunc(s.Locations, func(l location) bool { return l.Source == source && l.IsRPM == isRPM })
 		if !isOffered {
 			return source
 		}

@@ -112,6 +112,7 @@ func (k *keys) render(o Options, m *manifest) (*Exported, error) {
 	if err := m.Site.apply(o, k.policy, users.Repositories); err != nil {
 		return nil, err
 	}
+	m.Site.warnOfMissingRPMIndex(users.Repositories, o.Warn)
 	users.Repositories = k.installable(users.Repositories, o.Warn)
 	var c collection
 	k.addFiles(&c, o.LogURL, users)
@@ -143,6 +144,7 @@ type keys struct {
 	certificates certificates
 	found        [][]byte // all certificates that were read, not verified
 	boot         bootCertificates
+	ownRPMKeys   ownRPMKeys
 	// fromFile and fromEvidence say, by fingerprint, where certificates were found. A certificate from
 	// a dashboard counts as found in evidence. The previous export counts as neither.
 	fromFile, fromEvidence map[string]bool
@@ -192,6 +194,10 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 		}
 	}
 	if err := k.findSecureBoot(ctx, o); err != nil {
+		return nil, err
+	}
+	k.ownRPMKeys, err = readOwnRPMKeys(o.Dir)
+	if err != nil {
 		return nil, err
 	}
 	revocations, err := askForRevocations(ctx, o)

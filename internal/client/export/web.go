@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"html/template"
 	"path/filepath"
+	"slices"
 
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/webfile"
@@ -25,6 +26,11 @@ type Web struct {
 	Commit []TagKeyring
 }
 
+// HasRival reports whether the page offers another repository to the same clients, so that its heading must name the index.
+func (w *Web) HasRival(o Offer) bool {
+	return slices.ContainsFunc(w.Offers, func(other Offer) bool { return other.Format == o.Format && other.ID != o.ID })
+}
+
 // addWeb adds the installation page with its downloads, and the keyring packages that tags build.
 // It returns nil if no repository has a location.
 func (p *packages) addWeb(to *collection, s *site, checksum string) *Web {
@@ -34,6 +40,10 @@ func (p *packages) addWeb(to *collection, s *site, checksum string) *Web {
 	const dir = WebDir + installDir
 	web := &Web{URL: s.web(), Page: s.downloads() + "index.html", Files: s.downloads(), Offers: p.offers}
 	for _, o := range p.offers {
+		if o.IsRPM() {
+			p.addRPMFiles(to, dir, o)
+			continue
+		}
 		to.add(dir+o.KeyFile(), p.armoredKeys(o))
 		if o.IsApt() {
 			p.addSourcesFile(to, dir, o)

@@ -87,6 +87,70 @@ func TestLaterExportsKeepTheAddressesAndTheNames(t *testing.T) {
 	a.wantInFile("web/install/index.html", "--apt "+repositoryURL+" --trust trust.json")
 }
 
+func TestDnfAndZypperGetBothKeysFromAFileAndCheckBothSignatures(t *testing.T) {
+	t.Parallel()
+	a := newAdmins(t, evidencetest.Options{Index: policy.IndexRPM})
+	a.releaseTagsOf("widget")
+	ofIndex := evidencetest.Certify(t, evidencetest.IndexName)
+	a.export(a.world.Certificate.Armor(), ofIndex.Armor())
+	offer := a.exportWeb(export.Options{URLs: []string{repositoryURL}}).Offers[0]
+	for _, lines := range [][]string{offer.Install, offer.Zypper} {
+		if len(lines) != 3 {
+			t.Fatalf("a customer needs these lines: %q", lines)
+		}
+		a.wantInFile("web/install/index.html", lines[2])
+	}
+	for _, line := range []string{"baseurl=" + repositoryURL, "gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-widget", "gpgcheck=1", "repo_gpgcheck=1", "pkg_gpgcheck=1"} {
+		a.wantInFile("web/install/widget.repo", "\n"+line+"\n")
+	}
+	a.wantInFile("web/install/RPM-GPG-KEY-widget", string(ofIndex.Armor()))
+	a.wantInFile("web/install/RPM-GPG-KEY-widget", string(a.world.Certificate.Armor()))
+}
+
+func TestEveryExportKeepsTheKeysOfOldRPMsAndPublishesNothingElseFromTheirFile(t *testing.T) {
+	t.Parallel()
+	a := newAdmins(t, evidencetest.Options{Index: policy.IndexRPM})
+	a.releaseTagsOf("widget")
+	a.export(a.world.Certificate.Armor(), evidencetest.Certify(t, evidencetest.IndexName).Armor())
+	old, file := evidencetest.Certify(t, "old"), filepath.Join(a.dir, "rpm-keys.asc")
+	testkit.Check(t, os.WriteFile(file, old.Armor(), 0o600))
+	a.exportWeb(export.Options{URLs: []string{repositoryURL}})
+	a.export()
+	a.wantInFile("web/install/RPM-GPG-KEY-widget", string(old.Armor()))
+	a.wantInFile("web/install/index.html", old.Fingerprint())
+	secret := bytes.ReplaceAll(old.Armor(), []byte("PUBLIC"), []byte("PRIVATE"))
+	for _, content := range [][]byte{old.Binary(), append(old.Armor(), secret...), append(old.Armor(), "a passphrase"...)} {
+		testkit.Check(t, os.WriteFile(file, content, 0o600))
+		if _, err := a.try(export.Options{}); err == nil {
+			t.Errorf("the export publishes %q", content)
+		}
+	}
+}
+
+func TestTheAddressOfANewIndexForRPMDoesNotMoveTheCustomersOfApt(t *testing.T) {
+	t.Parallel()
+	a := newProject(t, "widget")
+	a.exportWeb(export.Options{URLs: []string{repositoryURL}})
+	key := evidencetest.Certify(t, "rpm")
+	a.changeSuite(func(s *policy.Suite) {
+		s.Indexes = append(s.Indexes, policy.Index{Name: "rpm", Format: policy.IndexRPM, Rule: attest.IndexAll, Publishers: s.Indexes[0].Publishers})
+		s.Certificates = append(slices.Clone(s.Certificates), policy.Certificate{Fingerprint: key.Fingerprint(), Use: policy.UseIndex, Index: "rpm"})
+	})
+	a.export(key.Armor())
+	if !strings.Contains(a.warnings, "pass --url stable.rpm=URL") {
+		t.Errorf("the export only warns: %q", a.warnings)
+	}
+	if _, err := a.try(export.Options{URLs: []string{"https://pkg.example.org/rpms"}}); err == nil {
+		t.Error("the export has guessed which index is at the address")
+	}
+	// Once both indexes are in one place, they move together.
+	for _, address := range []string{repositoryURL, "https://example.org/packages"} {
+		a.exportWeb(export.Options{URLs: []string{address}})
+		a.wantInFile("web/install/widget.sources", "\nURIs: "+address+"\n")
+		a.wantInFile("web/install/widget.repo", "\nbaseurl="+address+"\n")
+	}
+}
+
 func TestAnUnusableAddressChangesNothing(t *testing.T) {
 	t.Parallel()
 	a := newProject(t, "widget")

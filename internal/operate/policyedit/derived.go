@@ -50,7 +50,7 @@ func (d Derived) changeIndexes(p *policy.Policy) error {
 }
 
 func (d Derived) changeIndex(x *policy.Index) {
-	if d.Relations != nil {
+	if d.Relations != nil && x.Format != policy.IndexRPM { // The signer always compares the entries of rpm packages.
 		x.Relations = *d.Relations
 	}
 	if d.KeepExempted != nil {

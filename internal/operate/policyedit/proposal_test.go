@@ -151,7 +151,7 @@ func TestAnIndexOfAnUnknownFormatIsRefused(t *testing.T) {
 	t.Parallel()
 	p, _ := newProposal(t)
 	err := p.Try(func(next *policy.Policy) error {
-		return policyedit.AddIndex(next, evidencetest.Suite, policy.Index{Name: "main", Format: "rpm"}, policyedit.Signing{Fingerprint: strings.Repeat("A", 40)})
+		return policyedit.AddIndex(next, evidencetest.Suite, policy.Index{Name: "main", Format: "apk"}, policyedit.Signing{Fingerprint: strings.Repeat("A", 40)})
 	})
 	if !errors.Is(err, indexformat.ErrUnknown) {
 		t.Errorf("got %v", err)

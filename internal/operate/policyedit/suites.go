@@ -106,6 +106,11 @@ func DeclareIndex(s *policy.Suite, x policy.Index) error {
 		return err
 	}
 	s.Indexes = append(s.Indexes, x)
+	if format.SignerReadsPackages {
+		// Clients need the signature in each package. Any back-end that the suite has may build these.
+		s.RPMHeaders = true
+		s.Kinds = with(s.Kinds, format.PackageKind)
+	}
 	// A suite that allows the kind has chosen its back-ends for it.
 	if !slices.Contains(s.Kinds, format.PackageKind) {
 		s.Kinds = with(s.Kinds, format.PackageKind)

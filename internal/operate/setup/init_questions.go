@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -115,8 +116,8 @@ func (a Answers) checkFlags(given Answers) error {
 		differs bool
 	}{
 		{"repository", given.Repository != "" && given.Repository != cmp.Or(a.Repository, answerNone)},
-		{"rule", given.Rule != "" && given.Rule != string(a.Index().Rule)},
-		{"published-as", given.PublishedAs != "" && given.PublishedAs != a.Index().PublishedAs},
+		{"rule", given.Rule != "" && given.Rule != string(a.rule())},
+		{"published-as", given.PublishedAs != "" && given.PublishedAs != a.publishedAs()},
 		{"import-key", given.Imported && !a.Imported},
 		{"shared", given.Shared && !a.OneKey()},
 	} {
@@ -213,12 +214,18 @@ func (i Installer) askRepository(ctx context.Context, a *Answers, k *KeyImport) 
 	if err := ask(&a.Repository, "Repository whose index is signed: "+RepositoryChoices(), answerNone); err != nil || a.Repository == "" {
 		return err
 	}
-	texts, err := instructionsFor(a.Index().Format)
-	if err != nil {
-		return failure.New(failure.Usage, err)
+	var question string
+	for name := range strings.SplitSeq(a.Repository, ",") {
+		texts, err := instructionsFor(policy.IndexFormat(name))
+		if err != nil {
+			return failure.New(failure.Usage, err)
+		}
+		question = cmp.Or(question, texts.nameQuestion)
 	}
-	if err := ask(&a.PublishedAs, texts.nameQuestion, cmp.Or(a.Index().PublishedAs, "the name in the first index")); err != nil {
-		return err
+	if question != "" {
+		if err := ask(&a.PublishedAs, question, cmp.Or(a.publishedAs(), "the name in the first index")); err != nil {
+			return err
+		}
 	}
 	if k.given() || a.Kind() == GPGAgent || !a.HasSigner() {
 		return nil
@@ -237,7 +244,7 @@ func (i Installer) askServices(ctx context.Context, s *DebianServices) error {
 	return err
 }
 
-// RepositoryChoices lists the answers about the repository for people: "apt, pacman or none".
+// RepositoryChoices lists the answers about the repository for people: "apt, pacman, rpm or none".
 func RepositoryChoices() string {
 	var names []string
 	for _, f := range indexformat.All() {

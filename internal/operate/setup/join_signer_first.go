@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -130,13 +131,13 @@ func (a *Answers) takeSuite(p *policy.Policy) error {
 		if len(s.IndexCertificates(x.Name)) > 0 {
 			continue
 		}
-		if a.Repository != "" || x.Name != string(x.Format) {
+		if x.Name != string(x.Format) {
 			return failure.Advise(failure.Usagef("index %s of suite %s was not created by reprosign init, so the first signer cannot create its key", x.Name, s.Name),
 				"remove it from the policy, and add it later with reprosign index add")
 		}
-		a.Repository = x.Name
+		a.Repository = strings.TrimPrefix(a.Repository+","+x.Name, ",")
 		a.Rule = string(x.Rule)
-		a.PublishedAs = x.PublishedAs
+		a.PublishedAs = cmp.Or(a.PublishedAs, x.PublishedAs)
 	}
 	return nil
 }

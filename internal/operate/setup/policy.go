@@ -63,8 +63,8 @@ func (in Installation) rules(now attest.Time) (policy.Policy, error) {
 	for _, a := range in.Archives {
 		suite.Archives = append(suite.Archives, a.Name)
 	}
-	if in.Repository != "" {
-		if err := policyedit.DeclareIndex(&suite, in.Index()); err != nil {
+	for _, x := range in.Indexes() {
+		if err := policyedit.DeclareIndex(&suite, x); err != nil {
 			return p, err
 		}
 	}
@@ -89,21 +89,21 @@ func (in Installation) rules(now attest.Time) (policy.Policy, error) {
 	return p, parties.err
 }
 
-// certificates returns the policy's entries for the first suite and its index.
+// certificates returns the policy's entries for the first suite and its indexes.
 func (in Installation) certificates() ([]policy.Certificate, error) {
 	files, err := readCertificate(in.certificateOf(in.FilesKey().ID))
 	if err != nil {
 		return nil, err
 	}
 	all := []policy.Certificate{{Fingerprint: files.Fingerprint(), Use: policy.UseArtifacts, Shared: in.OneKey()}}
-	if in.Repository == "" {
-		return all, nil
+	for _, x := range in.Indexes() {
+		index, err := readCertificate(in.certificateOf(in.IndexKey(x).ID))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, policy.Certificate{Fingerprint: index.Fingerprint(), Use: policy.UseIndex, Index: x.Name, Shared: in.OneKey()})
 	}
-	index, err := readCertificate(in.certificateOf(in.IndexKey().ID))
-	if err != nil {
-		return nil, err
-	}
-	return append(all, policy.Certificate{Fingerprint: index.Fingerprint(), Use: policy.UseIndex, Index: in.Index().Name, Shared: in.OneKey()}), nil
+	return all, nil
 }
 
 // publicKeyReader reads the public halves of private keys and keeps the first error.

@@ -31,6 +31,11 @@ type Addition struct {
 	Publishers   []string // who may request the suite or index
 	// PublishersAreNamed says that the person has named Publishers. Only then does an existing suite or index get them.
 	PublishersAreNamed bool
+
+	// AcceptsUpgrade says that the person has agreed in advance to a policy that older programs cannot read.
+	// Otherwise ConfirmUpgrade asks for that. If it is nil, nobody can be asked, and the addition is refused.
+	AcceptsUpgrade bool
+	ConfirmUpgrade func(ctx context.Context, question string) (bool, error)
 }
 
 // hasKey reports whether the key exists already, so that clients may trust it.
@@ -102,7 +107,9 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		apply: func(next *policy.Policy, key additionKey) error {
 			return policyedit.AddIndex(next, s.Name, x, key.Signing)
 		},
-		access: indexAccess(s, x),
+		access:       indexAccess(s, x),
+		signsRPMs:    x.Format == policy.IndexRPM,
+		needsUpgrade: x.Format == policy.IndexRPM && current.Format() < rpmIndexFormat,
 	}
 	if existing, err := s.Index(x.Name); err != nil {
 		if err := a.checkPublishers(); err != nil {
@@ -110,9 +117,9 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		}
 		x.Publishers = a.Publishers
 		x.Rule = cmp.Or(x.Rule, firstRule)
-		x.Relations = true
+		x.Relations = x.Format != policy.IndexRPM
 		// An addition must not halt the programs of an installation that cannot read format 5 yet.
-		x.KeepExempted = current.Format() >= keepExemptedFormat
+		x.KeepExempted = current.Format() >= keepExemptedFormat || it.needsUpgrade
 	} else {
 		if !matches(*existing, x) {
 			return Added{}, failure.Advise(failure.Usagef("policy %d has %s already, with settings that differ from the flags", current.Serial, it.what),
@@ -125,6 +132,9 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 		x = *existing
 		it.present = []string{c.Fingerprint}
 	}
+	if it.signsRPMs {
+		i.warnOfFileKeys(a, s)
+	}
 	added, err := i.add(ctx, a, it)
 	if err != nil || added.Certificate.File == "" {
 		return added, err
@@ -135,8 +145,11 @@ func (i Installer) AddIndex(ctx context.Context, a Addition, suite string, x pol
 	return added, err
 }
 
-// keepExemptedFormat is the policy format that [policy.Index].KeepExempted requires.
-const keepExemptedFormat = 5
+// The policy formats that [policy.Index].KeepExempted and [policy.IndexRPM] require.
+const (
+	keepExemptedFormat = 5
+	rpmIndexFormat     = 6
+)
 
 // chooseSuite returns the suite with a name, which may be empty if the policy has only one.
 func chooseSuite(current *policy.Version, name string) (*policy.Suite, error) {
@@ -169,14 +182,15 @@ func fileKeys(s *policy.Suite) []string {
 
 // item is what is added.
 type item struct {
-	what      string // for people
-	suite     string
-	present   []string // fingerprints of its certificates, if the policy in force has it
-	noClients bool     // it takes over no repository
-	signsRPMs bool     // its key signs rpm headers
-	key       func(owner string) SigningKey
-	apply     func(*policy.Policy, additionKey) error
-	access    *access // nil if the item has no publishers of its own
+	what         string // for people
+	suite        string
+	present      []string // fingerprints of its certificates, if the policy in force has it
+	noClients    bool     // it takes over no repository
+	signsRPMs    bool     // rpm must be able to use its key
+	needsUpgrade bool     // it raises the policy to [rpmIndexFormat]
+	key          func(owner string) SigningKey
+	apply        func(*policy.Policy, additionKey) error
+	access       *access // nil if the item has no publishers of its own
 }
 
 // additionKey is the key of an item.
@@ -206,6 +220,11 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 	// Mistakes are found before the HSM gets a key that nothing would use.
 	if err := a.Proposal.Try(change(c)); err != nil {
 		return Added{}, err
+	}
+	if it.needsUpgrade {
+		if err := i.confirmUpgrade(ctx, a); err != nil {
+			return Added{}, err
+		}
 	}
 	if !a.hasKey() && !it.noClients {
 		i.Warn("%s gets a new key, which the clients of an existing repository do not trust; "+

@@ -56,7 +56,7 @@ func TestOnlyACertificateThatCanSignTakesOverFromAnother(t *testing.T) {
 		}
 	}
 	p, err := apply(Rotation{Add: held, Beside: old}, valid)
-	if both := p.Suites[0].IndexCertificates(in.Index().Name); err != nil || len(both) != 2 || both[1].Fingerprint != next.Fingerprint() {
+	if both := p.Suites[0].IndexCertificates(in.Indexes()[0].Name); err != nil || len(both) != 2 || both[1].Fingerprint != next.Fingerprint() {
 		t.Fatalf("the index has %v, %v", both, err)
 	}
 	if err := (Rotation{Remove: []string{old}, Signer: in.Public(SignerFile)}).Apply(later(p, end)); err == nil || !strings.Contains(err.Error(), "nothing could sign") {

@@ -1,9 +1,12 @@
 package setup
 
 import (
+	"context"
+	"errors"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/service/keyhealth"
 )
@@ -41,4 +44,36 @@ func warnOfRPMKey(suite string, c Certificate, warn func(string, ...any)) {
 	if err := keyhealth.CheckRPMKey(c.Certificate); err != nil {
 		warn("suite %s: %v; %s", suite, err, keyhealth.RPMKeyAdvice)
 	}
+}
+
+// warnOfFileKeys is for a suite that gets an index for rpm, and so begins to sign rpm headers.
+func (i Installer) warnOfFileKeys(a Addition, s *policy.Suite) {
+	signer, err := ReadSigner(a.Signer)
+	if err != nil || s.RPMHeaders {
+		return // Without the signer's files, reprosign doctor gives the same warning.
+	}
+	for _, fingerprint := range fileKeys(s) {
+		if c, _ := signer.find(fingerprint); c.Certificate != nil {
+			warnOfRPMKey(s.Name, c, i.Warn)
+		}
+	}
+}
+
+// confirmUpgrade asks before the first index for rpm. Unlike other changes of the policy, this change needs the
+// answer in a script too: it stops the installations of customers who never use that index.
+func (i Installer) confirmUpgrade(ctx context.Context, a Addition) error {
+	i.Warn("an index for rpm requires policy format %d, and that cannot be undone. Older programs halt at such a policy, so first upgrade "+
+		"all servers, rebuilders, monitors and CI jobs of this installation. Customers who use reprosign-verify must upgrade it first too, "+
+		"even if they use only apt or pacman, or it refuses all your packages", rpmIndexFormat)
+	if a.AcceptsUpgrade || a.Proposal.DryRun {
+		return nil
+	}
+	if a.ConfirmUpgrade == nil {
+		return failure.Advise(failure.Usagef("nothing was changed, because the upgrade is not confirmed"), "when all of these programs are upgraded, pass --yes")
+	}
+	agreed, err := a.ConfirmUpgrade(ctx, "Are all of these programs upgraded?")
+	if err == nil && !agreed {
+		err = errors.New("not confirmed; nothing was changed")
+	}
+	return err
 }

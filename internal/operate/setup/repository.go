@@ -33,10 +33,19 @@ func (a Answers) checkRepository() error {
 		}
 		return nil
 	}
-	if _, err := a.format(); err != nil {
-		return fmt.Errorf("repository: %w", err)
+	names := strings.Split(a.Repository, ",")
+	for i, name := range names {
+		if _, err := indexformat.Lookup(policy.IndexFormat(name)); err != nil {
+			return fmt.Errorf("repository: %w", err)
+		}
+		if slices.Contains(names[:i], name) {
+			return fmt.Errorf("repository: %s is named twice", name)
+		}
 	}
-	if !slices.Contains(attest.IndexRules(), a.Index().Rule) {
+	if a.PublishedAs != "" && a.publishedAs() == "" {
+		return fmt.Errorf("an index for %s has no published name; leave out --published-as", a.Repository)
+	}
+	if !slices.Contains(attest.IndexRules(), a.rule()) {
 		return fmt.Errorf("unknown rule %q, expected one of %v", a.Rule, attest.IndexRules())
 	}
 	if len(a.PublishedAs) > attest.MaxText || strings.ContainsFunc(a.PublishedAs, func(c rune) bool { return c <= ' ' || c > '~' }) {
@@ -45,30 +54,59 @@ func (a Answers) checkRepository() error {
 	return nil
 }
 
-// format returns the format of the first suite's index, or an error if it has none.
-func (a Answers) format() (*indexformat.Format, error) {
-	return indexformat.Lookup(policy.IndexFormat(a.Repository))
+func (a Answers) rule() attest.IndexRule { return cmp.Or(attest.IndexRule(a.Rule), a.usualRule()) }
+
+// formats returns the formats of the first suite's indexes. [Answers.Check] refuses the names that it leaves out.
+func (a Answers) formats() []*indexformat.Format {
+	var formats []*indexformat.Format
+	for name := range strings.SplitSeq(a.Repository, ",") {
+		if format, err := indexformat.Lookup(policy.IndexFormat(name)); err == nil {
+			formats = append(formats, format)
+		}
+	}
+	return formats
 }
 
-// Index returns the index of the first suite. It is named after its format.
-func (a Answers) Index() policy.Index {
-	x := policy.Index{
-		Name: a.Repository, Format: policy.IndexFormat(a.Repository), Rule: cmp.Or(attest.IndexRule(a.Rule), a.usualRule()),
-		PublishedAs: a.PublishedAs, Publishers: []string{publisherName}, Relations: true, KeepExempted: true,
-	}
-	// An index that does not state its own name would otherwise be published under the format's.
-	if format, err := a.format(); err == nil && format.Unnamed {
-		x.PublishedAs = cmp.Or(a.PublishedAs, a.Suite)
-	}
-	return x
+// HasIndex reports whether the first suite has an index of a format.
+func (a Answers) HasIndex(name policy.IndexFormat) bool {
+	return slices.ContainsFunc(a.formats(), func(f *indexformat.Format) bool { return f.Name == name })
 }
 
-// OneKey reports whether the key of the files signs the index too. An imported key must sign
+// Indexes returns the indexes of the first suite. Each is named after its format.
+func (a Answers) Indexes() []policy.Index {
+	var indexes []policy.Index
+	for _, format := range a.formats() {
+		x := policy.Index{Name: string(format.Name), Format: format.Name, Rule: a.rule(), Publishers: []string{publisherName}, KeepExempted: true}
+		if !format.SignerReadsPackages {
+			x.Relations = true
+			x.PublishedAs = a.PublishedAs
+		}
+		// A database does not state its own name, and would otherwise be published under the format's.
+		if format.SelfContained {
+			x.PublishedAs = cmp.Or(a.PublishedAs, a.Suite)
+		}
+		indexes = append(indexes, x)
+	}
+	return indexes
+}
+
+// publishedAs returns the first name under which an index is published, or "".
+func (a Answers) publishedAs() (name string) {
+	for _, x := range a.Indexes() {
+		name = cmp.Or(name, x.PublishedAs)
+	}
+	return name
+}
+
+// OneKey reports whether the key of the files signs the indexes too. An imported key must sign
 // both if clients verify both with the key that they trust.
 func (a Answers) OneKey() bool {
-	format, err := a.format()
-	return a.Shared || a.Imported && err == nil && format.ClientsVerifyPackages
+	verifiesPackages := func(f *indexformat.Format) bool { return f.ClientsVerifyPackages }
+	return a.Shared || a.Imported && slices.ContainsFunc(a.formats(), verifiesPackages)
 }
+
+// signsRPMHeaders reports whether the first suite signs the headers of rpm packages.
+func (a Answers) signsRPMHeaders() bool { return a.Git || a.HasIndex(policy.IndexRPM) }
 
 // FilesKey returns the key that signs the files of the first suite. If clients know only the
 // key of the index, an imported key is for that, and the files get a new one.
@@ -76,20 +114,23 @@ func (a Answers) FilesKey() SigningKey {
 	k := suiteKey(a.Suite, a.UserID)
 	k.Type = a.KeyType
 	k.Imported = a.Imported && (a.Repository == "" || a.OneKey())
-	if a.Git && !k.Imported { // The key signs rpm headers too, and older versions of rpm lack Ed25519.
+	if a.signsRPMHeaders() && !k.Imported { // Older versions of rpm lack Ed25519.
 		k.Type = cmp.Or(k.Type, RSA4096)
 	}
 	return k
 }
 
-// IndexKey returns the key that signs the index of the first suite.
-func (a Answers) IndexKey() SigningKey {
+// IndexKey returns the key that signs one of [Answers.Indexes].
+func (a Answers) IndexKey(x policy.Index) SigningKey {
 	if a.OneKey() {
 		return a.FilesKey()
 	}
-	k := indexKey(a.Suite, a.Index().Name, a.UserID)
+	k := indexKey(a.Suite, x.Name, a.UserID)
 	k.Type = a.KeyType
 	k.Imported = a.Imported
+	if x.Format == policy.IndexRPM { // zypper imports this key into rpm's database.
+		k.Type = cmp.Or(k.Type, RSA4096)
+	}
 	return k
 }
 
@@ -98,18 +139,20 @@ func (a Answers) Keys() []SigningKey {
 	if !a.HasSigner() {
 		return nil
 	}
-	if a.Repository == "" || a.OneKey() {
-		return []SigningKey{a.FilesKey()}
+	keys := []SigningKey{a.FilesKey()}
+	for _, x := range a.Indexes() {
+		keys = append(keys, a.IndexKey(x))
 	}
-	return []SigningKey{a.FilesKey(), a.IndexKey()}
+	return slices.Compact(keys)
 }
 
 // Repository is what the owner of an index needs to know about its clients.
 type Repository struct {
+	Suite       string
 	Index       policy.Index
 	Certificate string // file that clients need
 
-	ClientConfig []string // lines for the configuration of clients
+	ClientConfig []string // lines for the configuration of clients; nil if only reprosign trust export can write them
 
 	// KeepsClients says that clients which trust the key need no change.
 	KeepsClients bool
@@ -130,16 +173,24 @@ func newRepository(suite string, x policy.Index, c Certificate, existing, signsP
 	}
 	config := texts.clientConfig(client{suite, x, filepath.Base(c.File), c.PrimaryFingerprint(), signsPackages})
 	return Repository{
-		Index: x, Certificate: c.File, ClientConfig: config,
+		Suite: suite, Index: x, Certificate: c.File, ClientConfig: config,
 		KeepsClients: existing && (signsPackages || !format.ClientsVerifyPackages),
 	}, nil
 }
 
-// FirstRepository describes the index of an installation that is complete and has one.
-func (in Installation) FirstRepository() (Repository, error) {
-	c, err := readCertificate(in.certificateOf(in.IndexKey().ID))
-	if err != nil {
-		return Repository{}, err
+// FirstRepositories describes the indexes of an installation that is complete.
+func (in Installation) FirstRepositories() ([]Repository, error) {
+	var repositories []Repository
+	for _, x := range in.Indexes() {
+		c, err := readCertificate(in.certificateOf(in.IndexKey(x).ID))
+		if err != nil {
+			return nil, err
+		}
+		r, err := newRepository(in.Suite, x, c, in.Imported, in.OneKey())
+		if err != nil {
+			return nil, err
+		}
+		repositories = append(repositories, r)
 	}
-	return newRepository(in.Suite, in.Index(), c, in.Imported, in.OneKey())
+	return repositories, nil
 }

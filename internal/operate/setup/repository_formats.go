@@ -10,7 +10,7 @@ import (
 
 // instructions are the texts for people that depend on the format of an index.
 type instructions struct {
-	// nameQuestion asks for the name that clients know the index by.
+	// nameQuestion asks for the name that clients know the index by. It is empty if there is no such name.
 	nameQuestion string
 	// clientConfig returns the lines that users add to the configuration of their client.
 	clientConfig func(client) []string
@@ -29,6 +29,8 @@ type client struct {
 var formatInstructions = map[policy.IndexFormat]instructions{
 	policy.IndexApt:    {"Codename of the repository", aptConfig},
 	policy.IndexPacman: {"Name of the database, as in pacman.conf", pacmanConfig},
+	// dnf and zypper need the keys of both the index and the packages, which reprosign trust export joins.
+	policy.IndexRPM: {"", func(client) []string { return nil }},
 }
 
 func instructionsFor(format policy.IndexFormat) (instructions, error) {

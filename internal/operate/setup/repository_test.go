@@ -64,11 +64,12 @@ func TestEachFormatHasInstructionsAndOthersAreRefused(t *testing.T) {
 	c := Certificate{evidencetest.Certify(t, "index"), "/etc/reprosign/certificates/stable.asc"}
 	for _, format := range policy.IndexFormats() {
 		r, err := newRepository("stable", policy.Index{Name: "main", Format: format}, c, false, false)
-		if err != nil || len(r.ClientConfig) == 0 {
+		hasLines := len(r.ClientConfig) > 0 || format == policy.IndexRPM // Only the export can write its lines.
+		if err != nil || !hasLines {
 			t.Errorf("%s: %+v, %v", format, r, err)
 		}
 	}
-	if _, err := instructionsFor("rpm"); !errors.Is(err, indexformat.ErrUnknown) {
-		t.Errorf("rpm: %v", err)
+	if _, err := instructionsFor("apk"); !errors.Is(err, indexformat.ErrUnknown) {
+		t.Errorf("apk: %v", err)
 	}
 }

@@ -38,7 +38,7 @@ func (in Installation) deviceFiles() []File {
 		files = append(files, File{in.HSMOperator(), "passphrase of the signer in the HSM", private, newPassphrase})
 	}
 	keys := in.Keys()
-	if in.Kind() == GPGAgent && in.IndexKey().Imported {
+	if in.Kind() == GPGAgent && slices.ContainsFunc(keys, func(k SigningKey) bool { return k.Imported }) {
 		slices.Reverse(keys) // the existing key checks the PIN before that becomes a new key's passphrase
 	}
 	for _, k := range keys {
