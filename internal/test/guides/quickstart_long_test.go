@@ -37,6 +37,7 @@ func TestLongACustomerOfTheQuickStartGetsEveryGoodRelease(t *testing.T) {
 
 	v.followQuickStart(t)
 	v.release(t, "1.1.0")
+	harness.Expect(t, v.withDNF.run(t, v.withDNF.upgrade+"\nwidget"), "widget 1.1.0")
 	v.rewriteInShell(t)
 	v.survivesTamperedBuild(t)
 	v.rollBack(t)
@@ -72,7 +73,8 @@ reprosign build widget --init`
 func (v *vendor) followQuickStart(t *testing.T) {
 	t.Helper()
 	twoLines := harness.Block(t, quickStartPage+"5-install", "customer")
-	harness.Expect(t, v.follow(t, quickStartPage+"1-set-up-the-server"), twoLines)
+	threeLines := harness.Block(t, quickStartPage+"5-install", "dnf")
+	harness.Expect(t, v.follow(t, quickStartPage+"1-set-up-the-server"), twoLines, threeLines)
 	v.storeSecret(t)
 	v.follow(t, quickStartPage+"2-upload-the-installation-page")
 	v.follow(t, quickStartPage+"3-prepare-the-project")
@@ -82,9 +84,10 @@ func (v *vendor) followQuickStart(t *testing.T) {
 		t.Errorf("submit, attach and verify describe the policy %d times, want once each", n)
 	}
 
-	harness.Expect(t, v.asCustomer(t, "curl -fsSL https://example.github.io/widget/apt/"), "install/")
+	harness.Expect(t, v.asCustomer(t, "curl -fsSL https://example.github.io/widget/packages/"), "install/")
 	v.asCustomer(t, twoLines)
 	v.wantAfterUpgrade(t, "1.0.0")
+	harness.Expect(t, v.withDNF.run(t, threeLines+"widget"), "widget 1.0.0")
 	checkRPMs := "rpmkeys --dbpath /srv/rpm --import trust/stable.asc\nrpmkeys --dbpath /srv/rpm -K uploads/github/*.rpm"
 	harness.Expect(t, v.laptop.Run(t, checkRPMs), "digests signatures OK")
 }
@@ -152,7 +155,7 @@ func (v *vendor) rotateIndexKey(t *testing.T) {
 	v.laptop.Run(t, "cp -r trust/keyring widget")
 	v.release(t, "1.5.0")
 
-	const checkWithOldKey = `git -C widget show gh-pages:apt/dists/stable/InRelease >InRelease
+	const checkWithOldKey = `git -C widget show gh-pages:packages/dists/stable/InRelease >InRelease
 gpg --no-options --homedir /srv --dearmor <rotation/old.asc >old.pgp
 ! gpgv --keyring "$PWD/old.pgp" InRelease`
 	if printed := v.laptop.Run(t, checkWithOldKey); strings.Contains(printed, "Good signature") {

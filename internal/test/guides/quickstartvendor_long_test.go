@@ -24,6 +24,7 @@ import (
 type vendor struct {
 	server, laptop, partner, customer *harness.Machine
 	ci                                *ciService
+	withDNF                           *rpmCustomer
 }
 
 // packagedFiles lays out in $0 the files of our package that the page names. $1 is the directory deploy.
@@ -33,7 +34,7 @@ install -D -t "$0/share/doc/reprosign/examples/ci" "$1/ci/github-release.yml"`
 func newVendor(t *testing.T) *vendor {
 	t.Helper()
 	g := harness.NewGuide(t, "one", "laptop", "runner", "gamma", "customer")
-	g.Others = []string{"ci", "tags"}
+	g.Others = []string{"ci", "tags", "dnf"}
 	v := &vendor{server: g.Machines["one"], laptop: g.Machines["laptop"], partner: g.Machines["gamma"], customer: g.Machines["customer"]}
 	v.ci = newCIRunner(t, g.Machines["runner"], "widget")
 
@@ -95,10 +96,26 @@ func (v *vendor) installCustomer(t *testing.T) {
 	t.Helper()
 	debian := harness.SharedDebian(t, "trixie", "--include=curl,ca-certificates")
 	v.customer.Mounts = "mkdir -p /srv/root\n" + harness.Overlay(t, "/srv/root", debian)
-	v.customer.Run(t, `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pages -addext subjectAltName=DNS:example.github.io -keyout pages.key -out pages.crt
-cat pages.crt >>/srv/root/etc/ssl/certs/ca-certificates.crt
-echo '127.0.0.1 example.github.io' >/srv/root/etc/hosts
-rm -f /srv/root/etc/apt/sources.list /srv/root/etc/apt/sources.list.d/*`)
+	v.customer.Run(t, certifyHost("example.github.io"))
+	v.customer.Run(t, trustHost("/srv/root", "example.github.io")+"\nrm -f /srv/root/etc/apt/sources.list /srv/root/etc/apt/sources.list.d/*")
+	v.withDNF = newRPMCustomer(t, v.customer, "trixie", "dnf", "example.github.io")
+}
+
+// certifyHost returns the command that writes pages.key and pages.crt for a web server.
+func certifyHost(host string) string {
+	return "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pages -addext subjectAltName=DNS:" + host + " -keyout pages.key -out pages.crt"
+}
+
+// trustHost returns the commands after which the system in a directory finds that web server on loopback.
+func trustHost(root, host string) string {
+	return fmt.Sprintf("cat pages.crt >>%s/etc/ssl/certs/ca-certificates.crt\necho '127.0.0.1 %s' >%[1]s/etc/hosts", root, host)
+}
+
+// startTLS starts a server with the certificate of [certifyHost].
+func startTLS(server *httptest.Server, home string) {
+	certificate := testkit.Must(tls.LoadX509KeyPair(filepath.Join(home, "pages.crt"), filepath.Join(home, "pages.key")))
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}}
+	server.StartTLS()
 }
 
 // servePages serves the project's branch gh-pages to the customer.
@@ -116,9 +133,7 @@ func (v *vendor) servePages(t *testing.T) {
 		}
 		_, _ = w.Write(content)
 	})
-	certificate := testkit.Must(tls.LoadX509KeyPair(filepath.Join(v.ci.home, "pages.crt"), filepath.Join(v.ci.home, "pages.key")))
-	server.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}}
-	server.StartTLS()
+	startTLS(server, v.ci.home)
 }
 
 func (v *vendor) follow(t *testing.T, section string) string {

@@ -3,8 +3,12 @@
 package guides_test
 
 import (
+	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -28,44 +32,169 @@ func installationWithHostPrograms(t *testing.T) *harness.Machine {
 	return one
 }
 
-func TestLongRPMAndDnfAcceptOnlyThePackageThatTheGuideSigns(t *testing.T) {
-	t.Parallel()
-	one := installationWithHostPrograms(t)
-	one.Run(t, `ssh-keygen -q -t ed25519 -N '' -f maintainer
+const (
+	rpmGuide = "guides/rpm.md#"
+	rpmHost  = "pkg.example.org"
+)
+
+const helloInC = `ssh-keygen -q -t ed25519 -N '' -f maintainer
 git init -q hello
 cd hello
 git config user.name Maintainer
 git config user.email maintainer@example.org
 git config user.signingKey /home/maintainer
 git config gpg.format ssh
-printf '#include <stdio.h>\nint main(void) { puts("Hello from rpm"); }\n' >hello.c`)
+printf '#include <stdio.h>\nint main(void) { puts("Hello from rpm"); }\n' >hello.c`
 
-	_, printed := one.Guide.Follow(t, "guides/rpm.md", func(*harness.Machine, string) {})
-	const file = "hello-1.2-1.x86_64.rpm"
-	harness.Expect(t, printed, file+": digests signatures OK", "hello-1.2-1.src.rpm: digests signatures OK", "Hello from rpm")
+// rpmVendor has the server of the guide, and a customer for each client.
+type rpmVendor struct {
+	*harness.Machine
 
-	t.Run("with the extended certificate", func(t *testing.T) {
-		harness.Expect(t, one.Run(t, `reprosign-signer key extend reprosign/certificates/rpms.asc --until $(date -d '+6 years' +%F)
-rpmkeys --dbpath /home/extended --import reprosign/certificates/rpms.asc
-rpmkeys --dbpath /home/extended -Kv dist/`+file), "RSA/SHA512 Signature")
-	})
+	customers []*rpmCustomer
+}
 
-	const zypper = `zypper --root "$(mktemp -d -p /home)" --reposd-dir /home --non-interactive --gpg-auto-import-keys install hello`
-	// Each package gets an index that lists it, so only the signature can stop dnf and zypper.
-	const served = "/srv/rpms/" + file
-	for name, c := range map[string]struct{ change, dnfSays string }{
-		"changed header":  {"LC_ALL=C sed -i 's/Prints a greeting/Prints a farewell/'", "GPG check FAILED"},
-		"changed payload": {"echo more >>", "GPG check FAILED"},
-		"unsigned":        {"rpmsign --delsign", "is not signed"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			one.Run(t, "cp dist/"+file+" /srv/rpms\n"+c.change+" "+served+"\ncreaterepo_c /srv/rpms")
-			harness.Expect(t, one.Run(t, "! rpmkeys --dbpath /home/keys --define '_pkgverify_level all' -K "+served), "NOT OK")
-			harness.Expect(t, one.Run(t, `! dnf --installroot "$(mktemp -d -p /home)" --releasever 1 --setopt reposdir=/home --assumeyes install hello`), c.dnfSays)
-			harness.Expect(t, one.Run(t, "! "+zypper), "(Example): Signature verification failed")
-			if name != "unsigned" {
-				harness.Expect(t, one.Run(t, "! reprosign verify "+served+" dist/*.evidence.json --trust reprosign/policy.json"), "not verified")
-			}
-		})
+func TestLongCustomersOfTheRPMGuideGetEveryGoodReleaseAndNothingElse(t *testing.T) {
+	t.Parallel()
+	g := harness.NewGuide(t, "one", "customer")
+	g.Others = []string{"dnf", "zypper", "old"}
+	v := &rpmVendor{Machine: g.Machines["one"]}
+	v.customers = newRPMCustomers(t, g.Machines["customer"], filepath.Join(g.Dir, "one"))
+	v.Mounts = withHostPrograms
+	v.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir ./reprosign")
+	v.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml", "XDG_CACHE_HOME=/home/.cache", "XDG_CONFIG_HOME=/home/.config"}
+	v.Start(t, "reprosign run ./reprosign")
+	v.Ready(t)
+	v.Run(t, helloInC)
+
+	v.followGuide(t)
+	v.refuseTampering(t)
+	v.mirror(t)
+	v.release(t, "1.3")
+	v.rollBack(t)
+	v.bringAlong(t)
+	v.rotateKey(t, "rpms.rpm", "1.4")
+	v.rotateKey(t, "rpms", "1.5")
+}
+
+func (v *rpmVendor) followGuide(t *testing.T) {
+	t.Helper()
+	_, printed := v.Guide.Follow(t, "guides/rpm.md", func(*harness.Machine, string) {})
+	t.Log(printed)
+	harness.Expect(t, printed, "2 of 2 packages covered", "hello.src: nothing -> 1.2-1 (src)", "attached: dist/hello-1.2-1.x86_64.rpm")
+	for _, c := range v.customers {
+		lines := harness.Block(t, rpmGuide+"install", c.client)
+		harness.Expect(t, printed, lines)
+		harness.Expect(t, c.run(t, lines+"hello"), "Hello from rpm")
 	}
+}
+
+// refuseTampering changes the served files, as a mirror could.
+func (v *rpmVendor) refuseTampering(t *testing.T) {
+	t.Helper()
+	const binary = "/srv/rpms/Packages/*/*/hello-1.2-1.x86_64.rpm"
+	const indexAgain = "\nrm /srv/rpms/repodata\ncreaterepo_c /srv/rpms\ncp /srv/honest/repodata/repomd.xml.asc /srv/rpms/repodata"
+	installAgain := func(c *rpmCustomer) string { return "rpm -e hello || true\n" + c.forget + "\n" + c.install + " hello" }
+	for name, change := range map[string]string{
+		"another revision":          "sed -i 's/<revision>/<revision>1/' /srv/rpms/repodata/repomd.xml",
+		"no signature of the index": "rm /srv/rpms/repodata/repomd.xml.asc",
+		"a changed package":         "LC_ALL=C sed -i 's/Prints a greeting/Prints a farewell/' " + binary,
+		"an index of createrepo_c":  "rpmsign --delsign " + binary + indexAgain,
+	} {
+		v.Run(t, "cp -a /srv/rpms /srv/honest\n"+change)
+		for _, c := range v.customers {
+			if printed, err := c.try(installAgain(c)); err == nil {
+				t.Errorf("%v installs a package with %s:\n%s", c, name, printed)
+			}
+		}
+		v.Run(t, "rm -r /srv/rpms\nmv /srv/honest /srv/rpms")
+	}
+	for _, c := range v.customers {
+		c.run(t, installAgain(c))
+	}
+}
+
+// mirror has each dnf copy the repository, and install from the copy.
+func (v *rpmVendor) mirror(t *testing.T) {
+	t.Helper()
+	const script = `dnf -y reposync --repo hello --download-metadata --download-path /mirror
+curl -fsSL -o /mirror/hello/repodata/repomd.xml.asc https://pkg.example.org/rpms/repodata/repomd.xml.asc
+mkdir /mirror/repos
+sed 's,^baseurl=.*,baseurl=file:///mirror/hello,' /etc/yum.repos.d/hello.repo >/mirror/repos/hello.repo
+dnf -y --installroot /mirror/root --releasever 1 --setopt reposdir=/mirror/repos install hello
+/mirror/root/usr/bin/hello`
+	for _, c := range v.customers {
+		if c.client == "dnf" {
+			harness.Expect(t, c.run(t, script), "Hello from rpm")
+		}
+	}
+}
+
+func (v *rpmVendor) release(t *testing.T, version string) {
+	t.Helper()
+	v.Run(t, strings.ReplaceAll(`git -C hello tag --sign vVERSION --message Next
+reprosign submit hello@vVERSION --suite rpms --wait --out dist-VERSION
+reprosign publish /srv/rpms dist-VERSION/*.rpm`, "VERSION", version))
+	for _, c := range v.customers {
+		harness.Expect(t, c.run(t, c.upgrade+"\nrpm -q hello"), "hello-"+version+"-1.x86_64")
+	}
+}
+
+func (v *rpmVendor) rollBack(t *testing.T) {
+	t.Helper()
+	printed := v.Run(t, "reprosign rollback hello --dir /srv/rpms")
+	t.Log(printed)
+	for _, c := range v.customers {
+		advice := regexp.MustCompile("users downgrade with `(" + c.client + " [^`]*)`").FindStringSubmatch(printed)
+		if advice == nil {
+			t.Fatalf("rollback has no command for %s", c.client)
+		}
+		harness.Expect(t, c.run(t, advice[1]+"\nrpm -q hello"), "hello-1.2-1.x86_64")
+	}
+}
+
+// bringAlong publishes a package that the vendor has signed with rpmsign, and exports that key for the customers.
+func (v *rpmVendor) bringAlong(t *testing.T) {
+	t.Helper()
+	old := rpmtest.Package{Name: "legacy", Version: "0.9^git1", Files: map[string]string{"/opt/legacy": "old"}}
+	home := &harness.Workspace{Dir: filepath.Join(v.Guide.Dir, "home")}
+	home.Write(t, "old/"+old.FileName(), string(rpmtest.Pack(old)))
+	harness.Expect(t, v.Run(t, "! reprosign publish /srv/rpms old/*.rpm"), "install only signed packages")
+	v.Run(t, `mkdir -m 700 .gnupg
+echo disable-dirmngr >.gnupg/gpg.conf
+gpg --batch --passphrase '' --quick-generate-key old@example.org rsa2048
+rpmsign --addsign --define '__gpg /usr/bin/gpg' --define '_gpg_name old@example.org' old/*.rpm
+gpg --export --armor >trust/rpm-keys.asc
+gpgconf --kill all`)
+	harness.Expect(t, v.Run(t, "! reprosign publish /srv/rpms old/*.rpm"), "no decision in the log names it")
+	harness.Expect(t, v.Run(t, harness.Block(t, rpmGuide+"bring-along-your-packages", "old")), "1 exempt")
+	v.Run(t, "reprosign trust export --dir trust\ncp -r trust/web/. /srv/rpms")
+	for _, c := range v.customers {
+		v.repeatLines(t, c)
+		harness.Expect(t, c.run(t, c.upgrade+"\n"+c.install+" legacy\ncat /opt/legacy"), "old")
+	}
+}
+
+func (v *rpmVendor) repeatLines(t *testing.T, c *rpmCustomer) {
+	t.Helper()
+	lines := strings.SplitAfter(harness.Block(t, rpmGuide+"install", c.client), "\n")
+	c.run(t, strings.Join(lines[:3], "")) // The block begins with a comment.
+}
+
+// rotateKey replaces a certificate as the guide says, and then releases a version.
+func (v *rpmVendor) rotateKey(t *testing.T, certificate, version string) {
+	t.Helper()
+	const upload = "\nreprosign trust export --dir trust\ncp -r trust/web/. /srv/rpms"
+	names := strings.NewReplacer("OLD", certificate, "NEW", "next"+strings.ReplaceAll(version, ".", ""), "ADMIN", firstAdmin)
+	v.Run(t, names.Replace(`reprosign signer add-key NEW --key-type rsa4096 --user-id 'Example NEW <NEW@example.org>'
+reprosign-signer key rotate reprosign/certificates/OLD.asc reprosign/certificates/NEW.asc --out NEW
+reprosign-signer key merge reprosign/certificates/OLD.asc NEW/old.asc
+reprosign-signer key merge reprosign/certificates/NEW.asc NEW/new.asc
+reprosign policy edit --add-certificate NEW/new.asc --beside NEW/old.asc --key ADMIN --yes
+reprosign publish /srv/rpms`)+upload)
+	for _, c := range v.customers {
+		c.run(t, c.upgrade) // The old key still signs.
+		v.repeatLines(t, c)
+	}
+	v.Run(t, names.Replace("reprosign policy edit --remove-certificate NEW/old.asc --key ADMIN --yes\nreprosign publish /srv/rpms")+upload)
+	v.release(t, version)
 }

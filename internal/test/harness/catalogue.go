@@ -15,14 +15,16 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/derive"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // packagesOfSource is more than most sources build, to shorten the preparation of a large repository.
 const packagesOfSource = 20
 
-// DebRelease is a version of a source, with the paths of its Debian packages.
-type DebRelease struct {
+// PackageRelease is a version of a source, with the paths of its packages.
+type PackageRelease struct {
 	Source, Version string
 	Files           []string
 }
@@ -31,29 +33,34 @@ type DebRelease struct {
 // source are named hello. Every other package is for amd64, and depends on the same version of the next
 // package, which is for all and has -data after the name. Each package installs the file
 // /usr/share/NAME.version, which contains the version.
-func WriteCatalogue(t *testing.T, dir, version string, packages int) []DebRelease {
+func WriteCatalogue(t *testing.T, dir, version string, packages int) []PackageRelease {
 	t.Helper()
-	var releases []DebRelease
+	return writeReleases(version, packages, func(r *PackageRelease, name string, isData bool) {
+		if isData {
+			r.writeDeb(t, dir, name+"-data", packaging.Independent, "")
+		} else {
+			r.writeDeb(t, dir, name, "amd64", fmt.Sprintf("Depends: %s-data (= %s)\n", name, version))
+		}
+	})
+}
+
+func writeReleases(version string, packages int, write func(r *PackageRelease, name string, isData bool)) []PackageRelease {
+	var releases []PackageRelease
 	for i := range packages {
 		name := fmt.Sprint("tool", i/2)
 		if i < 2 {
 			name = "hello"
 		}
 		if i%packagesOfSource == 0 {
-			releases = append(releases, DebRelease{Source: name, Version: version})
+			releases = append(releases, PackageRelease{Source: name, Version: version})
 		}
-		r := &releases[len(releases)-1]
-		if i%2 == 0 {
-			r.writeDeb(t, dir, name, "amd64", fmt.Sprintf("Depends: %s-data (= %s)\n", name, version))
-		} else {
-			r.writeDeb(t, dir, name+"-data", packaging.Independent, "")
-		}
+		write(&releases[len(releases)-1], name, i%2 == 1)
 	}
 	return releases
 }
 
 // writeDeb adds a package to the release. dpkg-deb would take half a minute for thousands of packages.
-func (r *DebRelease) writeDeb(t *testing.T, dir, name, architecture, relations string) {
+func (r *PackageRelease) writeDeb(t *testing.T, dir, name, architecture, relations string) {
 	t.Helper()
 	control := fmt.Sprintf("Package: %s\nSource: %s\nVersion: %s\nArchitecture: %s\nMaintainer: A Person <person@example.org>\n%sDescription: %[1]s, a part of %[2]s\n",
 		name, r.Source, r.Version, architecture, relations)
@@ -84,34 +91,61 @@ func packFile(t *testing.T, name, content string, directories ...string) []byte 
 	return packed.Bytes()
 }
 
-// RebuildDebs submits a release, and has all rebuilders vote for its packages and their relations.
-// It does not wait for the decision.
-func (h *Installation) RebuildDebs(t *testing.T, r DebRelease) attest.Digest {
+// WriteRPMCatalogue is [WriteCatalogue] for rpm packages.
+func WriteRPMCatalogue(t *testing.T, dir, version string, packages int) []PackageRelease {
 	t.Helper()
-	states := map[attest.Artifact]attest.State{}
-	add := func(a attest.Artifact, state attest.State, err error) {
-		testkit.Check(t, err)
-		states[a] = state
-	}
-	for _, path := range r.Files {
-		deb := testkit.Must(os.ReadFile(path))
-		relations := testkit.Must(packaging.Relations(bytes.NewReader(deb), int64(len(deb)), packaging.Deb))
-		add(attest.HashArtifact(bytes.NewReader(deb), filepath.Base(path), packaging.Deb))
-		add(attest.DeriveRelations.Hash(bytes.NewReader(relations), filepath.Base(path)))
-	}
-	return h.RebuildWithRelations(t, r.Source, r.Version, states)
+	const requiredNames, requiredVersions, requiredFlags, isEqual = 1049, 1050, 1048, 8
+	return writeReleases(version, packages, func(r *PackageRelease, name string, isData bool) {
+		p := rpmtest.Package{Name: name + "-data", Version: version, Source: r.Source}
+		if !isData {
+			p.Tags = map[uint32]any{requiredNames: []string{p.Name}, requiredVersions: []string{version}, requiredFlags: []uint32{isEqual}}
+			p.Name = name
+			p.Architecture = "x86_64"
+		}
+		p.Files = map[string]string{"/usr/share/" + p.Name + ".version": version}
+		path := filepath.Join(dir, p.FileName())
+		testkit.Check(t, os.WriteFile(path, rpmtest.Pack(p), 0o644))
+		r.Files = append(r.Files, path)
+	})
 }
 
-// RebuildWithRelations submits a release that derives relations, and has all rebuilders vote for these artifacts.
-func (h *Installation) RebuildWithRelations(t *testing.T, source, version string, states map[attest.Artifact]attest.State) attest.Digest {
+// RebuildPackages submits a release, and has all rebuilders vote for its packages. They also vote for the
+// relations of each deb, and for the header of each rpm. RebuildPackages does not wait for the decision.
+func (h *Installation) RebuildPackages(t *testing.T, r PackageRelease) attest.Digest {
+	t.Helper()
+	states := map[attest.Artifact]attest.State{}
+	for _, path := range r.Files {
+		kind, derivation := packaging.Deb, attest.DeriveRelations
+		if filepath.Ext(path) == ".rpm" {
+			kind = packaging.RPM
+			derivation = attest.DeriveRPMHeader
+		}
+		content := bytes.NewReader(testkit.Must(os.ReadFile(path)))
+		file, state, err := attest.HashArtifact(content, filepath.Base(path), kind)
+		testkit.Check(t, err)
+		states[file] = state
+		derived, state, err := derivation.Hash(testkit.Must(derive.Value(derivation, content, file)), file.Name)
+		testkit.Check(t, err)
+		states[derived] = state
+	}
+	return h.RebuildArtifacts(t, r.Source, r.Version, states)
+}
+
+// RebuildArtifacts submits a release that asks for the derived values among these artifacts, and has all
+// rebuilders vote for the artifacts.
+func (h *Installation) RebuildArtifacts(t *testing.T, source, version string, states map[attest.Artifact]attest.State) attest.Digest {
 	t.Helper()
 	built := Built{Artifacts: slices.SortedFunc(maps.Keys(states), func(a, b attest.Artifact) int { return strings.Compare(a.Name, b.Name) })}
+	derivations := map[attest.Derivation]bool{}
 	for _, a := range built.Artifacts {
 		built.States = append(built.States, states[a])
+		if _, d := attest.SplitDerived(a.Name); d != "" {
+			derivations[d] = true
+		}
 	}
 	request := testkit.Must(attest.ParseRequest(h.Request(t, version, nil).Request.Payload))
 	request.Source = source
-	request.Recipe = request.Recipe.WithDerivations(attest.DeriveRelations)
+	request.Recipe = request.Recipe.WithDerivations(slices.Sorted(maps.Keys(derivations))...)
 	release := h.Submit(t, bus.SubmitRequest{Request: testkit.Must(request.Seal(h.Publisher))})
 	h.VoteAll(t, release, built)
 	return release

@@ -46,6 +46,9 @@ func (d *commandDriver) machinesIn(text string) []string {
 	if d.format == pacman {
 		return d.format.machines
 	}
+	if d.format.hasSignedPackages() {
+		text = strings.NewReplacer("x86_64", "amd64", "aarch64", "arm64", "noarch", allArchitectures).Replace(text)
+	}
 	named, excepted, _ := strings.Cut(text, " except ")
 	return filter(d.format.machines, func(machine string) bool {
 		if named == allArchitectures {

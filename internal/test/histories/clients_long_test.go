@@ -7,14 +7,19 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // clients set up a machine with the real package manager of each format.
-var clients = map[*format]func(c *customers, index, architecture string) *machine{apt: newAptMachine, pacman: newPacmanMachine}
+var clients = map[*format]func(c *customers, index, architecture string) *machine{
+	apt: newAptMachine, pacman: newPacmanMachine, dnf: newDNFMachine, zypper: newZypperMachine,
+}
 
 // machine is a customer's machine, which knows one index and trusts only its certificate.
 type machine struct {
@@ -96,4 +101,41 @@ func newPacmanMachine(c *customers, index, architecture string) *machine {
 		forgetPackages: "rm -rf var/lib/pacman/local var/cache/pacman/pkg/*",
 		enableFlags:    "--pacman " + index,
 	}
+}
+
+// newRPMMachine returns a machine with the .repo file of an index, and with the keys of its packages.
+func newRPMMachine(c *customers, index, architecture string) *machine {
+	w := harness.Workspace{Dir: c.t.TempDir()}
+	keys := slices.Concat(c.certificates[index].Certificate.Armor(), repotest.Certificate().Armor())
+	keys = append(keys, c.certificates["packages of "+evidencetest.Suite].Certificate.Armor()...)
+	w.Write(c.t, "keys.asc", string(keys))
+	w.Write(c.t, "repos/example.repo", fmt.Sprintf("[example]\nname=example\nbaseurl=%s/%s\ngpgkey=file://%s/keys.asc\ngpgcheck=1\nrepo_gpgcheck=1\npkg_gpgcheck=1\n", c.url, index, w.Dir))
+	w.Write(c.t, "zypp.conf", "[main]\narch="+rpmArchitectures[architecture]+"\n")
+	return &machine{
+		architecture: architecture,
+		root:         filepath.Join(w.Dir, "root"),
+		shell: func(script string) *exec.Cmd {
+			cmd := exec.CommandContext(c.t.Context(), "unshare", "--map-root-user", "sh", "-ec", script)
+			cmd.Dir = w.Dir
+			cmd.Env = append(os.Environ(), "LC_ALL=C", "HOME="+w.Dir, "ZYPP_CONF="+filepath.Join(w.Dir, "zypp.conf"), "no_proxy=127.0.0.1")
+			return cmd
+		},
+		forgetPackages: "rm -rf root",
+	}
+}
+
+func newDNFMachine(c *customers, index, architecture string) *machine {
+	m := newRPMMachine(c, index, architecture)
+	command := `dnf --assumeyes --installroot "$PWD/root" --releasever 1 --setopt reposdir="$PWD/repos" --forcearch ` + rpmArchitectures[architecture]
+	m.update = command + " makecache"
+	m.installAll = command + " --quiet repoquery --arch noarch," + rpmArchitectures[architecture] + " --queryformat '%{name}' | xargs --no-run-if-empty " + command + " install"
+	return m
+}
+
+func newZypperMachine(c *customers, index, architecture string) *machine {
+	m := newRPMMachine(c, index, architecture)
+	const command = `zypper --non-interactive --root "$PWD/root" --reposd-dir "$PWD/repos"`
+	m.update = command + " --gpg-auto-import-keys refresh\nrpm --root \"$PWD/root\" --import keys.asc"
+	m.installAll = command + ` --xmlout search | sed -n 's/.*<solvable .* name="\([^"]*\)".*/\1/p' | xargs --no-run-if-empty ` + command + " install"
+	return m
 }

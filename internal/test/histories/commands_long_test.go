@@ -57,6 +57,14 @@ type commandDriver struct {
 
 const repositoryDir = "www"
 
+// rootOf returns the directory that is published for an index, below the working directory.
+func (s settings) rootOf(index string) string {
+	if s.format.hasSignedPackages() {
+		return repositoryDir + "/" + index
+	}
+	return repositoryDir
+}
+
 var asBothAdmins = []string{"--reason=test", "--key=" + firstAdmin, "--key=" + secondAdmin}
 
 func (d *commandDriver) take(s step) outcome {
@@ -143,7 +151,7 @@ func (d *commandDriver) interrupt(args []string) {
 
 func (d *commandDriver) publish(s step) outcome {
 	before := d.installedVersions(s.index)
-	args := append(d.commandFor(s, "publish", repositoryDir), d.store(s.files...)...)
+	args := append(d.commandFor(s, "publish", d.rootOf(s.index)), d.store(s.files...)...)
 	for _, f := range s.remove {
 		args = append(args, "--remove="+d.format.fileName(f))
 	}
@@ -165,7 +173,7 @@ func (d *commandDriver) publish(s step) outcome {
 func (d *commandDriver) moveListedFilesAway(index string) string {
 	mirror := d.t.TempDir()
 	for _, e := range d.readServed(index) {
-		testkit.Check(d.t, os.Rename(d.path(repositoryDir, e.File), filepath.Join(mirror, filepath.Base(e.File))))
+		testkit.Check(d.t, os.Rename(d.path(d.rootOf(index), e.File), filepath.Join(mirror, filepath.Base(e.File))))
 	}
 	return mirror
 }
@@ -180,14 +188,14 @@ func (d *commandDriver) renewLifts(s step, result outcome) outcome {
 	}
 	if len(advice) > 0 {
 		d.settle()
-		d.run(d.commandFor(s, "publish", repositoryDir)...)
+		d.run(d.commandFor(s, "publish", d.rootOf(s.index))...)
 	}
 	return result
 }
 
 func (d *commandDriver) rollBack(s step) outcome {
 	withoutDir := append(d.commandFor(s, "rollback"), d.argumentsOf(s)...)
-	asPublisher := slices.Concat(withoutDir, []string{"--dir=" + repositoryDir})
+	asPublisher := slices.Concat(withoutDir, []string{"--dir=" + d.rootOf(s.index)})
 	last := slices.Concat(asPublisher, asBothAdmins)
 	switch {
 	case s.has("--interrupted"):
@@ -229,10 +237,10 @@ func (d *commandDriver) sign(s step) outcome {
 	date := time.Now().Add(time.Minute + time.Duration(d.handWritten)*time.Second)
 	content, lists := d.format.writeIndex(d.packages, s.index, date, s.entries)
 	w := harness.Workspace{Dir: d.t.TempDir()}
-	name := filepath.Base(d.format.indexPath(s.index))
+	name := d.format.indexPath(s.index)
 	w.Write(d.t, name, string(content))
 	for list, text := range lists {
-		w.Write(d.t, list, text)
+		w.Write(d.t, filepath.Join(filepath.Dir(name), list), text)
 	}
 	return d.run(d.commandFor(s, "index", "sign", filepath.Join(w.Dir, name))...)
 }

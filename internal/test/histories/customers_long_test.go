@@ -19,6 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -55,12 +56,19 @@ func newCustomers(s *server, programs string) *customers {
 	for _, index := range indexes {
 		c.byIndex[index] = &audience{plain: map[string]*plainMachine{}}
 	}
+	s.served = c.readServedPackage
 	return c
+}
+
+func (c *customers) readServedPackage(index string, f file) []byte {
+	entries := c.readServed(index)
+	i := slices.IndexFunc(entries, func(e repoindex.Entry) bool { return e.SHA256 == c.digest(f) })
+	return testkit.Must(os.ReadFile(c.path(c.rootOf(index), entries[i].File)))
 }
 
 // servedIndex returns nil if an index was never published.
 func (c *customers) servedIndex(index string) []byte {
-	content, err := os.ReadFile(c.path(repositoryDir, c.format.indexPath(index)))
+	content, err := os.ReadFile(c.path(c.rootOf(index), c.format.indexPath(index)))
 	if !errors.Is(err, fs.ErrNotExist) {
 		testkit.Check(c.t, err)
 	}
@@ -73,7 +81,7 @@ func (c *customers) readServed(index string) []repoindex.Entry {
 		return nil
 	}
 	return c.readIndex(content, func(list repoindex.File) (io.ReadCloser, error) {
-		return os.Open(c.path(repositoryDir, filepath.Dir(c.format.indexPath(index)), list.Name))
+		return os.Open(c.path(c.rootOf(index), filepath.Dir(c.format.indexPath(index)), list.Name))
 	})
 }
 
@@ -121,9 +129,9 @@ func (c *customers) install(m *machine, script string) (offers, outcome) {
 func (c *customers) wantListedFilesToExist(*oracle, step, int) {
 	for _, index := range indexes {
 		for _, e := range c.readServed(index) {
-			content, err := os.ReadFile(c.path(repositoryDir, e.File))
+			content, err := os.ReadFile(c.path(c.rootOf(index), e.File))
 			testkit.Check(c.t, err)
-			if attest.SHA256(content) != e.SHA256 {
+			if attest.SHA256(content) != repository.ServedSHA256(e) {
 				c.t.Fatalf("%s lists %s with other content", index, e.File)
 			}
 		}
@@ -134,7 +142,7 @@ func (c *customers) wantListedFilesToExist(*oracle, step, int) {
 // release or a removal, it also asks a new machine. Machines learn of events only when somebody publishes.
 func (c *customers) wantCheckedMachinesToAgree(o *oracle, s step, status int) {
 	hasPublished := s.verb == "publish" || s.verb == "rollback" && status == failure.OK
-	if !hasPublished || c.servedIndex(s.index) == nil {
+	if !hasPublished || c.format.hasSignedPackages() || c.servedIndex(s.index) == nil {
 		return
 	}
 	a := c.byIndex[s.index]

@@ -11,9 +11,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -27,6 +27,8 @@ type packages struct {
 	dir      string
 	contents map[file][]byte
 	byDigest map[attest.Digest]file
+	// served returns an rpm with the signature with which an index lists it.
+	served func(index string, f file) []byte
 }
 
 func newPackages(t *testing.T, s settings) *packages {
@@ -76,22 +78,29 @@ func (p *packages) request(r release) attest.Request {
 		q.Recipe.Parameters["rules"] = "2"
 	}
 	q.Recipe.Sources = []attest.Source{{Name: evidencetest.Git().Commit + ".pack", SHA256: attest.SHA256([]byte(r.String())), Size: 1, URLs: []string{"file:///source"}}}
-	q.Recipe = q.Recipe.WithDerivations(attest.DeriveRelations)
+	q.Recipe = q.Recipe.WithDerivations(p.derivation())
 	return q
 }
 
-// rebuild returns what rebuilders vote on: the files and their relations.
+func (s settings) derivation() attest.Derivation {
+	if s.format.hasSignedPackages() {
+		return attest.DeriveRPMHeader
+	}
+	return attest.DeriveRelations
+}
+
+// rebuild returns what rebuilders vote on: the files, and their relations or headers.
 func (p *packages) rebuild(files []file) (artifacts attest.Artifacts, states []attest.State) {
 	byName := func(a, b file) int { return strings.Compare(p.format.fileName(a), p.format.fileName(b)) }
 	for _, f := range slices.SortedFunc(slices.Values(files), byName) {
 		content := bytes.NewReader(p.content(f))
 		artifact, state, err := attest.HashArtifact(content, p.format.fileName(f), p.format.kind)
 		testkit.Check(p.t, err)
-		text := testkit.Must(packaging.Relations(content, artifact.Size, p.format.kind))
-		relations, relationsState, err := attest.DeriveRelations.Hash(bytes.NewReader(text), artifact.Name)
+		value := testkit.Must(derive.Value(p.derivation(), content, artifact))
+		derived, derivedState, err := p.derivation().Hash(value, artifact.Name)
 		testkit.Check(p.t, err)
-		artifacts = append(artifacts, artifact, relations)
-		states = append(states, state, relationsState)
+		artifacts = append(artifacts, artifact, derived)
+		states = append(states, state, derivedState)
 	}
 	return artifacts, states
 }
@@ -124,6 +133,7 @@ func (s settings) rulesOf(p *policy.Policy, index string) *policy.Index {
 func (s settings) addIndexes(p *policy.Policy, certify func(holder string) string) {
 	p.Suites[0].Kinds = []string{s.format.kind}
 	p.Suites[0].Backends = []string{"command", attest.GitBackend}
+	p.Suites[0].RPMHeaders = s.format.hasSignedPackages()
 	if !s.oneSuite {
 		p.Suites = append(p.Suites, p.Suites[0])
 		p.Suites[1].Name = testingIndex
@@ -137,6 +147,10 @@ func (s settings) addIndexes(p *policy.Policy, certify func(holder string) strin
 		index := policy.Index{
 			Name: name, PublishedAs: name, Format: s.format.name, Publishers: []string{"publisher"},
 			Rule: attest.IndexReport, Relations: true, KeepExempted: s.keepExempted,
+		}
+		if s.format.hasSignedPackages() {
+			index.PublishedAs = ""
+			index.Relations = false
 		}
 		if suite.Name != evidencetest.Suite {
 			index.Also = []string{evidencetest.Suite}

@@ -15,6 +15,9 @@ import (
 // formats are the formats of random histories. apt comes twice, because more can happen in its indexes.
 var formats = []*format{apt, apt, pacman}
 
+// rpmFormats have random histories of their own.
+var rpmFormats = []*format{dnf, zypper}
+
 // format describes what the clients of a repository format read.
 type format struct {
 	name          policy.IndexFormat
@@ -31,6 +34,10 @@ type format struct {
 	indexPath  func(index string) string
 	writeIndex func(p *packages, index string, date time.Time, entries []entry) (content []byte, lists map[string]string)
 }
+
+// hasSignedPackages reports whether the packages contain their signature. Such an index has a directory of its
+// own, and no install-time check.
+func (f *format) hasSignedPackages() bool { return f.name == policy.IndexRPM }
 
 // receipt returns the content of a package: one file, which tells the test what a machine has installed.
 func receipt(f file) map[string]string { return map[string]string{f.name + ".receipt": f.String()} }

@@ -24,7 +24,7 @@ type generator struct {
 	index, source string
 }
 
-func generate(seed uint64, events int) history {
+func generate(seed uint64, events int, formats []*format) history {
 	g := &generator{random: rand.New(rand.NewPCG(seed, 0))}
 	g.settings = settings{format: pick(g, formats...), fromGit: g.oneIn(3), oneSuite: g.oneIn(3), keepExempted: !g.oneIn(4)}
 	g.oracle = newOracle(g.format)

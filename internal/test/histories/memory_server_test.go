@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/rpmfile"
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 	"github.com/reprosign/reprosign/internal/pure/offer"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -60,6 +61,13 @@ func newMemoryServer(t *testing.T, s settings) *memoryServer {
 		packages: newPackages(t, s), World: w, pinned: w.Envelope, now: evidencetest.Opened,
 		indexes:  map[string]*memoryIndex{stableIndex: {name: stableIndex}, testingIndex: {name: testingIndex}},
 		releases: map[attest.Digest]offer.Release{}, withdrawals: map[file]*attest.Envelope{},
+	}
+	signed := map[file][]byte{}
+	m.served = func(_ string, f file) []byte {
+		if signed[f] == nil {
+			signed[f] = signForMemory(m.packages, f)
+		}
+		return signed[f]
 	}
 	m.forgetLog()
 	return m
@@ -163,6 +171,11 @@ func (m *memoryServer) sign(x *memoryIndex, entries []entry) outcome {
 	suite, rules := m.suiteOf(x.name), m.rulesOf(&m.Policy, x.name)
 	content, lists := m.format.writeIndex(m.packages, x.name, m.now.Time(), entries)
 	listing := testkit.Must(coverage.ReadIndex(m.t.Context(), rules, content, openerOf(lists)))
+	for _, e := range listing.Unconfirmed(x.signed) {
+		if _, err := rpmfile.ScanListed(e, strings.NewReader(lists["../"+e.File])); err != nil {
+			return outcome{failure.Refused, err.Error()}
+		}
+	}
 	previous, _ := m.log.Newest(suite, x.name)
 	question := coverage.Question{Suite: suite, Index: rules, Publisher: m.Publisher.Name(), At: m.now, Previous: previous.Statement}
 	result := coverage.Judge(m.log, question, listing, x.signed)

@@ -3,6 +3,7 @@ package histories_test
 var (
 	usual  = settings{format: apt, keepExempted: true}
 	tagged = settings{format: apt, keepExempted: true, fromGit: true}
+	rpms   = settings{format: dnf, keepExempted: true}
 )
 
 // namedHistories are cases that every run plays. The oracle knows which of their steps must be refused.
@@ -187,5 +188,43 @@ var namedHistories = map[string]history{
 		submit app_4_amd64
 		publish stable app_4_amd64
 		rollback stable app=2
+	`},
+	"an rpm returns with a higher epoch and a lower number": {rpms, `
+		submit app_5_amd64
+		publish stable app_5_amd64
+		submit app_1:1_amd64
+		publish stable app_1:1_amd64
+		publish stable --remove=app_1:1_amd64
+		submit app_1:2_amd64
+		publish stable app_1:2_amd64
+	`},
+	"an rpm cannot return below the epoch that has left": {rpms, `
+		submit app_5_amd64
+		publish stable app_5_amd64
+		submit app_2:1_amd64
+		publish stable app_2:1_amd64
+		publish stable --remove=app_2:1_amd64
+		submit app_6_amd64
+		publish stable app_6_amd64
+		submit app_1:7_amd64
+		publish stable app_1:7_amd64
+	`},
+	"a rollback goes back across the epoch of an rpm": {settings{format: zypper, keepExempted: true}, `
+		submit app_5_amd64
+		publish stable app_5_amd64
+		submit app_1:1_amd64
+		publish stable app_1:1_amd64
+		rollback stable app --twice
+		submit app_6_amd64
+		publish stable app_6_amd64
+	`},
+	"a rollback of rpms hides no theft": {rpms, `
+		submit app_1_amd64
+		publish stable app_1_amd64
+		submit app_2_amd64
+		publish stable app_2_amd64
+		rollback stable app
+		declare-theft
+		publish stable
 	`},
 }

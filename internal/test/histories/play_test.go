@@ -19,7 +19,10 @@ func randomHistories(count uint64, events int) map[string]history {
 	all := map[string]history{}
 	for i := range cmp.Or(*seedCount, count) {
 		seed := *firstSeed + i
-		all[fmt.Sprint("seed ", seed)] = generate(seed, events)
+		all[fmt.Sprint("seed ", seed)] = generate(seed, events, formats)
+		if i%2 == 0 {
+			all[fmt.Sprint("seed ", seed, " for rpm")] = generate(seed, events, rpmFormats)
+		}
 	}
 	return all
 }

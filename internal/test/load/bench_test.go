@@ -311,15 +311,15 @@ func unitEnvironment(t *testing.T, unit string) []string {
 
 func newBenchHouse(t *testing.T, batch int, env ...string) *benchHouse {
 	t.Helper()
-	return newBenchHouseOf(t, benchRebuilders, batch, env...)
+	return newBenchHouseOf(t, policy.IndexApt, benchRebuilders, batch, env...)
 }
 
-func newBenchHouseOf(t *testing.T, rebuilders, batch int, env ...string) *benchHouse {
+func newBenchHouseOf(t *testing.T, format policy.IndexFormat, rebuilders, batch int, env ...string) *benchHouse {
 	t.Helper()
 	dir := t.TempDir()
 	h := &benchHouse{Installation: &harness.Installation{Agents: map[string]*bus.Conn{}}, dir: dir, processes: map[string]*exec.Cmd{}}
 	certificate := benchCertificate(t, dir, evidencetest.Suite)
-	h.World = benchWorld(t, dir, rebuilders, certificate, benchCertificate(t, dir, benchArchive))
+	h.World = benchWorld(t, dir, format, rebuilders, certificate, benchCertificate(t, dir, benchArchive))
 	h.Certificate = certificate
 	encoded, err := h.Envelope.Encode()
 	if err != nil {

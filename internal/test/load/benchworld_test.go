@@ -16,13 +16,15 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/nethsm"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 
 // benchWorld is the policy of the measurements, with every party's seed in dir.
-func benchWorld(t *testing.T, dir string, rebuilders int, certificate, archive *openpgp.Certificate) *evidencetest.World {
+func benchWorld(t *testing.T, dir string, format policy.IndexFormat, rebuilders int, certificate, archive *openpgp.Certificate) *evidencetest.World {
 	t.Helper()
 	enrol := func(role bus.Role, name string) string {
 		seed, public, err := bus.GenerateNKey()
@@ -38,7 +40,8 @@ func benchWorld(t *testing.T, dir string, rebuilders int, certificate, archive *
 	return evidencetest.New(t, evidencetest.Options{Rebuilders: rebuilders, Threshold: min(rebuilders, benchThreshold), Change: func(p *policy.Policy) {
 		p.Issued, p.Expires = now-3600, now+30*24*3600
 		p.Suites[0].Certificates[0].Fingerprint = certificate.Fingerprint()
-		p.Suites[0].Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: attest.IndexReport, Relations: true, Publishers: []string{"publisher"}}}
+		index := policy.Index{Name: "main", Format: format, Rule: attest.IndexReport, Relations: format != policy.IndexRPM, Publishers: []string{"publisher"}}
+		testkit.Check(t, policyedit.DeclareIndex(&p.Suites[0], index))
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: archive.Fingerprint(), Use: policy.UseIndex, Index: "main"})
 		p.Publishers[0].Quota = policy.MaxQuota
 		p.Suites[0].Settle = p.Suites[0].Deadline / 2 // every rebuilder is waited for: the last vote decides

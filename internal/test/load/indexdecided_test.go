@@ -52,7 +52,7 @@ func (h *benchHouse) decidePackages(t *testing.T, source, version string, paragr
 		add(attest.DeriveRelations.Hash(strings.NewReader(e.Relations), path.Base(e.File)))
 		return nil
 	}))
-	h.RebuildWithRelations(t, source, version, states)
+	h.RebuildArtifacts(t, source, version, states)
 	return list
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -21,12 +22,12 @@ import (
 func TestBenchPublishBesideAptly(t *testing.T) {
 	const packages, versions, rounds, rebuilders = 500, 5, 9, 2
 	program := harness.BuildCommand(t, t.TempDir())
-	h := newBenchHouseOf(t, rebuilders, 0, "BENCH_SIGN=1")
+	h := newBenchHouseOf(t, policy.IndexApt, rebuilders, 0, "BENCH_SIGN=1")
 	catalogue := t.TempDir()
 	var files []string
 	for version := range versions {
 		for _, r := range harness.WriteCatalogue(t, catalogue, fmt.Sprint("1.", version), packages) {
-			h.RebuildDebs(t, r)
+			h.RebuildPackages(t, r)
 			files = append(files, r.Files...)
 		}
 	}
@@ -43,7 +44,7 @@ func TestBenchPublishBesideAptly(t *testing.T) {
 	for round := range rounds {
 		release := harness.WriteCatalogue(t, t.TempDir(), fmt.Sprint("2.", round), 2)[0]
 		added := release.Files[1]
-		h.RebuildDebs(t, release)
+		h.RebuildPackages(t, release)
 		h.awaitSigned(t)
 		took, _, said := h.runPublisher(t, program, "publish", root, added)
 		harness.Expect(t, said, fmt.Sprintf(": %d of %[1]d packages covered,", len(files)+round+1))
@@ -71,6 +72,16 @@ type aptly struct {
 // startAptly publishes the packages of a directory. aptly remembers the flags for later updates.
 func startAptly(t *testing.T, catalogue, name string, flags ...string) *aptly {
 	t.Helper()
+	w := newPeerWorkspace(t)
+	w.Run(t, 0, "aptly", "repo", "create", "peer")
+	w.Run(t, 0, "aptly", "repo", "add", "peer", catalogue)
+	w.Run(t, 0, slices.Concat([]string{"aptly", "publish", "repo", "-distribution=stable"}, flags, []string{"peer"})...)
+	return &aptly{Workspace: w, name: name}
+}
+
+// newPeerWorkspace returns a directory in which gpg has an Ed25519 key for peer@example.org.
+func newPeerWorkspace(t *testing.T) *harness.Workspace {
+	t.Helper()
 	w := &harness.Workspace{Dir: t.TempDir()}
 	keyring := filepath.Join(w.Dir, "gpg")
 	w.Environ = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + w.Dir, "GNUPGHOME=" + keyring}
@@ -78,10 +89,7 @@ func startAptly(t *testing.T, catalogue, name string, flags ...string) *aptly {
 	testkit.Check(t, os.Chmod(keyring, 0o700))
 	t.Cleanup(func() { testkit.Check(t, exec.Command("gpgconf", "--homedir", keyring, "--kill", "gpg-agent").Run()) })
 	w.Run(t, 0, "gpg", "--batch", "--passphrase=", "--quick-generate-key", "peer@example.org", "ed25519", "sign", "never")
-	w.Run(t, 0, "aptly", "repo", "create", "peer")
-	w.Run(t, 0, "aptly", "repo", "add", "peer", catalogue)
-	w.Run(t, 0, slices.Concat([]string{"aptly", "publish", "repo", "-distribution=stable"}, flags, []string{"peer"})...)
-	return &aptly{Workspace: w, name: name}
+	return w
 }
 
 // add measures how long aptly takes to publish one more package.

@@ -1,6 +1,6 @@
 //go:build e2e
 
-// Package repositories_test publishes repositories with the real tools, for apt and pacman.
+// Package repositories_test publishes repositories with the real tools, for apt, dnf and pacman.
 package repositories_test
 
 import (

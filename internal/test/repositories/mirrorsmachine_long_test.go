@@ -94,7 +94,7 @@ func (m *mirroring) publish(t *testing.T, version string, packages int) {
 	m.catalogues[version] = t.TempDir()
 	command := []string{"reprosign", "publish", "www", "--key", "publisher.pem", "--keep", "5"}
 	for _, r := range harness.WriteCatalogue(t, m.catalogues[version], version, packages) {
-		m.AwaitState(t, m.RebuildDebs(t, r), coordinator.Signed)
+		m.AwaitState(t, m.RebuildPackages(t, r), coordinator.Signed)
 		command = append(command, r.Files...)
 	}
 	m.vendor.Run(t, 0, command...)

@@ -5,6 +5,7 @@ package repositories_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -51,6 +52,24 @@ func TestLongObjectStoreScriptRefusesToDamageTheStore(t *testing.T) {
 			// The hints lead to a new download.
 			w.Run(t, 0, "sh", "-ec", "object-store download store new; echo 4 >new/dists/stable/InRelease; object-store upload new store")
 		})
+	}
+}
+
+func TestLongObjectStoreScriptSendsTheIndexForRPMLast(t *testing.T) {
+	t.Parallel()
+	w := smallStore(t)
+	order := []string{
+		"Packages/a/b/hello.rpm", "repodata/" + strings.Repeat("0", 64) + "-primary.xml.gz",
+		"repodata/repomd.xml.evidence.json", "repodata/repomd.xml.asc", "repodata/repomd.xml",
+	}
+	for _, name := range order {
+		w.Write(t, "repo/"+name, "1\n")
+	}
+	w.Environ = append(w.Environ, "RCLONE_LOG_LEVEL=INFO", "RCLONE_LOG_FILE=log")
+	w.Run(t, 0, "sh", "-c", "object-store upload repo store")
+	sent := strings.Fields(w.Run(t, 0, "sed", "-En", `s/.* ((Packages|repodata)[^ ]*): Copied.*/\1/p`, "log"))
+	if diff := cmp.Diff(order, sent); diff != "" {
+		t.Errorf("the order differs (-want +got):\n%s", diff)
 	}
 }
 

@@ -21,6 +21,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor/monitortest"
@@ -138,13 +140,17 @@ func shown(p translog.Proof) bus.LogProof {
 // index lists one package, which the admins have exempted.
 func index(s *scene, round int) *job {
 	p := evidencetest.Package{Name: "old", Version: "1-1", Content: "not rebuilt"}
+	if s.kind.format == policy.IndexRPM {
+		p.Content = string(repotest.SignAsOther(s.t, rpmtest.Pack(rpmtest.Package{Name: p.Name, Version: p.Version})))
+	}
 	at, sha256 := s.clock-60+attest.Time(round), attest.SHA256([]byte(p.Content))
 	s.Log.Record(s.t, attest.RecordApproval, s.Coordinator, evidencetest.Exempt(s.t, s.Admins, at, at+30*day, sha256))
-	text, list := evidencetest.Repository(at, p)
-	content := map[policy.IndexFormat][]byte{policy.IndexApt: []byte(text), policy.IndexPacman: database(s.t, at, p)}[s.kind.format]
+	content, others := writeIndex(s, at, p)
+	for _, other := range others {
+		s.files[attest.SHA256(other)] = other
+	}
 	file := attest.IndexFile{SHA256: attest.SHA256(content), SHA512: sha512.Sum512(content), Size: int64(len(content))}
 	s.files[file.SHA256] = content
-	s.files[attest.SHA256([]byte(list))] = []byte(list)
 	request := testkit.Must(attest.IndexRequest{Publisher: s.Publisher.Name(), Suite: evidencetest.Suite, Index: evidencetest.IndexName, File: file}.Seal(s.Publisher))
 	return &job{
 		sha256: sha256, path: "api/v1/indexes/" + request.Digest().String() + "/evidence",
@@ -173,6 +179,18 @@ func index(s *scene, round int) *job {
 			return testkit.Must(testkit.Must(evidence.BuildIndex(parts)).Encode())
 		},
 	}
+}
+
+// writeIndex returns an index of one package, and the other files that the signer reads.
+func writeIndex(s *scene, at attest.Time, p evidencetest.Package) ([]byte, map[string][]byte) {
+	if s.kind.format == policy.IndexRPM {
+		return repotest.NewIndex(at.Time(), []byte(p.Content)).Files()
+	}
+	if s.kind.format == policy.IndexPacman {
+		return database(s.t, at, p), nil
+	}
+	text, list := evidencetest.Repository(at, p)
+	return []byte(text), map[string][]byte{"Packages": []byte(list)}
 }
 
 func database(t *testing.T, at attest.Time, p evidencetest.Package) []byte {

@@ -1,0 +1,88 @@
+//go:build long
+
+package guides_test
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+// rpmCustomer is a Debian system in a directory of a machine, which uses either dnf or zypper.
+type rpmCustomer struct {
+	machine               *harness.Machine
+	root, release, client string
+
+	// These are commands of the client.
+	install, upgrade, forget string
+}
+
+func (c *rpmCustomer) String() string { return c.client + " of " + c.release }
+
+// newRPMCustomers returns each client of Debian 12 and 13. They get the files of a directory from [rpmHost].
+func newRPMCustomers(t *testing.T, m *harness.Machine, served string) []*rpmCustomer {
+	t.Helper()
+	m.Run(t, certifyHost(rpmHost))
+	startTLS(newServerOn(t, m, "127.0.0.1:443", http.FileServer(http.Dir(served)).ServeHTTP), filepath.Join(m.Guide.Dir, "home"))
+	var customers []*rpmCustomer
+	for _, release := range []string{"bookworm", "trixie"} {
+		for _, client := range []string{"dnf", "zypper"} {
+			customers = append(customers, newRPMCustomer(t, m, release, client, rpmHost))
+		}
+	}
+	return customers
+}
+
+// newRPMCustomer installs a system that trusts the certificate of [certifyHost].
+func newRPMCustomer(t *testing.T, m *harness.Machine, release, client, host string) *rpmCustomer {
+	t.Helper()
+	c := &rpmCustomer{
+		machine: m, root: "/srv/" + client + "-" + release, release: release, client: client,
+		install: "dnf install", upgrade: "dnf --refresh upgrade", forget: "dnf clean all",
+	}
+	packages := "dnf,dnf-plugins-core" // Debian 12 does not install these plugins beside zypper.
+	if client == "zypper" {
+		packages = "zypper"
+		c.install = "zypper install"
+		c.upgrade = "zypper refresh\nzypper update"
+		c.forget = "zypper clean --all"
+	}
+	debian := harness.SharedDebian(t, release, "--include=curl,ca-certificates,rpm,gnupg,"+packages)
+	m.Mounts += "mkdir -p " + c.root + "\n" + harness.Overlay(t, c.root, debian)
+	m.Mounts += fmt.Sprintf("mount -t proc none %s/proc\nmount --rbind /dev %[1]s/dev\n", c.root)
+	m.Run(t, trustHost(c.root, host))
+	c.run(t, asOnRPMDistributions)
+	return c
+}
+
+// asOnRPMDistributions undoes two settings of Debian. There, rpm has another database than zypper, and a plugin
+// of dnf adds each downloaded package to a repository of its own.
+const asOnRPMDistributions = `mkdir -p /etc/rpm /var/lib/rpm /usr/lib/sysimage
+rm -rf /usr/lib/sysimage/rpm
+ln -s /var/lib/rpm /usr/lib/sysimage/rpm
+echo '%_dbpath /var/lib/rpm' >/etc/rpm/macros
+rm -f /usr/lib/python3/dist-packages/dnf-plugins/local.py`
+
+// asCustomer stands in for a user who agrees when dnf asks, and who presses Enter when zypper asks. So that user
+// installs packages, but lets zypper trust no unknown key.
+const asCustomer = `dnf() { command dnf --assumeyes "$@"; }
+zypper() { command zypper --non-interactive "$@"; }
+`
+
+func (c *rpmCustomer) script(commands string) string {
+	return "HOME=/root chroot " + c.root + " sh -ec " + words.ShellQuote(asCustomer+commands)
+}
+
+func (c *rpmCustomer) run(t *testing.T, commands string) string {
+	t.Helper()
+	return c.machine.Run(t, c.script(commands))
+}
+
+func (c *rpmCustomer) try(commands string) (string, error) {
+	printed, err := c.machine.Command(c.script(commands)).CombinedOutput()
+	return string(printed), err
+}

@@ -1,0 +1,153 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer"
+)
+
+// mixedVendor has an index for apt and an index for rpm, and publishes both in the directory www.
+type mixedVendor struct {
+	*harness.Repository
+	*harness.Workspace
+
+	t *testing.T
+}
+
+func newMixedVendor(t *testing.T, rule attest.IndexRule) *mixedVendor {
+	t.Helper()
+	certificate, device := harness.AnotherCertificate(t)
+	h := harness.Start(t, harness.Options{Also: []signer.Certificate{certificate}, Change: func(p *policy.Policy) {
+		s := &p.Suites[0]
+		for _, format := range []policy.IndexFormat{policy.IndexApt, policy.IndexRPM} {
+			x := policy.Index{Name: string(format), Format: format, Rule: rule, Relations: format == policy.IndexApt, Publishers: []string{"publisher"}}
+			testkit.Check(t, policyedit.DeclareIndex(s, x))
+			s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: certificate.Certificate.Fingerprint(), Use: policy.UseIndex, Index: x.Name, Shared: true})
+		}
+	}})
+	v := &mixedVendor{t: t, Repository: &harness.Repository{Installation: h, IndexDevice: device, IndexCertificate: certificate.Certificate}}
+	v.Workspace = v.NewWorkspace(t)
+	v.Environ = append(v.Environ, "REPROSIGN_KEY="+v.in("publisher.pem"))
+	v.Write(t, "packages.asc", string(h.Certificate.Armor()))
+	return v
+}
+
+func (v *mixedVendor) in(name string) string { return filepath.Join(v.Workspace.Dir, name) }
+
+func (v *mixedVendor) shell(status int, line string, texts ...string) {
+	v.t.Helper()
+	printed := v.Run(v.t, status, "sh", "-c", line)
+	v.t.Logf("$ %s\n%.3000s", line, printed)
+	harness.Expect(v.t, printed, texts...)
+}
+
+// release has hello and hello-data signed, as debs and as rpms. It leaves them in a directory named after the version.
+func (v *mixedVendor) release(version string) {
+	v.t.Helper()
+	testkit.Check(v.t, os.Mkdir(v.in(version), 0o755))
+	r := harness.WriteCatalogue(v.t, v.in(version), version, 2)[0]
+	r.Files = append(r.Files, harness.WriteRPMCatalogue(v.t, v.in(version), version, 2)[0].Files...)
+	v.AwaitState(v.t, v.RebuildPackages(v.t, r), coordinator.Signed)
+}
+
+// wantFromDnf has dnf install hello into an empty system, with both signatures checked.
+func (v *mixedVendor) wantFromDnf(version string) {
+	v.t.Helper()
+	const repo = "[www]\nname=www\nbaseurl=file://%s\ngpgcheck=1\nrepo_gpgcheck=1\ngpgkey=file://%s file://%s\n"
+	v.Write(v.t, "repos/www.repo", fmt.Sprintf(repo, v.in("www"), v.in("certificate.asc"), v.in("packages.asc")))
+	root := v.t.TempDir()
+	v.Run(v.t, 0, "unshare", "--map-root-user", "--pid", "--fork", "dnf", "-y", "--installroot", root, "--releasever", "1", "--forcearch", "x86_64",
+		"--setopt", "reposdir="+v.in("repos"), "install", "hello")
+	if got := string(testkit.Must(os.ReadFile(root + "/usr/share/hello-data.version"))); got != version {
+		v.t.Errorf("dnf has installed version %s, want %s", got, version)
+	}
+}
+
+func TestE2EDebsAndRPMsArePublishedRolledBackAndRestoredTogether(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	v.release("1.0")
+	v.release("2.0")
+	built := filesBelow(t, v.in("1.0"))
+	v.shell(failure.OK, "reprosign publish www 1.0/*", "apt of suite stable: 2 of 2 packages covered", "rpm of suite stable: 2 of 2 packages covered")
+	if diff := cmp.Diff(built, filesBelow(t, v.in("1.0"))); diff != "" {
+		t.Errorf("publish has changed the vendor's files:\n%s", diff)
+	}
+	v.shell(failure.OK, "reprosign publish www 2.0/*", "hello: 1.0 -> 2.0 (amd64)", "hello: 1.0-1 -> 2.0-1 (x86_64)")
+	v.shell(failure.OK, "reprosign publish www 2.0/*", "lists these packages already")
+	v.shell(failure.OK, "reprosign verify www/repodata/repomd.xml")
+	v.wantFromDnf("2.0")
+
+	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins, "dnf --refresh distro-sync hello", "apt")
+	v.shell(failure.OK, "grep -x 'Version: 1.0' www/dists/stable/main/binary-amd64/Packages")
+	v.wantFromDnf("1.0")
+	v.shell(failure.Refused, "reprosign publish www 2.0/*.rpm", "withdrawn")
+
+	v.shell(failure.OK, "rm -r www && reprosign publish www --restore 1.0/*")
+	v.shell(failure.OK, "cp -rL www copy && rm -r www copy/.[a-z]* && mv copy www")
+	v.release("3.0")
+	v.shell(failure.OK, "reprosign publish www 3.0/* --prune 0s")
+	v.wantFromDnf("3.0")
+	v.shell(failure.Refused, "reprosign publish www 1.0/*.rpm", "*/*/hello-1.0-1.x86_64.rpm", "reprosign rollback 1.0/hello-1.0-1.x86_64.rpm")
+	v.shell(failure.OK, "reprosign publish www --prune 0s && find www/Packages -mindepth 1 | wc -l | grep -x 6")
+}
+
+func TestE2EABadRPMIsNamedAndLeavesTheRepositoryAsItWas(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	v.release("1.0")
+	v.release("2.0")
+	v.shell(failure.OK, "reprosign publish www 1.0/*")
+	before := filesBelow(t, v.in("www"))
+	unbuilt := rpmtest.Pack(rpmtest.Package{Name: "other", Version: "1"})
+	for why, content := range map[string][]byte{
+		"payload":                      unbuilt[:len(unbuilt)-1],
+		"not an rpm":                   []byte("Not Found"),
+		"install only signed packages": unbuilt,
+	} {
+		v.Write(t, "other-1-1.noarch.rpm", string(content))
+		v.shell(failure.OK, "! reprosign publish www 2.0/* other-1-1.noarch.rpm", "other-1-1.noarch.rpm", why)
+	}
+	v.Write(t, "other-1-1.noarch.rpm", string(repotest.SignAsOther(t, unbuilt)))
+	v.shell(failure.Refused, "reprosign publish www 2.0/*.rpm other-1-1.noarch.rpm", "other-1-1.noarch.rpm", "no decision in the log names it")
+	if diff := cmp.Diff(before, filesBelow(t, v.in("www"))); diff != "" {
+		t.Errorf("the repository has changed (-before +after):\n%s", diff)
+	}
+}
+
+func TestE2EAHistoryOfRPMsArrivesInRoundsAndDoesNotStayInTheDatabase(t *testing.T) {
+	t.Parallel()
+	const packages = 1001 // One more than a round takes.
+	v := newMixedVendor(t, attest.IndexReport)
+	var last []byte
+	for version := range packages {
+		p := rpmtest.Package{Name: "old", Version: fmt.Sprint(version)}
+		last = repotest.SignAsOther(t, rpmtest.Pack(p))
+		v.Write(t, "old/"+p.FileName(), string(last))
+	}
+	v.shell(failure.OK, "reprosign publish www old/* --keep all", "old: nothing -> 1000-1", "round 2 of 2 adds 1 package", "0 of 1001 packages covered")
+	piece := bus.PieceOf{File: harness.RepositoryFile(string(last))}
+	testkit.Eventually(t, "the deletion of the uploaded packages", func() bool {
+		testkit.Check(t, v.Writer.DropFiles(t.Context()))
+		_, err := v.Writer.Piece(t.Context(), piece)
+		return err != nil
+	})
+	v.shell(failure.OK, "reprosign publish www --remove old-5-1.noarch.rpm", "0 of 1000 packages covered")
+}
