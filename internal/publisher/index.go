@@ -38,7 +38,7 @@ type Index struct {
 	files   []File                            // the index first
 	listing *coverage.Listing                 // once it was read
 	digests func() ([]attest.Digest, error)   // of its packages, read once
-	entries func() ([]repoindex.Entry, error) // read once, and only if the signer reads the packages
+	entries func() ([]repoindex.Entry, error) // read once
 	pathOf  func(file string) string          // where a listed package is on this machine
 
 	// stored is the file at path. It is another one than the first of files if that is to replace
@@ -62,7 +62,7 @@ func ReadIndex(path string) (*Index, error) {
 	if err != nil {
 		return nil, failure.Advise(failure.Usagef("%s: %w", path, err), "name the Release file that is to be signed, a pacman database, or the repomd.xml of reprosign publish")
 	}
-	x.digests = sync.OnceValues(func() ([]attest.Digest, error) { return x.parsed.Digests(x.open) })
+	x.digests = sync.OnceValues(x.readDigests)
 	x.entries = sync.OnceValues(x.readEntries)
 	x.pathOf = func(file string) string { return filepath.Join(x.Root, filepath.FromSlash(file)) }
 	if x.Root, err = x.usualRoot(); err != nil {
@@ -139,6 +139,20 @@ func (x *Index) Packages(each func(repoindex.Entry) error) error {
 		return fmt.Errorf("%s: %w", x.path, err)
 	}
 	return nil
+}
+
+// readDigests returns the sorted digests of the packages.
+func (x *Index) readDigests() ([]attest.Digest, error) {
+	if !x.format.SignerReadsPackages {
+		return x.parsed.Digests(x.open)
+	}
+	entries, err := x.entries() // These lists have no quicker reader, and the request needs the entries anyway.
+	digests := make([]attest.Digest, len(entries))
+	for i, e := range entries {
+		digests[i] = e.SHA256
+	}
+	attest.SortDigests(digests)
+	return digests, err
 }
 
 // read reads the packages as the signer does. It cannot be interrupted, so an error is always one

@@ -60,7 +60,12 @@ func (before Listed) Left(path string, warn func(format string, args ...any)) []
 	if err != nil {
 		return nil
 	}
-	if n := before.countUnknownRemovals(x); n > 0 {
+	return before.leftOut(x, path, warn)
+}
+
+// leftOut is [Listed.Left] for an index that was read before it was moved to the path.
+func (before Listed) leftOut(x *Index, path string, warn func(format string, args ...any)) []string {
+	if n := before.countUnknownRemovals(x.format.EvidencePath(path)); n > 0 {
 		warn("the new index lacks at least %s that another run had added; publish the packages of that run again if clients need them", words.Count(n, "package"))
 	}
 	listed, err := x.digests()
@@ -76,8 +81,8 @@ func (before Listed) Left(path string, warn func(format string, args ...any)) []
 
 // countUnknownRemovals counts the files that left a signed index according to its decision, and that
 // were not listed before. A decision leaves out a file that was removed once before, so the count can be too low.
-func (before Listed) countUnknownRemovals(x *Index) int {
-	bundle, _, err := readEvidence(x.format.EvidencePath(x.path))
+func (before Listed) countUnknownRemovals(evidencePath string) int {
+	bundle, _, err := readEvidence(evidencePath)
 	if err != nil {
 		return 0
 	}

@@ -218,8 +218,8 @@ func (run *publishRun) findSignatures(ctx context.Context, file string, built at
 }
 
 // readSignatures verifies the evidence of a release, and returns its signatures over the header of a file.
-func (c *Client) readSignatures(ctx context.Context, release attest.Digest, file string, built attest.Digest) ([]headerSignature, error) {
-	report, _, err := c.verifyReleaseOf(ctx, release, built)
+func (run *publishRun) readSignatures(ctx context.Context, release attest.Digest, file string, built attest.Digest) ([]headerSignature, error) {
+	report, err := run.verifyOnce(ctx, release, built)
 	if err != nil {
 		return nil, AdviseRetry(err)
 	}
@@ -240,6 +240,25 @@ func (c *Client) readSignatures(ctx context.Context, release attest.Digest, file
 		return nil
 	})
 	return signatures, err
+}
+
+// maxVerified bounds the releases that a run keeps in memory.
+const maxVerified = 256
+
+// verifyOnce is [Client.verifyReleaseOf] for a run, which usually adds several packages of each release.
+func (run *publishRun) verifyOnce(ctx context.Context, release, file attest.Digest) (*evidence.Report, error) {
+	if report := run.verified[release]; report != nil {
+		return report, nil
+	}
+	report, _, err := run.verifyReleaseOf(ctx, release, file)
+	if err != nil {
+		return nil, err
+	}
+	if run.verified == nil || len(run.verified) == maxVerified {
+		run.verified = map[attest.Digest]*evidence.Report{}
+	}
+	run.verified[release] = report
+	return report, nil
 }
 
 func withRPM(file string, use func(*rpmfile.Package) error) error {

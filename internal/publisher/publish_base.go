@@ -56,6 +56,11 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 // Call await before that index is replaced.
 func (b *base) listAhead(m *move) (await func() []repoindex.Entry) {
 	last, path := b.last, b.path
+	if last == nil && b.signedRPMs != nil {
+		if isSame, _ := fileMatches(path, repositoryFile(b.signedRPMs.content)); isSame {
+			last = b.signedRPMs
+		}
+	}
 	await = sync.OnceValue(func() []repoindex.Entry {
 		if m != nil {
 			return m.old.Packages

@@ -9,15 +9,15 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// compareAhead begins to compare the index at a path with the index before it, so that this work is done
+// compareAhead begins to compare an index with the index before it, so that this work is done
 // while the signer works.
-func (run *publishRun) compareAhead(before []repoindex.Entry, index string) (await func() (offer.Difference, error)) {
+func (run *publishRun) compareAhead(before []repoindex.Entry, x *Index) (await func() (offer.Difference, error)) {
 	await = sync.OnceValues(func() (offer.Difference, error) {
-		after, err := readEntries(index)
+		after, err := x.entries()
 		if err != nil {
 			return offer.Difference{}, err
 		}
-		twin := run.twinIn(index)
+		twin := run.twinIn(x.path)
 		return offer.Between(run.format, withTwinAsMain(before, twin), withTwinAsMain(after, twin)), nil
 	})
 	go func() { _, _ = await() }() // The next call gets the result.

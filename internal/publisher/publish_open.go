@@ -161,7 +161,7 @@ func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Reposito
 	q.digest = attest.SHA256(kept.Note) // another publisher may have made it
 	q.base = &base{publishRun: earlier, as: q.as, path: r.Base()}
 	before, _ := readEntries(r.Base()) // A new repository has no index.
-	awaitDifference := run.compareAhead(before, kept.Path)
+	awaitDifference := run.compareAhead(before, x)
 	result, err := q.finish(ctx, r, func(*filesDatabase) (*bus.IndexStatus, error) { return q.resume(ctx) })
 	switch {
 	case errors.Is(err, ErrRefused):

@@ -7,7 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/retry"
@@ -38,7 +40,8 @@ type publishRun struct {
 	target  IndexTarget
 	format  *indexformat.Format
 
-	isListed map[string]bool // the rpm packages of request.Add that the last signed index has already
+	isListed map[string]bool                    // the rpm packages of request.Add that the last signed index has already
+	verified map[attest.Digest]*evidence.Report // see [publishRun.verifyOnce]
 
 	// These are set by [publishRun.publish].
 	served  *evidencedir.Writer
@@ -147,13 +150,17 @@ func (run *publishRun) attempt(ctx context.Context, start *startingPoint, isFirs
 			return nil, err
 		}
 	}
-	awaitDifference := run.compareAhead(before, path)
-	result, err := run.signAndPublish(ctx, path, start.base)
+	x, err := readWritten(run.repo, path)
+	if err != nil {
+		return nil, err
+	}
+	awaitDifference := run.compareAhead(before, x)
+	result, err := run.signAndPublish(ctx, x, start.base)
 	if err != nil {
 		return result, err
 	}
 	run.recordChanges(awaitDifference)
-	result.Left = listedOf(before).Left(run.repo.Current(), run.Progress.Warnf)
+	result.Left = listedOf(before).leftOut(x, run.repo.Current(), run.Progress.Warnf)
 	return result, nil
 }
 
@@ -214,8 +221,8 @@ func (run *publishRun) checkPublished(ctx context.Context) (*IndexResult, error)
 	return nil, nil
 }
 
-func (run *publishRun) signAndPublish(ctx context.Context, path string, continued *base) (*IndexResult, error) {
-	q, err := run.storePending(path)
+func (run *publishRun) signAndPublish(ctx context.Context, x *Index, continued *base) (*IndexResult, error) {
+	q, err := run.storePending(x)
 	if err != nil {
 		return nil, err
 	}
@@ -246,11 +253,7 @@ func (run *publishRun) newRequest(x *Index, as IndexName) (*indexRequest, error)
 
 // storePending makes the request for a written index, unless the signer could not read it, and stores
 // both in the repository.
-func (run *publishRun) storePending(path string) (*indexRequest, error) {
-	x, err := readWritten(run.repo, path)
-	if err != nil {
-		return nil, err
-	}
+func (run *publishRun) storePending(x *Index) (*indexRequest, error) {
 	if _, err := x.read(); err != nil {
 		return nil, failure.Advise(refusedf("the signer could not read the new index, so nothing is changed: %w", err), "leave out the package, or split the repository if it is too large")
 	}
