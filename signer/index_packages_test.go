@@ -230,14 +230,21 @@ func TestTheSignerReadsEachRPMOnce(t *testing.T) {
 }
 
 func TestAWithdrawnRPMIsRefusedInEveryDisguise(t *testing.T) {
-	b := newRPMBench(t, attest.IndexReport)
-	signed, release := b.releaseRPM(t, helloRPM("1"))
-	withOtherLead := slices.Clone(signed)
-	withOtherLead[10] = 'x' // This is the name in the lead, which rpm ignores.
-	b.Withdraw(t, release)
-	b.publish(t)
-	for _, file := range [][]byte{signed, withOtherLead, repotest.SignAsOther(t, rpmtest.Pack(helloRPM("1")))} {
-		b.wantRefused(t, b.indexOf(file), "hello-1-1.noarch.rpm", "it was withdrawn")
+	built := rpmtest.Pack(helloRPM("1"))
+	for _, isWholeRelease := range []bool{true, false} {
+		b := newRPMBench(t, attest.IndexReport)
+		signed, release := b.releaseRPM(t, helloRPM("1"))
+		withOtherLead := slices.Clone(signed)
+		withOtherLead[10] = 'x' // This is the name in the lead, which rpm ignores.
+		if isWholeRelease {
+			b.Withdraw(t, release)
+		} else {
+			b.LogWithdrawal(t, b.Admins[0], attest.Withdrawal{Role: attest.RoleAdmin, File: attest.SHA256(built)})
+		}
+		b.publish(t)
+		for _, file := range [][]byte{signed, withOtherLead, repotest.SignAsOther(t, built)} {
+			b.wantRefused(t, b.indexOf(file), "hello-1-1.noarch.rpm", "it was withdrawn")
+		}
 	}
 }
 

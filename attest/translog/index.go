@@ -31,6 +31,8 @@ type index struct {
 	more  map[bytesKey][]uint32
 	// shared has the SHA-512 of the files that are in more, by their SHA-256.
 	shared map[attest.Digest]attest.Digest512
+	// rpmHeaders has the SHA-256 of each decided rpm package's header, by the SHA-256 of the package.
+	rpmHeaders map[attest.Digest]attest.Digest
 	// attempts has the release that was opened last for each request.
 	attempts map[attest.Digest]uint32
 
@@ -121,6 +123,7 @@ func newIndex() index {
 		exemptNames:     map[suitePackage]Exemption{},
 		rollbacks:       map[indexName][]loggedRollback{},
 		shared:          map[attest.Digest]attest.Digest512{},
+		rpmHeaders:      map[attest.Digest]attest.Digest{},
 		attempts:        map[attest.Digest]uint32{},
 		fileWithdrawals: map[attest.Digest][]withdrawal{},
 		approvals:       newApprovals(),
@@ -359,6 +362,7 @@ func (x *index) learnDecision(at int64, fact *Fact) error {
 			x.first[key] = i
 		}
 	}
+	x.learnRPMHeaders(d.Artifacts)
 	return nil
 }
 

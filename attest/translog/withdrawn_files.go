@@ -1,6 +1,7 @@
 package translog
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -23,7 +24,8 @@ func (f *Follower) WithdrawnFile(sha256 attest.Digest) (Withdrawal, bool) {
 // requests it. These are the files that [Follower.WithdrawnFile] or [Follower.Covered] reports. The
 // result also includes files that other publishers withdrew, because an index lists their packages
 // too, unless such a file also belongs to a release that is not withdrawn. The result includes the
-// files of all lost withdrawals without that exception.
+// files of all lost withdrawals without that exception. For an rpm package, it also has the SHA-256 of
+// the header, which stays the same if somebody signs the package again.
 //
 // Its cost depends on what was withdrawn, not on the length of the log.
 func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal {
@@ -50,7 +52,27 @@ func (f *Follower) WithdrawnFiles(publisher string) map[attest.Digest]Withdrawal
 		}
 	}
 	x.eachLostFile(note)
+	for _, file := range slices.Collect(maps.Keys(files)) {
+		if header, isRPM := x.rpmHeaders[file]; isRPM {
+			note(header, files[file])
+		}
+	}
 	return files
+}
+
+// learnRPMHeaders notes the headers among the artifacts of a decision.
+func (x *index) learnRPMHeaders(artifacts []NamedBytes) {
+	headers := map[string]attest.Digest{}
+	for _, a := range artifacts {
+		if file, d := attest.SplitDerived(a.Name); d == attest.DeriveRPMHeader {
+			headers[file] = a.SHA256
+		}
+	}
+	for _, a := range artifacts {
+		if header, isRPM := headers[a.Name]; isRPM {
+			x.rpmHeaders[a.SHA256] = header
+		}
+	}
 }
 
 // WithdrawnByAdmins returns the keys of those files of [Follower.WithdrawnFiles] that an admin has
