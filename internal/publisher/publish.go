@@ -2,6 +2,7 @@ package publisher
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/deb822"
@@ -87,15 +88,19 @@ func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*Ind
 			return err
 		}
 	}
+	var refusals error
 	for _, run := range runs {
 		if err := run.joinOtherIndexes(ctx, runs); err != nil {
-			return err
+			return errors.Join(refusals, err)
 		}
-		if err := run.publishInRounds(ctx, report); err != nil {
-			return err
+		err := run.publishInRounds(ctx, report)
+		refusals = errors.Join(refusals, err)
+		// After a withdrawal, a run without packages must name all that has to leave.
+		if err != nil && (len(p.Add) > 0 || !errors.Is(err, ErrRefused)) {
+			break
 		}
 	}
-	return nil
+	return refusals
 }
 
 // publishOnce makes one new index, if that is needed.

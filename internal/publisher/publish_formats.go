@@ -20,6 +20,12 @@ func (c *Client) planRuns(p Publication) ([]*publishRun, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A restore names the index that is to join the index which the directory has already.
+	if named := targetsOf(&c.Policy.Policy, "").filter(p.Name.allows); p.Name.Index != "" && len(named) == 1 {
+		if format := named[0].Index.Format; len(p.Add)+len(p.Remove) == 0 && indexformat.CanShareDirectory(formats[0], format) {
+			formats = []policy.IndexFormat{format}
+		}
+	}
 	if len(formats) > 1 {
 		formats = c.keepFormatsWithIndex(p, formats)
 	}
@@ -113,7 +119,8 @@ func (p Publication) formats() ([]policy.IndexFormat, error) {
 	var formats []policy.IndexFormat
 	for _, f := range indexformat.All() {
 		isNamed := len(packagesFor(f, files)) > 0
-		isThere := len(files) == 0 && repository.Find(p.Dir, f.Name) != nil
+		hasIndex := func(dir string) bool { return repository.Find(dir, f.Name) != nil }
+		isThere := len(files) == 0 && (hasIndex(p.Dir) || slices.ContainsFunc(p.copies, hasIndex))
 		fits := len(formats) == 0 || indexformat.CanShareDirectory(formats[0], f.Name)
 		if isNamed && !fits {
 			return nil, failure.Usagef("packages for %s and for %s are given; publish them in two repositories", formats[0], f.Name)

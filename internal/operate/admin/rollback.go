@@ -55,7 +55,8 @@ type rollback struct {
 // wherever it has stopped. It passes the result of each index that was signed or refused to report.
 //
 // A suite can serve its releases to both apt and dnf. The first of these indexes that knows the packages says
-// which release is bad, and the other index then takes back the same release.
+// which release is bad, and the other index then takes back the same release. If a name means another release
+// for each index, nothing is changed.
 func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback, report func(*publisher.IndexResult) error) error {
 	indexes, err := as.FindIndexes(q.Index, q.Dir)
 	if err != nil {
@@ -74,9 +75,14 @@ func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback, 
 		return r, r.makePlan(ctx)
 	}
 	first, err := plan(q, indexes[0])
-	if errors.Is(err, errNotInIndex) && len(indexes) > 1 {
-		if second, other := plan(q, indexes[1]); !errors.Is(other, errNotInIndex) {
-			first, err = second, other
+	if len(indexes) > 1 {
+		second, errSecond := plan(q, indexes[1])
+		if err := first.checkSameReleases(second); err != nil {
+			return err
+		}
+		if knowledgeOf(second, errSecond) > knowledgeOf(first, err) {
+			first = second
+			err = errSecond
 		}
 	}
 	if err != nil {
@@ -180,7 +186,7 @@ func (r *rollback) checkIndex() (err error) {
 	if r.Dir != "" && !r.index.IsPublishedIn(r.Dir) {
 		err := failure.Usagef("%s has no repository that reprosign publish has written for %v", r.Dir, r.index.Name())
 		// A restore comes last, because on the wrong machine it signs an index that the real repository lacks.
-		err = failure.Advise(err, "only if no machine has the repository any more, first run `%s`", r.Invocation.Here("publish", r.Dir, "--restore"))
+		err = failure.Advise(err, "only if no machine has the repository any more, first run `%s`", r.Invocation.Here(append([]string{"publish", r.Dir, "--restore"}, r.Index.Flags()...)...))
 		err = failure.Advise(err, "if another tool manages the repository, leave out --dir; otherwise check the name of the directory")
 		return failure.Advise(err, "if the repository is on another machine, such as CI, leave out --dir here; the command then says how to finish there")
 	}

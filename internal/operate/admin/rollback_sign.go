@@ -30,7 +30,7 @@ func (s *rollbackStatements) count() int { return len(s.releases) + len(s.withdr
 func (r *rollback) findMissingStatements(ctx context.Context) (s *rollbackStatements, err error) {
 	s = &rollbackStatements{}
 	s.releases = slices.DeleteFunc(r.facts.releasesOf(r.plan.Bad), func(release *bus.ReleaseStatus) bool { return release.State == "withdrawn" })
-	s.withdraw, err = r.findBadFiles(ctx, r.facts.packagesOf)
+	s.withdraw, err = r.findBadFiles(ctx, r.packagesOfSuite)
 	if err != nil {
 		return nil, err
 	}

@@ -112,17 +112,17 @@ func beginList(file io.Reader, l List, form listForm) (*listReader, error) {
 	r.lines.Buffer(make([]byte, bufio.MaxScanTokenSize), MaxLine+len("\n"))
 	r.lines.Split(splitAfterLine)
 
-	var head string
+	var head strings.Builder
 	for range strings.Count(form.head(0), "\n") {
 		line, err := r.nextLine()
 		if err != nil {
 			return nil, err
 		}
-		head += line
+		head.WriteString(line)
 	}
-	_, count, _ := strings.Cut(head, ` packages="`)
+	_, count, _ := strings.Cut(head.String(), ` packages="`)
 	r.packages, err = strconv.Atoi(strings.TrimSuffix(count, "\">\n"))
-	if err != nil || r.packages < 0 || head != form.head(r.packages) {
+	if err != nil || r.packages < 0 || head.String() != form.head(r.packages) {
 		return nil, errOtherList
 	}
 	if r.packages > MaxPackages {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"io"
+	"maps"
 	"strings"
 	"time"
 
@@ -57,9 +58,7 @@ func (x *Index) Replace(list int, from, to string) {
 // Files returns repomd.xml, and all other files by their paths below the root of the repository.
 func (x *Index) Files() (repomd []byte, files map[string][]byte) {
 	files = map[string][]byte{}
-	for path, content := range x.Packages {
-		files[path] = content
-	}
+	maps.Copy(files, x.Packages)
 	r := rpmindex.Repomd{Date: x.Date}
 	for i, kind := range []string{"primary", "filelists", "other"} {
 		packed := Gzip(x.Lists[i])
