@@ -28,7 +28,7 @@ func (r *Repomd) Read(open func(repoindex.File) (io.ReadCloser, error), each fun
 		if err != nil {
 			return fmt.Errorf("list %s: %w", l.Name, err)
 		}
-		defer file.Close() //nolint:gocritic,revive // All lists stay open until the end.
+		defer file.Close() //nolint:gocritic // All lists stay open until the end.
 		readers[i], err = beginList(file, l, lists[i])
 		if err != nil {
 			return fmt.Errorf("list %s: %w", l.Name, err)

@@ -23,7 +23,7 @@ func (l *line) markup(parts ...string) {
 		if l.err != nil {
 			return
 		}
-		l.WriteString(part)
+		_, _ = l.WriteString(part) // A builder takes all text.
 	}
 }
 

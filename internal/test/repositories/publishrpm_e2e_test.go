@@ -69,6 +69,7 @@ func (v *mixedVendor) release(version string) {
 // wantFromDnf has dnf install hello into an empty system, with both signatures checked.
 func (v *mixedVendor) wantFromDnf(version string) {
 	v.t.Helper()
+	testkit.Require(v.t, testkit.Capabilities)
 	const repo = "[www]\nname=www\nbaseurl=file://%s\ngpgcheck=1\nrepo_gpgcheck=1\ngpgkey=file://%s file://%s\n"
 	v.Write(v.t, "repos/www.repo", fmt.Sprintf(repo, v.in("www"), v.in("certificate.asc"), v.in("packages.asc")))
 	root := v.t.TempDir()
