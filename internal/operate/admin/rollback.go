@@ -56,7 +56,7 @@ type rollback struct {
 //
 // A suite can serve its releases to both apt and dnf. The first of these indexes that knows the packages says
 // which release is bad, and the other index then takes back the same release. If a name means another release
-// for each index, nothing is changed.
+// for each index, the later release is the bad release.
 func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback, report func(*publisher.IndexResult) error) error {
 	indexes, err := as.FindIndexes(q.Index, q.Dir)
 	if err != nil {
@@ -77,10 +77,11 @@ func (c Client) RollBack(ctx context.Context, as *publisher.Client, q Rollback, 
 	first, err := plan(q, indexes[0])
 	if len(indexes) > 1 {
 		second, errSecond := plan(q, indexes[1])
-		if err := first.checkSameReleases(second); err != nil {
-			return err
+		isAhead, errAhead := second.isAheadOf(first)
+		if errAhead != nil {
+			return errAhead
 		}
-		if knowledgeOf(second, errSecond) > knowledgeOf(first, err) {
+		if isAhead || knowledgeOf(second, errSecond) > knowledgeOf(first, err) {
 			first = second
 			err = errSecond
 		}

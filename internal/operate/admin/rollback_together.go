@@ -32,19 +32,39 @@ func knowledgeOf(r *rollback, err error) knowledge {
 	return knowsTheRelease
 }
 
-// checkSameReleases refuses a name without a version if one index is ahead of the other. The rollback would
-// otherwise withdraw a good release.
-func (r *rollback) checkSameReleases(other *rollback) error {
+// isAheadOf reports whether a name without a version means a later release here than in another index. It
+// fails if it cannot tell, because the rollback might then withdraw a good release.
+func (r *rollback) isAheadOf(other *rollback) (bool, error) {
 	isOnlyName := func(q offer.Request) bool { return q.Version == "" && q.File == nil }
 	if r.plan == nil || other.plan == nil || !slices.ContainsFunc(r.requests, isOnlyName) {
-		return nil
+		return false, nil
 	}
 	if slices.Equal(r.badReleases(), other.badReleases()) {
-		return nil
+		return false, nil
+	}
+	here, isKnownHere := r.firstDecision()
+	there, isKnownThere := other.firstDecision()
+	if isKnownHere && isKnownThere {
+		return here > there, nil
 	}
 	err := failure.Usagef("the last release is %s in %v, but %s in %v; nothing was changed",
-		words.And(r.badReleases()), r.index.Name(), words.And(other.badReleases()), other.index.Name())
-	return failure.Advise(err, "name the bad version: run `%s`, or `%s`", r.command(r.Dir, r.arguments()...), r.command(r.Dir, other.arguments()...))
+		words.And(other.badReleases()), other.index.Name(), words.And(r.badReleases()), r.index.Name())
+	return false, failure.Advise(err, "name the bad version: run `%s`, or `%s`", r.command(r.Dir, other.arguments()...), r.command(r.Dir, r.arguments()...))
+}
+
+// firstDecision returns the log entry in which the bad release was first decided. It returns false if there
+// are several bad releases, or if nobody has rebuilt the bad release.
+func (r *rollback) firstDecision() (int64, bool) {
+	var entries []int64
+	for _, release := range r.facts.releasesOf(r.plan.Releases) {
+		if release.LogIndex != nil {
+			entries = append(entries, *release.LogIndex)
+		}
+	}
+	if len(r.badReleases()) != 1 || len(entries) == 0 {
+		return 0, false
+	}
+	return slices.Min(entries), true
 }
 
 func (r *rollback) badReleases() []string {
