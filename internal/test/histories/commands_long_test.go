@@ -183,8 +183,10 @@ var advisedLift = regexp.MustCompile("Have the admins run `reprosign (withdraw l
 // renewLifts follows the advice that a command gives if the admins have changed since a lift.
 func (d *commandDriver) renewLifts(s step, result outcome) outcome {
 	advice := advisedLift.FindAllStringSubmatch(result.output, -1)
+	// With the same reason in the same second, a renewal would be the very statement that the log has already.
+	reason := []string{fmt.Sprint("--reason=renewed under policy ", d.Policy.Serial)}
 	for _, match := range advice {
-		wantSuccess(d.t, d.run(append(strings.Fields(match[1]), asBothAdmins...)...))
+		wantSuccess(d.t, d.run(slices.Concat(strings.Fields(match[1]), asBothAdmins, reason)...))
 	}
 	if len(advice) > 0 {
 		d.settle()

@@ -59,7 +59,7 @@ func TestLongObjectStoreScriptSendsTheIndexForRPMLast(t *testing.T) {
 	t.Parallel()
 	w := smallStore(t)
 	order := []string{
-		"Packages/a/b/hello.rpm", "repodata/" + strings.Repeat("0", 64) + "-primary.xml.gz",
+		"repodata/" + strings.Repeat("0", 64) + "-primary.xml.gz", "Packages/a/b/hello.rpm",
 		"repodata/repomd.xml.evidence.json", "repodata/repomd.xml.asc", "repodata/repomd.xml",
 	}
 	for _, name := range order {
