@@ -43,7 +43,7 @@ type ExaminerConfig struct {
 	}
 	Store interface {
 		signedIndexStore
-		withdrawnFileStore
+		stopStore
 		// PublishFindings replaces those that the dashboard shows.
 		PublishFindings(ctx context.Context, findings []health.Finding) error
 		DiskFull() bool
@@ -82,7 +82,7 @@ type Examiner struct {
 	read     time.Time          // when the reports were read last
 	idle     map[owed]time.Time // since when each rebuilder has built nothing
 
-	searches map[attest.Digest]*withdrawnSearch // by the decision about an index
+	searches map[attest.Digest]*stoppedSearch // by the decision about an index
 }
 
 // NewExaminer returns an examiner. Call [Examiner.Run] as long as it is used.

@@ -37,6 +37,8 @@ func (s *site) WithdrawnSince(context.Context, attest.Digest) ([]attest.Digest, 
 	return s.indexes.withdrawn, nil
 }
 
+func (*site) RevokedSince(context.Context, attest.Digest) ([]string, error) { return nil, nil }
+
 func (s *site) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
 	s.indexes.reads.Add(1)
 	<-time.After(s.indexes.readTime) // synctest simulates the clock.

@@ -62,6 +62,8 @@ func (p repositoriesPage) Looks(v coordinator.IndexView) []look {
 		switch {
 		case repository.IsWithdrawal(f):
 			faults = append(faults, look{"back", "lists a withdrawn package", "notice"})
+		case repository.IsRevocation(f):
+			faults = append(faults, look{"back", "lists a package of a revoked key", "notice"})
 		case repository.IsExpiry(f) && f.Level == health.Warning:
 			faults = append(faults, look{"clock", "expires soon", "notice"})
 		case repository.IsExpiry(f) && f.Level == health.Problem:

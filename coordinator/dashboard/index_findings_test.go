@@ -60,9 +60,10 @@ func TestTheLastSignedIndexIsNotGreenWhileSomethingIsWrongWithIt(t *testing.T) {
 		finding health.Finding
 		command string
 	}{
-		"lists a withdrawn package": {indexhealth.OfWithdrawnPackages(repository, withdrawn, false), "reprosign rollback hello"},
-		"expires soon":              {indexhealth.OfExpiry(repository, attest.At(now)-9000, attest.At(now)+1000, now), "reprosign publish DIR"},
-		"expired":                   {indexhealth.OfExpiry(repository, attest.At(now)-9000, attest.At(now)-1000, now), "reprosign publish DIR"},
+		"lists a withdrawn package":        {indexhealth.OfWithdrawnPackages(repository, withdrawn, false), "reprosign rollback hello"},
+		"lists a package of a revoked key": {indexhealth.OfRevokedPackages(repository, withdrawn), "reprosign publish DIR"},
+		"expires soon":                     {indexhealth.OfExpiry(repository, attest.At(now)-9000, attest.At(now)+1000, now), "reprosign publish DIR"},
+		"expired":                          {indexhealth.OfExpiry(repository, attest.At(now)-9000, attest.At(now)-1000, now), "reprosign publish DIR"},
 	} {
 		h := newHouse(t)
 		h.signIndex(h.signIndex(attest.Digest{}, 1), 1)

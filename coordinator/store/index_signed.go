@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/reprosign/reprosign/attest"
 )
 
@@ -41,4 +43,15 @@ func (w *Writer) WithdrawnSince(ctx context.Context, decision attest.Digest) ([]
 		 ORDER BY f.sha256`, decision[:])
 	files, err := collect(rows, err, scanDigest)
 	return files, wrap("looking for files that were withdrawn after an index was decided", err)
+}
+
+// RevokedSince returns, sorted, the fingerprints of the certificates that were revoked after a decision about an index.
+func (w *Writer) RevokedSince(ctx context.Context, decision attest.Digest) ([]string, error) {
+	rows, err := w.pool.Query(ctx, `
+		SELECT DISTINCT r.certificate
+		  FROM logged_revocations r JOIN index_decisions d ON r.leaf > d.leaf
+		 WHERE d.digest = $1
+		 ORDER BY r.certificate`, decision[:])
+	fingerprints, err := collect(rows, err, pgx.RowTo[string])
+	return fingerprints, wrap("looking for keys that were revoked after an index was decided", err)
 }

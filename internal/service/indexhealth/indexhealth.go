@@ -22,9 +22,10 @@ type Repository struct{ Suite, Index string }
 
 func (r Repository) String() string { return r.Index + " of " + r.Suite }
 
-// expiryName and withdrawnName are the names of the two findings about a repository.
+// These are the names of the findings about a repository.
 func (r Repository) expiryName() string    { return r.Suite + "/" + r.Index }
 func (r Repository) withdrawnName() string { return r.expiryName() + "/withdrawn" }
+func (r Repository) revokedName() string   { return r.expiryName() + "/revoked" }
 
 // OfExpiry reports the end of a signed index with these fields Date and Valid-Until.
 //
@@ -86,11 +87,22 @@ func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bo
 	}
 }
 
+// OfRevokedPackages reports that the last signed index lists these rpm packages, which a revoked key has signed.
+func OfRevokedPackages(r Repository, packages []ListedPackage) health.Finding {
+	return health.Finding{
+		Level: health.Problem, Topic: health.Index, Name: r.revokedName(),
+		Text: fmt.Sprintf("the last signed index %v lists %s with the signature of a revoked key, such as %s",
+			r, words.Count(len(packages), "package"), path.Base(packages[0].File)),
+		Advice: "clients with your current keys cannot install such a package; when the policy has the next key, submit its source again " +
+			"and publish the package again, or remove it; `reprosign publish DIR` names the packages (docs/guides/rpm.md#when-the-key-changes)",
+	}
+}
+
 // OfUnread reports that the coordinator cannot tell whether an index lists withdrawn packages.
 func OfUnread(r Repository, cause error) health.Finding {
 	return health.Finding{
 		Level: health.Warning, Topic: health.Index, Name: r.expiryName() + "/unread", Detail: cause.Error(),
-		Text:   fmt.Sprintf("files were withdrawn after the index %v was signed, and the coordinator cannot read which packages it lists", r),
+		Text:   fmt.Sprintf("files were withdrawn or keys revoked after the index %v was signed, and the coordinator cannot read which packages it lists", r),
 		Advice: "the publisher checks the index with `reprosign publish DIR`, where DIR is the repository's directory",
 	}
 }
@@ -103,6 +115,11 @@ func (r Repository) IsExpiry(f health.Finding) bool {
 // IsWithdrawal reports whether [OfWithdrawnPackages] made the finding for this repository.
 func (r Repository) IsWithdrawal(f health.Finding) bool {
 	return f.Topic == health.Index && f.Name == r.withdrawnName()
+}
+
+// IsRevocation reports whether [OfRevokedPackages] made the finding for this repository.
+func (r Repository) IsRevocation(f health.Finding) bool {
+	return f.Topic == health.Index && f.Name == r.revokedName()
 }
 
 func appendIfNew(list []string, s string) []string {

@@ -74,6 +74,7 @@ func TestLongCustomersOfTheRPMGuideGetEveryGoodReleaseAndNothingElse(t *testing.
 	v.bringAlong(t)
 	v.rotateKey(t, "rpms.rpm", "1.4")
 	v.rotateKey(t, "rpms", "1.5")
+	v.revokeKey(t, "next15", "1.5")
 }
 
 func (v *rpmVendor) followGuide(t *testing.T) {
@@ -197,4 +198,26 @@ reprosign publish /srv/rpms`)+upload)
 	}
 	v.Run(t, names.Replace("reprosign policy edit --remove-certificate NEW/old.asc --key ADMIN --yes\nreprosign publish /srv/rpms")+upload)
 	v.release(t, version)
+}
+
+// revokeKey revokes the key that has signed the packages of one version, and follows the advice of doctor.
+func (v *rpmVendor) revokeKey(t *testing.T, certificate, version string) {
+	t.Helper()
+	names := strings.NewReplacer("OLD", "reprosign/certificates/"+certificate+".asc", "VERSION", version, "ADMIN", firstAdmin)
+	v.Run(t, names.Replace(`reprosign-signer key revoke OLD --reason compromised --out revoked.asc
+cp revoked.asc OLD
+reprosign signer add-key last --key-type rsa4096 --user-id 'Example <last@example.org>'
+reprosign policy edit --add-certificate reprosign/certificates/last.asc --beside OLD --remove-certificate OLD --key ADMIN --yes`))
+	server := examined{v.Machine}
+	server.says(t, "reprosign doctor", "lists 2 packages with the signature of a revoked key", "status 1")
+	harness.Expect(t, v.Run(t, "! reprosign publish /srv/rpms"), "hello-"+version+"-1.x86_64.rpm: the key that has signed it is revoked")
+	v.Run(t, names.Replace(`reprosign submit hello@vVERSION --suite rpms --wait --out again
+reprosign publish /srv/rpms again/*.rpm
+reprosign trust export --dir trust
+cp -r trust/web/. /srv/rpms`))
+	server.says(t, "reprosign doctor", "!revoked key", "!status 1")
+	for _, c := range v.customers {
+		v.repeatLines(t, c)
+		harness.Expect(t, c.run(t, "rpm -e hello\n"+c.forget+"\n"+c.install+" hello\nrpm -q hello"), "hello-"+version+"-1.x86_64")
+	}
 }

@@ -1,0 +1,134 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
+	"github.com/reprosign/reprosign/internal/service/indexhealth"
+)
+
+// searchTimeout bounds the search in one index.
+const searchTimeout = 10 * time.Minute
+
+// stopStore is the part of the store that tells what was withdrawn or revoked since an index was decided.
+type stopStore interface {
+	// WithdrawnSince returns, sorted, the files that were withdrawn after a decision about an index,
+	// and that the next version of the index may not list.
+	WithdrawnSince(ctx context.Context, decision attest.Digest) ([]attest.Digest, error)
+	// RevokedSince returns, sorted, the fingerprints of the certificates that were revoked after such a decision.
+	RevokedSince(ctx context.Context, decision attest.Digest) ([]string, error)
+}
+
+// stoppedPackages are the packages of a signed index that the next index may not list.
+type stoppedPackages struct {
+	withdrawn []indexhealth.ListedPackage
+	revoked   []indexhealth.ListedPackage // rpms that contain the signature of a revoked key
+}
+
+// stoppedSearch looks for withdrawn files and revoked certificates in the lists of a signed index.
+type stoppedSearch struct {
+	files        []attest.Digest // sorted
+	certificates []string        // sorted
+	before       stoppedPackages // what the previous search in the same index found
+	done         chan struct{}
+
+	// These may be read when done is closed.
+	found stoppedPackages
+	err   error
+}
+
+// searchStopped returns the search for the packages that are stopped now, and starts it if necessary.
+//
+// The lists of a distribution are large, so the examiner reads them rarely. The signer signs no index that lists a
+// stopped package, so only later withdrawals and revocations matter. While these stay the same, so does the result.
+func (e *Examiner) searchStopped(ctx context.Context, x currentIndex) (*stoppedSearch, error) {
+	files, err := e.config.Store.WithdrawnSince(ctx, x.decision)
+	if err != nil {
+		return nil, err
+	}
+	next := &stoppedSearch{files: files, done: make(chan struct{})}
+	// Only an index for rpm says which key has signed a package.
+	if x.rules.Format == policy.IndexRPM {
+		next.certificates, err = e.config.Store.RevokedSince(ctx, x.decision)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if len(next.files) == 0 && len(next.certificates) == 0 {
+		close(next.done)
+		return next, nil
+	}
+	if last := e.searches[x.decision]; last != nil {
+		if !last.isDone() || last.hasAnswered(next) {
+			return last, nil
+		}
+		next.before = last.found
+	}
+	go next.run(context.WithoutCancel(ctx), e.config.Store, x)
+	return next, nil
+}
+
+// hasAnswered reports whether a finished search has the result that the next search would have.
+func (s *stoppedSearch) hasAnswered(next *stoppedSearch) bool {
+	return s.err == nil && slices.Equal(s.files, next.files) && slices.Equal(s.certificates, next.certificates)
+}
+
+func (s *stoppedSearch) run(ctx context.Context, store pieceStore, x currentIndex) {
+	defer close(s.done)
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	unseen := make(map[attest.Digest]bool, len(s.files)) // several lists can name one file
+	for _, file := range s.files {
+		unseen[file] = true
+	}
+	s.err = readPackages(ctx, store, x.rules, x.File, func(e repoindex.Entry) error {
+		switch {
+		case unseen[e.SHA256]:
+			delete(unseen, e.SHA256)
+			s.found.withdrawn = append(s.found.withdrawn, printablePackage(e))
+		case s.hasRevokedSignature(e):
+			s.found.revoked = append(s.found.revoked, printablePackage(e))
+		}
+		return ctx.Err()
+	})
+}
+
+func (s *stoppedSearch) hasRevokedSignature(e repoindex.Entry) bool {
+	if len(s.certificates) == 0 {
+		return false
+	}
+	at, _ := rpmname.ParsePath(e.File) // The reader has refused other paths.
+	return slices.Contains(s.certificates, at.Certificate)
+}
+
+func printablePackage(e repoindex.Entry) indexhealth.ListedPackage {
+	return indexhealth.ListedPackage{
+		Name: attest.CleanReason(e.Name), Version: attest.CleanReason(e.Version), File: attest.CleanReason(e.File), Irregular: e.Irregular != "",
+	}
+}
+
+func (s *stoppedSearch) isDone() bool {
+	select {
+	case <-s.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// await returns the packages that the search has found. If ctx ends first, it returns the previous result.
+func (s *stoppedSearch) await(ctx context.Context) (stoppedPackages, error) {
+	select {
+	case <-s.done:
+	case <-ctx.Done():
+	}
+	if !s.isDone() {
+		return s.before, nil
+	}
+	return s.found, s.err
+}
