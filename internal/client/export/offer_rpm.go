@@ -87,7 +87,8 @@ type ownRPMKeys struct {
 	fingerprints []string
 }
 
-func readOwnRPMKeys(dir string) (ownRPMKeys, error) {
+// readOwnRPMKeys refuses a copy of a known certificate that is revoked, because rpm would trust that key again.
+func readOwnRPMKeys(dir string, known certificates) (ownRPMKeys, error) {
 	file := filepath.Join(dir, ownRPMKeysFile)
 	data, err := userfile.ReadSaved(file, openpgp.MaxKeyring)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -99,6 +100,13 @@ func readOwnRPMKeys(dir string) (ownRPMKeys, error) {
 	keys, err := parseOwnRPMKeys(bytes.TrimSpace(data))
 	if err != nil {
 		return ownRPMKeys{}, failure.Advise(fmt.Errorf("%s: %w", file, err), "write the file with gpg --export --armor KEY, or delete it")
+	}
+	for _, c := range known {
+		fingerprint := c.Certificate().PrimaryFingerprint()
+		if isRevoked(c) && slices.Contains(keys.fingerprints, fingerprint) {
+			return ownRPMKeys{}, failure.Advise(fmt.Errorf("%s has the certificate %s, whose signing key is revoked", file, fingerprint),
+				"write the file without that certificate, or delete the file")
+		}
 	}
 	return keys, nil
 }

@@ -196,15 +196,15 @@ func collect(ctx context.Context, trust evidence.Trust, o Options) (*keys, error
 	if err := k.findSecureBoot(ctx, o); err != nil {
 		return nil, err
 	}
-	k.ownRPMKeys, err = readOwnRPMKeys(o.Dir)
-	if err != nil {
-		return nil, err
-	}
 	revocations, err := askForRevocations(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	k.shareRevocations(revocations)
+	k.ownRPMKeys, err = readOwnRPMKeys(o.Dir, k.certificates)
+	if err != nil {
+		return nil, err
+	}
 	k.review(o)
 	k.reviewApproved(o.Warn)
 	return k, nil

@@ -2,6 +2,7 @@ package export_test
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
@@ -125,6 +127,22 @@ func TestEveryExportKeepsTheKeysOfOldRPMsAndPublishesNothingElseFromTheirFile(t 
 			t.Errorf("the export publishes %q", content)
 		}
 	}
+}
+
+func TestTheKeysOfOldRPMsCannotBringARevokedKeyBack(t *testing.T) {
+	t.Parallel()
+	a := newAdmins(t, evidencetest.Options{Index: policy.IndexRPM})
+	key := evidencetest.Certify(t, evidencetest.IndexName)
+	theft := openpgp.Revocation{Created: evidencetest.Expires.Time(), Reason: openpgp.Compromised}
+	revocation := testkit.Must(openpgp.Revoke(key, evidencetest.Ed25519("openpgp "+evidencetest.IndexName), theft))
+	a.export(a.world.Certificate.Armor(), append(key.Binary(), revocation...))
+	file := filepath.Join(a.dir, "rpm-keys.asc")
+	testkit.Check(t, os.WriteFile(file, key.Armor(), 0o600))
+	if _, err := a.try(export.Options{}); !strings.Contains(fmt.Sprint(err), "whose signing key is revoked") {
+		t.Errorf("got %v, want a refusal of the revoked key", err)
+	}
+	testkit.Check(t, os.Remove(file))
+	a.export()
 }
 
 func TestTheAddressOfANewIndexForRPMDoesNotMoveTheCustomersOfApt(t *testing.T) {
