@@ -83,7 +83,7 @@ func (s *Signer) isRevoked(fingerprint string) bool {
 // refuseCertificate returns the refusal for a certificate that [Signer.certificate] does not return.
 func (s *Signer) refuseCertificate(fingerprint string) error {
 	if s.isRevoked(fingerprint) {
-		return refusal(bus.KindUnavailable, "certificate %s is revoked; the admins must add the next one: %s", fingerprint, signingkey.AfterRevocation(fingerprint))
+		return refusal(bus.KindUnavailable, "certificate %s is revoked; the admins must add the next one, and `reprosign doctor` prints the steps (%s)", fingerprint, signingkey.ReplacementPage)
 	}
 	return refusal(bus.KindUnavailable, "certificate %s is not held by this signer; its operator must add it to the signer's configuration, or join again if another signer has it; if it is configured, `reprosign doctor` on the signer's machine says what is wrong", fingerprint)
 }

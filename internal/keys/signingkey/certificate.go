@@ -158,15 +158,23 @@ func ReplaceCommand(file, revoked string) string {
 	return fmt.Sprintf("reprosign policy edit --add-certificate %s --beside %s --remove-certificate %[2]s --key KEY", file, revoked)
 }
 
-// AfterRevocation returns the next steps for a revoked certificate that the policy names. Every
-// program gives these same steps. The signer's refusal must hold them within [attest.MaxReason].
+const (
+	addKeyCommand = "reprosign signer add-key ID --user-id TEXT"
+	rpmKeyType    = "for rpm, add --key-type rsa4096"
+)
+
+// replacementSteps says how a new key takes the place of a certificate in the policy.
+func replacementSteps(fingerprint string) string {
+	return fmt.Sprintf("run `%s` (%s), and pass the FILE that it names to `%s`; then run `reprosign trust export --dir trust` for your users",
+		addKeyCommand, rpmKeyType, ReplaceCommand("FILE", fingerprint))
+}
+
+// AfterRevocation returns the next steps for a revoked certificate that the policy names.
 func AfterRevocation(fingerprint string) string {
-	return "run `reprosign signer add-key ID --user-id TEXT`, then `" + ReplaceCommand("ID.asc", fingerprint) +
-		"`, then submit earlier releases with --again, and publish (" + ReplacementPage + ")"
+	return replacementSteps(fingerprint) + ", submit earlier releases with --again, and publish (" + ReplacementPage + ")"
 }
 
 // AfterLoss returns the next steps for a certificate that the policy names, and whose key no signer has.
 func AfterLoss(fingerprint string) string {
-	return "run `reprosign signer add-key ID --user-id TEXT`, then `" + ReplaceCommand("ID.asc", fingerprint) +
-		"` (docs/operate/lost-key.md#a-signing-key-is-lost)"
+	return replacementSteps(fingerprint) + " (docs/operate/lost-key.md#a-signing-key-is-lost)"
 }

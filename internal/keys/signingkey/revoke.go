@@ -65,15 +65,16 @@ func (y Ceremony) Revoke(ctx context.Context, r RevokeOptions) error {
 
 // adviseReplacing gives the steps of [AfterRevocation], one on each line.
 func (y Ceremony) adviseReplacing(c Certificate) {
-	addKey := "reprosign signer add-key ID --user-id TEXT"
+	addKey := addKeyCommand
 	again := "submit earlier releases with --again, and publish each repository"
 	if y.Policy().ApprovedUses(c.Fingerprint()) > 0 {
 		addKey += " --approved"
 		again = "approve the files again"
 	}
 	y.notef("Once the log has the revocation, whatever needs the key waits while the policy names it. Replace it (%s):\n  %s\n  %s\n"+
+		"  reprosign trust export --dir trust\nThe first command creates the certificate FILE; %s.\n"+
 		"If the policy has the next key already, pass only --remove-certificate. To get signatures by the next key, %s.",
-		ReplacementPage, addKey, ReplaceCommand("ID.asc", c.Fingerprint()), again)
+		ReplacementPage, addKey, ReplaceCommand("FILE", c.Fingerprint()), rpmKeyType, again)
 }
 
 // untilLogged is the advice for the time in which the log lacks a revocation.

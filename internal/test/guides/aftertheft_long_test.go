@@ -79,7 +79,7 @@ cp revoked.asc reprosign/certificates/stable.asc`)
 	harness.Expect(t, printed, addKey, replace, page)
 	p.says(t, "reprosign doctor", addKey, replace, page)
 	p.Run(t, submitTheSample)
-	p.says(t, "reprosign status reprosign-sample", addKey, replace, page)
+	p.says(t, "reprosign status reprosign-sample", "`reprosign doctor` prints the steps", page)
 
 	printed = p.Run(t, "reprosign signer add-key stable-2 --user-id Example")
 	harness.Expect(t, printed, "policy edit --add-certificate reprosign/certificates/stable-2.asc --beside", page)

@@ -43,7 +43,7 @@ reprosign restore nightly.age -i identity.txt --dir $D --trust trust/trust.json 
 	}
 	m.Run(t, "cmp revoked.asc "+restoreDir+"/certificates/stable.asc")
 
-	_, advice, _ := strings.Cut(restored, "--add-certificate ID.asc ")
+	_, advice, _ := strings.Cut(restored, "--add-certificate FILE ")
 	flags, _, _ := strings.Cut(advice, " --key KEY")
 	m.Start(t, "reprosign run "+restoreDir)
 	// The installation is not ready while it lacks the key.
