@@ -200,7 +200,8 @@ func (k Kind) Next() string {
 	case IndexDiffers, ForbiddenIndex:
 		return "install nothing from the repository, and ask the operator of the signer why it accepted the index"
 	case IndexUnknown:
-		return "check the index with reprosign verify; if its signature is valid, somebody else has the key"
+		return "if a file is missing or damaged, repair the server's copy; " +
+			"if the index is in no decision, check it with reprosign verify: a valid signature then means that somebody else has the key"
 	case DeviceCount:
 		return "treat the HSM's operator credential as stolen until its audit log explains the difference; for an OpenPGP card, ask who has used or replaced it"
 	case DeviceUnreachable:

@@ -1,11 +1,16 @@
 package publisher
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
@@ -63,6 +68,20 @@ var (
 type NotPackageError struct {
 	File    string
 	endings []string
+}
+
+// PatternsIn returns the patterns with which a shell finds the packages in a directory.
+func (e *NotPackageError) PatternsIn(dir string) string {
+	files, _ := os.ReadDir(dir) // Without any files, the first ending serves as an example.
+	everyFile := words.Shell(filepath.Clean(dir)) + "/*"
+	var patterns []string
+	for _, ending := range e.endings {
+		hasEnding := func(f os.DirEntry) bool { return strings.HasSuffix(f.Name(), ending) }
+		if slices.ContainsFunc(files, hasEnding) {
+			patterns = append(patterns, everyFile+ending)
+		}
+	}
+	return cmp.Or(strings.Join(patterns, " "), everyFile+e.endings[0])
 }
 
 // Error implements error.

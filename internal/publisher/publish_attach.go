@@ -174,7 +174,7 @@ func (a *attachment) choose(signatures []headerSignature) headerSignature {
 			return signatures[i]
 		}
 	}
-	a.Progress.Warnf("%s is %v, so clients need that key too; to get a signature of the current key, submit its source again", signatures[0].fileName, errRetired)
+	a.Progress.Warnf("%s is %v; to get a signature of the current key, submit its source again", signatures[0].fileName, errRetired)
 	return signatures[0]
 }
 
@@ -297,6 +297,14 @@ func writeSigned(file string, signature headerSignature, dir string) (string, er
 // explainUnsigned says why a package cannot get a signature. Clients would refuse to install it.
 func (a *attachment) explainUnsigned(ctx context.Context, file string, built attest.Digest) error {
 	const refusal = "dnf and zypper install only signed packages, and %s; nothing was published"
+	isWithdrawn, err := a.isWithdrawn(ctx, built)
+	if err != nil {
+		return AdviseRetry(err)
+	}
+	if isWithdrawn {
+		return failure.Advise(refusedf("it was withdrawn; nothing was published"),
+			"leave out the files of that release; `%s` shows the reason", a.Invocation.Here("status", file))
+	}
 	suites := append([]string{a.target.Suite.Name}, a.target.Index.Also...)
 	decisions, err := a.Conn.FileDecisions(ctx, suites, []attest.Digest{built})
 	if err != nil {
@@ -307,14 +315,39 @@ func (a *attachment) explainUnsigned(ctx context.Context, file string, built att
 		if err != nil {
 			return err
 		}
-		return failure.Advise(refusedf(refusal, "its release has no signature over its header"), "%s", export.SignatureAdvice(attest.DeriveRPMHeader, report))
+		return failure.Advise(refusedf(refusal, "its release has no signature over its header"), "%s", a.adviseHeaderSignature(report))
 	}
 	if err := query.WarnIfContradicted(ctx, a.Conn, built, file, a.Progress.Warnf); err != nil {
 		return AdviseRetry(err)
 	}
-	err = refusedf(refusal, "no signed release of suite "+words.Or(suites)+" has this file, or that release is withdrawn")
+	err = refusedf(refusal, "no signed release of suite "+words.Or(suites)+" has this file")
 	err = failure.Advise(err, "to offer a package that nobody has rebuilt, sign it with a key of your own (docs/guides/rpm.md#bring-along-your-packages)")
-	return failure.Advise(err, "`%s` says what has become of the file", a.Invocation.Here("status", file))
+	return failure.Advise(err, "submit its source with --wait --out DIR, and publish the packages in DIR")
+}
+
+// isWithdrawn reports whether a file was withdrawn, alone or with its release.
+func (a *attachment) isWithdrawn(ctx context.Context, built attest.Digest) (bool, error) {
+	reply, err := a.Conn.Status(ctx, bus.StatusRequest{Artifact: built})
+	switch {
+	case bus.KindOf(err) == bus.KindConflict:
+		return true, nil
+	case bus.KindOf(err) == bus.KindNotFound:
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	return reply.Release != nil && reply.Release.State == "withdrawn", nil
+}
+
+// adviseHeaderSignature says how a release gets signatures over its rpm headers. Its evidence shows only the
+// policy of that time, and the admins have usually enabled these signatures since, together with the index.
+func (a *attachment) adviseHeaderSignature(report *evidence.Report) string {
+	suite, err := a.Policy.Suite(report.Request.Suite)
+	isEnabledNow := err == nil && suite.RPMHeaders
+	if isEnabledNow && !derive.Allowed(report, attest.DeriveRPMHeader) {
+		return "the suite did not sign rpm headers at that time, but does now; submit the source again, and repeat this command"
+	}
+	return export.SignatureAdvice(attest.DeriveRPMHeader, report)
 }
 
 // signAsListed gives a downloaded package the signature with which the index lists it, and returns its path.

@@ -150,7 +150,7 @@ func hashFile(path string, r attest.Request) (attest.Artifact, error) {
 		name = verify.ArchiveName(name)
 	}
 	if _, err := verify.Describe(f, info.Size(), name, r); err != nil {
-		return attest.Artifact{}, failure.Usagef("%s: %w", path, err)
+		return attest.Artifact{}, failure.Advise(failure.Usagef("%s: %w", path, err), "if the file is left from another build, build into an empty directory, and claim that directory")
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return attest.Artifact{}, fmt.Errorf("reading %s: %w", path, err)

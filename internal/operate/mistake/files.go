@@ -202,11 +202,11 @@ func (c Command) explainPublish(err error) error {
 	case isDir(filepath.Join(given.File, "main")): // This is the pool of aptly or reprepro.
 		return failure.Advise(err, "name the packages below this directory, for example %s/*/*/*/*.deb", words.Shell(filepath.Clean(given.File)))
 	case isDir(given.File):
-		return failure.Advise(err, "name the packages in this directory, for example %s/*.deb", words.Shell(filepath.Clean(given.File)))
+		return failure.Advise(err, "name the packages in this directory, for example %s", given.PatternsIn(given.File))
 	case !osfile.NameExists(given.File):
 		return failure.Advise(err, "no file has the name %s; check the name and the current directory", given.File)
 	}
-	return failure.Advise(err, "name only the packages, without evidence or signatures, for example %s/*.deb", words.Shell(filepath.Dir(given.File)))
+	return failure.Advise(err, "name only the packages, without evidence or signatures, for example %s", given.PatternsIn(filepath.Dir(given.File)))
 }
 
 // explainVerify recognizes a directory without --dir, and arguments in the wrong order.

@@ -98,7 +98,7 @@ func TestE2EDebsAndRPMsArePublishedRolledBackAndRestoredTogether(t *testing.T) {
 	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins, "dnf --refresh distro-sync hello", "apt")
 	v.shell(failure.OK, "grep -x 'Version: 1.0' www/dists/stable/main/binary-amd64/Packages")
 	v.wantFromDnf("1.0")
-	v.shell(failure.Refused, "reprosign publish www 2.0/*.rpm", "withdrawn")
+	v.shell(failure.Refused, "reprosign publish www 2.0/*.rpm", "it was withdrawn", "leave out the files")
 
 	v.shell(failure.OK, "mv www lost && reprosign publish www lost --restore", "apt of suite stable: 2 of 2", "rpm of suite stable: 2 of 2")
 	v.shell(failure.Usage, "rm -r www && reprosign publish www 1.0 --restore", "--index apt", "--index rpm")
@@ -118,6 +118,7 @@ func TestE2EABadRPMIsNamedAndLeavesTheRepositoryAsItWas(t *testing.T) {
 	v.release("2.0")
 	v.shell(failure.OK, "reprosign publish www 1.0/*")
 	before := filesBelow(t, v.in("www"))
+	v.shell(failure.Usage, "mkdir rpms && cp 2.0/*.rpm rpms && reprosign publish www rpms", "for example rpms/*.rpm")
 	unbuilt := rpmtest.Pack(rpmtest.Package{Name: "other", Version: "1"})
 	for why, content := range map[string][]byte{
 		"payload":                      unbuilt[:len(unbuilt)-1],
@@ -150,6 +151,7 @@ func TestE2EARollbackTakesTheSameReleaseFromBothIndexesEvenIfTheyDiffer(t *testi
 	v.shell(failure.OK, "reprosign withdraw 3.0/hello_3.0_amd64.deb --as admin --key alice.pem --reason malware --yes")
 	v.shell(failure.Refused, "reprosign publish www", "hello_3.0_amd64.deb: it was withdrawn", "hello-3.0-1.x86_64.rpm: it was withdrawn")
 	v.shell(failure.OK, "reprosign rollback hello=3.0 --dir www"+bothAdmins, "www now offers hello 1.0\n")
+	v.shell(failure.Refused, "reprosign publish www 3.0/*.rpm", "it was withdrawn", "leave out the files")
 	v.release("5.0")
 	v.shell(failure.OK, "reprosign publish www 5.0/*.deb")
 	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins, "takes hello from 5.0 to 1.0")
