@@ -23,41 +23,68 @@ make test
 `
 
 var (
-	fenced = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
+	fenced = regexp.MustCompile("(?ms)^```([\\w ]*)\n(.*?)^```$")
 	// varying matches what depends on the installation, the machine and the archive: ids,
 	// architectures and versions.
 	varying = regexp.MustCompile(`\b[0-9a-f]{12,64}\b|\b(amd64|arm64)\b|\d+\.\d[\d.+~a-z-]*`)
 )
 
-// readmeStep is a command with the lines of its output that are shown.
-type readmeStep struct {
-	command string
-	shown   []string
+// fencedBlocks returns the matches of [fenced] in a file of the source tree.
+func fencedBlocks(t *testing.T, name string) [][]string {
+	t.Helper()
+	text, err := os.ReadFile(testkit.Path(name))
+	testkit.Check(t, err)
+	return fenced.FindAllStringSubmatch(string(text), -1)
 }
 
-// readmeSteps returns the commands of the example. It fails at a block that no test would run.
-func readmeSteps(t *testing.T) []readmeStep {
-	t.Helper()
-	text, err := os.ReadFile(testkit.Path("README.md"))
-	testkit.Check(t, err)
-	blocks := fenced.FindAllStringSubmatch(string(text), -1)
+// The quick start's test runs these commands, together with the steps between them.
+func TestLongCommandsOfTheREADMEComeFromTheQuickStart(t *testing.T) {
+	blocks := fencedBlocks(t, "README.md")
 	if len(blocks) == 0 || blocks[0][2] != quickStart {
 		t.Fatalf("the README's first block is not:\n%s", quickStart)
 	}
-	var steps []readmeStep
+	tested := fencedBlocks(t, "docs/start/quick-start.md")
 	for _, b := range blocks[1:] {
 		if strings.Contains(b[2], "┌") { // the diagram
 			continue
 		}
-		if b[1] != "console" || !strings.HasPrefix(b[2], "$ ") {
-			t.Fatalf("no test runs this block:\n%s", b[0])
+		containsBlock := func(other []string) bool {
+			return strings.HasPrefix(other[1], "sh ") && strings.Contains(other[2], "\n"+b[2])
+		}
+		if !slices.ContainsFunc(tested, containsBlock) {
+			t.Errorf("no test runs this block:\n%s", b[0])
+		}
+	}
+}
+
+// trialStep is a command with the lines of its output that are shown.
+type trialStep struct {
+	command string
+	shown   []string
+}
+
+// trialSteps returns the commands that set up a trial and rebuild a package of Debian.
+func trialSteps(t *testing.T) []trialStep {
+	t.Helper()
+	setup := []trialStep{
+		{command: "bin/reprosign init --name log.example.org --user-id Example --hsm software --dir /var/tmp/trial"},
+		{command: "bin/reprosign run /var/tmp/trial"},
+		{command: "export REPROSIGN_CONFIG=/var/tmp/trial/config.toml"},
+	}
+	var steps []trialStep
+	for _, b := range fencedBlocks(t, "docs/start/one-machine.md") {
+		if b[1] != "console" {
+			continue
 		}
 		for _, step := range strings.Split("\n"+b[2], "\n$ ")[1:] {
 			lines := strings.Split(strings.TrimSpace(step), "\n")
-			steps = append(steps, readmeStep{lines[0], lines[1:]})
+			steps = append(steps, trialStep{lines[0], lines[1:]})
 		}
 	}
-	return steps
+	if len(steps) == 0 {
+		t.Fatal("one-machine.md has no console block")
+	}
+	return slices.Concat(setup, steps)
 }
 
 // debianMachine returns a machine that says it runs a release of Debian, and has the programs in
@@ -78,12 +105,12 @@ ln -s `+one.Guide.Dir+`/bin bin`)
 	return one
 }
 
-// followREADME runs the example's commands in their order, and compares their output.
-func followREADME(t *testing.T, m *harness.Machine) {
+// followTrial runs the example's commands in their order, and compares their output.
+func followTrial(t *testing.T, m *harness.Machine) {
 	t.Helper()
 	unlock := sync.OnceFunc(harness.LockPorts(t))
 	defer unlock()
-	for _, step := range readmeSteps(t) {
+	for _, step := range trialSteps(t) {
 		var printed string
 		switch variable, exports := strings.CutPrefix(step.command, "export "); {
 		case exports: // each command has a shell of its own
@@ -111,11 +138,11 @@ func followREADME(t *testing.T, m *harness.Machine) {
 	}
 }
 
-func TestLongCommandsOfTheREADMEPrintWhatItShows(t *testing.T) {
-	t.Run("Debian 13", func(t *testing.T) { followREADME(t, debianMachine(t, "trixie")) })
+func TestLongATrialRebuildsAPackageOfDebianAsThePageShows(t *testing.T) {
+	t.Run("Debian 13", func(t *testing.T) { followTrial(t, debianMachine(t, "trixie")) })
 	t.Run("Debian 12", func(t *testing.T) {
 		one := debianMachine(t, "bookworm")
-		followREADME(t, one)
+		followTrial(t, one)
 
 		// The screenshot shows this release.
 		printed := one.Run(t, "! reprosign submit pkg:deb/debian/hello --suite stable --wait")
