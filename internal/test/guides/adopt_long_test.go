@@ -63,7 +63,8 @@ func TestLongAVendorReachesConfirmedBuildsAndAddsAPartnerAsThePageSays(t *testin
 	ci.Run(t, "reprosign build hello_1.2.dsc --no-environment --out built")
 	harness.Expect(t, ci.Run(t, submit+"--claim built"), "hello 1.2 amd64 (stable): signed, verified")
 
-	harness.Expect(t, follow("4-add-a-partner"), "which is normal until a policy adds it", "policy 5 is accepted",
+	g.Follow(t, "start/add-operators.md#invite-the-operator", func(*harness.Machine, string) {})
+	harness.Expect(t, follow("4-add-a-partner"), "policy 6 is accepted",
 		"hello 1.1 amd64 (stable): signed, verified", "hello 1.0 amd64 (stable): signed, verified", "ok: ./apt")
 	printed = ci.Run(t, "reprosign submit hello_1.3.dsc --suite stable --claim hello_1.3_all.deb --wait")
 	harness.Expect(t, printed, "hello 1.3 amd64 (stable): signed, verified")

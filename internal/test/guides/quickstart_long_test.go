@@ -131,8 +131,8 @@ func (v *vendor) rollBack(t *testing.T) {
 func (v *vendor) addPartner(t *testing.T) {
 	t.Helper()
 	const step = "start/adopt.md#4-add-a-partner"
+	v.follow(t, "start/add-operators.md#invite-the-operator")
 	v.follow(t, step)
-	v.partner.Ready(t)
 	harness.Expect(t, v.server.Run(t, harness.Block(t, step, "tags")), "widget 1.1.0 amd64 (stable): signed, verified")
 	v.storeSecret(t)
 	if printed := v.release(t, "1.3.0"); strings.Contains(printed, "insecure") {
