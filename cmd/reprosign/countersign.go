@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/operate/approve"
+	"github.com/reprosign/reprosign/internal/operate/countersign"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
@@ -98,49 +99,45 @@ func (s *countersigning) run(ctx context.Context) error {
 
 func (s *countersigning) signNextPolicy(ctx context.Context) error {
 	f := proposalFlags{keys: s.keys, yes: s.yes, out: policyedit.SignedFile(s.file)}
-	if s.policy == nil && len(s.keys) == 0 {
-		return failure.Usagef("no key; pass your key with --key FILE")
-	}
 	if s.policy == nil {
-		err := s.signPolicy(ctx, s.file, policySigning{keys: s.keys, out: f.out, force: true, previousFlag: "--trust", confirm: s.confirmPolicy(s.yes)})
-		if err == nil {
-			s.Hintf("send %s back to the admin who sent it to you", shellPath(f.out))
-		}
-		return err
-	}
-	next, err := policyedit.Read(s.file)
-	if err != nil {
-		return err
+		return s.signPolicyWithoutTrust(ctx, f.out)
 	}
 	p := s.newProposal(f)
+	p.Submit = s.policySubmitter()
+	var err error
 	if s.isOnline {
-		err = s.askCoordinator(ctx, f, &p)
+		err = p.AskCoordinator(ctx, s.policyLookup(f))
 	} else {
 		err = p.ReadCurrent(s.settings.Trust, "trust")
 	}
 	if err != nil {
 		return err
 	}
-	// No coordinator accepts a new key for its log from a submission.
-	changesLog := next.Log.Key.Fingerprint() != p.Current.Log.Key.Fingerprint()
-	if s.isOnline && !changesLog {
-		p.Submit = s.policySubmitter()
-	}
-	r, err := p.Continue(ctx, s.file)
+	r, err := countersign.Policy(ctx, s.file, p, s.isOnline)
 	if err != nil {
 		return err
 	}
-	// A restore keeps the admins, so they count even if the trust file is too old to know them.
-	completesRestore := setup.BeginsRestoredLog(next.Policy) && r.State != policyedit.Submitted && policyedit.Count(r.Admins, r.Envelope).Missing == 0
-	switch {
-	case completesRestore:
+	switch r.Next {
+	case countersign.FinishRestore:
 		s.Hintf("%s has enough signatures; it must be beside config.toml on the restored machine, where this finishes the restore: `reprosign restore --in-place%s`",
 			shellPath(r.File), restoredDirFlag(r.File))
-	case r.State == policyedit.Signed && changesLog && s.isOnline:
+	case countersign.SwitchLog:
 		s.Hintf("%s has enough signatures; it changes the log's key, so send it back to the admin who runs reprosign log switch", shellPath(r.File))
-	default:
-		s.reportProposed(f, p, r)
+	case countersign.AsUsual:
+		s.reportProposed(f, r.Proposal, r.Result)
 	}
+	return nil
+}
+
+func (s *countersigning) signPolicyWithoutTrust(ctx context.Context, out string) error {
+	if len(s.keys) == 0 {
+		return failure.Usagef("no key; pass your key with --key FILE")
+	}
+	signing := policySigning{keys: s.keys, out: out, force: true, previousFlag: "--trust", confirm: s.confirmPolicy(s.yes)}
+	if err := s.signPolicy(ctx, s.file, signing); err != nil {
+		return err
+	}
+	s.Hintf("send %s back to the admin who sent it to you", shellPath(out))
 	return nil
 }
 

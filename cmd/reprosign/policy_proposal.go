@@ -95,7 +95,7 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 	} else {
 		err = a.adoptSettings(f.keys)
 		if err == nil {
-			err = a.askCoordinator(ctx, f, &p)
+			err = p.AskCoordinator(ctx, a.policyLookup(f))
 		}
 	}
 	if err == nil && f.ownKey && p.Keys == nil {
@@ -184,32 +184,13 @@ func (a *app) adoptSettings(keys []string) error {
 	return a.loadSettings()
 }
 
-// askCoordinator gives a proposal the policy in force, and the policies before it.
-func (a *app) askCoordinator(ctx context.Context, f proposalFlags, p *policyedit.Proposal) error {
-	conn, err := a.connect(ctx)
-	if bus.KindOf(err) == bus.KindDenied && f.continued && a.settings.Role == string(bus.RoleRebuilder) {
-		// The policy that admits a new admin to the bus may need that admin's signature.
-		err = p.ReadCurrent(a.settings.Trust, "trust")
-		if err == nil {
-			a.Notef("the bus does not admit %s yet, so the changes are shown relative to policy %d, which you trust", a.settings.Name, p.Current.Serial)
-		}
-		return err
+// policyLookup returns how the person's settings lead to the policy in force.
+func (a *app) policyLookup(f proposalFlags) policyedit.Lookup {
+	return policyedit.Lookup{
+		Connect: a.connect, Newest: a.newestPolicy,
+		Party: bus.Identity{Role: bus.Role(a.settings.Role), Name: a.settings.Name}, TrustFile: a.settings.Trust,
+		IsContinued: f.continued, Theft: f.theft,
 	}
-	if err != nil {
-		return failure.Advise(err, "without a coordinator, name the policy in force with --policy")
-	}
-	defer conn.Close()
-	p.Current, err = a.newestPolicy(ctx, conn)
-	if err != nil {
-		return err
-	}
-	if f.theft.Keys != nil {
-		releases, _ := conn.ListReleases(ctx, bus.ListRequest{}) // only for a warning, so a failure must not stop the declaration
-		f.theft.Review(releases, a.Warnf)
-	}
-	all, err := conn.Policies(ctx, bus.PolicyRequest{})
-	p.Earlier = all.Policies
-	return err
 }
 
 // reportProposed says what to do next with the policy after the current one, and returns the

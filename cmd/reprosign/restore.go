@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/pure/witnesscount"
 )
 
 func (a *app) restoreCommand() *cobra.Command {
@@ -227,7 +228,7 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	a.PrintStep("ok", fmt.Sprintf("policy %d, in %s, ends that log and continues its entries in %s", r.Next.Serial, r.Next.File, r.Next.Log.Origin))
 	a.Hintf("never start a copy of the installation from before this restore")
 	if witnesses := r.Next.Witnesses; !witnesses.IsZero() {
-		needed := max(witnesses.Quorum, len(witnesses.Keys)-witnesses.Quorum+1) // so many confirm the size of the log at a start
+		needed := witnesscount.ToStart(len(witnesses.Keys), witnesses.Quorum)
 		a.Warnf("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json (with its --dir, if any) and restarts, or replaces the old key in logs by %s",
 			needed, strings.Join(witnesses.Names(), ", "), shellPath(r.PolicyFile()), r.Next.Log.Key)
 	}

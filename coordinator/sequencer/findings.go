@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/pure/witnesscount"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -72,10 +73,11 @@ func (s *Sequencer) examineWitnesses() []health.Finding {
 			reachable++
 		}
 	}
+	needed := witnesscount.ToStart(len(r.set.Keys), r.set.Quorum)
 	findings := make([]health.Finding, len(all))
 	for i, w := range all {
 		findings[i] = w.finding()
-		if needed := max(r.set.Quorum, r.vouchers()); w.url == "" && reachable < needed {
+		if w.url == "" && reachable < needed {
 			findings[i].Level = health.Stopped
 			findings[i].Text += ", and the log requires " + words.Count(needed, "witness")
 		}

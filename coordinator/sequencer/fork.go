@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/internal/optional"
+	"github.com/reprosign/reprosign/internal/pure/witnesscount"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -43,7 +44,8 @@ func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 		return err
 	}
 	const what = "waiting for witnesses to confirm the size of the log before anything is signed"
-	_, err = s.round(ctx, r, what, r.vouchers(), func(ctx context.Context, w *witness) answer {
+	needed := witnesscount.ToVouch(len(r.set.Keys), r.set.Quorum)
+	_, err = s.round(ctx, r, what, needed, func(ctx context.Context, w *witness) answer {
 		return answer{err: s.vouches(ctx, w, empty)}
 	})
 	s.checked = err == nil

@@ -23,10 +23,6 @@ type rule struct {
 
 func (r rule) witnessed() bool { return r.set.Quorum > 0 }
 
-// vouchers is how many witnesses must say that they know of nothing larger
-// before anything is signed: so many that one of them was in every quorum.
-func (r rule) vouchers() int { return len(r.set.Keys) - r.set.Quorum + 1 }
-
 // rule returns what is in force. It reads the policies anew: the entry of a
 // policy that brings another log key must not come under a checkpoint of the
 // key before.
