@@ -9,5 +9,6 @@
 // vote through them. Indexes and approvals have no votes; job*.go has the steps that they share
 // with releases.
 //
-// Call [New] first, then [Coordinator.Prepare] and [Coordinator.Run].
+// This package is not a library: [New] needs a bus whose types are internal to this module. To have a
+// coordinator, run the program reprosign-coordinator. To verify its results, use package attest/evidence.
 package coordinator

@@ -1,5 +1,5 @@
-// Package store keeps the coordinator's state in PostgreSQL. It holds all SQL of the
-// project and is the only importer of pgx.
+// Package store keeps the coordinator's state in PostgreSQL. It holds all queries of the coordinator
+// and the dashboard. Package migrations has the schema.
 //
 // # Two types for two rights
 //
