@@ -44,6 +44,8 @@ type ExaminerConfig struct {
 	Store interface {
 		signedIndexStore
 		stopStore
+		// IndexSigners returns the fingerprints of the certificates that have signed the index of a decision.
+		IndexSigners(ctx context.Context, decision attest.Digest) ([]string, error)
 		// PublishFindings replaces those that the dashboard shows.
 		PublishFindings(ctx context.Context, findings []health.Finding) error
 		DiskFull() bool

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -14,8 +15,8 @@ import (
 // takes longer goes on, and a later examination reports its result.
 const searchPatience = time.Second
 
-// examineIndexes reports on the last signed version of each index: when it expires, and which
-// of its packages have been stopped since.
+// examineIndexes reports on the last signed version of each index: when it expires, whether its key
+// is still in the policy, and which of its packages have been stopped since.
 func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error) {
 	indexes, err := currentIndexes(ctx, e.config.Store, e.config.Trust)
 	if err != nil {
@@ -32,12 +33,20 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 
 	waiting, cancel := context.WithTimeout(ctx, searchPatience)
 	defer cancel()
-	several := countIndexes(&e.config.Trust.Newest().Policy) > 1
+	newest := &e.config.Trust.Newest().Policy
+	several := countIndexes(newest) > 1
 	var findings []health.Finding
 	for _, x := range indexes {
 		repository := indexhealth.Repository{Suite: x.Suite, Index: x.Index}
 		if !x.ValidUntil.IsZero() {
 			findings = append(findings, indexhealth.OfExpiry(repository, x.Date, x.ValidUntil, time.Now()))
+		}
+		signers, err := e.config.Store.IndexSigners(ctx, x.decision)
+		if err != nil {
+			return nil, err
+		}
+		if haveAllLeft(signers, newest, repository) {
+			findings = append(findings, indexhealth.OfRemovedKey(repository))
 		}
 		listed, err := searches[x.decision].await(waiting)
 		if err != nil {
@@ -51,6 +60,16 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 		}
 	}
 	return findings, nil
+}
+
+// haveAllLeft reports whether a policy names none of these certificates for a repository's index.
+func haveAllLeft(fingerprints []string, p *policy.Policy, r indexhealth.Repository) bool {
+	suite, err := p.Suite(r.Suite)
+	if err != nil {
+		return false // A new policy has just removed the suite.
+	}
+	hasSigned := func(c policy.Certificate) bool { return slices.Contains(fingerprints, c.Fingerprint) }
+	return !slices.ContainsFunc(suite.IndexCertificates(r.Index), hasSigned)
 }
 
 func countIndexes(p *policy.Policy) (count int) {

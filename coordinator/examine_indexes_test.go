@@ -23,6 +23,7 @@ import (
 // signedIndexes is what the store of a site knows of indexes.
 type signedIndexes struct {
 	last      []*attest.Envelope
+	signers   []string
 	files     map[attest.Digest]string
 	withdrawn []attest.Digest
 	readTime  time.Duration // of each file
@@ -38,6 +39,10 @@ func (s *site) WithdrawnSince(context.Context, attest.Digest) ([]attest.Digest, 
 }
 
 func (*site) RevokedSince(context.Context, attest.Digest) ([]string, error) { return nil, nil }
+
+func (s *site) IndexSigners(context.Context, attest.Digest) ([]string, error) {
+	return s.indexes.signers, nil
+}
 
 func (s *site) Piece(_ context.Context, p bus.PieceOf) ([]byte, error) {
 	s.indexes.reads.Add(1)
@@ -65,6 +70,7 @@ func (s *site) signIndex(t *testing.T, lifetime time.Duration, packages ...evide
 	}
 	s.indexes.last = []*attest.Envelope{testkit.Must(d.Seal(key))}
 	s.indexes.files = map[attest.Digest]string{file.SHA256: release, attest.SHA256([]byte(list)): list}
+	s.indexes.signers = []string{evidencetest.Certify(t, "archive").Fingerprint()}
 	s.indexes.withdrawn = nil
 }
 
@@ -126,6 +132,20 @@ func TestAnIndexWarnsOnlyInTheLastQuarterOfItsLifetime(t *testing.T) {
 			wantNoIndexFault(t, e)
 		})
 	}
+}
+
+func TestAnIndexIsAProblemWhileNoneOfItsKeysIsInThePolicy(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, e := newSite(t, withExemptNames(t))
+		s.signIndex(t, 0, hello)
+		current := s.indexes.signers[0]
+		removed := evidencetest.Certify(t, "removed").Fingerprint()
+		s.indexes.signers = []string{removed}
+		wantIndexFault(t, e, health.Problem, "main of stable is signed only by a key that has left the policy", "`reprosign publish DIR`")
+		s.indexes.signers = []string{removed, current}
+		wantNoIndexFault(t, e)
+	})
 }
 
 func TestAnIndexThatThePolicyLacksCausesNoFinding(t *testing.T) {

@@ -64,6 +64,8 @@ func (p repositoriesPage) Looks(v coordinator.IndexView) []look {
 			faults = append(faults, look{"back", "lists a withdrawn package", "notice"})
 		case repository.IsRevocation(f):
 			faults = append(faults, look{"back", "lists a package of a revoked key", "notice"})
+		case repository.IsRemovedKey(f):
+			faults = append(faults, look{"back", "signed only by a removed key", "notice"})
 		case repository.IsExpiry(f) && f.Level == health.Warning:
 			faults = append(faults, look{"clock", "expires soon", "notice"})
 		case repository.IsExpiry(f) && f.Level == health.Problem:

@@ -21,6 +21,14 @@ func (w *Writer) LastSignedIndexes(ctx context.Context) ([]*attest.Envelope, err
 	return decisions, wrap("reading the last signed indexes", err)
 }
 
+// IndexSigners returns the fingerprints of the certificates that have signed the index of a decision.
+func (w *Writer) IndexSigners(ctx context.Context, decision attest.Digest) (fingerprints []string, err error) {
+	err = w.pool.QueryRow(ctx, `
+		SELECT array_remove(ARRAY[certificate, second_certificate]::text[], NULL) FROM index_signed WHERE decision = $1`,
+		decision[:]).Scan(&fingerprints)
+	return fingerprints, wrap("reading which keys have signed an index", err)
+}
+
 // WithdrawnSince returns, sorted, the files that were withdrawn after a decision about an index, and
 // that the next version of the index may not list.
 //

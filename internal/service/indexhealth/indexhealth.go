@@ -17,6 +17,9 @@ import (
 // mostWithdrawn is how many withdrawn packages a finding names.
 const mostWithdrawn = 5
 
+const howToRenew = "the publisher renews it with `reprosign publish DIR`, where DIR is the repository's directory; " +
+	"if another tool, such as reprepro or aptly, writes the repository, have that tool write the index again"
+
 // Repository names a repository index as the policy does.
 type Repository struct{ Suite, Index string }
 
@@ -26,6 +29,7 @@ func (r Repository) String() string { return r.Index + " of " + r.Suite }
 func (r Repository) expiryName() string    { return r.Suite + "/" + r.Index }
 func (r Repository) withdrawnName() string { return r.expiryName() + "/withdrawn" }
 func (r Repository) revokedName() string   { return r.expiryName() + "/revoked" }
+func (r Repository) keyName() string       { return r.expiryName() + "/key" }
 
 // OfExpiry reports the end of a signed index with these fields Date and Valid-Until.
 //
@@ -35,9 +39,17 @@ func OfExpiry(r Repository, date, validUntil attest.Time, now time.Time) health.
 	lifetime := validUntil.Time().Sub(date.Time())
 	return health.Expiry{
 		Topic: health.Index, Name: r.expiryName(), What: "the index " + r.String(), Ends: validUntil, Notice: min(health.Notice, lifetime/4), After: health.Problem,
-		Advice: "clients refuse an expired index; the publisher renews it with `reprosign publish DIR`, where DIR is the repository's directory; " +
-			"if another tool, such as reprepro or aptly, writes the repository, have that tool write the index again",
+		Advice: "clients refuse an expired index; " + howToRenew,
 	}.At(now)
+}
+
+// OfRemovedKey reports that the policy no longer names any key that has signed the last signed index.
+func OfRemovedKey(r Repository) health.Finding {
+	return health.Finding{
+		Level: health.Problem, Topic: health.Index, Name: r.keyName(),
+		Text:   fmt.Sprintf("the last signed index %v is signed only by a key that has left the policy", r),
+		Advice: "clients with your current keys refuse it; " + howToRenew,
+	}
 }
 
 // ListedPackage is a package in a repository index. Its fields must be safe to print.
@@ -120,6 +132,11 @@ func (r Repository) IsWithdrawal(f health.Finding) bool {
 // IsRevocation reports whether [OfRevokedPackages] made the finding for this repository.
 func (r Repository) IsRevocation(f health.Finding) bool {
 	return f.Topic == health.Index && f.Name == r.revokedName()
+}
+
+// IsRemovedKey reports whether [OfRemovedKey] made the finding for this repository.
+func (r Repository) IsRemovedKey(f health.Finding) bool {
+	return f.Topic == health.Index && f.Name == r.keyName()
 }
 
 func appendIfNew(list []string, s string) []string {
