@@ -31,10 +31,14 @@ func (in installation) signerHasMoved(answers []answer, findings []health.Findin
 func (in installation) withoutSigner(findings []health.Finding) (installation, []health.Finding) {
 	in.parts = slices.DeleteFunc(slices.Clone(in.parts), func(p part) bool { return p.kind == signer })
 	findings = slices.DeleteFunc(findings, func(f health.Finding) bool { return f.Topic == health.Process && f.Role == health.RoleSigner })
-	// A signer that has just stopped looks the same, until the coordinator asks it again.
-	return in, append(findings, health.Finding{
-		Level: health.Note, Topic: health.Signer, Name: "moved",
-		Text:   "this machine has the configuration of a signer that was moved, or that has just stopped",
-		Advice: "only if you have moved the signer, delete its files with `reprosign signer remove`; otherwise run `reprosign doctor` again",
-	})
+	moved := health.Finding{Level: health.Note, Topic: health.Signer, Name: "moved"}
+	if in.HasHandedOverSigner() {
+		moved.Text = "this machine has the configuration of a signer that was moved"
+		moved.Advice = "when the new signer has signed, delete the old signer's files with `reprosign signer remove`"
+	} else {
+		// A signer that has just stopped looks like a signer that was moved by hand, until the coordinator asks it again.
+		moved.Text = "the signer of this machine has just stopped, or runs on another machine"
+		moved.Advice = "run `reprosign doctor` again in a minute; this note stays only if the signer runs elsewhere"
+	}
+	return in, append(findings, moved)
 }

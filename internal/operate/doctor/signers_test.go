@@ -13,7 +13,7 @@ func TestASignerThatDoesNotRunHereStopsSigningOnlyIfNoOtherWorks(t *testing.T) {
 	for coordinatorSays, text := range map[string]string{
 		`{"level":"problem","topic":"signer"}`:            "stopped: process signer does not answer",
 		`{"level":"ok","topic":"signer","name":"second"}`: "problem: process signer does not answer",
-		`{"level":"ok","topic":"signer"}`:                 "note: this machine has the configuration of a signer that was moved, or that has just stopped",
+		`{"level":"ok","topic":"signer"}`:                 "note: the signer of this machine has just stopped",
 	} {
 		said := examine(t, map[string]string{
 			"coordinator.toml":             fmt.Sprintf("listen = %q", answering(t, 200, `{"started":true,"findings":[`+coordinatorSays+`]}`)),
@@ -24,4 +24,14 @@ func TestASignerThatDoesNotRunHereStopsSigningOnlyIfNoOtherWorks(t *testing.T) {
 			t.Errorf("want %q, got:\n%s", text, said)
 		}
 	}
+}
+
+func TestASignerCountsAsMovedOnceItHasHandedOverItsKeys(t *testing.T) {
+	t.Parallel()
+	said := examine(t, map[string]string{
+		"coordinator.toml":           fmt.Sprintf("listen = %q", answering(t, 200, `{"started":true,"findings":[{"level":"ok","topic":"signer"}]}`)),
+		"signer.toml":                fmt.Sprintf("listen = %q", boxtest.Address(t)),
+		"private/signer/handed-over": "",
+	})
+	want(t, said, "note: this machine has the configuration of a signer that was moved")
 }

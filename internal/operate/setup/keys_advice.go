@@ -25,7 +25,7 @@ func (o KeyOwner) UnknownKeysAdvice() []string {
 		fmt.Sprintf("if %s is new, and has never been admitted, an admin adds it with `reprosign policy edit --add %s --key KEY`; "+
 			"a separate bus must also have loaded that policy", o.Name, words.Shell(request)),
 		fmt.Sprintf("if these keys have worked before, the admins have retired them: use the newer keys of %s, and do not send the old request again", o.Name),
-		"if nobody has newer keys, " + o.NewKeysAdvice(),
+		fmt.Sprintf("if nobody has newer keys, %s; if the admins have removed %s from the policy, they pass --add instead of --replace-key", o.NewKeysAdvice(), o.Name),
 	}
 }
 

@@ -25,6 +25,9 @@ import (
 // handedOverFile has the [signerSecrets.digest] of the last invitation for a move.
 func (p Place) handedOverFile() string { return p.Private(signerName, "handed-over") }
 
+// HasHandedOverSigner reports whether reprosign invite signer --move has run here.
+func (p Place) HasHandedOverSigner() bool { return osfile.NameExists(p.handedOverFile()) }
+
 // removingFile exists from the first deletion of a signer's files until the last.
 func (p Place) removingFile() string { return p.Public("signer-removal-unfinished") }
 

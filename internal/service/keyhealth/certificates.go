@@ -47,7 +47,8 @@ func Unusable(file string, why error) health.Finding {
 	name := filepath.Base(file)
 	return health.Finding{
 		Level: health.Problem, Topic: health.Certificate, Name: name, Text: "the signer cannot use the certificate file " + name, Detail: why.Error(),
-		Advice: "put a valid file there, or remove its table [[certificate]] from the signer's configuration",
+		Advice: "the file is public, so you need no new key: copy it back from a backup, or from the directory of reprosign trust export; " +
+			"if you no longer use the key, remove its table [[certificate]] from the signer's configuration",
 	}
 }
 
@@ -115,8 +116,9 @@ func (h Held) at(fingerprint, users string, now time.Time) health.Finding {
 	f := health.Finding{Level: health.Problem, Topic: health.Certificate, Name: fingerprint}
 	if h.Certificate == nil {
 		f.Text = fmt.Sprintf("the signer lacks certificate %s of %s", fingerprint, users)
-		f.Advice = "if another signer has it, run `reprosign invite signer` there, and `reprosign join` again on this signer (docs/operate/signers.md); " +
-			"otherwise it needs a table [[certificate]] in the signer's configuration, and its key in the device; if no signer has the key, " + signingkey.AfterLoss(fingerprint)
+		f.Advice = "if its file was deleted or damaged, copy the file back; " +
+			"if another signer has it, run `reprosign invite signer` there, and `reprosign join` again on this signer (docs/operate/signers.md); " +
+			"otherwise it needs a table [[certificate]] in the signer's configuration, and its key in the device; only if no device has the key, " + signingkey.AfterLoss(fingerprint)
 		return f
 	}
 	file := fileName(h.File, fingerprint)

@@ -25,7 +25,7 @@ func TestLongDoctorNamesReplicasAndMonitorsOnEachMachine(t *testing.T) {
 	}
 	p.Run(t, "cp /srv/r/signer.toml /srv")
 	startSigner("1")
-	p.says(t, "reprosign doctor /srv/r", "a signer that was moved", "status 0")
+	p.says(t, "reprosign doctor /srv/r", "runs on another machine", "!signer remove", "status 0")
 	p.Run(t, "rm /srv/r/signer.toml")
 	startSigner("2")
 	p.says(t, "reprosign doctor /srv/s2 -o json | grep -c 'signer signer/.* works'", "2\n")

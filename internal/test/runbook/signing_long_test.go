@@ -88,3 +88,36 @@ func TestLongAKeyThatIsRevokedDuringARotationIsOnlyRemoved(t *testing.T) {
 	s.server.Run(t, "gpgv --keyring ./next.pgp apt/dists/*/InRelease")
 	s.server.await(t, "reprosign doctor", 0)
 }
+
+func TestLongAnIndexOfARemovedKeyIsSignedAgain(t *testing.T) {
+	t.Parallel()
+	const (
+		old  = serverDir + "/certificates/stable.apt.asc"
+		next = serverDir + "/certificates/next.asc"
+	)
+	s := newSite(t, options{})
+	s.release(t, "hello", "1.0")
+	s.server.Run(t, "reprosign signer add-key next --user-id Next")
+	s.editPolicy(t, "--add-certificate "+next+" --beside "+old+" --remove-certificate "+old)
+
+	found := s.server.await(t, "reprosign doctor", 1, "is signed only by a key that has left the policy")
+	s.server.paste(t, found, "reprosign publish", "DIR", "apt").want(t, 0)
+
+	s.server.Run(t, "gpg --dearmor <"+next+" >next.pgp")
+	s.server.Run(t, "gpgv --keyring ./next.pgp apt/dists/*/InRelease")
+	s.server.await(t, "reprosign doctor", 0)
+}
+
+func TestLongADeletedCertificateIsCopiedBackFromTheExport(t *testing.T) {
+	t.Parallel()
+	const file = serverDir + "/certificates/stable.asc"
+	s := newSite(t, options{})
+	s.server.Run(t, "reprosign trust export --dir exported")
+	s.server.Run(t, "rm "+file)
+
+	s.server.await(t, "reprosign doctor", 1, "cannot use the certificate file stable.asc", "you need no new key")
+	s.server.Run(t, "cp exported/stable.asc "+file)
+
+	s.server.await(t, "reprosign doctor", 0)
+	s.release(t, "hello", "1.0")
+}
