@@ -9,6 +9,7 @@ TOOL     := $(GO) tool -modfile=tools/check.mod
 # A count, not a time: go test may take the end of a time for a failure.
 FUZZTIME ?= 5000x
 ARGS     ?=
+PARTS    ?=
 RACE     ?=
 TEST      = GO="$(GO)" RACE="$(RACE)" .ci/test
 
@@ -113,12 +114,8 @@ test-e2e: ## Test crashes, replicas, restores, the first guide and upgrades; RAC
 	@$(TEST) -p $$(nproc) -parallel 2 -timeout 1h -tags e2e -run '^TestE2E' $$(.ci/packages TestE2E)
 
 .PHONY: test-long
-test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME
-	@.ci/setup long
-	@$(TEST) -timeout 4h -tags e2e,long -run '^TestLong' $$(.ci/packages TestLong)
-	@# With the tag long, these tests upgrade from every released version, not only from the oldest and the newest.
-	@$(TEST) -timeout 4h -tags e2e,long -run '^TestE2E' ./internal/test/upgrade
-	@GO="$(GO)" .ci/fuzz $(FUZZTIME)
+test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME; PARTS="guides fuzz" runs only these parts
+	@GO="$(GO)" RACE="$(RACE)" FUZZTIME="$(FUZZTIME)" .ci/long $(PARTS)
 
 .PHONY: test-image
 test-image: ## As root: build the signer's image, and boot it in QEMU

@@ -12,9 +12,9 @@ concurrency:
   group: slow-tests-${{ github.ref }}
 
 jobs:
-  # GitHub ends a job after six hours, so each target has a job of its own.
+  # GitHub ends a job after six hours, so each target and each part of the long tests has a job of its own.
   make:
-    name: make ${{ matrix.target }}
+    name: make ${{ matrix.target }} ${{ matrix.part }}
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     permissions:
@@ -22,8 +22,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test-long, test-portable, test-future, test-image]
+        target: [test-long]
+        part: [programs, guides, projects, packages, repositories, clients, histories, faults, upgrades, fuzz]
         include:
+          - target: test-portable
+          - target: test-future
+          - target: test-image
           - target: test-e2e
             race: all
     steps:
@@ -33,9 +37,10 @@ jobs:
 
       - run: sudo .ci/runner
 
-      - run: sudo .ci/debian make "$TARGET" RACE="$RACE"
+      - run: sudo .ci/debian make "$TARGET" PARTS="$PART" RACE="$RACE"
         env:
           TARGET: ${{ matrix.target }}
+          PART: ${{ matrix.part }}
           RACE: ${{ matrix.race }}
 
   # This job does what a new user does. So it leaves AppArmor alone, and pins no version of Go.

@@ -121,3 +121,16 @@ func TestTheReleaseWorkflowPublishesNothingIfAFileDiffersFromItsChecksum(t *test
 		t.Errorf("gh was called with %q", got)
 	}
 }
+
+func TestTheWeeklyWorkflowRunsEveryPartOfTheLongTests(t *testing.T) {
+	said, err := exec.CommandContext(t.Context(), testkit.Path(".ci/long"), "unknown").CombinedOutput()
+	if err == nil {
+		t.Fatal("the script accepts an unknown part")
+	}
+	_, parts, _ := strings.Cut(string(said), "choose from: ")
+	want := "part: [" + strings.Join(strings.Fields(parts), ", ") + "]"
+	workflow := testkit.Must(os.ReadFile(testkit.Path(".github/workflows/slow-tests.yml")))
+	if !strings.Contains(string(workflow), want) {
+		t.Errorf("the workflow lacks %q", want)
+	}
+}
