@@ -145,8 +145,8 @@ func TestTheChangelogNamesAVersionForEachPolicyFormat(t *testing.T) {
 	}
 }
 
-func TestTheUpgradePageNamesEveryReleasedVersion(t *testing.T) {
-	page := pages(t)["docs/operate/upgrade.md"]
+func TestThePageOfEarlierVersionsNamesEveryRecordedCommit(t *testing.T) {
+	page := pages(t)["docs/reference/earlier-versions.md"]
 	released, err := fs.Glob(tree, "internal/test/testdata/released/*/source.tar.gz")
 	if err != nil {
 		t.Fatal(err)
