@@ -258,7 +258,7 @@ func (a *app) indexExemptCommand() *cobra.Command {
 	var names admin.Names
 	cmd := &cobra.Command{
 		Use:   "exempt ((FILE|SHA256… | --package NAME… | --packages-from FILE) --until DATE --reason TEXT | APPROVAL) --key KEY…",
-		Short: "Allow packages without a decision in indexes for some time; requires several admins",
+		Short: "Allow packages without a decision in indexes for some time; requires the admins",
 		Long: `Allow repository indexes to list package files that do not meet the index's rule, until a date within the next 90
 days. Use this, for example, for a package that cannot be reproduced. The
 exemption covers exactly the files that you name. Withdrawn files are still refused. If a file is exempted several

@@ -101,7 +101,7 @@ func (a *app) warnOfLocalBus(in setup.Installation, command string) {
 
 func (a *app) warnOfSoftHSM(in setup.Installation) {
 	if in.HSM == setup.SoftwareHSM {
-		a.Warnf("the signing key is in a file, %s: whoever reads it can sign anything. For real packages use a NetHSM", shellPath(in.HSMState()))
+		a.Warnf("the signing key is in a file, %s: whoever reads it can sign anything. An HSM or a key service keeps a key from being copied", shellPath(in.HSMState()))
 	}
 }
 

@@ -31,16 +31,15 @@ the tags. The suite then releases no source that lacks a tag key, unless you pas
 the publisher chooses the commit. --image allows builds in a container image. --debian chooses the release that build
 environments are made from; by default they come from the archives of the other suite.
 
-With --git --rpm it signs only rpm packages, and also makes the signatures that rpm and dnf read; reprosign attach inserts
-them. If your tags also build tarballs or debs, pass --key-type rsa4096 instead of --rpm, and then turn on --rpm-headers
-with reprosign policy edit.
+If your tags build rpm packages, pass --key-type rsa4096, and then run reprosign index add --repository rpm. With
+--git --rpm, the suite signs only rpm packages and refuses all other files.
 
 ` + additionHelp + `
 
 Without --key, it signs with the admin key that reprosign init or reprosign join stored beside the configuration.`,
 		Example: `  reprosign suite add releases --git --debian trixie
   reprosign suite add releases --git --tag-key hello=maintainer.asc --tag-key 'tools-*=id_ed25519.pub' --key admin-1.pem
-  reprosign suite add rpms --git --rpm
+  reprosign suite add rpms --git --key-type rsa4096
   reprosign suite add testing --key admin-1.pem
   reprosign suite add testing --like stable --certificate /etc/reprosign/certificates/stable.asc --shared --key admin-1.pem`,
 		Args: cobra.ExactArgs(1),

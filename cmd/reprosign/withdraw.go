@@ -156,7 +156,7 @@ func (a *app) liftCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "lift (RELEASE|SHA256|FILE --reason TEXT | APPROVAL) --key KEY…",
-		Short: "Allow withdrawn files to be signed again; requires several admins",
+		Short: "Allow withdrawn files to be signed again; requires the admins",
 		Long: `Lift the withdrawals of a file, or of the files of a release. The files may then be signed again, in new
 releases, and indexes may list them as their rules allow. The withdrawn release itself stays withdrawn.
 
