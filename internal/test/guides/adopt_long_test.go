@@ -72,3 +72,14 @@ func TestLongAVendorReachesConfirmedBuildsAndAddsAPartnerAsThePageSays(t *testin
 		t.Errorf("a new release is still marked as insecure:\n%s", printed)
 	}
 }
+
+func TestLongANewAdminCountersignsThePolicyThatAdmitsThem(t *testing.T) {
+	t.Parallel()
+	p := startOneMachine(t)
+	p.Run(t, `reprosign invite >invitation.json
+reprosign join invitation.json --name gamma --admin --dir ./gamma
+reprosign policy edit --add gamma/request.txt --admin-threshold 2 --out next.json --key alice.pem`)
+	printed := p.Run(t, "unset REPROSIGN_CONFIG\nreprosign countersign next.json --key gamma/private/admin/gamma.pem")
+	harness.Expect(t, printed, "which is normal until a policy adds it")
+	harness.Expect(t, p.Run(t, "reprosign policy edit next.json"), "policy 2 is accepted")
+}

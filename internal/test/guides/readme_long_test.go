@@ -66,11 +66,11 @@ type trialStep struct {
 // trialSteps returns the commands that set up a trial and rebuild a package of Debian.
 func trialSteps(t *testing.T) []trialStep {
 	t.Helper()
-	setup := []trialStep{
-		{command: "bin/reprosign init --name log.example.org --user-id Example --hsm software --dir /var/tmp/trial"},
-		{command: "bin/reprosign run /var/tmp/trial"},
-		{command: "export REPROSIGN_CONFIG=/var/tmp/trial/config.toml"},
+	var setup []trialStep
+	for line := range strings.Lines(harness.Block(t, "start/one-machine.md#create-the-installation", "one")) {
+		setup = append(setup, trialStep{command: strings.TrimSpace(line)})
 	}
+	setup = append(setup, trialStep{command: "export REPROSIGN_CONFIG=$PWD/reprosign/config.toml"})
 	var steps []trialStep
 	for _, b := range fencedBlocks(t, "docs/start/one-machine.md") {
 		if b[1] != "console" {
@@ -87,8 +87,8 @@ func trialSteps(t *testing.T) []trialStep {
 	return slices.Concat(setup, steps)
 }
 
-// debianMachine returns a machine that says it runs a release of Debian, and has the programs in
-// ./bin. Debian's mirror is reached over HTTP. Its services for snapshots and .buildinfo files are
+// debianMachine returns a machine that says it runs a release of Debian.
+// Debian's mirror is reached over HTTP. Its services for snapshots and .buildinfo files are
 // unavailable: HTTPS ends at a proxy on loopback.
 func debianMachine(t *testing.T, codename string) *harness.Machine {
 	t.Helper()
@@ -98,8 +98,7 @@ func debianMachine(t *testing.T, codename string) *harness.Machine {
 	t.Cleanup(proxy.Close)
 	one := harness.NewConnectedGuide(t, "one").Machines["one"]
 	one.Run(t, `printf 'ID=debian\nVERSION_CODENAME=`+codename+`\n' >/srv/os-release
-mkdir -m 1777 /srv/tmp
-ln -s `+one.Guide.Dir+`/bin bin`)
+mkdir -m 1777 /srv/tmp`)
 	one.Mounts = "mount --bind /srv/os-release /etc/os-release\nmount --bind /srv/tmp /var/tmp"
 	one.Env = []string{"HTTPS_PROXY=" + proxy.URL, "NO_PROXY=", "no_proxy=", "XDG_CACHE_HOME=/home/.cache"}
 	return one
