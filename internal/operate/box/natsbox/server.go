@@ -48,6 +48,7 @@ type Server struct {
 	server *server.Server
 	opts   Options
 	log    *natsLog
+	users  int // the length of the list of nkeys that the server has
 }
 
 // Start starts a NATS server and returns when it accepts clients. config is the text of a
@@ -64,6 +65,7 @@ func Start(ctx context.Context, config string, opts Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.users = len(options.Nkeys)
 	s.server, err = server.NewServer(options)
 	if err != nil {
 		return nil, fmt.Errorf("preparing the NATS server: %w", err)
@@ -161,9 +163,15 @@ func (s *Server) Reload(config string) error {
 		if err != nil {
 			return err
 		}
+		// The server compares lists of equal length in depth, and so reads the counters of live accounts
+		// without their lock. A repeated user changes the length, and permits nothing more.
+		if s.users > 0 && len(options.Nkeys) == s.users {
+			options.Nkeys = append(options.Nkeys, options.Nkeys[0])
+		}
 		if err := s.server.ReloadOptions(options); err != nil {
 			return fmt.Errorf("reloading the NATS configuration: %w", err)
 		}
+		s.users = len(options.Nkeys)
 	}
 	return nil
 }
