@@ -24,7 +24,7 @@ type Suspect struct {
 // examineSuspects warns of machines that may be compromised. A later release that is signed does not
 // end the warning, because an attacker who was caught once would let the next build pass.
 func (e *Examiner) examineSuspects(ctx context.Context, p *policy.Policy) ([]health.Finding, error) {
-	newest, count, err := e.config.Store.Suspects(ctx, signingSuites(p), dissentLasts, stuckListed)
+	newest, count, err := e.config.Store.Suspects(ctx, suiteNames(p), dissentLasts, stuckListed)
 	if err != nil || count == 0 {
 		return nil, err
 	}
@@ -63,13 +63,10 @@ func describeOthers(named []Suspect, count int) string {
 	return "A machine also built something else for " + words.And(titles) + "."
 }
 
-// signingSuites leaves out the suites that only observe, where builds that differ are the usual work.
-func signingSuites(p *policy.Policy) []string {
+func suiteNames(p *policy.Policy) []string {
 	var names []string
 	for _, suite := range p.Suites {
-		if suite.Mode == policy.ModeEnforce {
-			names = append(names, suite.Name)
-		}
+		names = append(names, suite.Name)
 	}
 	return names
 }

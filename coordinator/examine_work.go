@@ -188,8 +188,7 @@ func ofStuck(s Stuck) health.Finding {
 	}
 }
 
-// waitingReleases gets those that wait for signatures apart from counts, because a release of a
-// suite that only observes stays [Logged] and waits for nothing.
+// waitingReleases reports how many releases are being built, and how many wait for signatures.
 func waitingReleases(counts map[string]map[State]int, signing int) health.Finding {
 	building := 0
 	held := 0

@@ -27,7 +27,7 @@ const (
 
 // Unsigned is a decision in the published log that has no evidence yet, because
 // nothing was signed on it: its release was withdrawn, its witnesses saw it too
-// late, its suite only observes, or the signer is away.
+// late, or the signer is away.
 type Unsigned struct {
 	Release   attest.Digest
 	Opening   *attest.Envelope
