@@ -93,7 +93,7 @@ signer's own machine, it tells the signer to follow the next log that the policy
 	flags.StringArrayVar(&o.Evidence, "evidence", nil, "published repository, trust export, directory with evidence, evidence file, or revoked certificate; may be given several times")
 	flags.StringVar(&o.SignedBy, "signed-by", "", "name of the machine's party in the policy; refuse a backup that it has not signed")
 	flags.StringVar(&o.AcceptUnverified, "accept-unverified", "", "digest that the command has printed, to confirm a backup that it cannot verify")
-	flags.StringVar(&o.Database, "database", "", "file with the connection string of a PostgreSQL superuser, as for init; with --in-place, of the server that has the recovered copy")
+	flags.StringVar(&o.Database, "database", "", "file with the connection string of a database admin, as for init; with --in-place, of the server that has the recovered copy")
 	flags.StringVar(&o.Dir, "dir", "", "directory for everything (default /etc/reprosign and systemd services for root, otherwise ./reprosign)")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "check the backup and this machine, and change nothing")
 	flags.BoolVar(&inPlace, "in-place", false, "start a next log in the stopped installation that is there")
