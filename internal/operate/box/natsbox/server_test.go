@@ -96,10 +96,11 @@ func (c natsClient) line(t *testing.T) string {
 	}
 }
 
-// ask publishes a request and returns the reply's body.
+// ask publishes a request and returns the reply's body. The subscription stays, and the server ignores its
+// repetition. A subscription for one message ends only after the delivery, which can be after the next request.
 func (c natsClient) ask(t *testing.T, subject, body string) string {
 	t.Helper()
-	c.send(t, fmt.Sprintf("SUB inbox 1\r\nUNSUB 1 1\r\nPUB %s inbox %d\r\n%s\r\n", subject, len(body), body))
+	c.send(t, fmt.Sprintf("SUB inbox 1\r\nPUB %s inbox %d\r\n%s\r\n", subject, len(body), body))
 	if head := c.line(t); !strings.HasPrefix(head, "MSG inbox 1") {
 		t.Fatalf("reply on %s: got %q", subject, head)
 	}
