@@ -35,10 +35,12 @@ type Machine struct {
 // Command prepares a script for a shell on the machine.
 func (m *Machine) Command(script string) *exec.Cmd {
 	// Each command has its own line: after a failure inside a list with &&, sh -e would run the script
-	// on the real system.
+	// on the real system. If /run/user has a directory for the user, gpg looks for its agent there, so all
+	// machines would share one agent with the real system.
 	mounts := fmt.Sprintf(`mount --make-rprivate /
 mount --bind %[1]s/%[2]s /srv
 mount --bind %[1]s/home /home
+if [ -d /run/user ]; then mount -t tmpfs -o ro none /run/user; fi
 %[3]s
 cd
 `, m.Guide.Dir, m.Name, m.Mounts)
