@@ -24,8 +24,10 @@ type system struct {
 }
 
 // scratch precedes each script. Each command has its own line, so that sh -e stops at a failure.
-// pacman-key reads a different directory on Debian than on Arch Linux.
+// pacman-key reads a different directory on Debian than on Arch Linux. Through /run/user, parallel
+// tests would share the gpg-agent of pacman's keyring.
 const scratch = `mount --make-rprivate /
+if [ -d /run/user ]; then mount -t tmpfs -o ro none /run/user; fi
 for d in etc usr var; do
 	mkdir -p $d $d.work
 	mount -t overlay none -o lowerdir=/$d,upperdir=$PWD/$d,workdir=$PWD/$d.work /$d

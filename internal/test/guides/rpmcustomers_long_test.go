@@ -73,8 +73,9 @@ const asCustomer = `dnf() { command dnf --assumeyes "$@"; }
 zypper() { command zypper --non-interactive "$@"; }
 `
 
+// script gives the commands their own process ids, so that the gpg-agent which dnf starts ends with them.
 func (c *rpmCustomer) script(commands string) string {
-	return "HOME=/root chroot " + c.root + " sh -ec " + words.ShellQuote(asCustomer+commands)
+	return "HOME=/root unshare --pid --fork --mount-proc=" + c.root + "/proc chroot " + c.root + " sh -ec " + words.ShellQuote(asCustomer+commands)
 }
 
 func (c *rpmCustomer) run(t *testing.T, commands string) string {
