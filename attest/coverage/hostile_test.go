@@ -17,9 +17,16 @@ func TestNoShortHistoryOverTwoListsTakesAClientBack(t *testing.T) {
 	indexes := allSmallIndexes(t)
 	signed := 0
 	for _, first := range indexes {
+		start, isSigned := replay(t, first)
+		if !isSigned {
+			continue
+		}
 		for _, second := range indexes {
 			if !first.listsHigherLib() && !second.listsHigherLib() {
 				continue // No client has a version from which it could go back.
+			}
+			if !start.wouldSign(start.follower, second.listing) {
+				continue // This saves a replay, which takes most of the time.
 			}
 			r, isSigned := replay(t, first, second)
 			if !isSigned {
@@ -33,6 +40,7 @@ func TestNoShortHistoryOverTwoListsTakesAClientBack(t *testing.T) {
 			}
 		}
 	}
+	t.Logf("the signer accepts %d histories", signed)
 	if signed == 0 {
 		t.Error("the signer accepts no history at all")
 	}

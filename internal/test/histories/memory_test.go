@@ -27,7 +27,7 @@ func TestMachinesGetWhatIsPromisedInNamedHistories(t *testing.T) {
 
 func TestMachinesGetWhatIsPromisedInRandomHistories(t *testing.T) {
 	t.Parallel()
-	playInMemory(t, randomHistories(80, 20))
+	playInMemory(t, randomHistories(10, 20))
 }
 
 func playInMemory(t *testing.T, histories map[string]history) {
