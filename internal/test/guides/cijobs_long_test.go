@@ -518,6 +518,7 @@ func (c *ciService) release(t *testing.T, job string, rebuilder func() string) (
 func TestLongJobsForCIServicesReleaseATagThatAScheduledJobRebuilds(t *testing.T) {
 	t.Parallel()
 	c := newCIService(t)
+	c.settings["REMOTE"] = "" // This project offers its rpm only as a download.
 	// tag also makes the file of the project's own build.
 	tag := func(version string) (ref, commit string) {
 		rpm, _ := rpmtest.Build(t, "hello", version)

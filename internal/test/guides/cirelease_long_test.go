@@ -127,10 +127,10 @@ func (j *releaseJob) releaseAndRollBack(t *testing.T) {
 
 func TestLongReleaseJobForGitHubKeepsARepositoryInABranch(t *testing.T) {
 	t.Parallel()
-	j := &releaseJob{file: "github-release.yml", scriptOf: (*ciService).github, remote: "git+file:///home/hello#gh-pages:apt"}
+	j := &releaseJob{file: "github-release.yml", scriptOf: (*ciService).github, remote: "git+file:///home/hello#gh-pages:packages"}
 	j.setUp(t)
 	j.releaseAndRollBack(t)
-	j.Run(t, "git -C hello archive gh-pages | tar -x -C bucket/packages")
+	j.Run(t, "git -C hello archive --prefix apt/ gh-pages:packages | tar -x -C bucket/packages")
 	j.wantInstallable(t, "1.0", "1.2")
 	// The test's pushes need no password, so ask Git which password it would send.
 	harness.Expect(t, j.Run(t, "echo url=https://github.com | GH_TOKEN="+ciToken+" git credential fill"), "password="+ciToken)

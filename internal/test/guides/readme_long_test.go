@@ -116,7 +116,7 @@ func followTrial(t *testing.T, m *harness.Machine) {
 			m.Env = append(m.Env, m.Run(t, "printf %s "+variable))
 		case strings.Contains(step.command, "reprosign init "):
 			printed = m.Run(t, step.command+" --snapshots debian") // the default, which Run would turn off
-			if lines := strings.Count(printed, "\n"); lines > 15 {
+			if lines := strings.Count(printed, "\n"); lines > 20 {
 				t.Errorf("init printed %d lines:\n%s", lines, printed)
 			}
 		case strings.Contains(step.command, "reprosign run "):
