@@ -166,8 +166,6 @@ func (w *Writer) Backlog(ctx context.Context) (state backlog.State, err error) {
 	return state, err
 }
 
-// readBacklog reads the loads before the rebuilders. So a release that is opened in between is
-// counted twice, and never missed.
 func readBacklog(ctx context.Context, tx pgx.Tx) (s backlog.State, err error) {
 	rows, err := tx.Query(ctx, `
 		SELECT l.suite, l.architecture, l.publisher, head.request
@@ -185,34 +183,40 @@ func readBacklog(ctx context.Context, tx pgx.Tx) (s backlog.State, err error) {
 	if err != nil || len(s.Heads) == 0 {
 		return s, err
 	}
-	rows, err = tx.Query(ctx, `
-		WITH started (request, starting) AS (
-		     SELECT request, attempts = 0 OR next_at IS NULL OR next_at <= now()
-		       FROM request_progress p WHERE wanted AND NOT paused AND `+notQueued+`
-		     UNION ALL
-		     SELECT o.request, false FROM releases r JOIN openings o ON o.id = r.id
-		      WHERE r.due_at IS NOT NULL AND r.state = 'building'
-		        AND (SELECT count(DISTINCT operator) FROM statements s WHERE s.release = r.id) < o.threshold)
-		SELECT q.suite, q.architecture, q.publisher, count(*), count(*) FILTER (WHERE starting)
-		  FROM started s JOIN requests q ON q.digest = s.request GROUP BY 1, 2, 3`)
-	s.Loads, err = collect(rows, err, pgx.RowToStructByPos[backlog.Load])
-	if err != nil {
-		return s, err
-	}
-	// A task that a rebuilder has refused gets no answer. It must not take up room until its deadline.
-	rows, err = tx.Query(ctx, `
-		WITH fleet AS (
-		     SELECT rebuilder, max(caught_up_at) AS caught_up_at,
-		            COALESCE(sum(slots) FILTER (WHERE agent <> $1 AND NOT stopped AND seen_at > now() - $2::interval), 0) AS slots,
-		            COALESCE(max(slots), 0) AS last_slots, bool_or(agent = $1 OR slots IS NULL) AS scheduled
-		       FROM agents GROUP BY rebuilder)
-		SELECT f.rebuilder, f.slots, f.last_slots, f.scheduled, count(u.release)
-		  FROM fleet f
-		  LEFT JOIN unanswered u ON u.rebuilder = f.rebuilder AND (f.caught_up_at IS NULL OR u.opened_at >= f.caught_up_at OR `+inWork+`)
-		 GROUP BY 1, 2, 3, 4`, bus.ScheduledAgent, coordinator.MissingAfter)
-	s.Rebuilders, err = collect(rows, err, pgx.RowToStructByPos[backlog.Rebuilder])
+	// One statement reads both at the same moment. Otherwise the queue would miss a release that
+	// ends in between, and would give the room of its next attempt to a queued request.
+	err = tx.QueryRow(ctx, `SELECT (SELECT json_agg(l) FROM (`+selectLoads+`) l), (SELECT json_agg(r) FROM (`+selectRebuilders+`) r)`,
+		bus.ScheduledAgent, coordinator.MissingAfter).Scan(&s.Loads, &s.Rebuilders)
 	return s, err
 }
+
+// selectLoads names its columns as the fields of [backlog.Load].
+const selectLoads = `
+	WITH started (request, starting) AS (
+	     SELECT request, attempts = 0 OR next_at IS NULL OR next_at <= now()
+	       FROM request_progress p WHERE wanted AND NOT paused AND ` + notQueued + `
+	     UNION ALL
+	     SELECT o.request, false FROM releases r JOIN openings o ON o.id = r.id
+	      WHERE r.due_at IS NOT NULL AND r.state = 'building'
+	        AND (SELECT count(DISTINCT operator) FROM statements s WHERE s.release = r.id) < o.threshold)
+	SELECT q.suite AS "Suite", q.architecture AS "Architecture", q.publisher AS "Publisher",
+	       count(*) AS "Started", count(*) FILTER (WHERE starting) AS "Starting"
+	  FROM started s JOIN requests q ON q.digest = s.request GROUP BY 1, 2, 3`
+
+// selectRebuilders names its columns as the fields of [backlog.Rebuilder]. $1 is the name of a scheduled
+// agent, and $2 is the time after which a silent agent is missing.
+//
+// A task that a rebuilder has refused gets no answer. It must not take up room until its deadline.
+const selectRebuilders = `
+	WITH fleet AS (
+	     SELECT rebuilder, max(caught_up_at) AS caught_up_at,
+	            COALESCE(sum(slots) FILTER (WHERE agent <> $1 AND NOT stopped AND seen_at > now() - $2::interval), 0) AS slots,
+	            COALESCE(max(slots), 0) AS last_slots, bool_or(agent = $1 OR slots IS NULL) AS scheduled
+	       FROM agents GROUP BY rebuilder)
+	SELECT f.rebuilder AS "Name", f.slots AS "Slots", f.last_slots AS "LastSlots", f.scheduled AS "Scheduled", count(u.release) AS "Owes"
+	  FROM fleet f
+	  LEFT JOIN unanswered u ON u.rebuilder = f.rebuilder AND (f.caught_up_at IS NULL OR u.opened_at >= f.caught_up_at OR ` + inWork + `)
+	 GROUP BY 1, 2, 3, 4`
 
 // inWork says that an agent builds the release of the row u of unanswered.
 const inWork = `EXISTS (SELECT FROM agents a WHERE a.rebuilder = u.rebuilder AND NOT a.stopped AND u.release::bytea = ANY(a.releases))`
