@@ -63,7 +63,7 @@ reprosign-signer check --config reprosign/signer.toml`), "Nothing to do", "does 
 	for command, cause := range map[string]string{
 		"reprosign secure-boot enable --suite testing --key-id boot":            "a key that signs nothing else",
 		"reprosign secure-boot enable --suite boot --certificate ca.pem":        "is not the key of ca.pem",
-		"reprosign secure-boot remove issued.crt":                                 "the policy has no certificate",
+		"reprosign secure-boot remove issued.crt":                               "the policy has no certificate",
 		"reprosign signer add-key boot_secureboot --user-id Example":            "for Secure Boot, and signs nothing else",
 		"reprosign policy edit --remove-certificate trust/secure-boot/boot.pem": "reprosign secure-boot",
 	} {
