@@ -183,8 +183,8 @@ func readBacklog(ctx context.Context, tx pgx.Tx) (s backlog.State, err error) {
 	if err != nil || len(s.Heads) == 0 {
 		return s, err
 	}
-	// One statement reads both at the same moment. Otherwise the queue would miss a release that
-	// ends in between, and would give the room of its next attempt to a queued request.
+	// One statement reads the loads and the rebuilders at the same moment. Otherwise the queue would miss
+	// a release that ends in between, and would give the room of its next attempt to a queued request.
 	err = tx.QueryRow(ctx, `SELECT (SELECT json_agg(l) FROM (`+selectLoads+`) l), (SELECT json_agg(r) FROM (`+selectRebuilders+`) r)`,
 		bus.ScheduledAgent, coordinator.MissingAfter).Scan(&s.Loads, &s.Rebuilders)
 	return s, err
