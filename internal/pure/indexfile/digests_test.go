@@ -29,6 +29,7 @@ func FuzzDigestsAreThoseThatReadFinds(f *testing.F) {
 			want = append(want, e.SHA256)
 			return nil
 		})
+		attest.SortDigests(want)
 		if got, err := x.Digests(open); refused == nil && (err != nil || !slices.Equal(got, want)) {
 			t.Errorf("got %v, %v; want %v", got, err, want)
 		}
