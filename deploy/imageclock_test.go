@@ -31,12 +31,14 @@ func TestTheImageWarnsOfATimeServerThatNeverAnsweredOrWasLost(t *testing.T) {
 	wantClock(t, marker, "warning: the clock is not synchronized")
 
 	write(t, marker, "")
+	// Under make test-future, stat and bash agree on the age of a file only if its time is a whole second.
+	now := time.Now().Truncate(time.Second)
 	for age, want := range map[time.Duration]string{
 		0:             "the clock is synchronized",
 		2 * time.Hour: "the clock is synchronized",
 		4 * time.Hour: "warning: the clock has not been synchronized for three hours",
 	} {
-		testkit.Check(t, os.Chtimes(marker, time.Time{}, time.Now().Add(-age)))
+		testkit.Check(t, os.Chtimes(marker, time.Time{}, now.Add(-age)))
 		wantClock(t, marker, want)
 	}
 }
