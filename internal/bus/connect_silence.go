@@ -87,6 +87,11 @@ type linkDialer struct {
 
 // Dial implements [nats.CustomDialer].
 func (d *linkDialer) Dial(network, address string) (net.Conn, error) {
+	// The library uses one link at a time. If a handshake fails while the library reconnects, it
+	// drops that link without closing it.
+	if previous := d.newest.Load(); previous != nil {
+		_ = previous.Close() // usually it is closed already
+	}
 	conn, err := d.next.Dial(network, address)
 	if err != nil {
 		return nil, err

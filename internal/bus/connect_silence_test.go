@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,5 +43,22 @@ func TestALinkEndsWhenTheServerIsSilentButNotWhenItIsSlow(t *testing.T) {
 				t.Errorf("%s: ended after %v: %v", name, time.Since(begun), err)
 			}
 		})
+	}
+}
+
+func TestTheNextAttemptClosesALinkWhoseHandshakeHasFailed(t *testing.T) {
+	t.Parallel()
+	client, server := net.Pipe()
+	dialer := &linkDialer{next: pipeDialer{client}}
+	testkit.Must(dialer.Dial("", ""))
+
+	// The server is gone by now, so the next attempt gives the library no link that it would close.
+	dialer.next = &net.Dialer{}
+	if _, err := dialer.Dial("unix", filepath.Join(t.TempDir(), "gone")); err == nil {
+		t.Fatal("the attempt has succeeded without a server")
+	}
+	// A pipe refuses a deadline only when it is closed.
+	if err := server.SetDeadline(time.Time{}); !errors.Is(err, io.ErrClosedPipe) {
+		t.Errorf("the abandoned link is still open: %v", err)
 	}
 }
