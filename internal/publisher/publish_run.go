@@ -173,6 +173,8 @@ func (run *publishRun) resetTo(ctx context.Context, start *startingPoint) error 
 		if err := start.base.resetToLast(ctx, run.repo); err != nil {
 			return err
 		}
+	} else if last := start.base.last; last != nil {
+		run.repo.Supersede(last.content)
 	}
 	if start.move != nil {
 		run.repo.Succeed(start.move.old, time.Now())

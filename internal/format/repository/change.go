@@ -220,35 +220,6 @@ func (r *Repository) replaceIndex() error {
 	return durable.ReplaceLink(r.in(current), strconv.Itoa(next))
 }
 
-// touch gives every written file a time that is at least a second later than the time of the previous
-// index. HTTP compares times in whole seconds, so the server would otherwise tell a client that has the
-// previous index that nothing has changed. The date of an index rises even if the directory is new.
-func (r *Repository) touch(next string) error {
-	at := r.change.Date
-	last, err := os.Stat(r.Current())
-	if err == nil && at.Before(last.ModTime().Add(time.Second)) {
-		at = last.ModTime().Add(time.Second)
-	}
-	dir, err := os.OpenRoot(next)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return fs.WalkDir(dir.FS(), ".", func(path string, e fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if e.Name() == byHash { // These lists never change.
-			return fs.SkipDir
-		}
-		err = dir.Chtimes(path, at, at)
-		if errors.Is(err, fs.ErrPermission) {
-			return nil // Another user's run wrote the file and was interrupted. That must not block this run.
-		}
-		return err
-	})
-}
-
 // link makes the links that clients follow, if they are not there.
 func (r *Repository) link() error {
 	for link, file := range r.writer.links() {

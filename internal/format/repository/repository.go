@@ -284,16 +284,6 @@ func (r *Repository) Continue(other *Repository) {
 	}
 }
 
-// NextDate returns the date for the next index. The date is now, or one second after the date of
-// the last index, whichever is later.
-func (r *Repository) NextDate(now time.Time) time.Time {
-	now = now.UTC().Truncate(time.Second)
-	if next := r.date.Add(time.Second); now.Before(next) {
-		return next
-	}
-	return now
-}
-
 // Write writes the new index and returns its path. Store the signatures in the same
 // directory. The path is empty if no new index is needed: the published one lists the same
 // packages, has this validity, and at least half of it is left.

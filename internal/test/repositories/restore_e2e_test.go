@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -21,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -224,6 +226,29 @@ func TestE2EANewDirectoryNeedsAVersionOfEachListedPackage(t *testing.T) {
 	if got := fmt.Sprint(result.Left); got != "[pool/stable/world_1_amd64.deb]" {
 		t.Errorf("%s left the index, want world", got)
 	}
+}
+
+// pacman does not read the date in a database, and the signer does not compare it. Only the time of the
+// file tells a client that the database is new.
+func TestE2EPacmanGetsADatabaseFromAnotherDirectoryAtOnce(t *testing.T) {
+	t.Parallel()
+	programs := t.TempDir()
+	harness.BuildPrograms(t, programs)
+	l := newLife(t, lifeTool{format: policy.IndexPacman, start: startPublish}, programs)
+	first, second, third := l.rebuilt("hello", 1), l.rebuilt("hello", 2), l.rebuilt("hello", 3)
+
+	// When runs follow each other quickly, their dates get a few seconds ahead of the clock.
+	r := testkit.Must(repository.Open(l.in("www"), policy.IndexPacman, "main"))
+	testkit.Must(r.Write(r.NextDate(time.Now().Add(4*time.Second)), 0))
+	testkit.Check(t, r.Publish(), r.Close())
+	l.sh("reprosign publish www " + first.path + "; cp -a www outdated")
+	l.wantOffered(first)
+
+	l.sh("rm -r www; reprosign publish www " + second.path)
+	l.wantOffered(second)
+
+	l.sh("rm -r www; mv outdated www; reprosign publish www --supersede " + third.path)
+	l.wantOffered(third)
 }
 
 func TestE2EAnInterruptedRestoreCanBeRepeated(t *testing.T) {

@@ -1,0 +1,66 @@
+package repository
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+)
+
+// NextDate returns the date for the next index. The date is now, or one second after the last index,
+// whichever is later.
+//
+// The files of an index get its date as their time. HTTP compares times in whole seconds, so a server
+// would tell a client that nothing has changed if two indexes had the same second.
+func (r *Repository) NextDate(now time.Time) time.Time {
+	candidates := []time.Time{now, r.date.Add(time.Second)}
+	// A file that was copied or damaged is newer than its date, and clients remember the file's time. The
+	// date must pass that time, because a restore knows only the date. apt would refuse a date in the future.
+	if last, err := os.Stat(r.Current()); err == nil && !last.ModTime().After(now) {
+		candidates = append(candidates, last.ModTime().Add(time.Second))
+	}
+	return slices.MaxFunc(candidates, time.Time.Compare).UTC().Truncate(time.Second)
+}
+
+// Supersede has the next index get a later date than a signed index that the directory lacks.
+//
+// This is needed only for pacman. In the other formats, the signer refuses a date that does not rise.
+// The content need not be verified, because nobody waits for the date of a database.
+func (r *Repository) Supersede(content []byte) {
+	if !r.format.Undated {
+		return
+	}
+	signed, err := r.writer.readSigned(content, nil)
+	if err == nil && signed.date.After(r.date) {
+		r.date = signed.date
+	}
+}
+
+// touch gives every written file the date of the index as its time. If a wrong clock has put the previous
+// index into the future, the time is a second after that index, so that clients still see the change.
+func (r *Repository) touch(next string) error {
+	at := r.change.Date
+	last, err := os.Stat(r.Current())
+	if err == nil && at.Before(last.ModTime().Add(time.Second)) {
+		at = last.ModTime().Add(time.Second)
+	}
+	dir, err := os.OpenRoot(next)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return fs.WalkDir(dir.FS(), ".", func(path string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if e.Name() == byHash { // These lists never change.
+			return fs.SkipDir
+		}
+		err = dir.Chtimes(path, at, at)
+		if errors.Is(err, fs.ErrPermission) {
+			return nil // Another user's run wrote the file and was interrupted. That must not block this run.
+		}
+		return err
+	})
+}
