@@ -174,7 +174,7 @@ func (run *publishRun) resetTo(ctx context.Context, start *startingPoint) error 
 			return err
 		}
 	} else if last := start.base.last; last != nil {
-		run.repo.Supersede(last.content)
+		run.repo.FollowDateOf(last.content)
 	}
 	if start.move != nil {
 		run.repo.Succeed(start.move.old, time.Now())

@@ -16,18 +16,20 @@ import (
 func (r *Repository) NextDate(now time.Time) time.Time {
 	candidates := []time.Time{now, r.date.Add(time.Second)}
 	// A file that was copied or damaged is newer than its date, and clients remember the file's time. The
-	// date must pass that time, because a restore knows only the date. apt would refuse a date in the future.
+	// date must pass that time, because a restore knows only the date. NextDate ignores a file from the
+	// future, because clients would not accept a date that follows it.
 	if last, err := os.Stat(r.Current()); err == nil && !last.ModTime().After(now) {
 		candidates = append(candidates, last.ModTime().Add(time.Second))
 	}
 	return slices.MaxFunc(candidates, time.Time.Compare).UTC().Truncate(time.Second)
 }
 
-// Supersede has the next index get a later date than a signed index that the directory lacks.
+// FollowDateOf gives the next index a later date than a signed index that the directory lacks.
 //
 // This is needed only for pacman. In the other formats, the signer refuses a date that does not rise.
-// The content need not be verified, because nobody waits for the date of a database.
-func (r *Repository) Supersede(content []byte) {
+// The caller need not verify the content. A false date cannot block the repository, because the publisher
+// uses its own clock for a database whose date would be more than a few seconds ahead.
+func (r *Repository) FollowDateOf(content []byte) {
 	if !r.format.Undated {
 		return
 	}
