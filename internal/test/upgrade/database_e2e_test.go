@@ -66,11 +66,16 @@ func TestE2EMigrationsKeepTheRollbackAndDiagnosesOfAReleasedVersion(t *testing.T
 	eachWith(t, "rollback", func(t *testing.T, then released) { then.wantMigrated(t) })
 }
 
+func TestE2EMigrationsKeepTheQuickStartOfAReleasedVersion(t *testing.T) {
+	t.Parallel()
+	eachWith(t, "quickstart", func(t *testing.T, then released) { then.wantMigrated(t) })
+}
+
 // wantMigrated restores the database, and checks that today's migrations keep all its rows.
 func (r released) wantMigrated(t *testing.T) (dsn string) {
 	t.Helper()
 	postgres := boxtest.Postgres(t)
-	dsn = r.restore(t, postgres)
+	dsn = harness.RestoreDatabase(t, r.dir, postgres)
 	stored := rows(t, postgres, allTables)
 	testkit.Check(t, harness.Migrate(dsn))
 	wantKept(t, stored, rows(t, postgres, allTables))

@@ -3,37 +3,16 @@
 package upgrade_test
 
 import (
-	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
-
-// thenDatabase is the coordinator's database in a cluster.
-const thenDatabase = "reprosign"
-
-// restore makes the coordinator's database on a new cluster and returns the DSN
-// of its owner.
-func (r released) restore(t *testing.T, postgres *box.Postgres) (dsn string) {
-	t.Helper()
-	const owner = "postgres"
-	dump, err := gzip.NewReader(bytes.NewReader(r.read(t, "database.sql.gz")))
-	testkit.Check(t, err)
-	script, err := io.ReadAll(dump)
-	testkit.Check(t, err)
-	testkit.Check(t, postgres.EnsureDatabase(t.Context(), thenDatabase))
-	if _, err := postgres.Query(t.Context(), thenDatabase, string(script)); err != nil {
-		t.Fatal(err)
-	}
-	return postgres.DSN(thenDatabase, owner)
-}
 
 // Conditions on tables, for [rows].
 const (
@@ -47,7 +26,7 @@ type row map[string]any
 // rows returns what the tables that meet a condition hold, by name.
 func rows(t *testing.T, postgres *box.Postgres, condition string) map[string][]row {
 	t.Helper()
-	text, err := postgres.Query(t.Context(), thenDatabase, `
+	text, err := postgres.Query(t.Context(), harness.ReleasedDatabase, `
 		SELECT format('SELECT %L, to_jsonb(r) FROM reprosign.%I r', relname, relname)
 		  FROM pg_class c WHERE relnamespace = 'reprosign'::regnamespace AND relkind = 'r' AND `+condition+` \gexec`)
 	testkit.Check(t, err)

@@ -35,7 +35,7 @@ func TestE2ETheDashboardAnswersAsThatOfAReleasedVersion(t *testing.T) {
 
 // wantAnswers compares today's dashboard with http.txtar.
 func wantAnswers(t *testing.T, then released) {
-	dsn := then.restore(t, boxtest.Postgres(t))
+	dsn := harness.RestoreDatabase(t, then.dir, boxtest.Postgres(t))
 	testkit.Check(t, harness.Migrate(dsn))
 	tellAnew(t, dsn)
 	reader, err := store.OpenReader(t.Context(), dsn)

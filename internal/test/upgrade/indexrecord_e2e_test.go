@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -28,7 +29,7 @@ func (r *rolling) readRecord(t *testing.T, index bus.IndexName) ([]indexrecord.S
 // wantNoRecordWithoutItsTable checks that today's client recognizes a coordinator that keeps no record.
 func (r *rolling) wantNoRecordWithoutItsTable(t *testing.T) {
 	t.Helper()
-	hasTable, err := r.postgres.Query(t.Context(), thenDatabase, `SELECT to_regclass('reprosign.index_spans') IS NOT NULL`)
+	hasTable, err := r.postgres.Query(t.Context(), harness.ReleasedDatabase, `SELECT to_regclass('reprosign.index_spans') IS NOT NULL`)
 	testkit.Check(t, err)
 	var want error
 	if strings.TrimSpace(hasTable) != "t" {

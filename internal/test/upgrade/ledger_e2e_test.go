@@ -50,7 +50,7 @@ func TestE2ETheSignerKnowsIndexesAndExemptionsOfAReleasedVersion(t *testing.T) {
 // openLedger opens the signer's copy of the log in the installation in dir, with the database as its source.
 func (r released) openLedger(t *testing.T, dir string) *ledger.Ledger {
 	t.Helper()
-	dsn := r.restore(t, boxtest.Postgres(t))
+	dsn := harness.RestoreDatabase(t, r.dir, boxtest.Postgres(t))
 	testkit.Check(t, harness.Migrate(dsn))
 	w, err := store.OpenWriter(t.Context(), dsn, nil)
 	testkit.Check(t, err)

@@ -95,13 +95,13 @@ func startReleased(t *testing.T, then released, before, today string) *rolling {
 // startServers starts what is no program of ours, or stands for such: database, bus and HSM.
 func (r *rolling) startServers(t *testing.T, then released) {
 	t.Helper()
-	r.secret(t, "owner.dsn", then.restore(t, r.postgres))
+	r.secret(t, "owner.dsn", harness.RestoreDatabase(t, then.dir, r.postgres))
 	roles, err := os.ReadFile(testkit.Path("deploy/postgresql/roles.sql"))
 	testkit.Check(t, err)
-	if _, err := r.postgres.Query(t.Context(), thenDatabase, string(roles)); err != nil {
+	if _, err := r.postgres.Query(t.Context(), harness.ReleasedDatabase, string(roles)); err != nil {
 		t.Fatal(err)
 	}
-	r.secret(t, "dashboard.dsn", r.postgres.DSN(thenDatabase, "reprosign_dashboard_login"))
+	r.secret(t, "dashboard.dsn", r.postgres.DSN(harness.ReleasedDatabase, "reprosign_dashboard_login"))
 
 	nats, err := natsbox.Start(t.Context(), r.reprosign(t, "nats-config", "policy-2.json"),
 		natsbox.Options{Dir: r.path("state/coordinator/nats"), Listen: r.now(thenBus)})
@@ -109,7 +109,7 @@ func (r *rolling) startServers(t *testing.T, then released) {
 	t.Cleanup(nats.Shutdown)
 	// Then the coordinator ran both itself.
 	settings := strings.Replace(string(r.read(t, "coordinator/config.toml")), `listen = "`+r.now(thenBus), `url = "nats://`+r.now(thenBus), 1)
-	r.write(t, "coordinator/config.toml", fmt.Appendf(nil, "%s[database]\ndsn = %q\n", settings, r.postgres.DSN(thenDatabase, "reprosign_coordinator_login")))
+	r.write(t, "coordinator/config.toml", fmt.Appendf(nil, "%s[database]\ndsn = %q\n", settings, r.postgres.DSN(harness.ReleasedDatabase, "reprosign_coordinator_login")))
 
 	r.install(t, filepath.Join(r.today, "reprosign-softhsm"), "reprosign-softhsm")
 	harness.StartUnit(t, r.dir, "softhsm", "reprosign-softhsm", "--state", r.path("hsm/state"), "--listen", r.now(thenHSM))
@@ -210,7 +210,7 @@ func (r *rolling) wantNoAlarm(t *testing.T) {
 func (r *rolling) awaitCheckpoint(t *testing.T) {
 	t.Helper()
 	testkit.Eventually(t, "a checkpoint of all entries", func() bool {
-		covered, err := r.postgres.Query(t.Context(), thenDatabase, `
+		covered, err := r.postgres.Query(t.Context(), harness.ReleasedDatabase, `
 			SELECT NOT EXISTS (SELECT FROM reprosign.log_pending)
 			   AND EXISTS (SELECT FROM reprosign.log_checkpoints JOIN reprosign.log_state USING (size))`)
 		testkit.Check(t, err)

@@ -68,7 +68,7 @@ func (u *upgraded) prepare(t *testing.T, then released, today string) {
 	testkit.Check(t, os.Symlink(today, u.path("bin")))
 	postgres, err := box.StartPostgres(t.Context(), box.PostgresOptions{Dir: u.path("state/coordinator/postgresql")})
 	testkit.Check(t, err)
-	then.restore(t, postgres)
+	harness.RestoreDatabase(t, then.dir, postgres)
 	testkit.Check(t, postgres.Stop())
 }
 

@@ -1,0 +1,78 @@
+//go:build e2e
+
+package upgrade_test
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// The guides' tests run the workflow that the recorded project has copied.
+func TestE2ETheQuickStartOfAReleasedVersionReleasesAndRollsBack(t *testing.T) {
+	t.Parallel()
+	eachWith(t, "quickstart", func(t *testing.T, then released) {
+		q := startQuickStart(t, then)
+
+		// The recorded rollback is finished, so repeating it changes nothing.
+		harness.Expect(t, q.rollBack(t), "nothing to roll back")
+		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0")
+
+		q.release(t, "1.3.0")
+		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0 1.3.0")
+
+		// This rollback must pass over the withdrawn version 1.2.0.
+		q.rollBack(t)
+		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0")
+		q.Run(t, verifyQuickStart)
+	})
+}
+
+// Scripts for the server of the quick start.
+const (
+	releaseWidget = `git -C widget commit -q --allow-empty -m Next
+git -C widget tag --sign -m Next "v$version"
+reprosign build "widget@v$version" --once --no-environment --out built
+reprosign submit "widget@v$version" --suite stable --no-environment --claim built --wait --timeout "$timeout" --out "dist/$version"
+reprosign attach --dir "dist/$version"
+reprosign publish repo "dist/$version"/*.deb "dist/$version"/*.rpm --timeout "$timeout"`
+
+	// The indexes must verify with the extended keys. Versions 1.2.0 and 1.3.0 are withdrawn.
+	verifyQuickStart = `reprosign trust export --dir trust
+export REPROSIGN_TRUST=trust/trust.json
+gpgv --keyring "$PWD/trust/stable.apt.pgp" repo/dists/stable/InRelease
+gpgv --keyring "$PWD/trust/stable.rpm.pgp" repo/repodata/repomd.xml.asc repo/repodata/repomd.xml
+rpmkeys --dbpath /srv/rpm --import trust/stable.asc
+rpmkeys --dbpath /srv/rpm --define '_pkgverify_level all' -K dist/*/*.rpm
+reprosign log verify http://192.0.2.1:8080
+for version in 1.0.0 1.1.0; do reprosign verify --dir dist/$version; done`
+)
+
+// quickStart is the server of the installation in the directory quickstart. Its directory repo has
+// the content of the project's branch gh-pages.
+type quickStart struct{ *harness.Machine }
+
+// startQuickStart starts today's programs on the recording then.
+func startQuickStart(t *testing.T, then released) quickStart {
+	t.Helper()
+	server := harness.NewGuide(t, "one").Machines["one"]
+	commit := filepath.Base(filepath.Dir(then.dir))
+	harness.QuickStartOf(commit).StartRenewed(t, server)
+	server.Run(t, "git -C widget archive --prefix repo/ gh-pages:packages | tar -x")
+	server.Env = append(server.Env, "timeout="+testkit.Patience.String())
+	return quickStart{server}
+}
+
+// release has a new tag signed, and publishes its packages in both indexes.
+func (q quickStart) release(t *testing.T, version string) {
+	t.Helper()
+	q.Run(t, "version="+version+"\n"+releaseWidget)
+}
+
+// rollBack takes widget back in both indexes, and returns what the command printed.
+func (q quickStart) rollBack(t *testing.T) string {
+	t.Helper()
+	return q.Run(t, `reprosign rollback widget --dir repo --reason broken --timeout "$timeout"`)
+}
