@@ -97,7 +97,7 @@ func (k *newKeyFlags) flags(cmd *cobra.Command) {
 }
 
 func keyTypeFlag(cmd *cobra.Command, t *setup.KeyType) {
-	cmd.Flags().StringVar((*string)(t), "key-type", "", "type of a new key: ed25519, or rsa4096 for rpm and other clients that cannot verify that (default ed25519, or rsa4096 if this command sets up rpm)")
+	cmd.Flags().StringVar((*string)(t), "key-type", "", "type of a new key: ed25519, or rsa4096 for rpm and other clients that cannot verify that; a key for rpm does not expire (default ed25519, or rsa4096 if this command sets up rpm)")
 }
 
 func (a *app) newKey(f newKeyFlags) setup.NewKey {
@@ -117,6 +117,9 @@ With --certificate the command uses a key that the device holds already, such as
 ID is the name of the key in the HSM: SUITE for the files of a suite, SUITE.INDEX for an index, SUITE_approved for
 approvals. The certificate is written to certificates/ID.asc beside the settings, and its fingerprint is printed on
 standard output.
+
+A new certificate expires after two years. A key of type rsa4096 that is not for approvals counts as a key for rpm, and
+does not expire, because dnf never learns of an extension.
 
 reprosign suite add, index add and approvals enable do this themselves if the signer is on their machine. Run the command
 again after an interruption: it continues.`,

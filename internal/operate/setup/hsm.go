@@ -60,9 +60,6 @@ type HSM interface {
 // SelfSign has a key sign its certificate for Secure Boot.
 type SelfSign func(crypto.Signer) (signingkey.X509, error)
 
-// certificateLife is the same lifetime that reprosign-signer certify gives a certificate.
-const certificateLife = 2 * 365 * 24 * time.Hour
-
 // KeyImport names a key that users trust already. Its zero value names none.
 type KeyImport struct {
 	File           string // from gpg --export-secret-keys
@@ -124,7 +121,7 @@ func (i Installer) provide(ctx context.Context, hsm HSM, k SigningKey, old *sign
 
 // certify has the HSM create a key, and returns its armored certificate.
 func certify(ctx context.Context, hsm HSM, k SigningKey) ([]byte, error) {
-	certificate, err := hsm.Certify(ctx, k, certificateLife)
+	certificate, err := hsm.Certify(ctx, k, k.lifetime())
 	if err != nil {
 		return nil, err
 	}

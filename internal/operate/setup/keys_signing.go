@@ -3,6 +3,7 @@ package setup
 import (
 	"fmt"
 	"strings"
+	"time"
 )
 
 // KeyType is the type of a signing key. Empty means any type, and Ed25519 for a new key.
@@ -26,6 +27,10 @@ func (t KeyType) Check() error {
 	return nil
 }
 
+// impliesRPM reports whether a key of this type counts as a key for rpm while its purpose is still
+// unknown. rpm is the usual reason to choose RSA, and its customers cannot be told of an extension later.
+func (t KeyType) impliesRPM() bool { return t == RSA4096 }
+
 // SigningKey is an OpenPGP key in the HSM.
 type SigningKey struct {
 	ID       string // in the device; also the name of its certificate's file
@@ -33,6 +38,20 @@ type SigningKey struct {
 	Type     KeyType
 	Approved bool // it signs what was approved and not rebuilt; the user id of a new one says so
 	Imported bool // it is a key that users trust already, with its certificate
+
+	forRPM bool // it signs rpm packages or their index
+}
+
+// certificateLife is the same lifetime that reprosign-signer certify gives a certificate.
+const certificateLife = 2 * 365 * 24 * time.Hour
+
+// lifetime returns how long a new certificate for k is valid, or 0 if it does not expire. A key for
+// rpm does not expire, because dnf and rpm keep the first version of a certificate that they import.
+func (k SigningKey) lifetime() time.Duration {
+	if k.forRPM {
+		return 0
+	}
+	return certificateLife
 }
 
 // suiteKey returns the key that signs the files of a suite.

@@ -249,7 +249,7 @@ func (i Installer) add(ctx context.Context, a Addition, it item) (Added, error) 
 	if n := len(a.Proposal.Current.Signers); n > 1 {
 		i.Warn("the policy has %d signers; %s", n, shareKeysAdvice)
 	}
-	result, err := a.Proposal.Apply(ctx, change(c))
+	result, err := a.Proposal.Apply(ctx, policyedit.All(change(c), warnOfExpiringKeys(&a.Proposal.Current.Policy, a.Signer, i.Warn)))
 	return Added{Result: result, Certificate: c}, err
 }
 
@@ -331,6 +331,7 @@ func (i Installer) keyFor(ctx context.Context, a Addition, it item, old *signing
 	k.Type = a.Type
 	if it.signsRPMs && old == nil { // Older versions of rpm lack Ed25519.
 		k.Type = cmp.Or(k.Type, RSA4096)
+		k.forRPM = true
 	}
 	s, here, err := a.signer()
 	if err != nil {

@@ -42,7 +42,7 @@ func (i Installer) addGitSuite(ctx context.Context, a Addition, git policyedit.G
 		}
 	}
 	it.noClients = true
-	it.signsRPMs = it.signsRPMs || rpm
+	it.signsRPMs = it.signsRPMs || rpm || a.Type.impliesRPM() // An index for rpm is added later.
 	addSuite := it.apply
 	it.apply = func(next *policy.Policy, key additionKey) error {
 		if err := addSuite(next, key); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -12,7 +13,7 @@ import (
 )
 
 // WarnOfRPMKeys returns a step that changes nothing. It reviews each key that signs rpm headers in the
-// next policy, but not in the current policy. A policy has only fingerprints, so the certificates
+// next policy, but not in the current policy, and each key that dnf begins to use. A policy has only fingerprints, so the certificates
 // come from the signer whose settings are in signerFile.
 func WarnOfRPMKeys(current *policy.Policy, signerFile string, warn func(string, ...any)) policyedit.Change {
 	return func(next *policy.Policy) error {
@@ -26,6 +27,28 @@ func WarnOfRPMKeys(current *policy.Policy, signerFile string, warn func(string, 
 			} else {
 				warn("older versions of rpm require an RSA key, and key %s of suite %s cannot be checked from here; "+
 					"run reprosign doctor once this policy is in force", key.Fingerprint, key.Suite)
+			}
+		}
+		return warnOfExpiringKeys(current, signerFile, warn)(next)
+	}
+}
+
+// warnOfExpiringKeys returns a step that changes nothing. It warns of each expiring key that dnf uses under the
+// next policy, but not under current, because a key costs least to replace before customers have imported it.
+func warnOfExpiringKeys(current *policy.Policy, signerFile string, warn func(string, ...any)) policyedit.Change {
+	return func(next *policy.Policy) error {
+		known := keyhealth.DNFKeys(current)
+		for _, key := range keyhealth.DNFKeys(next) {
+			if slices.Contains(known, key) {
+				continue
+			}
+			c, found := findAtSigner(signerFile, key.Fingerprint)
+			if !found { // reprosign doctor warns a year before the key expires.
+				continue
+			}
+			if ends, expires := c.Certificate.Expires(); expires {
+				warn("key %s of suite %s expires on %s, and dnf never learns that a key was extended; rotate to a key of type rsa4096, which does not expire (%s)",
+					key.Fingerprint, key.Suite, ends.UTC().Format(time.DateOnly), keyhealth.RotationPage)
 			}
 		}
 		return nil

@@ -116,6 +116,7 @@ func (a Answers) FilesKey() SigningKey {
 	k.Imported = a.Imported && (a.Repository == "" || a.OneKey())
 	if a.signsRPMHeaders() && !k.Imported { // Older versions of rpm lack Ed25519.
 		k.Type = cmp.Or(k.Type, RSA4096)
+		k.forRPM = true
 	}
 	return k
 }
@@ -130,6 +131,7 @@ func (a Answers) IndexKey(x policy.Index) SigningKey {
 	k.Imported = a.Imported
 	if x.Format == policy.IndexRPM { // zypper imports this key into rpm's database.
 		k.Type = cmp.Or(k.Type, RSA4096)
+		k.forRPM = true
 	}
 	return k
 }

@@ -44,7 +44,9 @@ func (i Installer) AddKey(ctx context.Context, id string, k NewKey) (Certificate
 		return Certificate{}, err
 	}
 	defer old.Forget()
-	return i.addKey(ctx, s, SigningKey{ID: id, UserID: k.UserID, Type: k.Type, Approved: k.Approved}, old)
+	key := SigningKey{ID: id, UserID: k.UserID, Type: k.Type, Approved: k.Approved}
+	key.forRPM = k.Type.impliesRPM() && !k.Approved
+	return i.addKey(ctx, s, key, old)
 }
 
 // addKey gives a signer the old key, or a new one if that is nil.
@@ -61,6 +63,7 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 	for _, held := range s.Certificates {
 		if held.Key == k.ID {
 			k.Type = cmp.Or(k.Type, KeyType(held.Type))
+			k.forRPM = k.forRPM || KeyType(held.Type).impliesRPM()
 			k.UserID = cmp.Or(k.UserID, held.UserID)
 		}
 	}
@@ -112,8 +115,10 @@ func (i Installer) awaitSigner(ctx context.Context, s *Signer, fingerprint strin
 // CreateKey has an HSM create a key that the settings name, unless it has it. It writes the key's
 // revocation certificate, and then its certificate.
 func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held settings.Certificate, hint func(format string, args ...any)) (Certificate, error) {
+	k := SigningKey{ID: held.Key, UserID: held.UserID, Type: KeyType(held.Type)}
+	k.forRPM = k.Type.impliesRPM()
 	return s.addKey(ctx, held.Key, "", func(ctx context.Context) ([]byte, error) {
-		return certify(ctx, revocable{hsm, s.Place(), hint}, SigningKey{ID: held.Key, UserID: held.UserID, Type: KeyType(held.Type)})
+		return certify(ctx, revocable{hsm, s.Place(), hint}, k)
 	})
 }
 

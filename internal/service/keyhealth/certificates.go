@@ -69,7 +69,7 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Findi
 	}
 	found := map[string]health.Finding{}
 	for fingerprint, names := range suites {
-		found[fingerprint] = holds[fingerprint].at(fingerprint, "suite "+strings.Join(names, ", "), now)
+		found[fingerprint] = report(p, holds, fingerprint, "suite "+strings.Join(names, ", "), now)
 	}
 	someSuiteSigns := slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return signs(&s, holds, found) })
 	var findings []health.Finding
@@ -111,8 +111,10 @@ func fileName(file, fingerprint string) string {
 	return filepath.Base(cmp.Or(file, fingerprint+".asc"))
 }
 
-// at reports on a certificate of users. h is zero if the signer lacks it.
-func (h Held) at(fingerprint, users string, now time.Time) health.Finding {
+// report returns the finding about the certificate of p that has the fingerprint. users names the suites
+// that use it, and holds has the signer's certificates by fingerprint.
+func report(p *policy.Policy, holds map[string]Held, fingerprint, users string, now time.Time) health.Finding {
+	h := holds[fingerprint]
 	f := health.Finding{Level: health.Problem, Topic: health.Certificate, Name: fingerprint}
 	if h.Certificate == nil {
 		f.Text = fmt.Sprintf("the signer lacks certificate %s of %s", fingerprint, users)
@@ -143,11 +145,15 @@ func (h Held) at(fingerprint, users string, now time.Time) health.Finding {
 		return f
 	}
 	until := max(attest.At(ends), attest.At(now)).Time().UTC().AddDate(2, 0, 0).Format(time.DateOnly)
-	f = health.Expiry{
+	expiry := health.Expiry{
 		Topic: health.Certificate, Name: fingerprint, What: what, Ends: attest.At(ends), Notice: health.Notice, After: health.Problem,
 		Advice: fmt.Sprintf("in the directory of the signer's certificates run `reprosign-signer key extend %s --until %s`, "+
 			"and give clients the result (docs/operate/signing-key.md)", file, until),
-	}.At(now)
+	}
+	if key, found := FindDNFKey(p, fingerprint); found {
+		expiry = h.adviseRotation(expiry, p, key, holds, now)
+	}
+	f = expiry.At(now)
 	if f.Level != health.OK {
 		f.Detail = h.File
 	}

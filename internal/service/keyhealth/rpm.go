@@ -10,7 +10,7 @@ import (
 )
 
 // RPMKeyAdvice says what to do about an error of [CheckRPMKey].
-const RPMKeyAdvice = "rotate to a key of type rsa4096 (docs/guides/rpm.md#when-the-key-changes); " +
+const RPMKeyAdvice = "rotate to a key of type rsa4096 (" + RotationPage + "); " +
 	"if the suite releases no rpm packages, pass --rpm-headers off to reprosign policy edit"
 
 // RPMKey is a key that signs the headers of a suite's rpm packages.
