@@ -237,7 +237,7 @@ func TestLongInitAddsOnlyAnExportedKeyringEvenIfItIsUncommitted(t *testing.T) {
 	}
 
 	const script = `echo keys >"$1/keys-$REPROSIGN_VERSION"`
-	r := gitsourcetest.New(t, map[string]string{"keyring/key.asc": "key"})
+	r := gitsourcetest.New(t, map[string]string{"keyring/control": "Package: keyring"})
 	testkit.Check(t, os.WriteFile(filepath.Join(r.Dir, "keyring/build"), []byte(script), 0o644))
 	buildLocally(t.Context(), t, io.Discard, r.Dir, "--init").expect(t, failure.OK, "commit keyring/ before you build")
 	r.Commit(map[string]string{"keyring/build": script})

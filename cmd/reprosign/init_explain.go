@@ -84,7 +84,7 @@ func (a *app) explainFirstTag(in setup.Installation, command string) {
 	}
 	a.Printf("")
 	a.Printf("In your project's checkout:")
-	if in.HasIndex(policy.IndexApt) {
+	if in.HasIndex(policy.IndexApt) || in.HasIndex(policy.IndexRPM) {
 		a.Printf("  cp -r trust/keyring .")
 	}
 	a.Printf("  reprosign build --init")

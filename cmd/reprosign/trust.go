@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
 func (a *app) trustCommand() *cobra.Command {
@@ -164,6 +165,9 @@ func (a *app) printWebSteps(dir string, r *export.Exported) {
 		filepath.Join(dir, export.WebDir), web.URL)
 	for _, k := range web.Commit {
 		a.Hintf("copy %s into your project and commit it, so that the next tag builds %s", filepath.Join(dir, k.Dir), k.Package)
+		if k.HasRPM {
+			a.hintKeyringRPM(k.Package)
+		}
 	}
 	for _, offer := range web.Offers {
 		if !offer.FromGit && offer.Keyring != "" {
@@ -185,6 +189,14 @@ func (a *app) printWebSteps(dir string, r *export.Exported) {
 			a.Printf("%s", line)
 		}
 	}
+}
+
+// hintKeyringRPM prints what an existing build file needs in order to make the keyring rpm called name.
+func (a *app) hintKeyringRPM(name string) {
+	const dir = "keyring-rpm"
+	a.Hintf("reprosign build --init adds the step for the rpm of %s; if your build file lacks that step, add these entries, "+
+		"and upload the page only after the next release, because its lines install that rpm:", name)
+	fmt.Fprintf(a.Stderr, "  packages: [rpm]\n  command: |\n    %s\n  outputs: [%s/*.rpm]\n", scaffold.KeyringRPMCommand(dir), dir)
 }
 
 // hintUsers prints the lines for users without a prefix, so that they can be pasted. They go to standard

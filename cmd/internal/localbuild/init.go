@@ -45,19 +45,20 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 		return nil, "", err
 	}
 	defer head.Close()
-	keyring, err := hasKeyringScript(o.Target.ProjectDir())
+	keyring, err := findKeyring(o.Target.ProjectDir())
 	if err != nil {
 		return nil, "", err
 	}
+	hasKeyring := keyring != scaffold.Keyring{}
 	if file, err = scaffold.Generate(ctx, scaffold.SourceOf(head), scaffold.Options{Kind: kind, Keyring: keyring, Archives: o.archiveConfig}); err != nil {
 		return nil, "", err
 	}
-	if _, err := fs.Stat(head.Project(), scaffold.KeyringScript); keyring && err != nil {
+	if _, err := fs.Stat(head.Project(), scaffold.KeyringScript); hasKeyring && err != nil {
 		file.Notes = append(file.Notes, "commit keyring/ before you build, because the command makes the keyring package from it; other uncommitted files are ignored")
 	} else if head.Dirty {
 		o.Progress.Warnf("the checkout has uncommitted changes or untracked files, which are ignored")
 	}
-	if keyring {
+	if hasKeyring {
 		o.Progress.WarnOfMissingTagKey(os.DirFS(o.Target.ProjectDir()), file.Source)
 	}
 	if err := writeLocks(o.Target.ProjectDir(), file.Locks); err != nil {
@@ -73,16 +74,21 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 	return file, path, userfile.Write(path, file.Text, false)
 }
 
-// hasKeyringScript looks in the checkout and not in the commit, because users commit the exported
-// keys together with the build file.
-func hasKeyringScript(dir string) (bool, error) {
-	info, err := os.Lstat(filepath.Join(dir, scaffold.KeyringScript))
-	isFile := err == nil && info.Mode().IsRegular()
-	if !isFile {
-		return false, nil
+// findKeyring returns the packages that the exported keyring/ in dir can make. It looks in the checkout
+// and not in the commit, because users commit the exported keys together with the build file.
+func findKeyring(dir string) (scaffold.Keyring, error) {
+	isFile := func(name string) bool {
+		info, err := os.Lstat(filepath.Join(dir, name))
+		return err == nil && info.Mode().IsRegular()
+	}
+	if !isFile(scaffold.KeyringScript) {
+		return scaffold.Keyring{}, nil
 	}
 	script, err := workingFile(dir, scaffold.KeyringScript, scaffold.MaxFile)
-	return scaffold.IsKeyringScript(string(script)), err
+	if err != nil || !scaffold.IsKeyringScript(string(script)) {
+		return scaffold.Keyring{}, err
+	}
+	return scaffold.Keyring{Deb: isFile("keyring/control"), RPM: isFile("keyring/keyring.spec")}, nil
 }
 
 // writeLocks writes the files that dir lacks. It follows no link out of dir, since the repository may be a stranger's.

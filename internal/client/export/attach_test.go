@@ -29,6 +29,7 @@ const program, rpm = derivetest.Program, derivetest.Package
 
 func writeAt(t *testing.T, path string, data []byte) {
 	t.Helper()
+	testkit.Check(t, os.MkdirAll(filepath.Dir(path), 0o755))
 	testkit.Check(t, os.WriteFile(path, data, 0o600))
 }
 

@@ -262,6 +262,8 @@ func (k *keys) review(o Options) {
 				}
 			case isRevoked(c):
 				o.Warn("key %s is revoked, but policy %d uses it for the %v; replace it (docs/operate/stolen-key.md#an-openpgp-signing-key)", fingerprint, k.policy.Serial, r.purpose)
+			case ends && !o.Now.Before(end) && k.isUsedByDNF(fingerprint):
+				o.Warn("key %s for the %v expired at %v; replace it as reprosign doctor advises, and export again", fingerprint, r.purpose, attest.At(end))
 			case ends && !o.Now.Before(end):
 				o.Warn("key %s for the %v expired at %v; extend it with reprosign-signer key extend, and export again", fingerprint, r.purpose, attest.At(end))
 			}

@@ -8,12 +8,9 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/enrol"
 )
-
-const aptSourcesDir = "/etc/apt/sources.list.d/"
 
 // Offer is a repository on the installation page.
 type Offer struct {
@@ -28,14 +25,12 @@ type Offer struct {
 	OwnKeys []string // the fingerprints from [ownRPMKeysFile]; nil for other indexes
 	Check   []string // the further lines that enable the install-time check
 
+	OldApt     []string // the lines for an apt that cannot read a key in a .sources file; nil for other indexes
+	Unattended string   // the line that lets unattended-upgrades use the repository; empty for other indexes
+	ForgetKeys []string // the lines that make dnf and zypper forget the repository's keys; nil for other indexes
+
 	stem string // the name of the downloads without their ending
 }
-
-// IsApt reports whether the repository is for apt.
-func (o Offer) IsApt() bool { return o.Format == policy.IndexApt }
-
-// SourcesFile returns the name of the file that tells apt the repository and its keys.
-func (o Offer) SourcesFile() string { return o.stem + ".sources" }
 
 // KeyFile returns the name of the file that has only the keys.
 func (o Offer) KeyFile() string {
@@ -68,61 +63,53 @@ func (p *packages) offersAt(s *site) (offers []Offer) {
 			continue
 		}
 		o.Repository = p.repositories[i]
-		if o.IsRPM() {
-			offers = append(offers, p.completeForRPM(o, s.downloads()))
-			continue
-		}
 		o.Keyring = p.keyringPackage(o)
-		o.Install = o.installLines(s.downloads())
-		o.Check = []string{downloadCommand(s.downloads() + trustFile), o.EnableLine(o.URL)}
+		switch {
+		case o.IsRPM():
+			o = p.completeForRPM(o, s.downloads())
+		case o.IsApt():
+			o = p.completeForApt(o, s.downloads())
+		default:
+			o.Install = o.pacmanLines(s.downloads())
+		}
+		if !o.IsRPM() {
+			o.Check = []string{downloadCommand(s.downloads() + trustFile), o.EnableLine(o.URL)}
+		}
 		offers = append(offers, o)
 	}
 	return offers
 }
 
+// keyringPackage returns the name of the package that updates the keys of o, or "" if the suite cannot
+// release such a package. Only a tag builds the rpm, and no tag builds the PKGBUILD for pacman.
 func (p *packages) keyringPackage(o Offer) string {
 	switch {
-	case o.IsApt():
+	case o.IsApt(), o.IsRPM() && o.FromGit:
 		return o.Name + "-keyring"
-	case o.FromGit: // The package for pacman is a PKGBUILD, which no tag builds.
+	case o.IsRPM(), o.FromGit:
 		return ""
 	default:
 		return p.name + "-" + o.ID + "-keyring"
 	}
 }
 
-// installLines change the package manager's configuration only after a complete download.
-func (o Offer) installLines(downloads string) []string {
-	wanted := strings.TrimSpace(o.Source + " " + o.Keyring)
-	if o.IsApt() {
-		return []string{
-			downloadCommand(downloads+o.SourcesFile()) + " && install -m644 " + o.SourcesFile() + " " + aptSourcesDir,
-			"apt update && apt install " + wanted,
-		}
-	}
+// packageList returns the packages that the lines install, separated by spaces.
+func (o Offer) packageList() string { return strings.TrimSpace(o.Source + " " + o.Keyring) }
+
+// pacmanLines returns lines that change pacman's configuration only after a complete download.
+func (o Offer) pacmanLines(downloads string) []string {
 	// --lsign-key fails if the first line has not added the keys.
 	return []string{
 		downloadCommand(downloads+o.KeyFile()) + " && pacman-key --add " + o.KeyFile(),
 		fmt.Sprintf("pacman-key --lsign-key %s && %s && pacman -Syu %s",
-			words.Shell(o.Keys...), enrol.AppendPacmanSection(o.PublishedAs, words.Shell(o.URL)), wanted),
+			words.Shell(o.Keys...), enrol.AppendPacmanSection(o.PublishedAs, words.Shell(o.URL)), o.packageList()),
 	}
 }
+
+// allOf returns a line that runs commands in order, and stops at the first failure.
+func allOf(commands ...string) string { return strings.Join(commands, " && ") }
 
 func downloadCommand(url string) string { return words.Shell("curl", "-fsSLO", url) }
-
-// addSourcesFile adds apt's entry for a repository to a directory. The entry contains the keys.
-func (p *packages) addSourcesFile(to *collection, dir string, o Offer) {
-	// In a field of several lines, each line is indented and a dot stands for an empty line.
-	var signedBy strings.Builder
-	for line := range strings.Lines(string(p.armoredKeys(o))) {
-		fmt.Fprintf(&signedBy, "\n %s", cmp.Or(strings.TrimSpace(line), "."))
-	}
-	to.render(dir+o.SourcesFile(), "sources", struct {
-		Offer
-		Version  version
-		SignedBy string
-	}{o, p.leastVersion(), signedBy.String()})
-}
 
 // armoredKeys returns all keys of a repository in one block, which is the form that sources.list(5) describes.
 func (p *packages) armoredKeys(o Offer) []byte {

@@ -2,16 +2,12 @@ package export
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"slices"
+	"strings"
 
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/client/enrol"
 )
 
 // rpmKeysDir is where distributions keep the keys that .repo files name.
@@ -27,50 +23,103 @@ func (o Offer) RepoFile() string { return o.stem + ".repo" }
 // URL, because dnf would take each new key that the repository's server offers.
 func (o Offer) InstalledKeyFile() string { return rpmKeysDir + o.KeyFile() }
 
-// completeForRPM adds the keys of the packages, and the lines for both clients.
+// completeForRPM returns o with the keys of the packages, and with the lines for both clients. downloads
+// is the URL of the page's files.
 func (p *packages) completeForRPM(o Offer, downloads string) Offer {
-	o.Keys = slices.Concat(o.Keys, p.packageKeys(o))
+	indexKeys, packageKeys := p.rpmKeyrings(o.Repository)
+	o.Keys = p.keysForRPM(o.Keys, packageKeys)
 	o.OwnKeys = p.ownRPMKeys.fingerprints
-	download := downloadCommand(downloads+o.RepoFile()) + " && " + downloadCommand(downloads+o.KeyFile())
-	install := "install -D -m644 " + o.KeyFile() + " " + o.InstalledKeyFile()
-	addRepository := "install -D -m644 -t "
-	o.Install = []string{download, install + " && " + addRepository + "/etc/yum.repos.d " + o.RepoFile()}
+	o.ForgetKeys = o.forgetLines(p.primaryKeys(append(packageKeys, indexKeys)))
+
+	download := allOf(downloadCommand(downloads+o.RepoFile()), downloadCommand(downloads+o.KeyFile()))
+	installKeys := "install -D -m644 " + o.KeyFile() + " " + o.InstalledKeyFile()
+	o.Install = []string{download, allOf(installKeys, "install -D -m644 -t /etc/yum.repos.d "+o.RepoFile())}
 	// zypper would offer to trust the keys, but never does so in a script.
-	o.Zypper = []string{download, install + " && rpm --import " + o.KeyFile() + " && " + addRepository + "/etc/zypp/repos.d " + o.RepoFile()}
-	if o.Source != "" {
-		o.Install = append(o.Install, "dnf install "+o.Source)
-		o.Zypper = append(o.Zypper, "zypper install "+o.Source)
+	o.Zypper = []string{download, allOf(installKeys, "rpm --import "+o.KeyFile(), "install -D -m644 -t /etc/zypp/repos.d "+o.RepoFile())}
+	if list := o.packageList(); list != "" {
+		o.Install = append(o.Install, "dnf install "+list)
+		o.Zypper = append(o.Zypper, "zypper install "+list)
 	}
 	return o
 }
 
-// packageKeys returns the keys that have signed the packages of a repository. An rpm keeps its signature when
-// its key is retired, so clients need such a key too, unless it is revoked.
-func (p *packages) packageKeys(o Offer) (keys []string) {
-	suites := []string{o.Suite}
-	if suite, err := p.policy.Suite(o.Suite); err == nil {
+// rpmKeyrings returns the keyring of a repository's index, and the keyrings of the suites whose packages it may list.
+func (k *keys) rpmKeyrings(r enrol.Repository) (ofIndex keyring, ofPackages []keyring) {
+	suites := []string{r.Suite}
+	if suite, err := k.policy.Suite(r.Suite); err == nil {
 		for _, x := range suite.Indexes {
-			if o.ID == suite.Name+"."+x.Name {
+			if r.ID == suite.Name+"."+x.Name {
 				suites = append(suites, x.Also...)
 			}
 		}
 	}
-	for _, r := range p.history.keyrings() {
-		if r.use != policy.UseArtifacts || !slices.Contains(suites, r.suite) {
-			continue
-		}
-		for _, c := range p.certificates.of(slices.Concat(r.current, r.retired)) {
-			if fingerprint := c.Certificate().Fingerprint(); !isRevoked(c) && !slices.Contains(o.Keys, fingerprint) {
-				keys = appendOnce(keys, fingerprint)
-			}
+	for _, ring := range k.history.keyrings() {
+		switch {
+		case ring.use == policy.UseIndex && ring.name() == r.ID:
+			ofIndex = ring
+		case ring.use == policy.UseArtifacts && slices.Contains(suites, ring.suite):
+			ofPackages = append(ofPackages, ring)
 		}
 	}
-	return keys
+	return ofIndex, ofPackages
+}
+
+// keysForRPM returns the fingerprints of the keys that dnf and zypper must trust. An rpm keeps its signature when
+// its key is retired, so the result has the retired keys of packages too. It has no revoked key, because rpm can
+// ignore the revocation.
+func (k *keys) keysForRPM(ofIndex []string, ofPackages []keyring) []string {
+	candidates := slices.Clone(ofIndex)
+	for _, ring := range ofPackages {
+		candidates = slices.Concat(candidates, ring.current, ring.retired)
+	}
+	var trusted []string
+	for _, c := range k.certificates.of(candidates) {
+		if !isRevoked(c) {
+			trusted = appendOnce(trusted, c.Certificate().Fingerprint())
+		}
+	}
+	return trusted
+}
+
+// primaryKeys returns the fingerprints of the primary keys that have ever been in one of the keyrings.
+func (k *keys) primaryKeys(rings []keyring) []string {
+	var primaries []string
+	for _, ring := range rings {
+		for _, c := range k.certificates.of(slices.Concat(ring.current, ring.retired)) {
+			primaries = appendOnce(primaries, primaryOf(c))
+		}
+	}
+	return primaries
+}
+
+// forgetLines returns the lines that remove the given primary keys and o.OwnKeys from a machine. A
+// machine has them in three places: the key file, rpm's database, and a keyring in dnf's cache of the
+// repository. The lines also remove the cached index, which a thief may have signed.
+func (o Offer) forgetLines(primaries []string) []string {
+	// dnf appends 16 hexadecimal digits to the name of a repository. dnf clean all leaves the keyring there.
+	dnfCache := o.stem + "-" + strings.Repeat("?", 16)
+	files := []string{
+		o.InstalledKeyFile(),
+		"/var/cache/dnf/" + dnfCache,
+		"/var/cache/libdnf5/" + dnfCache,
+		"/var/cache/zypp/raw/" + o.stem,
+		"/var/cache/zypp/solv/" + o.stem,
+	}
+	// The version of a key in rpm's database is the fingerprint, or before rpm 6 its last eight digits.
+	var endings []string
+	for _, fingerprint := range slices.Concat(primaries, o.OwnKeys) {
+		endings = appendOnce(endings, strings.ToLower(fingerprint[len(fingerprint)-8:]))
+	}
+	imported := fmt.Sprintf("$(rpm -q gpg-pubkey | grep -E '(%s)-')", strings.Join(endings, "|"))
+	return []string{
+		"rm -rf " + strings.Join(files, " "),
+		"for key in " + imported + `; do rpm -e --allmatches "$key"; done`,
+	}
 }
 
 // addRPMFiles adds the .repo file and the keys of a repository to a directory.
 func (p *packages) addRPMFiles(to *collection, dir string, o Offer) {
-	to.add(dir+o.KeyFile(), append(p.withUnnamed(o.Keys).armored(), p.ownRPMKeys.armored...))
+	to.add(dir+o.KeyFile(), p.rpmKeyFile(o))
 	to.render(dir+o.RepoFile(), "repo", struct {
 		Offer
 
@@ -78,48 +127,10 @@ func (p *packages) addRPMFiles(to *collection, dir string, o Offer) {
 	}{o, o.stem})
 }
 
-// ownRPMKeysFile is where the admins put the keys with which they have signed packages without reprosign.
-const ownRPMKeysFile = "rpm-keys.asc"
-
-// ownRPMKeys are the content of [ownRPMKeysFile]. No policy names them.
-type ownRPMKeys struct {
-	armored      []byte
-	fingerprints []string
-}
-
-// readOwnRPMKeys refuses a copy of a known certificate that is revoked, because rpm would trust that key again.
-func readOwnRPMKeys(dir string, known certificates) (ownRPMKeys, error) {
-	file := filepath.Join(dir, ownRPMKeysFile)
-	data, err := userfile.ReadSaved(file, openpgp.MaxKeyring)
-	if errors.Is(err, fs.ErrNotExist) {
-		return ownRPMKeys{}, nil
-	}
-	if err != nil {
-		return ownRPMKeys{}, err
-	}
-	keys, err := parseOwnRPMKeys(bytes.TrimSpace(data))
-	if err != nil {
-		return ownRPMKeys{}, failure.Advise(fmt.Errorf("%s: %w", file, err), "write the file with gpg --export --armor KEY, or delete it")
-	}
-	for _, c := range known {
-		fingerprint := c.Certificate().PrimaryFingerprint()
-		if isRevoked(c) && slices.Contains(keys.fingerprints, fingerprint) {
-			return ownRPMKeys{}, failure.Advise(fmt.Errorf("%s has the certificate %s, whose signing key is revoked", file, fingerprint),
-				"write the file without that certificate, or delete the file")
-		}
-	}
-	return keys, nil
-}
-
-func parseOwnRPMKeys(data []byte) (keys ownRPMKeys, err error) {
-	// The content becomes public, so this check must find secret keys and any other text.
-	if _, err := openpgp.SplitKeyring(data); err != nil {
-		return keys, err
-	}
-	if !bytes.HasPrefix(data, []byte("-----BEGIN")) {
-		return keys, errors.New("rpm reads only armored keys")
-	}
-	keys.armored = append(data, '\n')
-	keys.fingerprints, err = openpgp.Fingerprints(data)
-	return keys, err
+// rpmKeyFile returns the content of [Offer.KeyFile]. An armor header in its first block states the version
+// of the keys, so that an older keyring package does not replace the file.
+func (p *packages) rpmKeyFile(o Offer) []byte {
+	blocks := append(p.withUnnamed(o.Keys).armored(), p.ownRPMKeys.armored...)
+	header := "\nComment: Keys: " + p.leastVersion().String() + "\n"
+	return bytes.Replace(blocks, []byte("\n"), []byte(header), 1)
 }

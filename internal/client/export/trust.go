@@ -121,6 +121,7 @@ func (k *keys) render(o Options, m *manifest) (*Exported, error) {
 	if p := k.withoutApproved().packages(cmp.Or(o.Keyring, m.Packages.Name), o.Warn); p != nil {
 		p.repositories = users.Repositories
 		p.offers = p.offersAt(&m.Site)
+		p.warnOfRetiredRPMKeys(o)
 		m.Packages = p.add(&c, m.Packages)
 		result.Version = m.Packages.Version.String()
 		result.Web = p.addWeb(&c, &m.Site, users.Checksum)

@@ -31,6 +31,14 @@ func (w *Web) HasRival(o Offer) bool {
 	return slices.ContainsFunc(w.Offers, func(other Offer) bool { return other.Format == o.Format && other.ID != o.ID })
 }
 
+// IDSuffix returns the suffix that makes the HTML ids of o's sections unique on the page.
+func (w *Web) IDSuffix(o Offer) string {
+	if w.HasRival(o) {
+		return "-" + o.ID
+	}
+	return ""
+}
+
 // addWeb adds the installation page with its downloads, and the keyring packages that tags build.
 // It returns nil if no repository has a location.
 func (p *packages) addWeb(to *collection, s *site, checksum string) *Web {
@@ -46,7 +54,7 @@ func (p *packages) addWeb(to *collection, s *site, checksum string) *Web {
 		}
 		to.add(dir+o.KeyFile(), p.armoredKeys(o))
 		if o.IsApt() {
-			p.addSourcesFile(to, dir, o)
+			p.addAptFiles(to, dir, o)
 		}
 	}
 	to.encode(dir+trustFile, p.trust.Encode)

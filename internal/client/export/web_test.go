@@ -13,7 +13,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
@@ -78,7 +77,8 @@ func TestLaterExportsKeepTheAddressesAndTheNames(t *testing.T) {
 	a.exportWeb(export.Options{URLs: []string{repositoryURL + "/"}, WebURL: "https://example.org"})
 	a.releaseTagsOf("gadget", "widget")
 	want := []string{
-		"curl -fsSLO https://example.org/install/widget.sources && install -m644 widget.sources /etc/apt/sources.list.d/",
+		"curl -fsSLO https://example.org/install/widget.sources && install -m644 widget.sources /etc/apt/sources.list.d/ && " +
+			"{ apt-get indextargets >/dev/null || rm -v /etc/apt/sources.list.d/widget.sources; }",
 		"apt update && apt install widget widget-keyring",
 	}
 	if diff := cmp.Diff(want, a.export().Web.Offers[0].Install); diff != "" {
@@ -102,11 +102,10 @@ func TestDnfAndZypperGetBothKeysFromAFileAndCheckBothSignatures(t *testing.T) {
 		}
 		a.wantInFile("web/install/index.html", lines[2])
 	}
-	for _, line := range []string{"baseurl=" + repositoryURL, "gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-widget", "gpgcheck=1", "repo_gpgcheck=1", "pkg_gpgcheck=1"} {
+	for _, line := range []string{"baseurl=" + repositoryURL, "gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-widget", "gpgcheck=1", "repo_gpgcheck=1", "pkg_gpgcheck=1", "skip_if_unavailable=1"} {
 		a.wantInFile("web/install/widget.repo", "\n"+line+"\n")
 	}
-	a.wantInFile("web/install/RPM-GPG-KEY-widget", string(ofIndex.Armor()))
-	a.wantInFile("web/install/RPM-GPG-KEY-widget", string(a.world.Certificate.Armor()))
+	wantKeys(t, filepath.Join(a.dir, "web/install/RPM-GPG-KEY-widget"), ofIndex, a.world.Certificate)
 }
 
 func TestEveryExportKeepsTheKeysOfOldRPMsAndPublishesNothingElseFromTheirFile(t *testing.T) {
@@ -133,9 +132,7 @@ func TestTheKeysOfOldRPMsCannotBringARevokedKeyBack(t *testing.T) {
 	t.Parallel()
 	a := newAdmins(t, evidencetest.Options{Index: policy.IndexRPM})
 	key := evidencetest.Certify(t, evidencetest.IndexName)
-	theft := openpgp.Revocation{Created: evidencetest.Expires.Time(), Reason: openpgp.Compromised}
-	revocation := testkit.Must(openpgp.Revoke(key, evidencetest.Ed25519("openpgp "+evidencetest.IndexName), theft))
-	a.export(a.world.Certificate.Armor(), append(key.Binary(), revocation...))
+	a.export(a.world.Certificate.Armor(), revokedIndexKey(t))
 	file := filepath.Join(a.dir, "rpm-keys.asc")
 	testkit.Check(t, os.WriteFile(file, key.Armor(), 0o600))
 	if _, err := a.try(export.Options{}); !strings.Contains(fmt.Sprint(err), "whose signing key is revoked") {

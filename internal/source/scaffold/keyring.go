@@ -1,25 +1,39 @@
 package scaffold
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/source/scaffold/goreleaser"
 )
 
-// KeyringScript is the script of reprosign trust export that packs the exported keys into a deb. Its
-// argument is the directory for that package.
+// KeyringScript is the script of reprosign trust export that packs the exported keys into a deb, or
+// with --rpm into an rpm. Its last argument is the directory for that package.
 const KeyringScript = "keyring/build"
+
+// Keyring says which packages the [KeyringScript] of a checkout can make. The zero value means that the
+// checkout has no such script.
+type Keyring struct{ Deb, RPM bool }
+
+// KeyringRPMCommand returns the step of a build file that writes the keyring rpm to dir. The step
+// needs the Debian package rpm.
+func KeyringRPMCommand(dir string) string { return "sh " + KeyringScript + " --rpm " + dir }
 
 // IsKeyringScript tells the text of an exported [KeyringScript] from a project's own file of that name.
 func IsKeyringScript(text string) bool { return strings.Contains(text, "REPROSIGN_VERSION") }
 
-// addKeyringPackage adds the step that builds the keyring package. The step comes last, so that the
-// package cannot get into an archive of the checkout.
-func (d *draft) addKeyringPackage(t *tree) error {
-	if !makesDeb.MatchString(strings.Join(d.command, "\n")) {
+// addKeyringPackages adds the steps that build the keyring packages. The steps come last, so that the
+// packages cannot get into an archive of the checkout.
+func (d *draft) addKeyringPackages(t *tree, k Keyring) error {
+	command := strings.Join(d.command, "\n")
+	if k.Deb && !makesDeb.MatchString(command) {
 		d.warnf("the command makes no deb of your project, so your apt repository would offer only the keyring package; " +
 			"add steps that make a deb (docs/reference/build-file.md#a-deb-of-your-own)")
+	}
+	if k.RPM && !makesRPM.MatchString(command) {
+		d.warnf("the command makes no rpm of your project, so dnf and zypper would find only the keyring package; " +
+			"add steps that make an rpm (docs/guides/rpm.md#write-the-build-file)")
 	}
 	if len(d.command) == 0 {
 		if err := d.replaceRuleForGo(t); err != nil {
@@ -30,9 +44,18 @@ func (d *draft) addKeyringPackage(t *tree) error {
 		d.run("mkdir " + goreleaser.Out)
 		d.outputs = append(d.outputs, all)
 	}
-	d.run("sh " + KeyringScript + " " + goreleaser.Out)
+	if k.Deb {
+		d.run("sh " + KeyringScript + " " + goreleaser.Out)
+	}
+	if k.RPM {
+		d.install("rpm")
+		d.run(KeyringRPMCommand(goreleaser.Out))
+	}
 	return nil
 }
+
+// makesRPM matches a line of a command that names an rpm, or has nfpm make an rpm.
+var makesRPM = regexp.MustCompile(`(?m)^[^#\n]*(\.|-p |--packager[ =])rpm\b`)
 
 // replaceRuleForGo prepares a draft for its first command, which turns off the built-in rule for Go. The
 // templates keep the other rules on with a setting.

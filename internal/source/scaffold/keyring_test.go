@@ -27,8 +27,9 @@ func TestEveryTemplateBuildsTheKeyringPackageBesideItsOwnFiles(t *testing.T) {
 		"no build system":  {"", files{"README": ""}, "tarball: true"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := scaffold.Options{Kind: c.kind, Keyring: true, Archives: noArchives}
-			expect(t, generated(t, c.files, o), "\n  sh keyring/build reprosign-out\noutputs:", "mkdir reprosign-out", "reprosign-out/*", c.keeps)
+			o := scaffold.Options{Kind: c.kind, Keyring: scaffold.Keyring{Deb: true, RPM: true}, Archives: noArchives}
+			const steps = "\n  sh keyring/build reprosign-out\n  sh keyring/build --rpm reprosign-out\noutputs:"
+			expect(t, generated(t, c.files, o), steps, "mkdir reprosign-out", "reprosign-out/*", c.keeps)
 			checkGenerated(t, c.files, o)
 		})
 	}
@@ -49,7 +50,30 @@ func TestAProjectWithAKeyringGetsADebOfItsOwnOrAWarning(t *testing.T) {
 		"Cargo":                       {projects["unpublished program"].files, []string{warning}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			expect(t, generated(t, c.files, scaffold.Options{Keyring: true, Archives: noArchives}), c.want...)
+			expect(t, generated(t, c.files, scaffold.Options{Keyring: scaffold.Keyring{Deb: true}, Archives: noArchives}), c.want...)
+		})
+	}
+}
+
+func TestTheBuildFileAsksOnlyForTheKeyringPackagesThatTheExportCanMake(t *testing.T) {
+	t.Parallel()
+	const (
+		deb       = "sh keyring/build reprosign-out"
+		rpm       = "sh keyring/build --rpm reprosign-out"
+		rpmbuild  = "packages: [rpm]"
+		noProduct = "dnf and zypper would find only the keyring package"
+	)
+	for name, c := range map[string]struct {
+		files   files
+		keyring scaffold.Keyring
+		want    []string
+	}{
+		"only apt":       {files{"README": ""}, scaffold.Keyring{Deb: true}, []string{deb, "!" + rpm, "!" + rpmbuild, "!" + noProduct}},
+		"only rpm":       {files{"README": ""}, scaffold.Keyring{RPM: true}, []string{"!" + deb, rpm, rpmbuild, noProduct, "!apt repository"}},
+		"Go with an rpm": {goProgramWith(nil), scaffold.Keyring{RPM: true}, []string{"-p rpm", rpm, "!" + noProduct}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			expect(t, generated(t, c.files, scaffold.Options{Keyring: c.keyring, Archives: noArchives}), c.want...)
 		})
 	}
 }

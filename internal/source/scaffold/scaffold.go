@@ -86,9 +86,9 @@ func Kinds() []string {
 type Options struct {
 	// Kind is one of [Kinds]. If it is empty, the first that suits the tree is taken.
 	Kind string
-	// Keyring says that the checkout has the [KeyringScript], which need not be committed yet. The
-	// project thus has an apt repository, and its release needs debs.
-	Keyring bool
+	// Keyring describes the checkout's [KeyringScript], which need not be committed yet. A project
+	// with that script has a package repository, so its release needs packages.
+	Keyring Keyring
 	// Archives is called if packages must be looked up. It is required. Its error becomes a note.
 	Archives func() (archive.Config, error)
 }
@@ -111,7 +111,8 @@ type File struct {
 
 // Generate returns the build file for a source, whatever one it has. Errors have a [failure] status.
 func Generate(ctx context.Context, s Source, o Options) (*File, error) {
-	t := &tree{Source: s, needsPackages: o.Keyring || o.Kind == nfpmKind}
+	hasKeyring := o.Keyring != Keyring{}
+	t := &tree{Source: s, needsPackages: hasKeyring || o.Kind == nfpmKind}
 	// The built-in rules may refuse a tree that a command can build, such as a program with cgo.
 	p, refusal := s.readWithoutBuildFile(ctx)
 	if refusal == nil {
@@ -126,8 +127,8 @@ func Generate(ctx context.Context, s Source, o Options) (*File, error) {
 			err = refusal
 		}
 	}
-	if err == nil && o.Keyring {
-		err = d.addKeyringPackage(t)
+	if err == nil && hasKeyring {
+		err = d.addKeyringPackages(t, o.Keyring)
 	}
 	if err == nil {
 		d.noteReleaseJobs(t)

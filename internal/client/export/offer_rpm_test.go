@@ -1,0 +1,88 @@
+package export_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// revokedIndexKey returns the certificate of the first index, with a revocation.
+func revokedIndexKey(t *testing.T) []byte {
+	key := evidencetest.Certify(t, evidencetest.IndexName)
+	theft := openpgp.Revocation{Created: evidencetest.Expires.Time(), Reason: openpgp.Compromised}
+	revocation := testkit.Must(openpgp.Revoke(key, evidencetest.Ed25519("openpgp "+evidencetest.IndexName), theft))
+	return append(key.Binary(), revocation...)
+}
+
+func TestTheKeyFileForRPMLacksARevokedKeyEvenWhileThePolicyNamesIt(t *testing.T) {
+	t.Parallel()
+	a, _ := newRPMProject(t, "widget")
+	a.export(revokedIndexKey(t))
+	for _, dir := range []string{"web/install", "keyring"} {
+		wantKeys(t, filepath.Join(a.dir, dir, "RPM-GPG-KEY-widget"), a.world.Certificate)
+	}
+}
+
+func TestTheLinesAfterATheftRemoveEveryCopyOfTheRepositorysKeysAndNothingElse(t *testing.T) {
+	t.Parallel()
+	m := rpmMachine{t, t.TempDir()}
+	a, stolen := newRPMProject(t, "widget")
+	m.addKeyFile(a)
+	distribution := evidencetest.Certify(t, "Distribution")
+	m.shell("rpm --import " + installedKeys + " " + write(t, distribution.Armor()))
+	mustGo := map[string]bool{
+		"/var/cache/dnf/widget-0123456789abcdef/pubring/key":       true,
+		"/var/cache/libdnf5/widget-0123456789abcdef/pubring/key":   true,
+		"/var/cache/zypp/raw/widget/repodata/repomd.xml":           true,
+		"/var/cache/dnf/widget-extra-0123456789abcdef/pubring/key": false,
+	}
+	for file := range mustGo {
+		writeAt(t, m.root+file, nil)
+	}
+	mustGo[installedKeys] = true
+
+	next := evidencetest.Certify(t, "Next")
+	a.signIndexWith(next.Fingerprint())
+	m.shell(strings.Join(a.export(next.Armor(), revokedIndexKey(t)).Web.Offers[0].ForgetKeys, "\n"))
+	if m.hasImported(stolen) {
+		t.Error("rpm still trusts the stolen key")
+	}
+	if !m.hasImported(distribution) {
+		t.Error("rpm has lost the distribution's key")
+	}
+	for file, want := range mustGo {
+		_, err := os.Stat(m.root + file)
+		if isGone := err != nil; isGone != want {
+			t.Errorf("%s is gone: %v, want %v", file, isGone, want)
+		}
+	}
+}
+
+func TestTheExportAdvisesExtendingARetiredKeyThatStaysInTheKeyFileForRPM(t *testing.T) {
+	t.Parallel()
+	a, _ := newRPMProject(t, "widget")
+	old, next := a.world.Certificate, evidencetest.Certify(t, "Next")
+	o := export.Options{Installation: t.TempDir(), Now: evidencetest.Expires.Time()}
+	file := filepath.Join(o.Installation, "certificates/stable.asc")
+	writeAt(t, file, old.Armor())
+	a.exportWeb(o)
+	if a.warnings != "" {
+		t.Errorf("while the key is in use, the export warns: %s", a.warnings)
+	}
+
+	a.changeSuite(func(s *policy.Suite) {
+		s.Certificates = append(s.IndexCertificates(evidencetest.IndexName), policy.Certificate{Fingerprint: next.Fingerprint(), Use: policy.UseArtifacts})
+	})
+	a.export(next.Armor())
+	a.exportWeb(o)
+	if want := "`reprosign-signer key extend " + file + " --until "; !strings.Contains(a.warnings, want) {
+		t.Errorf("the export warns %q, want %q", a.warnings, want)
+	}
+}

@@ -1,0 +1,107 @@
+package export
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/source/archive"
+)
+
+// TagKeyring is a directory of the export from which a project's signed tags build a keyring package.
+type TagKeyring struct {
+	Dir, Package string
+	// HasRPM reports whether the directory can build the package as an rpm. It does so only if the
+	// project's build file asks for that, because older build files do not install rpmbuild.
+	HasRPM bool
+}
+
+// addTagKeyrings adds a directory for each keyring package of a Git suite. Such a suite
+// accepts no .dsc, so the project commits the directory and builds the package with each tag.
+func (p *packages) addTagKeyrings(to *collection) []TagKeyring {
+	// The projects with debs come first, so that an index for rpm never takes keyring/ from such a project.
+	withDeb := p.projects(Offer.IsApt)
+	names := slices.Clone(withDeb)
+	for _, name := range p.projects(Offer.IsRPM) {
+		names = appendOnce(names, name)
+	}
+
+	var added []TagKeyring
+	for i, name := range names {
+		dir := "keyring/"
+		if i > 0 {
+			dir = "projects/" + name + "/" + dir
+		}
+		added = append(added, p.addTagKeyring(to, dir, name, slices.Contains(withDeb, name)))
+	}
+	return added
+}
+
+// projects returns the names of the offers that come from Git suites and for which hasFormat is true.
+func (p *packages) projects(hasFormat func(Offer) bool) []string {
+	var names []string
+	for _, o := range p.offers {
+		if o.FromGit && hasFormat(o) {
+			names = appendOnce(names, o.Name)
+		}
+	}
+	return names
+}
+
+// addTagKeyring adds the files that build the package NAME-keyring to dir.
+func (p *packages) addTagKeyring(to *collection, dir, name string, hasDeb bool) TagKeyring {
+	script := struct {
+		Package string
+		Deb     *takeover
+		RPM     *keyringRPM
+	}{Package: name + "-keyring"}
+	if hasDeb {
+		script.Deb = new(p.addTakeover(to, name, dir, dir))
+		to.render(dir+"control", "tag-control", script.Deb)
+	}
+	script.RPM = p.addKeyringRPM(to, dir, name)
+	to.render(dir+"build", "tag-build", script)
+
+	// CI's build job has no secret, so it learns the suite's package archives from these files.
+	to.copyInto(dir, trustFile, archive.KeyringFile)
+	// Many projects ignore files that are named build, and Git on Windows may change line ends.
+	to.add(dir+".gitignore", []byte("!*\n"))
+	to.add(dir+".gitattributes", []byte("* -text\n"))
+	return TagKeyring{Dir: dir, Package: script.Package, HasRPM: script.RPM != nil}
+}
+
+// keyringRPM is the input of the template for the spec file.
+type keyringRPM struct {
+	Package string
+	Product string  // the package whose users also get the keyring package; empty if it is unknown
+	Offers  []Offer // whose key files the package updates
+}
+
+// addKeyringRPM adds the spec file and the keys of the rpm NAME-keyring to dir. It returns nil if the
+// page offers no rpm repository under that name.
+func (p *packages) addKeyringRPM(to *collection, dir, name string) *keyringRPM {
+	spec := &keyringRPM{Package: name + "-keyring"}
+	for _, o := range p.offers {
+		if o.IsRPM() && o.FromGit && o.Name == name {
+			to.add(dir+o.KeyFile(), p.rpmKeyFile(o))
+			spec.Product = o.Source
+			spec.Offers = append(spec.Offers, o)
+		}
+	}
+	if spec.Offers == nil {
+		return nil
+	}
+	to.render(dir+"keyring.spec", "tag-spec", spec)
+	// No policy names these keys, so submit needs this file to tell them from a stranger's keys.
+	if p.ownRPMKeys.armored != nil {
+		to.add(dir+ownRPMKeysFile, p.ownRPMKeys.armored)
+	}
+	return spec
+}
+
+// copyInto adds a copy in dir of each named file that the collection has.
+func (c *collection) copyInto(dir string, names ...string) {
+	for _, f := range c.files {
+		if slices.Contains(names, f.Name) {
+			c.add(dir+f.Name, f.Data)
+		}
+	}
+}
