@@ -36,7 +36,8 @@ To release a Git tag, name it as git+https://example.org/hello.git@v1.2, as git+
 DIRECTORY[@TAG] for a checkout, where the default is the tag at HEAD. This requires --trust. The files in the
 repository determine what is built; try the build first with reprosign build. If you pass --source or --version,
 they must match the repository. With --commit, the tag must point to that commit. If the commit already has a
-release, the command continues with that release, or requests a new release if it has failed.
+release, the command continues with that release, or requests a new release if it has failed. A new tag is refused
+if its keyring/ gives customers a key that no policy has named, or a revoked key without its revocation.
 
 To rebuild a package that Debian has published, name its package URL, with the name and version of the source or
 binary package. The command finds everything else in the suite's archives: the source, the build dependencies, and

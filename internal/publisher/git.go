@@ -78,8 +78,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	case existing != nil:
 		return *existing, nil
 	}
-	if !s.Again {
-		c.Progress.warnOfOldKeyring(g.Checked.Project(), c.Policy, suite.Name)
+	if err := c.checkKeyring(ctx, *q, g.Checked.Project()); err != nil {
+		return Submitted{}, err
 	}
 	if err := c.reviewGit(ctx, s, t, g); err != nil {
 		return Submitted{}, err

@@ -1,6 +1,8 @@
 package publisher
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"io/fs"
 	"slices"
@@ -8,33 +10,137 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher/keyringdir"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
-// committedTrust is the trust file in the directory from which a tag builds the keyring package.
-const committedTrust = "keyring/trust.json"
+// checkKeyring refuses the request q for a new tag if the project's keyring/ would give customers a
+// key that the installation does not vouch for, and warns if keyring/ is outdated. A commit that was
+// requested before passes, so that old tags can be signed again after a revocation.
+func (c *Client) checkKeyring(ctx context.Context, q attest.Request, project fs.FS) error {
+	if !hasExportedKeyring(project) {
+		return nil
+	}
+	earlier, err := c.earlierReleases(ctx, q)
+	if err != nil || len(earlier) > 0 {
+		return err
+	}
+	dir, err := keyringdir.Read(project)
+	if err != nil {
+		return refuseKeyring(fmt.Errorf("the keys for your customers cannot be checked: %w", err))
+	}
+	installation, err := c.signingKeys(ctx)
+	if err != nil {
+		return fmt.Errorf("checking the keys in keyring/: %w", err)
+	}
+	accepted, err := dir.Check(installation)
+	if err != nil {
+		return refuseKeyring(err)
+	}
+	if len(accepted.Own) > 0 {
+		c.Progress.Notef("dnf and zypper will also trust your own keys from %s: %s", keyringdir.OwnKeysFile, words.And(accepted.Own))
+	}
+	if len(accepted.Subkeys) > 0 {
+		c.Progress.Notef("dnf and zypper will also trust these subkeys of your primary key, which no policy names: %s", words.And(accepted.Subkeys))
+	}
+	if !c.Progress.warnOfChangedKeys(project, c.Policy, q.Suite) {
+		c.warnOfExtendedKeys(ctx, accepted)
+	}
+	return nil
+}
 
-// warnOfOldKeyring warns if the admins have changed the keys of a suite's index since the project
-// committed its keyring. Users who miss a new key get no more updates once the old key is removed.
-func (p Progress) warnOfOldKeyring(project fs.FS, current *policy.Version, suiteName string) {
-	exported, err := readCommittedPolicy(project)
-	if err != nil || exported.Serial >= current.Serial { // Most projects have no such file.
-		return
+// hasExportedKeyring tells the keyring/ of reprosign trust export from a project's own directory of that name.
+func hasExportedKeyring(project fs.FS) bool {
+	if _, err := readCommittedPolicy(project); err == nil {
+		return true
 	}
-	before, err := exported.Suite(suiteName)
+	script, err := keyringdir.ReadFile(project, scaffold.KeyringScript)
+	return err == nil && scaffold.IsKeyringScript(string(script))
+}
+
+func refuseKeyring(err error) error {
+	return failure.Advise(failure.New(failure.Denied, err),
+		"nothing was requested, so the version is still free; see who has changed the keys with: git log -- keyring; "+
+			"then have an admin run reprosign trust export, delete keyring/, commit the exported keyring/, and tag that commit")
+}
+
+// signingKeys requests the policies and the revocations from the coordinator. The policies are
+// verified from Client.Trust, forwards and backwards.
+func (c *Client) signingKeys(ctx context.Context) (keyringdir.Installation, error) {
+	in := keyringdir.Installation{Named: map[string]bool{}}
+	trust, err := c.followPolicies(ctx)
 	if err != nil {
-		return
+		return in, err
 	}
-	now, err := current.Suite(suiteName)
+	chain, err := trust.Chain()
 	if err != nil {
-		return
+		return in, err
 	}
-	for _, x := range before.Indexes {
-		if x.Format == policy.IndexApt && !slices.Equal(indexKeys(before, x.Name), indexKeys(now, x.Name)) {
-			p.Warnf("keyring/ is from policy %d, and the keys of index %s have changed since, so this release does not bring the change to your users", exported.Serial, x.Name)
-			p.Hintf("have an admin run reprosign trust export, commit its keyring/, and release another version")
+	for _, version := range chain.Since(0) {
+		for _, suite := range version.Suites {
+			for _, certificate := range suite.Certificates {
+				in.Named[certificate.Fingerprint] = true
+			}
 		}
 	}
+	in.Revocations, err = c.Conn.Revocations(ctx)
+	if bus.KindOf(err) == bus.KindInvalid {
+		c.Progress.Warnf("keyring/ is not checked for revoked keys, because the coordinator is older than this program")
+		return in, nil
+	}
+	return in, err
+}
+
+// warnOfChangedKeys warns if the admins have changed the keys that a suite's customers need since
+// keyring/ was exported, and reports whether it has warned. Customers who miss a new key get no
+// more updates once the old key is removed.
+func (p Progress) warnOfChangedKeys(project fs.FS, current *policy.Version, suiteName string) bool {
+	exported, err := readCommittedPolicy(project)
+	if err != nil || exported.Serial >= current.Serial {
+		return false
+	}
+	suite, err := current.Suite(suiteName)
+	if err != nil {
+		return false
+	}
+	var changed []string
+	for _, x := range suite.Indexes {
+		if !slices.Equal(customerKeys(&exported, suiteName, x.Name), customerKeys(&current.Policy, suiteName, x.Name)) {
+			changed = append(changed, "index "+x.Name)
+		}
+	}
+	if changed == nil {
+		return false
+	}
+	p.warnOfOldKeyring(fmt.Sprintf("keyring/ is from policy %d, and the keys for %s have changed since", exported.Serial, words.And(changed)))
+	return true
+}
+
+// warnOfExtendedKeys warns if a key in keyring/ expires earlier than the signer's copy of that key.
+func (c *Client) warnOfExtendedKeys(ctx context.Context, accepted keyringdir.Accepted) {
+	report, err := c.Conn.Health(ctx, bus.HealthRequest{})
+	if err != nil { // A warning is no reason to stop the release.
+		return
+	}
+	var extended []string
+	for _, f := range report.Findings {
+		end, expires := accepted.Expires[f.Name]
+		if f.Topic == health.Certificate && expires && f.Ends > attest.At(end) {
+			extended = append(extended, "key "+f.Name)
+		}
+	}
+	if extended != nil {
+		c.Progress.warnOfOldKeyring("keyring/ is from before the extension of " + words.And(extended))
+	}
+}
+
+func (p Progress) warnOfOldKeyring(reason string) {
+	p.Warnf("%s, so this release does not bring the change to your users", reason)
+	p.Hintf("have an admin run reprosign trust export, commit its keyring/, and release another version")
 }
 
 // WarnOfMissingTagKey warns if the policy in a project's keyring would refuse the project because of its name.
@@ -64,9 +170,9 @@ func (p Progress) WarnOfMissingTagKey(project fs.FS, source string) {
 		"and run trust export with a new directory", words.Shell(source))
 }
 
-// readCommittedPolicy does not verify the policy, because it serves only for a warning.
+// readCommittedPolicy does not verify the policy, so no key is accepted because of it.
 func readCommittedPolicy(project fs.FS) (policy.Policy, error) {
-	file, err := project.Open(committedTrust)
+	file, err := project.Open(keyringdir.TrustFile)
 	if err != nil {
 		return policy.Policy{}, err
 	}
@@ -82,12 +188,28 @@ func readCommittedPolicy(project fs.FS) (policy.Policy, error) {
 	return policy.Parse(trust.Policy.Payload)
 }
 
-// indexKeys returns the sorted fingerprints of the keys that sign an index.
-func indexKeys(s *policy.Suite, index string) []string {
+// customerKeys returns the sorted fingerprints of the keys that a keyring package must deliver for
+// an index. It returns nil if p lacks the index, or if no tag builds the index's keyring package.
+func customerKeys(p *policy.Policy, suiteName, indexName string) []string {
+	suite, err := p.Suite(suiteName)
+	if err != nil {
+		return nil
+	}
+	index, err := suite.Index(indexName)
+	if err != nil || index.Format == policy.IndexPacman {
+		return nil
+	}
 	var fingerprints []string
-	for _, c := range s.IndexCertificates(index) {
+	for _, c := range suite.IndexCertificates(indexName) {
 		fingerprints = append(fingerprints, c.Fingerprint)
 	}
+	if index.Format == policy.IndexRPM { // dnf and zypper also verify each package.
+		for _, s := range p.Suites {
+			if s.Name == suiteName || slices.Contains(index.Also, s.Name) {
+				fingerprints = append(fingerprints, s.SigningCertificates(nil)...)
+			}
+		}
+	}
 	slices.Sort(fingerprints)
-	return fingerprints
+	return slices.Compact(fingerprints)
 }

@@ -10,35 +10,38 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/publisher/keyringdir"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-func TestATagIsWarnedOfOnlyIfItsKeyringLacksAChangeOfTheIndexKeys(t *testing.T) {
+func TestATagIsWarnedOfOnlyIfItsKeyringLacksAChangeOfTheCustomersKeys(t *testing.T) {
 	t.Parallel()
-	w := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt})
-	suite := w.Policy.Suites[0]
-	exported := testkit.Must(evidence.Trust{Policy: w.Envelope}.Encode())
-	newKey := policy.Certificate{Fingerprint: strings.Repeat("A", 40), Use: policy.UseIndex, Index: suite.Indexes[0].Name}
-	newKeyForFiles := policy.Certificate{Fingerprint: newKey.Fingerprint, Use: policy.UseArtifacts}
+	newKey := []policy.Certificate{{Fingerprint: strings.Repeat("A", 40), Use: policy.UseIndex, Index: evidencetest.IndexName}}
+	newKeyForFiles := []policy.Certificate{{Fingerprint: strings.Repeat("A", 40), Use: policy.UseArtifacts}}
 
 	for name, c := range map[string]struct {
-		committed   []byte
+		format      policy.IndexFormat
 		added       []policy.Certificate
 		wantWarning bool
 	}{
-		"a new key for the index": {exported, []policy.Certificate{newKey}, true},
-		"a new key for files":     {exported, []policy.Certificate{newKeyForFiles}, false},
-		"a renewed policy":        {exported, nil, false},
-		"the project's own file":  {[]byte("{}"), []policy.Certificate{newKey}, false},
+		"apt, a new key for the index":    {policy.IndexApt, newKey, true},
+		"apt, a new key for files":        {policy.IndexApt, newKeyForFiles, false},
+		"apt, a renewed policy":           {policy.IndexApt, nil, false},
+		"rpm, a new key for the index":    {policy.IndexRPM, newKey, true},
+		"rpm, a new key for files":        {policy.IndexRPM, newKeyForFiles, true},
+		"rpm, a renewed policy":           {policy.IndexRPM, nil, false},
+		"pacman, a new key for the index": {policy.IndexPacman, newKey, false},
 	} {
+		w := evidencetest.New(t, evidencetest.Options{Index: c.format})
+		suite := w.Policy.Suites[0]
+		project := fstest.MapFS{keyringdir.TrustFile: {Data: testkit.Must(evidence.Trust{Policy: w.Envelope}.Encode())}}
 		current := &policy.Version{Policy: w.Policy}
 		current.Serial++
 		current.Suites = []policy.Suite{suite}
 		current.Suites[0].Certificates = slices.Concat(suite.Certificates, c.added)
 
 		said := ""
-		progress := Progress(func(e Event) { said += e.Text })
-		progress.warnOfOldKeyring(fstest.MapFS{committedTrust: {Data: c.committed}}, current, suite.Name)
+		Progress(func(e Event) { said += e.Text }).warnOfChangedKeys(project, current, suite.Name)
 		if (said != "") != c.wantWarning {
 			t.Errorf("%s: got %q, want a warning: %t", name, said, c.wantWarning)
 		}
@@ -53,7 +56,7 @@ func TestAProjectIsWarnedIfTheTagKeysAreForAnotherName(t *testing.T) {
 		p.Suites[0].Tags = []policy.TagRule{{Source: "widget", Keys: []policy.TagKey{key}}}
 		p.Suites[0].SignedTagsOnly = true
 	}})
-	project := fstest.MapFS{committedTrust: {Data: testkit.Must(evidence.Trust{Policy: w.Envelope}.Encode())}}
+	project := fstest.MapFS{keyringdir.TrustFile: {Data: testkit.Must(evidence.Trust{Policy: w.Envelope}.Encode())}}
 	for source, wantWarning := range map[string]bool{"widget": false, "Widget": false, "widget-cli": true} {
 		said := ""
 		Progress(func(e Event) { said += e.Text }).WarnOfMissingTagKey(project, source)

@@ -1,0 +1,155 @@
+package keyringdir
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ProtonMail/go-crypto/openpgp/packet"
+
+	"github.com/reprosign/reprosign/attest/openpgp"
+)
+
+// Installation is what the server knows about its signing keys.
+type Installation struct {
+	// Named has the fingerprint of each signing key in any verified policy.
+	Named map[string]bool
+	// Revocations are binary signatures. [Dir.Check] verifies them.
+	Revocations [][]byte
+}
+
+// Accepted describes the keys that have passed [Dir.Check]. All keys are given by their fingerprints.
+type Accepted struct {
+	// Own are the primary keys and subkeys that dnf and zypper get from [OwnKeysFile].
+	Own []string
+	// Subkeys are the further subkeys that dnf and zypper get. No policy names them, but the primary
+	// key of a named key has signed them.
+	Subkeys []string
+	// Expires has the earliest expiry of each named key that expires.
+	Expires map[string]time.Time
+}
+
+// Check returns an error that names the file and the key if d has a key that no policy has named,
+// or a revoked key without its revocation.
+//
+// A named subkey vouches for its primary key. The key file for rpm may also have the keys that
+// [Accepted] lists, because old packages may have their signatures.
+func (d *Dir) Check(in Installation) (Accepted, error) {
+	ch := checker{named: in.Named, own: d.own, accepted: Accepted{Expires: map[string]time.Time{}}}
+	for _, binary := range in.Revocations {
+		p, err := packet.Read(bytes.NewReader(binary))
+		if s, ok := p.(*packet.Signature); ok && err == nil { // The server stores them unverified.
+			ch.revocations = append(ch.revocations, s)
+		}
+	}
+	for _, f := range d.files {
+		for _, c := range f.certificates {
+			if err := ch.checkCertificate(c, f.forRPM); err != nil {
+				return Accepted{}, fmt.Errorf("%s has %w", f.path, err)
+			}
+		}
+	}
+	return ch.accepted, nil
+}
+
+// checker is the state of one [Dir.Check]. Its errors complete the sentence "FILE has".
+type checker struct {
+	named       map[string]bool
+	revocations []*packet.Signature
+	own         []certificate
+	accepted    Accepted
+}
+
+func (ch *checker) checkCertificate(c certificate, forRPM bool) error {
+	isOwn := forRPM && slices.ContainsFunc(ch.own, func(own certificate) bool { return bytes.Equal(own.binary, c.binary) })
+	if err := ch.checkRevocations(c, isOwn); err != nil {
+		return err
+	}
+	if isOwn {
+		for _, k := range c.keys {
+			ch.accepted.Own = appendOnce(ch.accepted.Own, k.fingerprint())
+		}
+		return nil
+	}
+	named, err := ch.verifyNamedKeys(c)
+	if err != nil {
+		return err
+	}
+	var bound []string
+	if forRPM {
+		bound = boundKeys(named, c)
+	}
+	for _, k := range c.keys[1:] {
+		switch fingerprint := k.fingerprint(); {
+		case ch.named[fingerprint]:
+		case slices.Contains(bound, fingerprint):
+			ch.accepted.Subkeys = appendOnce(ch.accepted.Subkeys, fingerprint)
+		default:
+			return fmt.Errorf("the subkey %s, which no policy has named", fingerprint)
+		}
+	}
+	return nil
+}
+
+// checkRevocations skips subkeys that no policy names, because the export does not collect their revocations.
+func (ch *checker) checkRevocations(c certificate, isOwn bool) error {
+	for _, k := range c.keys {
+		if k.IsSubkey && !ch.named[k.fingerprint()] {
+			continue
+		}
+		for _, revocation := range ch.revocations {
+			switch {
+			case !c.isRevokedBy(k, revocation):
+			case isOwn: // rpm may ignore the revocation, so including it is not enough.
+				return fmt.Errorf("the revoked key %s, from %s", k.fingerprint(), OwnKeysFile)
+			case !c.hasRevocation(k, revocation):
+				return fmt.Errorf("the revoked key %s without its revocation", k.fingerprint())
+			}
+		}
+	}
+	return nil
+}
+
+// verifyNamedKeys verifies the self-signatures of each key in c that a policy names, and returns
+// the certificate of one such key. For a subkey, this proves that the subkey has signed its primary key.
+func (ch *checker) verifyNamedKeys(c certificate) (*openpgp.Published, error) {
+	var named *openpgp.Published
+	for _, k := range c.keys {
+		fingerprint := k.fingerprint()
+		if !ch.named[fingerprint] {
+			continue
+		}
+		var err error
+		named, err = openpgp.ParsePublishedKey(c.binary, fingerprint)
+		if err != nil {
+			return nil, fmt.Errorf("the key %s in an invalid certificate with the primary key %s: %w", fingerprint, c.keys[0].fingerprint(), err)
+		}
+		end, expires := named.Certificate().Expires()
+		if other, seen := ch.accepted.Expires[fingerprint]; expires && (!seen || end.Before(other)) {
+			ch.accepted.Expires[fingerprint] = end
+		}
+	}
+	if named == nil {
+		return nil, fmt.Errorf("the key %s, which no policy has named", c.keys[0].fingerprint())
+	}
+	return named, nil
+}
+
+// boundKeys returns the fingerprints of the keys in c that the primary key of named has signed.
+func boundKeys(named *openpgp.Published, c certificate) []string {
+	joined := openpgp.Join(named)[0]
+	joined.AddSubkeys(c.binary)
+	var fingerprints []string
+	for _, k := range openpgp.ListKeys(joined.Binary()) {
+		fingerprints = append(fingerprints, k.Fingerprint)
+	}
+	return fingerprints
+}
+
+func appendOnce(list []string, s string) []string {
+	if slices.Contains(list, s) {
+		return list
+	}
+	return append(list, s)
+}
