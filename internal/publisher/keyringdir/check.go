@@ -31,7 +31,8 @@ type Accepted struct {
 }
 
 // Check returns an error that names the file and the key if d has a key that no policy has named,
-// or a revoked key without its revocation.
+// or a revoked key without its revocation. The key file for rpm may have no revoked key at all,
+// because rpm can ignore the revocation.
 //
 // A named subkey vouches for its primary key. The key file for rpm may also have the keys that
 // [Accepted] lists, because old packages may have their signatures.
@@ -62,11 +63,11 @@ type checker struct {
 }
 
 func (ch *checker) checkCertificate(c certificate, forRPM bool) error {
-	isOwn := forRPM && slices.ContainsFunc(ch.own, func(own certificate) bool { return bytes.Equal(own.binary, c.binary) })
-	if err := ch.checkRevocations(c, isOwn); err != nil {
+	if err := ch.checkRevocations(c, forRPM); err != nil {
 		return err
 	}
-	if isOwn {
+	isOwn := slices.ContainsFunc(ch.own, func(own certificate) bool { return bytes.Equal(own.binary, c.binary) })
+	if isOwn && forRPM {
 		for _, k := range c.keys {
 			ch.accepted.Own = appendOnce(ch.accepted.Own, k.fingerprint())
 		}
@@ -93,7 +94,7 @@ func (ch *checker) checkCertificate(c certificate, forRPM bool) error {
 }
 
 // checkRevocations skips subkeys that no policy names, because the export does not collect their revocations.
-func (ch *checker) checkRevocations(c certificate, isOwn bool) error {
+func (ch *checker) checkRevocations(c certificate, forRPM bool) error {
 	for _, k := range c.keys {
 		if k.IsSubkey && !ch.named[k.fingerprint()] {
 			continue
@@ -101,8 +102,8 @@ func (ch *checker) checkRevocations(c certificate, isOwn bool) error {
 		for _, revocation := range ch.revocations {
 			switch {
 			case !c.isRevokedBy(k, revocation):
-			case isOwn: // rpm may ignore the revocation, so including it is not enough.
-				return fmt.Errorf("the revoked key %s, from %s", k.fingerprint(), OwnKeysFile)
+			case forRPM:
+				return fmt.Errorf("the revoked key %s", k.fingerprint())
 			case !c.hasRevocation(k, revocation):
 				return fmt.Errorf("the revoked key %s without its revocation", k.fingerprint())
 			}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -16,8 +18,12 @@ import (
 	gocrypto "github.com/ProtonMail/go-crypto/openpgp"
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/publisher/keyringdir"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -191,8 +197,7 @@ func TestDataThatCannotBeAccountedForIsRefused(t *testing.T) {
 		"a key after the checksum":  {sources, entry(afterChecksum), "damaged block"},
 		"an armor line in a header": {rpmKeys, strings.Replace(armor(good), "\n\n", "\nComment: -----BEGIN PGP MESSAGE-----\n\n", 1), "damaged block"},
 		"another kind of block":     {rpmKeys, armor(good) + strings.ReplaceAll(armor(other.with()), "PUBLIC KEY BLOCK", "ARMORED FILE"), "other data"},
-		"an armor line in a remark": {rpmKeys, armor(good) + "# -----BEGIN PGP MESSAGE-----\n", "other data"},
-		"no key":                    {aptKeys, "", "no key"},
+		"a text":                    {aptKeys, "text", "other data"},
 		"a truncated key":           {aptKeys, good[:len(good)-1], "malformed"},
 		"a compressed packet":       {aptKeys, good + "\xc8\x01\x00", "packet of type 8"},
 		"an unknown kind of subkey": {aptKeys, good + "\xce\x06\x04\x00\x00\x00\x00\x63", "cannot be read"},
@@ -278,6 +283,34 @@ func TestOnlyRPMGetsTheVendorsUnnamedSubkeys(t *testing.T) {
 	wantRefused(t, files{aptKeys: binary}.project(), in, "the subkey "+vendor.subkey(1))
 }
 
+func TestTheExportOfAVendorWithSubkeysPasses(t *testing.T) {
+	t.Parallel()
+	for _, format := range []policy.IndexFormat{policy.IndexApt, policy.IndexRPM} {
+		vendor := newHolder(t)
+		testkit.Check(t, vendor.AddSigningSubkey(keySettings))
+		testkit.Check(t, vendor.AddEncryptionSubkey(keySettings))
+		w := evidencetest.New(t, evidencetest.Options{Index: format, Change: func(p *policy.Policy) {
+			suite := &p.Suites[0]
+			suite.Backends = []string{attest.GitBackend}
+			for i := range suite.Certificates {
+				suite.Certificates[i].Fingerprint = vendor.subkey(i)
+			}
+		}})
+		dir := t.TempDir()
+		certificate := filepath.Join(t.TempDir(), "vendor.pgp")
+		testkit.Check(t, os.WriteFile(certificate, []byte(vendor.with(vendor.Subkeys...)), 0o600))
+		o := export.Options{Dir: dir, Certificates: []string{certificate}, URLs: []string{"https://example.org"}, Warn: t.Logf}
+		_, err := export.Trust(t.Context(), evidence.Trust{Policy: w.Envelope}, o)
+		testkit.Check(t, err)
+
+		accepted, err := check(os.DirFS(dir), naming(vendor.subkey(0), vendor.subkey(1)))
+		testkit.Check(t, err)
+		if format == policy.IndexRPM && len(accepted.Subkeys) != 2 {
+			t.Errorf("got the further subkeys %q, want the two that no policy names", accepted.Subkeys)
+		}
+	}
+}
+
 func TestOnlyRPMGetsTheVendorsOwnKeys(t *testing.T) {
 	t.Parallel()
 	old := newHolder(t)
@@ -312,9 +345,7 @@ func TestARevokedKeyNeedsItsRevocationWhereClientsLookForIt(t *testing.T) {
 	damaged[len(damaged)-1] ^= 1
 	in.Revocations = [][]byte{[]byte("nonsense"), newHolder(t).revoke(t, packet.KeyCompromised), revocation}
 
-	for _, all := range inEachForm(revoked) {
-		wantAccepted(t, all, in)
-	}
+	wantAccepted(t, files{aptKeys: revoked, sources: entry(armor(revoked))}, in)
 	for name, binary := range map[string]string{
 		"no revocation":        before,
 		"a further copy":       revoked + before,
@@ -323,7 +354,7 @@ func TestARevokedKeyNeedsItsRevocationWhereClientsLookForIt(t *testing.T) {
 		"a damaged revocation": strings.Replace(revoked, string(revocation), string(damaged), 1),
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, all := range inEachForm(binary) {
+			for _, all := range []files{{aptKeys: binary}, {sources: entry(armor(binary))}} {
 				wantRefused(t, all.project(), in, "the revoked key "+vendor.primary()+" without its revocation")
 			}
 		})
@@ -362,13 +393,14 @@ func TestARevokedKeyCannotReturnAsTheSubkeyOfAThief(t *testing.T) {
 	}
 }
 
-func TestTheVendorsOwnKeysExcuseNoRevokedKey(t *testing.T) {
+func TestRPMGetsNoRevokedKeyEvenWithItsRevocationOrAsAnOwnKey(t *testing.T) {
 	t.Parallel()
 	vendor := newHolder(t)
 	before := vendor.with()
 	in := naming(vendor.primary())
 	in.Revocations = [][]byte{vendor.revoke(t, packet.KeyCompromised)}
 	for _, binary := range []string{before, vendor.with()} {
+		wantRefused(t, files{rpmKeys: armor(binary)}.project(), in, "the revoked key "+vendor.primary())
 		wantRefused(t, files{ownKeys: armor(binary), rpmKeys: armor(binary)}.project(), in, "the revoked key "+vendor.primary())
 	}
 }

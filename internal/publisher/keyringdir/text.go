@@ -19,8 +19,6 @@ var (
 		`-----END PGP PUBLIC KEY BLOCK-----`)
 	// blockStart matches the first line of a block of public or secret keys, but not a mention of that line in a sentence.
 	blockStart = regexp.MustCompile(`(?m)-----BEGIN PGP [A-Z]+ KEY BLOCK-----[ \t\r]*$`)
-	// comment matches a comment in a key file. Clients skip it unless it has an armor line.
-	comment = regexp.MustCompile(`(?m)^#.*$`)
 
 	fieldStart = regexp.MustCompile(`^([A-Za-z0-9-]+):(.*)$`)
 )
@@ -36,13 +34,11 @@ func parseKeyFile(data []byte) ([]certificate, error) {
 		return parseCertificates(data)
 	}
 	found, rest, err := cutBlocks(string(data))
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case len(found) == 0:
-		return nil, errors.New("it contains no key")
-	case strings.Contains(rest, "-----"), strings.TrimSpace(comment.ReplaceAllString(rest, "")) != "":
-		return nil, errors.New("it has other data besides its keys")
+	}
+	if strings.TrimSpace(rest) != "" {
+		return nil, errors.New("it has other data than keys")
 	}
 	return found, nil
 }

@@ -91,6 +91,7 @@ func TestE2EANewTagGivesCustomersOnlyTheInstallationsKeys(t *testing.T) {
 	v := newKeyringVendor(t)
 	v.run(t, "tag v1\nsubmit widget@v1")
 	v.refusesForeignKey(t)
+	v.printsOwnKey(t)
 	v.warnsOfExtension(t)
 	v.warnsOfNewPackageKey(t)
 	v.refusesRevokedKey(t)
@@ -108,6 +109,14 @@ func (v keyringVendor) refusesForeignKey(t *testing.T) {
 		harness.Expect(t, v.run(t, "rm widget/keyring/"+marker+"\ntag v2\nrefused widget@v2\ncp trust/keyring/"+marker+" widget/keyring"), refusal)
 	}
 	v.wantFreshKeyringToPass(t, "v2")
+}
+
+func (v keyringVendor) printsOwnKey(t *testing.T) {
+	t.Helper()
+	other := v.fingerprint(t, "other.asc")
+	harness.Expect(t, v.run(t, "tee -a widget/keyring/RPM-GPG-KEY-* <other.asc\ntag v2.1\nrefused widget@v2.1"), "RPM-GPG-KEY-", "has the key "+other)
+	v.run(t, "cp other.asc trust/rpm-keys.asc\nfollow_advice\ntag v2.1")
+	v.wantOnce(t, "submit widget@v2.1", other)
 }
 
 func (v keyringVendor) warnsOfExtension(t *testing.T) {
