@@ -42,6 +42,29 @@ func Notations(origin string, decision attest.Digest, ground attest.Ground, sha5
 	}
 }
 
+// maxShortOrigin limits the origin in [ShortNotations], in bytes. The hashed part of the signature then
+// has at most 249 bytes.
+const maxShortOrigin = 100
+
+// ShortNotations returns the notations of a short signature, which only an rpm header may have. rpm
+// before 4.17.1 refuses a signature whose hashed part exceeds 255 bytes, and [Notations] never fit.
+//
+// A short signature has only [NotationEvidence], with origin cut to 100 bytes. It loses nothing,
+// because the decision states its ground and the header's digest.
+func ShortNotations(origin string, decision attest.Digest) []openpgp.Notation {
+	if len(origin) > maxShortOrigin {
+		origin = strings.ToValidUTF8(origin[:maxShortOrigin], "") // drops half a character
+	}
+	return []openpgp.Notation{{Name: NotationEvidence, Value: Reference(origin, decision)}}
+}
+
+// IsShort reports whether an OpenPGP signature has the form of [ShortNotations]. It does not verify
+// the signature.
+func IsShort(signature []byte) bool {
+	parsed, err := openpgp.ParseSignature(signature)
+	return err == nil && len(parsed.Notations) == 1 && parsed.Notations[0].Name == NotationEvidence
+}
+
 // ApprovedNotations is [Notations] for a signature by approval. The decision is given with its
 // digest, and the SHA-512 is the one that the approval names.
 func ApprovedNotations(origin string, digest attest.Digest, d attest.ApprovedDecision, sha512 attest.Digest512) []openpgp.Notation {

@@ -103,14 +103,23 @@ func (v *verifier) openSignature(s Signature) (signature, error) {
 	}
 	by := &v.certificates[c]
 	by.used = true
-	d := v.named(a, func(d *decided) bool {
-		return attest.At(parsed.Created) == d.Decided && slices.Equal(parsed.Notations, Notations(d.origin, d.digest, d.Ground, a.SHA512))
-	})
+	d := v.named(a, func(d *decided) bool { return d.isNamedBy(parsed, a) })
 	if d == nil {
 		return signature{}, fmt.Errorf("its time and notations name no decision in this bundle about the artifact; it says %v, created %v",
 			parsed.Notations, attest.At(parsed.Created))
 	}
 	return signature{Signature: s, certificate: by.Certificate, holder: by.UserIDs()[0], created: d.Decided, reused: d != &v.decided}, nil
+}
+
+// isNamedBy reports whether s has exactly the time and the notations that d gives a signature over a.
+func (d *decided) isNamedBy(s *openpgp.Signature, a attest.Artifact) bool {
+	if attest.At(s.Created) != d.Decided {
+		return false
+	}
+	if a.Derivation() == attest.DeriveRPMHeader && slices.Equal(s.Notations, ShortNotations(d.origin, d.digest)) {
+		return true
+	}
+	return slices.Equal(s.Notations, Notations(d.origin, d.digest, d.Ground, a.SHA512))
 }
 
 // named returns the decision about a that explains all that a signature says: the release's own,

@@ -94,6 +94,22 @@ def hashed_area(created: int, fingerprint: str, notations: list[tuple[str, str]]
     return area
 
 
+def allowed_notations(d: Decision, artifact: Object) -> list[list[tuple[str, str]]]:
+    """Returns each list of notations with which a signature over the artifact may name the decision."""
+    value = d.value
+    long = [
+        ("evidence@reprosign.github.io", f"{d.origin} {value['digest']}"),
+        ("ground@reprosign.github.io", value["ground"]),
+        ("data-digest@reprosign.github.io", "sha512:" + artifact["sha512"]),
+    ]
+    if value["ground"] == "approval":
+        return [[*long, ("approval@reprosign.github.io", value["sentence"])]]
+    if artifact["name"].endswith("/rpm-header"):
+        short = [("evidence@reprosign.github.io", f"{d.origin[:100]} {value['digest']}")]  # an origin is ASCII
+        return [long, short]
+    return [long]
+
+
 class Signature:
     """The signature of an artifact. It must name the decision that allows it."""
 
@@ -114,13 +130,7 @@ class Signature:
             value = d.value
             if (artifact["sha256"], artifact["sha512"]) not in [a[1:] for a in value["agreed"]]:
                 continue
-            area = hashed_area(value["decided"], fingerprint, [
-                ("evidence@reprosign.github.io", f"{d.origin} {value['digest']}"),
-                ("ground@reprosign.github.io", value["ground"]),
-                ("data-digest@reprosign.github.io", "sha512:" + artifact["sha512"]),
-                *([("approval@reprosign.github.io", value["sentence"])] if value["ground"] == "approval" else []),
-            ])
-            if self.head[6:] == area:
+            if any(self.head[6:] == hashed_area(value["decided"], fingerprint, form) for form in allowed_notations(d, artifact)):
                 self.decision = d
                 return
         raise Refused(f"the signature over {artifact['name']} names no decision in this bundle about it")

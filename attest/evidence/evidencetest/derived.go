@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/authenticode"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
@@ -52,9 +53,34 @@ func (r *Release) authenticode(tb testing.TB, number int, digest, decision attes
 	return evidence.Signature{Artifact: r.Artifacts[AuthenticodeAt].Name, Certificate: certificate.Fingerprint(), Kind: attest.Authenticode, Signature: signature}
 }
 
+// ShortSignature returns the short signature over the artifact at index at, on the release's decision.
+// Only an rpm header may have one.
+func (r *Release) ShortSignature(tb testing.TB, at int) []byte {
+	tb.Helper()
+	return r.signWith(tb, at, r.decided.Decided, evidence.ShortNotations(r.World.Policy.Log.Origin, r.Decision.Digest()))
+}
+
+func (r *Release) signWith(tb testing.TB, at int, created attest.Time, notations []openpgp.Notation) []byte {
+	tb.Helper()
+	options := openpgp.Options{Created: created.Time(), Notations: notations}
+	signature, err := openpgp.SignBytes(r.World.Certificate, Ed25519("openpgp "+Suite), r.Files[at], options)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return signature
+}
+
+// withShortHeader returns the evidence of a new release, whose rpm header has a short signature.
+func withShortHeader(tb testing.TB, w *World) *evidence.Bundle {
+	r := w.Release(tb, 2)
+	r.Signatures[RPMHeaderAt] = r.ShortSignature(tb, RPMHeaderAt)
+	return build(tb, r.Parts())
+}
+
 func soundDerived() []Sound {
 	world := Options{Derived: true}
 	return []Sound{
+		{Name: "a short signature over an rpm header", World: world, Unwitnessed: true, Make: withShortHeader},
 		{Name: "derived values", World: world, Unwitnessed: true},
 		{Name: "a signature for Secure Boot from an earlier decision", World: world, Unwitnessed: true, Make: func(tb testing.TB, w *World) *evidence.Bundle {
 			first := w.Release(tb, 2)
@@ -89,6 +115,18 @@ func spoiledDerived() []Spoil {
 			s := b.Signatures[0]
 			s.Artifact, s.Signature = r.Artifacts[RelationsAt].Name, r.Signatures[RelationsAt]
 			b.Signatures = slices.Insert(b.Signatures, RelationsAt, s)
+		}},
+		{Name: "short signature over a file", Step: "signatures", Why: "name no decision", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			b.Signatures[0].Signature = r.ShortSignature(tb, 0)
+		}},
+		{Name: "short signature on another decision", Step: "signatures", Why: "name no decision", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			b.Signatures[len(b.Signatures)-1].Signature = r.signWith(tb, RPMHeaderAt, r.decided.Decided, evidence.ShortNotations(Origin, attest.Digest{1}))
+		}},
+		{Name: "short signature for another log", Step: "signatures", Why: "name no decision", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			b.Signatures[len(b.Signatures)-1].Signature = r.signWith(tb, RPMHeaderAt, r.decided.Decided, evidence.ShortNotations(Origin[1:], r.Decision.Digest()))
+		}},
+		{Name: "short signature of another time", Step: "signatures", Why: "name no decision", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			b.Signatures[len(b.Signatures)-1].Signature = r.signWith(tb, RPMHeaderAt, r.decided.Decided+1, evidence.ShortNotations(Origin, r.Decision.Digest()))
 		}},
 		{Name: "derived value that nobody voted on", Step: "decision in the log", Why: "another artifact set", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Artifacts[RelationsAt].SHA256[0] ^= 1
