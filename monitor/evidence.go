@@ -34,11 +34,7 @@ func (a *auditor) check(ctx context.Context, p pending) error {
 	if err != nil {
 		return err
 	}
-	data, err := a.log.source.Get(ctx, d.evidence, evidence.MaxBundle)
-	if err != nil {
-		return err
-	}
-	f, err := evidencefile.Parse(data)
+	f, err := a.log.wholeEvidence(ctx, d.evidence)
 	switch {
 	case err != nil:
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
 // ErrDamaged says that files of a log do not fit its signed checkpoint, or are
@@ -59,11 +60,33 @@ func (l *Log) Body(ctx context.Context, digest attest.Digest) (*attest.Envelope,
 
 // Evidence returns the evidence bundle of a release, unverified.
 func (l *Log) Evidence(ctx context.Context, release attest.Digest) (*evidence.Bundle, error) {
-	data, err := l.source.Get(ctx, evidencePath("releases", release), evidence.MaxBundle)
+	f, err := l.wholeEvidence(ctx, evidencePath("releases", release))
 	if err != nil {
 		return nil, err
 	}
-	return evidence.Parse(data)
+	if f.Release == nil {
+		return nil, fmt.Errorf("%w: the evidence is not about a release", attest.ErrMalformed)
+	}
+	return f.Release, nil
+}
+
+// wholeEvidence returns the evidence at path with all its signatures, unverified. A dashboard leaves
+// out short signatures unless it is asked for them. The first request has no query, because a
+// [Source] need not support queries.
+func (l *Log) wholeEvidence(ctx context.Context, path string) (*evidencefile.File, error) {
+	f, err := l.evidenceAt(ctx, path)
+	if err != nil || f.Release == nil || len(evidencefile.Omitted(f.Release)) == 0 {
+		return f, err
+	}
+	return l.evidenceAt(ctx, path+"?signatures=all")
+}
+
+func (l *Log) evidenceAt(ctx context.Context, path string) (*evidencefile.File, error) {
+	data, err := l.source.Get(ctx, path, evidence.MaxBundle)
+	if err != nil {
+		return nil, err
+	}
+	return evidencefile.Parse(data)
 }
 
 // evidencePath returns where the evidence of a release, an index or an approval is served.

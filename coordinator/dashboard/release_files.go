@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,10 +11,12 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
@@ -134,13 +137,19 @@ func (b *Board) evidence(r *http.Request) (any, error) {
 	if r.Header.Get("Accept") == "" {
 		usual = proofNever
 	}
-	f, err := b.bundle(r, id, usual)
+	f, err := b.bundle(r, id, attest.Digest{}, usual)
 	f.ByAccept = true
 	return f, err
 }
 
-func (b *Board) bundle(r *http.Request, id attest.Digest, usual proofChoice) (response.File, error) {
-	data, err := b.reader.Evidence(r.Context(), id)
+// bundle serves the evidence of release id. file is the SHA-256 of the file that the client wants to
+// verify, or zero.
+func (b *Board) bundle(r *http.Request, id, file attest.Digest, usual proofChoice) (response.File, error) {
+	stored, err := b.reader.Evidence(r.Context(), id)
+	if err != nil {
+		return response.File{}, err
+	}
+	data, err := selectSignatures(r, stored, file)
 	if err != nil {
 		return response.File{}, err
 	}
@@ -149,6 +158,33 @@ func (b *Board) bundle(r *http.Request, id attest.Digest, usual proofChoice) (re
 		return response.File{}, err
 	}
 	return b.evidenceFile(r, data, evidenceName(v), usual)
+}
+
+var bundleParameters = parameters{
+	"proof": evidenceParameters["proof"],
+	"signatures": "all, to include the short signatures of rpm headers, which older verifiers cannot read; " +
+		"by default only the evidence of an rpm package has them",
+}
+
+// selectSignatures returns the stored evidence without its short signatures, unless r asks for all
+// signatures or file is a package that has one.
+func selectSignatures(r *http.Request, stored []byte, file attest.Digest) ([]byte, error) {
+	choice := r.URL.Query().Get("signatures")
+	if choice != "" && choice != "all" {
+		return nil, badRequest("The parameter signatures is all, or is left out.")
+	}
+	// Most releases have no rpm header, and a search costs less than parsing.
+	if choice == "all" || !bytes.Contains(stored, []byte(attest.DeriveRPMHeader)) {
+		return stored, nil
+	}
+	bundle, err := evidence.Parse(stored)
+	if err != nil {
+		return stored, nil //nolint:nilerr // a later program wrote it
+	}
+	if slices.ContainsFunc(evidencefile.ShortSigned(bundle), func(rpm attest.Artifact) bool { return rpm.SHA256 == file }) {
+		return stored, nil
+	}
+	return evidencefile.Reduce(bundle).Encode()
 }
 
 // evidenceName returns the file name under which a bundle is saved. The bundle of an unsigned release vouches
@@ -277,7 +313,7 @@ func (b *Board) artifactEvidence(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.bundle(r, id, proofIfNeeded)
+	return b.bundle(r, id, sum, proofIfNeeded)
 }
 
 // artifactPage leads from a file's SHA-256, in the path or sent by the form of the list, to

@@ -32,7 +32,8 @@ const followedAtOnce = 128
 // WaitOptions say what [Client.Wait] waits for.
 type WaitOptions struct {
 	Until string // the state: agreed, logged or signed
-	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json. It is created if needed.
+	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json, and as FILE.rpm.evidence.json
+	// for each package with a short signature. It is created if needed.
 	EvidenceDir string
 	// Directories are the directories of [Targets]. If EvidenceDir or OutDir is one of them, each
 	// verified file below it also gets its signature NAME.asc, as [verify.Directory] requires.
@@ -227,8 +228,7 @@ func sameFile(a, b string) bool {
 }
 
 // saveEvidence leaves a verified bundle in a directory. Several files of one
-// release share it, so the same bytes are written once. A file that is there gets a newer proof,
-// and keeps its own if the bundle has none.
+// release share it, so the same bytes are written once.
 func (r WaitResult) saveEvidence(dir string) error {
 	const dirMode = 0o755
 	if err := os.MkdirAll(dir, dirMode); err != nil {
@@ -239,12 +239,34 @@ func (r WaitResult) saveEvidence(dir string) error {
 		return fmt.Errorf("opening the directory for evidence: %w", err)
 	}
 	defer root.Close()
-	name := r.Report.Release.String() + ".evidence.json"
-	old, err := root.ReadFile(name)
-	if err == nil && (bytes.Equal(old, r.bundle) || bytes.Equal(withoutProof(old), r.bundle)) {
+	bundle, err := evidence.Parse(r.bundle)
+	if err != nil {
+		return err
+	}
+	files, err := evidenceFilesOf(bundle)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		if err := saveEvidenceFile(root, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// saveEvidenceFile writes f unless it exists. A file that is there gets a newer proof, and keeps its
+// own if f has none.
+func saveEvidenceFile(root *os.Root, f export.File) error {
+	old, err := root.ReadFile(f.Name)
+	if err != nil {
+		return userfile.WriteIn(root, f.Name, f.Data, false)
+	}
+	if bytes.Equal(old, f.Data) || bytes.Equal(withoutProof(old), f.Data) {
 		return nil
 	}
-	return userfile.WriteIn(root, name, r.bundle, err == nil && bytes.Equal(withoutProof(old), withoutProof(r.bundle)))
+	isOutdated := bytes.Equal(withoutProof(old), withoutProof(f.Data)) || isEvidenceBesideRPM(old, f.Name)
+	return userfile.WriteIn(root, f.Name, f.Data, isOutdated)
 }
 
 // withoutProof returns evidence as the coordinator stores it, and other bytes as they are.

@@ -145,7 +145,7 @@ func (o AttachOptions) choose(from *os.File, report *evidence.Report, preferred 
 	}
 	chosen, err := report.CheckDerived(built.Artifact.Name, file.Derivation, file.Value())
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, verify.AdviseWholeEvidence(err, file.Derivation, report)
 	}
 	chosen.Signatures, err = o.pick(chosen.Signatures, file.Room(), preferred)
 	return file, chosen, err

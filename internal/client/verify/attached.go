@@ -41,7 +41,7 @@ func matchFile(report *evidence.Report, name string, f *os.File) (match, error) 
 		return match{}, fmt.Errorf("%w; the file contains a signature, but this release has no signature to attach", mismatch)
 	}
 	if err != nil {
-		return match{}, err
+		return match{}, AdviseWholeEvidence(err, file.Derivation, report)
 	}
 	m := match{evidence.File{Artifact: signed.File}, file.Derivation}
 	for _, s := range signed.Signatures {

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
@@ -167,6 +168,7 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 	r := releaseOf(report)
 	r.file = f
 	r.signatures = bundle.Signatures
+	r.omitted = evidencefile.Omitted(bundle)
 	r.unexpected = adviseOnce(want.CheckRelease(report), "remove the files of other releases")
 	f.Release = r.Release
 	f.err = r.unexpected
@@ -178,12 +180,15 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 }
 
 // releasesNaming returns the releases that have an artifact with the name of a file, the expected ones first.
-// Of these, those with their evidence beside it lead: two versions may have the same file.
+// Of these, those with their evidence beside it lead: two versions may have the same file. Reduced evidence
+// serves for an rpm package only if no other evidence does, because it lacks the signature of the header.
 func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
-	var beside, expected, others []*GateRelease
+	var beside, expected, reduced, others []*GateRelease
 	for _, r := range d.naming[AssetName(path.Base(f.name))] {
 		switch {
 		case !hasArtifact(r.report, path.Base(f.name)):
+		case r.unexpected == nil && r.omitsHeaderOf(path.Base(f.name)):
+			reduced = append(reduced, r)
 		case r.unexpected == nil && path.Dir(r.file.name) == path.Dir(f.name):
 			beside = append(beside, r)
 		case r.unexpected == nil:
@@ -192,7 +197,7 @@ func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
 			others = append(others, r)
 		}
 	}
-	return slices.Concat(beside, expected, others)
+	return slices.Concat(beside, expected, reduced, others)
 }
 
 // checkArtifact verifies a file that a release names, and gives a verdict on the signatures beside it.
@@ -206,6 +211,7 @@ func (d *directory) checkArtifact(f *GateFile) error {
 	}
 	_, binary := d.checkSignature(f, BinaryEnding, []*GateRelease{r})
 	f.Release = r.Release
+	f.release = r
 	if r.unexpected != nil {
 		return r.unexpected
 	}

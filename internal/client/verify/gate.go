@@ -79,8 +79,9 @@ type GateFile struct {
 	Signatures []Signature       `json:"signatures,omitzero"`
 	Caveats    []string          `json:"caveats,omitzero"` // in addition to the caveats of its release
 
-	name string // Path as it is, with any control characters
-	err  error
+	name    string // Path as it is, with any control characters
+	err     error
+	release *GateRelease // against which an artifact was verified
 }
 
 // Err returns why the file does not verify, with its path, exit status and advice, or nil.
@@ -100,7 +101,8 @@ type GateRelease struct {
 
 	report     *evidence.Report
 	signatures []evidence.Signature
-	file       *GateFile // with the evidence
+	omitted    attest.Artifacts // see [evidencefile.Omitted]
+	file       *GateFile        // with the evidence
 	unexpected error
 }
 
@@ -112,6 +114,12 @@ func releaseOf(r *evidence.Report) *GateRelease {
 		Policy: Policy{r.Policy.Serial, r.Policy.Digest, r.Decision.Threshold, r.Decision.Operators},
 		Steps:  steps, Caveats: caveats, report: r,
 	}
+}
+
+// omitsHeaderOf reports whether the evidence lacks a signature for the header of the file with this name.
+func (r *GateRelease) omitsHeaderOf(name string) bool {
+	_, isOmitted := r.omitted.Find(DecidedName(r.report, name))
+	return isOmitted
 }
 
 // Title names the release for people.

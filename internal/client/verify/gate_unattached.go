@@ -3,9 +3,7 @@ package verify
 import (
 	"iter"
 	"path/filepath"
-	"slices"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/format/derive"
@@ -19,7 +17,7 @@ func (g *Gate) Unattached(dir string) iter.Seq2[string, string] {
 			if f.Kind != KindArtifact || !f.Verified || f.Attached != "" {
 				continue
 			}
-			r := g.releaseWithID(f.Release)
+			r := f.release
 			if derive.HasSignatureFor(r.report, f.Artifact.Name) && !yield(filepath.Join(dir, f.name), filepath.Join(dir, r.file.name)) {
 				return
 			}
@@ -38,15 +36,10 @@ func (g *Gate) UnsignableRPMs(dir string) iter.Seq2[string, *evidence.Report] {
 			if f.Artifact.Kind != packaging.RPM && f.Artifact.Kind != packaging.SourceRPM {
 				continue
 			}
-			report := g.releaseWithID(f.Release).report
+			report := f.release.report
 			if !derive.HasSignatureFor(report, f.Artifact.Name) && !yield(filepath.Join(dir, f.name), report) {
 				return
 			}
 		}
 	}
-}
-
-// releaseWithID returns the release of a verified file.
-func (g *Gate) releaseWithID(id attest.Digest) *GateRelease {
-	return g.Releases[slices.IndexFunc(g.Releases, func(r *GateRelease) bool { return r.Release == id })]
 }

@@ -41,7 +41,8 @@ func ReadTrust(path string) (evidence.Trust, error) {
 var ErrNotBundle = errors.New("not an evidence bundle")
 
 // ReadBundle reads the evidence of a release, and does not verify it. A file with other
-// content is [failure.Unverified].
+// content is [failure.Unverified]. Reduced evidence is completed from FILE.rpm.evidence.json in the
+// same directory, if that exists.
 func ReadBundle(path string) (*evidence.Bundle, error) {
 	data, err := ReadEvidence(path)
 	if err != nil {
@@ -75,7 +76,7 @@ func parseBundle(path string, data []byte) (*evidence.Bundle, error) {
 	if err != nil {
 		return nil, failure.Mark(invalid(path, err), ErrNotBundle)
 	}
-	return b, nil
+	return withShortSignatures(b, filepath.Dir(path)), nil
 }
 
 // errNoRelease refuses the evidence of an approval where only a release will do.

@@ -26,9 +26,9 @@ type finding struct {
 // below the threshold never replaces valid evidence, because clients would gain nothing.
 func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) error {
 	var found finding
+	var f *evidencefile.File
 	var verified []byte
 	_, err := u.Prove(ctx, data, func(data []byte) (err error) {
-		var f *evidencefile.File
 		f, verified, err = withShortProof(data)
 		if err == nil {
 			found, err = u.verify(f, files)
@@ -44,7 +44,7 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 	if found.belowThreshold {
 		replaced = slices.DeleteFunc(slices.Clone(files), u.valid)
 	}
-	if err := u.dir.write(verified, replaced, found.about); err != nil {
+	if err := u.writeForClients(f, verified, replaced, found.about); err != nil {
 		return err
 	}
 	u.inventory.recordOperators(replaced, found.belowThreshold)
@@ -53,6 +53,37 @@ func (u *update) store(ctx context.Context, data []byte, files []attest.Digest) 
 		delete(u.inventory.Invalid, file)
 	}
 	return nil
+}
+
+// writeForClients is [directory.write] for the evidence f, whose encoding is data. Only rpm packages get
+// the short signatures, because older install-time checks would refuse all other files for them.
+func (u *update) writeForClients(f *evidencefile.File, data []byte, files, siblings []attest.Digest) error {
+	if f.Release == nil {
+		return u.dir.write(data, files, siblings)
+	}
+	shortSigned := set{}
+	for _, rpm := range evidencefile.ShortSigned(f.Release) {
+		shortSigned[rpm.SHA256] = true
+	}
+	if len(shortSigned) == 0 {
+		return u.dir.write(data, files, siblings)
+	}
+	var rpms, others []attest.Digest
+	for _, file := range files {
+		if shortSigned[file] {
+			rpms = append(rpms, file)
+		} else {
+			others = append(others, file)
+		}
+	}
+	if err := u.dir.write(data, rpms, siblings); err != nil {
+		return err
+	}
+	reduced, err := evidencefile.Reduce(f.Release).Encode()
+	if err != nil {
+		return err
+	}
+	return u.dir.write(reduced, others, siblings)
 }
 
 // withShortProof parses evidence, and drops the later policies from the proof of a release. The trust

@@ -1,0 +1,72 @@
+package evidencefile
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/openpgp"
+)
+
+// Reduce returns b without its short signatures, and without the earlier decisions and certificates
+// that only those signatures use. It does not change b.
+//
+// A verifier from before [evidence.ShortNotations] refuses a bundle with a short signature as a whole.
+// With the reduced bundle, it verifies all files of the release except the signed rpm packages.
+func Reduce(b *evidence.Bundle) *evidence.Bundle {
+	if !slices.ContainsFunc(b.Signatures, isShort) {
+		return b
+	}
+	reduced := *b
+	reduced.Signatures = slices.DeleteFunc(slices.Clone(b.Signatures), isShort)
+	usedCertificates := map[string]bool{}
+	namedDecisions := map[attest.Digest]bool{}
+	for _, s := range reduced.Signatures {
+		usedCertificates[s.Certificate] = true
+		if named, err := s.Decision(); err == nil {
+			namedDecisions[named] = true
+		}
+	}
+	// Malformed parts stay, so that verification reports them.
+	reduced.Earlier = slices.DeleteFunc(slices.Clone(b.Earlier), func(decision *evidence.Sigstore) bool {
+		return decision.Envelope != nil && !namedDecisions[decision.Envelope.Digest()]
+	})
+	reduced.Certificates = slices.DeleteFunc(slices.Clone(b.Certificates), func(raw []byte) bool {
+		c, err := openpgp.ParseCertificate(raw)
+		return err == nil && !usedCertificates[c.Fingerprint()]
+	})
+	return &reduced
+}
+
+func isShort(s evidence.Signature) bool {
+	_, d := attest.SplitDerived(s.Artifact)
+	return d == attest.DeriveRPMHeader && evidence.IsShort(s.Signature)
+}
+
+// ShortSigned returns the rpm packages whose headers have a short signature in b.
+func ShortSigned(b *evidence.Bundle) []attest.Artifact {
+	isShortSigned := map[string]bool{}
+	for _, s := range b.Signatures {
+		if isShort(s) {
+			file, _ := attest.SplitDerived(s.Artifact)
+			isShortSigned[file] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(b.Artifacts), func(a attest.Artifact) bool { return !isShortSigned[a.Name] })
+}
+
+// Omitted returns the rpm packages that have more signatures in b than their headers, as after [Reduce].
+func Omitted(b *evidence.Bundle) []attest.Artifact {
+	signatures := map[string]int{}
+	for _, s := range b.Signatures {
+		signatures[s.Artifact]++
+	}
+	var packages []attest.Artifact
+	for _, a := range b.Artifacts {
+		header := attest.DeriveRPMHeader.NameFor(a.Name)
+		if _, hasHeader := b.Artifacts.Find(header); hasHeader && signatures[header] < signatures[a.Name] {
+			packages = append(packages, a)
+		}
+	}
+	return packages
+}
