@@ -21,8 +21,8 @@ import (
 const againAdvice = "the release must be built and decided again"
 
 // Sign has the device sign artifacts of a decision that is in the log. A signature depends
-// only on the artifact, the certificate and the decision that it names, and the signer stores that
-// decision first (package promise). So the same request gives the same bytes again.
+// only on the artifact, the certificate, the decision that it names and its form. The signer stores
+// the last two first (package promise), so the same request gives the same bytes again.
 func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
 	// Programs written for released versions pass indexes and approvals to this method too.
 	if req.Index != nil || req.Approved != nil {
@@ -60,11 +60,22 @@ type releaseWarrant struct {
 	artifacts   []attest.Artifact  // one for each order
 }
 
-// namedDecision is the result of [Signer.decisionToName] for one artifact. The error matters only if
+// namedDecision says how the signature over one artifact names its decision. The error matters only if
 // the artifact is to be signed.
 type namedDecision struct {
 	decision translog.Decided
+	short    bool
 	err      error
+}
+
+// nameDecision chooses the decision and the form of a certificate's one signature over a.
+func (s *Signer) nameDecision(v ledger.View, certificate string, a attest.Artifact) namedDecision {
+	decision, err := s.decisionToName(v, certificate, a.SHA512)
+	if err != nil {
+		return namedDecision{err: err}
+	}
+	short, err := s.usesShortForm(v, certificate, a, decision)
+	return namedDecision{decision, short, err}
 }
 
 // releaseWarrant verifies a request for signatures, and orders one signature for each requested artifact.
@@ -82,8 +93,7 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 		log = s.viewLog(v, req.Opening, req.Artifacts)
 		signaturesLogged = v.HasSignatures(req.Opening.Digest(), req.Certificate)
 		for _, a := range req.Artifacts {
-			decision, err := s.decisionToName(v, req.Certificate, a.SHA512)
-			named[a.SHA512] = namedDecision{decision, err}
+			named[a.SHA512] = s.nameDecision(v, req.Certificate, a)
 		}
 	})
 	if err != nil {
@@ -221,7 +231,7 @@ func (w *releaseWarrant) addOrders(req bus.SignRequest, named map[attest.Digest5
 		if n.err != nil {
 			return fmt.Errorf("artifact %s: %w", a.Name, n.err)
 		}
-		o, err := artifactOrder(req.Certificate, a, req.States[i], n.decision)
+		o, err := artifactOrder(req.Certificate, a, req.States[i], n)
 		if err != nil {
 			return fmt.Errorf("artifact %s: %w", a.Name, err)
 		}
@@ -235,17 +245,21 @@ func (w *releaseWarrant) addOrders(req bus.SignRequest, named map[attest.Digest5
 	return nil
 }
 
-// artifactOrder describes a certificate's signature over an artifact, which names the given decision.
-func artifactOrder(certificate string, a attest.Artifact, state attest.State, named translog.Decided) (order, error) {
+// artifactOrder describes a certificate's signature over an artifact, which names its decision as n says.
+func artifactOrder(certificate string, a attest.Artifact, state attest.State, n namedDecision) (order, error) {
+	named := n.decision
 	o := order{
 		name:        a.Name,
 		certificate: certificate,
 		kind:        attest.SignatureKindOf(certificate),
-		promise:     promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: named.Release, Statement: named.Statement}},
+		promise:     promise.Promise{SHA512: a.SHA512, Decision: promise.Decision{Release: named.Release, Statement: named.Statement, ShortForm: n.short}},
 		created:     named.At,
 	}
 	if o.kind != attest.Authenticode {
 		o.notations = evidence.Notations(named.Origin, named.Statement, named.Ground, a.SHA512)
+		if n.short {
+			o.notations = evidence.ShortNotations(named.Origin, named.Statement)
+		}
 		o.file = &hashedFile{state: state, size: a.Size}
 		return o, nil
 	}

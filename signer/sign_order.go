@@ -47,7 +47,7 @@ type efiProgram struct {
 	description string        // tells the reader where the evidence is
 }
 
-// subject identifies the signature. All its other contents follow from these four values.
+// subject identifies the signature. All its other contents follow from these four values and the promise.
 func (o order) subject() string {
 	return o.certificate + string(o.promise.SHA512[:]) + string(o.promise.Decision.Statement[:]) + string(o.kind)
 }

@@ -14,8 +14,8 @@
 // Open a ledger and a book of promises, then call [New].
 //
 // Two signers that have read the same log give the same answers. A new signer learns
-// everything from the log, except which signatures were made but not logged: those are in
-// the file of package promise.
+// everything from the log, except which signatures were made but not logged, and which form the
+// signature of an rpm header has: both are in the file of package promise.
 package signer
 
 import (
@@ -72,6 +72,9 @@ type Config struct {
 	LinkKey attest.SigningKey
 	// Certificates are the OpenPGP certificates it signs for.
 	Certificates []Certificate
+	// ShortRPMSignaturesFrom is the time from which decisions give rpm headers a short signature, see
+	// evidence.ShortNotations. Zero means never. All signers of an installation need the same value.
+	ShortRPMSignaturesFrom attest.Time
 	// Now is the clock; its time becomes the time of decisions.
 	Now func() time.Time
 	Log *slog.Logger // nil discards
@@ -94,9 +97,10 @@ type Signer struct {
 	signedIndexes sync.Map
 	key           attest.SigningKey
 	linkKey       attest.SigningKey
-	certificates  sync.Map // Certificate or secureBoot, by fingerprint
-	revokedInLog  sync.Map // fingerprints of certificates and primary keys; a next log removes none
-	rsaKeys       sync.Map // by RSA modulus, the first certificate that had this key
+	certificates  sync.Map    // Certificate or secureBoot, by fingerprint
+	revokedInLog  sync.Map    // fingerprints of certificates and primary keys; a next log removes none
+	rsaKeys       sync.Map    // by RSA modulus, the first certificate that had this key
+	shortFrom     attest.Time // see Config.ShortRPMSignaturesFrom
 	now           func() time.Time
 	logger        *slog.Logger
 	metrics       *metrics
@@ -117,7 +121,8 @@ func New(c Config) (*Signer, error) {
 	}
 	s := &Signer{
 		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]claimed{}}, cache: newSignatureCache(), files: c.Files, key: c.Key,
-		pendingTags: pendingTags{names: map[tagName]pendingTag{}}, linkKey: c.LinkKey, now: c.Now, logger: c.Log, metrics: newMetrics(),
+		pendingTags: pendingTags{names: map[tagName]pendingTag{}}, linkKey: c.LinkKey, shortFrom: c.ShortRPMSignaturesFrom,
+		now: c.Now, logger: c.Log, metrics: newMetrics(),
 	}
 	if c.State != "" {
 		lost, err := lostnames.Read(c.State)

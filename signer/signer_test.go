@@ -67,6 +67,7 @@ type bench struct {
 	certificates []signer.Certificate
 	files        signer.Files
 	linkKey      attest.SigningKey
+	shortFrom    attest.Time // its setting short_rpm_signatures_from
 	// copied is the directory of the signer's copy of the log; empty means a new one at each start.
 	copied string
 	memory *ledger.Ledger
@@ -158,7 +159,7 @@ func (b *bench) startSigner(t testing.TB, pinned *attest.Envelope) *signer.Signe
 	t.Cleanup(func() { _ = b.book.Close() })
 	s, err := signer.New(signer.Config{
 		Trust: trust, Ledger: watched{memory, b}, Promises: b.book, State: b.state, Key: b.Signer, Now: func() time.Time { return b.now() }, Files: b.files, LinkKey: b.linkKey,
-		Certificates: append([]signer.Certificate{{Certificate: b.Certificate, Key: b.device}}, b.certificates...),
+		Certificates: append([]signer.Certificate{{Certificate: b.Certificate, Key: b.device}}, b.certificates...), ShortRPMSignaturesFrom: b.shortFrom,
 	})
 	testkit.Check(t, err)
 	memory.Observe(s)

@@ -31,11 +31,14 @@ var (
 	ErrBroken = errors.New("promises cannot be written any more")
 )
 
-// Decision is what a promise names. The decision's statement determines everything that a signature
-// says: its time, its ground and, through the statement's policy, the log's origin.
+// Decision is what a promise names. The decision's statement determines the values in a signature:
+// its time, its ground and, through the statement's policy, the log's origin.
 type Decision struct {
 	Release   attest.Digest // what was decided: a release, the request of an index, or an approval
 	Statement attest.Digest // the decision's own digest
+	// ShortForm is true if the signature is a short one over an rpm header. A setting chooses the
+	// form, and settings can change, so the form is promised too.
+	ShortForm bool
 }
 
 // Promise says which decision the signature over some bytes names.
@@ -217,7 +220,9 @@ func (b *Book) addToOpenBatch(certificate string, promises []Promise) (open *bat
 func (b *Book) add(certificate string, p Promise) {
 	open := b.open
 	if len(open.entries) == 0 || !open.entries[len(open.entries)-1].canHold(certificate, p) {
-		open.entries = append(open.entries, entry{Certificate: certificate, Release: p.Decision.Release, Statement: p.Decision.Statement, Replaces: p.Replaces})
+		open.entries = append(open.entries, entry{
+			Certificate: certificate, Release: p.Decision.Release, Statement: p.Decision.Statement, ShortForm: p.Decision.ShortForm, Replaces: p.Replaces,
+		})
 		b.decisions = append(b.decisions, p.Decision)
 	}
 	last := &open.entries[len(open.entries)-1]
@@ -226,7 +231,7 @@ func (b *Book) add(certificate string, p Promise) {
 	b.promiseLastDecision(certificate, p.SHA512)
 }
 
-func (e *entry) decision() Decision { return Decision{e.Release, e.Statement} }
+func (e *entry) decision() Decision { return Decision{e.Release, e.Statement, e.ShortForm} }
 
 // canHold reports whether a promise differs from the entry's promises only in its bytes.
 func (e *entry) canHold(certificate string, p Promise) bool {

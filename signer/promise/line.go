@@ -11,7 +11,7 @@ const (
 	// MaxBatch bounds the promises of one line, and of one call of [Book.Give].
 	MaxBatch = 1 << 13
 	// maxLine limits a line of the file, in bytes. If each promise of a batch names another decision,
-	// each takes about 460 bytes.
+	// each takes about 480 bytes.
 	maxLine = MaxBatch * 512
 	// maxCertificate bounds the fingerprint of a certificate, in bytes.
 	maxCertificate = 64
@@ -33,6 +33,7 @@ type entry struct {
 	Release     attest.Digest      `json:"release"`
 	Replaces    attest.Digest      `json:"replaces,omitzero"`
 	SHA512      []attest.Digest512 `json:"sha512"`
+	ShortForm   bool               `json:"shortForm,omitzero"`
 	Statement   attest.Digest      `json:"statement"`
 }
 

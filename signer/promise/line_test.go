@@ -19,7 +19,7 @@ import (
 
 func FuzzLineIsReadAsWrittenOrRefused(f *testing.F) {
 	before := attest.SHA256([]byte("before"))
-	e := entry{"d8e8", before, attest.Digest{}, []attest.Digest512{sha512.Sum512(nil), sha512.Sum512([]byte("a"))}, before}
+	e := entry{"d8e8", before, attest.Digest{}, []attest.Digest512{sha512.Sum512(nil), sha512.Sum512([]byte("a"))}, false, before}
 	for _, promises := range [][]entry{{e}, {e, e}, {{}}, {}} {
 		data, err := attest.MarshalCanonical(promises)
 		if err != nil {
@@ -50,7 +50,7 @@ func FuzzLineIsReadAsWrittenOrRefused(f *testing.F) {
 
 func TestSenselessLinesAreRefusedWhateverTheirSum(t *testing.T) {
 	first := attest.SHA256([]byte(form))
-	good := entry{"d8e8", first, attest.Digest{}, []attest.Digest512{sha512.Sum512(nil)}, first}
+	good := entry{"d8e8", first, attest.Digest{}, []attest.Digest512{sha512.Sum512(nil)}, false, first}
 	for name, change := range map[string]func(e *entry) []entry{
 		"nothing":              func(*entry) []entry { return []entry{} },
 		"the same twice":       func(e *entry) []entry { return []entry{*e, *e} },

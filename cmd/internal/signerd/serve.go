@@ -89,6 +89,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		logReady(logCopy.Ready)
 		service, err := signer.New(signer.Config{
 			Trust: trust, Ledger: logCopy, Promises: promises, State: s.State, Files: conn, Key: statementKey, LinkKey: linkKey, Now: time.Now, Log: p.Log,
+			ShortRPMSignaturesFrom: attest.Time(s.ShortRPMSignaturesFrom),
 		})
 		if err != nil {
 			return err

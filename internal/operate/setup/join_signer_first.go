@@ -48,6 +48,9 @@ func (g guest) planFirstSigner(ctx context.Context, s *Signer) (member, error) {
 		return member{}, err
 	}
 	in.setDevice(&s.Signer)
+	if len(fileKeys(&g.trusted.Suites[0])) == 0 { // nothing was signed yet
+		s.ShortRPMSignaturesFrom = shortFromTheStart
+	}
 	m := g.signerMember(s, in.HSM == SoftwareHSM, in.Kind() == NetHSM)
 	if !g.options.DryRun && !osfile.NameExists(s.file) {
 		c, err := i.newCertifier(in, o.Import)

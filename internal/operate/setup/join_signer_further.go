@@ -196,6 +196,7 @@ func (g guest) takeKeys(s *settings.Signer) {
 		}
 	}
 	s.NextLog = cmp.Or(x.NextLog, s.NextLog)
+	s.ShortRPMSignaturesFrom = cmp.Or(x.ShortFrom, s.ShortRPMSignaturesFrom)
 	if x.has(linkKeyItem) {
 		s.LinkKey = g.secret(signerName, linkKeyItem, "link")
 	}

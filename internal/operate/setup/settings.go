@@ -16,6 +16,10 @@ import (
 // when the parties change.
 const busTimeout = config.Duration(30 * time.Second)
 
+// shortFromTheStart is short_rpm_signatures_from for a new installation: 2000-01-01T00:00:00Z. A fixed
+// time precedes every decision, even if the clock is corrected later.
+const shortFromTheStart config.Time = 946684800
+
 // part is a process with its settings.
 type part struct {
 	name     string // in the log
@@ -88,6 +92,8 @@ func (in Installation) SignerSettings() settings.Signer {
 		Name: signerName, Policy: in.PolicyFile(), State: in.state(signerName), Listen: in.own(in.Ports.Signer),
 		Key:  in.secret(signerName, statementFile, "statement"),
 		NATS: settings.Bus{URL: in.localBusURL(), Seed: in.secret(signerName, seedFile, "nats"), CA: in.busCertificate()},
+
+		ShortRPMSignaturesFrom: shortFromTheStart,
 	}
 	in.setDevice(&s)
 	return s

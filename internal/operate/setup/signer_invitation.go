@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
@@ -30,6 +31,7 @@ type signerSecrets struct {
 
 	Move         bool         `json:"move,omitzero"`
 	NextLog      string       `json:"nextLog,omitzero"`
+	ShortFrom    config.Time  `json:"shortRPMSignaturesFrom,omitzero"`
 	Keys         []invitedKey `json:"keys"`
 	Certificates namedFiles   `json:"certificates"`
 	Revocations  namedFiles   `json:"revocations"` // only in a move
@@ -116,7 +118,7 @@ func (p Place) readSignerSecrets(move bool) (*signerSecrets, error) {
 	}
 	x := &signerSecrets{
 		HSM: s.answer(), Trust: s.NetHSM.Trust, User: s.NetHSM.User, Tag: s.NetHSM.Tag, Boot: s.NetHSM.Boot, NextLog: s.NextLog, Move: move,
-		Certificates: namedFiles{}, Revocations: namedFiles{}, Items: namedFiles{},
+		ShortFrom: s.ShortRPMSignaturesFrom, Certificates: namedFiles{}, Revocations: namedFiles{}, Items: namedFiles{},
 	}
 	if err := x.readKeys(s.Uses()); err != nil {
 		return nil, err

@@ -1,5 +1,7 @@
 package settings
 
+import "github.com/reprosign/reprosign/internal/base/config"
+
 // Signer is signer.toml.
 type Signer struct {
 	Name    string `toml:"name" help:"name of the statement key in the policy"`
@@ -11,6 +13,8 @@ type Signer struct {
 	Listen  string `toml:"listen" help:"address for metrics and health checks"`
 	Log     Log    `toml:"log"`
 	NATS    Bus    `toml:"nats"`
+
+	ShortRPMSignaturesFrom config.Time `toml:"short_rpm_signatures_from" help:"time from which rpm packages get signatures that rpm before 4.17.1 can read"`
 
 	// Each kind of device has a table. Exactly one must be set.
 	NetHSM     NetHSM     `toml:"nethsm"`

@@ -59,6 +59,8 @@ type Installation struct {
 	StopCoordinator func()
 	StopSigner      func()
 	SignerAhead     atomic.Int64 // nanoseconds by which the signer's clock is wrong
+	// ShortRPMSignaturesFrom is the setting of the next signer that starts. At first it is as init writes it.
+	ShortRPMSignaturesFrom attest.Time
 }
 
 // Options are the knobs of an installation; zero values mean the defaults.
@@ -87,6 +89,8 @@ func Start(t *testing.T, o Options) *Installation {
 		unsignedAfter: o.UnsignedAfter,
 		retryAfter:    o.RetryAfter,
 		also:          o.Also,
+
+		ShortRPMSignaturesFrom: attest.At(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)),
 	}
 	if h.faulty == nil {
 		h.faulty = func(s coordinator.Store) coordinator.Store { return s }

@@ -79,6 +79,8 @@ func (h *Installation) StartSigner(t *testing.T) {
 		Trust: trust, Ledger: memory, Promises: book, Files: conn, Key: h.Signer, LinkKey: LinkKey(t), Log: Logger(t),
 		Now:          func() time.Time { return time.Now().Add(time.Duration(h.SignerAhead.Load())) },
 		Certificates: append([]signer.Certificate{{Certificate: h.Certificate, Key: h.Device}}, h.also...),
+
+		ShortRPMSignaturesFrom: h.ShortRPMSignaturesFrom,
 	})
 	testkit.Check(t, err)
 	h.RunningSigner = s
