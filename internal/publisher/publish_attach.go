@@ -55,6 +55,7 @@ type attachment struct {
 	listed  map[attest.Digest]repoindex.Entry // by the last signed index
 
 	signedByOthers []string // the new files that another program has signed
+	signedLong     []string // the new files whose signature old versions of rpm cannot read
 }
 
 // attachSignatures replaces each rpm package of the run by the file that clients are to get. That file has the
@@ -87,6 +88,9 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 		run.Progress.Hintf("another program has signed %s; unless you have imported that key, put it into rpm-keys.asc in the directory of "+
 			"reprosign trust export, and export again (docs/guides/rpm.md#bring-along-your-packages)", firstOf(a.signedByOthers))
 	}
+	if len(a.signedLong) > 0 {
+		run.warnOfLongSignatures(ctx, a.signedLong)
+	}
 	return nil
 }
 
@@ -116,6 +120,9 @@ func (a *attachment) prepare(ctx context.Context, given string) (string, error) 
 		return "", a.explainUnsigned(ctx, given, scanned.Path.Built)
 	}
 	chosen := a.choose(signatures)
+	if !evidence.IsShort(chosen.Data) {
+		a.signedLong = append(a.signedLong, chosen.fileName)
+	}
 	if chosen.Certificate == scanned.Path.Certificate && chosen.fileName == filepath.Base(given) {
 		return given, nil
 	}

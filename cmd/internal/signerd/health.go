@@ -60,7 +60,11 @@ func (e *examiner) revocations() [][]byte {
 }
 
 func (e *examiner) examine(ctx context.Context) []health.Finding {
-	findings := []health.Finding{e.examineLog(ctx), health.OfDisk(health.SignerDisk, e.settings.State)}
+	logFinding, hasRPMHeaders := e.examineLog(ctx)
+	findings := []health.Finding{logFinding, health.OfDisk(health.SignerDisk, e.settings.State)}
+	if hasRPMHeaders {
+		findings = append(findings, health.OfRPMSignatures(attest.Time(e.settings.ShortRPMSignaturesFrom), time.Now()))
+	}
 	configured := e.settings
 	current, err := e.file.read()
 	if err == nil {
@@ -88,14 +92,17 @@ func (e *examiner) examine(ctx context.Context) []health.Finding {
 }
 
 // examineLog reads the log now. An idle ledger would notice an old database only when its
-// question for new entries times out.
-func (e *examiner) examineLog(ctx context.Context) health.Finding {
+// question for new entries times out. hasRPMHeaders reports whether the log has decided an rpm header.
+func (e *examiner) examineLog(ctx context.Context) (f health.Finding, hasRPMHeaders bool) {
 	const timeout = 5 * time.Second // the device needs its share of the time
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := e.logCopy.Ask(ctx, 0, nil, func(ledger.View) error { return nil })
+	err := e.logCopy.Ask(ctx, 0, nil, func(v ledger.View) error {
+		hasRPMHeaders = v.HasRPMHeaders()
+		return nil
+	})
 	halted := e.logCopy.Ready(ctx)
-	f := health.Finding{Level: health.Stopped, Topic: health.Signer}
+	f = health.Finding{Level: health.Stopped, Topic: health.Signer}
 	switch {
 	case errors.Is(halted, ledger.ErrShrunk):
 		f = health.Forked("the signer has verified more entries than the database has")
@@ -122,7 +129,7 @@ func (e *examiner) examineLog(ctx context.Context) health.Finding {
 		f.Level = health.OK
 		f.Text = "the signer has read the whole log"
 	}
-	return f
+	return f, hasRPMHeaders
 }
 
 // certificates returns those that the signer can sign with or knows to be revoked, and findings

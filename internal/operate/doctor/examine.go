@@ -102,7 +102,7 @@ func (in installation) examine(ctx context.Context, o Options) []health.Finding 
 	if health.ReplicaWorks(findings, health.RoleSigner) || cutOff {
 		health.Tolerate(findings, health.RoleSigner)
 	}
-	return health.Merge(findings)
+	return health.Merge(health.CompareRPMSignatures(findings))
 }
 
 // examinePostgres finds out whether a coordinator cannot start for lack of PostgreSQL's programs.
@@ -162,7 +162,7 @@ func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
 			findings = append(findings, perhapsOutdated(o.Trust, health.OfPolicy(&trust.Newest().Policy, time.Now()))...)
 		}
 	}
-	return health.Merge(findings), nil
+	return health.Merge(health.CompareRPMSignatures(findings)), nil
 }
 
 // examineProcesses asks each process for its findings.

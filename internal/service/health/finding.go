@@ -48,6 +48,7 @@ const (
 	RebuilderKey        Topic = "rebuilder-key"
 	Exemption           Topic = "exemption"
 	Index               Topic = "index"
+	RPM                 Topic = "rpm"
 	OwnKey              Topic = "key"
 	BusCertificate      Topic = "bus-certificate"
 	DatabaseCertificate Topic = "database-certificate"
@@ -70,7 +71,7 @@ const (
 
 // topics are in the order of [Merge].
 var topics = []Topic{
-	Process, Coordinator, Log, Witness, Monitor, Alarm, Policy, Certificate, RebuilderKey, Exemption, Index, OwnKey, BusCertificate, DatabaseCertificate,
+	Process, Coordinator, Log, Witness, Monitor, Alarm, Policy, Certificate, RebuilderKey, Exemption, Index, RPM, OwnKey, BusCertificate, DatabaseCertificate,
 	Signer, Device, Bus, Database, Disk, Rebuilders, Agent, Releases, Backup, Security,
 }
 

@@ -1,0 +1,70 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+)
+
+const (
+	// OldRPM names the customers who need short signatures.
+	OldRPM = "customers with rpm before 4.17.1, such as on RHEL 8 and 9"
+	// ShortSignaturesPage explains the switch to short signatures.
+	ShortSignaturesPage = "docs/operate/upgrade.md#short-signatures-for-old-rpm"
+)
+
+// OfRPMSignatures returns a signer's finding about the form of its signatures over rpm headers.
+// shortFrom is its setting short_rpm_signatures_from. If that is set, the finding is [OK] and has
+// the time as its name.
+func OfRPMSignatures(shortFrom attest.Time, now time.Time) Finding {
+	if !shortFrom.IsZero() {
+		return Finding{
+			Level: OK, Topic: RPM, Name: shortFrom.String(),
+			Text: fmt.Sprintf("rpm packages that are decided from %v on get short signatures", shortFrom),
+		}
+	}
+	// Signers agree on every header only if all of them have restarted by then. This leaves one to two hours.
+	safe := attest.At(now.Add(2 * time.Hour).Truncate(time.Hour))
+	return Finding{
+		Level: Warning, Topic: RPM,
+		Text: "rpm packages get long signatures, so " + OldRPM + ", cannot install them",
+		Advice: "first upgrade all signers, coordinators, publishers and monitors, also those of partners; then " + switchStep(safe.String()) +
+			" before that time; signed packages keep their long signature, so release a new version after that time (" + ShortSignaturesPage + ")",
+	}
+}
+
+func switchStep(from string) string {
+	return fmt.Sprintf("set `short_rpm_signatures_from = %q` at the top of signer.toml on every signer, and restart the signers", from)
+}
+
+// CompareRPMSignatures returns findings, in which one warning replaces the results of [OfRPMSignatures] if
+// they come from signers with different settings.
+func CompareRPMSignatures(findings []Finding) []Finding {
+	var times []string
+	isUnset := false
+	for _, f := range findings {
+		if f.Topic != RPM {
+			continue
+		}
+		if f.Level == OK {
+			times = append(times, f.Name)
+		} else {
+			isUnset = true
+		}
+	}
+	if len(times) == 0 {
+		return findings
+	}
+	earliest := slices.Min(times)
+	if !isUnset && earliest == slices.Max(times) {
+		return findings
+	}
+	others := slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return f.Topic == RPM })
+	return append(others, Finding{
+		Level: Warning, Topic: RPM,
+		Text:   "the signers differ in short_rpm_signatures_from, so a package may get a long signature, or two different signatures",
+		Advice: switchStep(earliest) + " (" + ShortSignaturesPage + ")",
+	})
+}
