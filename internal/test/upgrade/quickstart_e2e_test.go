@@ -16,6 +16,9 @@ func TestE2ETheQuickStartOfAReleasedVersionReleasesAndRollsBack(t *testing.T) {
 	eachWith(t, "quickstart", func(t *testing.T, then released) {
 		q := startQuickStart(t, then)
 
+		harness.Expect(t, q.Run(t, "reprosign list --state signed"), "1.0.0", "1.1.0")
+		harness.Expect(t, q.Run(t, "reprosign list --state withdrawn"), "1.2.0")
+
 		// The recorded rollback is finished, so repeating it changes nothing.
 		harness.Expect(t, q.rollBack(t), "nothing to roll back")
 		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0")
