@@ -106,7 +106,7 @@ func OfRevokedPackages(r Repository, packages []ListedPackage) health.Finding {
 		Text: fmt.Sprintf("the last signed index %v lists %s with the signature of a revoked key, such as %s",
 			r, words.Count(len(packages), "package"), path.Base(packages[0].File)),
 		Advice: "clients with your current keys cannot install such a package; when the policy has the next key, submit its source again " +
-			"and publish the package again, or remove it; `reprosign publish DIR` names the packages (docs/guides/rpm.md#when-the-key-changes)",
+			"and publish the package again, or remove it; `reprosign publish DIR` names the packages (docs/guides/rpm.md#after-a-theft)",
 	}
 }
 

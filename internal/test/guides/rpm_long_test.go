@@ -56,7 +56,7 @@ type rpmVendor struct {
 func TestLongCustomersOfTheRPMGuideGetEveryGoodReleaseAndNothingElse(t *testing.T) {
 	t.Parallel()
 	g := harness.NewGuide(t, "one", "customer")
-	g.Others = []string{"dnf", "zypper", "old"}
+	g.Others = []string{"dnf", "zypper", "old", "keys"}
 	v := &rpmVendor{Machine: g.Machines["one"]}
 	v.customers = newRPMCustomers(t, g.Machines["customer"], filepath.Join(g.Dir, "one"))
 	v.Mounts = withHostPrograms
@@ -72,16 +72,15 @@ func TestLongCustomersOfTheRPMGuideGetEveryGoodReleaseAndNothingElse(t *testing.
 	v.release(t, "1.3")
 	v.rollBack(t)
 	v.bringAlong(t)
-	v.rotateKey(t, "rpms.rpm", "1.4")
-	v.rotateKey(t, "rpms", "1.5")
-	v.revokeKey(t, "next15", "1.5")
+	v.rotateKeys(t)
+	v.revokeKey(t, "rpms-2", "1.5")
 }
 
 func (v *rpmVendor) followGuide(t *testing.T) {
 	t.Helper()
 	_, printed := v.Guide.Follow(t, "guides/rpm.md", func(*harness.Machine, string) {})
 	t.Log(printed)
-	harness.Expect(t, printed, "2 of 2 packages covered", "hello.src: nothing -> 1.2-1 (src)", "attached: dist/hello-1.2-1.x86_64.rpm")
+	harness.Expect(t, printed, "3 of 3 packages covered", "hello.src: nothing -> 1.2-1 (src)", "attached: dist/hello-1.2-1.x86_64.rpm")
 	for _, c := range v.customers {
 		lines := harness.Block(t, rpmGuide+"install", c.client)
 		harness.Expect(t, printed, lines)
@@ -145,7 +144,7 @@ func (v *rpmVendor) rollBack(t *testing.T) {
 	printed := v.Run(t, "reprosign rollback hello --dir /srv/rpms")
 	t.Log(printed)
 	for _, c := range v.customers {
-		advice := regexp.MustCompile("users downgrade with `(" + c.client + " [^`]*)`").FindStringSubmatch(printed)
+		advice := regexp.MustCompile("users of x86_64 downgrade with `(" + c.client + " [^`]*)`").FindStringSubmatch(printed)
 		if advice == nil {
 			t.Fatalf("rollback has no command for %s", c.client)
 		}
@@ -181,23 +180,16 @@ func (v *rpmVendor) repeatLines(t *testing.T, c *rpmCustomer) {
 	c.run(t, strings.Join(lines[:3], "")) // The block begins with a comment.
 }
 
-// rotateKey replaces a certificate as the guide says, and then releases a version.
-func (v *rpmVendor) rotateKey(t *testing.T, certificate, version string) {
+// rotateKeys replaces both keys as the guide says. The customers only upgrade.
+func (v *rpmVendor) rotateKeys(t *testing.T) {
 	t.Helper()
-	const upload = "\nreprosign trust export --dir trust\ncp -r trust/web/. /srv/rpms"
-	names := strings.NewReplacer("OLD", certificate, "NEW", "next"+strings.ReplaceAll(version, ".", ""), "ADMIN", firstAdmin)
-	v.Run(t, names.Replace(`reprosign signer add-key NEW --key-type rsa4096 --user-id 'Example NEW <NEW@example.org>'
-reprosign-signer key rotate reprosign/certificates/OLD.asc reprosign/certificates/NEW.asc --out NEW
-reprosign-signer key merge reprosign/certificates/OLD.asc NEW/old.asc
-reprosign-signer key merge reprosign/certificates/NEW.asc NEW/new.asc
-reprosign policy edit --add-certificate NEW/new.asc --beside NEW/old.asc --key ADMIN --yes
-reprosign publish /srv/rpms`)+upload)
-	for _, c := range v.customers {
-		c.run(t, c.upgrade) // The old key still signs.
-		v.repeatLines(t, c)
-	}
-	v.Run(t, names.Replace("reprosign policy edit --remove-certificate NEW/old.asc --key ADMIN --yes\nreprosign publish /srv/rpms")+upload)
-	v.release(t, version)
+	deliver := harness.Block(t, rpmGuide+"deliver-the-keys", "keys")
+	v.Run(t, harness.Block(t, rpmGuide+"rotate-a-key", "keys"))
+	v.Run(t, deliver)
+	v.release(t, "1.4")
+	v.Run(t, harness.Block(t, rpmGuide+"remove-the-old-keys", "keys"))
+	v.Run(t, deliver)
+	v.release(t, "1.5")
 }
 
 // revokeKey revokes the key that has signed the packages of one version, and follows the advice of doctor.
@@ -209,7 +201,7 @@ cp revoked.asc OLD
 reprosign signer add-key last --key-type rsa4096 --user-id 'Example <last@example.org>'
 reprosign policy edit --add-certificate reprosign/certificates/last.asc --beside OLD --remove-certificate OLD --key ADMIN --yes`))
 	server := examined{v.Machine}
-	server.says(t, "reprosign doctor", "lists 2 packages with the signature of a revoked key", "status 1")
+	server.says(t, "reprosign doctor", "lists 3 packages with the signature of a revoked key", "status 1")
 	harness.Expect(t, v.Run(t, "! reprosign publish /srv/rpms"), "hello-"+version+"-1.x86_64.rpm: the key that has signed it is revoked")
 	v.Run(t, names.Replace(`reprosign submit hello@vVERSION --suite rpms --wait --out again
 reprosign publish /srv/rpms again/*.rpm
