@@ -30,7 +30,7 @@ func OfRPMSignatures(shortFrom attest.Time, now time.Time) Finding {
 	return Finding{
 		Level: Warning, Topic: RPM,
 		Text: "rpm packages get long signatures, so " + OldRPM + ", cannot install them",
-		Advice: "first upgrade all signers, coordinators, publishers and monitors, also those of partners; then " + switchStep(safe.String()) +
+		Advice: "first upgrade all signers, coordinators, dashboards, publishers and monitors, also those of partners; then " + switchStep(safe.String()) +
 			" before that time; signed packages keep their long signature, so release a new version after that time (" + ShortSignaturesPage + ")",
 	}
 }

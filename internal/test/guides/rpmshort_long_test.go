@@ -56,7 +56,7 @@ reprosign publish /srv/rpms dist-$v/*.rpm --keep all`)
 	release("1.2")
 	restartAfter("") // Each process caches its findings for some seconds.
 	advice := doctor()
-	harness.Expect(t, advice, oldRPM, "first upgrade all signers, coordinators, publishers and monitors", "release a new version")
+	harness.Expect(t, advice, oldRPM, "first upgrade all signers, coordinators, dashboards, publishers and monitors", "release a new version")
 	harness.Expect(t, release("1.3"), oldRPM, "cannot install hello-1.3-1", "`short_rpm_signatures_from = ")
 
 	restartAfter("sed -i '1i " + switchLine.FindStringSubmatch(advice)[1] + "' " + signerSettings)
