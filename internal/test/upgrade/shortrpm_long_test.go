@@ -1,0 +1,175 @@
+//go:build long
+
+package upgrade_test
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/format/derive"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer"
+)
+
+func TestLongReleasedVerifiersAcceptTheOtherFilesOfAReleaseWithShortSignatures(t *testing.T) {
+	t.Parallel()
+	v := newRPMVendor(t)
+	short := v.release(t, "2.0")
+	v.StopSigner()
+	v.ShortRPMSignaturesFrom = 0
+	v.StartSigner(t)
+	long := v.release(t, "1.0")
+	v.Run(t, 0, "sh", "-ec", "reprosign publish www dist-1.0/*.deb dist-2.0/*.deb --keep all --key publisher.pem")
+
+	runOn(t, allReleased(t), func(t *testing.T, then released) {
+		source := t.TempDir()
+		then.unpack(t, "source.tar.gz", source)
+		verifier := buildVerifier(t, then, source)
+		if !osfile.Exists(filepath.Join(source, "attest/derived.go")) {
+			v.wantRefusal(t, verifier, long.deb, long.evidence) // It has never read a release with rpm headers.
+			return
+		}
+		v.Run(t, 0, slices.Concat(verifier, []string{long.deb, long.evidence})...)
+		v.wantRefusal(t, verifier, short.deb, short.rpm+".evidence.json")
+
+		for _, file := range []string{short.deb, short.tarball} {
+			for _, evidence := range []string{short.evidence, short.fromDashboard, file + ".from-dashboard"} {
+				v.Run(t, 0, slices.Concat(verifier, []string{file, evidence})...)
+			}
+		}
+		v.Run(t, 0, slices.Concat(verifier, []string{short.deb, short.inRepository})...)
+		if filepath.Base(verifier[0]) == "reprosign-verify" {
+			v.Run(t, 0, slices.Concat(verifier, []string{short.tarball})...) // It finds the evidence itself.
+			v.wantCheckedInstall(t, verifier[0])
+		}
+	})
+}
+
+// rpmVendor has a suite that signs rpm headers, and an apt repository. It has no index for rpm, whose
+// policy format would shut out the older verifiers anyway.
+type rpmVendor struct {
+	*harness.Repository
+	*harness.Workspace
+}
+
+func newRPMVendor(t *testing.T) rpmVendor {
+	t.Helper()
+	certificate, device := harness.AnotherCertificate(t)
+	h := harness.Start(t, harness.Options{Also: []signer.Certificate{certificate}, Change: func(p *policy.Policy) {
+		harness.AddIndex(p, attest.IndexAll, certificate.Certificate)
+		p.Suites[0].RPMHeaders = true
+		p.Suites[0].Kinds = []string{packaging.Deb, "file", packaging.RPM}
+	}})
+	v := rpmVendor{Repository: &harness.Repository{Installation: h, IndexDevice: device, IndexCertificate: certificate.Certificate}}
+	v.Workspace = v.NewWorkspace(t)
+	return v
+}
+
+// mixedRelease has the paths of a release's files, and of its evidence from each place where customers get it.
+type mixedRelease struct {
+	deb, rpm, tarball                     string
+	evidence, fromDashboard, inRepository string
+}
+
+// release has a deb, an rpm and a tarball signed, and prepares them as the workflow for GitHub does.
+func (v rpmVendor) release(t *testing.T, version string) mixedRelease {
+	t.Helper()
+	built := t.TempDir()
+	deb := harness.WriteCatalogue(t, built, version+"-1", 2)[0].Files[1]
+	rpm := harness.WriteRPMCatalogue(t, built, version, 2)[0].Files[1]
+	tarball := filepath.Join(built, "hello-"+version+".tar.gz")
+	harness.Succeed(t, built, nil, "tar", "-czf", tarball, filepath.Base(deb))
+
+	states := map[attest.Artifact]attest.State{}
+	digests := map[string]attest.Digest{}
+	for path, kind := range map[string]string{deb: packaging.Deb, rpm: packaging.RPM, tarball: "file"} {
+		content := bytes.NewReader(testkit.Must(os.ReadFile(path)))
+		file, state, err := attest.HashArtifact(content, filepath.Base(path), kind)
+		testkit.Check(t, err)
+		states[file] = state
+		digests[path] = file.SHA256
+		if kind == packaging.RPM {
+			header, state, err := attest.DeriveRPMHeader.Hash(testkit.Must(derive.Value(attest.DeriveRPMHeader, content, file)), file.Name)
+			testkit.Check(t, err)
+			states[header] = state
+		}
+	}
+	id := v.RebuildArtifacts(t, "hello", version+"-1", states)
+	v.AwaitState(t, id, coordinator.Signed)
+	dist := "dist-" + version + "/"
+	v.Run(t, 0, "reprosign", "wait", deb, rpm, tarball, "--out", dist)
+	v.Run(t, 0, "reprosign", "attach", "--dir", dist)
+
+	r := mixedRelease{
+		deb: dist + filepath.Base(deb), rpm: dist + filepath.Base(rpm), tarball: dist + filepath.Base(tarball),
+		evidence: dist + id.String() + ".evidence.json", fromDashboard: version + ".from-dashboard",
+		inRepository: "www/" + repoevidence.EvidencePath("stable", digests[deb]),
+	}
+	v.Write(t, r.fromDashboard, v.Page(t, "/api/v1/releases/"+id.String()+"/evidence"))
+	for path, digest := range digests {
+		v.Write(t, dist+filepath.Base(path)+".from-dashboard", v.Page(t, "/api/v1/artifacts/"+digest.String()+"/evidence"))
+	}
+	return r
+}
+
+// buildVerifier builds the verifier of a released version, and returns the command that verifies a file.
+// The first versions have no reprosign-verify.
+func buildVerifier(t *testing.T, then released, source string) []string {
+	t.Helper()
+	command := []string{"reprosign-verify"}
+	if !osfile.Exists(filepath.Join(source, "cmd/reprosign-verify")) {
+		command = []string{"reprosign", "verify"}
+	}
+	dir := t.TempDir()
+	harness.Succeed(t, source, nil, "flock", testkit.Must(filepath.Abs(then.dir)), "go", "build", "-trimpath", harness.NoDebugger, "-o", dir+"/", "./cmd/"+command[0])
+	command[0] = filepath.Join(dir, command[0])
+	return append(command, "--trust", "trust.json")
+}
+
+func (v rpmVendor) wantRefusal(t *testing.T, verifier []string, file, evidence string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), verifier[0], slices.Concat(verifier[1:], []string{file, evidence})...)
+	cmd.Dir = v.Workspace.Dir
+	if printed, err := cmd.CombinedOutput(); err == nil {
+		t.Errorf("%s is accepted with %s:\n%s", file, evidence, printed)
+	}
+}
+
+const checkedAptConfig = `Dir "%[1]s/";
+Dir::State::status "%[1]s/var/lib/dpkg/status";
+APT::Architecture "amd64";
+APT::Sandbox::User "root";
+Acquire::http::Proxy "DIRECT";
+DPkg::Options { "--root=%[1]s"; "--log=%[1]s/dpkg.log"; "--force-not-root,bad-path"; };
+`
+
+// wantCheckedInstall has apt install the newest deb into a directory, with the install-time check of program.
+func (v rpmVendor) wantCheckedInstall(t *testing.T, program string) {
+	t.Helper()
+	server := httptest.NewServer(http.FileServer(http.Dir(filepath.Join(v.Workspace.Dir, "www"))))
+	defer server.Close()
+	m := &harness.Workspace{Dir: t.TempDir()}
+	m.Environ = append(os.Environ(), "LC_ALL=C", "APT_CONFIG="+m.Dir+"/apt.conf", "PATH="+filepath.Dir(program)+":"+os.Getenv("PATH"))
+	m.Write(t, "apt.conf", fmt.Sprintf(checkedAptConfig, m.Dir))
+	m.Write(t, "var/lib/dpkg/status", "")
+	m.Write(t, "key.asc", string(v.IndexCertificate.Armor()))
+	m.Write(t, "etc/apt/sources.list.d/vendor.list", fmt.Sprintf("deb [signed-by=%s/key.asc] %s stable main\n", m.Dir, server.URL))
+	m.Run(t, 0, "mkdir", "-p", "etc/apt/apt.conf.d", "etc/apt/preferences.d", "var/lib/apt/lists/partial", "var/cache/apt/archives/partial", "var/lib/dpkg/updates", "var/log/apt")
+	m.Run(t, 0, "apt-get", "update")
+	m.Run(t, 0, program, "enable", "vendor", "--apt", server.URL, "--suite", "stable", "--trust", filepath.Join(v.Workspace.Dir, "trust.json"), "--state", m.Dir+"/state")
+	harness.Expect(t, m.Run(t, 0, "apt-get", "--yes", "install", "hello-data"), "1 package from vendor", "hello-data (2.0-1)")
+}
