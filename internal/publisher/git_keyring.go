@@ -15,21 +15,22 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher/keyringdir"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/source/project"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
 // checkKeyring refuses the request q for a new tag if the project's keyring/ would give customers a
 // key that the installation does not vouch for, and warns if keyring/ is outdated. A commit that was
 // requested before passes, so that old tags can be signed again after a revocation.
-func (c *Client) checkKeyring(ctx context.Context, q attest.Request, project fs.FS) error {
-	if !hasExportedKeyring(project) {
+func (c *Client) checkKeyring(ctx context.Context, q attest.Request, tree fs.FS) error {
+	if !hasExportedKeyring(tree) {
 		return nil
 	}
 	earlier, err := c.earlierReleases(ctx, q)
 	if err != nil || len(earlier) > 0 {
 		return err
 	}
-	dir, err := keyringdir.Read(project)
+	dir, err := keyringdir.Read(tree)
 	if err != nil {
 		return refuseKeyring(fmt.Errorf("the keys for your customers cannot be checked: %w", err))
 	}
@@ -47,18 +48,33 @@ func (c *Client) checkKeyring(ctx context.Context, q attest.Request, project fs.
 	if len(accepted.Subkeys) > 0 {
 		c.Progress.Notef("dnf and zypper will also trust these subkeys of your primary key, which no policy names: %s", words.And(accepted.Subkeys))
 	}
-	if !c.Progress.warnOfChangedKeys(project, c.Policy, q.Suite) {
+	if !c.Progress.warnOfChangedKeys(tree, c.Policy, q.Suite) {
 		c.warnOfExtendedKeys(ctx, accepted)
 	}
+	c.Progress.warnOfMissingKeyringRPM(tree)
 	return nil
 }
 
+// warnOfMissingKeyringRPM warns if keyring/ can make an rpm, but the build file does not ask for it. A
+// rotation would then look complete, although no customer of dnf or zypper has got the new key.
+func (p Progress) warnOfMissingKeyringRPM(tree fs.FS) {
+	if _, err := fs.Stat(tree, scaffold.KeyringSpec); err != nil {
+		return
+	}
+	buildFile, _ := keyringdir.ReadFile(tree, project.FileName) // A missing file has no step either.
+	if scaffold.AsksForKeyringRPM(string(buildFile)) {
+		return
+	}
+	p.Warnf("%s has no step for the keyring rpm, so this release brings no keys to dnf and zypper, and the installation page's lines for them need that package", project.FileName)
+	p.Hintf("add `%s` to its command, OUTDIR/*.rpm to its outputs, and rpm to its packages; then release another version", scaffold.KeyringRPMCommand("OUTDIR"))
+}
+
 // hasExportedKeyring tells the keyring/ of reprosign trust export from a project's own directory of that name.
-func hasExportedKeyring(project fs.FS) bool {
-	if _, err := readCommittedPolicy(project); err == nil {
+func hasExportedKeyring(tree fs.FS) bool {
+	if _, err := readCommittedPolicy(tree); err == nil {
 		return true
 	}
-	script, err := keyringdir.ReadFile(project, scaffold.KeyringScript)
+	script, err := keyringdir.ReadFile(tree, scaffold.KeyringScript)
 	return err == nil && scaffold.IsKeyringScript(string(script))
 }
 
@@ -98,8 +114,8 @@ func (c *Client) signingKeys(ctx context.Context) (keyringdir.Installation, erro
 // warnOfChangedKeys warns if the admins have changed the keys that a suite's customers need since
 // keyring/ was exported, and reports whether it has warned. Customers who miss a new key get no
 // more updates once the old key is removed.
-func (p Progress) warnOfChangedKeys(project fs.FS, current *policy.Version, suiteName string) bool {
-	exported, err := readCommittedPolicy(project)
+func (p Progress) warnOfChangedKeys(tree fs.FS, current *policy.Version, suiteName string) bool {
+	exported, err := readCommittedPolicy(tree)
 	if err != nil || exported.Serial >= current.Serial {
 		return false
 	}
@@ -145,8 +161,8 @@ func (p Progress) warnOfOldKeyring(reason string) {
 
 // WarnOfMissingTagKey warns if the policy in a project's keyring would refuse the project because of its name.
 // That name may come from a Go module or from goreleaser, while the admin has named the repository.
-func (p Progress) WarnOfMissingTagKey(project fs.FS, source string) {
-	exported, err := readCommittedPolicy(project)
+func (p Progress) WarnOfMissingTagKey(tree fs.FS, source string) {
+	exported, err := readCommittedPolicy(tree)
 	if err != nil {
 		return
 	}
@@ -171,8 +187,8 @@ func (p Progress) WarnOfMissingTagKey(project fs.FS, source string) {
 }
 
 // readCommittedPolicy does not verify the policy, so no key is accepted because of it.
-func readCommittedPolicy(project fs.FS) (policy.Policy, error) {
-	file, err := project.Open(keyringdir.TrustFile)
+func readCommittedPolicy(tree fs.FS) (policy.Policy, error) {
+	file, err := tree.Open(keyringdir.TrustFile)
 	if err != nil {
 		return policy.Policy{}, err
 	}

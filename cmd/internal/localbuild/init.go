@@ -88,7 +88,7 @@ func findKeyring(dir string) (scaffold.Keyring, error) {
 	if err != nil || !scaffold.IsKeyringScript(string(script)) {
 		return scaffold.Keyring{}, err
 	}
-	return scaffold.Keyring{Deb: isFile("keyring/control"), RPM: isFile("keyring/keyring.spec")}, nil
+	return scaffold.Keyring{Deb: isFile("keyring/control"), RPM: isFile(scaffold.KeyringSpec)}, nil
 }
 
 // writeLocks writes the files that dir lacks. It follows no link out of dir, since the repository may be a stranger's.

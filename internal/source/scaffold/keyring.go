@@ -12,6 +12,10 @@ import (
 // with --rpm into an rpm. Its last argument is the directory for that package.
 const KeyringScript = "keyring/build"
 
+// KeyringSpec is the file from which the [KeyringScript] makes the rpm. Only a project with a
+// repository for dnf and zypper has it.
+const KeyringSpec = "keyring/keyring.spec"
+
 // Keyring says which packages the [KeyringScript] of a checkout can make. The zero value means that the
 // checkout has no such script.
 type Keyring struct{ Deb, RPM bool }
@@ -19,6 +23,12 @@ type Keyring struct{ Deb, RPM bool }
 // KeyringRPMCommand returns the step of a build file that writes the keyring rpm to dir. The step
 // needs the Debian package rpm.
 func KeyringRPMCommand(dir string) string { return "sh " + KeyringScript + " --rpm " + dir }
+
+// keyringRPMStep matches a line that runs the [KeyringScript] for the rpm, and that is not a comment.
+var keyringRPMStep = regexp.MustCompile(`(?m)^[^#\n]*keyring/build"?[ \t]+--rpm\b`)
+
+// AsksForKeyringRPM reports whether the text of a build file has the step of [KeyringRPMCommand].
+func AsksForKeyringRPM(buildFile string) bool { return keyringRPMStep.MatchString(buildFile) }
 
 // IsKeyringScript tells the text of an exported [KeyringScript] from a project's own file of that name.
 func IsKeyringScript(text string) bool { return strings.Contains(text, "REPROSIGN_VERSION") }

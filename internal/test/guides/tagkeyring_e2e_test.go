@@ -95,6 +95,7 @@ func TestE2EANewTagGivesCustomersOnlyTheInstallationsKeys(t *testing.T) {
 	v.warnsOfExtension(t)
 	v.warnsOfNewPackageKey(t)
 	v.refusesRevokedKey(t)
+	v.warnsOfMissingKeyringRPM(t)
 	v.releasesUnrelatedDirectory(t)
 }
 
@@ -148,6 +149,20 @@ gpg --with-colons --show-keys seen/tags.apt.pgp`, "pub:r:")
 	// These tags have the key without its revocation too.
 	v.run(t, "submit widget@v6\nreprosign submit widget@v1 --suite tags --no-environment --wait\nsubmit widget@v1 --again")
 	v.wantFreshKeyringToPass(t, "v7")
+}
+
+func (v keyringVendor) warnsOfMissingKeyringRPM(t *testing.T) {
+	t.Helper()
+	const warning = "has no step for the keyring rpm"
+	v.wantOnce(t, "tag v7.1\nsubmit widget@v7.1", warning)
+	// The export prints the entries for the build file with an indentation.
+	printed := v.run(t, `reprosign trust export --dir trust 2>&1 | sed -n 's/^  //p' >>widget/.reprosign.yaml
+tag v7.2
+submit widget@v7.2 --wait --out dist`)
+	if strings.Contains(printed, warning) {
+		t.Errorf("the warning stays after the export's entries were added:\n%s", printed)
+	}
+	harness.Expect(t, v.run(t, "ls dist"), "log.example.org-keyring-7.2-1.noarch.rpm")
 }
 
 func (v keyringVendor) releasesUnrelatedDirectory(t *testing.T) {
