@@ -75,7 +75,7 @@ func (l *Log) Evidence(ctx context.Context, release attest.Digest) (*evidence.Bu
 // [Source] need not support queries.
 func (l *Log) wholeEvidence(ctx context.Context, path string) (*evidencefile.File, error) {
 	f, err := l.evidenceAt(ctx, path)
-	if err != nil || f.Release == nil || len(evidencefile.Omitted(f.Release)) == 0 {
+	if err != nil || f.Release == nil || !evidencefile.IsReduced(f.Release) {
 		return f, err
 	}
 	return l.evidenceAt(ctx, path+"?signatures=all")

@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
@@ -62,22 +63,23 @@ func openOutDir(to WaitOptions, report *evidence.Report, data []byte, preferred 
 	return o, durable.RemovePartial(o.path)
 }
 
-// evidenceFilesOf returns the whole bundle as FILE.rpm.evidence.json for each package with a short
-// signature, and last the reduced bundle as RELEASE.evidence.json.
+// evidenceFilesOf returns the reduced bundle as RELEASE.evidence.json. If b has short signatures, the
+// whole bundle precedes it as RELEASE.rpm-evidence.json.
 func evidenceFilesOf(b *evidence.Bundle) ([]export.File, error) {
-	whole, err := b.Encode()
-	if err != nil {
-		return nil, err
-	}
-	var files []export.File
-	for _, rpm := range evidencefile.ShortSigned(b) {
-		files = append(files, export.File{Name: outputname.Short(rpm.Name) + indexformat.EvidenceEnding, Data: whole})
-	}
+	release := b.Opening.Digest().String()
 	reduced, err := evidencefile.Reduce(b).Encode()
 	if err != nil {
 		return nil, err
 	}
-	return append(files, export.File{Name: b.Opening.Digest().String() + indexformat.EvidenceEnding, Data: reduced}), nil
+	forAll := export.File{Name: release + indexformat.EvidenceEnding, Data: reduced}
+	if len(evidencefile.ShortSigned(b)) == 0 {
+		return []export.File{forAll}, nil
+	}
+	whole, err := b.Encode()
+	if err != nil {
+		return nil, err
+	}
+	return []export.File{{Name: release + verify.RPMEvidenceEnding, Data: whole}, forAll}, nil
 }
 
 // signatureFiles returns NAME.asc for each artifact, and NAME.sig where pacman needs it or if binary is set.
@@ -202,7 +204,7 @@ func (o *outDir) compare(f export.File) (there, outdated bool, err error) {
 		return false, false, err
 	case bytes.Equal(old, f.Data) || bytes.Equal(withoutProof(old), f.Data):
 		return true, false, nil
-	case namesDecisions(old) || isEvidenceOf(old, o.report.Release) || isEvidenceBesideRPM(old, f.Name):
+	case namesDecisions(old) || isEvidenceOf(old, o.report.Release):
 		return true, true, nil
 	}
 	return false, false, fileExistsError(path)
@@ -221,15 +223,6 @@ func namesDecisions(data []byte) bool {
 func isEvidenceOf(data []byte, release attest.Digest) bool {
 	b, err := evidence.Parse(data)
 	return err == nil && b.Opening.Digest() == release
-}
-
-// isEvidenceBesideRPM reports whether data is what [evidenceFilesOf] puts into the file with this name for
-// some release. Several releases may have the same package.
-func isEvidenceBesideRPM(data []byte, name string) bool {
-	b, err := evidence.Parse(data)
-	return err == nil && slices.ContainsFunc(evidencefile.ShortSigned(b), func(rpm attest.Artifact) bool {
-		return outputname.Short(rpm.Name)+indexformat.EvidenceEnding == name
-	})
 }
 
 // putArtifact stores an artifact, unless its content is another: [errOtherContent].

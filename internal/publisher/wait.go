@@ -32,8 +32,8 @@ const followedAtOnce = 128
 // WaitOptions say what [Client.Wait] waits for.
 type WaitOptions struct {
 	Until string // the state: agreed, logged or signed
-	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json, and as FILE.rpm.evidence.json
-	// for each package with a short signature. It is created if needed.
+	// EvidenceDir, if set, gets each verified bundle as RELEASE.evidence.json, and also as
+	// RELEASE.rpm-evidence.json if it has short signatures. It is created if needed.
 	EvidenceDir string
 	// Directories are the directories of [Targets]. If EvidenceDir or OutDir is one of them, each
 	// verified file below it also gets its signature NAME.asc, as [verify.Directory] requires.
@@ -259,14 +259,10 @@ func (r WaitResult) saveEvidence(dir string) error {
 // own if f has none.
 func saveEvidenceFile(root *os.Root, f export.File) error {
 	old, err := root.ReadFile(f.Name)
-	if err != nil {
-		return userfile.WriteIn(root, f.Name, f.Data, false)
-	}
-	if bytes.Equal(old, f.Data) || bytes.Equal(withoutProof(old), f.Data) {
+	if err == nil && (bytes.Equal(old, f.Data) || bytes.Equal(withoutProof(old), f.Data)) {
 		return nil
 	}
-	isOutdated := bytes.Equal(withoutProof(old), withoutProof(f.Data)) || isEvidenceBesideRPM(old, f.Name)
-	return userfile.WriteIn(root, f.Name, f.Data, isOutdated)
+	return userfile.WriteIn(root, f.Name, f.Data, err == nil && bytes.Equal(withoutProof(old), withoutProof(f.Data)))
 }
 
 // withoutProof returns evidence as the coordinator stores it, and other bytes as they are.

@@ -125,9 +125,8 @@ func isPackageOrProgram(path string) (bool, error) {
 // isSidecar reports whether a file is named as evidence that a command has written, or as the
 // signature of a file beside it.
 func isSidecar(path string) bool {
-	if release, ok := strings.CutSuffix(filepath.Base(path), indexformat.EvidenceEnding); ok {
-		_, err := attest.ParseDigest(release)
-		return err == nil
+	if _, isEvidence := verify.ReleaseOfEvidence(filepath.Base(path)); isEvidence {
+		return true
 	}
 	ending := filepath.Ext(path)
 	return (ending == verify.ArmoredEnding || ending == verify.BinaryEnding) && osfile.NameExists(strings.TrimSuffix(path, ending))

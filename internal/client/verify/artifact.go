@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -25,7 +24,7 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 	if err != nil {
 		return nil, invalid(path, err)
 	}
-	bundle = withShortSignatures(bundle, filepath.Dir(path))
+	bundle = completed(bundle, path)
 	report, err := evidence.Verify(bundle, trust)
 	if err != nil {
 		return nil, err

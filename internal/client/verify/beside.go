@@ -50,11 +50,12 @@ func EvidenceBeside(path, name string) (string, error) {
 func evidenceListing(file, name string) (paths []string) {
 	digests := map[string]attest.Digest{}
 	hasValue := map[string]bool{}
+	isListed := map[attest.Digest]bool{} // RELEASE.rpm-evidence.json counts only without RELEASE.evidence.json
 	dir := filepath.Dir(file)
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
-		release, ok := strings.CutSuffix(e.Name(), indexformat.EvidenceEnding)
-		if _, err := attest.ParseDigest(release); err != nil || !ok || !e.Type().IsRegular() {
+		release, ok := ReleaseOfEvidence(e.Name())
+		if !ok || !e.Type().IsRegular() || isListed[release] {
 			continue
 		}
 		path := filepath.Join(dir, e.Name())
@@ -67,6 +68,7 @@ func evidenceListing(file, name string) (paths []string) {
 			continue
 		}
 		paths = append(paths, path)
+		isListed[release] = true
 		digests[path] = a.SHA256
 		hasValue[path] = slices.ContainsFunc(b.Artifacts, func(v attest.Artifact) bool { return v.Name == v.Derivation().NameFor(a.Name) })
 	}

@@ -17,8 +17,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/evidencefile"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
@@ -35,7 +33,8 @@ const (
 //     and with NAME.asc beside it;
 //   - NAME.asc or NAME.sig beside such an artifact, with its signatures from the evidence;
 //   - such an artifact with signatures from the evidence attached, and without NAME.asc and NAME.sig;
-//   - valid evidence of an expected release, in a file *.evidence.json, of which there is an artifact;
+//   - valid evidence of an expected release, in a file *.evidence.json or *.rpm-evidence.json, of which
+//     there is an artifact;
 //   - if approvals are accepted: an approved file with NAME.asc and NAME.evidence.json beside it, or
 //     one of these. It counts as an artifact.
 //
@@ -55,7 +54,7 @@ func (d *directory) check(trust evidence.Trust, want Expected, approvals Approva
 	// reads the evidence first, and the evidence then decides what each file is.
 	d.batch = evidence.NewBatch(trust)
 	for _, f := range d.gate.Files {
-		if f.Kind == "" && strings.HasSuffix(f.Path, indexformat.EvidenceEnding) {
+		if f.Kind == "" && isEvidenceName(f.Path) {
 			d.readEvidence(f, trust, want)
 		}
 	}
@@ -168,7 +167,6 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 	r := releaseOf(report)
 	r.file = f
 	r.signatures = bundle.Signatures
-	r.omitted = evidencefile.Omitted(bundle)
 	r.unexpected = adviseOnce(want.CheckRelease(report), "remove the files of other releases")
 	f.Release = r.Release
 	f.err = r.unexpected
@@ -180,15 +178,12 @@ func (d *directory) readEvidence(f *GateFile, trust evidence.Trust, want Expecte
 }
 
 // releasesNaming returns the releases that have an artifact with the name of a file, the expected ones first.
-// Of these, those with their evidence beside it lead: two versions may have the same file. Reduced evidence
-// serves for an rpm package only if no other evidence does, because it lacks the signature of the header.
+// Of these, those with their evidence beside it lead: two versions may have the same file.
 func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
-	var beside, expected, reduced, others []*GateRelease
+	var beside, expected, others []*GateRelease
 	for _, r := range d.naming[AssetName(path.Base(f.name))] {
 		switch {
 		case !hasArtifact(r.report, path.Base(f.name)):
-		case r.unexpected == nil && r.omitsHeaderOf(path.Base(f.name)):
-			reduced = append(reduced, r)
 		case r.unexpected == nil && path.Dir(r.file.name) == path.Dir(f.name):
 			beside = append(beside, r)
 		case r.unexpected == nil:
@@ -197,7 +192,7 @@ func (d *directory) releasesNaming(f *GateFile) []*GateRelease {
 			others = append(others, r)
 		}
 	}
-	return slices.Concat(beside, expected, reduced, others)
+	return slices.Concat(beside, expected, others)
 }
 
 // checkArtifact verifies a file that a release names, and gives a verdict on the signatures beside it.
@@ -211,7 +206,6 @@ func (d *directory) checkArtifact(f *GateFile) error {
 	}
 	_, binary := d.checkSignature(f, BinaryEnding, []*GateRelease{r})
 	f.Release = r.Release
-	f.release = r
 	if r.unexpected != nil {
 		return r.unexpected
 	}

@@ -79,9 +79,8 @@ type GateFile struct {
 	Signatures []Signature       `json:"signatures,omitzero"`
 	Caveats    []string          `json:"caveats,omitzero"` // in addition to the caveats of its release
 
-	name    string // Path as it is, with any control characters
-	err     error
-	release *GateRelease // against which an artifact was verified
+	name string // Path as it is, with any control characters
+	err  error
 }
 
 // Err returns why the file does not verify, with its path, exit status and advice, or nil.
@@ -101,8 +100,7 @@ type GateRelease struct {
 
 	report     *evidence.Report
 	signatures []evidence.Signature
-	omitted    attest.Artifacts // see [evidencefile.Omitted]
-	file       *GateFile        // with the evidence
+	file       *GateFile // with the evidence
 	unexpected error
 }
 
@@ -114,12 +112,6 @@ func releaseOf(r *evidence.Report) *GateRelease {
 		Policy: Policy{r.Policy.Serial, r.Policy.Digest, r.Decision.Threshold, r.Decision.Operators},
 		Steps:  steps, Caveats: caveats, report: r,
 	}
-}
-
-// omitsHeaderOf reports whether the evidence lacks a signature for the header of the file with this name.
-func (r *GateRelease) omitsHeaderOf(name string) bool {
-	_, isOmitted := r.omitted.Find(DecidedName(r.report, name))
-	return isOmitted
 }
 
 // Title names the release for people.

@@ -3,7 +3,9 @@ package verify
 import (
 	"iter"
 	"path/filepath"
+	"slices"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/format/derive"
@@ -17,7 +19,7 @@ func (g *Gate) Unattached(dir string) iter.Seq2[string, string] {
 			if f.Kind != KindArtifact || !f.Verified || f.Attached != "" {
 				continue
 			}
-			r := f.release
+			r := g.releaseWithID(f.Release)
 			if derive.HasSignatureFor(r.report, f.Artifact.Name) && !yield(filepath.Join(dir, f.name), filepath.Join(dir, r.file.name)) {
 				return
 			}
@@ -36,10 +38,15 @@ func (g *Gate) UnsignableRPMs(dir string) iter.Seq2[string, *evidence.Report] {
 			if f.Artifact.Kind != packaging.RPM && f.Artifact.Kind != packaging.SourceRPM {
 				continue
 			}
-			report := f.release.report
+			report := g.releaseWithID(f.Release).report
 			if !derive.HasSignatureFor(report, f.Artifact.Name) && !yield(filepath.Join(dir, f.name), report) {
 				return
 			}
 		}
 	}
+}
+
+// releaseWithID returns the release of a verified file.
+func (g *Gate) releaseWithID(id attest.Digest) *GateRelease {
+	return g.Releases[slices.IndexFunc(g.Releases, func(r *GateRelease) bool { return r.Release == id })]
 }

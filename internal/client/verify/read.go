@@ -41,7 +41,7 @@ func ReadTrust(path string) (evidence.Trust, error) {
 var ErrNotBundle = errors.New("not an evidence bundle")
 
 // ReadBundle reads the evidence of a release, and does not verify it. A file with other
-// content is [failure.Unverified]. Reduced evidence is completed from FILE.rpm.evidence.json in the
+// content is [failure.Unverified]. Reduced evidence is completed from RELEASE.rpm-evidence.json in the
 // same directory, if that exists.
 func ReadBundle(path string) (*evidence.Bundle, error) {
 	data, err := ReadEvidence(path)
@@ -76,7 +76,7 @@ func parseBundle(path string, data []byte) (*evidence.Bundle, error) {
 	if err != nil {
 		return nil, failure.Mark(invalid(path, err), ErrNotBundle)
 	}
-	return withShortSignatures(b, filepath.Dir(path)), nil
+	return completed(b, path), nil
 }
 
 // errNoRelease refuses the evidence of an approval where only a release will do.

@@ -5,51 +5,81 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// withShortSignatures undoes [evidencefile.Reduce] if dir has the whole bundle as FILE.rpm.evidence.json,
-// and otherwise returns b. So RELEASE.evidence.json serves for all files in a downloaded directory.
-func withShortSignatures(b *evidence.Bundle, dir string) *evidence.Bundle {
-	for _, rpm := range evidencefile.Omitted(b) {
-		for _, name := range []string{outputname.Short(rpm.Name), AssetName(rpm.Name)} {
-			// The name is not verified yet, so it must not lead out of dir.
-			path := filepath.Join(dir, filepath.Base(name+indexformat.EvidenceEnding))
-			if whole, ok := readWhole(path, b); ok {
-				return whole
-			}
+// RPMEvidenceEnding follows a release's id in the name of its whole bundle, if RELEASE.evidence.json is
+// reduced. Scripts expect the pattern *.evidence.json to match one file, so it does not match this name.
+const RPMEvidenceEnding = ".rpm-evidence.json"
+
+// ReleaseOfEvidence returns the release in a file name of the form RELEASE.evidence.json or
+// RELEASE.rpm-evidence.json. ok is false for other names.
+func ReleaseOfEvidence(name string) (release attest.Digest, ok bool) {
+	id := strings.TrimSuffix(name, indexformat.EvidenceEnding)
+	if id == name {
+		id = strings.TrimSuffix(name, RPMEvidenceEnding)
+	}
+	release, err := attest.ParseDigest(id)
+	return release, err == nil && id != name
+}
+
+func isEvidenceName(name string) bool {
+	return strings.HasSuffix(name, indexformat.EvidenceEnding) || strings.HasSuffix(name, RPMEvidenceEnding)
+}
+
+// completed returns b, which was read from path, with what the other evidence file of its release adds. A
+// reduced bundle gets its short signatures back. A whole bundle without a proof gets the proof, because
+// scripts pass only *.evidence.json to reprosign evidence update.
+//
+// The result contains all of b, so verifying it also verifies the file at path.
+func completed(b *evidence.Bundle, path string) *evidence.Bundle {
+	stem := filepath.Join(filepath.Dir(path), b.Opening.Digest().String())
+	if evidencefile.IsReduced(b) {
+		if whole := readBeside(stem + RPMEvidenceEnding); whole != nil && reducesTo(whole, b) {
+			whole.Proof = b.Proof
+			return whole
+		}
+	}
+	if strings.HasSuffix(path, RPMEvidenceEnding) && b.Proof == nil {
+		if reduced := readBeside(stem + indexformat.EvidenceEnding); reduced != nil {
+			b.Proof = reduced.Proof
 		}
 	}
 	return b
 }
 
-// readWhole returns the bundle at path with the proof of reduced, if it differs from reduced only
-// by its short signatures. Verifying the result then also verifies every byte of reduced.
-func readWhole(path string, reduced *evidence.Bundle) (whole *evidence.Bundle, ok bool) {
+// readBeside returns the bundle in the regular file at path, or nil if there is none.
+func readBeside(path string) *evidence.Bundle {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return nil, false
+		return nil
 	}
 	data, err := ReadEvidence(path)
 	if err != nil {
-		return nil, false
+		return nil
 	}
-	whole, err = evidence.Parse(data)
+	b, err := evidence.Parse(data)
 	if err != nil {
-		return nil, false
+		return nil
 	}
-	whole.Proof = reduced.Proof
-	got, err := evidencefile.Reduce(whole).Encode()
+	return b
+}
+
+// reducesTo reports whether whole differs from reduced only by its short signatures and its proof.
+func reducesTo(whole, reduced *evidence.Bundle) bool {
+	candidate := *evidencefile.Reduce(whole)
+	candidate.Proof = reduced.Proof
+	got, err := candidate.Encode()
 	if err != nil {
-		return nil, false
+		return false
 	}
 	want, err := reduced.Encode()
-	return whole, err == nil && bytes.Equal(got, want)
+	return err == nil && bytes.Equal(got, want)
 }
 
 // AdviseWholeEvidence adds the next step to err, an error of [evidence.Report.CheckDerived] for d, if
@@ -58,6 +88,6 @@ func AdviseWholeEvidence(err error, d attest.Derivation, report *evidence.Report
 	if d != attest.DeriveRPMHeader || !errors.Is(err, evidence.ErrUnsigned) || report.Unsigned() {
 		return err
 	}
-	return failure.Advise(err, "an rpm package has its own evidence, FILE.rpm%s; download it with the package, or as \"evidence for rpm packages\" "+
-		"from the page of release %s", indexformat.EvidenceEnding, report.Release.Short())
+	return failure.Advise(err, "rpm packages need the evidence %v%s; download it into the same directory, "+
+		"or pass the \"evidence for rpm packages\" from the release's page on the dashboard", report.Release, RPMEvidenceEnding)
 }

@@ -55,18 +55,14 @@ func ShortSigned(b *evidence.Bundle) []attest.Artifact {
 	return slices.DeleteFunc(slices.Clone(b.Artifacts), func(a attest.Artifact) bool { return !isShortSigned[a.Name] })
 }
 
-// Omitted returns the rpm packages that have more signatures in b than their headers, as after [Reduce].
-func Omitted(b *evidence.Bundle) []attest.Artifact {
+// IsReduced reports whether an rpm package has more signatures in b than its header, as after [Reduce].
+func IsReduced(b *evidence.Bundle) bool {
 	signatures := map[string]int{}
 	for _, s := range b.Signatures {
 		signatures[s.Artifact]++
 	}
-	var packages []attest.Artifact
-	for _, a := range b.Artifacts {
-		header := attest.DeriveRPMHeader.NameFor(a.Name)
-		if _, hasHeader := b.Artifacts.Find(header); hasHeader && signatures[header] < signatures[a.Name] {
-			packages = append(packages, a)
-		}
-	}
-	return packages
+	return slices.ContainsFunc(b.Artifacts, func(a attest.Artifact) bool {
+		file, d := attest.SplitDerived(a.Name)
+		return d == attest.DeriveRPMHeader && signatures[a.Name] < signatures[file]
+	})
 }

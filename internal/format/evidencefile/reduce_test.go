@@ -49,11 +49,11 @@ func TestReducedEvidenceVerifiesEveryFileAndHasNoShortSignature(t *testing.T) {
 	if got := evidencefile.ShortSigned(whole); !slices.Equal(got, rpm) {
 		t.Errorf("the whole bundle has short signatures for %v", got)
 	}
-	if got := evidencefile.Omitted(whole); got != nil {
-		t.Errorf("the whole bundle omits %v", got)
+	if evidencefile.IsReduced(whole) {
+		t.Error("the whole bundle counts as reduced")
 	}
-	if got := evidencefile.Omitted(reduced); !slices.Equal(got, rpm) {
-		t.Errorf("the reduced bundle omits %v", got)
+	if !evidencefile.IsReduced(reduced) {
+		t.Error("the reduced bundle counts as whole")
 	}
 }
 

@@ -68,6 +68,6 @@ reprosign publish /srv/rpms dist-$v/*.rpm --keep all`)
 	// This stands for the hour that passes.
 	restartAfter(`sed -i '1s/".*"/"2000-01-01T00:00:00Z"/' ` + signerSettings)
 	wantNot(release("1.5"), oldRPM)
-	one.Run(t, "test -e dist-1.5/hello-1.5-1.x86_64.rpm.evidence.json")
+	one.Run(t, "test -e dist-1.5/*.rpm-evidence.json")
 	one.Run(t, "reprosign attach --dir dist-1.5\nreprosign verify --dir dist-1.5")
 }

@@ -3,14 +3,16 @@
 package repositories_test
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
@@ -45,10 +47,10 @@ func wantShortSigned(t *testing.T, what string, data []byte, want int) {
 	}
 }
 
-// releaseIn returns the release whose evidence a directory has as RELEASE.evidence.json.
+// releaseIn returns the release of the one file *.evidence.json in a directory.
 func (v *mixedVendor) releaseIn(dir string) string {
 	v.t.Helper()
-	found := testkit.Must(filepath.Glob(filepath.Join(v.in(dir), strings.Repeat("[0-9a-f]", 64)+".evidence.json")))
+	found := testkit.Must(filepath.Glob(filepath.Join(v.in(dir), "*.evidence.json")))
 	if len(found) != 1 {
 		v.t.Fatalf("%s has the evidence %q", dir, found)
 	}
@@ -72,7 +74,7 @@ func TestE2EOnlyTheEvidenceOfRPMsHasShortSignaturesAndMonitorsGetThemAll(t *test
 	}
 	for _, dir := range []string{"dist/", "kept/"} {
 		wantShortSigned(t, dir+"RELEASE", v.read(dir+release+".evidence.json"), 0)
-		wantShortSigned(t, dir+shortRPM, v.read(dir+shortRPM+".evidence.json"), 2)
+		wantShortSigned(t, dir+"RELEASE for rpm", v.read(dir+release+".rpm-evidence.json"), 2)
 	}
 	route := "/api/v1/releases/" + release + "/evidence"
 	wantShortSigned(t, route, []byte(v.Page(t, route)), 0)
@@ -93,6 +95,7 @@ func TestE2EShortSignaturesAreAttachedAndVerifiedWithEitherEvidenceOfADirectory(
 	v.releaseForDownload()
 	v.shell(failure.OK, "reprosign wait 1.0/* --out dist && reprosign verify --dir dist")
 	reduced := v.releaseIn("dist") + ".evidence.json"
+	whole := v.releaseIn("dist") + ".rpm-evidence.json"
 	v.shell(failure.OK, "reprosign attach dist/"+shortRPM+" --out found.rpm")
 	v.shell(failure.OK, "reprosign attach dist/"+shortRPM+" dist/"+reduced+" --out named.rpm && cmp found.rpm named.rpm")
 
@@ -103,13 +106,14 @@ func TestE2EShortSignaturesAreAttachedAndVerifiedWithEitherEvidenceOfADirectory(
 	v.wantFromDnf("1.0")
 
 	v.shell(failure.OK, "reprosign verify dist/"+shortRPM)
-	v.shell(failure.OK, "reprosign verify dist/*.deb dist/*.rpm dist/"+reduced)
-	v.shell(failure.OK, "reprosign wait dist --out dist && reprosign verify --dir dist")
+	v.shell(failure.OK, "reprosign verify dist/*.deb dist/*.rpm dist/*.evidence.json")
+	v.shell(failure.OK, "reprosign wait dist --all --out dist && reprosign verify --dir dist")
 
 	v.shell(failure.OK, "mkdir some && cp dist/"+shortRPM+" dist/"+reduced+" some")
-	v.shell(failure.Unverified, "reprosign verify some/"+shortRPM, "FILE.rpm.evidence.json")
-	v.shell(failure.Unverified, "reprosign attach 1.0/"+shortRPM+" some/"+reduced, "FILE.rpm.evidence.json")
-	v.shell(failure.OK, "cp dist/"+shortRPM+".evidence.json some && reprosign verify some/"+shortRPM+" && reprosign verify --dir some")
+	v.shell(failure.Unverified, "reprosign verify some/"+shortRPM, whole)
+	v.shell(failure.Unverified, "reprosign attach 1.0/"+shortRPM+" some/"+reduced, whole)
+	v.shell(failure.OK, "cp dist/"+whole+" some && reprosign verify some/"+shortRPM+" && reprosign verify --dir some")
+	v.shell(failure.OK, "mkdir only && cp dist/"+shortRPM+" dist/"+whole+" only && reprosign verify only/"+shortRPM+" && reprosign verify --dir only")
 
 	// Sound evidence beside it must not hide that the named evidence is damaged.
 	damaged := testkit.Must(evidence.Parse(v.read("some/" + reduced)))
@@ -123,14 +127,26 @@ func TestE2ETwoReleasesOfTheSameRPMsShareADirectory(t *testing.T) {
 	v := newMixedVendor(t, attest.IndexAll)
 	v.releaseForDownload()
 	v.shell(failure.OK, "reprosign wait 1.0/* --out dist --evidence kept")
-	first := v.read("dist/" + shortRPM + ".evidence.json")
 	again := v.RebuildPackages(t, harness.PackageRelease{Source: "hello", Version: "1.0-1", Files: testkit.Must(filepath.Glob(v.in("1.0/*.rpm")))})
 	v.shell(failure.OK, "reprosign wait "+again.String()+" --out dist --evidence kept")
-	if bytes.Equal(first, v.read("dist/"+shortRPM+".evidence.json")) {
-		t.Error("the package still has the evidence of the first release")
-	}
 	v.shell(failure.OK, "reprosign attach --dir dist && reprosign verify --dir dist")
+}
 
-	v.Write(t, "dist/"+shortRPM+".evidence.json", "a file of the user")
-	v.shell(failure.Failed, "reprosign wait "+again.String()+" --out dist", "is not replaced")
+func TestE2EUpdatingTheReducedEvidenceServesTheWholeDirectory(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	v.releaseForDownload()
+	v.shell(failure.OK, "reprosign wait 1.0/* --out dist && reprosign attach --dir dist")
+	// This policy would not allow the release, so the release counts only with a proof of its time.
+	next := v.Successor(t, func(p *policy.Policy) {
+		p.Suites = slices.Clone(p.Suites)
+		p.Suites[0].Kinds = []string{packaging.RPM}
+	})
+	v.SubmitPolicy(t, next)
+	harness.Settle(t, v.DSN)
+	trust := testkit.Must(evidence.Trust{Policy: next}.WithHistory([]*attest.Envelope{v.Pinned}))
+	v.Write(t, "later.json", string(testkit.Must(trust.Encode())))
+	v.shell(failure.Unverified, "reprosign verify --dir dist --trust later.json")
+	v.shell(failure.OK, "reprosign evidence update dist/*.evidence.json --trust later.json --dashboard "+v.StartDashboard(t).URL)
+	v.shell(failure.OK, "reprosign verify --dir dist --trust later.json")
 }

@@ -44,7 +44,7 @@ func TestLongReleasedVerifiersAcceptTheOtherFilesOfAReleaseWithShortSignatures(t
 			return
 		}
 		v.Run(t, 0, slices.Concat(verifier, []string{long.deb, long.evidence})...)
-		v.wantRefusal(t, verifier, short.deb, short.rpm+".evidence.json")
+		v.wantRefusal(t, verifier, short.deb, short.whole)
 
 		for _, file := range []string{short.deb, short.tarball} {
 			for _, evidence := range []string{short.evidence, short.fromDashboard, file + ".from-dashboard"} {
@@ -52,6 +52,7 @@ func TestLongReleasedVerifiersAcceptTheOtherFilesOfAReleaseWithShortSignatures(t
 			}
 		}
 		v.Run(t, 0, slices.Concat(verifier, []string{short.deb, short.inRepository})...)
+		v.Run(t, 0, slices.Concat([]string{"sh", "-c", `"$@" dist-2.0/*.deb dist-2.0/*.evidence.json`, "sh"}, verifier)...)
 		if filepath.Base(verifier[0]) == "reprosign-verify" {
 			v.Run(t, 0, slices.Concat(verifier, []string{short.tarball})...) // It finds the evidence itself.
 			v.wantCheckedInstall(t, verifier[0])
@@ -81,8 +82,9 @@ func newRPMVendor(t *testing.T) rpmVendor {
 
 // mixedRelease has the paths of a release's files, and of its evidence from each place where customers get it.
 type mixedRelease struct {
-	deb, rpm, tarball                     string
+	deb, tarball                          string
 	evidence, fromDashboard, inRepository string
+	whole                                 string // the evidence with short signatures
 }
 
 // release has a deb, an rpm and a tarball signed, and prepares them as the workflow for GitHub does.
@@ -115,9 +117,9 @@ func (v rpmVendor) release(t *testing.T, version string) mixedRelease {
 	v.Run(t, 0, "reprosign", "attach", "--dir", dist)
 
 	r := mixedRelease{
-		deb: dist + filepath.Base(deb), rpm: dist + filepath.Base(rpm), tarball: dist + filepath.Base(tarball),
+		deb: dist + filepath.Base(deb), tarball: dist + filepath.Base(tarball),
 		evidence: dist + id.String() + ".evidence.json", fromDashboard: version + ".from-dashboard",
-		inRepository: "www/" + repoevidence.EvidencePath("stable", digests[deb]),
+		inRepository: "www/" + repoevidence.EvidencePath("stable", digests[deb]), whole: dist + id.String() + ".rpm-evidence.json",
 	}
 	v.Write(t, r.fromDashboard, v.Page(t, "/api/v1/releases/"+id.String()+"/evidence"))
 	for path, digest := range digests {
