@@ -48,7 +48,7 @@ reprosign publish /srv/rpms dist-$v/*.rpm --keep all`)
 	// Earlier versions of init did not write the setting.
 	restartAfter("grep short_rpm_signatures_from " + signerSettings + "\nsed -i /short_rpm_signatures_from/d " + signerSettings)
 	one.Run(t, helloInC)
-	for _, section := range []string{"write-the-build-file", "add-a-suite", "add-the-index"} {
+	for _, section := range []string{"add-a-suite", "add-the-index", "export-the-keys", "write-the-build-file"} {
 		one.Run(t, harness.Block(t, rpmGuide+section, "one"))
 	}
 	wantNot(doctor(), oldRPM)
