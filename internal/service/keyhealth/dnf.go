@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/invocation"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
@@ -117,5 +117,5 @@ func (h Held) hasSuccessor(p *policy.Policy, key DNFKey, holds map[string]Held) 
 func (h Held) addKeyCommand(key DNFKey, now time.Time) string {
 	purpose := strings.TrimSuffix(key.Suite+"."+key.Index, ".")
 	id := purpose + now.UTC().Format("-2006-01")
-	return invocation.Invocation{}.Elsewhere("signer", "add-key", id, "--key-type", "rsa4096", "--user-id", h.UserIDs()[0])
+	return fmt.Sprintf("reprosign signer add-key %s --key-type rsa4096 --user-id %s", id, words.Shell(h.UserIDs()[0]))
 }
