@@ -177,7 +177,8 @@ Then, here:
 }
 
 func consequences(reason openpgp.Reason) string {
-	const clients = " apt 2 and pacman refuse every signature by a revoked key, so clients need the next key, and indexes signed by it, first."
+	const clients = " apt 2 and pacman refuse every signature by a revoked key, so clients need the next key, and indexes signed by it, first." +
+		" dnf and zypper go on trusting the key until their users remove it (docs/guides/rpm.md#after-a-theft)."
 	if reason.KeepsEarlier() {
 		return "With this reason, signatures from before the revocation stay valid for sqv and apt 3." + clients
 	}

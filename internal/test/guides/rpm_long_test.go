@@ -184,7 +184,7 @@ func (v *rpmVendor) repeatLines(t *testing.T, c *rpmCustomer) {
 func (v *rpmVendor) rotateKeys(t *testing.T) {
 	t.Helper()
 	deliver := harness.Block(t, rpmGuide+"deliver-the-keys", "keys")
-	v.Run(t, harness.Block(t, rpmGuide+"rotate-a-key", "keys"))
+	v.Run(t, harness.Block(t, rpmGuide+"add-the-new-keys", "keys"))
 	v.Run(t, deliver)
 	v.release(t, "1.4")
 	v.Run(t, harness.Block(t, rpmGuide+"remove-the-old-keys", "keys"))
@@ -195,7 +195,7 @@ func (v *rpmVendor) rotateKeys(t *testing.T) {
 // revokeKey revokes the key that has signed the packages of one version, and follows the advice of doctor.
 func (v *rpmVendor) revokeKey(t *testing.T, certificate, version string) {
 	t.Helper()
-	names := strings.NewReplacer("OLD", "reprosign/certificates/"+certificate+".asc", "VERSION", version, "ADMIN", firstAdmin)
+	names := strings.NewReplacer("OLD", "reprosign/certificates/"+certificate+".asc", "ADMIN", firstAdmin)
 	v.Run(t, names.Replace(`reprosign-signer key revoke OLD --reason compromised --out revoked.asc
 cp revoked.asc OLD
 reprosign signer add-key last --key-type rsa4096 --user-id 'Example <last@example.org>'
@@ -203,10 +203,8 @@ reprosign policy edit --add-certificate reprosign/certificates/last.asc --beside
 	server := examined{v.Machine}
 	server.says(t, "reprosign doctor", "lists 3 packages with the signature of a revoked key", "status 1")
 	harness.Expect(t, v.Run(t, "! reprosign publish /srv/rpms"), "hello-"+version+"-1.x86_64.rpm: the key that has signed it is revoked")
-	v.Run(t, names.Replace(`reprosign submit hello@vVERSION --suite rpms --wait --out again
-reprosign publish /srv/rpms again/*.rpm
-reprosign trust export --dir trust
-cp -r trust/web/. /srv/rpms`))
+	v.Run(t, harness.Block(t, rpmGuide+"after-a-theft", "keys"))
+	v.Run(t, "reprosign trust export --dir trust\ncp -r trust/web/. /srv/rpms")
 	server.says(t, "reprosign doctor", "!revoked key", "!status 1")
 	for _, c := range v.customers {
 		v.repeatLines(t, c)
