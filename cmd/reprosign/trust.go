@@ -161,8 +161,6 @@ func (a *app) printWebSteps(dir string, r *export.Exported) {
 	if !strings.HasPrefix(web.URL, "https://") {
 		a.Warnf("users download the keys without TLS, so anybody on their network can replace them; use an https address")
 	}
-	a.Hintf("upload the content of %s to %s/, but keep an index.html of your own; whoever can write there chooses the keys of new users",
-		filepath.Join(dir, export.WebDir), web.URL)
 	for _, k := range web.Commit {
 		a.Hintf("copy %s into your project and commit it, so that the next tag builds %s", filepath.Join(dir, k.Dir), k.Package)
 		if k.HasRPM {
@@ -174,6 +172,8 @@ func (a *app) printWebSteps(dir string, r *export.Exported) {
 			a.Hintf("%s has version %s; if that is new, build and publish it (docs/operate/trust-files.md#keyring-packages)", offer.Keyring, r.Version)
 		}
 	}
+	a.Hintf("upload the content of %s to %s/, but keep an index.html of your own; whoever can write there chooses the keys of new users",
+		filepath.Join(dir, export.WebDir), web.URL)
 	a.Notef("%s tells users to run as root:", web.Page)
 	for _, offer := range web.Offers {
 		if len(web.Offers) > 1 {
@@ -194,8 +194,7 @@ func (a *app) printWebSteps(dir string, r *export.Exported) {
 // hintKeyringRPM prints what an existing build file needs in order to make the keyring rpm called name.
 func (a *app) hintKeyringRPM(name string) {
 	const dir = "keyring-rpm"
-	a.Hintf("reprosign build --init adds the step for the rpm of %s; if your build file lacks that step, add these entries, "+
-		"and upload the page only after the next release, because its lines install that rpm:", name)
+	a.Hintf("if your existing build file does not make %s as an rpm yet, add these entries, and release before you upload the page:", name)
 	fmt.Fprintf(a.Stderr, "  packages: [rpm]\n  command: |\n    %s\n  outputs: [%s/*.rpm]\n", scaffold.KeyringRPMCommand(dir), dir)
 }
 
