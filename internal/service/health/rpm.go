@@ -20,10 +20,11 @@ const (
 // the time as its name.
 func OfRPMSignatures(shortFrom attest.Time, now time.Time) Finding {
 	if !shortFrom.IsZero() {
-		return Finding{
-			Level: OK, Topic: RPM, Name: shortFrom.String(),
-			Text: fmt.Sprintf("rpm packages that are decided from %v on get short signatures", shortFrom),
+		text := "new rpm packages get short signatures"
+		if now.Before(shortFrom.Time()) {
+			text = fmt.Sprintf("rpm packages that are decided from %v on get short signatures", shortFrom)
 		}
+		return Finding{Level: OK, Topic: RPM, Name: shortFrom.String(), Text: text}
 	}
 	// Signers agree on every header only if all of them have restarted by then. This leaves one to two hours.
 	safe := attest.At(now.Add(2 * time.Hour).Truncate(time.Hour))
