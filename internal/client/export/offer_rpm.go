@@ -16,6 +16,9 @@ const rpmKeysDir = "/etc/pki/rpm-gpg/"
 // IsRPM reports whether the repository is for dnf and zypper.
 func (o Offer) IsRPM() bool { return o.Format == policy.IndexRPM }
 
+// RepoID returns the name by which dnf and zypper know the repository.
+func (o Offer) RepoID() string { return o.stem }
+
 // RepoFile returns the name of the file that tells dnf and zypper the repository.
 func (o Offer) RepoFile() string { return o.stem + ".repo" }
 
@@ -120,11 +123,7 @@ func (o Offer) forgetLines(primaries []string) []string {
 // addRPMFiles adds the .repo file and the keys of a repository to a directory.
 func (p *packages) addRPMFiles(to *collection, dir string, o Offer) {
 	to.add(dir+o.KeyFile(), p.rpmKeyFile(o))
-	to.render(dir+o.RepoFile(), "repo", struct {
-		Offer
-
-		Section string
-	}{o, o.stem})
+	to.render(dir+o.RepoFile(), "repo", o)
 }
 
 // rpmKeyFile returns the content of [Offer.KeyFile]. An armor header in its first block states the version

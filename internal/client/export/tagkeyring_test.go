@@ -280,3 +280,17 @@ func TestTheKeyringRPMImportsTheKeysForZypperAndDnfAutomatic(t *testing.T) {
 		}
 	}
 }
+
+// The long tests show with dnf5 itself that its automatic upgrades need this command after a rotation.
+func TestTheKeyringRPMHasDnf5AcceptNewIndexKeysOnlyForItsRepository(t *testing.T) {
+	t.Parallel()
+	m := newRPMMachine(t)
+	a, _ := newRPMProject(t, "widget")
+	m.install(a.buildKeyringRPM("widget", "1.0", "022"))
+	section, _, _ := strings.Cut(a.files()["web/install/widget.repo"], "\n")
+	want := "\nExecStartPre=-/usr/bin/dnf5 --assumeyes --repo=" + strings.Trim(section, "[]") + " makecache\n"
+	dropIn := testkit.Must(os.ReadFile(m.root + "/usr/lib/systemd/system/dnf5-automatic.service.d/widget-keyring.conf"))
+	if !strings.Contains(string(dropIn), want) {
+		t.Errorf("the drop-in lacks %q:\n%s", want, dropIn)
+	}
+}
