@@ -23,7 +23,7 @@ jobs:
       fail-fast: false
       matrix:
         target: [test-long]
-        part: [programs, guides, projects, packages, repositories, clients, histories, faults, hosts, runbook, upgrades, fuzz]
+        part: [programs, guides, projects, customers, packages, repositories, clients, histories, faults, hosts, runbook, upgrades, fuzz]
         include:
           - target: test-portable
           - target: test-future
