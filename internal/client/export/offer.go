@@ -112,8 +112,11 @@ func allOf(commands ...string) string { return strings.Join(commands, " && ") }
 func downloadCommand(url string) string { return words.Shell("curl", "-fsSLO", url) }
 
 // armoredKeys returns all keys of a repository in one block, which is the form that sources.list(5) describes.
-func (p *packages) armoredKeys(o Offer) []byte {
+func (p *packages) armoredKeys(o Offer) []byte { return armorKeys(p.only(o.Keys).binary()) }
+
+// armorKeys returns binary certificates as one armored block.
+func armorKeys(certificates []byte) []byte {
 	// The armor of keys differs from the armor of a signature only in its label.
-	block := openpgp.Armor(p.only(o.Keys).binary())
+	block := openpgp.Armor(certificates)
 	return bytes.ReplaceAll(block, []byte("PGP SIGNATURE"), []byte("PGP PUBLIC KEY BLOCK"))
 }

@@ -32,7 +32,8 @@ func (p *packages) completeForRPM(o Offer, downloads string) Offer {
 	indexKeys, packageKeys := p.rpmKeyrings(o.Repository)
 	o.Keys = p.keysForRPM(o.Keys, packageKeys)
 	o.OwnKeys = p.ownRPMKeys.fingerprints
-	o.ForgetKeys = o.forgetLines(p.primaryKeys(append(packageKeys, indexKeys)))
+	everUsed := slices.Concat(p.primaryKeys(append(packageKeys, indexKeys)), p.ownRPMKeys.fingerprints, p.ownRPMKeys.revoked)
+	o.ForgetKeys = o.forgetLines(everUsed)
 
 	download := allOf(downloadCommand(downloads+o.RepoFile()), downloadCommand(downloads+o.KeyFile()))
 	installKeys := "install -D -m644 " + o.KeyFile() + " " + o.InstalledKeyFile()
@@ -95,7 +96,7 @@ func (k *keys) primaryKeys(rings []keyring) []string {
 	return primaries
 }
 
-// forgetLines returns the lines that remove the given primary keys and o.OwnKeys from a machine. A
+// forgetLines returns the lines that remove the given primary keys from a machine. A
 // machine has them in three places: the key file, rpm's database, and a keyring in dnf's cache of the
 // repository. The lines also remove the cached index, which a thief may have signed.
 func (o Offer) forgetLines(primaries []string) []string {
@@ -110,7 +111,7 @@ func (o Offer) forgetLines(primaries []string) []string {
 	}
 	// The version of a key in rpm's database is the fingerprint, or before rpm 6 its last eight digits.
 	var endings []string
-	for _, fingerprint := range slices.Concat(primaries, o.OwnKeys) {
+	for _, fingerprint := range primaries {
 		endings = appendOnce(endings, strings.ToLower(fingerprint[len(fingerprint)-8:]))
 	}
 	imported := fmt.Sprintf("$(rpm -q gpg-pubkey | grep -E '(%s)-')", strings.Join(endings, "|"))
@@ -130,6 +131,6 @@ func (p *packages) addRPMFiles(to *collection, dir string, o Offer) {
 // of the keys, so that an older keyring package does not replace the file.
 func (p *packages) rpmKeyFile(o Offer) []byte {
 	blocks := append(p.withUnnamed(o.Keys).armored(), p.ownRPMKeys.armored...)
-	header := "\nComment: Keys: " + p.leastVersion().String() + "\n"
+	header := "\nComment: Keys: " + p.version.String() + "\n"
 	return bytes.Replace(blocks, []byte("\n"), []byte(header), 1)
 }

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
@@ -13,12 +14,17 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
+// revoke returns the certificate of holder, with a revocation that has the given date.
+func revoke(t *testing.T, holder string, date time.Time) *openpgp.Published {
+	key := evidencetest.Certify(t, holder)
+	theft := openpgp.Revocation{Created: date, Reason: openpgp.Compromised}
+	revocation := testkit.Must(openpgp.Revoke(key, evidencetest.Ed25519("openpgp "+holder), theft))
+	return testkit.Must(openpgp.ParsePublished(append(key.Binary(), revocation...)))
+}
+
 // revokedIndexKey returns the certificate of the first index, with a revocation.
 func revokedIndexKey(t *testing.T) []byte {
-	key := evidencetest.Certify(t, evidencetest.IndexName)
-	theft := openpgp.Revocation{Created: evidencetest.Expires.Time(), Reason: openpgp.Compromised}
-	revocation := testkit.Must(openpgp.Revoke(key, evidencetest.Ed25519("openpgp "+evidencetest.IndexName), theft))
-	return append(key.Binary(), revocation...)
+	return revoke(t, evidencetest.IndexName, evidencetest.Expires.Time()).Binary()
 }
 
 func TestTheKeyFileForRPMLacksARevokedKeyEvenWhileThePolicyNamesIt(t *testing.T) {
@@ -85,4 +91,46 @@ func TestTheExportAdvisesExtendingARetiredKeyThatStaysInTheKeyFileForRPM(t *test
 	if want := "`reprosign-signer key extend " + file + " --until "; !strings.Contains(a.warnings, want) {
 		t.Errorf("the export warns %q, want %q", a.warnings, want)
 	}
+}
+
+func TestARevokedOwnKeyLeavesTheKeyFileButStaysInTheLinesAfterATheft(t *testing.T) {
+	t.Parallel()
+	m := rpmMachine{t, t.TempDir()}
+	a, ofIndex := newRPMProject(t, "widget")
+	stolen, kept := evidencetest.Certify(t, "Stolen"), evidencetest.Certify(t, "Kept")
+	ownKeys := filepath.Join(a.dir, "rpm-keys.asc")
+	writeAt(t, ownKeys, append(stolen.Armor(), kept.Armor()...))
+	a.export()
+	m.addKeyFile(a)
+	m.shell("rpm --import " + installedKeys)
+
+	writeAt(t, ownKeys, append(revoke(t, "Stolen", stolen.KeyCreated()).Armor(), kept.Armor()...))
+	lines := a.export().Web.Offers[0].ForgetKeys
+	wantKeys(t, filepath.Join(a.dir, "web/install/RPM-GPG-KEY-widget"), a.world.Certificate, ofIndex, kept)
+	m.shell(strings.Join(lines, "\n"))
+	if m.hasImported(stolen) {
+		t.Error("rpm still trusts the stolen key")
+	}
+}
+
+func TestAnOlderKeyringRPMBringsNoKeyBackThatHasLeftWithoutANewPolicy(t *testing.T) {
+	t.Parallel()
+	m := newRPMMachine(t)
+	a, ofIndex := newRPMProject(t, "widget")
+	ownKeys := filepath.Join(a.dir, "rpm-keys.asc")
+	writeAt(t, ownKeys, evidencetest.Certify(t, "Own").Armor())
+	a.export()
+	withOwnKey := a.buildKeyringRPM("widget", "1.0", "022")
+	testkit.Check(t, os.Remove(ownKeys))
+	a.export()
+	m.addKeyFile(a)
+	m.install(withOwnKey)
+	wantKeys(t, m.root+installedKeys, a.world.Certificate, ofIndex)
+
+	// A stored revocation certificate has the date of its key.
+	beforeTheft := a.buildKeyringRPM("widget", "1.1", "022")
+	a.export(revoke(t, evidencetest.IndexName, ofIndex.KeyCreated()).Binary())
+	m.addKeyFile(a)
+	m.install(beforeTheft)
+	wantKeys(t, m.root+installedKeys, a.world.Certificate)
 }

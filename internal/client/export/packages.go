@@ -20,6 +20,7 @@ type packages struct {
 	name         string
 	repositories []enrol.Repository
 	offers       []Offer
+	version      version // set by add
 }
 
 // version is the version of the keyring packages. It follows from their content, so that exports on
@@ -43,7 +44,7 @@ func (v version) after(other version) bool {
 type edition struct {
 	Name    string        `json:"name"`
 	Version version       `json:"version"`
-	Content attest.Digest `json:"content"` // of the sources without their version
+	Content attest.Digest `json:"content"` // of the sources without their version, and of the vendor's own keys for rpm
 }
 
 // add adds the sources. It gives them a higher version than the previous edition had if anything in
@@ -56,6 +57,7 @@ func (p *packages) add(to *collection, before edition) edition {
 			now.Version.Revision++
 		}
 	}
+	p.version = now.Version
 	p.addSources(to, now.Version)
 	return now
 }
@@ -84,6 +86,8 @@ func (p *packages) content() attest.Digest {
 	for _, f := range c.files {
 		fmt.Fprintf(h, "%v %s\n", attest.SHA256(f.Data), f.Name)
 	}
+	// The vendor's own keys are in no source package, but a change must raise the version of the key file for rpm.
+	h.Write(p.ownRPMKeys.armored)
 	return attest.Digest(h.Sum(nil))
 }
 

@@ -18,8 +18,9 @@ const ownRPMKeysFile = "rpm-keys.asc"
 
 // ownRPMKeys are the content of [ownRPMKeysFile]. No policy names them.
 type ownRPMKeys struct {
-	armored      []byte
-	fingerprints []string
+	armored      []byte   // the certificates that are not revoked, each in a block of its own
+	fingerprints []string // of these certificates
+	revoked      []string // the fingerprints of the other certificates, which customers must remove
 }
 
 // readOwnRPMKeys refuses a copy of a known certificate that is revoked, because rpm would trust that key again.
@@ -46,15 +47,28 @@ func readOwnRPMKeys(dir string, known certificates) (ownRPMKeys, error) {
 	return keys, nil
 }
 
-func parseOwnRPMKeys(data []byte) (keys ownRPMKeys, err error) {
-	// The content becomes public, so this check must find secret keys and any other text.
-	if _, err := openpgp.SplitKeyring(data); err != nil {
+// parseOwnRPMKeys refuses secret keys and any text other than armored certificates, because the keys become public.
+func parseOwnRPMKeys(data []byte) (ownRPMKeys, error) {
+	var keys ownRPMKeys
+	certificates, err := openpgp.SplitKeyring(data)
+	if err != nil {
 		return keys, err
 	}
 	if !bytes.HasPrefix(data, []byte("-----BEGIN")) {
-		return keys, errors.New("rpm reads only armored keys")
+		return keys, errors.New("it is not armored")
 	}
-	keys.armored = append(data, '\n')
-	keys.fingerprints, err = openpgp.Fingerprints(data)
-	return keys, err
+	for i, c := range certificates {
+		listed := openpgp.ListKeys(c)
+		if listed == nil {
+			return keys, fmt.Errorf("certificate %d has no readable primary key of version 4", i+1)
+		}
+		primary := listed[0]
+		if primary.Revoked {
+			keys.revoked = append(keys.revoked, primary.Fingerprint)
+			continue
+		}
+		keys.fingerprints = append(keys.fingerprints, primary.Fingerprint)
+		keys.armored = append(keys.armored, armorKeys(c)...)
+	}
+	return keys, nil
 }

@@ -99,7 +99,8 @@ func (ch *checker) checkRevocations(c certificate, forRPM bool) error {
 		if k.IsSubkey && !ch.named[k.fingerprint()] {
 			continue
 		}
-		for _, revocation := range ch.revocations {
+		// The server knows no revocation of the vendor's own keys, but such a key may carry one.
+		for _, revocation := range slices.Concat(ch.revocations, k.signatures) {
 			switch {
 			case !c.isRevokedBy(k, revocation):
 			case forRPM:

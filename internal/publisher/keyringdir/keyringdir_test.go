@@ -393,6 +393,14 @@ func TestARevokedKeyCannotReturnAsTheSubkeyOfAThief(t *testing.T) {
 	}
 }
 
+func TestAnOwnKeyThatCarriesItsRevocationIsRefused(t *testing.T) {
+	t.Parallel()
+	vendor := newHolder(t)
+	vendor.revoke(t, packet.KeyCompromised)
+	revoked := armor(vendor.with())
+	wantRefused(t, files{ownKeys: revoked, rpmKeys: revoked}.project(), naming(), "the revoked key "+vendor.primary())
+}
+
 func TestRPMGetsNoRevokedKeyEvenWithItsRevocationOrAsAnOwnKey(t *testing.T) {
 	t.Parallel()
 	vendor := newHolder(t)
