@@ -46,9 +46,20 @@ func (r *rollback) warnOfInstalled() {
 	}
 	for _, c := range stuck {
 		if c.After == nil {
-			r.Hint("%s has no earlier version, so its users remove it", r.describeSlots(c.Slot))
+			r.adviseOnPackageWithoutEarlierVersion(c.Slot)
 		}
 	}
+}
+
+// adviseOnPackageWithoutEarlierVersion tells the users of a package that leaves the index what to do. Users
+// who removed a keyring package would miss the next key.
+func (r *rollback) adviseOnPackageWithoutEarlierVersion(slot offer.Slot) {
+	if !strings.HasSuffix(slot.Package, "-keyring") {
+		r.Hint("%s has no earlier version, so its users remove it", r.describeSlots(slot))
+		return
+	}
+	r.Warn("%s has no earlier version, so the installation page's lines fail if they install it; release a new version soon, and let its users keep it",
+		words.Plain(slot.Package))
 }
 
 // downgradeCommands takes NAME=VERSION for each package.

@@ -157,3 +157,19 @@ func TestE2EARollbackTakesTheSameReleaseFromBothIndexesEvenIfTheyDiffer(t *testi
 	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins, "takes hello from 5.0 to 1.0")
 	v.wantFromDnf("1.0")
 }
+
+func TestE2ERollingBackTheFirstKeyringPackageWarnsOfThePageAndAdvisesNoRemoval(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	v.release("1.0")
+	testkit.Check(t, os.Mkdir(v.in("2.0"), 0o755))
+	r := harness.WriteRPMCatalogue(t, v.in("2.0"), "2.0", 2)[0]
+	keyring := rpmtest.Package{Name: "hello-keyring", Version: "2.0", Source: r.Source}
+	v.Write(t, "2.0/"+keyring.FileName(), string(rpmtest.Pack(keyring)))
+	r.Files = append(r.Files, v.in("2.0/"+keyring.FileName()))
+	v.AwaitState(t, v.RebuildPackages(t, r), coordinator.Signed)
+	v.shell(failure.OK, "reprosign publish www 1.0/*.rpm && reprosign publish www 2.0/*.rpm")
+
+	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins+" 2>printed && ! grep 'remove it' printed && cat printed",
+		"hello-keyring has no earlier version, so the installation page's lines fail")
+}
