@@ -84,11 +84,12 @@ func armor(binary string) string {
 
 // entry returns a stanza for apt with a value of Signed-By.
 func entry(signedBy string) string {
-	text := "# A comment\nTypes: deb\nURIs: https://example.org\nSuites: stable\nSigned-By:\n"
+	var text strings.Builder
+	text.WriteString("# A comment\nTypes: deb\nURIs: https://example.org\nSuites: stable\nSigned-By:\n")
 	for line := range strings.Lines(signedBy) {
-		text += " " + cmp.Or(strings.TrimSpace(line), ".") + "\n"
+		text.WriteString(" " + cmp.Or(strings.TrimSpace(line), ".") + "\n")
 	}
-	return text
+	return text.String()
 }
 
 // inEachForm returns directories that each give customers the binary keys in another way.
