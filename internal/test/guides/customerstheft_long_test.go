@@ -8,7 +8,9 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
+	"math/big"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -124,9 +126,12 @@ func agentKey(t *testing.T, pkcs8 []byte) []byte {
 		return fmt.Appendf(nil, "(private-key (ecc (curve Ed25519) (flags eddsa) (q #40%x#) (d #%x#)))", key.Public(), key.Seed())
 	}
 	key := parsed.(*rsa.PrivateKey)
-	// libgcrypt wants the inverse of p, and Go has the inverse of q. So the primes change places.
+	// libgcrypt requires p < q. With the other order, some of its signatures are wrong.
+	primes := slices.SortedFunc(slices.Values(key.Primes), (*big.Int).Cmp)
+	p, q := primes[0], primes[1]
+	u := new(big.Int).ModInverse(p, q)
 	return fmt.Appendf(nil, "(private-key (rsa (n #00%x#) (e #%06x#) (d #00%x#) (p #00%x#) (q #00%x#) (u #00%x#)))",
-		key.N.Bytes(), key.E, key.D.Bytes(), key.Primes[1].Bytes(), key.Primes[0].Bytes(), key.Precomputed.Qinv.Bytes())
+		key.N.Bytes(), key.E, key.D.Bytes(), p.Bytes(), q.Bytes(), u.Bytes())
 }
 
 // replaceStolenKeys revokes and replaces all keys, and releases a version. The repository drops the
