@@ -21,7 +21,7 @@ func (k *keys) isUsedByDNF(fingerprint string) bool {
 }
 
 // warnOfRetiredRPMKeys warns of each retired key that expires while it is in a key file for rpm. The file keeps
-// such a key for older packages, but an rpm that uses the Sequoia library refuses to import an expired key.
+// such a key for older packages, but rpm warns of an expired key, and Fedora's rpm refuses to import it.
 func (p *packages) warnOfRetiredRPMKeys(o Options) {
 	var retired []string
 	for _, offer := range p.offers {
@@ -38,7 +38,7 @@ func (p *packages) warnOfRetiredRPMKeys(o Options) {
 		}
 		until := o.Now.UTC().AddDate(retiredKeyExtension, 0, 0).Format(time.DateOnly)
 		extend := words.Shell("reprosign-signer", "key", "extend", certificateFile(o.Installation, fingerprint), "--until", until)
-		o.Warn("new customers need the retired key %s for older rpm packages, but newer versions of rpm refuse to import it after %s; "+
+		o.Warn("new customers need the retired key %s for older rpm packages, but some versions of rpm refuse to import it after %s; "+
 			"on the signer's machine run `%s`, and export again", fingerprint, ends.UTC().Format(time.DateOnly), extend)
 	}
 }
