@@ -125,7 +125,10 @@ func agentKey(t *testing.T, pkcs8 []byte) []byte {
 	if key, ok := parsed.(ed25519.PrivateKey); ok {
 		return fmt.Appendf(nil, "(private-key (ecc (curve Ed25519) (flags eddsa) (q #40%x#) (d #%x#)))", key.Public(), key.Seed())
 	}
-	key := parsed.(*rsa.PrivateKey)
+	key, ok := parsed.(*rsa.PrivateKey)
+	if !ok {
+		t.Fatalf("the HSM has a key of type %T", parsed)
+	}
 	// libgcrypt requires p < q. With the other order, some of its signatures are wrong.
 	primes := slices.SortedFunc(slices.Values(key.Primes), (*big.Int).Cmp)
 	p, q := primes[0], primes[1]
