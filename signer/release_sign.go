@@ -74,8 +74,7 @@ func (s *Signer) nameDecision(v ledger.View, certificate string, a attest.Artifa
 	if err != nil {
 		return namedDecision{err: err}
 	}
-	short, err := s.usesShortForm(v, certificate, a, decision)
-	return namedDecision{decision, short, err}
+	return namedDecision{decision: decision, short: s.usesShortForm(certificate, a, decision)}
 }
 
 // releaseWarrant verifies a request for signatures, and orders one signature for each requested artifact.

@@ -37,24 +37,15 @@ func (s *Signer) decisionToName(v ledger.View, certificate string, sha512 attest
 }
 
 // usesShortForm reports whether the certificate's one signature over a, which names the decision named,
-// is a short one.
-//
-// The signer's setting chooses only for a header that has no signature yet, because the setting may
-// have changed, or may differ on another signer. A promise states its form. The log does not, so the
-// signer refuses a header that it knows to be signed only from the log. A coordinator has stored every
-// signature that it has logged, so its retry does not ask for that header.
-func (s *Signer) usesShortForm(v ledger.View, certificate string, a attest.Artifact, named translog.Decided) (bool, error) {
+// is a short one. A promise takes precedence over the signer's setting, because the setting may have
+// changed since. Without a promise, all signers with the same setting choose alike.
+func (s *Signer) usesShortForm(certificate string, a attest.Artifact, named translog.Decided) bool {
 	promised, given := s.promises.Given(certificate, a.SHA512)
 	if given && promised.Statement == named.Statement {
-		return promised.ShortForm, nil
+		return promised.ShortForm
 	}
-	if a.Derivation() != attest.DeriveRPMHeader {
-		return false, nil
-	}
-	if v.HasSignatureOver(a.SHA512, certificate) {
-		return false, refusal(bus.KindNotReady, "the log already reports its one signature by certificate %s, which is not made again", certificate)
-	}
-	return !s.shortFrom.IsZero() && named.At >= s.shortFrom, nil
+	isHeader := a.Derivation() == attest.DeriveRPMHeader
+	return isHeader && !s.shortFrom.IsZero() && named.At >= s.shortFrom
 }
 
 // replaceLostPromises lets the orders replace promises whose decisions a restore has lost. No evidence

@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
-	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // Values of short_rpm_signatures_from.
@@ -71,29 +70,17 @@ func TestSignersWithTheSameSettingGiveAHeaderTheSameSignature(t *testing.T) {
 	}
 }
 
-func TestASignerWithoutThePromiseRefusesAHeaderThatTheLogReportsAsSigned(t *testing.T) {
-	for _, test := range []struct{ first, second attest.Time }{{never, longAgo}, {longAgo, never}} {
-		b := newHeaderBench(t, test.first)
+func TestASignerWithoutThePromiseRepeatsTheLoggedSignatureOfAHeader(t *testing.T) {
+	for name, setting := range map[string]attest.Time{"long": never, "short": longAgo} {
+		b := newHeaderBench(t, setting)
 		reply := b.signer.Sign(t.Context(), b.signRequest(t))
 		if reply.Error != nil {
 			t.Fatal(reply.Error)
 		}
 		b.Log.Append(t, reply.Made, b.Signer.VerifierKey)
-		wantSameBytes(t, "the first signer", reply.Signatures, b.sign(t))
 
-		b.shortFrom = test.second
 		b.signer = b.newSigner(t, b.Envelope)
-		asked := b.device.asked.Load()
-		wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindNotReady, "is not made again")
 		b.reopen(t)
-		wantRefusal(t, b.signer.Sign(t.Context(), b.signRequest(t)).Error, bus.KindNotReady, "is not made again")
-		if n := b.device.asked.Load() - asked; n != 0 {
-			t.Errorf("the device was asked %d times", n)
-		}
-
-		// A coordinator asks only for what it has not stored.
-		retry := b.signRequest(t)
-		retry.Only = []string{retry.Artifacts[0].Name}
-		wantSameBytes(t, "without the header", reply.Signatures[:1], b.signer.Sign(t.Context(), retry).Signatures)
+		wantSameBytes(t, name, reply.Signatures, b.sign(t))
 	}
 }

@@ -307,14 +307,6 @@ func (f *Follower) HasSignatures(release attest.Digest, certificate string) bool
 	return opened && known && signed
 }
 
-// HasSignatureOver reports whether the log has the certificate's signatures on any release that decided
-// the bytes with this SHA-512.
-func (f *Follower) HasSignatureOver(sha512 attest.Digest512, certificate string) bool {
-	return slices.ContainsFunc(f.index.releasesWithBytes(sha512), func(i uint32) bool {
-		return f.HasSignatures(f.index.releases[i].id, certificate)
-	})
-}
-
 // HasRPMHeaders reports whether any decision in the log is about the header of an rpm package.
 func (f *Follower) HasRPMHeaders() bool { return len(f.index.rpmHeaders) > 0 }
 
