@@ -82,7 +82,8 @@ func (ch *checker) checkCertificate(c certificate, forRPM bool) error {
 		bound = boundKeys(named, c)
 	}
 	for _, k := range c.keys[1:] {
-		switch fingerprint := k.fingerprint(); {
+		fingerprint := k.fingerprint()
+		switch {
 		case ch.named[fingerprint]:
 		case slices.Contains(bound, fingerprint):
 			ch.accepted.Subkeys = appendOnce(ch.accepted.Subkeys, fingerprint)

@@ -86,7 +86,8 @@ func cutBlocks(text string) (found []certificate, rest string, err error) {
 		found = append(found, certificates...)
 	}
 	rest = armoredBlock.ReplaceAllString(text, "")
-	switch start := blockStart.FindString(rest); {
+	start := blockStart.FindString(rest)
+	switch {
 	case strings.Contains(start, "PRIVATE"):
 		return nil, "", errSecretKey
 	case start != "":
