@@ -15,22 +15,22 @@ import (
 )
 
 // revoke returns the certificate of holder, with a revocation that has the given date.
-func revoke(t *testing.T, holder string, date time.Time) *openpgp.Published {
-	key := evidencetest.Certify(t, holder)
+func (a *admins) revoke(holder string, date time.Time) *openpgp.Published {
+	key := a.world.Certify(a.t, holder)
 	theft := openpgp.Revocation{Created: date, Reason: openpgp.Compromised}
 	revocation := testkit.Must(openpgp.Revoke(key, evidencetest.Ed25519("openpgp "+holder), theft))
 	return testkit.Must(openpgp.ParsePublished(append(key.Binary(), revocation...)))
 }
 
 // revokedIndexKey returns the certificate of the first index, with a revocation.
-func revokedIndexKey(t *testing.T) []byte {
-	return revoke(t, evidencetest.IndexName, evidencetest.Expires.Time()).Binary()
+func (a *admins) revokedIndexKey() []byte {
+	return a.revoke(evidencetest.IndexName, a.world.Policy.Issued.Time()).Binary()
 }
 
 func TestTheKeyFileForRPMLacksARevokedKeyEvenWhileThePolicyNamesIt(t *testing.T) {
 	t.Parallel()
 	a, _ := newRPMProject(t, "widget")
-	a.export(revokedIndexKey(t))
+	a.export(a.revokedIndexKey())
 	for _, dir := range []string{"web/install", "keyring"} {
 		wantKeys(t, filepath.Join(a.dir, dir, "RPM-GPG-KEY-widget"), a.world.Certificate)
 	}
@@ -41,7 +41,7 @@ func TestTheLinesAfterATheftRemoveEveryCopyOfTheRepositorysKeysAndNothingElse(t 
 	m := rpmMachine{t, t.TempDir()}
 	a, stolen := newRPMProject(t, "widget")
 	m.addKeyFile(a)
-	distribution := evidencetest.Certify(t, "Distribution")
+	distribution := a.world.Certify(t, "Distribution")
 	m.shell("rpm --import " + installedKeys + " " + write(t, distribution.Armor()))
 	mustGo := map[string]bool{
 		"/var/cache/dnf/widget-0123456789abcdef/pubring/key":       true,
@@ -54,9 +54,9 @@ func TestTheLinesAfterATheftRemoveEveryCopyOfTheRepositorysKeysAndNothingElse(t 
 	}
 	mustGo[installedKeys] = true
 
-	next := evidencetest.Certify(t, "Next")
+	next := a.world.Certify(t, "Next")
 	a.signIndexWith(next.Fingerprint())
-	m.shell(strings.Join(a.export(next.Armor(), revokedIndexKey(t)).Web.Offers[0].ForgetKeys, "\n"))
+	m.shell(strings.Join(a.export(next.Armor(), a.revokedIndexKey()).Web.Offers[0].ForgetKeys, "\n"))
 	if m.hasImported(stolen) {
 		t.Error("rpm still trusts the stolen key")
 	}
@@ -74,8 +74,8 @@ func TestTheLinesAfterATheftRemoveEveryCopyOfTheRepositorysKeysAndNothingElse(t 
 func TestTheExportAdvisesExtendingARetiredKeyThatStaysInTheKeyFileForRPM(t *testing.T) {
 	t.Parallel()
 	a, _ := newRPMProject(t, "widget")
-	old, next := a.world.Certificate, evidencetest.Certify(t, "Next")
-	o := export.Options{Installation: t.TempDir(), Now: evidencetest.Expires.Time()}
+	old, next := a.world.Certificate, a.world.Certify(t, "Next")
+	o := export.Options{Installation: t.TempDir(), Now: time.Now()}
 	file := filepath.Join(o.Installation, "certificates/stable.asc")
 	writeAt(t, file, old.Armor())
 	a.exportWeb(o)
@@ -97,14 +97,14 @@ func TestARevokedOwnKeyLeavesTheKeyFileButStaysInTheLinesAfterATheft(t *testing.
 	t.Parallel()
 	m := rpmMachine{t, t.TempDir()}
 	a, ofIndex := newRPMProject(t, "widget")
-	stolen, kept := evidencetest.Certify(t, "Stolen"), evidencetest.Certify(t, "Kept")
+	stolen, kept := a.world.Certify(t, "Stolen"), a.world.Certify(t, "Kept")
 	ownKeys := filepath.Join(a.dir, "rpm-keys.asc")
 	writeAt(t, ownKeys, append(stolen.Armor(), kept.Armor()...))
 	a.export()
 	m.addKeyFile(a)
 	m.shell("rpm --import " + installedKeys)
 
-	writeAt(t, ownKeys, append(revoke(t, "Stolen", stolen.KeyCreated()).Armor(), kept.Armor()...))
+	writeAt(t, ownKeys, append(a.revoke("Stolen", stolen.KeyCreated()).Armor(), kept.Armor()...))
 	lines := a.export().Web.Offers[0].ForgetKeys
 	wantKeys(t, filepath.Join(a.dir, "web/install/RPM-GPG-KEY-widget"), a.world.Certificate, ofIndex, kept)
 	m.shell(strings.Join(lines, "\n"))
@@ -118,7 +118,7 @@ func TestAnOlderKeyringRPMBringsNoKeyBackThatHasLeftWithoutANewPolicy(t *testing
 	m := newRPMMachine(t)
 	a, ofIndex := newRPMProject(t, "widget")
 	ownKeys := filepath.Join(a.dir, "rpm-keys.asc")
-	writeAt(t, ownKeys, evidencetest.Certify(t, "Own").Armor())
+	writeAt(t, ownKeys, a.world.Certify(t, "Own").Armor())
 	a.export()
 	withOwnKey := a.buildKeyringRPM("widget", "1.0", "022")
 	testkit.Check(t, os.Remove(ownKeys))
@@ -129,7 +129,7 @@ func TestAnOlderKeyringRPMBringsNoKeyBackThatHasLeftWithoutANewPolicy(t *testing
 
 	// A stored revocation certificate has the date of its key.
 	beforeTheft := a.buildKeyringRPM("widget", "1.1", "022")
-	a.export(revoke(t, evidencetest.IndexName, ofIndex.KeyCreated()).Binary())
+	a.export(a.revoke(evidencetest.IndexName, ofIndex.KeyCreated()).Binary())
 	m.addKeyFile(a)
 	m.install(beforeTheft)
 	wantKeys(t, m.root+installedKeys, a.world.Certificate)

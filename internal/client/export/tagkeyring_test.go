@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -25,11 +26,11 @@ import (
 const installedKeys = "/etc/pki/rpm-gpg/RPM-GPG-KEY-widget"
 
 // newRPMProject returns admins who release the tags of source for dnf, and have exported the installation
-// page. It also returns the key of their index.
+// page. It also returns the key of their index. The keys are valid today, because rpm may check their dates.
 func newRPMProject(t *testing.T, source string) (*admins, *openpgp.Certificate) {
-	a := newAdmins(t, evidencetest.Options{Index: policy.IndexRPM})
+	a := newAdmins(t, evidencetest.Options{Index: policy.IndexRPM, Epoch: evidencetest.Recently(time.Now())})
 	a.releaseTagsOf(source)
-	key := evidencetest.Certify(t, evidencetest.IndexName)
+	key := a.world.Certify(t, evidencetest.IndexName)
 	a.export(a.world.Certificate.Armor(), key.Armor())
 	a.exportWeb(export.Options{URLs: []string{repositoryURL}})
 	return a, key
@@ -37,7 +38,7 @@ func newRPMProject(t *testing.T, source string) (*admins, *openpgp.Certificate) 
 
 // addRPMIndex makes the next policy, in which the suite also has an index for rpm, and exports its page.
 func (a *admins) addRPMIndex() {
-	key := evidencetest.Certify(a.t, "rpm")
+	key := a.world.Certify(a.t, "rpm")
 	a.changeSuite(func(s *policy.Suite) {
 		s.Indexes = append(s.Indexes, policy.Index{Name: "rpm", Format: policy.IndexRPM, Rule: attest.IndexAll, Publishers: s.Indexes[0].Publishers})
 		s.Certificates = append(slices.Clone(s.Certificates), policy.Certificate{Fingerprint: key.Fingerprint(), Use: policy.UseIndex, Index: "rpm"})
@@ -202,7 +203,7 @@ func TestAnIndexForRPMDoesNotTakeTheKeyringDirectoryOfAProjectForApt(t *testing.
 	t.Parallel()
 	a, _ := newRPMProject(t, "gadget")
 	a.releaseTagsOf("widget", "gadget")
-	key := evidencetest.Certify(t, "apt")
+	key := a.world.Certify(t, "apt")
 	a.changeSuite(func(s *policy.Suite) {
 		s.Indexes = append(s.Indexes, policy.Index{Name: "apt", Format: policy.IndexApt, Rule: attest.IndexAll, Publishers: s.Indexes[0].Publishers})
 		s.Certificates = append(slices.Clone(s.Certificates), policy.Certificate{Fingerprint: key.Fingerprint(), Use: policy.UseIndex, Index: "apt"})
@@ -221,7 +222,7 @@ func TestTheKeyringRPMBringsNewKeysAndADowngradeKeepsThem(t *testing.T) {
 	first := a.buildKeyringRPM("widget", "1.0", "022")
 	m.install(first)
 
-	next := evidencetest.Certify(t, "Next")
+	next := a.world.Certify(t, "Next")
 	a.signIndexWith(old.Fingerprint(), next.Fingerprint())
 	a.export(next.Armor())
 	m.install(a.buildKeyringRPM("widget", "1.1", "022"))

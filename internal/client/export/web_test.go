@@ -132,7 +132,7 @@ func TestTheKeysOfOldRPMsCannotBringARevokedKeyBack(t *testing.T) {
 	t.Parallel()
 	a := newAdmins(t, evidencetest.Options{Index: policy.IndexRPM})
 	key := evidencetest.Certify(t, evidencetest.IndexName)
-	a.export(a.world.Certificate.Armor(), revokedIndexKey(t))
+	a.export(a.world.Certificate.Armor(), a.revokedIndexKey())
 	file := filepath.Join(a.dir, "rpm-keys.asc")
 	testkit.Check(t, os.WriteFile(file, key.Armor(), 0o600))
 	if _, err := a.try(export.Options{}); !strings.Contains(fmt.Sprint(err), "whose signing key is revoked") {
