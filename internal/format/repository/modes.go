@@ -30,7 +30,7 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 		return aptFile.MatchString(base) || isForRPM || links[base] != "" || added[base] || base == replacedLists
 	})
 	// An interrupted run may have moved some added files already.
-	webfile.Repair(r.dir, slices.Concat(stored, r.change.Added, r.servedPackages(), []string{indexes + unlistedEnding}), warn)
+	webfile.Repair(r.dir, slices.Concat(stored, r.change.Added, r.servedPackages(), []string{r.unlistedRecord()}), warn)
 }
 
 // servedPackages returns the packages that clients may ask for, and their signatures. For apt and rpm, these

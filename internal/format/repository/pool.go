@@ -56,9 +56,40 @@ func (r *Repository) Missing() []string {
 
 const unlistedEnding = ".unlisted.json"
 
-// unlistedPath returns the file that says since when each file of the pool is unlisted. It is not in the
-// directory of indexes, which an upload may leave out. The files' own times do not survive an upload either.
-func (r *Repository) unlistedPath() string { return r.indexes + unlistedEnding }
+// unlistedRecord returns the path, relative to the repository, of the file that records since when each
+// package in the pool has been unlisted. It is a hidden file beside the served index, because an upload
+// loses hidden directories and modification times, but keeps hidden files.
+func (r *Repository) unlistedRecord() string {
+	name := strings.TrimPrefix(filepath.Base(r.indexes), ".")
+	return filepath.Join(filepath.Dir(r.writer.served()), "."+name+unlistedEnding)
+}
+
+// oldUnlistedRecord is where earlier versions store the record of an rpm index.
+const oldUnlistedRecord = ".rpm/" + Repodata + unlistedEnding
+
+// readUnlisted returns the content of [Repository.unlistedRecord]. A record at the old place takes
+// precedence: [Repository.writeUnlisted] deletes it, so it was written later.
+func (r *Repository) readUnlisted() map[string]time.Time {
+	if old := filepath.Join(r.dir, oldUnlistedRecord); r.format.Name == policy.IndexRPM && osfile.Exists(old) {
+		return readTimes(old)
+	}
+	return readTimes(filepath.Join(r.dir, r.unlistedRecord()))
+}
+
+// writeUnlisted replaces the record, or deletes it if since is empty.
+func (r *Repository) writeUnlisted(since map[string]time.Time) error {
+	record := filepath.Join(r.dir, r.unlistedRecord())
+	var err error
+	if len(since) == 0 {
+		err = osfile.IgnoreMissing(os.Remove(record))
+	} else {
+		err = writeTimes(record, since)
+	}
+	if err != nil || r.format.Name != policy.IndexRPM {
+		return err
+	}
+	return osfile.IgnoreMissing(os.Remove(filepath.Join(r.dir, oldUnlistedRecord)))
+}
 
 // readTimes returns nothing if the file is missing or damaged, so that all files wait anew.
 func readTimes(file string) map[string]time.Time {
@@ -78,16 +109,9 @@ func writeTimes(file string, since map[string]time.Time) error {
 	return webfile.File(file, data).Write()
 }
 
-func (r *Repository) writeUnlisted(since map[string]time.Time) error {
-	if len(since) == 0 {
-		return osfile.IgnoreMissing(os.Remove(r.unlistedPath()))
-	}
-	return writeTimes(r.unlistedPath(), since)
-}
-
 // forgetRelisted lets a file that returns to the index wait anew when it leaves again.
 func (r *Repository) forgetRelisted() error {
-	since := readTimes(r.unlistedPath())
+	since := r.readUnlisted()
 	before := len(since)
 	for _, p := range r.packages {
 		delete(since, p.file)
@@ -125,7 +149,7 @@ func (r *Repository) unlisted(listed map[string]bool, now time.Time, age time.Du
 	if err != nil {
 		return nil, nil, fmt.Errorf("pruning %s: %w", r.dir, err)
 	}
-	noted := readTimes(r.unlistedPath())
+	noted := r.readUnlisted()
 	stay = map[string]time.Time{}
 	for _, file := range stored {
 		if needed[file] || !r.isPoolFile(file) {
