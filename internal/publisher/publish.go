@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
@@ -39,6 +40,8 @@ type Publication struct {
 
 	copies []string       // the directories of Add
 	fields []deb822.Field // from Fields and Keep
+
+	reviewed attest.Digest // the request of the last signed index that [reviewRestores] has seen
 
 	// These are set if Add has rpm packages that this program has signed, or only some of the named files.
 	given        []string          // Add as the person has named it
@@ -87,6 +90,9 @@ func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*Ind
 		if err := run.prepareFiles(ctx, scratch, len(runs) > 1); err != nil {
 			return err
 		}
+	}
+	if err := reviewRestores(ctx, runs); err != nil {
+		return err
 	}
 	var refusals error
 	for _, run := range runs {

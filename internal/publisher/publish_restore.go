@@ -76,9 +76,20 @@ func (p Publication) separateCopies() Publication {
 	return p
 }
 
-// findRestorePoint is [base.check] for a restore. Unless the directory has the last signed index
-// intact, it downloads that index into b.last, and verifies it.
+// findRestorePoint is [base.check] for a restore. It refuses to adopt an index that [reviewRestores] has not seen.
 func (b *base) findRestorePoint(ctx context.Context) error {
+	if err := b.fetchRestorePoint(ctx); err != nil {
+		return err
+	}
+	if b.last != nil && b.last.request != b.request.reviewed {
+		return failure.Advise(b.stalef("another run has updated %v during this restore", b.as), "repeat this command")
+	}
+	return nil
+}
+
+// fetchRestorePoint sets b.accepted. Unless the directory has the last signed index intact, it also
+// downloads that index into b.last, and verifies it.
+func (b *base) fetchRestorePoint(ctx context.Context) error {
 	last, err := b.lastStatus(ctx, b.as)
 	if err != nil {
 		return adviseUpgrade(err)
@@ -100,13 +111,22 @@ func (b *base) findRestorePoint(ctx context.Context) error {
 	}
 	decision, err := b.VerifySigned(ctx, b.last)
 	if err != nil {
-		return failure.Advise(err, "%s", withoutRestore)
+		return b.adviseUnrestorable(err, withoutRestore)
 	}
 	return b.checkNotNewerThan(decision)
 }
 
 // withoutRestore is the way on if the last signed index cannot be restored.
 const withoutRestore = "publish from a current copy of the repository, such as the web server's copy, or publish all your packages into an empty directory"
+
+// adviseUnrestorable adds the next step to an error about the last signed index. withoutIndex is the step for a
+// directory that has no index to continue.
+func (b *base) adviseUnrestorable(err error, withoutIndex string) error {
+	if !osfile.Exists(b.path) {
+		return failure.Advise(err, "%s", withoutIndex)
+	}
+	return failure.Advise(err, "to ignore the last signed index, and continue the index in %s, pass --supersede in place of --restore", b.request.place())
+}
 
 func adviseUpgrade(err error) error {
 	if !errors.Is(err, ErrIndexUnavailable) {
@@ -126,7 +146,7 @@ func (b *base) checkNotNewerThan(decision attest.IndexDecision) error {
 	if !known || decided <= decision.Decided {
 		return nil
 	}
-	return failure.Advise(refusedf("the index in %s was signed at %v, but the coordinator's last signed index at %v; nothing was restored", b.request.Dir, decided, decision.Decided),
+	return failure.Advise(refusedf("the index in %s was signed at %v, but the coordinator's last signed index at %v; nothing was restored", b.request.place(), decided, decision.Decided),
 		"ask the coordinator's operator why it has lost the later index; to continue from this directory, pass --supersede in place of --restore")
 }
 
@@ -136,7 +156,7 @@ func (b *base) resetToLast(ctx context.Context, r *repository.Repository) error 
 	if b.last != nil {
 		err := r.Adopt(b.last.content, b.listOpener(ctx, b.last))
 		if errors.Is(err, repository.ErrOtherTool) {
-			return failure.Advise(refusedf("the last signed %v cannot be restored: %w; it lists %s", b.as, err, namesOf(b.last.Packages)),
+			return b.adviseUnrestorable(refusedf("the last signed %v cannot be restored: %w; it lists %s", b.as, err, namesOf(b.last.Packages)),
 				"restore the repository with that tool, for which reprosign fetch downloads rebuilt packages; or publish all your packages into an empty directory")
 		}
 		if err != nil {
@@ -200,7 +220,7 @@ func (run *publishRun) restoreFiles(ctx context.Context) error {
 		}
 	}
 	if restored > 0 {
-		run.Progress.Notef("restored %s in %s", words.Count(restored, "package file"), run.request.Dir)
+		run.Progress.Notef("restored %s in %s", words.Count(restored, "package file"), run.request.place())
 	}
 	if len(missing) > 0 {
 		return run.missingFilesError(missing)

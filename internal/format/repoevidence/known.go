@@ -138,16 +138,21 @@ func openDecision(e *attest.Envelope, chain *policy.Chain) (attest.Decision, boo
 	return d, err == nil
 }
 
-// Withdrawal returns a withdrawal that covers a file and is not lifted. publisher is who requested
-// the release in the file's evidence: other publishers cannot withdraw that. It is empty if the file
+// Withdrawal returns a withdrawal that covers a file and is not lifted, and prefers an admin's. publisher is who
+// requested the release in the file's evidence: other publishers cannot withdraw that. It is empty if the file
 // has no evidence.
-func (k *Known) Withdrawal(file attest.Digest, publisher string) (Withdrawn, bool) {
+func (k *Known) Withdrawal(file attest.Digest, publisher string) (first Withdrawn, found bool) {
 	for _, w := range k.Withdrawals[file] {
-		if !k.Lifted[w.Statement] && (w.Role == attest.RoleAdmin || publisher == "" || publisher == w.By) {
+		switch {
+		case k.Lifted[w.Statement]:
+		case w.Role == attest.RoleAdmin:
 			return w, true
+		case !found && (publisher == "" || publisher == w.By):
+			first = w
+			found = true
 		}
 	}
-	return Withdrawn{}, false
+	return first, found
 }
 
 // Exemption is the admins' permission to install a file that was not rebuilt.

@@ -1,0 +1,87 @@
+package publisher
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// adviseAfterReview adds the next steps to the refusal of a restore. suspect are the reviews with concerns.
+// The advice that is added last is printed first.
+func adviseAfterReview(refusal error, runs []*publishRun, suspect []*restoreReview) error {
+	run := runs[0]
+	whole := joinRequests(runs)
+	refusal = failure.Advise(refusal, "to accept these changes: %s", run.publishCommand(whole, "--yes"))
+	if slices.ContainsFunc(suspect, (*restoreReview).canSupersede) {
+		refusal = run.adviseSupersede(refusal, whole)
+	}
+	// One rollback covers all indexes of the suite, and one lift covers all files of a release.
+	for _, r := range suspect {
+		if prereleases := r.adoptedPrereleases(); len(prereleases) > 0 {
+			refusal = failure.Advise(refusal, "the signer refuses versions below a pre-release that it has signed for the index; "+
+				"to drop the pre-release, an admin runs `%s`, and you repeat this command", r.rollbackCommand(prereleases))
+			break
+		}
+	}
+	for _, r := range suspect {
+		lost := r.lostVersions()
+		if i := slices.IndexFunc(lost, r.isWithdrawn); i >= 0 {
+			refusal = r.adviseWithdrawn(refusal, lost[i])
+			break
+		}
+	}
+	return failure.Advise(refusal, "%s", suspectTheft)
+}
+
+// joinRequests returns the publication from which the runs were planned.
+func joinRequests(runs []*publishRun) Publication {
+	whole := runs[0].request
+	whole.Add, whole.given, whole.Remove, whole.Fields = nil, nil, nil, nil
+	for _, run := range runs {
+		p := run.request
+		if p.given != nil {
+			p.Add = p.given
+		}
+		whole.Add = append(whole.Add, p.Add...)
+		whole.Remove = append(whole.Remove, p.Remove...)
+		whole.Fields = append(whole.Fields, p.Fields...)
+	}
+	return whole
+}
+
+// canSupersede reports whether continuing the directory's index would avoid one of the concerns.
+func (r *restoreReview) canSupersede() bool {
+	isListable := func(e repoindex.Entry) bool { return !r.isWithdrawn(e) }
+	return r.hasIndex && (len(r.adoptedFields()) > 0 || slices.ContainsFunc(r.lostVersions(), isListable))
+}
+
+// adviseSupersede adds the command that makes the changes of p without its restore.
+func (c *Client) adviseSupersede(err error, p Publication) error {
+	p.Restore = false
+	p.Supersede = true
+	p.copies = nil
+	return failure.Advise(err, "to ignore the last signed index, and continue the index in %s, pass --supersede in place of --restore: %s", p.place(), c.publishCommand(p))
+}
+
+// adviseWithdrawn is for a served package that a publisher has withdrawn, and that nothing replaces.
+func (r *restoreReview) adviseWithdrawn(refusal error, e repoindex.Entry) error {
+	refusal = failure.Advise(refusal, "if %s is good, `%s` shows how the admins lift the withdrawal",
+		describeEntries([]repoindex.Entry{e}), r.run.Invocation.Here("list", "--rests-on", r.withdrawn[e.SHA256].By))
+	return failure.Advise(refusal, "publisher %s has withdrawn %s; if it is bad, an admin runs `%s`, and then publishes as that command says",
+		r.withdrawn[e.SHA256].By, describeEntries([]repoindex.Entry{e}), r.rollbackCommand([]repoindex.Entry{e}))
+}
+
+// rollbackCommand returns the command that withdraws the release of the first of some packages. It names no
+// directory, because the admin may not have the repository.
+func (r *restoreReview) rollbackCommand(packages []repoindex.Entry) string {
+	bad := "NAME=VERSION"
+	if i := slices.IndexFunc(packages, func(e repoindex.Entry) bool { return e.Irregular == "" }); i >= 0 {
+		bad = packages[i].Name + "=" + packages[i].Version
+	}
+	index := IndexName{Suite: r.run.target.Suite.Name}
+	if _, err := r.run.FindIndexes(index, ""); err != nil {
+		index = r.run.target.Name() // The suite has indexes for several repositories.
+	}
+	return r.run.Invocation.Here(slices.Concat([]string{"rollback", bad}, index.Flags())...)
+}

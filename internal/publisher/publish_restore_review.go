@@ -1,0 +1,256 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+)
+
+// place names the repository in messages.
+func (p Publication) place() string { return p.Dir }
+
+// restoreReview is the comparison of one run's last signed index with the index in its directory.
+type restoreReview struct {
+	restoreComparison
+
+	run      *publishRun
+	hasIndex bool // the directory has a readable index
+}
+
+// reviewRestores shows how the last signed index of each run with Restore differs from the directory's index.
+// A publisher's key is enough to have an index signed, so a restore could serve the work of a thief.
+// reviewRestores therefore needs AcceptsLosses or a confirmation for the changes that a dead job rarely leaves
+// behind, and otherwise fails with [ErrRefused].
+//
+// Call it before any run has an index signed. A run adopts only the index that was reviewed.
+func reviewRestores(ctx context.Context, runs []*publishRun) error {
+	var suspect []*restoreReview
+	var concerns []string
+	for _, run := range runs {
+		if !run.request.Restore {
+			continue
+		}
+		review, err := run.reviewRestore(ctx)
+		if err != nil {
+			return err
+		}
+		review.show()
+		if found := review.concerns(); len(found) > 0 {
+			suspect = append(suspect, review)
+			concerns = append(concerns, fmt.Sprintf("in %v, %s", run.target.Name(), strings.Join(found, ", and ")))
+		}
+	}
+	if len(suspect) == 0 {
+		return nil
+	}
+	text := strings.Join(concerns, "; ")
+	run := suspect[0].run
+	switch {
+	case run.request.AcceptsLosses:
+		run.Progress.Warnf("with this restore, %s", text)
+		return nil
+	case run.request.Confirm != nil:
+		run.Progress.Warnf("with this restore, %s; %s", text, suspectTheft)
+		if agreed, err := run.request.Confirm(ctx, "Restore?"); agreed || err != nil {
+			return err
+		}
+	}
+	return adviseAfterReview(refusedf("nothing was restored or signed: %s", text), runs, suspect)
+}
+
+// suspectTheft explains why a restore needs a confirmation.
+const suspectTheft = "if nobody in your project has made these changes, a publisher's key or CI's secret may be stolen (docs/operate/stolen-key.md)"
+
+// reviewRestore collects the facts for the review, and records in the request which index it has reviewed.
+func (run *publishRun) reviewRestore(ctx context.Context) (*restoreReview, error) {
+	r := &restoreReview{run: run, restoreComparison: restoreComparison{
+		format:    run.format,
+		name:      run.target.publishedAs(run.format),
+		setFields: lastOfEach(run.request.fields),
+		removed:   run.request.Remove,
+	}}
+	last, err := run.lastStatus(ctx, run.target.Name())
+	if err != nil || last == nil {
+		return r, adviseUpgrade(err)
+	}
+	path, pending, err := r.readServed(ctx)
+	if err != nil {
+		return nil, err
+	}
+	b := run.newBase(path)
+	if err := b.fetchRestorePoint(ctx); err != nil {
+		return nil, err
+	}
+	run.request.reviewed = b.accepted.Request
+	r.signed = r.served
+	if b.last != nil {
+		r.signed = indexSummary{r.fieldsOf(b.last.content), b.last.Packages}
+	}
+	if pending == run.request.reviewed {
+		r.served = r.signed // The index was requested from this directory, and the run publishes it first.
+		r.hasIndex = true
+	}
+	if err := r.inspectAdded(); err != nil {
+		return nil, err
+	}
+	r.withdrawn, err = run.withdrawn(ctx, run.target.Name(), slices.Concat(r.served.packages, onlyIn(r.signed.packages, r.served.packages)))
+	return r, err
+}
+
+// lastOfEach returns fields without those that a later field of the same name overrides.
+func lastOfEach(fields []deb822.Field) deb822.Paragraph {
+	var kept deb822.Paragraph
+	for _, f := range slices.Backward(fields) {
+		if !kept.Has(f.Name) {
+			kept = append(kept, f)
+		}
+	}
+	return kept
+}
+
+// readServed reads the directory's index into r.served. It returns the path of the index, or "" if the index is
+// missing or damaged. pending is the request of an interrupted run in this directory, or zero.
+func (r *restoreReview) readServed(ctx context.Context) (path string, pending attest.Digest, err error) {
+	run := r.run
+	found, exists := r.findServed()
+	if !exists {
+		return "", pending, nil
+	}
+	if found.Note != nil {
+		pending = attest.SHA256(found.Note)
+	}
+	// Opening the repository repairs the lists of a copy whose upload was interrupted.
+	var repo *repository.Repository
+	err = run.awaitLock(ctx, found.Name, func() (err error) {
+		repo, err = repository.OpenToRestore(run.request.Dir, run.format.Name, found.Name)
+		return err
+	})
+	if err != nil {
+		return "", pending, err
+	}
+	defer func() { err = errors.Join(err, repo.Close()) }()
+	if !osfile.Exists(repo.Base()) {
+		return "", pending, nil
+	}
+	content, err := os.ReadFile(repo.Base())
+	if err != nil {
+		return "", pending, err
+	}
+	r.hasIndex = true
+	r.served.fields = r.fieldsOf(content)
+	r.served.packages, err = repo.Packages()
+	return repo.Base(), pending, err
+}
+
+// findServed returns the run's index in its directory. If the policy has renamed the index, the directory may have
+// it only under the earlier name.
+func (r *restoreReview) findServed() (served repository.Found, exists bool) {
+	for _, found := range repository.Find(r.run.request.Dir, r.format.Name) {
+		owner := ownerOf(found, r.format)
+		isOwn := owner == r.run.target.Name()
+		if found.Name == r.name && (isOwn || owner == IndexName{}) {
+			return found, true
+		}
+		if isOwn {
+			served = found
+			exists = true
+		}
+	}
+	return served, exists
+}
+
+// fieldsOf returns the fields that the next index would take over from an index file.
+func (r *restoreReview) fieldsOf(content []byte) deb822.Paragraph {
+	if !r.format.ManyVersions {
+		return nil // A database of pacman has no fields.
+	}
+	fields, _ := repository.ParseFields(content) // The file was parsed when its packages were read.
+	return repository.FieldsUnder(r.name, fields)
+}
+
+func (r *restoreReview) inspectAdded() error {
+	for _, path := range r.run.request.Add {
+		file, err := repository.InspectFor(r.format.Name, path)
+		if err != nil {
+			return fmt.Errorf("adding %s: %w", path, err)
+		}
+		r.added = append(r.added, repoindex.Entry{Name: file.Name, Version: file.Version, Architecture: file.Architecture})
+	}
+	return nil
+}
+
+// show prints the differences between the two indexes, in at most three notes of bounded length.
+func (r *restoreReview) show() {
+	notef := r.run.Progress.Notef
+	name := r.run.target.Name()
+	place := r.run.request.place()
+	if !r.hasIndex {
+		if packages := r.adopted(); len(packages) > 0 {
+			notef("%s has no readable %v; the restore lists %s: %s", place, name, words.Count(len(packages), "package"), describeEntries(packages))
+		}
+		if changes := r.changedFields(); len(changes) > 0 {
+			notef("the last signed %v sets %s", name, describeFields(changes, false))
+		}
+		return
+	}
+	if changes := r.changedFields(); len(changes) > 0 {
+		notef("compared with %s, the last signed %v changes %s", place, name, describeFields(changes, true))
+	}
+	if coming := onlyIn(r.signed.packages, r.served.packages); len(coming) > 0 {
+		notef("compared with %s, the last signed %v adds %s", place, name, describeEntries(coming))
+	}
+	if going := onlyIn(r.served.packages, r.signed.packages); len(going) > 0 {
+		notef("compared with %s, the last signed %v lacks %s", place, name, describeEntries(going))
+	}
+}
+
+// concerns describes the changes that need a confirmation.
+func (r *restoreReview) concerns() []string {
+	var concerns []string
+	if changes := r.adoptedFields(); r.hasIndex && len(changes) > 0 {
+		concerns = append(concerns, "clients would see a change of "+describeFields(changes, true))
+	}
+	if lost := r.lostVersions(); len(lost) > 0 {
+		concerns = append(concerns, "clients would lose "+describeEntries(lost)+" without an admin's signature")
+	}
+	if prereleases := r.adoptedPrereleases(); len(prereleases) > 0 {
+		concerns = append(concerns, "clients would get the pre-release "+describeEntries(prereleases))
+	}
+	return concerns
+}
+
+func describeFields(changes []fieldChange, withServed bool) string {
+	texts := make([]string, len(changes))
+	for i, f := range changes {
+		texts[i] = f.name
+		if f.name == indexrecord.KeepField {
+			texts[i] = "the number of kept versions"
+		}
+		if withServed {
+			texts[i] += fmt.Sprintf(" from %.80q", f.served)
+		}
+		texts[i] += fmt.Sprintf(" to %.80q", f.signed)
+	}
+	return words.And(texts)
+}
+
+// describeEntries names the first packages with their versions and architectures, and counts the others.
+func describeEntries(entries []repoindex.Entry) string {
+	texts := make([]string, len(entries))
+	for i, e := range entries {
+		texts[i] = words.Plain(fmt.Sprintf("%.80s %.80s (%.20s)", e.Name, e.Version, e.Architecture))
+	}
+	slices.Sort(texts)
+	return firstOf(slices.Compact(texts))
+}
