@@ -33,7 +33,7 @@ var forms = []struct {
 		"cmd/internal/localbuild/job.go", "cmd/internal/localbuild/source.go", "cmd/reprosign-demo", "deploy/package", "tools/site",
 		"internal/source/archive/pacman/packaging.go", "internal/operate/backup/unpack.go", "internal/source/gitsource/checkout.go",
 		"internal/source/gitsource/packwrite.go", "internal/source/gomodules/download.go",
-		"internal/source/download/store.go", "internal/source/lockfile/npm_cache.go",
+		"internal/source/download/store.go", "internal/source/lockfile/npm_cache.go", "internal/publisher/remote/directory.go",
 		"rebuilder/backend", "rebuilder/compare/compare.go", "rebuilder/roots", "rebuilder/sandbox",
 		// Temporary files.
 		"internal/operate/box/lock.go", "internal/base/userfile/read.go", "internal/source/image/image.go", "internal/operate/policyedit/editor.go",

@@ -1,0 +1,70 @@
+package remote
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+const (
+	branchPrefix = "git+"
+	// maxAddress is the greatest length of an address, in bytes.
+	maxAddress = 4096
+
+	addressForms = "write a path of rclone, such as store:packages/apt, or git+URL#BRANCH:PATH"
+)
+
+var (
+	// urlPassword matches the user and the password in a URL.
+	urlPassword = regexp.MustCompile(`://[^/]*:[^/]*@`)
+	// bareGitURL matches the usual URLs of Git repositories, which rclone would take for names of its remotes.
+	bareGitURL = regexp.MustCompile(`^((https?|ssh|file)://|git@)`)
+	// notInBranchName matches text that would change the meaning of a refspec.
+	notInBranchName = regexp.MustCompile(`[ ~^?*\[\\]|\.\.|@\{`)
+)
+
+// Address says where a repository is hosted. It is either a path of rclone, which may also be a local
+// directory, or a directory in a Git branch, written as git+URL#BRANCH:PATH.
+type Address struct {
+	text string
+
+	// These fields are empty for a bucket. path is also empty for the top of a branch.
+	url, branch, path string
+}
+
+// Parse parses an address of at most 4096 bytes. Its errors are usage errors with a hint. It refuses a
+// URL with a password, and does not repeat the password.
+func Parse(text string) (Address, error) {
+	text = strings.TrimRight(text, "/")
+	switch {
+	case urlPassword.MatchString(text):
+		return Address{}, failure.Advise(failure.Usagef("the URL contains a password, which would appear in logs"),
+			"give the password to a credential helper of Git")
+	case text == "" || len(text) > maxAddress || !isPrintable(text):
+		return Address{}, failure.Advise(failure.Usagef("the address of the remote is empty, too long, or not printable"), addressForms)
+	case bareGitURL.MatchString(text):
+		return Address{}, failure.Advise(failure.Usagef("%s is neither a bucket nor a branch", text), addressForms)
+	case strings.HasPrefix(text, branchPrefix):
+		return parseBranch(text)
+	}
+	return Address{text: text}, nil
+}
+
+func parseBranch(text string) (Address, error) {
+	url, place, _ := strings.Cut(strings.TrimPrefix(text, branchPrefix), "#")
+	branch, path, _ := strings.Cut(place, ":")
+	if url == "" || branch == "" || notInBranchName.MatchString(branch) {
+		return Address{}, failure.Advise(failure.Usagef("%s names no branch", text), "write git+URL#BRANCH or git+URL#BRANCH:PATH")
+	}
+	if strings.Contains("/"+path, "/.") || strings.Contains("/"+path, "//") {
+		return Address{}, failure.Advise(failure.Usagef("%s is not a plain path inside the branch", path), "write a path such as apt")
+	}
+	return Address{text: text, url: url, branch: branch, path: path}, nil
+}
+
+// String returns the address as it was written, without slashes at its end.
+func (a Address) String() string { return a.text }
+
+// IsBranch reports whether the address is a directory in a Git branch.
+func (a Address) IsBranch() bool { return a.branch != "" }

@@ -1,0 +1,166 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/process"
+)
+
+const (
+	// probeName is the empty file with which a job tests its right to write. If a job dies and leaves the
+	// file behind, the next probe deletes it.
+	probeName = ".reprosign-probe"
+
+	// manyFiles is the number of files from which listing a bucket is faster than one more request for each file.
+	manyFiles = 32
+)
+
+// rcloneSettings are added to rclone's environment.
+var rcloneSettings = []string{
+	// By default, rclone tries to create the bucket before an upload, and reads each new object by its
+	// version. A key for one bucket may do neither, and Cloudflare's R2 can fail at that read. The store
+	// still checks each upload against its Content-MD5.
+	"RCLONE_S3_NO_CHECK_BUCKET=true",
+	"RCLONE_S3_NO_HEAD=true",
+	// Nobody would see the question for the password of an encrypted configuration.
+	"RCLONE_ASK_PASSWORD=false",
+}
+
+// bucket is a host that rclone reads and writes.
+type bucket struct {
+	address Address
+	rclone  string // the program's path
+	work    string
+}
+
+func newBucket(a Address, work string) (host, error) {
+	rclone, err := findTool("rclone")
+	if err != nil {
+		return nil, err
+	}
+	return &bucket{address: a, rclone: rclone, work: work}, nil
+}
+
+func (b *bucket) list(ctx context.Context) (listing, error) {
+	stdout := &cappedBuffer{limit: maxListing}
+	if err := b.run(ctx, nil, stdout, "lsf", "--recursive", "--files-only", "--", b.address.text); err != nil {
+		return nil, b.cannotRead(err)
+	}
+	text, err := stdout.whole()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", b.address, err)
+	}
+	files := listing{}
+	for line := range strings.Lines(text) {
+		name := strings.TrimSuffix(line, "\n")
+		if inHiddenDirectory(name) || name == probeName {
+			continue
+		}
+		if err := checkName(name); err != nil {
+			return nil, failure.Advise(fmt.Errorf("%s: %w", b.address, err), "delete or rename that file with rclone")
+		}
+		files[name] = ""
+	}
+	return files, nil
+}
+
+func (b *bucket) get(ctx context.Context, names []string, dir string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	lookup := "--no-traverse"
+	if len(names) >= manyFiles {
+		lookup = "--fast-list"
+	}
+	if err := b.run(ctx, asLines(names), nil, "copy", "--files-from-raw", "-", lookup, "--", b.address.text, dir); err != nil {
+		return b.cannotRead(err)
+	}
+	return nil
+}
+
+func (b *bucket) apply(ctx context.Context, c change) error {
+	var steps [stepCount]map[string]string
+	for name, path := range c.files {
+		s := stepOf(name)
+		if steps[s] == nil {
+			steps[s] = map[string]string{}
+		}
+		steps[s][name] = path
+	}
+	for s, files := range steps {
+		if err := b.send(ctx, files, step(s).cacheControl()); err != nil {
+			return err
+		}
+	}
+	return b.delete(ctx, c.deleted)
+}
+
+// send uploads files, which maps names on the host to local paths. It passes rclone a directory of
+// symlinks, so that one call can upload a file under two names.
+func (b *bucket) send(ctx context.Context, files map[string]string, cacheControl string) error {
+	if len(files) == 0 {
+		return nil
+	}
+	links, err := os.MkdirTemp(b.work, "send-")
+	if err != nil {
+		return err
+	}
+	for name, path := range files {
+		link := filepath.Join(links, name)
+		if err := os.MkdirAll(filepath.Dir(link), 0o700); err != nil {
+			return err
+		}
+		if err := os.Symlink(path, link); err != nil {
+			return err
+		}
+	}
+	err = b.run(ctx, nil, nil, "copy", "--copy-links", "--no-check-dest", "--header-upload", "Cache-Control: "+cacheControl, "--", links, b.address.text)
+	if err != nil {
+		return b.cannotWrite(err)
+	}
+	return nil
+}
+
+func (b *bucket) delete(ctx context.Context, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	if err := b.run(ctx, asLines(names), nil, "delete", "--files-from-raw", "-", "--no-traverse", "--", b.address.text); err != nil {
+		return b.cannotWrite(err)
+	}
+	return nil
+}
+
+func (b *bucket) probe(ctx context.Context) error {
+	if err := createEmpty(b.work, []string{probeName}); err != nil {
+		return err
+	}
+	files := map[string]string{probeName: filepath.Join(b.work, probeName)}
+	return b.apply(ctx, change{files: files, deleted: []string{probeName}})
+}
+
+// run runs rclone. It sets the umask, because a web server must be able to read a remote that is a directory.
+func (b *bucket) run(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) error {
+	return runTool(ctx, process.Tool{
+		Program: "/bin/sh",
+		Args:    append([]string{"-c", `umask 022 && exec "$0" "$@"`, b.rclone}, args...),
+		Env:     append(os.Environ(), rcloneSettings...),
+		Streams: process.Streams{Stdin: stdin, Stdout: stdout},
+	})
+}
+
+func (b *bucket) cannotRead(err error) error {
+	return adviseOnTool(fmt.Errorf("cannot read %s: %w", b.address, err),
+		"check the address and rclone's configuration; the bucket or the directory must exist, and you must be allowed to list and read it")
+}
+
+func (b *bucket) cannotWrite(err error) error {
+	return adviseOnTool(fmt.Errorf("the upload to %s has failed: %w", b.address, err),
+		"check that the remote has room and that you may write and delete its files, and repeat the upload")
+}

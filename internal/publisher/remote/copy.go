@@ -1,0 +1,164 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// A copy keeps its state in a hidden directory, so that another process can upload it.
+const (
+	stateDirectory = ".reprosign-upload"
+	recordFile     = stateDirectory + "/record"
+	addressFile    = stateDirectory + "/remote"
+	// partialFile replaces the other two files in a copy with stand-ins, which no other process may upload.
+	partialFile = stateDirectory + "/partial"
+)
+
+// Copy is a local directory with the files of a host. It is not safe for concurrent use.
+type Copy struct {
+	// Dir is the absolute path of the directory.
+	Dir string
+
+	address Address
+	host    host
+	work    string // the temporary directory that Close deletes
+	record  record // nil in a copy from Open, until loadRecord has run
+
+	// The other fields are set only by DownloadIndexes.
+	isPartial bool
+	standIns  map[string]bool // The record has the digest unknown for these files and their twins.
+	seen      listing         // the host's files at the download, with this copy's uploads
+}
+
+// newCopy returns a Copy without a record. The caller must close it.
+func newCopy(a Address, dir string) (*Copy, error) {
+	// rclone would take a relative path with a colon for a remote.
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	temp, err := filepath.Abs(os.TempDir())
+	if err != nil {
+		return nil, err
+	}
+	work, err := os.MkdirTemp(temp, "reprosign-remote-")
+	if err != nil {
+		return nil, err
+	}
+	c := &Copy{Dir: dir, address: a, work: work}
+	c.host, err = newHost(a, work)
+	if err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+// Open returns the Copy in the existing directory dir, without contacting the host. [Copy.Upload] requires
+// that the directory comes from [Download] or from an earlier upload to a, or that the host is empty.
+// The caller must close the Copy.
+func Open(a Address, dir string) (*Copy, error) {
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return nil, failure.Advise(fmt.Errorf("there is no directory %s", dir), "pass the directory of reprosign publish")
+	}
+	c, err := newCopy(a, dir)
+	if err != nil {
+		return nil, err
+	}
+	if osfile.Exists(c.path(partialFile)) {
+		err := c.adviseDownload(fmt.Errorf("%s has only stand-ins for its packages", dir))
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+// Close deletes the working files, such as the clone of a branch. It does not delete Dir.
+func (c *Copy) Close() error { return os.RemoveAll(c.work) }
+
+// Packages returns the sorted names of the package files that the host has, without their twins. Names
+// are slash-separated paths relative to Dir. The result reflects the download and this copy's uploads.
+func (c *Copy) Packages() []string {
+	twins := c.address.twinsAmong(slices.Collect(maps.Keys(c.record)))
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.record)), func(name string) bool { return !isPackage(name) || twins[name] })
+}
+
+// IsStandIn reports whether name is a package that [DownloadIndexes] has left out, and that [Copy.Fetch]
+// has not fetched. The answer does not depend on what the caller has written to the file.
+func (c *Copy) IsStandIn(name string) bool { return c.standIns[name] }
+
+// path returns the local path of the file name.
+func (c *Copy) path(name string) string { return filepath.Join(c.Dir, name) }
+
+// lacksMarker reports whether the directory should have the marker, and does not. A branch has no Cache-Control.
+func (c *Copy) lacksMarker() bool { return !c.address.IsBranch() && !osfile.Exists(c.path(markerName)) }
+
+// loadRecord reads the record of a copy from Open. It refuses a directory that is no copy of this host. Any
+// directory may fill an empty host.
+func (c *Copy) loadRecord(ctx context.Context) error {
+	if c.record != nil {
+		return nil
+	}
+	files, err := c.host.list(ctx)
+	if err != nil {
+		return err
+	}
+	if len(files) == 0 {
+		c.record = record{}
+		return nil
+	}
+	origin, err := osfile.ReadSmall(c.path(addressFile))
+	if osfile.IgnoreMissing(err) != nil {
+		return err
+	}
+	if strings.TrimRight(string(origin), "/\n") != c.address.text {
+		return failure.Advise(fmt.Errorf("%s was not downloaded from %s, which is not empty", c.Dir, c.address),
+			"check both names; or download %s into a new directory, and publish there", c.address)
+	}
+	c.record, err = readRecord(c.path(recordFile))
+	return c.adviseDownload(err)
+}
+
+// saveRecord stores the record and the address in the directory, unless the copy has stand-ins.
+func (c *Copy) saveRecord() error {
+	if c.isPartial {
+		return nil
+	}
+	if err := os.MkdirAll(c.path(stateDirectory), directoryMode); err != nil {
+		return err
+	}
+	return durable.ReplaceAll(
+		durable.File{Path: c.path(recordFile), Data: c.record.marshal(), Mode: fileMode},
+		durable.File{Path: c.path(addressFile), Data: []byte(c.address.text + "\n"), Mode: fileMode},
+	)
+}
+
+// adviseDownload adds the advice to start again with a new copy. It returns nil for nil. A partial copy
+// gets no advice, because its directory is not the user's.
+func (c *Copy) adviseDownload(err error) error {
+	if c.isPartial {
+		return err
+	}
+	return failure.Advise(err, "download %s into a new directory, and publish there", c.address)
+}
+
+// digestsOnHost downloads the named files, and returns their digests. The result omits the files that the host lacks.
+func (c *Copy) digestsOnHost(ctx context.Context, names []string) (map[string]attest.Digest, error) {
+	dir, err := os.MkdirTemp(c.work, "current-")
+	if err != nil {
+		return nil, err
+	}
+	if err := c.host.get(ctx, names, dir); err != nil {
+		return nil, err
+	}
+	return digestsBelow(dir)
+}

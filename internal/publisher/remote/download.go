@@ -1,0 +1,163 @@
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// Download copies all files of the host into dir, which must be missing or empty. It stores the record
+// there, so that another process can [Open] the directory. The caller must close the Copy.
+func Download(ctx context.Context, a Address, dir string) (*Copy, error) {
+	return download(ctx, a, dir, false)
+}
+
+// DownloadIndexes is like [Download], but it transfers no package. Each package gets a stand-in: an empty
+// file, which the caller may resize or delete. A stand-in is never uploaded, so the caller must call
+// [Copy.Fetch] before it reads or replaces a package. Only the returned Copy can upload the directory.
+func DownloadIndexes(ctx context.Context, a Address, dir string) (*Copy, error) {
+	return download(ctx, a, dir, true)
+}
+
+func download(ctx context.Context, a Address, dir string, isPartial bool) (*Copy, error) {
+	if err := os.MkdirAll(dir, directoryMode); err != nil {
+		return nil, err
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	if len(entries) > 0 {
+		return nil, failure.Advise(fmt.Errorf("%s is not empty", dir),
+			"download into a new directory; if the upload of %s was interrupted, repeat that upload first", dir)
+	}
+	c, err := newCopy(a, dir)
+	if err != nil {
+		return nil, err
+	}
+	c.isPartial = isPartial
+	if err := c.fill(ctx); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+// fill downloads the host's files into the empty directory, and creates the record.
+func (c *Copy) fill(ctx context.Context) error {
+	files, err := c.host.list(ctx)
+	if err != nil {
+		return err
+	}
+	names := slices.Sorted(maps.Keys(files))
+	var wanted, leftOut []string
+	for _, name := range names {
+		if c.isPartial && isPackage(name) {
+			leftOut = append(leftOut, name)
+		} else {
+			wanted = append(wanted, name)
+		}
+	}
+	if err := c.host.get(ctx, wanted, c.Dir); err != nil {
+		return err
+	}
+	if err := c.recordDownload(); err != nil {
+		return err
+	}
+	if c.isPartial {
+		c.seen = files
+		if err := c.createStandIns(leftOut); err != nil {
+			return err
+		}
+	}
+	// Repository tools must not see the twins, which each upload derives from the other files.
+	for twin := range c.address.twinsAmong(names) {
+		delete(c.standIns, twin)
+		if err := osfile.IgnoreMissing(os.Remove(c.path(twin))); err != nil {
+			return err
+		}
+	}
+	return c.saveRecord()
+}
+
+// recordDownload creates the record from the files in the directory.
+func (c *Copy) recordDownload() error {
+	digests, err := digestsBelow(c.Dir)
+	if err != nil {
+		return err
+	}
+	// Without the marker, another program has uploaded these files, so the next upload sends them again.
+	resend := c.lacksMarker()
+	c.record = record{}
+	for name, digest := range digests {
+		c.record.set(name, digest)
+		if resend && !isPage(name) {
+			c.record.add(name, unknown)
+		}
+	}
+	return nil
+}
+
+func (c *Copy) createStandIns(names []string) error {
+	c.standIns = map[string]bool{}
+	for _, name := range names {
+		c.standIns[name] = true
+		c.record.set(name, unknown)
+	}
+	return createEmpty(c.Dir, append([]string{partialFile}, names...))
+}
+
+// Fetch replaces the named stand-ins with the real files, in one transfer. It ignores all other names. If the
+// host no longer has one of the files, the error matches [ErrChanged].
+func (c *Copy) Fetch(ctx context.Context, names ...string) (err error) {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	names = slices.DeleteFunc(names, func(name string) bool { return !c.IsStandIn(name) })
+	if len(names) == 0 {
+		return nil
+	}
+	// A failed transfer must leave the stand-ins in place, because Upload would delete a missing file.
+	arrivals, err := os.MkdirTemp(c.path(stateDirectory), "fetch-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(arrivals)) }()
+	if err := c.host.get(ctx, names, arrivals); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := c.replaceStandIn(name, filepath.Join(arrivals, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replaceStandIn moves the file at the path fetched to the place of the stand-in name.
+func (c *Copy) replaceStandIn(name, fetched string) error {
+	digest, _, err := osfile.Digest(fetched)
+	if errors.Is(err, os.ErrNotExist) {
+		return changedf("another job has deleted %s from %s", name, c.address)
+	}
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(c.path(name)), directoryMode); err != nil {
+		return err
+	}
+	if err := os.Rename(fetched, c.path(name)); err != nil {
+		return err
+	}
+	delete(c.standIns, name)
+	for _, stored := range c.address.withTwin(name) {
+		if c.record.has(stored) {
+			c.record.set(stored, digest)
+		}
+	}
+	return nil
+}

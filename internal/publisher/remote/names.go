@@ -1,0 +1,91 @@
+package remote
+
+import (
+	"fmt"
+	"io/fs"
+	"regexp"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// All names in this package are slash-separated paths, relative to the top of the repository.
+
+const (
+	// maxName is the greatest length of a name, in bytes. S3 has the same limit.
+	maxName = 1024
+	// maxListing is the greatest size of a host's list of names, and of a record, in bytes.
+	maxListing = 256 << 20
+
+	// markerName is the file in a bucket that says that the other files were uploaded with Cache-Control.
+	markerName = ".reprosign-upload.txt"
+	markerText = "The files of this repository were uploaded with Cache-Control.\n"
+
+	// installPage is the installation page. The admins may upload it before the first release.
+	installPage = "install/index.html"
+)
+
+var (
+	indexName   = regexp.MustCompile(`(^|/)(InRelease|repodata/repomd\.xml)$|\.db$`)
+	signedName  = regexp.MustCompile(`((^|/)(InRelease|Release|repodata/repomd\.xml)|\.db|\.files)(\.gpg|\.asc|\.sig|\.evidence\.json)?$`)
+	packageName = regexp.MustCompile(`\.(deb|ddeb|udeb|rpm|pkg\.tar(\.[A-Za-z0-9]+)?)$`)
+)
+
+// checkName returns an error unless name is within the package's limits, and stays inside a directory.
+func checkName(name string) error {
+	if len(name) > maxName || name == "." || !fs.ValidPath(name) || !isPrintable(name) {
+		return fmt.Errorf("%.200q is not a plain file name", name)
+	}
+	return nil
+}
+
+func isPrintable(text string) bool {
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
+}
+
+// inHiddenDirectory reports whether one of the directories in name begins with a dot.
+func inHiddenDirectory(name string) bool {
+	directories := name[:strings.LastIndexByte(name, '/')+1]
+	return strings.Contains("/"+directories, "/.")
+}
+
+// isIndex reports whether name is a file that switches clients to a new state of the repository.
+func isIndex(name string) bool { return indexName.MatchString(name) }
+
+// isSigned reports whether name is an index, or the signature or the evidence of an index.
+func isSigned(name string) bool { return signedName.MatchString(name) }
+
+// isPage reports whether name belongs to the admins' pages. A job sends such a file only if it has changed it.
+func isPage(name string) bool { return name == "index.html" || strings.HasPrefix(name, "install/") }
+
+func isPackage(name string) bool {
+	return packageName.MatchString(name) && !strings.HasSuffix(name, ".sig") && !isPage(name)
+}
+
+// twinOf returns the second name under which the host stores the file name, if it needs one. S3 reads +
+// in a URL as a space. apt escapes the +, but pacman and wget do not.
+func (a Address) twinOf(name string) (twin string, ok bool) {
+	if a.IsBranch() || isPage(name) || !strings.Contains(name, "+") {
+		return "", false
+	}
+	return strings.ReplaceAll(name, "+", " "), true
+}
+
+// withTwin returns name, followed by its twin if it has one.
+func (a Address) withTwin(name string) []string {
+	if twin, ok := a.twinOf(name); ok {
+		return []string{name, twin}
+	}
+	return []string{name}
+}
+
+// twinsAmong returns the set of the twins that the named files should have.
+func (a Address) twinsAmong(names []string) map[string]bool {
+	twins := map[string]bool{}
+	for _, name := range names {
+		if twin, ok := a.twinOf(name); ok {
+			twins[twin] = true
+		}
+	}
+	return twins
+}

@@ -1,0 +1,121 @@
+package remote
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/process"
+	"github.com/reprosign/reprosign/internal/base/words"
+)
+
+const (
+	// maxMessages is how many bytes of a tool's standard error are kept.
+	maxMessages = 64 << 10
+	// maxMessageLines is how many of those lines an error shows.
+	maxMessageLines = 12
+)
+
+// logTime matches the time at the start of a line of rclone's log.
+var logTime = regexp.MustCompile(`^\d{4}/\d\d/\d\d \d\d:\d\d:\d\d `)
+
+// findTool returns the path of git or rclone.
+func findTool(name string) (string, error) {
+	path := process.Find(name)
+	if path == "" {
+		return "", failure.Advise(fmt.Errorf("%s is not in PATH", name), "install %s", name)
+	}
+	return path, nil
+}
+
+// toolError is a failure of git or rclone.
+type toolError struct {
+	messages string // what the tool has printed, which includes the host's own words
+	cause    error
+}
+
+func (e *toolError) Error() string {
+	if e.messages == "" {
+		return e.cause.Error()
+	}
+	return e.messages
+}
+
+func (e *toolError) Unwrap() error { return e.cause }
+
+// runTool runs a tool. If the tool fails, the error is a *toolError. If ctx ends, the error is its cause.
+func runTool(ctx context.Context, tool process.Tool) error {
+	stderr := &cappedBuffer{limit: maxMessages}
+	tool.Stderr = stderr
+	err := tool.Run(ctx)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	return &toolError{messages: tidyMessages(stderr.lines()), cause: err}
+}
+
+// tidyMessages returns the last distinct lines of a tool's standard error, without times, passwords and
+// control characters. All lines but the first are indented.
+func tidyMessages(stderr string) string {
+	var lines []string
+	for line := range strings.Lines(stderr) {
+		line = logTime.ReplaceAllString(line, "")
+		line = urlPassword.ReplaceAllString(line, "://")
+		line = words.Plain(strings.TrimSpace(line))
+		if line != "" && !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	return strings.Join(lines[max(0, len(lines)-maxMessageLines):], "\n  ")
+}
+
+// cappedBuffer keeps the first limit bytes that are written to it, and discards the rest.
+type cappedBuffer struct {
+	limit    int
+	kept     bytes.Buffer
+	overflow bool
+}
+
+// Write implements io.Writer.
+func (b *cappedBuffer) Write(data []byte) (int, error) {
+	room := b.limit - b.kept.Len()
+	if len(data) > room {
+		b.overflow = true
+	}
+	b.kept.Write(data[:min(room, len(data))])
+	return len(data), nil
+}
+
+// lines returns the kept bytes without a line that was cut off, in which a password could go unrecognized.
+func (b *cappedBuffer) lines() string {
+	text := b.kept.String()
+	if b.overflow {
+		return text[:strings.LastIndexByte(text, '\n')+1]
+	}
+	return text
+}
+
+// whole returns all that was written, or an error if that was more than the limit.
+func (b *cappedBuffer) whole() (string, error) {
+	if b.overflow {
+		return "", fmt.Errorf("the list of files has more than %d bytes", b.limit)
+	}
+	return b.kept.String(), nil
+}
+
+// adviseOnTool adds advice to err if a tool has failed. An interruption needs no advice.
+func adviseOnTool(err error, advice string) error {
+	if _, ok := errors.AsType[*toolError](err); !ok {
+		return err
+	}
+	return failure.Advise(err, "%s", advice)
+}
+
+// asLines returns a reader of the items, one on each line.
+func asLines(items []string) io.Reader { return strings.NewReader(strings.Join(items, "\n") + "\n") }

@@ -1,0 +1,255 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// Summary counts the files that an upload has sent and deleted. A twin counts as a file.
+type Summary struct{ Uploaded, Deleted int }
+
+// localFile is the content that the host should have under some name.
+type localFile struct {
+	name   string // in the directory; it differs from the name on the host for a twin
+	digest attest.Digest
+}
+
+// localFiles maps names on the host to their content.
+type localFiles map[string]localFile
+
+// addFile hashes the directory's file name, and adds it and its twin to files.
+func (c *Copy) addFile(files localFiles, name string) error {
+	digest, _, err := osfile.Digest(c.path(name))
+	if err != nil {
+		return err
+	}
+	for _, stored := range c.address.withTwin(name) {
+		files[stored] = localFile{name: name, digest: digest}
+	}
+	return nil
+}
+
+// dropUnchanged deletes from files what the host certainly has.
+func (c *Copy) dropUnchanged(files localFiles) {
+	maps.DeleteFunc(files, func(name string, f localFile) bool { return c.record.confirms(name, f.digest) })
+}
+
+// Upload sends the files that differ from the record, and deletes the host's files that the directory no longer
+// has. A bucket gets each file before the files that lead clients to it. A branch gets one commit. After a
+// failure, Upload can be called again.
+//
+// A stand-in is never read or sent, but deleting it deletes the host's file. A copy from [DownloadIndexes]
+// refuses to send a package, which is the task of [Copy.UploadPackages].
+//
+// The error matches [ErrChanged] if another job has changed an index that Upload would replace. For a copy of
+// a branch from DownloadIndexes, this holds for every index, and for every package that the copy still has. If
+// only other files of a branch have changed, Upload repeats its commit on top of them.
+func (c *Copy) Upload(ctx context.Context) (Summary, error) {
+	names, err := filesBelow(c.Dir, "")
+	if err != nil {
+		return Summary{}, err
+	}
+	if !slices.ContainsFunc(names, isIndex) && !slices.Contains(names, installPage) {
+		return Summary{}, failure.Advise(fmt.Errorf("%s has no signed index", c.Dir), "pass the directory of reprosign publish")
+	}
+	if err := c.loadRecord(ctx); err != nil {
+		return Summary{}, err
+	}
+	if c.lacksMarker() {
+		if err := durable.Replace(c.path(markerName), []byte(markerText), fileMode); err != nil {
+			return Summary{}, err
+		}
+		names = append(names, markerName)
+	}
+	changed, deleted, err := c.compare(names)
+	if err != nil {
+		return Summary{}, err
+	}
+	if err := c.checkChange(changed, deleted); err != nil {
+		return Summary{}, err
+	}
+	err = c.repeatIfMoved(func() error {
+		if err := c.checkHost(ctx, changed, deleted); err != nil {
+			return err
+		}
+		return c.write(ctx, "Update the package repository", changed, deleted)
+	})
+	if err != nil {
+		return Summary{}, err
+	}
+	return Summary{Uploaded: len(changed), Deleted: len(deleted)}, nil
+}
+
+// compare compares the directory's files, which have these names, with the record. It returns the files to
+// upload, and the sorted names to delete.
+func (c *Copy) compare(names []string) (changed localFiles, deleted []string, _ error) {
+	changed = localFiles{}
+	for _, name := range names {
+		if c.IsStandIn(name) {
+			continue
+		}
+		if err := c.addFile(changed, name); err != nil {
+			return nil, nil, err
+		}
+	}
+	c.dropUnchanged(changed)
+
+	gone := maps.Clone(c.record)
+	for _, name := range names {
+		for _, stored := range c.address.withTwin(name) {
+			delete(gone, stored)
+		}
+	}
+	return changed, slices.Sorted(maps.Keys(gone)), nil
+}
+
+// checkChange refuses to delete an index, and refuses a package that UploadPackages should have sent.
+func (c *Copy) checkChange(changed localFiles, deleted []string) error {
+	if lost := matching(deleted, isIndex); len(lost) > 0 {
+		return failure.Advise(fmt.Errorf("%s has lost %s", c.Dir, strings.Join(lost, ", ")),
+			"download %s into a new directory, and publish there; to give up an index, delete it with rclone first", c.address)
+	}
+	if !c.isPartial {
+		return nil
+	}
+	for _, f := range changed {
+		// The missing twin of an unchanged package passes.
+		if isPackage(f.name) && !c.record.confirms(f.name, f.digest) {
+			return fmt.Errorf("refusing to upload %s to %s, because it was not checked against an index", f.name, c.address)
+		}
+	}
+	return nil
+}
+
+// checkHost returns ErrChanged if the upload would undo or contradict the upload of another job.
+func (c *Copy) checkHost(ctx context.Context, changed localFiles, deleted []string) error {
+	if c.isPartial && c.address.IsBranch() {
+		return c.checkBranch(ctx, deleted)
+	}
+	indexes := matching(slices.Sorted(maps.Keys(changed)), isIndex)
+	current, err := c.digestsOnHost(ctx, indexes)
+	if err != nil {
+		return err
+	}
+	replaced := matching(indexes, func(name string) bool {
+		digest, exists := current[name]
+		if !exists {
+			// The packages have probably gone with the index, and a partial copy cannot bring them back.
+			_, existed := c.seen[name]
+			return existed
+		}
+		return !c.record.allows(name, digest) && digest != changed[name].digest
+	})
+	if len(replaced) > 0 {
+		return c.adviseDownload(changedf("another job has replaced %s in %s", strings.Join(replaced, ", "), c.address))
+	}
+	return nil
+}
+
+// checkBranch returns ErrChanged if another job has changed any index, or a package that the copy keeps.
+func (c *Copy) checkBranch(ctx context.Context, deleted []string) error {
+	current, err := c.host.list(ctx)
+	if err != nil {
+		return err
+	}
+	keeps := func(name string) bool {
+		_, isDeleted := slices.BinarySearch(deleted, name)
+		return c.record.has(name) && !isDeleted
+	}
+	names := slices.AppendSeq(slices.Collect(maps.Keys(current)), maps.Keys(c.seen))
+	slices.Sort(names)
+	for _, name := range names {
+		if current[name] != c.seen[name] && (isIndex(name) || isPackage(name) && keeps(name)) {
+			return changedf("another job has changed %s in %s", name, c.address)
+		}
+	}
+	return nil
+}
+
+// write applies a change to the host, and keeps the record true at every moment.
+func (c *Copy) write(ctx context.Context, subject string, files localFiles, deleted []string) error {
+	if len(files) == 0 && len(deleted) == 0 {
+		return nil
+	}
+	// If the write is interrupted, the host may have the old content of these files, the new content, or none.
+	paths := map[string]string{}
+	for name, f := range files {
+		paths[name] = c.path(f.name)
+		c.record.add(name, f.digest)
+		c.record.add(name, unknown)
+	}
+	for _, name := range deleted {
+		c.record.add(name, unknown)
+	}
+	if err := c.saveRecord(); err != nil {
+		return err
+	}
+	if err := c.host.apply(ctx, change{subject: subject, files: paths, deleted: deleted}); err != nil {
+		return err
+	}
+	for _, name := range deleted {
+		delete(c.record, name)
+		delete(c.seen, name)
+		delete(c.standIns, name)
+	}
+	return c.recordStored(ctx, files)
+}
+
+// recordStored records that the host has these files.
+func (c *Copy) recordStored(ctx context.Context, files localFiles) error {
+	for name, f := range files {
+		c.record.set(name, f.digest)
+	}
+	if c.isPartial && c.address.IsBranch() {
+		current, err := c.host.list(ctx)
+		if err != nil {
+			return err
+		}
+		for name := range files {
+			c.seen[name] = current[name]
+		}
+	}
+	return c.saveRecord()
+}
+
+// CheckWritable proves the right to write to the host, without changing what clients get. It pushes an empty
+// commit to a branch. In a bucket, it creates a hidden file and deletes it again.
+func (c *Copy) CheckWritable(ctx context.Context) error {
+	return c.repeatIfMoved(func() error { return c.host.probe(ctx) })
+}
+
+// ReadBack checks that a bucket has the indexes that the copy has downloaded or uploaded, with their signatures
+// and evidence. Otherwise another job has written at the same time, and the error matches [ErrChanged].
+// For a branch it returns nil at once, because a push is atomic.
+func (c *Copy) ReadBack(ctx context.Context) error {
+	if c.address.IsBranch() {
+		return nil
+	}
+	if err := c.loadRecord(ctx); err != nil {
+		return err
+	}
+	names := matching(slices.Sorted(maps.Keys(c.record)), isSigned)
+	current, err := c.digestsOnHost(ctx, names)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if digest, exists := current[name]; !exists || !c.record.allows(name, digest) {
+			return c.adviseDownload(changedf("another job has replaced %s in %s", name, c.address))
+		}
+	}
+	return nil
+}
+
+// matching returns the names for which match returns true, in a new slice.
+func matching(names []string, match func(name string) bool) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !match(name) })
+}

@@ -1,0 +1,94 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+)
+
+// UploadPackages sends the new packages ahead of their index, and returns how many it has sent. listed maps
+// the names of the packages in the next indexes to their digests.
+//
+// A package is new if it is in Dir, is no stand-in, and the host lacks it or had other content when it was
+// fetched. It is sent with its twin and with its signature NAME.sig. Unless each new package has the listed
+// digest, nothing is sent. A branch gets one commit, which is repeated if the branch has moved.
+//
+// If another job has meanwhile stored other content under one of these names, nothing is sent, and the error
+// matches [ErrChanged].
+func (c *Copy) UploadPackages(ctx context.Context, listed map[string]attest.Digest) (sent int, err error) {
+	if err := c.loadRecord(ctx); err != nil {
+		return 0, err
+	}
+	files := localFiles{}
+	for name, digest := range listed {
+		if err := c.addIfNew(files, path.Clean(name), digest); err != nil {
+			return 0, err
+		}
+	}
+	c.dropUnchanged(files)
+	err = c.repeatIfMoved(func() error {
+		if err := c.dropStored(ctx, files); err != nil {
+			return err
+		}
+		return c.write(ctx, "Add packages", files, nil)
+	})
+	if err != nil {
+		return 0, err
+	}
+	for name, f := range files {
+		if name == f.name && isPackage(name) {
+			sent++
+		}
+	}
+	return sent, nil
+}
+
+// addIfNew adds the package name and its signature to files if the package is new. The package must then
+// have the digest listed.
+func (c *Copy) addIfNew(files localFiles, name string, listed attest.Digest) error {
+	if err := checkName(name); err != nil {
+		return err
+	}
+	if c.IsStandIn(name) || !osfile.Exists(c.path(name)) {
+		return nil
+	}
+	// An unchanged package is added too, because a job that has died may have left it without its twin.
+	if err := c.addFile(files, name); err != nil {
+		return err
+	}
+	digest := files[name].digest
+	if c.record.confirms(name, digest) {
+		return nil
+	}
+	if digest != listed {
+		return fmt.Errorf("refusing to upload %s to %s: it has the SHA-256 %s, but the index lists %s", name, c.address, digest, listed)
+	}
+	if signature := name + ".sig"; osfile.Exists(c.path(signature)) {
+		return c.addFile(files, signature)
+	}
+	return nil
+}
+
+// dropStored deletes from files what another job has uploaded since the download. It returns ErrChanged if that
+// job has uploaded other content.
+func (c *Copy) dropStored(ctx context.Context, files localFiles) error {
+	current, err := c.digestsOnHost(ctx, slices.Sorted(maps.Keys(files)))
+	if err != nil {
+		return err
+	}
+	stored := localFiles{}
+	for name, digest := range current {
+		if digest == files[name].digest {
+			stored[name] = files[name]
+			delete(files, name)
+		} else if !c.record.allows(name, digest) {
+			return c.adviseDownload(changedf("another job has uploaded a different %s to %s", name, c.address))
+		}
+	}
+	return c.recordStored(ctx, stored)
+}
