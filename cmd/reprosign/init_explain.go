@@ -80,7 +80,7 @@ func (a *app) explainFirstTag(in setup.Installation, command string) {
 		a.Printf("  %s trust export --dir trust", command)
 	} else {
 		a.Printf("  %s trust export --dir trust --url URL", command)
-		a.Printf("URL is the address of your repository. Upload the content of trust/web there.")
+		a.Printf("URL is the address of your repository. Upload the content of trust/web there; for a bucket or a Git branch, add --remote.")
 	}
 	a.Printf("")
 	a.Printf("In your project's checkout:")

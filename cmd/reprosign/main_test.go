@@ -180,6 +180,11 @@ func (w *world) writeOthers(t testing.TB, dir string) {
 	files.put("recent.evidence.json", data, err)
 	files.putEnvelope("recent-trust.json", recent.Envelope)
 
+	// An installation with an apt repository.
+	indexed := evidencetest.New(t, evidencetest.Options{Index: policy.IndexApt})
+	files.putEnvelope("apt-trust.json", indexed.Envelope)
+	files.put("apt.asc", evidencetest.Certify(t, evidencetest.IndexName).Armor(), nil)
+
 	// The same release where the log has witnesses, and where one alone came in time.
 	witnessed := evidencetest.New(t, evidencetest.Options{Witnesses: 3})
 	seen := witnessed.Release(t, 1)

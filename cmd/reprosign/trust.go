@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/client/enrol"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/operate/installpage"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/publisher/remote"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
@@ -74,6 +77,7 @@ func (a *app) trust() (evidence.Trust, error) { return a.verifySettings().ReadTr
 func (a *app) trustExportCommand() *cobra.Command {
 	var options export.Options
 	var to exportFlags
+	var host string
 	cmd := &cobra.Command{
 		Use:   "export --trust FILE --dir DIR",
 		Short: "Write the newest trust file, the keys, and keyring packages",
@@ -97,8 +101,12 @@ func (a *app) trustExportCommand() *cobra.Command {
 With --url, the address of your repository, the command also writes these directories, and prints only your next
 steps and the two lines for your users. Later exports into the directory remember the address.
 
-  web/                   an installation page with the keys, for you to upload
+  web/                   an installation page with the keys, which --remote uploads
   keyring/               for a Git suite: commit it, so that each tag builds the keyring package
+
+--remote uploads web/ to a bucket or a Git branch, named as for publish. It keeps an index.html of your own, and
+replaces a newer page only with --force. On a machine without a trust file, the command exports nothing, and
+uploads the export that DIR already has. So you can copy DIR to a machine that may write to the host.
 
 Without an address, the command prints longer lines on standard error, with which users add each repository and
 enable reprosign-verify. The README has the same lines.
@@ -117,6 +125,7 @@ Whoever can change your copy of these files on the web chooses the keys of new u
 another server than the repository (--web-url).`,
 		Example: `  reprosign trust export --dir trust --url https://pkg.example.org/apt
   reprosign trust export --dir trust
+  reprosign trust export --dir trust --remote 'git+https://github.com/example/widget#gh-pages:packages'
   reprosign trust export --trust policy.json --dashboard https://releases.example.org --dir trust
   reprosign trust export --trust policy.json --certificate stable.pgp --dir trust`,
 		Args: cobra.NoArgs,
@@ -125,23 +134,19 @@ another server than the repository (--web-url).`,
 		options.Dir = to.dir
 		options.Force = to.force
 		options.RequireServer = cmd.Flags().Changed("dashboard")
-		r, err := a.exportTrust(ctx, options)
+		if !cmd.Flags().Changed("remote") {
+			return a.exportAndPrint(ctx, options, to, true)
+		}
+		address, err := remote.Parse(host)
 		if err != nil {
-			return a.explainEvidence(err, options.Bundle)
-		}
-		if r.Web != nil && to.output != "json" {
-			a.printWebSteps(to.dir, r)
-			return nil
-		}
-		if err := a.printExported(to, filesDocument{Policy: r.Policy.Serial, Version: r.Version}, r.Files); err != nil {
 			return err
 		}
-		a.Donef("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
-		if r.Version != "" {
-			a.Hintf("the keyring packages have version %s; if that is new, build and publish them", r.Version)
+		if a.settings.Trust == "" && !slices.ContainsFunc(flagsOfANewExport, cmd.Flags().Changed) {
+			a.Notef("this machine has no trust file, so nothing is exported; uploading the earlier export in %s", to.dir)
+		} else if err := a.exportAndPrint(ctx, options, to, false); err != nil {
+			return err
 		}
-		a.hintUsers(r.Users)
-		return nil
+		return a.uploadPage(ctx, to, address)
 	})
 	cmd.Flags().StringArrayVar(&options.Certificates, "certificate", nil, "file with an OpenPGP or X.509 certificate; may be given several times")
 	cmd.Flags().StringVar(&options.Bundle, "bundle", "", "evidence to take the certificates from")
@@ -149,13 +154,55 @@ another server than the repository (--web-url).`,
 	cmd.Flags().StringVar(&options.LogURL, "log-url", "", "URL of the log, for the tlog-policy (default none)")
 	cmd.Flags().StringArrayVar(&options.URLs, "url", nil, "address of the repository, for an installation page; with several indexes, SUITE.INDEX=URL for each (default as before)")
 	cmd.Flags().StringVar(&options.WebURL, "web-url", "", "address at which you serve the page and the keys (default as before, or the repository's address)")
+	cmd.Flags().StringVar(&host, "remote", "", "bucket or Git branch to which to upload the installation page, such as store:packages or git+URL#BRANCH:PATH")
 	to.define(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "trust", "dashboard")...)
 	return cmd
 }
 
+// flagsOfANewExport are the flags of trust export that an earlier export cannot satisfy.
+var flagsOfANewExport = []string{"bundle", "certificate", "dashboard", "keyring", "log-url", "nats-url", "output", "url", "web-url"}
+
+// exportAndPrint exports, and prints the files or the next steps. If adviseUpload is false, the caller uploads the page.
+func (a *app) exportAndPrint(ctx context.Context, options export.Options, to exportFlags, adviseUpload bool) error {
+	r, err := a.exportTrust(ctx, options)
+	if err != nil {
+		return a.explainEvidence(err, options.Bundle)
+	}
+	if r.Web != nil && to.output != "json" {
+		a.printWebSteps(to.dir, r, adviseUpload)
+		return nil
+	}
+	if err := a.printExported(to, filesDocument{Policy: r.Policy.Serial, Version: r.Version}, r.Files); err != nil {
+		return err
+	}
+	a.Donef("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
+	if r.Version != "" {
+		a.Hintf("the keyring packages have version %s; if that is new, build and publish them", r.Version)
+	}
+	a.hintUsers(r.Users)
+	return nil
+}
+
+// uploadPage uploads the installation page of an export.
+func (a *app) uploadPage(ctx context.Context, from exportFlags, to remote.Address) error {
+	page, err := export.ReadPage(from.dir)
+	if err != nil {
+		return err
+	}
+	result, err := installpage.Upload(ctx, page, to, from.force)
+	if err != nil {
+		return err
+	}
+	if result.HasOwnIndex {
+		a.Notef("your own index.html stays; link from it to install/index.html")
+	}
+	a.Donef("%s has the page of policy %d (%d uploaded, %d deleted); check it at %s/", to, page.Policy, result.Uploaded, result.Deleted, page.URL)
+	return nil
+}
+
 // printWebSteps says what to upload and what to commit. Only the lines for users go to standard output.
-func (a *app) printWebSteps(dir string, r *export.Exported) {
+func (a *app) printWebSteps(dir string, r *export.Exported, adviseUpload bool) {
 	web := r.Web
 	a.Donef("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
 	if !strings.HasPrefix(web.URL, "https://") {
@@ -172,8 +219,11 @@ func (a *app) printWebSteps(dir string, r *export.Exported) {
 			a.Hintf("%s has version %s; if that is new, build and publish it (docs/operate/trust-files.md#keyring-packages)", offer.Keyring, r.Version)
 		}
 	}
-	a.Hintf("upload the content of %s to %s/, but keep an index.html of your own; whoever can write there chooses the keys of new users",
-		filepath.Join(dir, export.WebDir), web.URL)
+	if adviseUpload {
+		a.Hintf("upload the content of %s to %s/, but keep an index.html of your own; whoever can write there chooses the keys of new users",
+			filepath.Join(dir, export.WebDir), web.URL)
+		a.Hintf("for a bucket or a Git branch, run this here, or on a machine with a copy of the directory: reprosign trust export --dir %s --remote REMOTE", shellPath(dir))
+	}
 	a.Notef("%s tells users to run as root:", web.Page)
 	for _, offer := range web.Offers {
 		if len(web.Offers) > 1 {

@@ -31,9 +31,23 @@ type version struct {
 	Revision int64       `json:"revision"` // at least the size of the certificates, which only grow
 }
 
+const versionTime = "20060102150405"
+
+// parseVersion is the inverse of [version.String].
+func parseVersion(text string) (version, error) {
+	var v version
+	var digits string
+	if _, err := fmt.Sscanf(text, "%d.%14s.%d", &v.Serial, &digits, &v.Revision); err != nil {
+		return version{}, err
+	}
+	signed, err := time.Parse(versionTime, digits)
+	v.Signed = attest.At(signed)
+	return v, err
+}
+
 // String implements fmt.Stringer.
 func (v version) String() string {
-	return fmt.Sprintf("%d.%s.%d", v.Serial, v.Signed.Time().UTC().Format("20060102150405"), v.Revision)
+	return fmt.Sprintf("%d.%s.%d", v.Serial, v.Signed.Time().UTC().Format(versionTime), v.Revision)
 }
 
 func (v version) after(other version) bool {

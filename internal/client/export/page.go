@@ -1,0 +1,174 @@
+package export
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+)
+
+const (
+	forwarderFile = "index.html"
+	maxPageFile   = evidence.MaxTrust // bytes; the trust file is the largest
+)
+
+var (
+	// pageFile matches the base names that an export gives to the files in installDir.
+	pageFile = regexp.MustCompile(`^(index\.html|trust\.json|RPM-GPG-KEY-.+|.+\.(asc|pgp|repo|sources))$`)
+	// forwarding matches the line of forward.html that leads to the installation page.
+	forwarding = regexp.MustCompile(`<meta http-equiv="refresh" content="0; url=[^"]*/install/index\.html">`)
+	// keysComment captures the [version] in a .sources file or in a key file for rpm.
+	keysComment = regexp.MustCompile(`(?m)^(?:#|Comment:) Keys: ([\d.]+)$`)
+)
+
+// Page is an installation page with its downloads.
+type Page struct {
+	URL    string // where the export expects the content of [WebDir]
+	Policy uint64 // the serial number of the newest policy in the page's trust file
+
+	files []File // named relative to [WebDir]
+}
+
+// ReadPage returns the installation page of the export in dir.
+func ReadPage(dir string) (*Page, error) {
+	m, err := readManifest(dir)
+	if err != nil {
+		return nil, err
+	}
+	if len(m.Site.Locations) == 0 || !slices.Contains(m.Files, WebDir+installDir+trustFile) {
+		return nil, failure.Advise(failure.Usagef("%s has no exported installation page", dir),
+			"on the server, run reprosign trust export with --url and the address of your repository")
+	}
+	p := &Page{URL: m.Site.web()}
+	for _, exported := range m.Files {
+		name, isWeb := strings.CutPrefix(exported, WebDir)
+		if !isWeb || !filepath.IsLocal(name) {
+			continue
+		}
+		if err := p.read(filepath.Join(dir, WebDir), name); err != nil {
+			return nil, failure.Advise(err, "export again, or copy the whole directory again")
+		}
+	}
+	return p, nil
+}
+
+// read adds the file with the given name below dir to p.
+func (p *Page) read(dir, name string) error {
+	data, err := userfile.ReadFile(filepath.Join(dir, name), maxPageFile)
+	if err != nil {
+		return err
+	}
+	p.files = append(p.files, File{name, data})
+	if name != installDir+trustFile {
+		return nil
+	}
+	trust, err := evidence.ParseTrust(data)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	newest, _, err := trust.Pinned()
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	p.Policy = newest.Serial
+	return nil
+}
+
+// CopyTo replaces the installation page in site, which is a copy of a web server's directory, and
+// deletes the downloads that p does not have. It leaves an index.html alone that no export wrote, and
+// reports whether there is such a file.
+//
+// Unless force is set, CopyTo changes nothing if the page in site is newer than p, or is not from an
+// export. An older page would give new users keys that have since been replaced or revoked.
+func (p *Page) CopyTo(site string, force bool) (hasOwnIndex bool, err error) {
+	served, err := listPageFiles(site)
+	if err != nil {
+		return false, err
+	}
+	if len(served) > 0 && !force {
+		if err := p.checkMayReplace(site, served); err != nil {
+			return false, err
+		}
+	}
+	root, err := openDirectory(site)
+	if err != nil {
+		return false, err
+	}
+	defer root.Close()
+	index, err := root.ReadFile(forwarderFile)
+	hasOwnIndex = !errors.Is(err, fs.ErrNotExist) && !forwarding.Match(index)
+	for _, name := range served {
+		if err := root.Remove(name); err != nil {
+			return false, err
+		}
+	}
+	for _, f := range p.files {
+		if f.Name == forwarderFile && hasOwnIndex {
+			continue
+		}
+		if err := f.write(root, true); err != nil {
+			return false, err
+		}
+	}
+	return hasOwnIndex, nil
+}
+
+// listPageFiles returns the files in the installDir of site that an export could have written.
+func listPageFiles(site string) (names []string, _ error) {
+	entries, err := os.ReadDir(filepath.Join(site, installDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, entry := range entries {
+		if !entry.IsDir() && pageFile.MatchString(entry.Name()) {
+			names = append(names, installDir+entry.Name())
+		}
+	}
+	return names, nil
+}
+
+// checkMayReplace returns an error unless the named files of site are an exported page that is no newer than p.
+func (p *Page) checkMayReplace(site string, names []string) error {
+	if !slices.Contains(names, installDir+trustFile) {
+		return failure.Advise(fmt.Errorf("the host has %s, which is not from reprosign trust export", names[0]),
+			"check the path in --remote; to replace such files in %s, pass --force", installDir)
+	}
+	var served Page
+	for _, name := range names {
+		if err := served.read(site, name); err != nil {
+			return failure.Advise(fmt.Errorf("reading the host's page: %w", err), "find out who has changed the page, and pass --force to replace it")
+		}
+	}
+	const exportAgain = "export again on the server, and upload that export; if the host's page is wrong, pass --force"
+	if served.Policy > p.Policy {
+		return failure.Advise(fmt.Errorf("the host's page has policy %d, and this export has only policy %d", served.Policy, p.Policy), exportAgain)
+	}
+	if theirs, ours := served.keysVersion(), p.keysVersion(); served.Policy == p.Policy && theirs.after(ours) {
+		return failure.Advise(fmt.Errorf("the host's page has version %v of the keys, and this export has only version %v", theirs, ours), exportAgain)
+	}
+	return nil
+}
+
+// keysVersion returns the highest version that a file of p states. It rises when a key is extended or
+// revoked. The files for pacman state no version.
+func (p *Page) keysVersion() version {
+	var highest version
+	for _, f := range p.files {
+		match := keysComment.FindSubmatch(f.Data)
+		if match == nil {
+			continue
+		}
+		if v, err := parseVersion(string(match[1])); err == nil && v.after(highest) {
+			highest = v
+		}
+	}
+	return highest
+}
