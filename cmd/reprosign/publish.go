@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/publisher/remote"
 )
 
 func (a *app) publishCommand() *cobra.Command {
@@ -17,13 +18,19 @@ func (a *app) publishCommand() *cobra.Command {
 	var prune time.Duration
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   "publish DIR [FILE…]",
+		Use:   "publish DIR|--remote REMOTE [FILE…]",
 		Short: "Publish packages in a signed repository for apt, dnf, zypper or pacman",
 		Long: `Add packages (.deb, .ddeb, .udeb, .rpm or .pkg.tar.*) and their signatures (FILE.sig) to the repository in DIR, and
 have its index signed. Clients see the new index only when it is signed, and all at once.
 
-The directory is created when you add a package; for an empty repository, create it yourself first. DIR may be a
-copy from an object store. The command prints what changes for clients, such as app: 1.0 -> 1.1 (amd64).
+The directory is created when you add a package; for an empty repository, create it yourself first. The command
+prints what changes for clients, such as app: 1.0 -> 1.1 (amd64).
+
+With --remote, the repository is in a bucket or in a Git branch, and all arguments are files. The command needs rclone
+or git. It continues the index that is served there, without the withdrawn packages, and downloads no old packages.
+It gets the signer's verdict on all indexes and uploads the new packages before it has anything signed. If an earlier
+job died after its index was signed, the command also lists the packages which that job has uploaded. Several jobs
+may run at the same time.
 
 Debs and rpms can share DIR, and each kind gets its own index. An rpm package gets the signature of its release on
 its way into DIR; your file stays as it is. A package that you have signed with another program keeps its signature.
@@ -34,9 +41,11 @@ pass --supersede.
 
 --restore brings a lost, outdated or damaged DIR back to what the last signed index lists, without the withdrawn
 packages. It downloads the missing files from the server. If the server does not have a file, nothing is signed:
-pass the file or a directory that contains it, or leave it out with --remove.
+pass the file or a directory that contains it, or leave it out with --remove. Anybody with a publisher's key can have
+an index signed, so the command first shows how that index differs from the index in DIR. It requires --yes if a field
+changes, if the newest version of a package disappears without an admin's signature, or if a pre-release comes in.
 
-By default, a new version replaces the old version in the index. For apt and rpm, --keep lists the newest versions of each
+In a directory, a new version by default replaces the old version in the index. For apt and rpm, --keep lists the newest versions of each
 package instead, so that users can choose a version; later runs remember the number. A file that leaves the index stays
 in DIR for clients that still have the old index. Lowering the newest version requires the admins; see
 reprosign rollback.
@@ -70,9 +79,17 @@ If the policy sets published_as for the index, use that value in place of SUITE 
 reprosign trust export --url writes a .repo file.`,
 		Example: `  reprosign publish /srv/apt hello_2.10-3_amd64.deb --suite stable --keep 5
   reprosign publish /srv/packages dist/*.deb dist/*.rpm
+  reprosign publish --remote store:packages/apt dist/*.deb dist/*.rpm --prune 7d
+  reprosign publish --remote 'git+https://github.com/example/hello#gh-pages:packages' dist/*.deb
   reprosign publish /srv/apt --remove hello_2.10-3_amd64.deb
   reprosign publish /srv/apt --restore`,
-		Args: cobra.MinimumNArgs(1),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("remote") {
+				return cobra.MinimumNArgs(1)(cmd, args)
+			}
+			_, err := remote.Parse(p.Remote)
+			return err
+		},
 		PreRun: func(cmd *cobra.Command, _ []string) {
 			if cmd.Flags().Changed("prune") {
 				p.Prune = &prune
@@ -85,8 +102,11 @@ reprosign trust export --url writes a .repo file.`,
 			}
 			defer c.Conn.Close()
 			defer a.watchHealth(ctx, c.Conn)()
-			p.Dir = args[0]
-			p.Add = args[1:]
+			p.Add = args
+			if p.Remote == "" {
+				p.Dir = args[0]
+				p.Add = args[1:]
+			}
 			p.Name = s.name
 			p.Confirm = a.asker(yes)
 			p.AcceptsLosses = yes
@@ -95,16 +115,21 @@ reprosign trust export --url writes a .repo file.`,
 				hasResult = true
 				return a.printIndex(result, output)
 			})
-			if !hasResult && err == nil {
-				a.Donef("%s lists these packages already; only the evidence for clients was updated, where necessary", args[0])
+			switch {
+			case hasResult || err != nil:
+			case p.Remote != "":
+				a.Donef("%s needs no new index; only the evidence for clients was updated, where necessary", p.Remote)
+			default:
+				a.Donef("%s lists these packages already; only the evidence for clients was updated, where necessary", p.Dir)
 			}
 			return err
 		}),
 	}
+	cmd.Flags().StringVar(&p.Remote, "remote", "", "`address` of the repository in place of DIR: a bucket of rclone as NAME:PATH, or a branch as git+URL#BRANCH:PATH")
 	cmd.Flags().StringArrayVar(&p.Remove, "remove", nil, "package file to remove; may be given several times")
 	cmd.Flags().StringArrayVar(&p.Fields, "field", nil, "NAME=VALUE for the Release file, such as Origin=Example; later runs keep it; may be given several times")
-	cmd.Flags().StringVar(&p.Keep, "keep", "", "list the newest `N` versions of each deb or rpm, or all; later runs remember it (1 in a new repository)")
-	cmd.Flags().BoolVar(&yes, "yes", false, "publish even if existing clients get no more updates, and do not ask at a terminal")
+	cmd.Flags().StringVar(&p.Keep, "keep", "", "list the newest `N` versions of each deb or rpm, or all; later runs remember it (in a new repository 1, or 5 with --remote)")
+	cmd.Flags().BoolVar(&yes, "yes", false, "accept the changes that need a confirmation, and do not ask at a terminal")
 	cmd.Flags().BoolVar(&p.Supersede, "supersede", false, "continue from DIR even if it lacks the last signed index, and undo the changes of that index")
 	cmd.Flags().BoolVar(&p.Restore, "restore", false, "first bring DIR back to what the last signed index lists, with files from the server")
 	durationFlag(cmd, &prune, "prune", 0, "delete package files that no index has listed for this long, such as 7d")

@@ -31,16 +31,22 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 		return nil, refusedf("%v is refused: %w", q.as, err)
 	}
 	var packages []File
+	var paths []string
 	for _, e := range entries {
 		if !isSigned[e.Text] {
 			packages = append(packages, File{RepositoryFile: bus.RepositoryFile{SHA256: e.Served, Size: e.Size}, Path: q.index.pathOf(e.File)})
+			paths = append(paths, e.File)
 		}
 	}
 	if len(packages)+len(q.index.files) > bus.MaxRepositoryFiles {
 		err := refusedf("%v is refused: it has %d packages that the last signed index lacks, and the signer cannot read so many at once", q.as, len(packages))
 		return nil, failure.Advise(err, "pass the packages to reprosign publish for a new directory, which adds them in several rounds")
 	}
-	return packages, nil
+	if q.publication == nil {
+		return packages, nil
+	}
+	// A served package is among them if the last signed index has dropped it, and was never uploaded.
+	return packages, q.publication.site.fetch(ctx, paths)
 }
 
 // lastSignedRPMs returns the entries of the last signed version of an index. A publication asks several times,

@@ -94,37 +94,45 @@ func (q *indexRequest) findAdded(file string) string {
 // findPackagesToRollBack returns the arguments with which reprosign rollback ends the refusals of a verdict:
 // NAME=VERSION for a withdrawn package, and the file for an older version. v may be nil.
 func (q *indexRequest) findPackagesToRollBack(v *bus.IndexVerdict) []string {
-	if v == nil || v.Refused == 0 {
-		return nil
-	}
-	withdrawn := map[string]bool{}
-	older := map[string]bool{}
-	for _, line := range v.Problems {
-		// A withdrawn file that is only about to be added has reached no client.
-		if file, found := reason.WithdrawnPackage(line); found && (q.base == nil || q.findAdded(file) == "") {
-			withdrawn[file] = true
-		}
-		if file, found := reason.OlderPackage(line); found {
-			older[file] = true
-		}
-	}
+	withdrawn, older := q.findRefusedEntries(v)
 	var packages []string
-	var olderEntries []repoindex.Entry
-	_ = q.index.Packages(func(e repoindex.Entry) error { // the verdict is complete without this
-		switch {
-		case e.Irregular != "": // its name must not become an argument
-		case withdrawn[rpmname.Abbreviate(e.File)]:
-			packages = append(packages, e.Name+"="+e.Version)
-		case older[rpmname.Abbreviate(e.File)]:
-			olderEntries = append(olderEntries, e)
-		}
-		return nil
-	})
-	for _, e := range q.index.withoutOutranked(olderEntries) {
+	for _, e := range withdrawn {
+		packages = append(packages, e.Name+"="+e.Version)
+	}
+	for _, e := range older {
 		packages = append(packages, q.nameOlderFile(e))
 	}
 	slices.Sort(packages)
 	return slices.Compact(packages)
+}
+
+// findRefusedEntries returns the entries that a verdict refuses as withdrawn, and as older versions. v may be nil.
+func (q *indexRequest) findRefusedEntries(v *bus.IndexVerdict) (withdrawn, older []repoindex.Entry) {
+	if v == nil || v.Refused == 0 {
+		return nil, nil
+	}
+	isWithdrawn := map[string]bool{}
+	isOlder := map[string]bool{}
+	for _, line := range v.Problems {
+		// A withdrawn file that is only about to be added has reached no client.
+		if file, found := reason.WithdrawnPackage(line); found && (q.base == nil || q.findAdded(file) == "") {
+			isWithdrawn[file] = true
+		}
+		if file, found := reason.OlderPackage(line); found {
+			isOlder[file] = true
+		}
+	}
+	_ = q.index.Packages(func(e repoindex.Entry) error { // the verdict is complete without this
+		switch {
+		case e.Irregular != "": // its name must not become an argument
+		case isWithdrawn[rpmname.Abbreviate(e.File)]:
+			withdrawn = append(withdrawn, e)
+		case isOlder[rpmname.Abbreviate(e.File)]:
+			older = append(older, e)
+		}
+		return nil
+	})
+	return withdrawn, q.index.withoutOutranked(older)
 }
 
 // withoutOutranked leaves out the entries beside which the index lists a higher version. Whoever adds such
@@ -149,7 +157,8 @@ func (q *indexRequest) nameOlderFile(e repoindex.Entry) string {
 	if q.publication != nil {
 		root = q.publication.Dir
 	}
-	if stored := filepath.Join(root, e.File); osfile.Exists(stored) {
+	isTemporary := q.publication != nil && q.publication.site.isRemote()
+	if stored := filepath.Join(root, e.File); !isTemporary && osfile.Exists(stored) {
 		return stored
 	}
 	return e.Name
@@ -158,6 +167,9 @@ func (q *indexRequest) nameOlderFile(e repoindex.Entry) string {
 func (q *indexRequest) adviseRollback(refusal error, packages []string) error {
 	if q.publication != nil && q.publication.IsRollback {
 		return refusal // A rollback is under way, and its caller knows the other packages that belong into the command.
+	}
+	if q.publication != nil && q.publication.site.isRemote() {
+		return refusal // The site advises one command for all indexes.
 	}
 	return failure.Advise(refusal, "if the newest published version is bad, an admin runs `%s`, which withdraws that version and goes back", q.rollbackCommand(packages...))
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/webfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
@@ -26,6 +27,8 @@ type IndexResult struct {
 	Changes []offer.Update
 	// ToRollBack are the refused packages that a rollback would fix, as arguments of reprosign rollback.
 	ToRollBack []string
+
+	older []repoindex.Entry // the packages that are refused because the index may not go back to their versions
 }
 
 func (q *indexRequest) result(ctx context.Context, v *bus.IndexVerdict) *IndexResult {
@@ -34,7 +37,11 @@ func (q *indexRequest) result(ctx context.Context, v *bus.IndexVerdict) *IndexRe
 		q.index.explainRelations(v.Problems)
 		q.index.explainRelations(v.Uncovered)
 	}
-	return &IndexResult{IndexName: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v, ToRollBack: q.findPackagesToRollBack(v)}
+	_, older := q.findRefusedEntries(v)
+	return &IndexResult{
+		IndexName: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v,
+		ToRollBack: q.findPackagesToRollBack(v), older: older,
+	}
 }
 
 // resultOfRefusal returns a result without a verdict if err is a refusal, and otherwise nil.

@@ -14,7 +14,10 @@ import (
 
 // Publication is a change to a repository that [repository] manages.
 type Publication struct {
-	Dir         string
+	Dir string
+	// Remote, if set, is the address of a bucket or a Git branch that has the repository in place of Dir.
+	Remote string
+
 	Add, Remove []string // package files
 	Name        IndexName
 	Fields      []string // of a Release file, as NAME=VALUE
@@ -38,8 +41,11 @@ type Publication struct {
 	// AcceptsLosses allows an index that cuts existing clients off, such as an index without their component.
 	AcceptsLosses bool
 
+	site   *Site          // nil unless a [Site] makes the change
 	copies []string       // the directories of Add
 	fields []deb822.Field // from Fields and Keep
+
+	otherArguments []string // the files and flags that concern only the repository's other index, for hints
 
 	reviewed attest.Digest // the request of the last signed index that [reviewRestores] has seen
 
@@ -69,6 +75,9 @@ func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, erro
 // PublishAll is [Client.Publish] for each index that a publication concerns, because a directory can serve
 // both debs and rpms. It passes each result to report, and stops at the first error. An index with more new
 // rpm packages than the signer reads at once is published in several rounds, each with a result.
+//
+// With a remote, PublishAll continues the indexes that the remote serves, as [continuation] describes. It
+// gets the signer's verdict on all indexes and uploads the new packages before it has any index signed.
 func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*IndexResult) error) error {
 	if p.Prune != nil && *p.Prune < 0 {
 		return failure.Usagef("--prune is negative; pass the time for which unlisted files are kept, such as 7d")
@@ -78,6 +87,9 @@ func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*Ind
 	}
 	if p.Restore {
 		p = p.separateCopies()
+	}
+	if p.Remote != "" {
+		return c.publishOnRemote(ctx, p, report)
 	}
 	runs, err := c.planRuns(p)
 	if err != nil {
@@ -117,7 +129,9 @@ func (run *publishRun) publishOnce(ctx context.Context) (*IndexResult, error) {
 			return nil, err
 		}
 	}
-	webfile.RepairTop(p.Dir, run.Progress.Warnf)
+	if !p.site.isRemote() {
+		webfile.RepairTop(p.Dir, run.Progress.Warnf)
+	}
 	result, err := run.makeRoomAndPublish(ctx)
 	run.warnOfContradicted(ctx, p.Add, result)
 	return run.withChanges(result), err

@@ -123,6 +123,9 @@ func (a *attachment) prepare(ctx context.Context, given string) (string, error) 
 	if !evidence.IsShort(chosen.Data) {
 		a.signedLong = append(a.signedLong, chosen.fileName)
 	}
+	if stored, err := a.findStored(ctx, scanned.Path, chosen); err != nil || stored != "" {
+		return stored, err
+	}
 	if chosen.Certificate == scanned.Path.Certificate && chosen.fileName == filepath.Base(given) {
 		return given, nil
 	}
@@ -165,6 +168,26 @@ func (a *attachment) findListed(given string, scanned *rpmfile.Scanned) (string,
 	stored := filepath.Join(a.request.Dir, filepath.FromSlash(e.File))
 	isIntact, _ := fileMatches(stored, bus.RepositoryFile{SHA256: e.Served, Size: e.Size})
 	return stored, isIntact
+}
+
+// findStored returns the repository's file of a package with a signature by the same key as chosen, or "".
+// A release that a restore has lost gets other signatures when it is submitted again, but its path in the
+// repository must keep its bytes. The signer verifies the file's signature.
+func (a *attachment) findStored(ctx context.Context, at rpmname.Path, chosen headerSignature) (string, error) {
+	at.Certificate = chosen.Certificate
+	at.FileName = chosen.fileName
+	if _, isListed := a.listed[at.Built]; isListed {
+		return "", nil // The stored file is damaged, or has the signature of another key.
+	}
+	if err := a.request.site.fetch(ctx, []string{at.String()}); err != nil {
+		return "", err
+	}
+	stored := filepath.Join(a.request.Dir, filepath.FromSlash(at.String()))
+	p, err := a.target.ReadPackage(stored)
+	if err != nil || p.Entry.File != at.String() {
+		return "", nil //nolint:nilerr // The file is missing or damaged.
+	}
+	return stored, nil
 }
 
 // headerSignature is a verified signature over the header of a built package.

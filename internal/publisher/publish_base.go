@@ -40,6 +40,9 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 	if b.request.Restore {
 		return false, b.findRestorePoint(ctx)
 	}
+	if b.continuation != nil {
+		return b.beginFromServed()
+	}
 	supersedes, err = b.check(ctx, b.request.Supersede)
 	if err != nil || osfile.Exists(b.path) {
 		return supersedes, err
@@ -52,11 +55,13 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 	return supersedes, nil
 }
 
-// listAhead begins to read which files the index before the next one lists, as far as they are known.
-// Call await before that index is replaced.
+// listAhead begins to read which files clients get before the next index, as far as they are known. The
+// directory's index counts for more than the last signed index, which may never have been uploaded.
+// Call await before the directory's index is replaced.
 func (b *base) listAhead(m *move) (await func() []repoindex.Entry) {
-	last, path := b.last, b.path
-	if last == nil && b.signedRPMs != nil {
+	path := b.path
+	last := b.lastIfUnknownToDirectory()
+	if b.signedRPMs != nil { // Its entries have been read already.
 		if isSame, _ := fileMatches(path, repositoryFile(b.signedRPMs.content)); isSame {
 			last = b.signedRPMs
 		}
@@ -73,6 +78,15 @@ func (b *base) listAhead(m *move) (await func() []repoindex.Entry) {
 	})
 	go await()
 	return await
+}
+
+// lastIfUnknownToDirectory returns the last signed index if a directory has no index of its own, because
+// clients may then get that index from elsewhere. Otherwise, and always for a remote, it returns nil.
+func (b *base) lastIfUnknownToDirectory() *SignedIndex {
+	if osfile.Exists(b.path) || b.request.site.isRemote() {
+		return nil
+	}
+	return b.last
 }
 
 // check refuses a run that would undo what the last signed index has published. supersede allows that
@@ -120,7 +134,7 @@ func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 	x, err := ReadIndex(b.path)
 	if err != nil {
 		// The error is not wrapped, because its advice is for those who write an index themselves.
-		return b.adviseRepair(fmt.Errorf("%s: %w: %s", b.request.Dir, repository.ErrDamaged, err.Error()))
+		return b.adviseRepair(fmt.Errorf("%s: %w: %s", b.request.place(), repository.ErrDamaged, err.Error()))
 	}
 	files := filesDatabaseOf(x)
 	if x.stored.SHA256 == last.SHA256 || files != nil && files.stored.SHA256 == last.SHA256 && listSamePackages(x, files) {
@@ -157,7 +171,7 @@ func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 }
 
 func (b *base) stalef(format string, args ...any) error {
-	return refusedf("%s %w: %s", b.request.Dir, ErrStale, fmt.Sprintf(format, args...))
+	return refusedf("%s %w: %s", b.request.place(), ErrStale, fmt.Sprintf(format, args...))
 }
 
 // listSamePackages reports whether a database agrees with its files database. A database that was cut
@@ -239,7 +253,7 @@ func (q *indexRequest) submitContinuing(ctx context.Context, publisher string, s
 	s.Continues = nil
 	reply, err := q.Conn.SubmitIndex(ctx, publisher, s)
 	if err == nil && len(reply.Missing) == 0 {
-		q.Progress.Warnf("the coordinator is older than this program, and does not check that %s has the last signed index", q.publication.Dir)
+		q.Progress.Warnf("the coordinator is older than this program, and does not check that %s has the last signed index", q.publication.place())
 	}
 	return reply, err
 }

@@ -17,7 +17,7 @@ func (run *publishRun) compareAhead(before []repoindex.Entry, x *Index) (await f
 		if err != nil {
 			return offer.Difference{}, err
 		}
-		twin := run.twinIn(x.path)
+		twin := twinIn(run.format.Name, x.path)
 		return offer.Between(run.format, withTwinAsMain(before, twin), withTwinAsMain(after, twin)), nil
 	})
 	go func() { _, _ = await() }() // The next call gets the result.

@@ -11,7 +11,6 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
@@ -46,7 +45,7 @@ func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, er
 // inheritedFields returns the fields of the last signed Release file for a new repository. Without
 // the same Origin and Label, apt would stop updating on the machines of existing clients.
 func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
-	if b.last == nil || b.request.Restore || osfile.Exists(b.path) || !b.format.ManyVersions {
+	if b.lastIfUnknownToDirectory() == nil || b.request.Restore || !b.format.ManyVersions {
 		return nil
 	}
 	fields, err := repository.ParseFields(b.last.content)
@@ -81,8 +80,8 @@ func (b *base) confirmReleaseInfo(ctx context.Context, before, next *repoindex.R
 
 // readServedRelease returns the Release file that clients have, or nil if there is none.
 func (b *base) readServedRelease() *repoindex.Release {
-	if b.last != nil {
-		release, _ := repoindex.ParseRelease(b.last.content) // The download has parsed it already.
+	if last := b.lastIfUnknownToDirectory(); last != nil {
+		release, _ := repoindex.ParseRelease(last.content) // The download has parsed it already.
 		return release
 	}
 	release, _ := readRelease(b.path) // A new repository has none.

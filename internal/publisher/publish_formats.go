@@ -16,6 +16,15 @@ import (
 
 // planRuns returns a run for each index that a publication concerns, with the files of that index.
 func (c *Client) planRuns(p Publication) ([]*publishRun, error) {
+	targets, err := c.chooseTargets(p)
+	if err != nil {
+		return nil, err
+	}
+	return c.newRuns(p, targets)
+}
+
+// chooseTargets returns the indexes that a publication concerns.
+func (c *Client) chooseTargets(p Publication) ([]IndexTarget, error) {
 	formats, err := p.formats()
 	if err != nil {
 		return nil, err
@@ -29,31 +38,52 @@ func (c *Client) planRuns(p Publication) ([]*publishRun, error) {
 	if len(formats) > 1 {
 		formats = c.keepFormatsWithIndex(p, formats)
 	}
+	var targets []IndexTarget
+	for _, format := range formats {
+		t, err := c.chooseTarget(p, format)
+		if err != nil {
+			return nil, err
+		}
+		targets = append(targets, t)
+	}
+	return targets, nil
+}
+
+// chooseTarget returns the index of a format. If the format is empty, the policy must allow only one index.
+func (c *Client) chooseTarget(p Publication, format policy.IndexFormat) (IndexTarget, error) {
+	all, err := c.allowed(format, p.Name)
+	if err != nil {
+		return IndexTarget{}, err
+	}
+	return all.prefer(func(t IndexTarget) bool { return t.isIn(p.Dir) }).one(p.place())
+}
+
+// newRuns returns a run for each of the indexes of one repository.
+func (c *Client) newRuns(p Publication, targets []IndexTarget) ([]*publishRun, error) {
 	var runs []*publishRun
-	for _, name := range formats {
+	for _, t := range targets {
 		part := p
-		if len(formats) > 1 && name != policy.IndexApt {
+		if len(targets) > 1 && t.Index.Format != policy.IndexApt {
 			part.Fields = nil
 		}
-		run, err := c.planRun(part, name)
+		run, err := c.newRun(part, t)
 		if err != nil {
 			return nil, err
 		}
 		runs = append(runs, run)
 	}
+	for _, run := range runs {
+		for _, other := range runs {
+			if other != run {
+				run.request.otherArguments = append(run.request.otherArguments, other.request.ownArguments()...)
+			}
+		}
+	}
 	return runs, nil
 }
 
-// planRun chooses the index of a format. If the format is empty, the policy must allow only one index.
-func (c *Client) planRun(p Publication, name policy.IndexFormat) (*publishRun, error) {
-	all, err := c.allowed(name, p.Name)
-	if err != nil {
-		return nil, err
-	}
-	t, err := all.prefer(func(t IndexTarget) bool { return t.isIn(p.Dir) }).one(p.Dir)
-	if err != nil {
-		return nil, err
-	}
+// newRun returns the run for index t, with those files of p that are for its format.
+func (c *Client) newRun(p Publication, t IndexTarget) (*publishRun, error) {
 	format, err := indexformat.Lookup(t.Index.Format)
 	if err != nil {
 		return nil, err
@@ -153,13 +183,20 @@ func checkIsPackage(file string) error {
 // prepareFiles makes the packages of a run ready to be added. With several runs it also checks them, which a
 // single run does when it adds them.
 func (run *publishRun) prepareFiles(ctx context.Context, scratch *scratchDirectory, isOneOfSeveral bool) error {
+	var err error
 	if run.format.SignerReadsPackages {
-		return run.attachSignatures(ctx, scratch)
+		err = run.attachSignatures(ctx, scratch)
+	} else if isOneOfSeveral {
+		err = checkPackages(run.request.Add)
 	}
-	if !isOneOfSeveral {
-		return nil
+	if err != nil {
+		return err
 	}
-	for _, file := range run.request.Add {
+	return run.fetchNamesakes(ctx)
+}
+
+func checkPackages(files []string) error {
+	for _, file := range files {
 		if err := repository.CheckPackage(file); err != nil {
 			return fmt.Errorf("adding %s: %w", file, err)
 		}

@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/repoindex"
@@ -67,7 +68,7 @@ func (run *publishRun) warnOfOlderGiven(listed []repoindex.Entry) {
 			return !run.format.ServesAllOf(e.Architecture, file.Architecture) || run.format.CompareVersions(file.Version, e.Version) >= 0
 		}
 		if files := given[e.Name]; len(files) > 0 && !slices.ContainsFunc(files, isChosenOverEntry) {
-			run.warnOfOutranked(files[0].Path, e.Name, e.Version)
+			run.warnOfOutranked(cmp.Or(run.request.originals[files[0].Path], files[0].Path), e.Name, e.Version)
 			delete(given, e.Name)
 		}
 	}

@@ -35,6 +35,10 @@ func (run *publishRun) findMove() (*move, error) {
 		return nil, err
 	}
 	foreign := fmt.Errorf("%s was not created by this program", old.Dir)
+	if run.request.site.isRemote() {
+		err := fmt.Errorf("dists/%s in %s was not created by this program", run.target.publishedAs(run.format), run.request.Remote)
+		return nil, failure.Advise(err, "to replace that index once, download the repository with object-store, publish in the directory, and upload it (docs/guides/move-a-repository.md)")
+	}
 	if !old.HasOneComponent() {
 		err := fmt.Errorf("%w, and publish cannot keep its components %.200q apart", foreign, strings.Join(old.Components, " "))
 		return nil, failure.Advise(err, keepYourTool)
@@ -55,7 +59,7 @@ func (run *publishRun) warnOfUnseenIndex(b *base) {
 		return
 	}
 	run.Progress.Warnf("%s has packages of another tool, but no dists/%s/Release to compare with. That tool's clients get these updates only if the name, "+
-		"Components, Codename, Origin and Label stay the same; --field sets the fields", run.request.Dir, run.target.publishedAs(run.format))
+		"Components, Codename, Origin and Label stay the same; --field sets the fields", run.request.place(), run.target.publishedAs(run.format))
 }
 
 // advise adds to a refusal the command that does what the person has asked for, and keeps all that publish can keep.

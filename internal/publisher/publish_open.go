@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -65,7 +64,7 @@ func (run *publishRun) errOtherOwner(name string, owner IndexName) error {
 	if name != repository.Repodata {
 		advice += ", or have the admins change published_as for one of them"
 	}
-	return failure.Advise(failure.Usagef("%s in %s is %v, not %v", name, run.request.Dir, owner, run.target.Name()), "%s", advice)
+	return failure.Advise(failure.Usagef("%s in %s is %v, not %v", name, run.request.place(), owner, run.target.Name()), "%s", advice)
 }
 
 // ownerOf returns the index of the policy as which a repository was signed; zero if unknown.
@@ -79,10 +78,32 @@ func ownerOf(found repository.Found, format *indexformat.Format) IndexName {
 
 // isIn reports whether a directory has a repository that was signed as this index.
 func (t IndexTarget) isIn(dir string) bool {
+	_, isThere := t.findIn(dir)
+	return isThere
+}
+
+// findIn returns the repository in dir that was signed as this index, preferably under its current name.
+func (t IndexTarget) findIn(dir string) (own repository.Found, isThere bool) {
 	format, err := indexformat.Lookup(t.Index.Format)
-	return err == nil && slices.ContainsFunc(repository.Find(dir, format.Name), func(found repository.Found) bool {
-		return ownerOf(found, format) == t.Name()
-	})
+	if err != nil {
+		return own, false
+	}
+	for _, found := range repository.Find(dir, format.Name) {
+		if ownerOf(found, format) == t.Name() && (!isThere || found.Name == t.publishedAs(format)) {
+			own = found
+			isThere = true
+		}
+	}
+	return own, isThere
+}
+
+// poolFilesIn returns the paths of the index's packages in dir, whether or not they are listed.
+func (t IndexTarget) poolFilesIn(dir string) []string {
+	format, err := indexformat.Lookup(t.Index.Format)
+	if err != nil {
+		return nil
+	}
+	return repository.PoolFiles(dir, format.Name, t.publishedAs(format))
 }
 
 // isPublishedAs reports whether the policy still has an index, and under this name.
@@ -102,7 +123,7 @@ func (c *Client) isPublishedAs(n IndexName, name string) bool {
 // openNamed waits until no other process has the repository, and finishes what is pending.
 func (run *publishRun) openNamed(ctx context.Context, name string) (r *repository.Repository, result *IndexResult, err error) {
 	open := repository.Open
-	if run.request.Restore {
+	if run.request.Restore || run.request.site.isRemote() { // An interrupted upload can leave parts of an index.
 		open = repository.OpenToRestore
 	}
 	err = run.awaitLock(ctx, name, func() (err error) {

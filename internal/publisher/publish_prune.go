@@ -56,7 +56,7 @@ func (run *publishRun) makeRoom(ctx context.Context) (err error) {
 	p := run.request
 	name := run.target.publishedAs(run.format)
 	isOwn := func(f repository.Found) bool { return f.Name == name && ownerOf(f, run.format) == run.target.Name() }
-	if p.Prune == nil || !slices.ContainsFunc(repository.Find(p.Dir, run.format.Name), isOwn) {
+	if p.Prune == nil || p.site.isRemote() || !slices.ContainsFunc(repository.Find(p.Dir, run.format.Name), isOwn) {
 		return nil
 	}
 	var room *repository.Room

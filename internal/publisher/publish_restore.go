@@ -24,38 +24,6 @@ import (
 // rebuilder that is gone must not keep the user from learning which files are missing.
 const restorePatience = 30 * time.Second
 
-// restoreCommand returns the command line of a publication, with --restore.
-func (c *Client) restoreCommand(p Publication) string {
-	p.Restore = true
-	p.Supersede = false
-	return c.publishCommand(p)
-}
-
-// publishCommand returns the command line of a publication, with more arguments at its end.
-func (c *Client) publishCommand(p Publication, more ...string) string {
-	if p.given != nil {
-		p.Add = p.given
-	}
-	args := slices.Concat([]string{"publish", p.Dir}, p.Add, p.copies)
-	if p.Restore {
-		args = append(args, "--restore")
-	}
-	if p.Supersede {
-		args = append(args, "--supersede")
-	}
-	args = append(args, p.Name.Flags()...)
-	for _, field := range p.Fields {
-		args = append(args, "--field", field)
-	}
-	if p.Keep != "" {
-		args = append(args, "--keep", p.Keep)
-	}
-	for _, file := range p.Remove {
-		args = append(args, "--remove", file)
-	}
-	return c.Invocation.Here(append(args, more...)...)
-}
-
 // adviseRepair adds the command that ends an error about a damaged index.
 func (run *publishRun) adviseRepair(err error) error {
 	return failure.Advise(err, "restore the index from the server: %s", run.restoreCommand(run.request))

@@ -11,10 +11,9 @@ import (
 // The advice that is added last is printed first.
 func adviseAfterReview(refusal error, runs []*publishRun, suspect []*restoreReview) error {
 	run := runs[0]
-	whole := joinRequests(runs)
-	refusal = failure.Advise(refusal, "to accept these changes: %s", run.publishCommand(whole, "--yes"))
+	refusal = failure.Advise(refusal, "to accept these changes: %s", run.publishCommand(run.request, "--yes"))
 	if slices.ContainsFunc(suspect, (*restoreReview).canSupersede) {
-		refusal = run.adviseSupersede(refusal, whole)
+		refusal = run.adviseSupersede(refusal, run.request)
 	}
 	// One rollback covers all indexes of the suite, and one lift covers all files of a release.
 	for _, r := range suspect {
@@ -32,22 +31,6 @@ func adviseAfterReview(refusal error, runs []*publishRun, suspect []*restoreRevi
 		}
 	}
 	return failure.Advise(refusal, "%s", suspectTheft)
-}
-
-// joinRequests returns the publication from which the runs were planned.
-func joinRequests(runs []*publishRun) Publication {
-	whole := runs[0].request
-	whole.Add, whole.given, whole.Remove, whole.Fields = nil, nil, nil, nil
-	for _, run := range runs {
-		p := run.request
-		if p.given != nil {
-			p.Add = p.given
-		}
-		whole.Add = append(whole.Add, p.Add...)
-		whole.Remove = append(whole.Remove, p.Remove...)
-		whole.Fields = append(whole.Fields, p.Fields...)
-	}
-	return whole
 }
 
 // canSupersede reports whether continuing the directory's index would avoid one of the concerns.

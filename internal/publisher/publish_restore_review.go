@@ -17,9 +17,6 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// place names the repository in messages.
-func (p Publication) place() string { return p.Dir }
-
 // restoreReview is the comparison of one run's last signed index with the index in its directory.
 type restoreReview struct {
 	restoreComparison

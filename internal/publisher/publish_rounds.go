@@ -25,7 +25,7 @@ func (run *publishRun) publishInRounds(ctx context.Context, report func(*IndexRe
 		return err
 	}
 	for i, files := range rounds {
-		round := &publishRun{Client: run.Client, request: run.request.forRound(i, files), target: run.target, format: run.format}
+		round := run.newRound(i, files)
 		if len(rounds) > 1 {
 			run.Progress.Notef("round %d of %d adds %s, because the signer reads only some packages at once", i+1, len(rounds), words.Count(len(files), "package"))
 		}
@@ -38,6 +38,15 @@ func (run *publishRun) publishInRounds(ctx context.Context, report func(*IndexRe
 		}
 	}
 	return nil
+}
+
+// newRound returns the run for round i, counted from 0, which adds files.
+func (run *publishRun) newRound(i int, files []string) *publishRun {
+	round := &publishRun{Client: run.Client, request: run.request.forRound(i, files), target: run.target, format: run.format}
+	if i == 0 {
+		round.continuation = run.continuation
+	}
+	return round
 }
 
 // forRound leaves to the first round all that is to happen only once.

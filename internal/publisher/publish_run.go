@@ -40,6 +40,9 @@ type publishRun struct {
 	target  IndexTarget
 	format  *indexformat.Format
 
+	continuation *continuation // nil for a directory, and after the first round
+	needsIndex   bool          // the check has found that the index changes
+
 	isListed map[string]bool                    // the rpm packages of request.Add that the last signed index has already
 	verified map[attest.Digest]*evidence.Report // see [publishRun.verifyOnce]
 
@@ -74,7 +77,19 @@ func (run *publishRun) checkMayCreate(ctx context.Context) error {
 }
 
 // publish does all the work for which the repository must be locked.
-func (run *publishRun) publish(ctx context.Context, served *evidencedir.Writer) (result *IndexResult, err error) {
+func (run *publishRun) publish(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
+	return run.withRepository(ctx, served, func(ctx context.Context, start *startingPoint) (*IndexResult, error) {
+		result, err := run.attemptUntilDateFits(ctx, start)
+		if err != nil {
+			return result, err
+		}
+		// Only now is the published index the last signed index.
+		return result, run.prune()
+	})
+}
+
+// withRepository opens the repository, finds the starting point, and calls work.
+func (run *publishRun) withRepository(ctx context.Context, served *evidencedir.Writer, work func(context.Context, *startingPoint) (*IndexResult, error)) (_ *IndexResult, err error) {
 	run.served = served
 	run.repo, run.resumed, err = run.open(ctx)
 	if err != nil {
@@ -90,12 +105,7 @@ func (run *publishRun) publish(ctx context.Context, served *evidencedir.Writer) 
 	if err := run.reviewGiven(start); err != nil {
 		return nil, err
 	}
-	result, err = run.attemptUntilDateFits(ctx, start)
-	if err != nil {
-		return result, err
-	}
-	// Only now is the published index the last signed index.
-	return result, run.prune()
+	return work(ctx, start)
 }
 
 func (run *publishRun) findStartingPoint(ctx context.Context) (*startingPoint, error) {
@@ -121,8 +131,7 @@ func (run *publishRun) attemptUntilDateFits(ctx context.Context, start *starting
 	for redates := 0; ; redates++ {
 		isFirst := redates == 0
 		result, err := run.attempt(ctx, start, isFirst)
-		needsLaterDate := errors.Is(err, ErrRefused) && reason.OfError(err) == bus.CodeLaterDate
-		if !needsLaterDate || redates == maxRedates {
+		if !needsLaterDate(err) || redates == maxRedates {
 			return result, err
 		}
 		if isFirst {
@@ -131,27 +140,22 @@ func (run *publishRun) attemptUntilDateFits(ctx context.Context, start *starting
 	}
 }
 
+func needsLaterDate(err error) bool {
+	return errors.Is(err, ErrRefused) && reason.OfError(err) == bus.CodeLaterDate
+}
+
 // attempt writes the next index, has it signed, and publishes it.
 func (run *publishRun) attempt(ctx context.Context, start *startingPoint, isFirst bool) (*IndexResult, error) {
-	if err := run.resetTo(ctx, start); err != nil {
-		return nil, err
-	}
-	path, err := run.writeIndex(ctx)
+	x, err := run.writeNext(ctx, start, isFirst)
 	if err != nil {
 		return nil, err
 	}
 	before := start.awaitListed()
-	if path == "" {
+	if x == nil {
 		run.warnOfOlderGiven(before)
 		return run.keepPublished(ctx)
 	}
-	if isFirst {
-		if err := start.base.checkClients(ctx, path, start.move); err != nil {
-			return nil, err
-		}
-	}
-	x, err := readWritten(run.repo, path)
-	if err != nil {
+	if err := run.uploadPackages(ctx); err != nil {
 		return nil, err
 	}
 	awaitDifference := run.compareAhead(before, x)
@@ -160,8 +164,42 @@ func (run *publishRun) attempt(ctx context.Context, start *startingPoint, isFirs
 		return result, err
 	}
 	run.recordChanges(awaitDifference)
-	result.Left = listedOf(before).leftOut(x, run.repo.Current(), run.Progress.Warnf)
+	result.Left = start.base.findLeft(before, x)
 	return result, nil
+}
+
+// writeNext writes the next index, and returns nil if none is needed. In the first attempt, it also
+// checks what the index means for existing clients.
+func (run *publishRun) writeNext(ctx context.Context, start *startingPoint, isFirst bool) (*Index, error) {
+	if err := run.resetTo(ctx, start); err != nil {
+		return nil, err
+	}
+	path, err := run.writeIndex(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := run.stagePackages(); err != nil || path == "" {
+		return nil, err
+	}
+	if isFirst {
+		if err := start.base.checkClients(ctx, path, start.move); err != nil {
+			return nil, err
+		}
+	}
+	return readWritten(run.repo, path)
+}
+
+// findLeft returns the files that the published index x has taken out of the repository. before is what
+// clients got until then.
+func (b *base) findLeft(before []repoindex.Entry, x *Index) []string {
+	warn := b.Progress.Warnf
+	switch {
+	case b.request.site.isRemote():
+		warn = func(string, ...any) {} // The run has named the files that it does not carry over.
+	case b.last != nil:
+		before = b.last.Packages // Another copy of the directory may have served them.
+	}
+	return listedOf(before).leftOut(x, b.repo.Current(), warn)
 }
 
 // resetTo gives the next index the packages and the fields to which the run applies its changes.
@@ -182,7 +220,10 @@ func (run *publishRun) resetTo(ctx context.Context, start *startingPoint) error 
 	for _, f := range start.fields {
 		run.repo.SetField(f)
 	}
-	return nil
+	if run.continuation == nil || run.request.Restore {
+		return nil
+	}
+	return run.continueServed()
 }
 
 // keepPublished ends a run that needs no new index.
@@ -224,8 +265,11 @@ func (run *publishRun) checkPublished(ctx context.Context) (*IndexResult, error)
 }
 
 func (run *publishRun) signAndPublish(ctx context.Context, x *Index, continued *base) (*IndexResult, error) {
-	q, err := run.storePending(x)
+	q, err := run.newReadableRequest(x)
 	if err != nil {
+		return nil, err
+	}
+	if err := run.repo.Keep(q.submission.Request.Payload); err != nil {
 		return nil, err
 	}
 	q.base = continued
@@ -253,17 +297,12 @@ func (run *publishRun) newRequest(x *Index, as IndexName) (*indexRequest, error)
 	return q, nil
 }
 
-// storePending makes the request for a written index, unless the signer could not read it, and stores
-// both in the repository.
-func (run *publishRun) storePending(x *Index) (*indexRequest, error) {
+// newReadableRequest returns the request for a written index, unless the signer could not read it.
+func (run *publishRun) newReadableRequest(x *Index) (*indexRequest, error) {
 	if _, err := x.read(); err != nil {
 		return nil, failure.Advise(refusedf("the signer could not read the new index, so nothing is changed: %w", err), "leave out the package, or split the repository if it is too large")
 	}
-	q, err := run.newRequest(x, run.target.Name())
-	if err != nil {
-		return nil, err
-	}
-	return q, run.repo.Keep(q.submission.Request.Payload)
+	return run.newRequest(x, run.target.Name())
 }
 
 // finish has the pending index signed and publishes it, or discards it if it is refused. After
@@ -279,7 +318,7 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 	})
 	repairing.Wait()
 	if err == nil {
-		result.Written = []string{q.publication.Dir}
+		result.Written = []string{q.publication.place()}
 		return result, r.Publish()
 	}
 	if result != nil {

@@ -94,7 +94,7 @@ func (c *Client) updateSignature(ctx context.Context, e repoindex.Entry, named [
 	var failed error
 	best := firstBy(named, packets)
 	if best == nil {
-		best, failed = c.downloadSignature(ctx, e, named, find(e.File))
+		best, failed = c.downloadSignature(ctx, e, named)
 	}
 	if best == nil {
 		best = packets[len(packets)-1]
@@ -138,9 +138,9 @@ func firstBy(fingerprints []string, packets [][]byte) []byte {
 	return nil
 }
 
-// downloadSignature returns a verified signature over the package at a path by one of the named
+// downloadSignature returns a verified signature over a package by one of the named
 // certificates, or [errRetired].
-func (c *Client) downloadSignature(ctx context.Context, e repoindex.Entry, named []string, path string) ([]byte, error) {
+func (c *Client) downloadSignature(ctx context.Context, e repoindex.Entry, named []string) ([]byte, error) {
 	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Artifact: e.SHA256})
 	if bus.KindOf(err) == bus.KindNotFound || err == nil && reply.Release == nil {
 		return nil, errRetired
@@ -160,7 +160,7 @@ func (c *Client) downloadSignature(ctx context.Context, e repoindex.Entry, named
 	if best == nil {
 		return nil, errRetired
 	}
-	_, data, err := c.verifyRelease(ctx, query.Target{File: path}, reply.Release)
+	_, data, err := c.verifyRelease(ctx, query.Target{Digest: e.SHA256}, reply.Release)
 	if err != nil {
 		return nil, err
 	}

@@ -17,8 +17,8 @@ import (
 func (x *SignedIndex) TwinOfMain() string { return repository.TwinOfMain(x.content) }
 
 // twinIn returns the twin in the index at a path, or "".
-func (run *publishRun) twinIn(index string) string {
-	if run.format.Name != policy.IndexApt {
+func twinIn(format policy.IndexFormat, index string) string {
+	if format != policy.IndexApt {
 		return ""
 	}
 	content, _ := os.ReadFile(index) // Whoever reads the entries reports the error.

@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/retry"
@@ -27,10 +30,9 @@ func (run *publishRun) writeIndex(ctx context.Context) (string, error) {
 			return "", err
 		}
 	}
-	if missing := run.repo.Missing(); len(missing) > 0 {
-		run.Progress.Warnf("the index lists %s that %s does not contain, or contains with a different size: %s. Clients cannot install such a file; "+
-			"get it back from the server with `%s`, or take it out with --remove",
-			words.Count(len(missing), "file"), run.request.Dir, firstOf(missing), run.restoreCommand(Publication{Dir: run.request.Dir, Name: run.request.Name}))
+	run.warnOfMissingFiles()
+	if err := run.request.site.fetch(ctx, run.repo.NeededByWrite()); err != nil {
+		return "", err
 	}
 	if run.needsSignature(run.repo.Current()) {
 		run.repo.Renew()
@@ -50,13 +52,30 @@ func (run *publishRun) writeIndex(ctx context.Context) (string, error) {
 	return path, run.UpdatePackageSignatures(ctx, x, run.repo.Path)
 }
 
+func (run *publishRun) warnOfMissingFiles() {
+	p := run.request
+	missing := slices.DeleteFunc(run.repo.Missing(), p.site.isStandIn)
+	if len(missing) == 0 {
+		return
+	}
+	run.Progress.Warnf("the index lists %s that %s does not contain, or contains with a different size: %s. Clients cannot install such a file; "+
+		"get it back from the server with `%s`, or take it out with --remove",
+		words.Count(len(missing), "file"), p.place(), firstOf(missing), run.restoreCommand(Publication{Dir: p.Dir, Remote: p.Remote, Name: p.Name}))
+}
+
 // changeListing adds and removes the packages that the publication names.
 func (run *publishRun) changeListing() error {
 	if run.request.IsRollback {
 		return run.repo.Exchange(run.request.Remove, run.request.Add)
 	}
 	var clashes []error
+	var tooOld []string
 	for _, file := range run.request.Add {
+		// The job of an old tag must not fail. Whoever removes the higher version wants to go back.
+		if run.request.site.isRemote() && len(run.request.Remove) == 0 && run.repo.IsDowngrade(file) {
+			tooOld = append(tooOld, filepath.Base(file))
+			continue
+		}
 		err := run.repo.Add(file)
 		if errors.Is(err, repository.ErrClash) {
 			clashes = append(clashes, err)
@@ -71,25 +90,30 @@ func (run *publishRun) changeListing() error {
 		run.Progress.Warnf("%s has a lower version than %s, which it replaces; the signer accepts that only if the admins have allowed the rollback", d.Lower, d.Higher)
 	}
 	for _, file := range run.request.Remove {
-		if err := run.repo.Remove(file); err != nil {
+		err := run.repo.Remove(file)
+		mayBeGone := run.request.site.isRemote() && run.request.site.isRepeat // The earlier start may have removed it.
+		if err != nil && !mayBeGone {
 			return err
 		}
 	}
-	if err := run.dropOldVersions(); err != nil {
+	if err := run.dropOldVersions(tooOld); err != nil {
 		return err
 	}
 	return run.checkOverlaps()
 }
 
 // dropOldVersions tells the user of added files that are too old to be listed. A job may name all its packages
-// each time, so that is an error only if no added file gets listed.
-func (run *publishRun) dropOldVersions() error {
-	passedOver := run.repo.DropOldVersions()
+// each time, so that is an error only if no added file gets listed in a directory. On a remote it is never an
+// error, because the job still has to make its release. tooOld names the files that were not even added.
+func (run *publishRun) dropOldVersions(tooOld []string) error {
+	passedOver := append(tooOld, run.repo.DropOldVersions()...)
 	if len(passedOver) == 0 {
 		return nil
 	}
+	// These files need no second warning that clients stay on a higher version.
+	run.given = slices.DeleteFunc(run.given, func(f repository.PackageFile) bool { return slices.Contains(passedOver, filepath.Base(f.Path)) })
 	err := failure.Usagef("the index keeps the newest %s of each package, so it does not list %s", words.Count(run.repo.VersionsKept(), "version"), firstOf(passedOver))
-	if len(passedOver) < len(run.request.Add) || run.request.isLaterRound {
+	if len(passedOver) < len(run.request.Add) || run.request.isLaterRound || run.request.site.isRemote() {
 		run.Progress.Warnf("%v", err)
 		return nil
 	}
@@ -132,8 +156,32 @@ func (run *publishRun) needsSignature(path string) bool {
 		}
 		// After an interrupted upload, a copy can have the evidence of another index.
 		same, err := fileMatches(path, bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size})
-		return err != nil || !same || nameOf(request) != run.target.Name() || run.outdated(bundle, run.target.Name(), run.format) != ""
+		if err != nil || !same || nameOf(request) != run.target.Name() {
+			return true
+		}
+		// After two uploads at the same time, a bucket can have the signature of another index.
+		if run.request.site.isRemote() && !hasSignaturesOf(bundle, path) {
+			return true
+		}
+		return run.outdated(bundle, run.target.Name(), run.format) != ""
 	})
+}
+
+// hasSignaturesOf reports whether the signature files beside the index at path are those of its evidence.
+func hasSignaturesOf(bundle *evidence.IndexBundle, path string) bool {
+	x, err := ReadIndex(path)
+	if err != nil {
+		return false
+	}
+	files, err := x.signatureFiles(bundle, []string{path})
+	if err != nil {
+		return false
+	}
+	differs := func(f durable.File) bool {
+		same, _ := fileMatches(f.Path, repositoryFile(f.Data))
+		return !same
+	}
+	return !slices.ContainsFunc(files, differs)
 }
 
 // nextDate returns a date after the date of the published index. It waits until clients accept that date.

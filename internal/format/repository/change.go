@@ -180,9 +180,12 @@ func (r *Repository) publish() error {
 	return r.forgetRelisted()
 }
 
-func (r *Repository) moveAdded() error {
+func (r *Repository) moveAdded() error { return r.moveAddedFrom(pending) }
+
+// moveAddedFrom moves the added files from the directory draft or pending into the pool.
+func (r *Repository) moveAddedFrom(dir string) error {
 	for _, file := range r.change.Added {
-		from := r.in(pending, addedFiles, path.Base(file))
+		from := r.in(dir, addedFiles, path.Base(file))
 		to := filepath.Join(r.dir, filepath.FromSlash(file))
 		if err := webfile.MakeDirectory(filepath.Dir(to)); err != nil {
 			return err

@@ -143,13 +143,18 @@ func (r *Repository) isTooOld(p indexEntry) bool {
 	if keep >= len(r.packages) {
 		return false
 	}
+	return r.countNewer(p) >= keep && (r.Field(keepField) != "" || r.isNew(p))
+}
+
+// countNewer returns how many higher versions of a package the next index offers to all machines that can install p.
+func (r *Repository) countNewer(p indexEntry) int {
 	newer := map[string]bool{}
 	for _, other := range r.named(p.name) {
 		if r.format.ServesAllOf(other.architecture, p.architecture) && r.format.CompareVersions(other.version, p.version) > 0 {
 			newer[other.version] = true
 		}
 	}
-	return len(newer) >= keep && (r.Field(keepField) != "" || r.isNew(p))
+	return len(newer)
 }
 
 // NotReplacedBy returns the listed packages that a new repository with only these files would lack, although

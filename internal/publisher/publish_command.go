@@ -1,0 +1,63 @@
+package publisher
+
+import (
+	"cmp"
+	"slices"
+)
+
+// place returns the name of the repository for messages.
+func (p Publication) place() string { return cmp.Or(p.Remote, p.Dir) }
+
+// commandStart returns the first arguments of the command that publishes in the repository of p.
+func (p Publication) commandStart() []string {
+	if p.Remote != "" {
+		return []string{"publish", "--remote", p.Remote}
+	}
+	return []string{"publish", p.Dir}
+}
+
+// restoreCommand returns the command line of a publication, with --restore.
+func (c *Client) restoreCommand(p Publication) string {
+	p.Restore = true
+	p.Supersede = false
+	return c.publishCommand(p)
+}
+
+// publishCommand returns the command line of a publication, with more arguments at its end.
+func (c *Client) publishCommand(p Publication, more ...string) string {
+	args := slices.Concat(p.commandStart(), p.givenFiles(), p.copies, p.otherArguments)
+	if p.Restore {
+		args = append(args, "--restore")
+	}
+	if p.Supersede {
+		args = append(args, "--supersede")
+	}
+	args = append(args, p.Name.Flags()...)
+	args = append(args, repeatFlag("--field", p.Fields)...)
+	if p.Keep != "" {
+		args = append(args, "--keep", p.Keep)
+	}
+	args = append(args, repeatFlag("--remove", p.Remove)...)
+	return c.Invocation.Here(append(args, more...)...)
+}
+
+// ownArguments returns the files and flags of p that concern only its own index.
+func (p Publication) ownArguments() []string {
+	return slices.Concat(p.givenFiles(), repeatFlag("--field", p.Fields), repeatFlag("--remove", p.Remove))
+}
+
+// givenFiles returns the packages to add as the person has named them.
+func (p Publication) givenFiles() []string {
+	if p.given != nil {
+		return p.given
+	}
+	return p.Add
+}
+
+func repeatFlag(flag string, values []string) []string {
+	var args []string
+	for _, value := range values {
+		args = append(args, flag, value)
+	}
+	return args
+}

@@ -1,0 +1,188 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"sync"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/publisher/remote"
+)
+
+// A Site is the place from which clients get a repository: a directory, or a remote such as a bucket or a
+// Git branch. It lets a caller check the changes to all indexes before any index is signed.
+//
+// Call [Site.Check], then [Site.UploadPackages], and then [Site.Publish].
+type Site struct {
+	// Dir is the directory of the repository. For a remote, it is a temporary copy in which each package
+	// is an empty stand-in until [Site.Fetch] downloads it.
+	Dir string
+	// Remote is the address of the remote, or "" for a directory.
+	Remote string
+
+	client *Client
+
+	// The remaining fields are set only for a remote.
+	address remote.Address
+	copy    *remote.Copy
+	// lastSigned has the request of each index's last signed version from before the download. The
+	// packages of these versions were uploaded before they were signed, so the copy knows them.
+	lastSigned map[IndexName]attest.Digest
+	isRepeat   bool                       // another job has made this command start again
+	listed     map[string]repoindex.Entry // the files of the next indexes, by path
+	willSign   bool                       // Check has found an index that needs a new signature
+}
+
+// InDirectory returns the site of the repository in dir.
+func (c *Client) InDirectory(dir string) *Site {
+	return &Site{Dir: dir, client: c.withoutRepeatedMessages()}
+}
+
+// withoutRepeatedMessages returns a copy of c that sends each note, hint and warning only once. A site
+// writes each index twice, for the check and for the signature, and would otherwise repeat its messages.
+func (c *Client) withoutRepeatedMessages() *Client {
+	if c.Progress == nil {
+		return c
+	}
+	var sent sync.Map
+	quiet := *c
+	quiet.Progress = func(e Event) {
+		if e.Kind == Note || e.Kind == Hint || e.Kind == Warning {
+			if _, wasSent := sent.LoadOrStore(e, true); wasSent {
+				return
+			}
+		}
+		c.Progress(e)
+	}
+	return &quiet
+}
+
+// isRemote reports whether s is a remote. s may be nil.
+func (s *Site) isRemote() bool { return s != nil && s.copy != nil }
+
+// Listing returns the packages that the site serves for index t. For a remote, it also returns the
+// packages that the next index takes over from an index that was signed but never uploaded. These depend
+// on the other indexes that are published together with t. together may include t.
+func (s *Site) Listing(ctx context.Context, t IndexTarget, together ...IndexTarget) (served, carried []repoindex.Entry, err error) {
+	if !s.isRemote() {
+		served, err = t.readServed(s.Dir)
+		return served, nil, err
+	}
+	others := indexTargets(together).filter(func(other IndexTarget) bool { return other.Name() != t.Name() })
+	runs, err := s.client.newRuns(s.bind(Publication{}), append(indexTargets{t}, others...))
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := s.findContinuations(ctx, runs); err != nil {
+		return nil, nil, err
+	}
+	return runs[0].continuation.served, runs[0].continuation.carried, nil
+}
+
+// bind returns p as a change to this site.
+func (s *Site) bind(p Publication) Publication {
+	p.Dir = s.Dir
+	p.Remote = s.Remote
+	p.site = s
+	return p
+}
+
+// readServed returns the entries of the index that is published in dir, or nil if there is none.
+func (t IndexTarget) readServed(dir string) ([]repoindex.Entry, error) {
+	found, isThere := t.findIn(dir)
+	if !isThere {
+		return nil, nil
+	}
+	entries, err := readEntries(found.Current)
+	return withTwinAsMain(entries, twinIn(t.Index.Format, found.Current)), err
+}
+
+// Fetch downloads the packages with the given base names from a remote into s.Dir, in place of their
+// stand-ins. It ignores the names that the remote does not have, and does nothing for a directory.
+func (s *Site) Fetch(ctx context.Context, baseNames ...string) error {
+	if !s.isRemote() {
+		return nil
+	}
+	isOther := func(file string) bool { return !slices.Contains(baseNames, path.Base(file)) }
+	return s.fetch(ctx, slices.DeleteFunc(s.copy.Packages(), isOther))
+}
+
+// fetch is like [Site.Fetch], but takes paths in the repository. s may be nil.
+func (s *Site) fetch(ctx context.Context, files []string) error {
+	if !s.isRemote() {
+		return nil
+	}
+	return s.copy.Fetch(ctx, files...)
+}
+
+// isStandIn reports whether the remote has a package that was not downloaded. s may be nil.
+func (s *Site) isStandIn(file string) bool { return s.isRemote() && s.copy.IsStandIn(file) }
+
+// UploadPackages uploads the new packages that [Site.Check] has found, so that a remote refuses a file
+// while that is still harmless. If an index will be signed without any new package, UploadPackages tests
+// the right to write instead. It does nothing for a directory.
+func (s *Site) UploadPackages(ctx context.Context) error {
+	if !s.isRemote() {
+		return nil
+	}
+	sent, err := s.sendPackages(ctx)
+	if err != nil || sent > 0 || !s.willSign {
+		return err
+	}
+	return s.copy.CheckWritable(ctx)
+}
+
+// sendPackages uploads the files of s.listed that the remote lacks, and returns their number.
+func (s *Site) sendPackages(ctx context.Context) (int, error) {
+	defer s.client.Progress.Idle()
+	s.client.Progress.Activityf("uploading the new packages to %s", s.Remote)
+	digests := make(map[string]attest.Digest, len(s.listed))
+	for file, e := range s.listed {
+		digests[file] = repository.ServedSHA256(e)
+	}
+	return s.copy.UploadPackages(ctx, digests)
+}
+
+// Publish has the index of each change signed, and shows it to clients. It passes each result to report,
+// and stops at the first error. A remote gets either all indexes or none, and report is called only after
+// the upload.
+func (s *Site) Publish(ctx context.Context, changes []Publication, report func(*IndexResult) error) error {
+	if !s.isRemote() {
+		return s.publishInDirectory(ctx, changes, report)
+	}
+	runs, err := s.planRuns(ctx, changes)
+	if err != nil {
+		return err
+	}
+	scratch := &scratchDirectory{}
+	defer scratch.remove()
+	for _, run := range runs {
+		if err := run.prepareFiles(ctx, scratch, true); err != nil {
+			return err
+		}
+	}
+	return s.signAndUpload(ctx, runs, report)
+}
+
+func (s *Site) publishInDirectory(ctx context.Context, changes []Publication, report func(*IndexResult) error) error {
+	for _, p := range changes {
+		p.Dir = s.Dir
+		if err := s.client.PublishAll(ctx, p, report); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reportAll passes each result to report, and returns all errors.
+func reportAll(results []*IndexResult, report func(*IndexResult) error) error {
+	var errs []error
+	for _, result := range results {
+		errs = append(errs, report(result))
+	}
+	return errors.Join(errs...)
+}

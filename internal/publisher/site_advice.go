@@ -1,0 +1,131 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+)
+
+// A site on GitHub Pages may have 1 GB. The warning comes early enough to leave room for the indexes, the
+// evidence, and the files that wait to be pruned.
+const (
+	megabyte       = 1_000_000
+	warnedSiteSize = 700 * megabyte
+)
+
+// warnOfSize warns if the listed packages on a branch come near the size that GitHub Pages serves.
+func (s *Site) warnOfSize() {
+	var size int64
+	for _, e := range s.listed {
+		size += e.Size
+	}
+	if size >= warnedSiteSize && s.address.IsBranch() {
+		s.client.Progress.Warnf("the listed packages have %d MB, and GitHub Pages serves at most 1000 MB; list fewer versions with --keep, or move to a bucket", size/megabyte)
+	}
+}
+
+// explainRefusals reports the results of the refused runs, and returns their errors with the next steps.
+func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed []*publishRun, report func(*IndexResult) error) error {
+	var errs []error
+	var results []*IndexResult
+	for _, r := range refused {
+		errs = append(errs, r.err)
+		if r.result != nil {
+			results = append(results, r.result)
+		}
+	}
+	if s.isRemote() {
+		// Another job may have raised a version since the download.
+		for _, r := range refused {
+			if _, err := r.lastStatusAsDownloaded(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	err := errors.Join(errs...)
+	if !refused[0].request.IsRollback { // A rollback advises its own commands.
+		err = adviseOtherIndexAlone(err, passed)
+		err = s.adviseRollback(ctx, err, refused)
+	}
+	return errors.Join(err, reportAll(results, report))
+}
+
+// adviseOtherIndexAlone adds the command for each index that has passed the check and has changes to publish.
+func adviseOtherIndexAlone(refusal error, passed []*publishRun) error {
+	for _, run := range passed {
+		if !run.needsIndex {
+			continue
+		}
+		p := run.request
+		p.Name = run.target.Name()
+		p.otherArguments = nil
+		refusal = failure.Advise(refusal, "nothing was signed; to publish only %v, run `%s`", p.Name, run.publishCommand(p))
+	}
+	return refusal
+}
+
+// adviseRollback adds one command that takes back the versions which keep lower versions out of the indexes.
+func (s *Site) adviseRollback(ctx context.Context, refusal error, refused []refusedRun) error {
+	blockers := map[string]string{} // versions by package name
+	isServed := false
+	for _, r := range refused {
+		spans, err := r.findBlockers(ctx)
+		if err != nil {
+			s.client.Progress.Warnf("cannot tell which version is in the way: %v", err)
+			return refusal
+		}
+		for _, span := range spans {
+			if _, isKnown := blockers[span.Name]; !isKnown { // The rollback finds the release in the other index.
+				blockers[span.Name] = span.Version
+			}
+			isServed = isServed || slices.ContainsFunc(r.continuation.served, func(e repoindex.Entry) bool { return e.SHA256 == span.SHA256 })
+		}
+	}
+	if len(blockers) == 0 {
+		return refusal
+	}
+	args := []string{"rollback"}
+	for _, name := range slices.Sorted(maps.Keys(blockers)) {
+		args = append(args, name+"="+blockers[name])
+	}
+	args = slices.Concat(args, refused[0].request.Name.Flags(), []string{"--remote", s.Remote})
+	command := s.client.Invocation.Here(args...)
+	if isServed {
+		return failure.Advise(refusal, "if the newest published version is bad, an admin runs `%s`, which withdraws that version and goes back", command)
+	}
+	return failure.Advise(refusal, "a higher version was signed, but %s does not serve it. If a job of yours has died with that version, run that job again. "+
+		"Otherwise the publisher's secret may be stolen (docs/operate/stolen-key.md), and an admin runs `%s`", s.Remote, command)
+}
+
+// findBlockers returns, for each package whose version the signer has refused as too low, the higher
+// version that entered the index last. The index's record is the coordinator's word, and only serves as advice.
+func (r refusedRun) findBlockers(ctx context.Context) ([]indexrecord.Span, error) {
+	if r.continuation == nil || r.result == nil || len(r.result.older) == 0 {
+		return nil, nil
+	}
+	lowest := map[string]string{}
+	for _, e := range r.result.older {
+		lowest[e.Name] = e.Version
+	}
+	spans, err := r.Conn.IndexRecord(ctx, bus.IndexRecordQuery{Index: bus.IndexName(r.target.Name()), Names: slices.Sorted(maps.Keys(lowest))})
+	if err != nil {
+		return nil, err
+	}
+	latest := map[string]indexrecord.Span{}
+	for _, span := range spans {
+		refusedVersion, isRefused := lowest[span.Name]
+		if !isRefused || r.format.CompareVersions(span.Version, refusedVersion) <= 0 {
+			continue
+		}
+		if known, isKnown := latest[span.Name]; !isKnown || span.Entered > known.Entered {
+			latest[span.Name] = span
+		}
+	}
+	return slices.Collect(maps.Values(latest)), nil
+}

@@ -1,0 +1,130 @@
+package publisher
+
+import (
+	"context"
+	"path"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+)
+
+// beginFromServed is [base.begin] for a run with a continuation. Such a run supersedes the last signed
+// index whenever the remote does not serve that index.
+func (b *base) beginFromServed() (supersedes bool, err error) {
+	c := b.continuation
+	b.accepted = &bus.IndexBase{Request: b.request.site.lastSigned[b.as]}
+	b.last = c.unserved
+	switch {
+	case c.isServed:
+	case c.unserved == nil:
+		b.Progress.Notef("starting a new repository in %s, for %v", b.request.place(), b.as)
+	case !b.request.Supersede:
+		err = b.checkNothingIsLost()
+	}
+	return c.unserved != nil, err
+}
+
+// checkNothingIsLost refuses to start again on a remote that has no index, if clients would lose a package
+// or a field of the last signed index. Another tool may have replaced the branch. The run cannot restore
+// the repository by itself, because it would then serve whatever a thief has had signed.
+func (b *base) checkNothingIsLost() error {
+	signed, _ := repository.ParseFields(b.last.content) // A database of pacman has no fields.
+	c := b.continuation
+	isCarried := filesOfEntries(c.carried)
+	lacking := slices.DeleteFunc(slices.Clone(b.last.Packages), func(e repoindex.Entry) bool { return isCarried[e.File] || c.isWithdrawn(e) })
+	dropped, err := repository.NotReplacedBy(b.format.Name, lacking, append(signed, b.request.fields...), b.request.Add)
+	if err != nil {
+		return err
+	}
+	var lost []string
+	if len(dropped) > 0 {
+		lost = append(lost, namesOf(dropped))
+	}
+	for _, f := range signed {
+		if f.Name != indexrecord.KeepField && deb822.Paragraph(b.request.fields).Get(f.Name) != f.Value {
+			lost = append(lost, "the field "+f.Name)
+		}
+	}
+	if lost == nil {
+		return nil
+	}
+	err = b.stalef("it has no index at all, and with a new %v clients would lose %s", b.as, words.And(lost))
+	anew := b.request
+	anew.Supersede = true
+	err = failure.Advise(err, "if that index was never served, or to replace the repository on purpose, run `%s`", b.publishCommand(anew))
+	return b.adviseRestore(err, "check the address; if another tool has replaced the files there, upload the installation page again, and restore the repository from the server")
+}
+
+// continueServed takes the withdrawn files out of the next index, and lists the carried files.
+func (run *publishRun) continueServed() error {
+	c := run.continuation
+	for _, e := range c.served {
+		withdrawal, isWithdrawn := c.withdrawn[e.SHA256]
+		if !isWithdrawn {
+			continue
+		}
+		if !run.request.IsRollback { // A rollback shows its own plan.
+			run.Progress.Warnf("%s leaves the repository, because %s has withdrawn it: %s", path.Base(e.File), withdrawal.By, withdrawal.Reason)
+		}
+		if err := run.repo.Remove(run.repo.Path(e.File)); err != nil {
+			return err
+		}
+	}
+	for _, e := range c.carried {
+		isListed, err := run.repo.CarryOver(e.File)
+		if err != nil {
+			return err
+		}
+		if isListed {
+			run.Progress.Notef("carrying over %s, which another job has uploaded but not published", path.Base(e.File))
+		}
+	}
+	if len(c.ignored) > 0 && !run.request.IsRollback {
+		run.Progress.Warnf("ignoring %s of the last signed %v, because %s does not have %s; if no job of yours has failed, the publisher's secret may be stolen (docs/operate/stolen-key.md)",
+			words.Count(len(c.ignored), "file"), run.target.Name(), run.request.place(), firstOf(baseNamesOf(c.ignored)))
+	}
+	return nil
+}
+
+func baseNamesOf(entries []repoindex.Entry) []string {
+	var names []string
+	for _, e := range entries {
+		names = append(names, path.Base(e.File))
+	}
+	slices.Sort(names)
+	return names
+}
+
+// stagePackages moves the new packages of a written index into the copy of a remote, and notes all its
+// files for [Site.sendPackages]. It does nothing for a directory.
+func (run *publishRun) stagePackages() error {
+	site := run.request.site
+	if !site.isRemote() {
+		return nil
+	}
+	entries, err := run.repo.Packages()
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		site.listed[e.File] = e
+	}
+	return run.repo.StoreAdded()
+}
+
+// uploadPackages makes sure that a remote has the packages of an index before that index is signed.
+// [Site.UploadPackages] has sent them already, except for the later rounds of many rpms.
+func (run *publishRun) uploadPackages(ctx context.Context) error {
+	site := run.request.site
+	if !site.isRemote() {
+		return nil
+	}
+	_, err := site.sendPackages(ctx)
+	return err
+}

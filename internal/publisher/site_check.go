@@ -1,0 +1,148 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
+)
+
+// Check writes the next index of each change, and gets the signer's verdict without asking for a signature.
+// It refuses what [Site.Publish] would refuse, such as a directory that lacks the last signed index, and
+// passes the result of each refused index to report.
+//
+// The admins sign a rollback only after the check. So an index passes if the signer refuses nothing but
+// the versions in [Publication.Awaited].
+//
+// Like every use of a directory, Check first finishes a run that was interrupted there.
+func (s *Site) Check(ctx context.Context, changes []Publication, report func(*IndexResult) error) error {
+	runs, err := s.planRuns(ctx, changes)
+	if err != nil {
+		return err
+	}
+	scratch := &scratchDirectory{}
+	defer scratch.remove()
+	return s.checkRuns(ctx, runs, scratch, report)
+}
+
+// A refusedRun is a run that has not passed the check.
+type refusedRun struct {
+	*publishRun
+
+	result *IndexResult // nil if the run has failed before it asked the signer
+	err    error
+}
+
+// checkRuns prepares the files of each run, and checks its index. It goes on after a refusal, so that the
+// error can say whether the other index could be published alone.
+func (s *Site) checkRuns(ctx context.Context, runs []*publishRun, scratch *scratchDirectory, report func(*IndexResult) error) error {
+	var prepared, passed []*publishRun
+	var refused []refusedRun
+	for _, run := range runs {
+		err := run.prepareFiles(ctx, scratch, true)
+		switch {
+		case err == nil:
+			prepared = append(prepared, run)
+		case concernsOneIndex(err):
+			refused = append(refused, refusedRun{publishRun: run, err: err})
+		default:
+			return err
+		}
+	}
+	if err := reviewRestores(ctx, prepared); err != nil {
+		return err
+	}
+	for _, run := range prepared {
+		result, err := run.rehearse(ctx)
+		switch {
+		case err == nil:
+			passed = append(passed, run)
+		case concernsOneIndex(err):
+			refused = append(refused, refusedRun{publishRun: run, result: result, err: err})
+		default:
+			return err
+		}
+	}
+	if refused != nil {
+		return s.explainRefusals(ctx, refused, passed, report)
+	}
+	s.warnOfSize()
+	return nil
+}
+
+// concernsOneIndex reports whether the other indexes of a repository may pass although one has failed with err.
+func concernsOneIndex(err error) bool {
+	return errors.Is(err, ErrRefused) || errors.Is(err, evidence.ErrNotVerified)
+}
+
+// rehearse does the run's first round up to the signer's verdict, and leaves the index as it is.
+func (run *publishRun) rehearse(ctx context.Context) (*IndexResult, error) {
+	rounds, err := run.splitIntoRounds()
+	if err != nil {
+		return nil, err
+	}
+	round := run.newRound(0, rounds[0])
+	result, err := round.serving(ctx, run.request.Dir, run.target.Suite.Name, func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
+		return round.withRepository(ctx, served, round.previewUntilFinal)
+	})
+	if err != nil {
+		round.warnOfContradicted(ctx, round.request.Add, result)
+	}
+	run.needsIndex = round.needsIndex
+	return result, err
+}
+
+// previewUntilFinal repeats [publishRun.previewNext] while waiting can change the verdict.
+func (run *publishRun) previewUntilFinal(ctx context.Context, start *startingPoint) (*IndexResult, error) {
+	redates := 0
+	for isFirst := true; ; isFirst = false {
+		result, err := run.previewNext(ctx, start, isFirst)
+		awaitsPackages := run.AwaitPackages && errors.Is(err, ErrRefused) && result != nil && result.Verdict != nil
+		pause := time.Second
+		switch {
+		case needsLaterDate(err) && redates < maxRedates:
+			redates++
+		case !awaitsPackages:
+			return result, err
+		case !time.Now().Before(run.Deadline):
+			return result, Pendingf("%w", err)
+		default:
+			run.Progress.Wait(fmt.Sprintf("%v lists packages that are not decided yet", run.target.Name()))
+			pause = min(retry.Jitter(resubmitInterval), time.Until(run.Deadline))
+		}
+		if err := retry.Sleep(ctx, pause); err != nil {
+			return result, err
+		}
+		if err := run.repo.Discard(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// previewNext writes the next index, and returns the signer's verdict on it.
+func (run *publishRun) previewNext(ctx context.Context, start *startingPoint, isFirst bool) (*IndexResult, error) {
+	x, err := run.writeNext(ctx, start, isFirst)
+	if err != nil {
+		return nil, err
+	}
+	if x == nil {
+		return run.checkPublished(ctx)
+	}
+	run.needsIndex = true
+	run.request.site.willSign = true
+	q, err := run.newReadableRequest(x)
+	if err != nil {
+		return nil, err
+	}
+	q.base = start.base
+	result, err := q.preview(ctx)
+	if errors.Is(err, ErrRefused) && q.awaitsAdmins(&bus.IndexStatus{Verdict: result.Verdict}) {
+		return result, nil
+	}
+	return result, err
+}

@@ -1,0 +1,255 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+)
+
+// A continuation is what the next index on a remote lists before the run's own changes: the served files
+// and the carried files, without the withdrawn files.
+//
+// The last signed index can differ from the served index, because its job has died or is still running, or
+// because a thief has had it signed. Every job uploads its packages before it asks for a signature. So a
+// file of that index is carried over if the remote has it, which proves that somebody with the right to
+// write there wanted it. No field and no removal has such a proof, so they are never taken over.
+type continuation struct {
+	isServed bool // the remote has a readable index
+	served   []repoindex.Entry
+	keep     string // the served index's value of --keep; "" if it was never set
+
+	unserved *SignedIndex      // the last signed index; nil if the remote serves it, or if there is none
+	carried  []repoindex.Entry // files that the remote has, but does not list
+	ignored  []repoindex.Entry // the other files of unserved that the remote does not list
+
+	withdrawn map[attest.Digest]repoevidence.Withdrawn
+}
+
+// findContinuations sets the continuation of each run.
+func (s *Site) findContinuations(ctx context.Context, runs []*publishRun) error {
+	for _, run := range runs {
+		if err := run.findContinuation(ctx); err != nil {
+			return err
+		}
+	}
+	// A job that died between its two signatures has left a release in only one signed index.
+	for _, run := range runs {
+		for _, other := range runs {
+			if other == run {
+				continue
+			}
+			if err := run.carryRestOfReleases(ctx, other.continuation.carried); err != nil {
+				return err
+			}
+		}
+	}
+	for _, run := range runs {
+		if err := run.findWithdrawn(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findContinuation compares the served index with the last signed index.
+func (run *publishRun) findContinuation(ctx context.Context) error {
+	run.continuation = &continuation{}
+	served, err := run.readServed(ctx)
+	if err != nil {
+		return err
+	}
+	last, err := run.lastStatusAsDownloaded(ctx)
+	if err != nil {
+		return err
+	}
+	if last == nil {
+		run.request.Restore = false // A job passes the same flags for an index that is new.
+		return nil
+	}
+	if run.continuation.isServed {
+		if err := run.newBase(served).checkHas(ctx, last); !errors.Is(err, ErrStale) {
+			return err
+		}
+	}
+	run.continuation.unserved, err = run.downloadSigned(ctx, run.target, last.Request)
+	if err != nil || run.request.Supersede || run.request.Restore {
+		return err
+	}
+	return run.findCarried(ctx)
+}
+
+// readServed notes what the served index lists, and returns its path. It opens the repository, which
+// repairs the copy of an upload that was interrupted.
+func (run *publishRun) readServed(ctx context.Context) (index string, err error) {
+	r, _, err := run.open(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	c := run.continuation
+	c.isServed = osfile.Exists(r.Base())
+	if !c.isServed {
+		return "", nil
+	}
+	c.keep = r.Field(indexrecord.KeepField)
+	c.served, err = r.Packages()
+	return r.Base(), err
+}
+
+// lastStatusAsDownloaded is [Client.lastStatus] for the run's index. It fails if that index was signed
+// after the download began, because the copy may not know its packages.
+func (run *publishRun) lastStatusAsDownloaded(ctx context.Context) (*bus.IndexStatus, error) {
+	name := run.target.Name()
+	last, err := run.lastStatus(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if last != nil && last.Request != run.request.site.lastSigned[name] {
+		return nil, errOvertaken(name)
+	}
+	return last, nil
+}
+
+// findCarried sorts the files that only the last signed index lists into carried and ignored files.
+func (run *publishRun) findCarried(ctx context.Context) error {
+	c := run.continuation
+	_, err := run.VerifySigned(ctx, c.unserved)
+	if errors.Is(err, evidence.ErrNotVerified) { // Its publisher's key may be declared stolen.
+		run.Progress.Warnf("nothing is taken over from an index that %s does not serve: %v", run.request.place(), err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	isServed := filesOfEntries(c.served)
+	isSigned := filesOfEntries(c.unserved.Packages)
+	candidates := slices.DeleteFunc(run.target.poolFilesIn(run.request.Dir), func(file string) bool { return isServed[file] || !isSigned[file] })
+	held, err := run.readHeld(ctx, candidates)
+	if err != nil {
+		return err
+	}
+	for _, e := range c.unserved.Packages {
+		own, isHeld := held[e.File]
+		switch {
+		case isServed[e.File]:
+		case isHeld && repository.ServedSHA256(own) == repository.ServedSHA256(e):
+			c.carried = append(c.carried, own)
+		default:
+			c.ignored = append(c.ignored, e)
+		}
+	}
+	return nil
+}
+
+// carryRestOfReleases also carries the remote's packages that belong to the same releases as the files
+// which another index carries.
+func (run *publishRun) carryRestOfReleases(ctx context.Context, others []repoindex.Entry) error {
+	if len(others) == 0 {
+		return nil
+	}
+	built, err := run.findFilesBuiltWith(ctx, others)
+	if err != nil {
+		return AdviseRetry(fmt.Errorf("looking for the releases of a job that has not finished: %w", err))
+	}
+	c := run.continuation
+	isListed := filesOfEntries(slices.Concat(c.served, c.carried))
+	candidates := slices.DeleteFunc(run.target.poolFilesIn(run.request.Dir), func(file string) bool {
+		_, isBuilt := built[path.Base(file)]
+		return isListed[file] || !isBuilt
+	})
+	held, err := run.readHeld(ctx, candidates)
+	if err != nil {
+		return err
+	}
+	for _, file := range candidates {
+		if e, isHeld := held[file]; isHeld && e.SHA256 == built[path.Base(file)] {
+			c.carried = append(c.carried, e)
+		}
+	}
+	return nil
+}
+
+// findFilesBuiltWith returns the digests of all files of the entries' releases, by base name.
+func (run *publishRun) findFilesBuiltWith(ctx context.Context, entries []repoindex.Entry) (map[string]attest.Digest, error) {
+	suites := append([]string{run.target.Suite.Name}, run.target.Index.Also...)
+	built := map[string]attest.Digest{}
+	isRead := map[attest.Digest]bool{}
+	for _, e := range entries {
+		decisions, err := run.Conn.FileDecisions(ctx, suites, []attest.Digest{e.SHA256})
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range decisions {
+			if isRead[d.Release] {
+				continue
+			}
+			isRead[d.Release] = true
+			reply, err := run.Conn.Status(ctx, bus.StatusRequest{Release: d.Release})
+			if err != nil {
+				return nil, err
+			}
+			if reply.Release == nil {
+				continue
+			}
+			for _, a := range reply.Release.Artifacts {
+				built[outputname.Short(a.Name)] = a.SHA256
+			}
+		}
+	}
+	return built, nil
+}
+
+// readHeld downloads some files of the remote, and returns their entries by path. It leaves out a file
+// that is no package, or that the repository would store under another path.
+func (run *publishRun) readHeld(ctx context.Context, files []string) (map[string]repoindex.Entry, error) {
+	if err := run.request.site.fetch(ctx, files); err != nil {
+		return nil, err
+	}
+	held := map[string]repoindex.Entry{}
+	for _, file := range files {
+		p, err := run.target.ReadPackage(filepath.Join(run.request.Dir, filepath.FromSlash(file)))
+		if err == nil && p.Entry.File == file {
+			held[file] = p.Entry
+		}
+	}
+	return held, nil
+}
+
+// findWithdrawn looks up the withdrawals of the served files, and leaves out the other withdrawn files.
+func (run *publishRun) findWithdrawn(ctx context.Context) (err error) {
+	c := run.continuation
+	known := slices.Concat(c.served, c.carried)
+	if c.unserved != nil {
+		known = append(known, c.unserved.Packages...)
+	}
+	c.withdrawn, err = run.withdrawn(ctx, run.target.Name(), known)
+	c.carried = slices.DeleteFunc(c.carried, c.isWithdrawn)
+	c.ignored = slices.DeleteFunc(c.ignored, c.isWithdrawn)
+	return err
+}
+
+func (c *continuation) isWithdrawn(e repoindex.Entry) bool {
+	_, found := c.withdrawn[e.SHA256]
+	return found
+}
+
+func filesOfEntries(entries []repoindex.Entry) map[string]bool {
+	files := make(map[string]bool, len(entries))
+	for _, e := range entries {
+		files[e.File] = true
+	}
+	return files
+}

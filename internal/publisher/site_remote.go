@@ -1,0 +1,189 @@
+package publisher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/publisher/remote"
+)
+
+// maxStarts bounds how often a command starts again because of other jobs. A single other job can cause
+// three restarts, with its two signatures and its upload.
+const maxStarts = 10
+
+// OnRemote downloads the repository at address without its packages, and calls change with the copy. The
+// address names a bucket or a Git branch; see [remote.Parse].
+//
+// If another job signs or uploads an index in the meantime, OnRemote downloads the repository again and
+// repeats the call. So change must be safe to repeat, and must return the errors of the site.
+func (c *Client) OnRemote(ctx context.Context, address string, change func(*Site) error) error {
+	parsed, err := remote.Parse(address)
+	if err != nil {
+		return err
+	}
+	client := c.withoutRepeatedMessages()
+	pauses := retry.Pauses{First: time.Second / 2, Longest: 30 * time.Second}
+	for start := 1; ; start++ {
+		s := &Site{Remote: parsed.String(), client: client, address: parsed, isRepeat: start > 1}
+		err := s.withCopy(ctx, change)
+		if !errors.Is(err, remote.ErrChanged) {
+			return err
+		}
+		if start == maxStarts || !time.Now().Before(c.Deadline) {
+			return failure.Advise(failure.Newf(failure.Timeout, "other jobs keep changing the repository: %v", err),
+				"run the command again when they have ended")
+		}
+		c.Progress.Notef("starting again: %v", err)
+		if err := pauses.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// withCopy downloads the remote into a temporary directory, and calls change.
+func (s *Site) withCopy(ctx context.Context, change func(*Site) error) (err error) {
+	if err := s.readLastSigned(ctx); err != nil {
+		return err
+	}
+	s.Dir, err = os.MkdirTemp("", "reprosign-remote-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(s.Dir) }() // The remote has everything that matters.
+	s.client.Progress.Activityf("downloading the indexes of %s", s.Remote)
+	s.copy, err = remote.DownloadIndexes(ctx, s.address, s.Dir)
+	s.client.Progress.Idle()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = s.copy.Close() }() // Close only deletes temporary files.
+	s.listed = map[string]repoindex.Entry{}
+	return change(s)
+}
+
+// readLastSigned sets s.lastSigned. Only the download tells which indexes the remote has, so it asks
+// about every index that the publisher may request.
+func (s *Site) readLastSigned(ctx context.Context) error {
+	targets, err := s.client.allowed("", IndexName{})
+	if err != nil {
+		return err
+	}
+	s.lastSigned = map[IndexName]attest.Digest{}
+	for _, t := range targets {
+		last, err := s.client.lastStatus(ctx, t.Name())
+		if errors.Is(err, ErrIndexUnavailable) {
+			return failure.Advise(err, "have the coordinators upgraded, or publish in a directory and upload it with object-store")
+		}
+		if err != nil {
+			return err
+		}
+		if last != nil {
+			s.lastSigned[t.Name()] = last.Request
+		}
+	}
+	return nil
+}
+
+// errOvertaken returns the error with which [Client.OnRemote] starts again after another job's signature.
+func errOvertaken(n IndexName) error {
+	return failure.Mark(fmt.Errorf("another job has had %v signed", n), remote.ErrChanged)
+}
+
+// publishOnRemote is [Client.PublishAll] for a publication with a remote.
+func (c *Client) publishOnRemote(ctx context.Context, p Publication, report func(*IndexResult) error) error {
+	return c.OnRemote(ctx, p.Remote, func(s *Site) error {
+		runs, err := s.planRuns(ctx, []Publication{p})
+		if err != nil {
+			return err
+		}
+		if len(runs) == 0 {
+			return s.errNoRepository(p)
+		}
+		scratch := &scratchDirectory{}
+		defer scratch.remove()
+		if err := s.checkRuns(ctx, runs, scratch, report); err != nil {
+			return err
+		}
+		if err := s.UploadPackages(ctx); err != nil {
+			return err
+		}
+		return s.signAndUpload(ctx, runs, report)
+	})
+}
+
+func (s *Site) errNoRepository(p Publication) error {
+	err := failure.Usagef("%s has no repository, and there is no package to add", s.Remote)
+	if len(s.lastSigned) == 0 || p.Restore {
+		return failure.Advise(err, "check the address, or name the packages with which to start the repository")
+	}
+	return failure.Advise(err, "check the address; if the repository is lost, restore it from the server: %s", s.client.restoreCommand(p))
+}
+
+// signAndUpload has the index of each run signed in the copy, and then uploads the copy.
+func (s *Site) signAndUpload(ctx context.Context, runs []*publishRun, report func(*IndexResult) error) error {
+	var results []*IndexResult
+	for _, run := range runs {
+		run.request.Confirm = nil // The check has asked already.
+		var last *IndexResult
+		err := run.publishInRounds(ctx, func(result *IndexResult) error {
+			last = result
+			results = append(results, result)
+			return nil
+		})
+		if errors.Is(err, ErrStale) {
+			return errOvertaken(run.target.Name())
+		}
+		if err != nil && last != nil && last.Written == nil {
+			err = errors.Join(err, report(last))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := s.upload(ctx); err != nil {
+		return err
+	}
+	if err := reportAll(results, report); err != nil {
+		return err
+	}
+	return s.checkDelivered(ctx, runs)
+}
+
+func (s *Site) upload(ctx context.Context) error {
+	defer s.client.Progress.Idle()
+	s.client.Progress.Activityf("uploading the indexes to %s", s.Remote)
+	_, err := s.copy.Upload(ctx)
+	return err
+}
+
+// checkDelivered detects that two jobs have uploaded to a bucket at the same time. The bucket can then
+// have a mix of their files, or the earlier of their indexes. A branch accepts only one of two pushes.
+func (s *Site) checkDelivered(ctx context.Context, runs []*publishRun) error {
+	if s.address.IsBranch() {
+		return nil
+	}
+	if err := s.copy.ReadBack(ctx); err != nil {
+		return err
+	}
+	for _, run := range runs {
+		found, _ := run.target.findIn(s.Dir) // The run has just published this index.
+		last, err := run.lastStatus(ctx, run.target.Name())
+		if err == nil && last != nil {
+			err = run.newBase(found.Current).checkHas(ctx, last)
+		}
+		if errors.Is(err, ErrStale) {
+			return errOvertaken(run.target.Name())
+		}
+		if err != nil {
+			return fmt.Errorf("the index is uploaded, but was not compared with the last signed index: %w", err)
+		}
+	}
+	return nil
+}

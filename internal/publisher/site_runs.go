@@ -1,0 +1,123 @@
+package publisher
+
+import (
+	"context"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/deb822"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+)
+
+// keepOnRemote is the value of --keep for a new repository on a remote. It leaves users some versions to
+// choose from, and keeps the site at a bounded size.
+const keepOnRemote = "5"
+
+// planRuns returns a run for each index that the changes concern. On a remote, it also finds what each
+// run continues, and leaves out the runs that have nothing to publish.
+func (s *Site) planRuns(ctx context.Context, changes []Publication) ([]*publishRun, error) {
+	var runs []*publishRun
+	for _, p := range changes {
+		some, err := s.planChange(s.bind(p))
+		if err != nil {
+			return nil, err
+		}
+		runs = append(runs, some...)
+	}
+	if !s.isRemote() {
+		return runs, nil
+	}
+	if err := s.findContinuations(ctx, runs); err != nil {
+		return nil, err
+	}
+	runs = slices.DeleteFunc(runs, (*publishRun).hasNothingToPublish)
+	chooseKeep(runs)
+	return runs, nil
+}
+
+// planChange returns the runs of one publication. Unless p names an index, a remote's index for apt and its
+// index for rpm always get a run each. So a job with only debs also delivers the rpms of a job that died.
+func (s *Site) planChange(p Publication) ([]*publishRun, error) {
+	if !s.isRemote() || p.Name.Index != "" {
+		return s.client.planRuns(p)
+	}
+	targets, err := s.chooseTargets(p)
+	if err != nil {
+		return nil, err
+	}
+	if sibling, found := s.findSibling(targets[0], p.Restore); found && len(targets) == 1 {
+		targets = append(targets, sibling)
+	}
+	return s.client.newRuns(p, targets)
+}
+
+// chooseTargets is [Client.chooseTargets], except that a publication without files is for all indexes of
+// the repository, even if the remote has lost them.
+func (s *Site) chooseTargets(p Publication) ([]IndexTarget, error) {
+	if len(p.Add)+len(p.Remove) == 0 {
+		return s.client.FindIndexes(p.Name, s.Dir)
+	}
+	return s.client.chooseTargets(p)
+}
+
+// findSibling returns the index that serves the releases of t to other clients from the same remote. The
+// remote has that index or at least its packages, unless the repository is being restored.
+func (s *Site) findSibling(t IndexTarget, isRestore bool) (IndexTarget, bool) {
+	candidates := targetsOf(&s.client.Policy.Policy, "").filter(s.client.mayRequest).filter(t.CanShareDirectoryWith)
+	candidates = candidates.filter(func(other IndexTarget) bool {
+		if repository.Find(s.Dir, other.Index.Format) != nil {
+			return other.isIn(s.Dir)
+		}
+		return isRestore || len(other.poolFilesIn(s.Dir)) > 0
+	})
+	if len(candidates) != 1 {
+		return IndexTarget{}, false
+	}
+	return candidates[0], true
+}
+
+// hasNothingToPublish reports whether the run would start an empty repository on a remote.
+func (run *publishRun) hasNothingToPublish() bool {
+	p := run.request
+	c := run.continuation
+	return !c.isServed && !p.Restore && len(c.carried)+len(p.Add)+len(p.Remove) == 0
+}
+
+// chooseKeep sets how many versions a new index lists, unless the publication says so. The index follows
+// the other index of the remote if there is one, so that all clients can choose the same versions.
+func chooseKeep(runs []*publishRun) {
+	keep := deb822.Field{Name: indexrecord.KeepField, Value: keepOnRemote}
+	for _, run := range runs {
+		if run.continuation.isServed {
+			keep.Value = run.continuation.keep
+		}
+	}
+	for _, run := range runs {
+		p := &run.request
+		isNew := !run.continuation.isServed && !p.Restore
+		if isNew && run.format.ManyVersions && p.Keep == "" {
+			p.fields = append(p.fields, keep)
+		}
+	}
+}
+
+// fetchNamesakes downloads the remote's files that have the paths which the run's packages will get. The
+// repository compares these files, because a path stands for the same bytes for ever.
+func (run *publishRun) fetchNamesakes(ctx context.Context) error {
+	site := run.request.site
+	if !site.isRemote() {
+		return nil
+	}
+	if run.request.Restore {
+		return site.fetch(ctx, site.copy.Packages()) // A restore checks every file.
+	}
+	var files []string
+	for _, added := range run.request.Add {
+		p, err := run.target.ReadPackage(added)
+		if err != nil {
+			continue // The run reports this error when it adds the file.
+		}
+		files = append(files, p.Entry.File)
+	}
+	return site.fetch(ctx, files)
+}

@@ -1,0 +1,136 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func TestE2EANewRepositoryOnABranchKeepsFiveVersionsAndPrunesTheOthers(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1", "1.2", "1.3", "1.4", "1.5")
+	v.shell(failure.Usage, `reprosign publish --remote "$REMOTE"`, "has no repository", "check the address")
+	v.shell(failure.OK, job("1.[0-4]"), "starting a new repository in git+file://", "hello: nothing -> 1.4 (amd64)")
+	v.shell(failure.OK, job("1.5"), "hello: 1.4 -> 1.5 (amd64)", "hello: 1.4-1 -> 1.5-1 (x86_64)")
+	v.wantServed("1.1 1.2 1.3 1.4 1.5")
+	v.wantFromDnf("1.5")
+
+	// The record of the unlisted files has survived the upload, and the job of an old tag does not fail.
+	v.shell(failure.OK, `reprosign publish --remote "$REMOTE" --prune 1ms 1.0/*`, "does not list hello_1.0_amd64.deb", "needs no new index")
+	v.shell(failure.OK, "! git -C host.git ls-tree -r --name-only pages | grep 'hello.*1\\.0'")
+	v.wantServed("1.1 1.2 1.3 1.4 1.5")
+}
+
+func TestE2EAnExistingRepositoryOnARemoteKeepsItsNumberOfVersions(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	for _, version := range []string{"0.9", "1.0", "1.1"} {
+		v.release(version)
+	}
+	v.shell(failure.OK, "reprosign publish first 1.0/*.deb && cp -rL first www && rm -r www/dists/.stable")
+	v.shell(failure.OK, "reprosign publish --remote www 1.0/*")
+	v.shell(failure.OK, "reprosign publish --remote www 1.1/*")
+	v.wantHello("1.1")
+	v.shell(failure.OK, "reprosign publish --remote www 0.9/*", "does not list hello-data_0.9_all.deb")
+	v.wantHello("1.1")
+	v.shell(failure.OK, "! find www -name 'hello*0.9*' | grep .")
+}
+
+func TestE2EAFileThatTheHostRefusesIsNeverSignedIntoAnIndex(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1", "1.2")
+	v.shell(failure.OK, job("1.0"))
+	signatures := v.IndexDevice.Made.Load()
+	v.failJob(`1\.1.*rpm`, job("1.1"))
+	testkit.Check(t, os.WriteFile(v.in("host.git/hooks/pre-receive"), []byte("#!/bin/sh\nexit 1\n"), 0o755))
+	v.shell(failure.Failed, `reprosign publish --remote "$REMOTE" --keep 3`) // A change without packages tests the right to write.
+	if n := v.IndexDevice.Made.Load() - signatures; n != 0 {
+		t.Errorf("%d signatures were made, want 0", n)
+	}
+	testkit.Check(t, os.Remove(v.in("host.git/hooks/pre-receive")))
+	v.shell(failure.OK, job("1.2"))
+	v.wantServed("1.0 1.2")
+}
+
+func TestE2ETheJobOfAnotherProductDeliversThePackagesOfADeadJob(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.releaseTool()
+	v.failJob("InRelease", job("1.0"))
+	v.shell(failure.OK, job("tool"), "carrying over hello_1.0_amd64.deb", "carrying over hello-1.0-1.x86_64.rpm")
+	v.wantServed("1.0")
+
+	v.failJob("InRelease", job("1.1")+" --field Label=new --keep 1")
+	v.wantServed("1.0")
+	v.shell(failure.OK, job("tool"), "hello: 1.0 -> 1.1 (amd64)", "hello: 1.0-1 -> 1.1-1 (x86_64)")
+	v.wantServed("1.0 1.1")
+	v.shell(failure.OK, "! grep Label www/dists/stable/InRelease")
+}
+
+func TestE2EAJobTakesNeitherFieldsNorRemovalsFromAThiefsIndex(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.OK, job("1.0"))
+	v.asThief(`reprosign publish private --field Label=x --keep 1 $(for f in 1.0/*; do echo --remove "$f"; done)`)
+	v.shell(failure.OK, job("1.1")+" 2>&1 | tee printed && ! grep warning printed", "hello: 1.0 -> 1.1 (amd64)")
+	v.wantServed("1.0 1.1")
+	v.shell(failure.OK, "! grep Label www/dists/stable/InRelease")
+}
+
+func TestE2EARefusedIndexHoldsBackTheOtherIndexUntilItIsNamed(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.OK, job("1.0"))
+	v.Write(t, "1.1/other-1-1.noarch.rpm", string(repotest.SignAsOther(t, rpmtest.Pack(rpmtest.Package{Name: "other", Version: "1"}))))
+	out := v.refuse(job("1.1"), "no decision in the log names it")
+	v.shell(failure.OK, v.hintedCommand(out, "to publish only index apt"), "hello: 1.0 -> 1.1 (amd64)")
+	v.wantPackageFiles("hello_1.0_amd64.deb", "hello_1.1_amd64.deb", "hello-1.0-1.x86_64.rpm")
+}
+
+func TestE2EAJobTakesWithdrawnPackagesOffTheHost(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1", "1.2")
+	v.shell(failure.OK, job("1.[01]"))
+	v.shell(failure.OK, "reprosign withdraw hello=1.1 --as publisher --reason crashes --yes")
+	v.refuse(`reprosign publish --remote "$REMOTE"`, "if the newest published version is bad", "hello=1.1")
+	v.shell(failure.OK, job("1.2"), "hello_1.1_amd64.deb leaves the repository, because publisher has withdrawn it: crashes")
+	v.wantServed("1.0 1.2")
+	v.wantPackageFiles("hello_1.0_amd64.deb", "hello_1.2_amd64.deb", "hello-1.0-1.x86_64.rpm", "hello-1.2-1.x86_64.rpm")
+}
+
+func TestE2EAJobRefusesABranchThatAnotherToolHasReplacedAndNamesTheRestore(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.OK, job("1.0")+" --field Origin=Example")
+	v.download() // These rebuilders keep no files.
+	v.shell(failure.OK, "git -C host.git branch -D pages")
+	out := v.refuse(job("1.1"), "clients would lose hello 1.0, hello-data 1.0 and the field Origin")
+	v.shell(failure.OK, v.hintedCommand(out, "restore the repository")+" www")
+	v.wantServed("1.0 1.1")
+	v.shell(failure.OK, "grep -x 'Origin: Example' www/dists/stable/InRelease")
+
+	v.shell(failure.OK, "git -C host.git branch -D pages")
+	out = v.refuse(job("1.1"))
+	v.shell(failure.OK, v.hintedCommand(out, "on purpose"))
+	v.wantServed("1.1")
+}
+
+func TestE2ETheNextJobRepairsABucketWithTheSignatureOfAnotherIndex(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	v.release("1.0")
+	v.release("1.1")
+	v.shell(failure.OK, "mkdir www && reprosign publish --remote www 1.0/* && cp -r www earlier && reprosign publish --remote www 1.1/*")
+	v.shell(failure.OK, "for f in dists/stable/InRelease repodata/repomd.xml.asc; do cp earlier/$f www/$f; done")
+	v.shell(failure.OK, "reprosign publish --remote www 1.1/*")
+	v.shell(failure.OK, "reprosign verify www/dists/stable/InRelease")
+	v.shell(failure.OK, "! cmp earlier/dists/stable/InRelease www/dists/stable/InRelease")
+	v.wantFromDnf("1.1")
+}
