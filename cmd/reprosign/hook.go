@@ -14,7 +14,8 @@ import (
 )
 
 func (a *app) hookCommand() *cobra.Command {
-	return group("hook", "Sign the index that reprepro, aptly or repo-add writes", a.hookRepreproCommand(), a.hookAptlyCommand(), a.hookPacmanCommand())
+	return group("hook", "Sign the index that reprepro, aptly or repo-add writes",
+		a.hookRepreproCommand(), a.hookAptlyCommand(), a.hookPacmanCommand(), a.hookObjectStoreCommand())
 }
 
 func (a *app) hookRepreproCommand() *cobra.Command {

@@ -14,11 +14,16 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
+// releasedScript is the last released object-store that did the work itself, in Bash.
+const releasedScript = "internal/test/repositories/testdata/object-store-bdad4b2e"
+
 // smallStore returns a workspace with the directory store, to which a made-up repository was uploaded
-// from the directory first. The directory repo is a download. The script is in PATH.
+// from the directory first. The directory repo is a download. The script and reprosign are in PATH.
 func smallStore(t *testing.T) *harness.Workspace {
 	t.Helper()
-	w := &harness.Workspace{Dir: t.TempDir(), Environ: []string{"PATH=" + testkit.Path("deploy/hooks") + ":" + os.Getenv("PATH"), "RCLONE_CONFIG=/dev/null"}}
+	programs := filepath.Dir(harness.BuildCommand(t, t.TempDir()))
+	path := testkit.Path("deploy/hooks") + ":" + programs + ":" + os.Getenv("PATH")
+	w := &harness.Workspace{Dir: t.TempDir(), Environ: []string{"PATH=" + path, "RCLONE_CONFIG=/dev/null"}}
 	for _, name := range []string{"first/dists/stable/InRelease", "first/dists/testing/InRelease", "first/pool/hello.deb", "other/core.db"} {
 		w.Write(t, name, "1\n")
 	}
@@ -51,6 +56,26 @@ func TestLongObjectStoreScriptRefusesToDamageTheStore(t *testing.T) {
 			}
 			// The hints lead to a new download.
 			w.Run(t, 0, "sh", "-ec", "object-store download store new; echo 4 >new/dists/stable/InRelease; object-store upload new store")
+		})
+	}
+}
+
+func TestLongObjectStoreScriptTakesTurnsWithTheReleasedScript(t *testing.T) {
+	for name, remote := range map[string]string{"bucket": "empty", "branch": "$remote"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := smallStore(t)
+			w.Environ = append(w.Environ, "released="+testkit.Path(releasedScript))
+			w.Run(t, 0, "sh", "-exc", withBranch+"remote="+remote+`
+				echo 1 >first/pool/a+b.deb
+				$released upload first "$remote"
+				$released download "$remote" old
+				object-store download "$remote" new
+				diff -r old new
+				for copy in old new; do echo 2 >$copy/dists/stable/InRelease; rm $copy/pool/hello.deb; done
+				object-store upload old "$remote" | grep -Fx "$remote: 1 uploaded, 1 deleted"
+				$released upload new "$remote" | grep -Fx "$remote: 1 uploaded, 1 deleted"
+				diff -r old new`)
 		})
 	}
 }
