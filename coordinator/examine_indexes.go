@@ -34,7 +34,6 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 	waiting, cancel := context.WithTimeout(ctx, searchPatience)
 	defer cancel()
 	newest := &e.config.Trust.Newest().Policy
-	several := countIndexes(newest) > 1
 	var findings []health.Finding
 	for _, x := range indexes {
 		repository := indexhealth.Repository{Suite: x.Suite, Index: x.Index}
@@ -53,13 +52,34 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 			findings = append(findings, indexhealth.OfUnread(repository, err))
 		}
 		if len(listed.withdrawn) > 0 {
-			findings = append(findings, indexhealth.OfWithdrawnPackages(repository, listed.withdrawn, several))
+			finding, err := e.examineWithdrawn(ctx, repository, listed, newest)
+			if err != nil {
+				return nil, err
+			}
+			findings = append(findings, finding)
 		}
 		if len(listed.revoked) > 0 {
 			findings = append(findings, indexhealth.OfRevokedPackages(repository, listed.revoked))
 		}
 	}
 	return findings, nil
+}
+
+// examineWithdrawn returns the finding about the withdrawn packages that an index still lists.
+func (e *Examiner) examineWithdrawn(ctx context.Context, r indexhealth.Repository, listed stoppedPackages, newest *policy.Policy) (health.Finding, error) {
+	withdrawals, err := e.config.Store.WithdrawalsCovering(ctx, listed.withdrawnFiles)
+	if err != nil {
+		return health.Finding{}, err
+	}
+	for _, stolen := range newest.Stolen {
+		isByThief := func(w LoggedWithdrawal) bool {
+			return w.Entry >= stolen.Since && len(w.Statement.SignedBy([]attest.VerifierKey{stolen.Key})) > 0
+		}
+		if slices.ContainsFunc(withdrawals, isByThief) {
+			return indexhealth.OfPackagesWithdrawnByThief(r, listed.withdrawn, stolen.Key), nil
+		}
+	}
+	return indexhealth.OfWithdrawnPackages(r, listed.withdrawn, countIndexes(newest) > 1), nil
 }
 
 // haveAllLeft reports whether a policy names none of these certificates for a repository's index.

@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -26,6 +27,7 @@ type signedIndexes struct {
 	signers   []string
 	files     map[attest.Digest]string
 	withdrawn []attest.Digest
+	logged    []coordinator.LoggedWithdrawal
 	readTime  time.Duration // of each file
 	reads     atomic.Int64
 }
@@ -36,6 +38,10 @@ func (s *site) LastSignedIndexes(context.Context) ([]*attest.Envelope, error) {
 
 func (s *site) WithdrawnSince(context.Context, attest.Digest) ([]attest.Digest, error) {
 	return s.indexes.withdrawn, nil
+}
+
+func (s *site) WithdrawalsCovering(context.Context, []attest.Digest) ([]coordinator.LoggedWithdrawal, error) {
+	return s.indexes.logged, nil
 }
 
 func (*site) RevokedSince(context.Context, attest.Digest) ([]string, error) { return nil, nil }
@@ -173,6 +179,31 @@ func TestAWithdrawnPackageIsReportedWhileTheLastSignedIndexListsIt(t *testing.T)
 		s.signIndex(t, 0)
 		wantNoIndexFault(t, e)
 	})
+}
+
+func TestNoRollbackIsAdvisedForAWithdrawalThatAThiefMayHaveSigned(t *testing.T) {
+	t.Parallel()
+	const since = 10
+	stolen := evidencetest.Ed25519Key(t, "stolen", "publisher")
+	successor := evidencetest.Ed25519Key(t, "successor", "publisher")
+	for _, c := range []struct {
+		key    attest.SigningKey
+		entry  int64
+		advice string
+	}{
+		{stolen, since, "`reprosign list --rests-on " + words.Shell(stolen.VerifierKey.String()) + "`"},
+		{stolen, since - 1, "`reprosign rollback hello`"},
+		{successor, since, "`reprosign rollback hello`"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, e := newSite(t, withExemptNames(t), func(p *policy.Policy) { p.Stolen = []policy.Stolen{{Key: stolen.VerifierKey, Since: since}} })
+			s.signIndex(t, 0, hello)
+			s.withdraw(hello)
+			w := attest.Withdrawal{Role: attest.RolePublisher, By: "publisher", Release: attest.Digest{1}, Reason: "bad", At: attest.At(time.Now())}
+			s.indexes.logged = []coordinator.LoggedWithdrawal{{Statement: testkit.Must(w.Seal(c.key)), Entry: c.entry}}
+			wantIndexFault(t, e, health.Warning, c.advice)
+		})
+	}
 }
 
 func TestTheRollbackNamesTheIndexIfThePolicyHasSeveral(t *testing.T) {

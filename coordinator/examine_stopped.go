@@ -20,14 +20,23 @@ type stopStore interface {
 	// WithdrawnSince returns, sorted, the files that were withdrawn after a decision about an index,
 	// and that the next version of the index may not list.
 	WithdrawnSince(ctx context.Context, decision attest.Digest) ([]attest.Digest, error)
+	// WithdrawalsCovering returns the logged withdrawals that cover any of files, and are not lifted.
+	WithdrawalsCovering(ctx context.Context, files []attest.Digest) ([]LoggedWithdrawal, error)
 	// RevokedSince returns, sorted, the fingerprints of the certificates that were revoked after such a decision.
 	RevokedSince(ctx context.Context, decision attest.Digest) ([]string, error)
 }
 
+// LoggedWithdrawal is a withdrawal with the number of its log entry.
+type LoggedWithdrawal struct {
+	Statement *attest.Envelope
+	Entry     int64
+}
+
 // stoppedPackages are the packages of a signed index that the next index may not list.
 type stoppedPackages struct {
-	withdrawn []indexhealth.ListedPackage
-	revoked   []indexhealth.ListedPackage // rpms that contain the signature of a revoked key
+	withdrawn      []indexhealth.ListedPackage
+	withdrawnFiles []attest.Digest             // the files of withdrawn
+	revoked        []indexhealth.ListedPackage // rpms that contain the signature of a revoked key
 }
 
 // stoppedSearch looks for withdrawn files and revoked certificates in the lists of a signed index.
@@ -91,6 +100,7 @@ func (s *stoppedSearch) run(ctx context.Context, store pieceStore, x currentInde
 		case unseen[e.SHA256]:
 			delete(unseen, e.SHA256)
 			s.found.withdrawn = append(s.found.withdrawn, printablePackage(e))
+			s.found.withdrawnFiles = append(s.found.withdrawnFiles, e.SHA256)
 		case s.hasRevokedSignature(e):
 			s.found.revoked = append(s.found.revoked, printablePackage(e))
 		}

@@ -45,8 +45,8 @@ in which they will be opened.
 Use --rests-on KEY to find everything that depends on a key, for example after the key was stolen. It lists
 releases, approved files and tags, indexes, exempt files and lifted withdrawals, whether they are signed or still
 waiting. It also lists the files without a decision that came into an index at the request of a publisher, or under
-an admin's exemption by name. It leaves out items that have enough other votes or approvers, and items that an admin
-has withdrawn.
+an admin's exemption by name, and the withdrawals that the key has signed. It leaves out items that have enough other
+votes or approvers, items that an admin has withdrawn, and withdrawals that were lifted.
 
 KEY is the NAME, ROLE:NAME or verifier key of a party, or the file or fingerprint of a certificate or a tag key.
 With --rests-on, --since also accepts the number of a log entry. The command then always asks the coordinator, and
@@ -211,7 +211,24 @@ func (a *app) listResting(ctx context.Context, q admin.Reliance, since, output s
 	if len(items) == 0 {
 		a.Notef("nothing that matches still depends on these keys")
 	}
-	return a.printItems(items, output)
+	if err := a.printItems(items, output); err != nil {
+		return err
+	}
+	a.hintAtLift(items)
+	return nil
+}
+
+// hintAtLift says how the admins undo the withdrawals among items.
+func (a *app) hintAtLift(items []bus.Item) {
+	liftable := slices.DeleteFunc(slices.Clone(items), func(item bus.Item) bool {
+		return item.Kind != bus.ItemWithdrawal || item.State == bus.StateNoFiles
+	})
+	if len(liftable) == 0 {
+		return
+	}
+	newest, _ := admin.WithdrawAs(liftable[0])
+	a.Hintf("a withdrawal stays in force even if its key is declared stolen; the admins lift each withdrawal that a thief has signed, such as the newest of %s with `%s`",
+		words.Count(len(liftable), "withdrawal"), a.invocation().Here("withdraw", "lift", newest.String(), "--reason", "withdrawn by a thief", "--key", "KEY"))
 }
 
 func (a *app) printItems(items []bus.Item, output string) error {
@@ -230,6 +247,8 @@ func (a *app) printItems(items []bus.Item, output string) error {
 			a.Printf("%v  entry %-6s  %-9s  %s  %v", item.At, entry, words.Plain(item.State), query.Title(item), id)
 		case withdrawable:
 			a.Printf("%v", id)
+		case item.Kind == bus.ItemWithdrawal:
+			a.Warnf("left out: the %s, %v, which the key has signed", query.Title(item), id)
 		case item.Kind == bus.ItemExemption:
 			a.Warnf("left out: the exemption by name %s, which cannot be withdrawn; it ends when the policy declares its keys stolen, and the list has its files", id.Short())
 		case item.Kind == bus.ItemRollback:

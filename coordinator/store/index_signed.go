@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
 )
 
 // LastSignedIndexes returns the decision about the last signed version of each index.
@@ -51,6 +52,19 @@ func (w *Writer) WithdrawnSince(ctx context.Context, decision attest.Digest) ([]
 		 ORDER BY f.sha256`, decision[:])
 	files, err := collect(rows, err, scanDigest)
 	return files, wrap("looking for files that were withdrawn after an index was decided", err)
+}
+
+// WithdrawalsCovering returns the logged withdrawals that cover any of files, and are not lifted.
+func (w *Writer) WithdrawalsCovering(ctx context.Context, files []attest.Digest) ([]coordinator.LoggedWithdrawal, error) {
+	rows, err := w.pool.Query(ctx, `
+		SELECT w.envelope, i.index
+		  FROM withdrawals w JOIN log_entries i ON i.leaf = w.leaf
+		 WHERE w.digest IN (SELECT withdrawal FROM covered_files WHERE sha256 = ANY($1::bytea[]))`, column(files))
+	withdrawals, err := collect(rows, err, func(row pgx.CollectableRow) (l coordinator.LoggedWithdrawal, _ error) {
+		err := row.Scan(asEnvelope(&l.Statement), &l.Entry)
+		return l, err
+	})
+	return withdrawals, wrap("reading the withdrawals of listed files", err)
 }
 
 // RevokedSince returns, sorted, the fingerprints of the certificates that were revoked after a decision about an index.

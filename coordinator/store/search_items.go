@@ -97,6 +97,22 @@ var itemQueries = map[bus.ItemKind]itemQuery{
 	bus.ItemLift: allowedFiles(`'file whose withdrawal was lifted'`,
 		`(SELECT DISTINCT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_withdrawals l JOIN withdrawn_files w USING (withdrawal)
 		  UNION SELECT l.approval, w.sha256, l.leaf, l.stored_at FROM lifted_lost_items l JOIN withdrawn_files w ON w.withdrawal = l.id)`),
+	bus.ItemWithdrawal: {
+		position: `w.digest`,
+		rest: `COALESCE(w.release, w.digest), CASE WHEN w.release IS NULL THEN files.first END,
+		       CASE WHEN w.release IS NULL THEN 'withdrawal of a file' ELSE concat_ws(' ', 'withdrawal of', q.source, q.version, q.architecture) END,
+		       COALESCE(q.suite, ''), COALESCE(q.source, ''), '',
+		       CASE WHEN files.first IS NULL THEN '` + bus.StateNoFiles + `' ELSE 'withdrawn' END, w.stored_at, i.index,
+		       EXISTS (SELECT FROM lifted_withdrawals l WHERE l.withdrawal = w.digest) OR COALESCE(files.confirmed, false),
+		       '', '', w.envelope, NULL::bytea, NULL::text[], ` + noVotes + `
+		  FROM withdrawals w
+		  LEFT JOIN openings o ON o.id = w.release
+		  LEFT JOIN requests q ON q.digest = o.request
+		  LEFT JOIN log_entries i ON i.leaf = w.leaf
+		 CROSS JOIN LATERAL (SELECT (array_agg(f.sha256::bytea))[1] AS first, bool_and(f.role <> 'admin' AND ` + adminWithdrew + `) AS confirmed
+		                       FROM withdrawn_files f WHERE f.withdrawal = w.digest) files`,
+		withDigest: `w.digest` + inRange,
+	},
 }
 
 // allowedFiles selects the files that approvals of the admins name.

@@ -18,6 +18,9 @@ const (
 	ItemLift      ItemKind = "lift"      // of the withdrawal of one file
 	// ItemRollback is a permission to go back. It has no file. Older coordinators refuse the kind, as [KindInvalid].
 	ItemRollback ItemKind = "rollback"
+	// ItemWithdrawal is a withdrawal. Its id is the id of its release, or its own digest if it names a file.
+	// Only a request by keys returns it. Older coordinators refuse the kind, as [KindInvalid].
+	ItemWithdrawal ItemKind = "withdrawal"
 	// ItemFile is a file that a signed index has listed without a decision. Its id is its SHA-256.
 	ItemFile ItemKind = "file"
 )
@@ -25,10 +28,13 @@ const (
 // ItemKinds returns the kinds in which a key can take part directly. Approvals come first, since releases can
 // rest on approved tags.
 func ItemKinds() []ItemKind {
-	return []ItemKind{ItemApproval, ItemRelease, ItemIndex, ItemExemption, ItemLift, ItemRollback}
+	return []ItemKind{ItemApproval, ItemRelease, ItemIndex, ItemExemption, ItemLift, ItemRollback, ItemWithdrawal}
 }
 
-// Item is anything that is signed, waits for a signature, or allows one.
+// StateNoFiles is the state of an [ItemWithdrawal] that stops only its release, so that there is nothing to lift.
+const StateNoFiles = "no-files"
+
+// Item is anything that is signed, waits for a signature, or allows or prevents one.
 type Item struct {
 	Kind ItemKind      `json:"kind"`
 	ID   attest.Digest `json:"id"`            // of the release, the index request or the approval
@@ -42,7 +48,8 @@ type Item struct {
 	At       attest.Time `json:"at"`                // of the decision, or else of the request
 	LogIndex *int64      `json:"logIndex,omitzero"` // of the decision
 	// Over says that no withdrawal is needed: it was refused or ended undecided, a later release stands for it,
-	// or an admin has withdrawn all its files.
+	// or an admin has withdrawn all its files. A withdrawal is over if it is lifted, or if it is a publisher's
+	// and an admin has withdrawn all its files too.
 	Over bool `json:"over,omitzero"`
 	// Holds says that it has enough votes or approvers without the keys that were asked about.
 	Holds bool `json:"holds,omitzero"`

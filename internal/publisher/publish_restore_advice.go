@@ -50,7 +50,7 @@ func (c *Client) adviseSupersede(err error, p Publication) error {
 // adviseWithdrawn is for a served package that a publisher has withdrawn, and that nothing replaces.
 func (r *restoreReview) adviseWithdrawn(refusal error, e repoindex.Entry) error {
 	refusal = failure.Advise(refusal, "if %s is good, `%s` shows how the admins lift the withdrawal",
-		describeEntries([]repoindex.Entry{e}), r.run.Invocation.Here("list", "--rests-on", r.withdrawn[e.SHA256].By))
+		describeEntries([]repoindex.Entry{e}), r.run.Invocation.Here("list", "--rests-on", "publisher:"+r.withdrawn[e.SHA256].By))
 	return failure.Advise(refusal, "publisher %s has withdrawn %s; if it is bad, an admin runs `%s`, and then publishes as that command says",
 		r.withdrawn[e.SHA256].By, describeEntries([]repoindex.Entry{e}), r.rollbackCommand([]repoindex.Entry{e}))
 }

@@ -30,8 +30,8 @@ func (q Reliance) selects(item bus.Item) bool {
 	return !item.Over && fits(q.Suite, item.Suite) && fits(q.Source, item.Source) && fits(q.State, item.State)
 }
 
-// RestsOn returns what is signed or waiting, and would not be without the keys; newest first. It is the
-// coordinator's word.
+// RestsOn returns what is signed, waiting or withdrawn, and would not be without the keys; newest first. It is
+// the coordinator's word.
 func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 	conn, err := c.Connect(ctx)
 	if err != nil {
@@ -42,7 +42,7 @@ func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 	if err != nil {
 		return nil, err
 	}
-	items, err := itemsWith(ctx, conn, keys.all, q)
+	items, err := c.itemsWith(ctx, conn, keys.all, q)
 	if err != nil {
 		return nil, err
 	}
@@ -74,12 +74,16 @@ func (c Client) RestsOn(ctx context.Context, q Reliance) ([]bus.Item, error) {
 }
 
 // itemsWith returns the items in which the keys took part since the time that q asks for.
-func itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys, q Reliance) ([]bus.Item, error) {
+func (c Client) itemsWith(ctx context.Context, conn *bus.Conn, keys bus.ItemKeys, q Reliance) ([]bus.Item, error) {
 	var found []bus.Item
 	for _, kind := range bus.ItemKinds() {
 		items, err := allPages(ctx, conn, bus.ItemsRequest{Keys: &keys, Kind: kind})
 		if kind == bus.ItemRollback && bus.KindOf(err) == bus.KindInvalid {
 			continue // An older coordinator has accepted no permission to go back.
+		}
+		if kind == bus.ItemWithdrawal && bus.KindOf(err) == bus.KindInvalid {
+			c.Warn("the list lacks the withdrawals that these keys have signed, because the coordinator is older than this program; upgrade it, and run the command again")
+			continue
 		}
 		if bus.KindOf(err) == bus.KindInvalid {
 			return nil, failure.Advise(err, "a coordinator that is older than this program cannot list what depends on a key; upgrade it")
@@ -117,8 +121,11 @@ func allPages(ctx context.Context, conn *bus.Conn, q bus.ItemsRequest) ([]bus.It
 }
 
 // WithdrawAs returns the digest by which [Client.Withdraw] stops an item, or false for an index,
-// a rollback and an exemption by name.
+// a rollback, an exemption by name and a withdrawal. For a withdrawal, it returns the digest that [Client.Lift] takes.
 func WithdrawAs(item bus.Item) (attest.Digest, bool) {
+	if item.Kind == bus.ItemWithdrawal {
+		return cmp.Or(item.File, item.ID), false
+	}
 	if isExemptionByName(item) || isRollbackItem(item) {
 		return item.ID, false
 	}

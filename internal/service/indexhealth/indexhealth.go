@@ -99,6 +99,17 @@ func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bo
 	}
 }
 
+// OfPackagesWithdrawnByThief is [OfWithdrawnPackages] if a key that is declared stolen has signed one of the
+// withdrawals. A rollback would finish the thief's work, so the advice is to review them.
+func OfPackagesWithdrawnByThief(r Repository, packages []ListedPackage, stolen attest.VerifierKey) health.Finding {
+	var commands invocation.Invocation
+	finding := OfWithdrawnPackages(r, packages, false)
+	finding.Advice = fmt.Sprintf("the key of %s is declared stolen, and has signed such a withdrawal, so the package may be good; "+
+		"`%s` lists the key's withdrawals, and shows how the admins lift them (docs/operate/stolen-key.md#a-thiefs-withdrawals)",
+		stolen.Name(), commands.Elsewhere("list", "--rests-on", stolen.String()))
+	return finding
+}
+
 // OfRevokedPackages reports that the last signed index lists these rpm packages, which a revoked key has signed.
 func OfRevokedPackages(r Repository, packages []ListedPackage) health.Finding {
 	return health.Finding{

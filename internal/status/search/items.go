@@ -14,7 +14,7 @@ type ItemRow struct {
 	Position  []byte // in the order of its kind
 	Publisher string
 	Index     string           // name of a repository index
-	Statement *attest.Envelope // an opening or an approval; nil for an index
+	Statement *attest.Envelope // an opening, an approval or a withdrawal; nil for an index
 	Decision  *attest.Envelope // nil until it is in the log
 	// Votes has the rebuilder of each statement that reports a build: of the decided files, if there is a decision.
 	Votes        map[attest.Digest]string
@@ -59,6 +59,9 @@ func (q Query) itemRows(ctx context.Context, x ItemIndex) (all []ItemRow, _ erro
 		return x.ApprovedTags(ctx, q.Name, q.Version, MaxMatches)
 	}
 	for _, kind := range append(bus.ItemKinds(), bus.ItemFile) {
+		if kind == bus.ItemWithdrawal {
+			continue // It has the id or the file of another item, and would make that name ambiguous.
+		}
 		rows, err := x.ItemsWithDigest(ctx, kind, padded(q.Prefix, "0"), padded(q.Prefix, "f"), MaxMatches)
 		if err != nil {
 			return nil, err

@@ -69,7 +69,7 @@ func (k ByKeys) partIn(ctx context.Context, r *ItemRow) (part, error) {
 		return k.inIndex(ctx, r)
 	case bus.ItemFile:
 		return none, nil // No key takes part in a file. The index or exemption that brought it in has the key.
-	case bus.ItemExemption, bus.ItemLift, bus.ItemRollback:
+	case bus.ItemExemption, bus.ItemLift, bus.ItemRollback, bus.ItemWithdrawal:
 	}
 	return requiredIf(k.signed(r.Statement)), nil
 }

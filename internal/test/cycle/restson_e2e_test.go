@@ -198,7 +198,7 @@ func TestE2EAllThatRestsOnAKeyIsListedUntilAnAdminWithdrawsIt(t *testing.T) {
 	hiding, err := attest.Withdrawal{Role: attest.RolePublisher, By: a.Publisher.Name(), Release: signed, Reason: "x", At: x.At}.Seal(a.Publisher)
 	testkit.Check(t, err)
 	withdrawAndSettle(t, a.Installation, bus.WithdrawRequest{Withdrawal: hiding})
-	c.wantResting(t, a.Publisher.Name(), 0, signed, open)
+	c.wantResting(t, a.Publisher.Name(), 0, signed, open, signed) // The withdrawal has the id of its release.
 	for _, id := range releases {
 		_, err := c.withdraw(t, id.String())
 		testkit.Check(t, err)
@@ -210,7 +210,7 @@ func TestE2EAllThatRestsOnAKeyIsListedUntilAnAdminWithdrawsIt(t *testing.T) {
 	for _, f := range a.EvidenceOf(t, signed).Artifacts {
 		exempt = append(exempt, f.SHA256)
 	}
-	c.wantResting(t, "admin-1", 0, exempt...)
+	c.wantResting(t, "admin-1", 0, append(exempt, open)...) // The withdrawal of the undecided release is not lifted.
 }
 
 func TestE2EAnIndexIsListedAndNeverReportedAsWithdrawn(t *testing.T) {
