@@ -183,3 +183,14 @@ func TestE2EARestoreAsksAtATerminalAndAdoptsOnlyTheIndexThatItHasShown(t *testin
 	testkit.Check(t, restore(func() bool { return true }))
 	harness.Expect(t, string(testkit.Must(os.ReadFile(p.releaseFile()))), "Description: second\n")
 }
+
+func TestE2EARestoreOfARemoteIsReviewedToo(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	v.release("1.0")
+	v.shell(failure.OK, "mkdir www && reprosign publish --remote www 1.0/*")
+	v.withoutUpload("reprosign publish private --field Label=x")
+	out := v.refusedJob("reprosign publish --remote www --restore", `compared with www, the last signed index apt of suite stable changes Label`)
+	v.shell(failure.OK, v.hintedCommand(out, "--supersede"))
+	v.shell(failure.OK, "! grep Label www/dists/stable/InRelease")
+}
