@@ -1,8 +1,9 @@
-# Releases a Debian package to an apt repository in an object store: build, submit, publish, upload.
+# Releases a Debian package to an apt repository in an object store: build, submit, publish.
 # Copy it to .github/workflows/apt.yml, and set the values under env. docs/guides/ci.md explains them.
 #
 # Store the secrets PUBLISHER_SECRET and STORE_CONFIG in the environment "release". Allow only the tags
-# v* to use that environment, and let only maintainers push these tags.
+# v* to use that environment, and let only maintainers push these tags. GitHub's runners reach your
+# server only over IPv4.
 name: Release to apt
 
 on:
@@ -20,7 +21,6 @@ env:
   INSTALL_SHA256: the archive's digest from SHA256SUMS
   SUITE: stable
   REMOTE: store:packages/apt # the remote in STORE_CONFIG, the bucket and the path
-  KEEP: all # or how many versions of each package the repository lists
   DEBIAN_FRONTEND: noninteractive
 
 jobs:
@@ -85,18 +85,17 @@ jobs:
           name: built
           path: ${{ runner.temp }}/built
 
-      # This is a step of its own, so that the secrets are not in the environment of reprosign.
-      - name: Write the secrets to files
+      # This is a step of its own, so that the secret is not in the environment of reprosign.
+      - name: Write the publisher's secret to files
         env:
           PUBLISHER_SECRET: ${{ secrets.PUBLISHER_SECRET }}
-          STORE_CONFIG: ${{ secrets.STORE_CONFIG }}
+          STORE_CONFIG: ${{ secrets.STORE_CONFIG }} # only to fail early if it is missing
         run: |
           : "${PUBLISHER_SECRET:?is not set in the environment release}" "${STORE_CONFIG:?is not set in the environment release}"
           umask 077
           mkdir "$RUNNER_TEMP/ci"
           # tr drops the spaces and line ends that pasting adds.
           printenv PUBLISHER_SECRET | tr -cd 'A-Za-z0-9+/=' | base64 -d | tar -xz -C "$RUNNER_TEMP/ci"
-          printenv STORE_CONFIG >"$RUNNER_TEMP/ci/rclone.conf"
 
       # If other people can download the artifacts of this repository, add --claim-public.
       - name: Submit and wait
@@ -105,16 +104,20 @@ jobs:
           bin/reprosign submit built/*.dsc --config ci/config.toml --suite "$SUITE" --claim 'built/*deb' \
             --wait --timeout 4h --out dist
 
-      - name: Publish and upload
+      # This file exists only for the next step, in which rclone reads it.
+      - name: Write the store's credentials to a file
+        env:
+          STORE_CONFIG: ${{ secrets.STORE_CONFIG }}
+        run: |
+          umask 077
+          printenv STORE_CONFIG >"$RUNNER_TEMP/ci/rclone.conf"
+
+      # A file that has left the index stays for a week, because clients with an older index still ask for it.
+      - name: Publish the packages
         run: |
           cd "$RUNNER_TEMP"
           export RCLONE_CONFIG=$PWD/ci/rclone.conf
-          lib/reprosign/object-store download "$REMOTE" repo
-          # An earlier job may have died between the signature and the upload. --restore completes its work.
-          restore=false
-          if [[ -d repo/dists ]]; then restore=true; fi
-          bin/reprosign publish repo dist/*deb --config ci/config.toml --suite "$SUITE" --keep "$KEEP" --restore="$restore"
-          lib/reprosign/object-store upload repo "$REMOTE"
+          bin/reprosign publish --remote "$REMOTE" dist/*deb --config ci/config.toml --suite "$SUITE" --prune 7d
 
       - name: Remove the secrets
         if: always()

@@ -3,7 +3,7 @@
 # docs/guides/ci.md explains the other values under env.
 #
 # Store the secret PUBLISHER_SECRET in the environment "release". Allow only the tags v* to use that
-# environment, and let only maintainers push these tags.
+# environment, and let only maintainers push these tags. GitHub's runners reach your server only over IPv4.
 name: Release
 
 on:
@@ -19,7 +19,8 @@ defaults:
 env:
   INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
   INSTALL_SHA256: the archive's digest from SHA256SUMS
-  # The package repository is the directory packages of the branch gh-pages. For an object store, write
+  # The package repository is the directory packages of the branch gh-pages, which no other tool may rewrite.
+  # For another Git repository, change the URL, and add the secret GIT_CREDENTIALS. For an object store, write
   # store:BUCKET/PATH, and add the secret STORE_CONFIG. For no repository, write "".
   REMOTE: git+https://github.com/${{ github.repository }}#gh-pages:packages
   PUBLISH_PRERELEASES: "false"
@@ -38,6 +39,7 @@ jobs:
         uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           fetch-depth: 0 # builds see the history and the earlier tags
+          filter: blob:none # skips the packages on gh-pages; remove it if your build file says history: full
           persist-credentials: false
           submodules: recursive
 
@@ -49,7 +51,7 @@ jobs:
           echo "$INSTALL_SHA256  reprosign.tar.gz" | sha256sum --check --strict
           mkdir reprosign
           tar -xzf reprosign.tar.gz -C reprosign --strip-components=1
-          printf '%s\n' "$PWD/reprosign/bin" "$PWD/reprosign/lib/reprosign" >>"$GITHUB_PATH"
+          echo "$PWD/reprosign/bin" >>"$GITHUB_PATH"
 
       # The sandbox needs user namespaces, which Ubuntu denies to ordinary users. On a runner that
       # outlives the job, install reprosign's AppArmor profile instead of running sysctl.
@@ -78,7 +80,7 @@ jobs:
       group: packages # all tags update the same repository
       queue: max # otherwise a third job would cancel the job that waits
     permissions:
-      contents: write # no step that runs reprosign gets the token
+      contents: write # for the push and the release; of reprosign's commands, only publish can use the token
       pages: write # to have GitHub Pages serve the new commit
     steps:
       - *checkout
@@ -89,20 +91,17 @@ jobs:
           name: built
           path: ${{ runner.temp }}/built
 
-      # This is a step of its own, so that the secrets are not in the environment of reprosign.
-      - name: Write the secrets to files
+      # This is a step of its own, so that the secret is not in the environment of reprosign.
+      - name: Write the publisher's secret to files
         env:
           PUBLISHER_SECRET: ${{ secrets.PUBLISHER_SECRET }}
-          STORE_CONFIG: ${{ secrets.STORE_CONFIG }}
         run: |
           : "${PUBLISHER_SECRET:?is not set in the environment release}"
           umask 077
           mkdir "$RUNNER_TEMP/ci"
           # tr drops the spaces and line ends that pasting adds.
           printenv PUBLISHER_SECRET | tr -cd 'A-Za-z0-9+/=' | base64 -d | tar -xz -C "$RUNNER_TEMP/ci"
-          echo "$STORE_CONFIG" >"$RUNNER_TEMP/ci/rclone.conf"
           echo "REPROSIGN_CONFIG=$RUNNER_TEMP/ci/config.toml" >>"$GITHUB_ENV"
-          echo "RCLONE_CONFIG=$RUNNER_TEMP/ci/rclone.conf" >>"$GITHUB_ENV"
 
       # Whoever can read the project can download the build job's files, so a rebuilder could copy them.
       - name: Submit and wait
@@ -129,41 +128,72 @@ jobs:
             echo PUBLISH=true >>"$GITHUB_ENV"
           fi
 
-      - name: Download the package repository
+      - name: Install rclone for an object store
+        if: env.PUBLISH
+        run: |
+          if [[ $REMOTE != git+* ]]; then
+            sudo apt-get -q update
+            sudo apt-get -q -y install rclone
+          fi
+
+      # These files exist only for the next step, in which git or rclone reads them.
+      - name: Write the host's credentials to files
         if: env.PUBLISH
         env:
-          GH_TOKEN: ${{ github.token }}
+          GIT_CREDENTIALS: ${{ secrets.GIT_CREDENTIALS }}
+          STORE_CONFIG: ${{ secrets.STORE_CONFIG }}
+          JOB_TOKEN: ${{ github.token }}
         run: |
-          sudo apt-get -q update
-          sudo apt-get -q -y install rclone
-          gh auth setup-git
-          object-store download "$REMOTE" "$RUNNER_TEMP/repo"
+          umask 077
+          echo "${GIT_CREDENTIALS:-https://x-access-token:$JOB_TOKEN@github.com}" | tr -d ' \r' >"$RUNNER_TEMP/ci/git-credentials"
+          echo "$STORE_CONFIG" >"$RUNNER_TEMP/ci/rclone.conf"
 
-      # A repository remembers --keep, so only the first run sets it. In later runs, --restore completes
-      # the work of a job that has died between the signature and the upload.
-      - name: Add the packages
+      # A file that has left the index stays for a week, because clients with an older index still ask for it.
+      - name: Publish the packages
         if: env.PUBLISH
         working-directory: ${{ runner.temp }}
-        run: |
-          flag=--keep=all
-          if [[ -d repo/dists || -d repo/repodata ]]; then flag=--restore; fi
-          shopt -s nullglob # A project may have only debs, or only rpms.
-          reprosign publish repo dist/*.deb dist/*.rpm --suite "$SUITE" "$flag"
-
-      - name: Upload the package repository
-        if: env.PUBLISH
         env:
-          GH_TOKEN: ${{ github.token }}
+          GIT_CONFIG_COUNT: "1"
+          GIT_CONFIG_KEY_0: credential.helper
+          GIT_CONFIG_VALUE_0: store --file '${{ runner.temp }}/ci/git-credentials'
+          RCLONE_CONFIG: ${{ runner.temp }}/ci/rclone.conf
         run: |
-          object-store upload "$RUNNER_TEMP/repo" "$REMOTE"
-          # A push with a workflow's token does not always update the site.
-          if [[ $REMOTE == git+* ]] && ! gh api --silent --method POST "repos/$GITHUB_REPOSITORY/pages/builds"; then
-            echo "::warning::GitHub Pages was not updated. Under Settings, Pages, choose the branch of $REMOTE."
-          fi
+          shopt -s nullglob # A project may have only debs, or only rpms.
+          reprosign publish --remote "$REMOTE" dist/*.deb dist/*.rpm --suite "$SUITE" --prune 7d
 
       - name: Remove the secrets
         if: always()
         run: rm -rf "$RUNNER_TEMP/ci"
+
+      # Customers get the packages only when GitHub Pages has deployed the branch.
+      - name: Wait for GitHub Pages
+        if: env.PUBLISH
+        timeout-minutes: 25 # a deployment may take ten minutes, and may have to wait for another deployment
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          # The job's token cannot see the site of another Git repository.
+          [[ $REMOTE =~ ^git\+https://github\.com/"$GITHUB_REPOSITORY"(\.git)?#([^:]+) ]] || exit 0
+          branch=${BASH_REMATCH[2]}
+          api() { gh api "repos/$GITHUB_REPOSITORY/$1" "${@:2}"; }
+          if [[ $(api pages --jq 'select(.build_type != "workflow") | .source.branch') != "$branch" ]]; then
+            echo "::warning::GitHub Pages does not serve the branch $branch. Choose that branch under Settings, Pages."
+            exit 0
+          fi
+          earlier_build=$(api pages/builds --jq '.[0].url')
+          # A push with a workflow's token does not always start a build.
+          api pages/builds --method POST --silent
+          while sleep 10; do
+            head=$(api "git/ref/heads/$branch" --jq .object.sha) || continue
+            newest=$(api pages/builds --jq '.[0] | "\(.url) \(.commit) \(.status) \(.error.message)"') || continue
+            read -r build commit status message <<<"$newest"
+            if [[ $commit == "$head" && $status == built ]]; then
+              exit 0
+            elif [[ $commit == "$head" && $status == errored && $build != "$earlier_build" ]]; then
+              echo "::error::GitHub Pages has not deployed the packages. Fix the cause, and run this job again: $message"
+              exit 1
+            fi
+          done
 
       - name: Upload the release
         env:
@@ -173,6 +203,13 @@ jobs:
           # The release exists if it was made on the web site, or by an earlier run. A draft stays a draft.
           if gh release view --json id -- "$GITHUB_REF_NAME" &>/dev/null; then
             gh release upload --clobber -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
-          else
-            gh release create --verify-tag --generate-notes --prerelease="$PRERELEASE" -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*
+            exit 0
           fi
+          # GitHub would mark every new release as the latest, even a fix for an older version.
+          released=$(gh api --paginate "repos/$GH_REPO/releases" \
+            --jq '.[] | select(.draft or .prerelease | not) | .tag_name | select(test("^v[0-9]"))')
+          highest=$(printf '%s\n' "$released" "$GITHUB_REF_NAME" | sort --version-sort | tail -n 1)
+          latest=false
+          if [[ $PRERELEASE == false && $highest == "$GITHUB_REF_NAME" ]]; then latest=true; fi
+          gh release create --verify-tag --generate-notes --prerelease="$PRERELEASE" --latest="$latest" \
+            -- "$GITHUB_REF_NAME" "$RUNNER_TEMP"/dist/*

@@ -1,9 +1,16 @@
-# Releases a Debian package to an apt repository in an object store: build, submit, publish, upload.
-# Include it in .gitlab-ci.yml, and set the variables. docs/guides/ci.md explains them.
+# Releases a Debian package to an apt repository in an object store: build, submit, publish.
+# Include it in .gitlab-ci.yml, and set the top-level variables there. docs/guides/ci.md explains them.
 #
 # PUBLISHER_SECRET and STORE_CONFIG are protected variables of the type File, for the environment
 # "release". Protect the tags v*. In the project's CI/CD settings, turn off "Prevent outdated deployment
 # jobs", or a release that is overtaken by a later release is never published.
+
+# These are not variables of the jobs, which would override your values.
+variables:
+  INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
+  INSTALL_SHA256: the archive's digest from SHA256SUMS
+  SUITE: stable
+  REMOTE: store:packages/apt # the remote in STORE_CONFIG, the bucket and the path
 
 # This job runs the project's code, so it gets no secrets.
 build-deb:
@@ -42,12 +49,6 @@ publish-deb:
   timeout: 3h
   rules:
     - if: $CI_COMMIT_TAG =~ /^v[0-9]/
-  variables:
-    INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
-    INSTALL_SHA256: the archive's digest from SHA256SUMS
-    SUITE: stable
-    REMOTE: store:packages/apt # the remote in STORE_CONFIG, the bucket and the path
-    KEEP: all # or how many versions of each package the repository lists
   script:
     # Install reprosign.
     - apt-get -q update
@@ -70,16 +71,10 @@ publish-deb:
     - trap 'rm -rf "$work/ci"' EXIT
     # tr drops the spaces and line ends that pasting adds.
     - tr -cd 'A-Za-z0-9+/=' <"$PUBLISHER_SECRET" | base64 -d | tar -xz -C ci
-    - install -m 600 "$STORE_CONFIG" ci/rclone.conf
     - clean() ( export -n $(compgen -e | grep -viEx 'PATH|(https?|no)_proxy'); exec env HOME="$work" "$@" )
-    - reprosign() { clean bin/reprosign --config ci/config.toml "$@"; }
-    - store() { clean RCLONE_CONFIG="$work/ci/rclone.conf" lib/reprosign/object-store "$@"; }
+    - reprosign() { clean RCLONE_CONFIG="$work/ci/rclone.conf" bin/reprosign --config ci/config.toml "$@"; }
     # Submit and wait. If other people can download the artifacts of this project, add --claim-public.
     - reprosign submit built/*.dsc --suite "$SUITE" --claim 'built/*deb' --wait --timeout 2h --out dist
-    # Publish and upload.
-    - store download "$REMOTE" repo
-    # An earlier job may have died between the signature and the upload. --restore completes its work.
-    - restore=false
-    - if [[ -d repo/dists ]]; then restore=true; fi
-    - reprosign publish repo dist/*deb --suite "$SUITE" --keep "$KEEP" --restore="$restore"
-    - store upload repo "$REMOTE"
+    # Publish. A file that has left the index stays for a week, because clients with an older index still ask for it.
+    - install -m 600 "$STORE_CONFIG" ci/rclone.conf
+    - reprosign publish --remote "$REMOTE" dist/*deb --suite "$SUITE" --prune 7d

@@ -1,10 +1,22 @@
 # Releases a tag: build it, have the build confirmed and signed, add the debs and rpms to a repository, and
 # upload all files to the project's package registry. Include it in .gitlab-ci.yml, and set
-# INSTALL_SHA256 and REMOTE. docs/guides/ci.md explains the variables.
+# INSTALL_SHA256 and REMOTE in the top-level variables there. docs/guides/ci.md explains them.
 #
 # PUBLISHER_SECRET and STORE_CONFIG are protected variables of the type File, for the environment
 # "release". Protect the tags v*. In the project's CI/CD settings, turn off "Prevent outdated deployment
 # jobs", or a release that is overtaken by a later release is never published.
+
+# These are not variables of the jobs, which would override your values.
+variables:
+  INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
+  INSTALL_SHA256: the archive's digest from SHA256SUMS
+  # The package repository: the remote in STORE_CONFIG, the bucket and the path. For a branch of another Git
+  # repository, write git+URL#BRANCH:PATH, and set GIT_CREDENTIALS instead of STORE_CONFIG. For no repository, write "".
+  REMOTE: store:packages/apt
+  PUBLISH_PRERELEASES: "false"
+  SUITE: stable
+  KEYRING: keyring # the committed directory with trust.json and archives.keyring
+
 .reprosign: &reprosign
   image: debian:13
   timeout: 3h
@@ -12,14 +24,6 @@
     # The tag becomes part of a URL.
     - if: $CI_COMMIT_TAG =~ /^v[0-9][0-9A-Za-z._+-]*$/
   variables:
-    INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
-    INSTALL_SHA256: the archive's digest from SHA256SUMS
-    # The package repository: the remote in STORE_CONFIG, the bucket and the path. For a branch, write
-    # git+URL#BRANCH:PATH, and set GIT_CREDENTIALS instead of STORE_CONFIG. For no repository, write "".
-    REMOTE: store:packages/apt
-    PUBLISH_PRERELEASES: "false"
-    SUITE: stable
-    KEYRING: keyring # the committed directory with trust.json and archives.keyring
     GIT_DEPTH: "0" # builds see the history and the earlier tags
     GIT_SUBMODULE_STRATEGY: recursive
   before_script:
@@ -70,9 +74,6 @@ release:
     - mkdir "$work/ci"
     # tr drops the spaces and line ends that pasting adds.
     - tr -cd 'A-Za-z0-9+/=' <"$PUBLISHER_SECRET" | base64 -d | tar -xz -C "$work/ci"
-    - if [[ -f $STORE_CONFIG ]]; then cp "$STORE_CONFIG" "$work/.rclone.conf"; fi
-    - if [[ -f $GIT_CREDENTIALS ]]; then tr -d ' \r' <"$GIT_CREDENTIALS" >"$work/.git-credentials"; fi
-    - git config --file "$work/.gitconfig" credential.helper store
     - reprosign() { clean "$work/bin/reprosign" "$@" --config "$work/ci/config.toml"; }
     # Whoever can read the project can download the build job's files, so a rebuilder could copy them.
     - public=true
@@ -84,8 +85,8 @@ release:
     # Attach the signatures of rpm packages and EFI programs, and verify.
     - reprosign attach --dir "$work/dist"
     - reprosign verify --dir "$work/dist" --suite "$SUITE" --version "$CI_COMMIT_TAG"
-    # Update the package repository. It remembers --keep, so only the first run sets it. In later runs,
-    # --restore completes the work of a job that has died between the signature and the upload.
+    # Update the package repository. A file that has left the index stays for a week, because
+    # clients with an older index still ask for it.
     - |
       prerelease=false # such as v2.0.0-rc1 or v2.0b1
       if [[ ${CI_COMMIT_TAG%%+*} =~ [0-9](-[A-Za-z]|[._]?(alpha|beta|dev|pre|rc)|[ab][0-9]) ]]; then prerelease=true; fi
@@ -94,12 +95,12 @@ release:
       if [[ $prerelease == true && $PUBLISH_PRERELEASES != true ]]; then
         echo "A pre-release stays out of the package repository."
       elif [[ -n $REMOTE && ${#packages[@]} -gt 0 ]]; then
-        apt-get -q -y install --no-install-recommends rclone || exit
-        clean "$work/lib/reprosign/object-store" download "$REMOTE" "$work/repo" || exit
-        flag=--keep=all
-        if [[ -d $work/repo/dists || -d $work/repo/repodata ]]; then flag=--restore; fi
-        reprosign publish "$work/repo" "${packages[@]}" --suite "$SUITE" "$flag" || exit
-        clean "$work/lib/reprosign/object-store" upload "$work/repo" "$REMOTE" || exit
+        if [[ $REMOTE != git+* ]]; then apt-get -q -y install --no-install-recommends rclone || exit; fi
+        if [[ -f $STORE_CONFIG ]]; then cp "$STORE_CONFIG" "$work/.rclone.conf"; fi
+        if [[ -f $GIT_CREDENTIALS ]]; then tr -d ' \r' <"$GIT_CREDENTIALS" >"$work/.git-credentials"; fi
+        git config --file "$work/.gitconfig" credential.helper store
+        reprosign publish --remote "$REMOTE" "${packages[@]}" --suite "$SUITE" --prune 7d || exit
+        rm -f "$work/.rclone.conf" "$work/.git-credentials"
       fi
     # Upload the release. The token goes through standard input, so that it does not appear in the process list.
     - |

@@ -38,14 +38,10 @@ binary binary-indep:
 END
 chmod +x rules`
 
-// failingStore is an rclone that cannot upload while the file /home/outage exists.
-const failingStore = `cat >shims/rclone <<END
-#!/bin/sh
-case "\$*" in *--header-upload*) if [ -e /home/outage ]; then echo the store is unavailable; exit 1; fi ;; esac
-exec $(command -v rclone) "\$@"
-END
-chmod +x shims/rclone
-mkdir -p bucket/packages/apt`
+// lockIndex has the store refuse the files of apt's index, but not packages, until the shell ends.
+const lockIndex = `mkdir -p /home/bucket/packages/apt/dists
+mount --bind -o ro /home/bucket/packages/apt/dists /home/bucket/packages/apt/dists
+`
 
 const storeConfig = "[store]\ntype = alias\nsecret_access_key = key-of-the-store\nremote = /home/bucket"
 
@@ -59,7 +55,8 @@ func newAptService(t *testing.T) *ciService {
 	c.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --address 192.0.2.1 "+
 		"--repository apt --published-as trixie --confirmed-builds --rule all --dir ./reprosign")
 	c.Start(t, "reprosign run ./reprosign")
-	c.Run(t, failingStore)
+	c.Run(t, "mkdir -p bucket/packages/apt")
+	c.watchCredentials(t)
 	c.Run(t, debianProject)
 	c.Ready(t)
 	c.Run(t, asAdmin+`reprosign invite publisher >publisher.json
@@ -125,14 +122,12 @@ func TestLongJobsForCIServicesPublishToAptFromEmptyRunners(t *testing.T) {
 			}
 			failsToUpload := func(ref string) {
 				t.Helper()
-				c.Run(t, "touch outage")
-				printed, err := c.Command(onNewRunners(ref)).CombinedOutput()
+				printed, err := c.Command(lockIndex + onNewRunners(ref)).CombinedOutput()
 				if err == nil {
 					t.Fatalf("the job has succeeded without an upload:\n%s", printed)
 				}
-				harness.Expect(t, string(printed), "ok: repo", "the store is unavailable")
+				harness.Expect(t, string(printed), "read-only file system")
 				logs += string(printed)
-				c.Run(t, "rm outage")
 			}
 
 			// Each job fails once after its index was signed, and is run again.
@@ -163,6 +158,7 @@ reprosign publish /srv/copy --config /srv/moved/config.toml`)
 				t.Errorf("a job that was run again has requested a second release:\n%s", logs)
 			}
 			c.secrets["the publisher's key"] = c.Run(t, "grep -v PRIVATE ci/private/publisher/publisher.pem | head -c 64")
+			c.wantCredentialsOnlyForPublish(t)
 			c.wantNoSecrets(t, c.Run(t, "cat seen")+logs)
 		})
 	}

@@ -21,7 +21,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/goccy/go-yaml"
@@ -57,6 +56,7 @@ type ciService struct {
 	secrets    map[string]string // by ENVIRONMENT/NAME
 	afterBuild string            // a script that runs in the directory with a job's artifacts
 	address    string            // of the server for downloads and uploads
+	gitHub     *fakeGitHub
 	jobs       int
 }
 
@@ -69,6 +69,7 @@ for program in reprosign reprosign-rebuilder; do
 { echo "\$*"; env; } >>/home/seen
 export XDG_CACHE_HOME=/home/.cache
 if [ -e /home/host-tools ]; then . /home/host-tools; fi
+if [ -e /home/watch-credentials ]; then . /home/watch-credentials; fi
 exec $(command -v $program) "\$@"
 END
 done
@@ -77,6 +78,7 @@ cat >shims/apt-get <<'END'
 for word; do case $word in -* | update | upgrade | install | build-dep | ./) ;; *) dpkg-query -W "$word" || exit ;; esac; done
 END
 echo '#!/bin/sh' >shims/sysctl # no job may configure the host's kernel
+echo '#!/bin/sh' >shims/sleep
 chmod +x reprosign_linux/bin/* shims/*
 tar -czf reprosign.tar.gz reprosign_linux
 sha256sum <reprosign.tar.gz | head -c 64`
@@ -88,7 +90,7 @@ func newCIRunner(t *testing.T, m *harness.Machine, project string) *ciService {
 	c := &ciService{Machine: m, home: filepath.Join(m.Guide.Dir, "home"), project: project, visibility: "public", secrets: map[string]string{}}
 	c.serve(t)
 	c.offerPrograms(t)
-	c.Run(t, "git config --global url.file:///home/.insteadOf https://github.com/example/")
+	c.Run(t, "git config --global url.file:///home/.insteadOf https://github.com/example/\ngit config --global uploadpack.allowFilter true")
 	return c
 }
 
@@ -101,6 +103,25 @@ build) set -- $(echo "$*" | sed 's/--suite [^ ]*/--no-environment/') ;;
 submit) set -- "$@" --no-environment ;;
 esac
 END`)
+}
+
+// watchCredentials records each command of the jobs during which the job's own files have a credential for the repository's host.
+func (c *ciService) watchCredentials(t *testing.T) {
+	t.Helper()
+	c.Run(t, `cat >watch-credentials <<'END'
+if grep -rqsF -e `+ciToken+` -e key-of-the-store "${RUNNER_TEMP:-$HOME}"; then echo "$*" >>/home/had-credentials; fi
+if [ "$1" = publish ]; then echo url=https://github.com | GIT_TERMINAL_PROMPT=0 git credential fill >/home/login 2>&1; fi
+END`)
+}
+
+// wantCredentialsOnlyForPublish checks the record of [ciService.watchCredentials].
+func (c *ciService) wantCredentialsOnlyForPublish(t *testing.T) {
+	t.Helper()
+	for command := range strings.Lines(c.Run(t, "cat had-credentials")) {
+		if !strings.Contains(command, "publish --remote") {
+			t.Errorf("the host's credentials were within reach of reprosign %s", command)
+		}
+	}
 }
 
 // runWorkflow runs github-release.yml for a tag. The script tamper runs between the two jobs, in the
@@ -192,47 +213,12 @@ func (c *ciService) serve(t *testing.T) {
 		w.WriteHeader(http.StatusCreated)
 		fmt.Fprint(w, "{}")
 	}
-	answer := func(text string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, text) }
-	}
-	const release = `{"url": "https://api.github.com/release", "upload_url": "https://uploads.github.com/assets{?name,label}",
-		"assets": [{"name": "hello-1.0.txt", "url": "https://api.github.com/asset"}]}`
-	var created sync.Map // the tags that have a release
 	mux := http.NewServeMux()
 	mux.Handle("GET /reprosign.tar.gz", http.FileServer(http.Dir(c.home)))
 	mirror := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(testkit.Must(url.Parse(debianMirror))) }}
 	mux.Handle("GET /debian/", mirror)
 	mux.Handle("GET /debian-security/", mirror)
-	mux.HandleFunc("POST /graphql", func(w http.ResponseWriter, r *http.Request) {
-		if query, _ := io.ReadAll(r.Body); strings.Contains(string(query), "ref(") {
-			fmt.Fprint(w, `{"data": {"repository": {"ref": {"id": "tag"}}}}`)
-			return
-		}
-		fmt.Fprint(w, `{"data": {"repository": {}}}`) // there is no draft
-	})
-	mux.HandleFunc("POST /repos/example/{project}/releases", func(w http.ResponseWriter, r *http.Request) {
-		var request map[string]any
-		if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
-			t.Errorf("the request for a release: %v", err)
-		}
-		tag := fmt.Sprint(request["tag_name"])
-		if want := strings.Contains(tag, "-rc"); request["prerelease"] != want {
-			t.Errorf("%s is a pre-release: got %v, want %t", tag, request["prerelease"], want)
-		}
-		if _, exists := created.Swap(tag, true); exists {
-			w.WriteHeader(http.StatusUnprocessableEntity)
-		}
-		fmt.Fprint(w, release)
-	})
-	mux.HandleFunc("GET /repos/example/{project}/releases/tags/{tag}", func(w http.ResponseWriter, r *http.Request) {
-		if _, exists := created.Load(r.PathValue("tag")); !exists {
-			w.WriteHeader(http.StatusNotFound)
-		}
-		fmt.Fprint(w, release)
-	})
-	mux.Handle("POST /repos/example/{project}/pages/builds", answer("{}"))
-	mux.Handle("DELETE /asset", answer(""))
-	mux.Handle("PATCH /release", answer(release))
+	c.gitHub = newFakeGitHub(t, mux, c.home)
 	mux.HandleFunc("POST /assets", func(w http.ResponseWriter, r *http.Request) {
 		store(w, r, "github", r.URL.Query().Get("name"), strings.TrimPrefix(r.Header.Get("Authorization"), "token "))
 	})
@@ -316,14 +302,21 @@ func (c *ciService) runner(own, changes map[string]string) (dir, script string, 
 	return dir, fmt.Sprintf("mkdir -p %[1]s/checkout %[1]s/temp\ncd %[1]s/checkout\nPATH=/home/shims:/usr/sbin:/usr/bin:/sbin:/bin\n", dir), variables
 }
 
-// checkout is what the runners of GitHub and GitLab do. Only with depth 0 do they fetch history and tags.
-func (c *ciService) checkout(ref, origin, depth string) string {
-	extent := "--no-tags --depth 1"
-	if depth == "0" {
-		extent = "--tags"
+// checkout is what the runners of GitHub and GitLab do. Only with depth 0 do they fetch the history, and then of
+// all branches and tags. Afterwards the origin cannot be reached, as in a private project.
+func (c *ciService) checkout(ref, origin, depth, filter string) string {
+	local := strings.Replace(ref, "heads", "remotes/origin", 1)
+	fetch := []string{"git", "fetch", "-q", "--no-tags"}
+	if filter != "" {
+		fetch = append(fetch, "--filter="+filter)
 	}
-	return fmt.Sprintf("git init -q\ngit fetch -q %s file:///home/%s %s\ngit checkout -q --detach FETCH_HEAD\ngit remote add origin %s\n",
-		extent, c.project, words.ShellQuote("+"+ref+":"+strings.Replace(ref, "heads", "remotes/origin", 1)), origin)
+	if depth == "0" {
+		fetch = append(fetch, "origin", "+refs/heads/*:refs/remotes/origin/*", "+refs/tags/*:refs/tags/*")
+	} else {
+		fetch = append(fetch, "--depth=1", "origin", "+"+ref+":"+local)
+	}
+	return fmt.Sprintf("git init -q\ngit remote add origin file:///home/%s\n%s\ngit checkout -q --detach %s\ngit remote set-url origin %s\n",
+		c.project, words.Shell(fetch...), words.ShellQuote(local), origin)
 }
 
 var pinnedAction = regexp.MustCompile(`^actions/([a-z-]+)@[0-9a-f]{40}$`)
@@ -363,7 +356,7 @@ func (c *ciService) github(t *testing.T, file, ref, commit string, changes map[s
 			case strings.Contains(step.Run, "${{"):
 				t.Fatalf("%s puts an expression into shell text: %s", file, step.Run)
 			case action == "checkout":
-				script += c.checkout(ref, "https://example.org/example/"+c.project, with["fetch-depth"])
+				script += c.checkout(ref, "https://example.org/example/"+c.project, with["fetch-depth"], with["filter"])
 			case action == "upload-artifact":
 				script += fmt.Sprintf("rm -rf /home/%s\ncp -r %s /home/%[1]s\n(\ncd /home/%[1]s\n%[3]s\n)\n", with["name"], with["path"], c.afterBuild)
 			case action == "download-artifact":
@@ -389,7 +382,8 @@ func (c *ciService) githubExpressions(dir, environment string) *strings.Replacer
 			pairs = append(pairs, "${{ secrets."+name+" }}", pasted(value))
 		}
 	}
-	return strings.NewReplacer(append(pairs, "${{ secrets.STORE_CONFIG }}", "")...) // a secret that is not set is empty
+	pairs = append(pairs, "${{ secrets.STORE_CONFIG }}", "", "${{ secrets.GIT_CREDENTIALS }}", "") // a secret that is not set is empty
+	return strings.NewReplacer(pairs...)
 }
 
 func expanded(values map[string]string, expressions *strings.Replacer) map[string]string {
@@ -427,17 +421,27 @@ func (c *ciService) gitlab(t *testing.T, file, ref, commit string, changes map[s
 		Artifacts   struct{ Paths []string }
 	}
 	readJob(t, file, &jobs)
+	var top struct{ Variables map[string]string }
+	readJob(t, file, &top)
+	delete(jobs, "variables")
 	delete(jobs, ".reprosign") // a template
 	var artifacts string       // copies them from the earlier jobs
 
 	for _, id := range slices.Sorted(maps.Keys(jobs)) { // build comes first
 		job := jobs[id]
-		dir, start, env := c.runner(job.Variables, changes)
+		// Users edit a file that has no top-level variables. They include any other file, and can then set only
+		// top-level variables, which a job's own variables override.
+		editable, fixed := top.Variables, job.Variables
+		if editable == nil {
+			editable, fixed = job.Variables, nil
+		}
+		dir, start, env := c.runner(editable, changes)
+		maps.Copy(env, fixed)
 		maps.Copy(env, map[string]string{
 			"CI_COMMIT_TAG": path.Base(ref), "CI_COMMIT_SHA": commit, "CI_JOB_TOKEN": ciToken, "CI_PROJECT_VISIBILITY": c.visibility,
 			"CI_API_V4_URL": c.address + "/api/v4", "CI_PROJECT_ID": "7", "CI_PROJECT_NAME": "hello", "CI_PROJECT_DIR": dir + "/checkout",
 		})
-		script += start + c.checkout(ref, "https://gitlab-ci-token:"+ciToken+"@example.org/example/hello.git", env["GIT_DEPTH"])
+		script += start + c.checkout(ref, "https://gitlab-ci-token:"+ciToken+"@example.org/example/hello.git", env["GIT_DEPTH"], "")
 		script += "chmod -R a+w .\n" + artifacts
 		for name, value := range c.secrets {
 			if name, ok := strings.CutPrefix(name, job.Environment+"/"); ok {

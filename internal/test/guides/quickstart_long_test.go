@@ -76,7 +76,7 @@ func (v *vendor) followQuickStart(t *testing.T) {
 	threeLines := harness.Block(t, quickStartPage+"5-install", "dnf")
 	harness.Expect(t, v.follow(t, quickStartPage+"1-set-up-the-server"), twoLines, threeLines)
 	v.storeSecret(t)
-	v.follow(t, quickStartPage+"2-upload-the-installation-page")
+	harness.Expect(t, v.follow(t, quickStartPage+"2-upload-the-installation-page"), "uploading the earlier export in trust")
 	v.follow(t, quickStartPage+"3-prepare-the-project")
 	v.follow(t, quickStartPage+"4-release")
 	printed := v.wantWorkflowToSucceed(t, "v1.0.0")

@@ -27,9 +27,8 @@ type vendor struct {
 	withDNF                           *rpmCustomer
 }
 
-// packagedFiles lays out in $0 the files of our package that the page names. $1 is the directory deploy.
-const packagedFiles = `install -D -t "$0/lib/reprosign" "$1/hooks/object-store"
-install -D -t "$0/share/doc/reprosign/examples/ci" "$1/ci/github-release.yml"`
+// packagedFiles lays out in $0 the file of our package that the page names. $1 is the directory deploy.
+const packagedFiles = `install -D -t "$0/share/doc/reprosign/examples/ci" "$1/ci/github-release.yml"`
 
 func newVendor(t *testing.T) *vendor {
 	t.Helper()
