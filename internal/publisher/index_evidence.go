@@ -14,8 +14,17 @@ import (
 // serving calls sign with a writer that puts evidence into the repository at root. Withdrawals and
 // policies get there first, because the index may have to wait, or be refused for them.
 func (c *Client) serving(ctx context.Context, root, suite string, sign func(context.Context, *evidencedir.Writer) (*IndexResult, error)) (*IndexResult, error) {
-	served := &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress, Invocation: c.Invocation}
+	served := c.newEvidenceWriter(root)
 	defer served.WarnOfLostIndexes()
+	return c.servingWith(ctx, served, suite, sign)
+}
+
+func (c *Client) newEvidenceWriter(root string) *evidencedir.Writer {
+	return &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress, Invocation: c.Invocation}
+}
+
+// servingWith is like [Client.serving], but does not warn of the indexes that are left to publish after a restore.
+func (c *Client) servingWith(ctx context.Context, served *evidencedir.Writer, suite string, sign func(context.Context, *evidencedir.Writer) (*IndexResult, error)) (*IndexResult, error) {
 	// Until the log has published a new policy, there are no proofs. The index waits for that, and says why.
 	served.Prove = c.prover(time.Now()).WithProof
 	if err := served.Refresh(ctx, suite); err != nil && !errors.Is(err, ErrPending) {

@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
@@ -136,15 +135,13 @@ func (c *Client) VerifySigned(ctx context.Context, x *SignedIndex) (attest.Index
 	return report.Decision, nil
 }
 
-// listed returns the files of the index.
 // withdrawn returns the withdrawals that keep some of these packages out of an index, by the SHA-256 of the file.
 func (c *Client) withdrawn(ctx context.Context, n IndexName, packages []repoindex.Entry) (map[attest.Digest]repoevidence.Withdrawn, error) {
 	files := make([]attest.Digest, len(packages))
 	for i, e := range packages {
 		files[i] = e.SHA256
 	}
-	notices := &evidencedir.Writer{Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress, Invocation: c.Invocation}
-	found, err := notices.Withdrawn(ctx, n.Suite, n.Index, files)
+	found, err := c.newEvidenceWriter("").Withdrawn(ctx, n.Suite, n.Index, files)
 	if err != nil {
 		return nil, AdviseRetry(fmt.Errorf("looking for withdrawn packages: %w", err))
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
+	"sync"
 
 	"github.com/reprosign/reprosign/internal/client/query"
 )
@@ -44,6 +46,34 @@ type Progress func(Event)
 func (p Progress) send(kind EventKind, subject, text string) {
 	if p != nil {
 		p(Event{Kind: kind, Subject: subject, Text: text})
+	}
+}
+
+// withoutRepeats returns a Progress that passes each note, hint and warning to p only once. A [Site] writes each
+// index twice, for the check and for the signature, and would otherwise repeat its messages.
+func (p Progress) withoutRepeats() Progress {
+	if p == nil {
+		return nil
+	}
+	var sent sync.Map
+	return func(e Event) {
+		if e.Kind == Note || e.Kind == Hint || e.Kind == Warning {
+			if _, wasSent := sent.LoadOrStore(e, true); wasSent {
+				return
+			}
+		}
+		p(e)
+	}
+}
+
+// replacing returns a Progress that names a remote wherever a text names its temporary copy.
+func (p Progress) replacing(copyDir, remote string) Progress {
+	if p == nil {
+		return nil
+	}
+	return func(e Event) {
+		e.Text = strings.ReplaceAll(e.Text, copyDir, remote)
+		p(e)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -78,18 +79,26 @@ func ownerOf(found repository.Found, format *indexformat.Format) IndexName {
 
 // isIn reports whether a directory has a repository that was signed as this index.
 func (t IndexTarget) isIn(dir string) bool {
-	_, isThere := t.findIn(dir)
-	return isThere
+	format, err := indexformat.Lookup(t.Index.Format)
+	return err == nil && slices.ContainsFunc(repository.Find(dir, format.Name), func(found repository.Found) bool {
+		return ownerOf(found, format) == t.Name()
+	})
 }
 
-// findIn returns the repository in dir that was signed as this index, preferably under its current name.
+// findIn returns the repository in dir that a run for this index would continue. Its evidence may be damaged.
+// If the policy has renamed the index, dir may have the repository only under its earlier name.
 func (t IndexTarget) findIn(dir string) (own repository.Found, isThere bool) {
 	format, err := indexformat.Lookup(t.Index.Format)
 	if err != nil {
 		return own, false
 	}
 	for _, found := range repository.Find(dir, format.Name) {
-		if ownerOf(found, format) == t.Name() && (!isThere || found.Name == t.publishedAs(format)) {
+		owner := ownerOf(found, format)
+		isOwn := owner == t.Name()
+		if found.Name == t.publishedAs(format) && (isOwn || owner == IndexName{}) {
+			return found, true
+		}
+		if isOwn {
 			own = found
 			isThere = true
 		}

@@ -120,7 +120,7 @@ func lastOfEach(fields []deb822.Field) deb822.Paragraph {
 // missing or damaged. pending is the request of an interrupted run in this directory, or zero.
 func (r *restoreReview) readServed(ctx context.Context) (path string, pending attest.Digest, err error) {
 	run := r.run
-	found, exists := r.findServed()
+	found, exists := run.target.findIn(run.request.Dir)
 	if !exists {
 		return "", pending, nil
 	}
@@ -148,23 +148,6 @@ func (r *restoreReview) readServed(ctx context.Context) (path string, pending at
 	r.served.fields = r.fieldsOf(content)
 	r.served.packages, err = repo.Packages()
 	return repo.Base(), pending, err
-}
-
-// findServed returns the run's index in its directory. If the policy has renamed the index, the directory may have
-// it only under the earlier name.
-func (r *restoreReview) findServed() (served repository.Found, exists bool) {
-	for _, found := range repository.Find(r.run.request.Dir, r.format.Name) {
-		owner := ownerOf(found, r.format)
-		isOwn := owner == r.run.target.Name()
-		if found.Name == r.name && (isOwn || owner == IndexName{}) {
-			return found, true
-		}
-		if isOwn {
-			served = found
-			exists = true
-		}
-	}
-	return served, exists
 }
 
 // fieldsOf returns the fields that the next index would take over from an index file.

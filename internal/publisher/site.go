@@ -5,7 +5,6 @@ import (
 	"errors"
 	"path"
 	"slices"
-	"sync"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
@@ -39,26 +38,14 @@ type Site struct {
 
 // InDirectory returns the site of the repository in dir.
 func (c *Client) InDirectory(dir string) *Site {
-	return &Site{Dir: dir, client: c.withoutRepeatedMessages()}
+	return &Site{Dir: dir, client: c.withProgress(c.Progress.withoutRepeats())}
 }
 
-// withoutRepeatedMessages returns a copy of c that sends each note, hint and warning only once. A site
-// writes each index twice, for the check and for the signature, and would otherwise repeat its messages.
-func (c *Client) withoutRepeatedMessages() *Client {
-	if c.Progress == nil {
-		return c
-	}
-	var sent sync.Map
-	quiet := *c
-	quiet.Progress = func(e Event) {
-		if e.Kind == Note || e.Kind == Hint || e.Kind == Warning {
-			if _, wasSent := sent.LoadOrStore(e, true); wasSent {
-				return
-			}
-		}
-		c.Progress(e)
-	}
-	return &quiet
+// withProgress returns a copy of c that sends its events to progress.
+func (c *Client) withProgress(progress Progress) *Client {
+	other := *c
+	other.Progress = progress
+	return &other
 }
 
 // isRemote reports whether s is a remote. s may be nil.

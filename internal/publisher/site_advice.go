@@ -100,7 +100,7 @@ func (s *Site) adviseRollback(ctx context.Context, refusal error, refused []refu
 		return failure.Advise(refusal, "if the newest published version is bad, an admin runs `%s`, which withdraws that version and goes back", command)
 	}
 	return failure.Advise(refusal, "a higher version was signed, but %s does not serve it. If a job of yours has died with that version, run that job again. "+
-		"Otherwise the publisher's secret may be stolen (docs/operate/stolen-key.md), and an admin runs `%s`", s.Remote, command)
+		"Otherwise the publisher's secret may be stolen (docs/operate/stolen-key.md#a-thiefs-index), and an admin runs `%s`", s.Remote, command)
 }
 
 // findBlockers returns, for each package whose version the signer has refused as too low, the higher

@@ -86,7 +86,7 @@ func (run *publishRun) continueServed() error {
 		}
 	}
 	if len(c.ignored) > 0 && !run.request.IsRollback {
-		run.Progress.Warnf("ignoring %s of the last signed %v, because %s does not have %s; if no job of yours has failed, the publisher's secret may be stolen (docs/operate/stolen-key.md)",
+		run.Progress.Warnf("ignoring %s of the last signed %v, because %s does not have %s; if no job of yours has failed, the publisher's secret may be stolen (docs/operate/stolen-key.md#a-thiefs-index)",
 			words.Count(len(c.ignored), "file"), run.target.Name(), run.request.place(), firstOf(baseNamesOf(c.ignored)))
 	}
 	return nil

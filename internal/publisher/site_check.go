@@ -87,9 +87,10 @@ func (run *publishRun) rehearse(ctx context.Context) (*IndexResult, error) {
 		return nil, err
 	}
 	round := run.newRound(0, rounds[0])
-	result, err := round.serving(ctx, run.request.Dir, run.target.Suite.Name, func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
+	preview := func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
 		return round.withRepository(ctx, served, round.previewUntilFinal)
-	})
+	}
+	result, err := round.servingWith(ctx, run.newEvidenceWriter(run.request.Dir), run.target.Suite.Name, preview)
 	if err != nil {
 		round.warnOfContradicted(ctx, round.request.Add, result)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -28,10 +29,16 @@ func (c *Client) OnRemote(ctx context.Context, address string, change func(*Site
 	if err != nil {
 		return err
 	}
-	client := c.withoutRepeatedMessages()
+	private, err := os.MkdirTemp("", "reprosign-site-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(private) }() // The remote has everything that matters.
+	dir := filepath.Join(private, "copy")
+	client := c.withProgress(c.Progress.withoutRepeats().replacing(dir, parsed.String()))
 	pauses := retry.Pauses{First: time.Second / 2, Longest: 30 * time.Second}
 	for start := 1; ; start++ {
-		s := &Site{Remote: parsed.String(), client: client, address: parsed, isRepeat: start > 1}
+		s := &Site{Dir: dir, Remote: parsed.String(), client: client, address: parsed, isRepeat: start > 1}
 		err := s.withCopy(ctx, change)
 		if !errors.Is(err, remote.ErrChanged) {
 			return err
@@ -47,16 +54,14 @@ func (c *Client) OnRemote(ctx context.Context, address string, change func(*Site
 	}
 }
 
-// withCopy downloads the remote into a temporary directory, and calls change.
+// withCopy downloads the remote into s.Dir, and calls change.
 func (s *Site) withCopy(ctx context.Context, change func(*Site) error) (err error) {
 	if err := s.readLastSigned(ctx); err != nil {
 		return err
 	}
-	s.Dir, err = os.MkdirTemp("", "reprosign-remote-")
-	if err != nil {
+	if err := os.RemoveAll(s.Dir); err != nil { // The previous start has left its copy.
 		return err
 	}
-	defer func() { _ = os.RemoveAll(s.Dir) }() // The remote has everything that matters.
 	s.client.Progress.Activityf("downloading the indexes of %s", s.Remote)
 	s.copy, err = remote.DownloadIndexes(ctx, s.address, s.Dir)
 	s.client.Progress.Idle()
