@@ -66,16 +66,18 @@ func (c *Client) ReadLost(ctx context.Context, t IndexTarget, dir string, each f
 
 // awaitsAdmins reports whether the signer may have refused a rollback only because it has not yet read what the admins signed.
 func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
-	if q.publication == nil || !refusesPackages(s) {
-		return false
-	}
-	for _, line := range s.Verdict.Problems {
+	return q.publication != nil && refusesPackages(s) && q.publication.awaitsAllOf(s.Verdict.Problems)
+}
+
+// awaitsAllOf reports whether a verdict has problems, and all of them are about the versions in p.Awaited.
+func (p *Publication) awaitsAllOf(problems []string) bool {
+	for _, line := range problems {
 		file, isOlder := reason.OlderPackage(line)
-		if !isOlder || !slices.Contains(q.publication.Awaited, path.Base(file)) {
+		if !isOlder || !slices.Contains(p.Awaited, path.Base(file)) {
 			return false
 		}
 	}
-	return len(s.Verdict.Problems) > 0
+	return len(problems) > 0
 }
 
 // findAdded returns the path from which the publication adds a file of the repository, or "" if it does not add the file.

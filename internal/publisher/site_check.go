@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/retry"
-	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 )
 
@@ -132,7 +131,11 @@ func (run *publishRun) previewNext(ctx context.Context, start *startingPoint, is
 		return nil, err
 	}
 	if x == nil {
-		return run.checkPublished(ctx)
+		result, err := run.checkPublished(ctx)
+		if run.lacksOnlyAdmins(result, err) {
+			return nil, nil
+		}
+		return result, err
 	}
 	run.needsIndex = true
 	run.request.site.willSign = true
@@ -142,8 +145,13 @@ func (run *publishRun) previewNext(ctx context.Context, start *startingPoint, is
 	}
 	q.base = start.base
 	result, err := q.preview(ctx)
-	if errors.Is(err, ErrRefused) && q.awaitsAdmins(&bus.IndexStatus{Verdict: result.Verdict}) {
-		return result, nil
+	if run.lacksOnlyAdmins(result, err) {
+		return nil, run.checkNotRevoked(ctx, x)
 	}
 	return result, err
+}
+
+// lacksOnlyAdmins reports whether the signer has refused nothing but the versions that the admins are about to allow.
+func (run *publishRun) lacksOnlyAdmins(result *IndexResult, err error) bool {
+	return errors.Is(err, ErrRefused) && result != nil && result.Verdict != nil && run.request.awaitsAllOf(result.Verdict.Problems)
 }

@@ -1,0 +1,65 @@
+package publisher
+
+import (
+	"context"
+	"path"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
+)
+
+// checkNotRevoked refuses an index with an rpm that has the signature of a revoked key. The signer looks for
+// such packages only in an index that has no other fault, so its verdict on a planned rollback hides them.
+func (run *publishRun) checkNotRevoked(ctx context.Context, x *Index) error {
+	if !run.format.SignerReadsPackages {
+		return nil
+	}
+	isRevoked := map[string]bool{} // by fingerprint
+	var refused []string
+	err := x.Packages(func(e repoindex.Entry) (err error) {
+		at, _ := rpmname.ParsePath(e.File) // The reader has refused other paths.
+		if _, isKnown := isRevoked[at.Certificate]; !isKnown && at.Certificate != "" {
+			isRevoked[at.Certificate], err = run.isRevoked(ctx, at.Certificate, e.SHA256)
+		}
+		if isRevoked[at.Certificate] {
+			refused = append(refused, path.Base(e.File))
+		}
+		return err
+	})
+	if err != nil || len(refused) == 0 {
+		return AdviseRetry(err)
+	}
+	err = refusedf("%v is refused: the key that has signed %s is revoked: %s", run.target.Name(), words.Count(len(refused), "package"), firstOf(refused))
+	return failure.Advise(err, "submit their sources again, and publish the files again to give them the signature of the current key, or remove them (docs/guides/rpm.md#after-a-theft)")
+}
+
+// isRevoked reports whether the certificate with a fingerprint is revoked. The coordinator answers only for
+// the certificates of a release, so signed must be a file that this certificate has signed.
+func (run *publishRun) isRevoked(ctx context.Context, fingerprint string, signed attest.Digest) (bool, error) {
+	suites := append([]string{run.target.Suite.Name}, run.target.Index.Also...)
+	decisions, err := run.Conn.FileDecisions(ctx, suites, []attest.Digest{signed})
+	if err != nil {
+		return false, err
+	}
+	for _, d := range decisions {
+		reply, err := run.Conn.Status(ctx, bus.StatusRequest{Release: d.Release, Revoked: true})
+		if err != nil {
+			return false, err
+		}
+		for _, data := range reply.Revoked {
+			published, err := openpgp.ParsePublished(data)
+			if err != nil {
+				return false, err
+			}
+			if published.Certificate().Fingerprint() == fingerprint {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
