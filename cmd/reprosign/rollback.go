@@ -17,30 +17,28 @@ func (a *app) rollbackCommand() *cobra.Command {
 	var s indexSigning
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   "rollback NAME[=VERSION]|FILE… [--dir REPOSITORY]",
+		Use:   "rollback NAME[=VERSION]|FILE… [--remote REMOTE | --dir REPOSITORY]",
 		Short: "Take a bad version of a package back, and offer the previous version again",
-		Long: `Take a bad release back, so that the index offers each architecture what it would offer without that release.
-All its binary packages go back together. Versions that were withdrawn or removed do not return. If the suite has an
-index for apt and an index for rpm, the release leaves both, unless --index names one.
+		Long: `Take a bad release back, so that each machine is offered what it would be offered without that release. All its
+packages go back together, and apt and dnf end on the same release. Versions that were withdrawn or removed do not return.
 
-The command shows what machines get now and afterwards, and at a terminal it asks you to confirm. It then withdraws the
-bad version, and permits this index to go back to the old files. The permission requires as many admins as a new
-policy. If signatures are missing, the command writes rollback-NAME.json for the other admins, who sign it with
-reprosign countersign. The exit status is then 124.
+A name means the last release. To go back further, name the bad version as NAME=VERSION. To choose the release that
+returns, pass one of its package files.
 
-With --dir, the command also publishes the change in that repository, as reprosign publish does, and downloads old
-files that are no longer there. Without --dir, it says what you have to publish. So if the repository is on another
-machine, run the command without --dir where the admin's key is, and then with --dir on that machine.
+The command shows its plan, fetches the old files, and has the signer check each new index. Only then does it ask you,
+withdraw the bad version, permit the old files, and publish. The permission requires as many admins as a new policy. If
+signatures are missing, the command writes rollback-NAME.json for reprosign countersign, and ends with status 124.
 
-It is safe to run the command again: it continues where it stopped, and does not go back a second time. To go back
-further, name the bad version as NAME=VERSION. To choose the version that returns, pass its package files instead of
-a name.
+With --remote, the command changes the repository in a bucket or on a Git branch, and plans from what is served there.
+With --dir, it changes the repository in that directory. With neither flag, it signs and says what you have to publish.
+
+It is safe to run the command again: it continues where it stopped, and does not go back a second time.
 
 Machines that have installed the bad version do not downgrade by themselves. The command prints what their users run.
 
 The command requires a publisher's configuration. Without --key, it uses the admin's key beside that configuration.`,
-		Example: `  reprosign rollback hello --dir /srv/apt
-  reprosign rollback hello=1.2 --dir /srv/apt --reason "corrupts its database" --key admin-1.pem
+		Example: `  reprosign rollback hello --remote store:packages/apt --reason "corrupts its database"
+  reprosign rollback hello=1.2 --dir /srv/apt --key admin-1.pem
   reprosign rollback hello_1.0_amd64.deb --dir /srv/apt`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: a.do(func(ctx context.Context, args []string) error {
@@ -65,6 +63,7 @@ The command requires a publisher's configuration. Without --key, it uses the adm
 		}),
 	}
 	cmd.Flags().StringVar(&q.Dir, "dir", "", "directory of the repository, if reprosign publish manages it")
+	cmd.Flags().StringVar(&q.Remote, "remote", "", "bucket or Git branch with the repository, as for reprosign publish")
 	cmd.Flags().StringArrayVar(&q.Keys, "key", nil, "file with an admin's key; may be given several times")
 	cmd.Flags().StringVar(&q.Reason, "reason", "", "what is wrong with the bad version; this is public")
 	cmd.Flags().BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")

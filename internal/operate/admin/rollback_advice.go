@@ -2,8 +2,10 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"path"
 	"path/filepath"
 	"slices"
 
@@ -14,8 +16,8 @@ import (
 )
 
 // explainRefusal says why no plan meets a request, and what the person can do.
-func (r *rollback) explainRefusal(q *offer.Refusal) error {
-	index := r.index.Name()
+func (x *indexRollback) explainRefusal(q *offer.Refusal) error {
+	index := x.index.Name()
 	other := words.Plain(q.Other.Version)
 	switch {
 	case errors.Is(q, offer.ErrUnknownPackage):
@@ -26,12 +28,24 @@ func (r *rollback) explainRefusal(q *offer.Refusal) error {
 			"name the bad version as the index spells it; if it left before the record begins, pass only the files that are to return")
 	case errors.Is(q, offer.ErrUnrecorded):
 		return failure.Advise(failure.Usagef("%s %s was published before the server kept a record of the index, so it may be the result of a rollback; nothing was changed", q.Name, other),
-			"if %s is the bad version, run `%s`", other, r.command(r.Dir, r.argumentsWith(q.Name, q.Name+"="+other)...))
+			"if %s is the bad version, run `%s`", other, x.command(x.argumentsWith(q.Name, q.Name+"="+other)...))
+	case errors.Is(q, offer.ErrNotServed):
+		err := failure.Usagef("%s offers %s %s, but %s was signed after it, by a job that died or by a thief; nothing was changed",
+			x.place(), q.Name, words.Plain(q.Rival.SourceVersion), words.Plain(q.Other.SourceVersion))
+		return x.adviseNamingVersion(err, q.Name, q.Rival, q.Other)
+	case errors.Is(q, offer.ErrMayBeFix):
+		err := failure.Usagef("%s %s has taken the place of the withdrawn version %s, so it may be the fix; nothing was changed",
+			q.Name, words.Plain(q.Other.SourceVersion), words.Plain(q.Rival.SourceVersion))
+		return x.adviseNamingVersion(err, q.Name, q.Rival, q.Other)
+	case errors.Is(q, offer.ErrTwoReleases):
+		err := failure.Usagef("the last release of %s is %s in %v, but %s in the other index; nothing was changed",
+			q.Name, words.Plain(q.Other.SourceVersion), index, words.Plain(q.Rival.SourceVersion))
+		return x.adviseNamingVersion(err, q.Name, q.Other, q.Rival)
 	case errors.Is(q, offer.ErrNoEarlier):
-		return r.errNoEarlierVersion(q.Other)
+		return x.errNoEarlierVersion(q.Other)
 	case errors.Is(q, offer.ErrWithdrawn):
 		return failure.Advise(failure.Newf(failure.Refused, "%s %s is withdrawn or named as bad, so no index may list it; nothing was changed", q.Name, q.File.Version),
-			"name the package instead of the file, to go back to the last version that is not withdrawn: `%s`", r.command(r.Dir, q.Name))
+			"name the package instead of the file, to go back to the last version that is not withdrawn: `%s`", x.command(q.Name))
 	case errors.Is(q, offer.ErrOtherContent):
 		return failure.Advise(failure.Usagef("the index lists %s with other content; nothing was changed", q.File.FileName),
 			"pass the file from the repository instead")
@@ -40,88 +54,129 @@ func (r *rollback) explainRefusal(q *offer.Refusal) error {
 			"a newer version needs no rollback; pass it to reprosign publish")
 	case errors.Is(q, offer.ErrOvertaken):
 		return failure.Advise(failure.Usagef("%v now lists %s %s, which is newer than the bad version; nothing was changed", index, q.Name, other),
-			"to withdraw %s too, run `%s`", other, r.command(r.Dir, append([]string{argumentFor(q.Other)}, r.given...)...))
+			"to withdraw %s too, run `%s`", other, x.command(append([]string{argumentFor(q.Other)}, x.given...)...))
 	case errors.Is(q, offer.ErrTwoVersions):
 		return failure.Usagef("%s and %s are for the same machines; name only the files that clients are to get", q.File.FileName, q.Other.FileName)
 	}
 	return q
 }
 
-// errNoEarlierVersion says how a bad release can leave the index instead.
-func (r *rollback) errNoEarlierVersion(bad offer.File) error {
-	err := fmt.Errorf("found no earlier version of %s that %v would offer without this release, because removals and withdrawals stand; nothing was changed",
-		words.Plain(bad.Source), r.index.Name())
-	err = failure.Advise(err, "if you have the file of an earlier version, pass that file in place of the name; otherwise publish a fixed, higher version")
-	listed := r.ofSource(r.facts.releaseOf(bad).Source, r.plan.Leaving)
-	if len(listed) == 0 {
-		return err
-	}
-	err = failure.Advise(err, "to take the package out of the repository, run `%s`", r.removeCommand(listed))
-	for _, f := range listed {
-		if r.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn {
-			withdraw := r.Invocation.Here("withdraw", f.SHA256.String(), "--only-file", "--reason", cmp.Or(r.Reason, "bad release"), "--as", "admin", "--key", r.keysOrPlaceholder()[0])
-			err = failure.Advise(err, "to keep %s out of every later index, run `%s`", words.Plain(f.FileName), withdraw)
-		}
+// adviseNamingVersion adds a command for each version that the person may mean by a name, in the given order.
+func (r *rollback) adviseNamingVersion(err error, name string, choices ...offer.File) error {
+	for _, f := range slices.Backward(choices) {
+		version := words.Plain(f.SourceVersion)
+		err = failure.Advise(err, "if %s is the bad version, run `%s`", version, r.command(r.argumentsWith(name, name+"="+version)...))
 	}
 	return err
 }
 
-func (r *rollback) errNotRebuilt(files []offer.File) error {
-	err := failure.Newf(failure.Refused, "nobody has rebuilt %s, and the index has the rule %s; nothing was changed", listFiles(files), r.index.Index.Rule)
-	err = failure.Advise(err, "then run `%s`", r.command(r.Dir, r.arguments()...))
-	return failure.Advise(err, "to offer such files all the same, the admins exempt them with `%s`", r.exemptCommand(files))
+func (r *rollback) errNoRepository(t publisher.IndexTarget) error {
+	err := failure.Usagef("%s has no repository that reprosign publish has written for %v", r.place(), t.Name())
+	if r.Remote != "" {
+		restore := r.Invocation.Here(slices.Concat([]string{"publish"}, r.placeFlags(), []string{"--restore"}, r.Index.Flags())...)
+		return failure.Advise(err, "check the address; if the repository is lost, first run `%s`", restore)
+	}
+	// A restore comes last, because on the wrong machine it signs an index that the real repository lacks.
+	restore := r.Invocation.Here(append([]string{"publish", r.Dir, "--restore"}, r.Index.Flags()...)...)
+	err = failure.Advise(err, "only if no machine has the repository any more, first run `%s`", restore)
+	err = failure.Advise(err, "if another tool manages the repository, leave out --dir; otherwise check the name of the directory")
+	return failure.Advise(err, "if the repository is on another machine, such as CI, leave out --dir here; the command then says how to finish there")
+}
+
+func (r *rollback) errNoAdminKey() error {
+	err := failure.Newf(failure.Denied, "a rollback requires an admin's key, and there is none beside the configuration; nothing was changed")
+	where := "here or, without --dir, on another publisher's machine"
+	if r.Dir == "" {
+		where = "here or on another publisher's machine"
+	}
+	return failure.Advise(err, "an admin runs `%s --key KEY`, %s", r.command(r.arguments()...), where)
+}
+
+// errNoEarlierVersion says how a bad release can leave the index instead.
+func (x *indexRollback) errNoEarlierVersion(bad offer.File) error {
+	for _, reason := range x.plan.Reasons {
+		x.Note("%s", words.Plain(reason.String()))
+	}
+	err := fmt.Errorf("found no earlier version of %s that %v would offer without this release, because removals and withdrawals stand; nothing was changed",
+		words.Plain(bad.Source), x.index.Name())
+	err = failure.Advise(err, "if you have the file of an earlier version, pass that file in place of the name; otherwise publish a fixed, higher version")
+	var listed, notWithdrawn []offer.File
+	for _, other := range x.indexes {
+		for _, f := range other.ofSource(x.facts.ReleaseOf(bad).Source, other.plan.Leaving) {
+			listed = append(listed, f)
+			if other.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn {
+				notWithdrawn = append(notWithdrawn, f)
+			}
+		}
+	}
+	if len(listed) > 0 {
+		err = failure.Advise(err, "to take the package out of the repository, run `%s`", x.publishCommand(removeFlags(listed)...))
+	}
+	for _, f := range notWithdrawn {
+		withdraw := x.Invocation.Here("withdraw", f.SHA256.String(), "--only-file", "--reason", cmp.Or(x.Reason, "bad release"), "--as", "admin", "--key", x.keysOrPlaceholder()[0])
+		err = failure.Advise(err, "to keep %s out of every later index, run `%s`", words.Plain(f.FileName), withdraw)
+	}
+	return err
+}
+
+func (x *indexRollback) errNotRebuilt(files []offer.File) error {
+	err := failure.Newf(failure.Refused, "nobody has rebuilt %s, and the index has the rule %s; nothing was changed", listFiles(files), x.index.Index.Rule)
+	err = failure.Advise(err, "then run `%s`", x.command(x.arguments()...))
+	return failure.Advise(err, "to offer such files all the same, the admins exempt them with `%s`", x.exemptCommand(files))
 }
 
 // errLostRelease says how to go on if the repository lists files that a restore of the server has lost. The
 // signer knows nothing of these files, so the files of the backup can return without a permission.
-func (r *rollback) errLostRelease(lost []offer.File) error {
-	publish := append([]string{"publish", r.Dir}, r.Index.Flags()...)
-	var undo []string
-	for _, f := range lost {
-		undo = append(undo, "--remove", f.FileName)
-	}
-	for _, s := range r.facts.Spans {
+func (x *indexRollback) errLostRelease(lost []offer.File) error {
+	undo := removeFlags(lost)
+	for _, s := range x.facts.Spans {
 		if !s.IsListed() {
 			continue
 		}
-		if err := r.readStoredCopies(s.FileName); err != nil {
+		if err := x.readStoredCopies(s.FileName); err != nil { // This finds none of a remote's stand-ins.
 			return err
 		}
-		undo = append(undo, cmp.Or(r.copies[s.SHA256].Path, "./"+words.Plain(s.FileName)))
+		undo = append(undo, cmp.Or(x.copies[s.SHA256].Path, "./"+words.Plain(s.FileName)))
 	}
-	err := failure.Newf(failure.Refused, "%s lists %s, but a restore of the server has lost that index; nothing was changed", r.Dir, listFiles(lost))
-	err = failure.Advise(err, "if the signer refuses these files, withdraw them, and go back to the versions of the backup with `%s`",
-		r.Invocation.Here(slices.Concat(publish, undo)...))
-	return failure.Advise(err, "first run `%s`, so that the server records them, and then repeat this command", r.Invocation.Here(publish...))
+	err := failure.Newf(failure.Refused, "%s lists %s, but a restore of the server has lost that index; nothing was changed", x.place(), listFiles(lost))
+	err = failure.Advise(err, "if the signer refuses these files, withdraw them, and go back to the versions of the backup with `%s`", x.publishCommand(undo...))
+	return failure.Advise(err, "first run `%s`, so that the server records them, and then repeat this command", x.publishCommand())
 }
 
 // errMissingSignatures has the status for pending work, so that no script takes the bad version for gone.
 // The advice that is added last is printed first.
-func (r *rollback) errMissingSignatures(pending *Approval, file string) error {
-	err := failure.Mark(failure.Newf(failure.Timeout, "the rollback is not finished: it needs %s", pending.Tally), errSignaturesMissing)
-	if bad := r.findRemovable(); len(bad) > 0 {
-		err = failure.Advise(err, "until then, clients can install the bad version; to take it out at once, run `%s`", r.removeCommand(bad))
+func (r *rollback) errMissingSignatures(pending []savedApproval) error {
+	err := failure.Newf(failure.Timeout, "the rollback is not finished: it needs %s", pending[0].Tally)
+	var removable []offer.File
+	for _, x := range r.indexes {
+		removable = append(removable, x.findRemovable()...)
 	}
-	if r.Dir != "" {
+	if len(removable) > 0 {
+		err = failure.Advise(err, "until then, clients can install the bad version; to take it out at once, run `%s`", r.publishCommand(removeFlags(removable)...))
+	}
+	if r.publishes() {
 		err = failure.Advise(err, "when they have signed, finish here with `%s`", r.finishCommand())
 	} else {
 		err = failure.Advise(err, "when they have signed, finish with `%s` on the machine that has the repository; if another tool manages it, leave out --dir", r.finishCommand())
 	}
-	return failure.Advise(err, "send them %s; each runs `%s`", file, r.Invocation.Elsewhere("countersign", file, "--key", "KEY"))
+	for _, a := range slices.Backward(pending) {
+		err = failure.Advise(err, "send them %s; each runs `%s`", a.file, r.Invocation.Elsewhere("countersign", a.file, "--key", "KEY"))
+	}
+	return err
 }
 
 // findRemovable returns the listed files that are withdrawn now. It returns none if machines would fall back
 // to a file of another architecture, and the signer would refuse that without the permission.
-func (r *rollback) findRemovable() []offer.File {
-	withdrawn := slices.DeleteFunc(slices.Clone(r.plan.Leaving), func(f offer.File) bool {
-		return !slices.Contains(r.plan.Bad, f) && r.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn
+func (x *indexRollback) findRemovable() []offer.File {
+	withdrawn := slices.DeleteFunc(slices.Clone(x.plan.Leaving), func(f offer.File) bool {
+		return !slices.Contains(x.plan.Bad, f) && x.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn
 	})
-	if len(r.plan.Returning) == 0 && r.index.Index.KeepExempted {
+	if len(x.plan.Returning) == 0 && x.index.Index.KeepExempted {
 		return withdrawn
 	}
-	for _, s := range r.facts.Spans {
+	for _, s := range x.facts.Spans {
 		hides := func(f offer.File) bool {
-			return f.Name == s.Name && f.Architecture != s.Architecture && r.format.ShareClients(f.Architecture, s.Architecture)
+			return f.Name == s.Name && f.Architecture != s.Architecture && x.format.ShareClients(f.Architecture, s.Architecture)
 		}
 		if s.IsListed() && !slices.Contains(withdrawn, s.File) && slices.ContainsFunc(withdrawn, hides) {
 			return nil
@@ -130,20 +185,75 @@ func (r *rollback) findRemovable() []offer.File {
 	return withdrawn
 }
 
-// adviseFinishing says how to go on if the admins have signed everything, and the publication has failed.
-func (r *rollback) adviseFinishing(err error, result *publisher.IndexResult, change publisher.Publication) error {
-	const state = "the admins have signed the rollback, but it is not published"
-	again := r.command(r.Dir, r.arguments()...)
-	if errors.Is(err, publisher.ErrStale) {
-		return failure.Advise(err, state+"; get the current repository, for example with a new download from your object store, and run `%s` with that directory", again)
+// adviseOnOutdated says how to go on if the directory lacks the last signed index. The plan follows that index,
+// whose last release may be the fix of the version that the directory offers. So the advice names both.
+func (r *rollback) adviseOnOutdated(ctx context.Context, err error) error {
+	if r.Remote != "" {
+		return err
 	}
-	if result == nil || result.Verdict == nil {
-		return failure.Advise(err, state+"; to finish it, run `%s`", again)
+	var offered []string
+	for _, x := range r.indexes {
+		if len(offered) == 0 {
+			offered = x.findOlderOffers(ctx)
+		}
 	}
-	isOwn := func(argument string) bool { return slices.Contains(change.Awaited, filepath.Base(argument)) }
-	if others := slices.DeleteFunc(slices.Clone(result.ToRollBack), isOwn); len(others) > 0 {
-		return failure.Advise(err, "these packages must go back in the same index: `%s`", r.command(r.Dir, append(r.arguments(), others...)...))
+	if len(offered) > 0 {
+		err = failure.Advise(err, "but if the version that %s offers is the bad version, run `%s` there instead", r.Dir, r.command(append(offered, r.given...)...))
+	}
+	return failure.Advise(err, "nothing was changed; get the current repository, for example with a new download from your object store, and run `%s` with that directory",
+		r.command(r.arguments()...))
+}
+
+// findOlderOffers returns NAME=VERSION for the newest version that the directory has of each bad package, if
+// that version is lower than the bad version.
+func (x *indexRollback) findOlderOffers(ctx context.Context) []string {
+	served, _, _ := x.site.Listing(ctx, x.index) // Without the entries, the advice is merely shorter.
+	byVersion := func(a, b offer.File) int { return x.format.CompareVersions(a.Version, b.Version) }
+	var arguments []string
+	for _, bad := range x.plan.Releases {
+		versions := slices.DeleteFunc(x.facts.knownFilesOf(served), func(f offer.File) bool { return f.Name != bad.Name })
+		if len(versions) == 0 {
+			continue
+		}
+		if newest := slices.MaxFunc(versions, byVersion); byVersion(newest, bad) < 0 {
+			arguments = append(arguments, argumentFor(newest))
+		}
+	}
+	return arguments
+}
+
+// adviseOnRefusal says how to go on if the signer would refuse some indexes of the plan.
+func (r *rollback) adviseOnRefusal(ctx context.Context, err error, refused []*publisher.IndexResult) error {
+	var others []string
+	for _, x := range r.indexes {
+		for _, result := range refused {
+			if result.IndexName == x.index.Name() {
+				others = appendNew(others, x.findOtherPackages(ctx, result)...)
+			}
+		}
+	}
+	if len(others) > 0 {
+		return failure.Advise(err, "nothing was changed; these packages must go back in the same index: `%s`", r.command(appendNew(r.arguments(), others...)...))
 	}
 	err = failure.Advise(err, "if an earlier version cannot be listed any more, add it as NAME=VERSION to go back further")
-	return failure.Advise(err, state+"; when the cause is gone, run `%s`", again)
+	return failure.Advise(err, "nothing was changed; when the cause is gone, run `%s`", r.command(r.arguments()...))
+}
+
+// findOtherPackages returns the arguments for the refused packages that the plan is not about.
+func (x *indexRollback) findOtherPackages(ctx context.Context, result *publisher.IndexResult) []string {
+	awaited := x.publication().Awaited
+	others := slices.DeleteFunc(slices.Clone(result.ToRollBack), func(argument string) bool { return slices.Contains(awaited, filepath.Base(argument)) })
+	if x.Remote == "" {
+		return others
+	}
+	// The files in the copy of a remote are gone when the command ends, so their packages stand for them.
+	served, _, _ := x.site.Listing(ctx, x.index) // The check has just read the same index.
+	for i, argument := range others {
+		for _, e := range served {
+			if filepath.Base(argument) == path.Base(e.File) {
+				others[i] = e.Name
+			}
+		}
+	}
+	return others
 }

@@ -21,8 +21,14 @@ func argumentFor(f offer.File) string { return words.Plain(f.Source + "=" + f.So
 // arguments returns the arguments of a command that continues this plan, and can never begin a further rollback.
 func (r *rollback) arguments() []string {
 	var arguments []string
-	for _, f := range r.plan.Releases {
-		arguments = append(arguments, argumentFor(f))
+	var releases []offer.Release
+	for _, x := range r.participants() {
+		for _, f := range x.plan.Releases {
+			if release := x.facts.ReleaseOf(f); !slices.Contains(releases, release) {
+				releases = append(releases, release)
+				arguments = appendNew(arguments, argumentFor(f))
+			}
+		}
 	}
 	if len(arguments) == 0 {
 		return slices.Clone(r.Packages)
@@ -36,59 +42,82 @@ func (r *rollback) argumentsWith(old, replacement string) []string {
 	return append(others, replacement)
 }
 
-// command returns the command that rolls packages back in this index. dir may be empty.
-func (r *rollback) command(dir string, packages ...string) string {
-	return r.Invocation.Here(append(rollbackArguments(r.Index, dir, packages), keyFlags(r.Keys)...)...)
+// command returns the command that rolls packages back in the same indexes and the same repository.
+func (r *rollback) command(packages ...string) string {
+	return r.commandFor(r.Index, r.placeFlags(), packages)
+}
+
+func (r *rollback) commandFor(index publisher.IndexName, placeFlags, packages []string) string {
+	return r.Invocation.Here(slices.Concat([]string{"rollback"}, packages, index.Flags(), placeFlags, keyFlags(r.Keys))...)
+}
+
+// placeFlags returns the flags with which the person has named the repository, if any.
+func (r *rollback) placeFlags() []string {
+	switch {
+	case r.Remote != "":
+		return []string{"--remote", r.site.Remote}
+	case r.Dir != "":
+		return []string{"--dir", r.Dir}
+	}
+	return nil
+}
+
+// findPlaceFlags returns the flags for the repository of any index, or nil if that repository is not known.
+func (r *rollback) findPlaceFlags(index publisher.IndexTarget) []string {
+	if index.IsPublishedIn(r.siteDir()) {
+		return r.placeFlags()
+	}
+	if dir := findRepository(index); dir != "" {
+		return []string{"--dir", dir}
+	}
+	return nil
 }
 
 // finishCommand returns the command that publishes a rollback. If the repository is not here, the
 // command may be for another machine, so it does not name this machine's configuration.
 func (r *rollback) finishCommand() string {
-	if dir := findRepository(r.index, r.Dir); dir != "" {
-		return r.Invocation.Here(rollbackArguments(r.Index, dir, r.arguments())...)
+	arguments := slices.Concat([]string{"rollback"}, r.arguments(), r.Index.Flags())
+	if place := r.findPlaceFlags(r.indexes[0].index); place != nil {
+		return r.Invocation.Here(append(arguments, place...)...)
 	}
-	return r.Invocation.Elsewhere(rollbackArguments(r.Index, unknownDir, r.arguments())...)
+	return r.Invocation.Elsewhere(append(arguments, "--dir", unknownDir)...)
 }
 
-func rollbackArguments(index publisher.IndexName, dir string, packages []string) []string {
-	arguments := slices.Concat([]string{"rollback"}, packages, index.Flags())
-	if dir != "" {
-		arguments = append(arguments, "--dir", dir)
+// publishCommand returns the command that publishes the repository with further arguments.
+func (r *rollback) publishCommand(arguments ...string) string {
+	place := []string{cmp.Or(r.Dir, findRepository(r.indexes[0].index), unknownDir)}
+	if r.Remote != "" {
+		place = r.placeFlags()
 	}
-	return arguments
+	return r.Invocation.Here(slices.Concat([]string{"publish"}, place, r.Index.Flags(), arguments)...)
 }
 
-// removeCommand returns the command that takes files out of the repository.
-func (r *rollback) removeCommand(files []offer.File) string {
-	dir := cmp.Or(findRepository(r.index, r.Dir), unknownDir)
-	arguments := append([]string{"publish", dir}, r.Index.Flags()...)
+func removeFlags(files []offer.File) []string {
+	var flags []string
 	for _, f := range files {
-		arguments = append(arguments, "--remove", words.Plain(f.FileName))
+		flags = append(flags, "--remove", words.Plain(f.FileName))
 	}
-	return r.Invocation.Here(arguments...)
+	return flags
 }
 
 // exemptCommand returns the command with which the admins exempt files.
-func (r *rollback) exemptCommand(files []offer.File) string {
+func (x *indexRollback) exemptCommand(files []offer.File) string {
 	arguments := []string{"index", "exempt"}
 	for _, f := range files {
 		arguments = append(arguments, f.SHA256.String())
 	}
-	until := time.Now().UTC().Add(r.exemptionTime()).Format(time.DateOnly)
-	arguments = append(arguments, "--until", until, "--reason", r.publicReason())
-	arguments = append(arguments, keyFlags(r.keysOrPlaceholder())...)
-	if len(r.keysOrPlaceholder()) < r.publisher.Policy.Admins.Threshold {
-		arguments = append(arguments, "--out", "exempt-"+r.nameOfSource(files[0])+".json")
+	until := time.Now().UTC().Add(x.exemptionTime()).Format(time.DateOnly)
+	arguments = append(arguments, "--until", until, "--reason", x.publicReason())
+	arguments = append(arguments, keyFlags(x.keysOrPlaceholder())...)
+	if len(x.keysOrPlaceholder()) < x.publisher.Policy.Admins.Threshold {
+		arguments = append(arguments, "--out", "exempt-"+x.nameOfSource(files[0])+".json")
 	}
-	return r.Invocation.Here(arguments...)
+	return x.Invocation.Here(arguments...)
 }
 
-// findRepository returns the directory of an index for a hint: the directory that the person has named, or
-// else the only one in the working directory, or "". It may be a mere copy, so nothing is published there unasked.
-func findRepository(index publisher.IndexTarget, named string) string {
-	if index.IsPublishedIn(named) {
-		return named
-	}
+// findRepository returns the only directory of an index in the working directory, or "". It is for hints. The
+// directory may be a mere copy, so nothing is published there unasked.
+func findRepository(index publisher.IndexTarget) string {
 	candidates := []string{"."}
 	entries, _ := os.ReadDir(".") // Without them, the hint has a placeholder.
 	for _, e := range entries {

@@ -34,37 +34,39 @@ type rollbackFacts struct {
 	listed []offer.Span // by the last signed index, which is verified
 	twin   string       // see [mergeIntoMain]
 
+	isSigned    bool                            // the index has been signed at least once
+	sources     []string                        // the names for which the history is complete
 	isOldServer bool                            // it has no record, and knows no permission to go back
 	releases    map[string][]*bus.ReleaseStatus // by source; only releases with packages for the index
 }
 
+// newRollbackFacts returns facts that have yet to be read. last is nil if the index was never signed.
 func newRollbackFacts(conn *bus.Conn, t publisher.IndexTarget, format *indexformat.Format, last *publisher.SignedIndex) *rollbackFacts {
-	return &rollbackFacts{
+	f := &rollbackFacts{
 		History: offer.History{
 			Format:    format,
 			Releases:  map[attest.Digest]offer.Release{},
 			Withdrawn: map[attest.Digest]offer.Withdrawal{},
+			Decided:   map[offer.Release]int64{},
 		},
 		conn:     conn,
 		index:    bus.IndexName(t.Name()),
 		suites:   append([]string{t.Suite.Name}, t.Index.Also...),
-		listed:   offer.SpansOf(last.Packages),
-		twin:     last.TwinOfMain(),
 		releases: map[string][]*bus.ReleaseStatus{},
 	}
+	if last != nil {
+		f.isSigned = true
+		f.listed = offer.SpansOf(last.Packages)
+		f.twin = last.TwinOfMain()
+	}
+	return f
 }
 
-// read collects the history of some packages, and of all packages that were built with them. A package leads
-// to its source, and a source to further packages, so read goes on until it finds no new name.
-func (f *rollbackFacts) read(ctx context.Context, requests []offer.Request) error {
-	var sources, packages []string
-	var given []offer.File
-	for _, q := range requests {
-		sources = append(sources, q.Name)
-		if q.File != nil {
-			given = append(given, *q.File)
-		}
-	}
+// read collects the history of some names and files, and of all packages that were built with them. A package
+// leads to its source, and a source to further packages, so read goes on until it finds no new name.
+func (f *rollbackFacts) read(ctx context.Context, names []string, given []offer.File) error {
+	sources := appendNew(f.sources, names...)
+	var packages []string
 	for known := 0; known < len(sources)+len(packages); {
 		known = len(sources) + len(packages)
 		if err := f.readReleases(ctx, sources); err != nil {
@@ -81,10 +83,11 @@ func (f *rollbackFacts) read(ctx context.Context, requests []offer.Request) erro
 			return err
 		}
 		for _, file := range files {
-			sources = appendNew(sources, file.Source, f.releaseOf(file).Source)
+			sources = appendNew(sources, file.Source, f.ReleaseOf(file).Source)
 			packages = appendNew(packages, file.Name)
 		}
 	}
+	f.sources = sources
 	return f.checkListedSpans()
 }
 
@@ -140,8 +143,20 @@ func (f *rollbackFacts) readReleases(ctx context.Context, sources []string) erro
 			return err
 		}
 		f.releases[source] = slices.DeleteFunc(releases, func(r *bus.ReleaseStatus) bool { return len(f.packagesOf(r)) == 0 })
+		for _, status := range f.releases[source] {
+			f.noteDecision(status)
+		}
 	}
 	return nil
+}
+
+// noteDecision keeps the first log entry among all attempts at a release.
+func (f *rollbackFacts) noteDecision(status *bus.ReleaseStatus) {
+	release := offer.Release{Source: status.Source, Version: status.Version}
+	first, isKnown := f.Decided[release]
+	if status.LogIndex != nil && (!isKnown || *status.LogIndex < first) {
+		f.Decided[release] = *status.LogIndex
+	}
 }
 
 func (f *rollbackFacts) listReleases(ctx context.Context, source string) ([]attest.Digest, error) {
@@ -172,20 +187,10 @@ func (f *rollbackFacts) allReleases() []*bus.ReleaseStatus {
 	return all
 }
 
-// releaseOf returns the source and the version from which a file was built. If the file was never rebuilt,
-// only its entry can say that.
-func (f *rollbackFacts) releaseOf(file offer.File) offer.Release {
-	if release, isRebuilt := f.Releases[file.SHA256]; isRebuilt {
-		return release
-	}
-	return offer.Release{Source: file.Source, Version: file.SourceVersion}
-}
-
-// releasesOf returns the releases, of all architectures, that have the same source and version as some files.
-func (f *rollbackFacts) releasesOf(files []offer.File) []*bus.ReleaseStatus {
+// attemptsAt returns what the server has for some releases: each attempt, for each architecture.
+func (f *rollbackFacts) attemptsAt(releases ...offer.Release) []*bus.ReleaseStatus {
 	return slices.DeleteFunc(f.allReleases(), func(r *bus.ReleaseStatus) bool {
-		own := offer.Release{Source: r.Source, Version: r.Version}
-		return !slices.ContainsFunc(files, func(file offer.File) bool { return f.releaseOf(file) == own })
+		return !slices.Contains(releases, offer.Release{Source: r.Source, Version: r.Version})
 	})
 }
 

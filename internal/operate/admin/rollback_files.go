@@ -19,62 +19,81 @@ import (
 const downloadPatience = time.Minute
 
 // readStoredCopies finds the files with some names, or of some packages, in the repository.
-func (r *rollback) readStoredCopies(names ...string) error {
-	if r.Dir == "" {
+func (x *indexRollback) readStoredCopies(names ...string) error {
+	if !x.publishes() {
 		return nil
 	}
-	stored, err := r.index.Stored(r.Dir, names)
+	stored, err := x.index.Stored(x.site.Dir, names)
 	for _, p := range stored {
-		if _, known := r.copies[p.SHA256]; !known {
-			r.copies[p.SHA256] = p
+		if _, known := x.copies[p.SHA256]; !known {
+			x.copies[p.SHA256] = p
 		}
 	}
 	return err
 }
 
 // fetchReturning gets a copy of each returning file, if this run is to publish them.
-func (r *rollback) fetchReturning(ctx context.Context) error {
-	if r.Dir == "" {
+func (x *indexRollback) fetchReturning(ctx context.Context) error {
+	if !x.publishes() {
 		return nil
 	}
-	for _, f := range r.plan.Returning {
-		if _, err := r.findCopy(ctx, f.FileName, f.SHA256); err != nil {
+	for _, f := range x.plan.Returning {
+		if _, err := x.findCopy(ctx, f.FileName, f.SHA256); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// findCopy returns an old package file from the repository, the working directory or the server.
-func (r *rollback) findCopy(ctx context.Context, name string, sha256 attest.Digest) (repository.Package, error) {
-	if err := r.readStoredCopies(name); err != nil {
+// findCopy returns an old package file from the repository, from this machine or from the server.
+func (x *indexRollback) findCopy(ctx context.Context, name string, sha256 attest.Digest) (repository.Package, error) {
+	if x.publishes() {
+		if err := x.site.Fetch(ctx, name); err != nil {
+			return repository.Package{}, err
+		}
+	}
+	if err := x.readStoredCopies(name); err != nil {
 		return repository.Package{}, err
 	}
-	if p, found := r.copies[sha256]; found {
+	if p, found := x.copies[sha256]; found {
 		return p, nil
 	}
-	p, err := r.index.ReadPackage(filepath.Base(name))
-	if err != nil || p.SHA256 != sha256 {
-		p, err = r.download(ctx, name, sha256)
+	if p, found := x.findLocalCopy(name, sha256); found {
+		x.copies[sha256] = p
+		return p, nil
 	}
-	if err != nil {
-		return repository.Package{}, err
+	p, err := x.download(ctx, name, sha256)
+	if err == nil {
+		x.copies[sha256] = p
 	}
-	r.copies[sha256] = p
-	return p, nil
+	return p, err
 }
 
-func (r *rollback) download(ctx context.Context, name string, sha256 attest.Digest) (repository.Package, error) {
-	path, err := r.publisher.FetchPackage(ctx, time.Now().Add(downloadPatience), r.index, sha256, r.downloads)
+// findLocalCopy looks for a file in the working directory, and beside the files that the person has passed.
+func (x *indexRollback) findLocalCopy(name string, sha256 attest.Digest) (repository.Package, bool) {
+	dirs := []string{"."}
+	for _, path := range x.given {
+		dirs = appendNew(dirs, filepath.Dir(path))
+	}
+	for _, dir := range dirs {
+		if p, err := x.index.ReadPackage(filepath.Join(dir, filepath.Base(name))); err == nil && p.SHA256 == sha256 {
+			return p, true
+		}
+	}
+	return repository.Package{}, false
+}
+
+func (x *indexRollback) download(ctx context.Context, name string, sha256 attest.Digest) (repository.Package, error) {
+	path, err := x.publisher.FetchPackage(ctx, time.Now().Add(downloadPatience), x.index, sha256, x.downloads)
 	if errors.Is(err, publisher.ErrNoCopy) {
 		err = fmt.Errorf("found no copy of %s with the SHA-256 %v, and cannot download it; nothing was changed: %w", words.Plain(name), sha256, err)
 		err = failure.Advise(err, "copy it into the working directory from a mirror, a backup or a machine's package cache, and run `%s`",
-			r.command(r.Dir, r.Packages...))
+			x.command(x.Packages...))
 	}
 	if err != nil {
 		return repository.Package{}, err
 	}
-	return r.index.ReadPackage(path)
+	return x.index.ReadPackage(path)
 }
 
 func fileNames(files []offer.File) []string {

@@ -11,59 +11,86 @@ import (
 
 // warnOfInstalled tells how the machines that have installed a bad version get rid of it.
 func (r *rollback) warnOfInstalled() {
-	var stuck []offer.Change
-	var bad []string
-	for _, c := range r.plan.Offers {
-		if higher := r.findHigherVersions(c); len(higher) > 0 && c.Architecture != rpmname.SourceArchitecture {
-			stuck = append(stuck, c)
-			bad = appendNew(bad, higher...)
+	var releases []offer.Release
+	var versions []string // Each index spells the version of a release in its own way, and one spelling is enough.
+	for _, x := range r.indexes {
+		for _, c := range x.findStuck() {
+			for _, f := range x.findHigherFiles(c) {
+				if release := x.facts.ReleaseOf(f); !slices.Contains(releases, release) {
+					releases = append(releases, release)
+					versions = appendNew(versions, words.Plain(f.SourceVersion))
+				}
+			}
 		}
 	}
-	if len(stuck) == 0 {
+	if len(versions) == 0 {
 		return
 	}
-	r.Warn("machines that have installed %s do not downgrade by themselves; publish a fixed, higher version, or tell their users", words.Or(bad))
+	r.Warn("machines that have installed %s do not downgrade by themselves; publish a fixed, higher version, or tell their users", words.Or(versions))
+	for _, x := range r.indexes {
+		x.hintDowngrades()
+	}
+	r.adviseOnPackagesWithoutEarlierVersion()
+}
 
-	var architectures, commands []string
-	for _, c := range r.sortedOffers() {
-		if c.Architecture != rpmname.SourceArchitecture { // Nobody installs a source rpm.
+// findStuck returns the changes whose machines may have a higher version installed. Nobody installs a source rpm.
+func (x *indexRollback) findStuck() []offer.Change {
+	return slices.DeleteFunc(slices.Clone(x.plan.Offers), func(c offer.Change) bool {
+		return c.Architecture == rpmname.SourceArchitecture || len(x.findHigherFiles(c)) == 0
+	})
+}
+
+// hintDowngrades prints one line for each group of architectures whose users run the same commands.
+func (x *indexRollback) hintDowngrades() {
+	stuck := x.findStuck()
+	var architectures, lines []string
+	for _, c := range x.sortedOffers() {
+		if c.Architecture != rpmname.SourceArchitecture {
 			architectures = appendNew(architectures, c.Architecture)
 		}
 	}
-	users := map[string][]string{} // the architectures for each command
+	users := map[string][]string{} // the architectures for each line
 	for _, architecture := range architectures {
-		for _, command := range r.downgradeCommands(r.findDowngrades(stuck, architecture)) {
-			commands = appendNew(commands, command)
-			users[command] = append(users[command], architecture)
+		if commands := x.downgradeCommands(x.findDowngrades(stuck, architecture)); len(commands) > 0 {
+			line := "`" + strings.Join(commands, "` or `") + "`"
+			lines = appendNew(lines, line)
+			users[line] = append(users[line], architecture)
 		}
 	}
-	for _, command := range commands {
-		if len(users[command]) == len(architectures) {
-			r.Hint("users downgrade with `%s`", command)
+	for _, line := range lines {
+		if len(users[line]) == len(architectures) {
+			x.Hint("users downgrade with %s", line)
 		} else {
-			r.Hint("users of %s downgrade with `%s`", r.describeArchitectures(users[command], true), command)
-		}
-	}
-	for _, c := range stuck {
-		if c.After == nil {
-			r.adviseOnPackageWithoutEarlierVersion(c.Slot)
+			x.Hint("users of %s downgrade with %s", x.describeArchitectures(users[line], true), line)
 		}
 	}
 }
 
-// adviseOnPackageWithoutEarlierVersion tells the users of a package that leaves the index what to do. Users
-// who removed a keyring package would miss the next key.
-func (r *rollback) adviseOnPackageWithoutEarlierVersion(slot offer.Slot) {
-	if !strings.HasSuffix(slot.Package, "-keyring") {
-		r.Hint("%s has no earlier version, so its users remove it", r.describeSlots(slot))
-		return
+// adviseOnPackagesWithoutEarlierVersion tells the users of the packages that leave the repository what to do.
+// Users who removed a keyring package would miss the next key.
+func (r *rollback) adviseOnPackagesWithoutEarlierVersion() {
+	var keyrings, others []string
+	for _, x := range r.indexes {
+		for _, c := range x.findStuck() {
+			switch {
+			case c.After != nil:
+			case strings.HasSuffix(c.Package, "-keyring"):
+				keyrings = appendNew(keyrings, words.Plain(c.Package))
+			default:
+				others = appendNew(others, x.describeSlots(c.Slot))
+			}
+		}
 	}
-	r.Warn("%s has no earlier version, so the installation page's lines fail if they install it; release a new version soon, and let its users keep it",
-		words.Plain(slot.Package))
+	if len(others) > 0 {
+		r.Hint("there is no earlier version of %s, so users remove it", words.Or(others))
+	}
+	for _, name := range keyrings {
+		r.Warn("%s has no earlier version, so the installation page's lines fail if they install it; release a new version soon, and let its users keep it", name)
+	}
 }
 
 // downgradeCommands takes NAME=VERSION for each package.
-func (r *rollback) downgradeCommands(versions []string) []string {
+func (x *indexRollback) downgradeCommands(versions []string) []string {
 	if len(versions) == 0 {
 		return nil
 	}
@@ -72,35 +99,41 @@ func (r *rollback) downgradeCommands(versions []string) []string {
 		name, _, _ := strings.Cut(version, "=")
 		names = append(names, name)
 	}
-	return r.format.DowngradeCommands(words.Shell(names...), words.Shell(versions...))
+	return x.format.DowngradeCommands(words.Shell(names...), words.Shell(versions...))
 }
 
-// findHigherVersions returns the versions that the machines of a slot may have, and that no upgrade will replace.
-func (r *rollback) findHigherVersions(c offer.Change) []string {
-	var versions []string
-	for _, s := range r.facts.Spans {
-		if s.Name != c.Package || s.Component != c.Component || !r.format.ServesAllOf(s.Architecture, c.Architecture) {
+// findHigherFiles returns the files that the machines of a slot may have, and that no upgrade will replace.
+func (x *indexRollback) findHigherFiles(c offer.Change) []offer.File {
+	var files []offer.File
+	for _, s := range x.facts.Spans {
+		if s.Name != c.Package || s.Component != c.Component || !x.format.ServesAllOf(s.Architecture, c.Architecture) {
 			continue
 		}
-		isHigher := slices.Contains(r.plan.Bad, s.File)
+		isHigher := slices.Contains(x.plan.Bad, s.File)
 		if c.After != nil {
-			isHigher = r.format.CompareVersions(s.Version, c.After.Version) > 0
+			isHigher = x.format.CompareVersions(s.Version, c.After.Version) > 0
 		}
-		if isHigher {
-			versions = appendNew(versions, words.Plain(s.SourceVersion))
+		if isHigher && x.mayBeInstalled(s.File) {
+			files = append(files, s.File)
 		}
 	}
-	return versions
+	return files
+}
+
+// mayBeInstalled is false for a file that was signed, but of which a remote shows no sign that it was served.
+func (x *indexRollback) mayBeInstalled(f offer.File) bool {
+	host := x.facts.Host
+	return host == nil || host.Evidence[f.SHA256] || slices.Contains(host.Served, f)
 }
 
 // findDowngrades returns NAME=VERSION for each package that the machines of an architecture must downgrade.
-func (r *rollback) findDowngrades(stuck []offer.Change, architecture string) []string {
+func (x *indexRollback) findDowngrades(stuck []offer.Change, architecture string) []string {
 	var versions []string
 	for _, c := range stuck {
-		hasOwnSlot := slices.ContainsFunc(r.plan.Offers, func(other offer.Change) bool {
+		hasOwnSlot := slices.ContainsFunc(x.plan.Offers, func(other offer.Change) bool {
 			return other.Package == c.Package && other.Architecture == architecture
 		})
-		applies := c.Architecture == architecture || c.Architecture == r.format.AnyArchitecture && !hasOwnSlot
+		applies := c.Architecture == architecture || c.Architecture == x.format.AnyArchitecture && !hasOwnSlot
 		if applies && c.After != nil {
 			versions = appendNew(versions, words.Plain(c.Package+"="+c.After.Version))
 		}

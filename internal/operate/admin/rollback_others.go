@@ -10,49 +10,78 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// nameOtherIndexes warns of the other indexes that list a bad release. Whoever reads one of them is not helped yet.
+// nameOtherIndexes warns of the indexes outside the rollback that list a bad release. Whoever reads one of
+// them is not helped yet.
 func (r *rollback) nameOtherIndexes(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	suites := r.publisher.Policy.Suites
-	for i := range suites {
-		for j := range suites[i].Indexes {
-			other := publisher.IndexTarget{Suite: &suites[i], Index: &suites[i].Indexes[j]}
-			if slices.Contains(r.together, other) {
-				continue
-			}
-			if err := r.nameOtherIndex(ctx, other); err != nil {
-				r.Warn("check yourself whether %v lists the bad version: %v", other.Name(), err)
-			}
+	var advised []publisher.IndexName // One command can cover two indexes.
+	for _, other := range r.findOtherIndexes() {
+		name := r.nameOfRepository(other)
+		if slices.Contains(advised, name) {
+			continue
+		}
+		listed, err := r.findBadVersionsIn(ctx, other)
+		if err != nil {
+			r.Warn("check yourself whether %v lists the bad version: %v", other.Name(), err)
+		}
+		if len(listed) > 0 {
+			advised = append(advised, name)
+			r.Warn("%v still lists the bad version; run `%s`", other.Name(), r.commandFor(name, r.findPlaceFlags(other), slices.Concat(listed, r.givenFor(other))))
 		}
 	}
 }
 
-func (r *rollback) nameOtherIndex(ctx context.Context, other publisher.IndexTarget) error {
-	listed, err := r.findBadVersionsIn(ctx, other)
-	if len(listed) > 0 {
-		command := append(rollbackArguments(other.Name(), findRepository(other, r.Dir), listed), keyFlags(r.Keys)...)
-		r.Warn("%v still lists the bad version; run `%s`", other.Name(), r.Invocation.Here(command...))
+func (r *rollback) findOtherIndexes() []publisher.IndexTarget {
+	var others []publisher.IndexTarget
+	suites := r.publisher.Policy.Suites
+	for i := range suites {
+		for j := range suites[i].Indexes {
+			t := publisher.IndexTarget{Suite: &suites[i], Index: &suites[i].Indexes[j]}
+			if !slices.ContainsFunc(r.indexes, func(x *indexRollback) bool { return x.index == t }) {
+				others = append(others, t)
+			}
+		}
 	}
-	return err
+	return others
+}
+
+// nameOfRepository returns the name that selects t together with the index that shares its repository, if there is one.
+func (r *rollback) nameOfRepository(t publisher.IndexTarget) publisher.IndexName {
+	suite := publisher.IndexName{Suite: t.Suite.Name}
+	if found, _ := r.publisher.FindIndexes(suite, ""); len(found) > 1 && slices.Contains(found, t) {
+		return suite
+	}
+	return t.Name()
+}
+
+// givenFor returns the person's files if t is in the same repository, so that t goes back to the same release.
+func (r *rollback) givenFor(t publisher.IndexTarget) []string {
+	if t.CanShareDirectoryWith(r.indexes[0].index) {
+		return r.given
+	}
+	return nil
 }
 
 // findBadVersionsIn returns the arguments with which a rollback takes the same releases out of another index.
 func (r *rollback) findBadVersionsIn(ctx context.Context, other publisher.IndexTarget) ([]string, error) {
-	if len(r.plan.Bad) == 0 || other == r.index {
-		return nil, nil
-	}
-	// A tag's release can have packages for several package managers.
-	files, err := r.findBadFiles(ctx, func(release *bus.ReleaseStatus) []bus.ArtifactStatus { return release.Artifacts })
-	if err != nil {
-		return nil, err
-	}
-	q := bus.IndexRecordQuery{Index: bus.IndexName(other.Name()), Files: slices.Collect(maps.Keys(files))}
+	q := bus.IndexRecordQuery{Index: bus.IndexName(other.Name())}
 	var badVersions []string
-	for _, f := range r.plan.Bad {
-		q.Names = appendNew(q.Names, f.Source)
-		badVersions = appendNew(badVersions, argumentFor(f))
+	for _, x := range r.indexes {
+		// A tag's release can have packages for several package managers.
+		files, err := x.findBadFiles(ctx, func(release *bus.ReleaseStatus) []bus.ArtifactStatus { return release.Artifacts })
+		if err != nil {
+			return nil, err
+		}
+		q.Files = appendNew(q.Files, slices.Collect(maps.Keys(files))...)
+		for _, f := range x.plan.Bad {
+			q.Names = appendNew(q.Names, f.Source)
+			badVersions = appendNew(badVersions, argumentFor(f))
+		}
+	}
+	if len(q.Files) == 0 {
+		return nil, nil
 	}
 	spans, err := r.readOtherIndex(ctx, other, q)
 	if err != nil {
@@ -60,7 +89,7 @@ func (r *rollback) findBadVersionsIn(ctx context.Context, other publisher.IndexT
 	}
 	var listed []string
 	for _, s := range spans {
-		isBad := files[s.SHA256] != "" || slices.Contains(badVersions, argumentFor(s.File))
+		isBad := slices.Contains(q.Files, s.SHA256) || slices.Contains(badVersions, argumentFor(s.File))
 		if s.IsListed() && isBad {
 			listed = appendNew(listed, argumentFor(s.File))
 		}
@@ -70,7 +99,7 @@ func (r *rollback) findBadVersionsIn(ctx context.Context, other publisher.IndexT
 
 // readOtherIndex returns at least the listed spans that a query asks for.
 func (r *rollback) readOtherIndex(ctx context.Context, other publisher.IndexTarget, q bus.IndexRecordQuery) ([]offer.Span, error) {
-	if !r.facts.isOldServer {
+	if !r.indexes[0].facts.isOldServer {
 		return r.conn.IndexRecord(ctx, q)
 	}
 	last, err := r.publisher.LastSigned(ctx, other)

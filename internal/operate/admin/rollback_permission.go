@@ -21,19 +21,19 @@ const (
 func lastsFor(until attest.Time, d time.Duration) bool { return until > attest.At(time.Now().Add(d)) }
 
 // findUnpermitted returns the files for which the admins must sign a permission to go back.
-func (r *rollback) findUnpermitted(ctx context.Context) ([]offer.File, error) {
-	files, err := r.findUnexempted(ctx)
-	if err != nil || len(files) == 0 || r.facts.isOldServer {
+func (x *indexRollback) findUnpermitted(ctx context.Context) ([]offer.File, error) {
+	files, err := x.findUnexempted(ctx)
+	if err != nil || len(files) == 0 || x.facts.isOldServer {
 		return files, err
 	}
-	logged, err := r.conn.Rollbacks(ctx, r.facts.index)
+	logged, err := x.conn.Rollbacks(ctx, x.facts.index)
 	if err != nil {
 		return nil, err
 	}
 	// The signer judges the entries of one package together, so one statement must have them all.
 	return slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool {
 		ofPackage := slices.DeleteFunc(slices.Clone(files), func(other offer.File) bool { return other.Name != f.Name })
-		needed := r.facts.Permission(r.plan, ofPackage)
+		needed := x.facts.Permission(x.plan, ofPackage)
 		return slices.ContainsFunc(logged, func(given attest.Rollback) bool { return permitsAll(given, needed) })
 	}), nil
 }
@@ -49,23 +49,23 @@ func containsAll[T comparable](list, items []T) bool {
 }
 
 // findUnexempted returns the files that need a permission because no exemption lets them go back.
-func (r *rollback) findUnexempted(ctx context.Context) ([]offer.File, error) {
-	files := r.plan.Permitted
+func (x *indexRollback) findUnexempted(ctx context.Context) ([]offer.File, error) {
+	files := x.plan.Permitted
 	needed := publishingTime
-	if !r.index.Index.KeepExempted {
+	if !x.index.Index.KeepExempted {
 		needed = renewalTime
 		// In this index, a file that has returned by an exemption may stay after its end only with a permission.
-		if !r.plan.ChangesIndex() && len(r.given) > 0 {
-			files = offersAfter(r.plan.Offers)
+		if !x.plan.ChangesIndex() && len(x.given) > 0 {
+			files = offersAfter(x.plan.Offers)
 		}
 	}
 	var unexempted []offer.File
 	for _, f := range files {
-		exemption, err := exemptionOf(ctx, r.conn, f.SHA256)
+		exemption, err := exemptionOf(ctx, x.conn, f.SHA256)
 		if err != nil {
 			return nil, err
 		}
-		isMissing := exemption == nil && slices.Contains(r.plan.Permitted, f)
+		isMissing := exemption == nil && slices.Contains(x.plan.Permitted, f)
 		isEnding := exemption != nil && !lastsFor(exemption.Until, needed)
 		if isMissing || isEnding {
 			unexempted = append(unexempted, f)
@@ -75,19 +75,19 @@ func (r *rollback) findUnexempted(ctx context.Context) ([]offer.File, error) {
 }
 
 // draftApprovals returns the unsigned statements that let the index go back to some files.
-func (r *rollback) draftApprovals(ctx context.Context, files []offer.File, reason string) ([]*Approval, error) {
+func (x *indexRollback) draftApprovals(ctx context.Context, files []offer.File, reason string) ([]*Approval, error) {
 	if len(files) == 0 {
 		return nil, nil
 	}
-	if r.facts.isOldServer {
-		return r.draftExemptions(ctx, files, reason)
+	if x.facts.isOldServer {
+		return x.draftExemptions(ctx, files, reason)
 	}
-	permission := r.facts.Permission(r.plan, files)
+	permission := x.facts.Permission(x.plan, files)
 	permission.At = attest.At(time.Now())
 	permission.Until = permission.At.Add(attest.MaxRollback)
-	permission.Log = r.publisher.Policy.Log.Origin
-	permission.Suite = r.facts.index.Suite
-	permission.Index = r.facts.index.Index
+	permission.Log = x.publisher.Policy.Log.Origin
+	permission.Suite = x.facts.index.Suite
+	permission.Index = x.facts.index.Index
 	permission.Reason = reason
 	a, err := approvalOfRollback(permission)
 	if err != nil {
@@ -96,9 +96,9 @@ func (r *rollback) draftApprovals(ctx context.Context, files []offer.File, reaso
 	return []*Approval{a}, nil
 }
 
-// draftExemptions is [rollback.draftApprovals] for a server that knows no permission to go back.
-func (r *rollback) draftExemptions(ctx context.Context, files []offer.File, reason string) ([]*Approval, error) {
-	earlier, err := askAboutEach(ctx, r.conn, digestsOf(files), exemptionOf)
+// draftExemptions is [indexRollback.draftApprovals] for a server that knows no permission to go back.
+func (x *indexRollback) draftExemptions(ctx context.Context, files []offer.File, reason string) ([]*Approval, error) {
+	earlier, err := askAboutEach(ctx, x.conn, digestsOf(files), exemptionOf)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (r *rollback) draftExemptions(ctx context.Context, files []offer.File, reas
 	}
 	var approvals []*Approval
 	for digests := range slices.Chunk(digestsOf(files), attest.MaxApproved) {
-		a, err := newApproval(attest.Approval{Kind: attest.ApprovalListing, Digests: digests, Reason: reason, At: at, Until: at.Add(r.exemptionTime())})
+		a, err := newApproval(attest.Approval{Kind: attest.ApprovalListing, Digests: digests, Reason: reason, At: at, Until: at.Add(x.exemptionTime())})
 		if err != nil {
 			return nil, err
 		}
@@ -121,8 +121,8 @@ func (r *rollback) draftExemptions(ctx context.Context, files []offer.File, reas
 }
 
 // exemptionTime returns for how long an old file has to be exempt, if it needs an exemption.
-func (r *rollback) exemptionTime() time.Duration {
-	if r.index.Index.KeepExempted {
+func (x *indexRollback) exemptionTime() time.Duration {
+	if x.index.Index.KeepExempted {
 		return attest.MaxRollback
 	}
 	return attest.MaxExemption
@@ -145,13 +145,13 @@ func (a *Approval) standsFor(next *Approval) bool {
 
 // checkReturningAreAllowed refuses the return of files that the rule of the index does not allow. A
 // permission to go back replaces no vote, so the admins must knowingly exempt such files.
-func (r *rollback) checkReturningAreAllowed(ctx context.Context) error {
-	if r.index.Index.Rule == attest.IndexReport || r.facts.isOldServer {
+func (x *indexRollback) checkReturningAreAllowed(ctx context.Context) error {
+	if x.index.Index.Rule == attest.IndexReport || x.facts.isOldServer {
 		return nil
 	}
 	var refused []offer.File
-	for _, f := range r.plan.Returning {
-		isAllowed, err := r.isRebuiltOrExempt(ctx, f)
+	for _, f := range x.plan.Returning {
+		isAllowed, err := x.isRebuiltOrExempt(ctx, f)
 		if err != nil {
 			return err
 		}
@@ -162,29 +162,29 @@ func (r *rollback) checkReturningAreAllowed(ctx context.Context) error {
 	if len(refused) == 0 {
 		return nil
 	}
-	return r.errNotRebuilt(refused)
+	return x.errNotRebuilt(refused)
 }
 
-func (r *rollback) isRebuiltOrExempt(ctx context.Context, f offer.File) (bool, error) {
-	if _, isRebuilt := r.facts.Releases[f.SHA256]; isRebuilt {
+func (x *indexRollback) isRebuiltOrExempt(ctx context.Context, f offer.File) (bool, error) {
+	if _, isRebuilt := x.facts.Releases[f.SHA256]; isRebuilt {
 		return true, nil
 	}
-	exemption, err := exemptionOf(ctx, r.conn, f.SHA256)
+	exemption, err := exemptionOf(ctx, x.conn, f.SHA256)
 	if err != nil {
 		return false, err
 	}
 	if exemption != nil && lastsFor(exemption.Until, 0) {
 		return true, nil
 	}
-	if !r.index.Index.ExemptNames {
+	if !x.index.Index.ExemptNames {
 		return false, nil
 	}
-	reply, err := r.conn.Status(ctx, bus.StatusRequest{ExemptName: f.Name})
+	reply, err := x.conn.Status(ctx, bus.StatusRequest{ExemptName: f.Name})
 	if err != nil {
 		return false, err
 	}
 	for _, in := range reply.ExemptIn {
-		if in.Suite == r.facts.index.Suite && lastsFor(in.Until, 0) {
+		if in.Suite == x.facts.index.Suite && lastsFor(in.Until, 0) {
 			return true, nil
 		}
 	}

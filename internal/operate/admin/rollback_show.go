@@ -12,46 +12,91 @@ import (
 )
 
 func (r *rollback) showPlan(s *rollbackStatements) {
-	if r.plan.ChangesIndex() {
-		r.Note("this takes %s in %v", words.And(r.titles()), r.index.Name())
-		r.showOffers()
-	}
-	for _, f := range r.plan.Leaving {
-		r.Note("  leaves the index: %s", words.Plain(f.FileName))
-	}
-	for _, f := range r.plan.Returning {
-		r.Note("  returns: %s", words.Plain(f.FileName))
-	}
-	if len(s.withdraw) > 0 {
-		r.Note("this withdraws %s", words.Plain(strings.Join(slices.Sorted(maps.Values(s.withdraw)), ", ")))
+	for _, x := range r.indexes {
+		x.showChange()
 	}
 	for _, release := range s.releases {
 		r.Note("this withdraws release %s: %s", release.Release.Short(),
 			titleOf(bus.Holder{Source: release.Source, Version: release.Version, Architecture: release.Architecture, Suite: release.Suite}))
 	}
-	if len(s.permit) > 0 {
-		r.showPermission(s.permit)
+	if len(s.withdraw) > 0 {
+		r.Note("this withdraws %s", words.Plain(strings.Join(slices.Sorted(maps.Values(s.withdraw)), ", ")))
 	}
-	r.warnOfPartings()
+	for _, x := range r.indexes {
+		if files := s.permit[x.index.Name()]; len(files) > 0 {
+			x.showPermission(files)
+		}
+		x.warnOfPartings()
+	}
+	r.warnIfApart()
+}
+
+func (x *indexRollback) showChange() {
+	if !x.plan.ChangesIndex() {
+		return
+	}
+	x.Note("this takes %s in %v", words.And(x.titles()), x.index.Name())
+	x.showOffers()
+	for _, reason := range x.plan.Reasons {
+		x.Note("  %s", words.Plain(reason.String()))
+	}
+	if len(x.plan.Leaving) > 0 {
+		x.Note("  leaves the index: %s", listFiles(x.plan.Leaving))
+	}
+	if len(x.plan.Returning) > 0 {
+		x.Note("  returns: %s", listFiles(x.plan.Returning))
+	}
+}
+
+// warnIfApart warns if the clients of two indexes end on different releases of a source.
+func (r *rollback) warnIfApart() {
+	if len(r.indexes) < 2 || !r.changesAnyIndex() {
+		return
+	}
+	first, second := r.indexes[0], r.indexes[1]
+	for _, source := range first.sourcesOf(offersAfter(first.plan.Offers)) {
+		a := first.releasesAfter(source)
+		b := second.releasesAfter(source)
+		if len(a) > 0 && len(b) > 0 && !slices.Equal(a, b) {
+			r.Warn("%v ends on %s %s, but %v on %s; only a release whose packages both can list takes them to the same version",
+				first.index.Name(), words.Plain(source), words.And(a), second.index.Name(), words.And(b))
+		}
+	}
+}
+
+// releasesAfter returns the sorted versions of the rebuilt releases that the index offers afterwards for a source.
+func (x *indexRollback) releasesAfter(source string) []string {
+	var versions []string
+	for _, f := range x.ofSource(source, offersAfter(x.plan.Offers)) {
+		if release, isRebuilt := x.facts.Releases[f.SHA256]; isRebuilt {
+			versions = appendNew(versions, words.Plain(release.Version))
+		}
+	}
+	slices.Sort(versions)
+	return versions
+}
+
+func (r *rollback) changesAnyIndex() bool {
+	return slices.ContainsFunc(r.indexes, func(x *indexRollback) bool { return x.plan.ChangesIndex() })
 }
 
 // warnOfPartings tells of dependencies that the plan may break. The record has no relations, so the person must judge.
-func (r *rollback) warnOfPartings() {
-	for _, p := range r.plan.Partings {
-		r.Warn("%s was built with %s, but its machines get %s of that package",
+func (x *indexRollback) warnOfPartings() {
+	for _, p := range x.plan.Partings {
+		x.Warn("%s was built with %s, but its machines get %s of that package",
 			words.Plain(p.Offer.FileName), words.Plain(p.Companion.FileName), versionOf(p.Instead))
 	}
-	if len(r.plan.Partings) > 0 {
-		r.Hint("if such packages need each other, pass the files of one complete release in place of the name, now or afterwards")
+	if len(x.plan.Partings) > 0 {
+		x.Hint("if such packages need each other, pass the files of one complete release in place of the name, now or afterwards")
 	}
 }
 
 // showOffers prints what machines get now and afterwards. Architectures with the same change share a line.
-func (r *rollback) showOffers() {
+func (x *indexRollback) showOffers() {
 	type line struct{ name, component, change string }
 	var lines []line
 	slots := map[line][]offer.Slot{}
-	for _, c := range r.sortedOffers() {
+	for _, c := range x.sortedOffers() {
 		l := line{c.Package, c.Component, versionOf(c.Before) + " -> " + versionOf(c.After)}
 		if !c.Differs() {
 			l.change = versionOf(c.Before) + ", as before"
@@ -60,65 +105,65 @@ func (r *rollback) showOffers() {
 		slots[l] = append(slots[l], c.Slot)
 	}
 	for _, l := range lines {
-		r.Note("  %s: %s", r.describeSlots(slots[l]...), l.change)
+		x.Note("  %s: %s", x.describeSlots(slots[l]...), l.change)
 	}
-	for _, c := range r.plan.Offers {
-		if c.After == nil && slices.Contains(r.plan.Unrecorded, c.Slot) {
-			r.Warn("the server's record begins too late for %s, and no older file of it was found; if there was an earlier version, add its file to the command",
-				r.describeSlots(c.Slot))
+	for _, c := range x.plan.Offers {
+		if c.After == nil && slices.Contains(x.plan.Unrecorded, c.Slot) {
+			x.Warn("the server's record begins too late for %s, and no older file of it was found; if there was an earlier version, add its file to the command",
+				x.describeSlots(c.Slot))
 		}
 	}
 }
 
 // sortedOffers returns the offers of the plan, with the "other architectures" of each package after the named ones.
-func (r *rollback) sortedOffers() []offer.Change {
+func (x *indexRollback) sortedOffers() []offer.Change {
 	rank := func(c offer.Change) int {
-		if c.Architecture == r.format.AnyArchitecture {
+		if c.Architecture == x.format.AnyArchitecture {
 			return 1
 		}
 		return 0
 	}
-	return slices.SortedStableFunc(slices.Values(r.plan.Offers), func(a, b offer.Change) int {
+	return slices.SortedStableFunc(slices.Values(x.plan.Offers), func(a, b offer.Change) int {
 		return cmp.Or(cmp.Compare(a.Package, b.Package), cmp.Compare(a.Component, b.Component), cmp.Compare(rank(a), rank(b)))
 	})
 }
 
-func (r *rollback) showPermission(files []offer.File) {
-	admins := words.Count(r.publisher.Policy.Admins.Threshold, "admin")
-	if !r.facts.isOldServer {
-		r.Note("this permits the index to go back to %s, which requires %s", listFiles(files), admins)
+func (x *indexRollback) showPermission(files []offer.File) {
+	admins := words.Count(x.publisher.Policy.Admins.Threshold, "admin")
+	if !x.facts.isOldServer {
+		x.Note("this permits index %s to go back to %s, which requires %s", x.index.Index.Name, listFiles(files), admins)
 		return
 	}
-	r.Note("this exempts %s for %d days, which requires %s", listFiles(files), int(r.exemptionTime().Hours()/24), admins)
-	r.Warn("the server is too old to permit only this rollback; the exemption lets every index list these files without votes, so upgrade the server")
-	if !r.index.Index.KeepExempted {
-		r.Warn("the index lacks keep_exempted, so before the exemption ends, publish a higher version, or pass the old files to reprosign rollback")
+	x.Note("this exempts %s for %d days, which requires %s", listFiles(files), int(x.exemptionTime().Hours()/24), admins)
+	x.Warn("the server is too old to permit only this rollback; the exemption lets every index list these files without votes, so upgrade the server")
+	if !x.index.Index.KeepExempted {
+		x.Warn("the index lacks keep_exempted, so before the exemption ends, publish a higher version, or pass the old files to reprosign rollback")
 	}
 }
 
 // describeSlots names the package that some slots have in common, and their architectures.
-func (r *rollback) describeSlots(slots ...offer.Slot) string {
+func (x *indexRollback) describeSlots(slots ...offer.Slot) string {
 	name := slots[0].Package
-	if slices.ContainsFunc(r.plan.Offers, func(c offer.Change) bool { return c.Component != slots[0].Component }) {
+	if slices.ContainsFunc(x.plan.Offers, func(c offer.Change) bool { return c.Component != slots[0].Component }) {
 		name += " in " + slots[0].Component
 	}
-	if !r.format.ManyArchitectures {
+	if !x.format.ManyArchitectures {
 		return words.Plain(name)
 	}
 	var architectures []string
 	for _, slot := range slots {
 		architectures = append(architectures, slot.Architecture)
 	}
-	hasOthers := slices.ContainsFunc(r.plan.Offers, func(c offer.Change) bool {
+	hasOthers := slices.ContainsFunc(x.plan.Offers, func(c offer.Change) bool {
 		return c.Package == slots[0].Package && !slices.Contains(architectures, c.Architecture)
 	})
-	return words.Plain(name) + " (" + r.describeArchitectures(architectures, hasOthers) + ")"
+	return words.Plain(name) + " (" + x.describeArchitectures(architectures, hasOthers) + ")"
 }
 
 // describeArchitectures names some architectures of slots. hasOthers says that another line names further architectures.
-func (r *rollback) describeArchitectures(architectures []string, hasOthers bool) string {
+func (x *indexRollback) describeArchitectures(architectures []string, hasOthers bool) string {
 	switch {
-	case !slices.Contains(architectures, r.format.AnyArchitecture):
+	case !slices.Contains(architectures, x.format.AnyArchitecture):
 		return words.Plain(strings.Join(architectures, ", "))
 	case hasOthers:
 		return "other architectures"
@@ -136,37 +181,42 @@ func versionOf(f *offer.File) string {
 func listFiles(files []offer.File) string { return words.Plain(strings.Join(fileNames(files), ", ")) }
 
 // sourcesOf returns the sources of some files.
-func (r *rollback) sourcesOf(files []offer.File) []string {
+func (x *indexRollback) sourcesOf(files []offer.File) []string {
 	var sources []string
 	for _, f := range files {
-		sources = appendNew(sources, r.facts.releaseOf(f).Source)
+		sources = appendNew(sources, x.facts.ReleaseOf(f).Source)
 	}
 	return sources
 }
 
-func (r *rollback) ofSource(source string, files []offer.File) []offer.File {
-	return slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool { return r.facts.releaseOf(f).Source != source })
+func (x *indexRollback) ofSource(source string, files []offer.File) []offer.File {
+	return slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool { return x.facts.ReleaseOf(f).Source != source })
 }
 
 // describeVersions names the versions that a source has among some files. It returns "" if there are none.
-func (r *rollback) describeVersions(source string, files []offer.File) string {
+func (x *indexRollback) describeVersions(source string, files []offer.File) string {
 	var versions []string
-	for _, f := range r.ofSource(source, files) {
+	for _, f := range x.ofSource(source, files) {
 		versions = appendNew(versions, words.Plain(f.SourceVersion))
 	}
 	return strings.Join(versions, " and ")
 }
 
+// offeredBadFiles returns a file of each bad release, except for the releases that a remote does not serve.
+func (x *indexRollback) offeredBadFiles() []offer.File {
+	return slices.DeleteFunc(slices.Clone(x.plan.Releases), func(f offer.File) bool { return !x.mayBeInstalled(f) })
+}
+
 // titles says for each source that changes where it goes, as in "hello from 1.3 to 1.2".
-func (r *rollback) titles() []string {
-	changes := slices.DeleteFunc(slices.Clone(r.plan.Offers), func(c offer.Change) bool { return !c.Differs() })
+func (x *indexRollback) titles() []string {
+	changes := slices.DeleteFunc(slices.Clone(x.plan.Offers), func(c offer.Change) bool { return !c.Differs() })
 	var titles []string
-	for _, source := range r.sourcesOf(slices.Concat(r.plan.Leaving, r.plan.Returning)) {
-		bad := r.describeVersions(source, r.plan.Releases)
-		good := r.describeVersions(source, offersAfter(changes))
+	for _, source := range x.sourcesOf(slices.Concat(x.plan.Leaving, x.plan.Returning, offersAfter(changes))) {
+		bad := x.describeVersions(source, x.offeredBadFiles())
+		good := x.describeVersions(source, offersAfter(changes))
 		switch {
 		case good == "":
-			titles = append(titles, words.Plain(source)+" "+r.describeVersions(source, r.plan.Leaving)+" away")
+			titles = append(titles, words.Plain(source)+" "+x.describeVersions(source, x.plan.Leaving)+" away")
 		case bad == "":
 			titles = append(titles, words.Plain(source)+" to "+good)
 		default:
@@ -174,46 +224,4 @@ func (r *rollback) titles() []string {
 		}
 	}
 	return titles
-}
-
-// hintPublishing says what to publish after the admins have signed everything.
-func (r *rollback) hintPublishing() {
-	if !r.plan.ChangesIndex() {
-		r.reportResult()
-		return
-	}
-	r.Warn("nothing is published yet")
-	if len(r.plan.Leaving) > 0 {
-		r.Hint("with another tool, remove %s", listFiles(r.plan.Leaving))
-	}
-	for _, f := range r.plan.Returning {
-		if _, isRebuilt := r.facts.Releases[f.SHA256]; !isRebuilt {
-			r.Hint("with another tool, add %s", words.Plain(f.FileName))
-			continue
-		}
-		fetch := r.Invocation.Here("fetch", f.SHA256.String(), "--out", "dist")
-		r.Hint("with another tool, add %s; if you no longer have it, run `%s`", words.Plain(f.FileName), fetch)
-	}
-	r.warnOfInstalled()
-	r.Hint("if reprosign publish manages the repository, finish on the machine that has it, which needs no admin key: `%s`", r.finishCommand())
-}
-
-func (r *rollback) reportResult() {
-	offered := offersAfter(r.plan.Offers)
-	if len(offered) == 0 {
-		r.Done("%v does not list %s", r.index.Name(), words.Shell(r.arguments()...))
-	}
-	for _, source := range r.sourcesOf(offered) {
-		versions := words.Plain(source) + " " + r.describeVersions(source, offered)
-		if r.plan.ChangesIndex() {
-			r.Done("%s now offers %s", r.Dir, versions)
-			continue
-		}
-		r.Done("nothing to roll back: %v offers %s", r.index.Name(), versions)
-		further := slices.MaxFunc(r.ofSource(source, offered), func(a, b offer.File) int {
-			return r.format.CompareVersions(a.SourceVersion, b.SourceVersion)
-		})
-		r.Hint("if %s is bad too, run `%s`", words.Plain(further.SourceVersion), r.command(r.Dir, argumentFor(further)))
-	}
-	r.warnOfInstalled()
 }

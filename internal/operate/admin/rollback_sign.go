@@ -2,107 +2,149 @@ package admin
 
 import (
 	"context"
-	"maps"
-	"slices"
+	"errors"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/offer"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// rollbackStatements is what the admins have not signed yet for a rollback.
-//
-// The withdrawal of a whole release would also stop every file that the release shares with the old
-// version and with the next version, such as a licence. So a rollback withdraws the release alone,
-// and each of its packages.
-type rollbackStatements struct {
-	releases []*bus.ReleaseStatus
-	withdraw map[attest.Digest]string // the names of the files
-	permit   []offer.File
+// rollbackSigning has all that is needed to sign the statements of a rollback.
+type rollbackSigning struct {
+	*rollback
+
+	statements *rollbackStatements
+	key        attest.SigningKey // signs the withdrawals
+	reason     string
+	approvals  []savedApproval
 }
 
-func (s *rollbackStatements) count() int { return len(s.releases) + len(s.withdraw) + len(s.permit) }
+// savedApproval is an approval with the file in which it waits for the other admins.
+type savedApproval struct {
+	*Approval
 
-func (r *rollback) findMissingStatements(ctx context.Context) (s *rollbackStatements, err error) {
-	s = &rollbackStatements{}
-	s.releases = slices.DeleteFunc(r.facts.releasesOf(r.plan.Bad), func(release *bus.ReleaseStatus) bool { return release.State == "withdrawn" })
-	s.withdraw, err = r.findBadFiles(ctx, r.packagesOfSuite)
-	if err != nil {
-		return nil, err
-	}
-	// A publisher's withdrawal is not enough: it allows no lower version.
-	maps.DeleteFunc(s.withdraw, func(file attest.Digest, _ string) bool { return r.facts.Withdrawn[file] == offer.WithdrawnByAdmin })
-	s.permit, err = r.findUnpermitted(ctx)
-	return s, err
+	file string
 }
 
-// findBadFiles returns the names of the bad files that the index has listed, and of some further files of
-// their releases. A file that an earlier version had too is not bad.
-func (r *rollback) findBadFiles(ctx context.Context, filesOf func(*bus.ReleaseStatus) []bus.ArtifactStatus) (map[attest.Digest]string, error) {
-	bad := map[attest.Digest]string{}
-	for _, release := range r.facts.releasesOf(r.plan.Bad) {
-		for _, a := range filesOf(release) {
-			if err := r.facts.readFiles(ctx, []attest.Digest{a.SHA256}); err != nil {
-				return nil, err
-			}
-			if r.facts.Releases[a.SHA256] == (offer.Release{Source: release.Source, Version: release.Version}) {
-				bad[a.SHA256] = outputname.Short(a.Name)
-			}
-		}
+// prepareSigning loads the admin's key, and drafts the approvals. It needs no key if s is empty.
+func (r *rollback) prepareSigning(ctx context.Context, s *rollbackStatements) (*rollbackSigning, error) {
+	signing := &rollbackSigning{rollback: r, statements: s, reason: r.publicReason()}
+	if s.isEmpty() {
+		return signing, nil
 	}
-	for _, f := range r.plan.Bad {
-		bad[f.SHA256] = f.FileName
-	}
-	return bad, nil
-}
-
-// sign asks the person, and signs what is missing. It fails unless the admins have then signed everything.
-func (r *rollback) sign(ctx context.Context, s *rollbackStatements) error {
-	if s.count() == 0 {
-		return nil
-	}
-	reason := r.publicReason()
-	if len(reason) > attest.MaxReason {
-		return failure.Usagef("--reason is too long: with the names of the packages it has %d bytes, at most %d allowed", len(reason), attest.MaxReason)
+	if len(signing.reason) > attest.MaxReason {
+		return nil, failure.Usagef("--reason is too long: with the names of the packages it has %d bytes, at most %d allowed", len(signing.reason), attest.MaxReason)
 	}
 	if len(r.signingKeys()) == 0 {
-		return failure.Advise(failure.Newf(failure.Denied, "a rollback requires an admin's key, and there is none beside the configuration; nothing was changed"),
-			"an admin runs `%s --key KEY`, here or, without --dir, on another publisher's machine", r.command(r.Dir, r.arguments()...))
+		return nil, r.errNoAdminKey()
 	}
-	key, err := loadKey(r.signingKeys()[0], r.publisher.Policy, attest.RoleAdmin)
-	if err != nil {
-		return err
+	for i, file := range r.signingKeys() {
+		key, err := loadKey(file, r.publisher.Policy, attest.RoleAdmin)
+		if err != nil {
+			return nil, err
+		}
+		if i == 0 {
+			signing.key = key
+		}
 	}
-	approvals, err := r.draftApprovals(ctx, s.permit, reason)
-	if err != nil {
-		return err
+	for _, x := range r.indexes {
+		files := s.permit[x.index.Name()]
+		approvals, err := x.draftApprovals(ctx, files, signing.reason)
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range approvals {
+			signing.approvals = append(signing.approvals, savedApproval{a, x.approvalFile(files[0])})
+		}
 	}
-	if err := r.confirm(ctx, "Roll back?"); err != nil {
-		return err
+	return signing, nil
+}
+
+// askOnce asks the person to agree to the statements. A later attempt of the same command does not ask again,
+// and so may sign only what the person has seen.
+func (r *rollback) askOnce(ctx context.Context, s *rollbackStatements) error {
+	switch {
+	case s.isEmpty():
+		return nil
+	case r.confirmed == nil:
+		r.confirmed = s
+		return r.confirm(ctx, "Roll back?")
+	case !r.confirmed.includes(s):
+		return failure.Advise(errors.New("another job has changed the repository, so the rollback needs more than you have confirmed"),
+			"to see the new plan and finish the rollback, run `%s`", r.command(r.arguments()...))
 	}
-	if err := r.withdrawAll(ctx, s, key, reason); err != nil {
-		return err
+	return nil
+}
+
+// sign signs the statements, and fails unless the admins have then signed everything. The other admins get
+// the approvals of all indexes at once.
+func (s *rollbackSigning) sign(ctx context.Context) error {
+	if s.statements.isEmpty() {
+		return nil
 	}
-	for _, a := range approvals {
-		if err := r.approve(ctx, a, r.approvalFile(s.permit[0])); err != nil {
+	if err := s.withdrawAll(ctx); err != nil {
+		return failure.Advise(err, "to continue, run `%s`", s.command(s.arguments()...))
+	}
+	var pending []savedApproval
+	for _, draft := range s.approvals {
+		a, err := s.approve(ctx, draft)
+		if err != nil {
+			return failure.Advise(err, "to continue, run `%s`", s.command(s.arguments()...))
+		}
+		if a.Tally.Missing > 0 {
+			pending = append(pending, a)
+		}
+	}
+	if len(pending) > 0 {
+		return s.errMissingSignatures(pending)
+	}
+	s.Done("the coordinator has accepted the admins' signatures")
+	return nil
+}
+
+func (s *rollbackSigning) withdrawAll(ctx context.Context) error {
+	var all []attest.Withdrawal
+	for _, release := range s.statements.releases {
+		all = append(all, attest.Withdrawal{Release: release.Release, OnlyRelease: true})
+	}
+	for file := range s.statements.withdraw {
+		all = append(all, attest.Withdrawal{File: file})
+	}
+	for _, w := range all {
+		w.Role = attest.RoleAdmin
+		w.By = s.key.Name()
+		w.Reason = s.reason
+		w.At = attest.At(time.Now())
+		d := withdrawalDraft{conn: s.conn, key: s.key, statement: w}
+		if _, err := d.submit(ctx); err != nil {
 			return err
 		}
 	}
-	r.Done("the coordinator has accepted the admins' signatures")
 	return nil
+}
+
+// approve signs an approval, and returns it with its tally. If signatures are missing, it saves the approval.
+func (s *rollbackSigning) approve(ctx context.Context, a savedApproval) (savedApproval, error) {
+	if begun := parseApproval(a.file); begun != nil && begun.standsFor(a.Approval) {
+		a.Approval = begun // It has collected signatures already.
+	}
+	a.Effect = "permitted"
+	err := a.approve(ctx, s.conn, s.publisher.Policy, s.signingKeys())
+	if err == nil && a.Tally.Missing > 0 {
+		err = a.Save(a.file)
+	}
+	return a, err
 }
 
 // approvalFile is named after a package, so that a later run finds the signatures in it. One command can write
 // the files for both the debs and the rpms of that package.
-func (r *rollback) approvalFile(f offer.File) string {
-	if r.format.SignerReadsPackages {
-		return "rollback-" + r.nameOfSource(f) + "-rpm.json"
+func (x *indexRollback) approvalFile(f offer.File) string {
+	if x.format.SignerReadsPackages {
+		return "rollback-" + x.nameOfSource(f) + "-rpm.json"
 	}
-	return "rollback-" + r.nameOfSource(f) + ".json"
+	return "rollback-" + x.nameOfSource(f) + ".json"
 }
 
 func (r *rollback) signingKeys() []string {
@@ -113,20 +155,28 @@ func (r *rollback) signingKeys() []string {
 }
 
 // nameOfSource returns a word for the source of a file that is safe in a path, although the coordinator chose it.
-func (r *rollback) nameOfSource(f offer.File) string {
-	if source := r.facts.releaseOf(f).Source; attest.CheckPackageName(source) == nil {
+func (x *indexRollback) nameOfSource(f offer.File) string {
+	if source := x.facts.ReleaseOf(f).Source; attest.CheckPackageName(source) == nil {
 		return source
 	}
 	return f.SHA256.Short()
 }
 
-// publicReason returns the reason of the withdrawals and the permission.
+// publicReason returns the reason of the withdrawals and the permissions.
 func (r *rollback) publicReason() string {
-	titles := r.titles()
-	if len(titles) == 0 {
+	var titles []string
+	for _, x := range r.indexes {
+		if len(titles) == 0 {
+			titles = x.titles()
+		}
+	}
+	if len(titles) == 0 && len(r.requests) > 0 {
 		titles = []string{r.requests[0].Name}
 	}
-	reason := "rollback of " + titles[0]
+	reason := "rollback"
+	if len(titles) > 0 {
+		reason += " of " + titles[0]
+	}
 	if len(titles) > 1 {
 		reason += " and of " + words.Count(len(titles)-1, "other package")
 	}
@@ -134,43 +184,4 @@ func (r *rollback) publicReason() string {
 		reason += ": " + r.Reason
 	}
 	return reason
-}
-
-func (r *rollback) withdrawAll(ctx context.Context, s *rollbackStatements, key attest.SigningKey, reason string) error {
-	var all []attest.Withdrawal
-	for _, release := range s.releases {
-		all = append(all, attest.Withdrawal{Release: release.Release, OnlyRelease: true})
-	}
-	for file := range s.withdraw {
-		all = append(all, attest.Withdrawal{File: file})
-	}
-	for _, w := range all {
-		w.Role = attest.RoleAdmin
-		w.By = key.Name()
-		w.Reason = reason
-		w.At = attest.At(time.Now())
-		d := withdrawalDraft{conn: r.conn, key: key, statement: w}
-		if _, err := d.submit(ctx); err != nil {
-			return failure.Advise(err, "run the command again to continue")
-		}
-	}
-	return nil
-}
-
-// approve signs an approval. If signatures are missing, it saves the approval for the other admins, and fails.
-func (r *rollback) approve(ctx context.Context, a *Approval, file string) error {
-	if begun := parseApproval(file); begun != nil && begun.standsFor(a) {
-		a = begun // It has collected signatures already.
-	}
-	a.Effect = "permitted"
-	if err := a.approve(ctx, r.conn, r.publisher.Policy, r.signingKeys()); err != nil {
-		return err
-	}
-	if a.Tally.Missing == 0 {
-		return nil
-	}
-	if err := a.Save(file); err != nil {
-		return err
-	}
-	return r.errMissingSignatures(a, file)
 }

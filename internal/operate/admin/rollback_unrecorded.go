@@ -36,14 +36,14 @@ func (f olderFile) leavesIn(d attest.IndexDecision) bool {
 
 // checkNoReleaseIsLost refuses a rollback if the repository has a release that a restore of the server has lost.
 // The record would then pass the release before it off as the bad release.
-func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
-	if r.Dir == "" {
+func (x *indexRollback) checkNoReleaseIsLost(ctx context.Context) error {
+	if !x.publishes() {
 		return nil
 	}
 	var lost []offer.File
-	err := r.publisher.ReadLost(ctx, r.index, r.Dir, func(e repoindex.Entry) error {
-		_, isKnown := r.facts.Withdrawn[e.SHA256]
-		isConcerned := slices.ContainsFunc(r.facts.Spans, func(s offer.Span) bool { return s.Name == e.Name || s.Source == e.Source })
+	err := x.publisher.ReadLost(ctx, x.index, x.site.Dir, func(e repoindex.Entry) error {
+		_, isKnown := x.facts.Withdrawn[e.SHA256]
+		isConcerned := slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.Name == e.Name || s.Source == e.Source })
 		if isConcerned && !isKnown {
 			lost = appendNew(lost, indexrecord.FileOf(e))
 		}
@@ -52,41 +52,46 @@ func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 	if err != nil || len(lost) == 0 {
 		return err
 	}
-	return r.errLostRelease(lost)
+	return x.errLostRelease(lost)
 }
 
 // isSettledUnrecorded reports whether a request names a release that the record lacks, and in whose place the
 // index offers another version. That release was never published here, or was rolled back before the record begins.
 func (r *rollback) isSettledUnrecorded(q offer.Request) bool {
-	if _, err := r.facts.Choose(q); !errors.Is(err, offer.ErrUnknownVersion) {
+	if _, err := offer.Choose(r.histories(), q); !errors.Is(err, offer.ErrUnknownVersion) {
 		return false
 	}
+	return slices.ContainsFunc(r.indexes, func(x *indexRollback) bool { return x.listsPackagesOf(q) })
+}
+
+// listsPackagesOf reports whether the index lists any version of a package that the release of q has built.
+func (x *indexRollback) listsPackagesOf(q offer.Request) bool {
 	var packages []string
-	for _, release := range r.facts.releases[q.Name] {
-		for _, a := range r.facts.packagesOf(release) {
-			p := r.readFileName(outputname.Short(a.Name), release.Version)
+	for _, release := range x.facts.releases[q.Name] {
+		for _, a := range x.facts.packagesOf(release) {
+			p := x.readFileName(outputname.Short(a.Name), release.Version)
 			if slices.Contains([]string{release.Version, "v" + release.Version, p.Version}, q.Version) {
 				packages = append(packages, p.Name)
 			}
 		}
 	}
-	return slices.ContainsFunc(r.facts.Spans, func(s offer.Span) bool { return s.IsListed() && slices.Contains(packages, s.Name) })
+	return slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.IsListed() && slices.Contains(packages, s.Name) })
 }
 
 // readUnrecorded extends the history backwards, if the bad release is older than the server's record. The
 // decisions in the log say which files have left the index, and the files themselves say what they are.
-func (r *rollback) readUnrecorded(ctx context.Context) error {
-	open := r.findOpenSlots()
+func (x *indexRollback) readUnrecorded(ctx context.Context) error {
+	open := x.findOpenSlots()
 	if len(open) == 0 {
 		return nil
 	}
-	files, err := r.findOlderFiles(ctx)
+	files, err := x.findOlderFiles(ctx)
 	if err != nil {
 		return err
 	}
-	history := &indexHistory{conn: r.conn, name: r.facts.index}
-	for ; len(open) > 0; open = r.findOpenSlots() {
-		at, err := r.findLastDeparture(ctx, history, files, open)
+	history := &indexHistory{conn: x.conn, name: x.facts.index}
+	for ; len(open) > 0; open = x.findOpenSlots() {
+		at, err := x.findLastDeparture(ctx, history, files, open)
 		if err != nil || at == notFound {
 			return err
 		}
@@ -95,7 +100,7 @@ func (r *rollback) readUnrecorded(ctx context.Context) error {
 		for _, f := range files {
 			if !f.leavesIn(history.decisions[at]) {
 				others = append(others, f)
-			} else if err := r.addOlderSpan(ctx, history, f, at, open[0].Component); err != nil {
+			} else if err := x.addOlderSpan(ctx, history, f, at, open[0].Component); err != nil {
 				return err
 			}
 		}
@@ -105,54 +110,51 @@ func (r *rollback) readUnrecorded(ctx context.Context) error {
 }
 
 // findOpenSlots returns the slots whose predecessor may be older than the record, and has not been found.
-func (r *rollback) findOpenSlots() []offer.Slot {
-	plan, _ := r.facts.Choose(r.requests...) // The final choice reports any refusal.
-	if plan == nil {
-		return nil
-	}
-	return slices.DeleteFunc(plan.Unrecorded, func(slot offer.Slot) bool {
-		return slices.ContainsFunc(r.facts.Spans, func(s offer.Span) bool {
-			return s.Left < 0 && s.Name == slot.Package && r.format.ServesAllOf(s.Architecture, slot.Architecture)
+func (x *indexRollback) findOpenSlots() []offer.Slot {
+	_ = x.updatePlans() // The final choice reports any refusal.
+	return slices.DeleteFunc(x.plan.Unrecorded, func(slot offer.Slot) bool {
+		return slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool {
+			return s.Left < 0 && s.Name == slot.Package && x.format.ServesAllOf(s.Architecture, slot.Architecture)
 		})
 	})
 }
 
 // findOlderFiles returns the files of the releases and of the repository that are neither recorded nor withdrawn.
-func (r *rollback) findOlderFiles(ctx context.Context) ([]olderFile, error) {
+func (x *indexRollback) findOlderFiles(ctx context.Context) ([]olderFile, error) {
 	var packages []string
-	for _, s := range r.facts.Spans {
+	for _, s := range x.facts.Spans {
 		packages = appendNew(packages, s.Name)
 	}
-	if err := r.readStoredCopies(packages...); err != nil {
+	if err := x.readStoredCopies(packages...); err != nil {
 		return nil, err
 	}
 	byDigest := map[attest.Digest]olderFile{}
-	for sha256, p := range r.copies {
+	for sha256, p := range x.copies {
 		byDigest[sha256] = olderFile{fileName: filepath.Base(p.Path), sha256: sha256, name: p.Name, architecture: p.Architecture}
 	}
-	for _, release := range r.facts.allReleases() {
-		for _, a := range r.facts.packagesOf(release) {
+	for _, release := range x.facts.allReleases() {
+		for _, a := range x.facts.packagesOf(release) {
 			if known, isKnown := byDigest[a.SHA256]; isKnown && known.since < release.Opened {
 				continue
 			}
 			fileName := outputname.Short(a.Name)
-			p := r.readFileName(fileName, release.Version)
+			p := x.readFileName(fileName, release.Version)
 			byDigest[a.SHA256] = olderFile{fileName: fileName, sha256: a.SHA256, since: release.Opened, name: p.Name, architecture: p.Architecture}
 		}
 	}
-	for _, s := range r.facts.Spans {
+	for _, s := range x.facts.Spans {
 		delete(byDigest, s.SHA256)
 	}
-	if err := r.facts.readFiles(ctx, slices.Collect(maps.Keys(byDigest))); err != nil {
+	if err := x.facts.readFiles(ctx, slices.Collect(maps.Keys(byDigest))); err != nil {
 		return nil, err
 	}
-	isWithdrawn := func(f olderFile) bool { return r.facts.Withdrawn[f.sha256] != offer.NotWithdrawn }
+	isWithdrawn := func(f olderFile) bool { return x.facts.Withdrawn[f.sha256] != offer.NotWithdrawn }
 	return slices.DeleteFunc(slices.Collect(maps.Values(byDigest)), isWithdrawn), nil
 }
 
 // readFileName returns what the name of a release's file says about its package, which is nothing if the name is unusual.
-func (r *rollback) readFileName(fileName, releaseVersion string) packaging.FileName {
-	if p, fromTag := tagpackage.Guess(fileName, r.format.PackageKind, releaseVersion); fromTag {
+func (x *indexRollback) readFileName(fileName, releaseVersion string) packaging.FileName {
+	if p, fromTag := tagpackage.Guess(fileName, x.format.PackageKind, releaseVersion); fromTag {
 		return packaging.FileName{Name: p.Name, Version: p.Version, Architecture: p.Architecture}
 	}
 	if p, isUsual := packaging.ParseFileName(fileName); isUsual {
@@ -162,10 +164,10 @@ func (r *rollback) readFileName(fileName, releaseVersion string) packaging.FileN
 }
 
 // findLastDeparture returns the position of the last decision with which a file may have left one of some slots.
-func (r *rollback) findLastDeparture(ctx context.Context, history *indexHistory, files []olderFile, slots []offer.Slot) (int, error) {
+func (x *indexRollback) findLastDeparture(ctx context.Context, history *indexHistory, files []olderFile, slots []offer.Slot) (int, error) {
 	fitting := slices.DeleteFunc(slices.Clone(files), func(f olderFile) bool {
 		fits := func(slot offer.Slot) bool {
-			return f.name == slot.Package && r.format.ServesAllOf(f.architecture, slot.Architecture)
+			return f.name == slot.Package && x.format.ServesAllOf(f.architecture, slot.Architecture)
 		}
 		return f.name != "" && !slices.ContainsFunc(slots, fits)
 	})
@@ -179,8 +181,8 @@ func (r *rollback) findLastDeparture(ctx context.Context, history *indexHistory,
 }
 
 // addOlderSpan adds a file that the decision at a position names as gone.
-func (r *rollback) addOlderSpan(ctx context.Context, history *indexHistory, f olderFile, at int, component string) error {
-	p, err := r.findCopy(ctx, f.fileName, f.sha256)
+func (x *indexRollback) addOlderSpan(ctx context.Context, history *indexHistory, f olderFile, at int, component string) error {
+	p, err := x.findCopy(ctx, f.fileName, f.sha256)
 	if err != nil {
 		return err
 	}
@@ -195,6 +197,6 @@ func (r *rollback) addOlderSpan(ctx context.Context, history *indexHistory, f ol
 		s.Keep = indexrecord.KeepAll
 	}
 	s.Left = -1 - int64(at)
-	r.facts.Spans = append(r.facts.Spans, s)
+	x.facts.Spans = append(x.facts.Spans, s)
 	return nil
 }

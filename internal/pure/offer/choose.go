@@ -1,118 +1,158 @@
 package offer
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Choose plans a rollback: each machine is to be offered what it would be offered if the bad releases had
-// never been published. Withdrawn files are passed over, and what the publisher has removed stays out.
+// Choose plans one rollback for the indexes of a repository, and returns a plan for each history. Each machine
+// is to be offered what it would be offered if the bad releases had never been published. Withdrawn files are
+// passed over, and what the publisher has removed stays out. The same releases are bad in all indexes, and
+// all indexes end on the same release if they can list its packages.
 //
-// The plan follows from the history alone. So a rollback that was interrupted gets the rest of its plan, and
-// a rollback that is finished gets a plan without changes.
+// The plans follow from the histories alone. So a rollback that was interrupted gets the rest of its plans,
+// and a rollback that is finished gets plans without changes.
 //
-// The error is a [*Refusal]. With [ErrNoEarlier], Choose also returns the plan, which only takes files out.
-func (h *History) Choose(requests ...Request) (*Plan, error) {
-	c := &choice{
-		record:     newRecord(h),
-		isBad:      map[attest.Digest]bool{},
-		undone:     map[int64][]File{},
-		targets:    map[Slot]*Span{},
-		unrecorded: map[Slot]bool{},
-	}
-	if err := c.readRequests(requests); err != nil {
+// The error is a [*Refusal]. With [ErrNoEarlier], Choose also returns the plans, which only take files out.
+func Choose(histories []*History, requests ...Request) ([]*Plan, error) {
+	j := newJointChoice(histories)
+	if err := j.findBad(requests); err != nil {
 		return nil, err
 	}
-	c.findTargets()
-	for _, wanted := range c.wanted {
-		c.prefer(wanted)
+	for _, c := range j.choices {
+		c.findTargets()
+		for _, wanted := range c.wanted {
+			c.prefer(wanted)
+		}
 	}
-	return c.plan(), c.checkSomethingStays()
+	j.alignTargets()
+	var plans []*Plan
+	for _, c := range j.choices {
+		plans = append(plans, c.plan())
+	}
+	return plans, j.checkSomethingStays()
 }
 
-// choice is the state of one call of [History.Choose].
+// Choose is like the function [Choose], for a repository with one index.
+func (h *History) Choose(requests ...Request) (*Plan, error) {
+	plans, err := Choose([]*History{h}, requests...)
+	if plans == nil {
+		return nil, err
+	}
+	return plans[0], err
+}
+
+// jointChoice is the state of one call of [Choose].
+type jointChoice struct {
+	choices []*choice // in the order of the histories
+	// releases knows the releases of all indexes. Use it to compare the origin of files, never their versions.
+	releases *History
+
+	bad    []indexFile // one file of each bad release
+	wanted []indexFile // the files that the person has named
+}
+
+// indexFile is a file together with the index that it is for.
+type indexFile struct {
+	File
+
+	in *choice
+}
+
+func newJointChoice(histories []*History) *jointChoice {
+	j := &jointChoice{releases: &History{Releases: map[attest.Digest]Release{}, Decided: map[Release]int64{}}}
+	for _, h := range histories {
+		maps.Copy(j.releases.Releases, h.Releases)
+		maps.Copy(j.releases.Decided, h.Decided)
+	}
+	for position, h := range histories {
+		own := *h
+		own.Releases = j.releases.Releases
+		j.choices = append(j.choices, newChoice(j, position, &own))
+	}
+	return j
+}
+
+// concerns reports whether f belongs to the source of a bad release or of a wanted file.
+func (j *jointChoice) concerns(f File) bool {
+	return len(j.ofSource(j.bad, f)) > 0 || len(j.ofSource(j.wanted, f)) > 0
+}
+
+// ofSource returns the files that have the same source as f.
+func (j *jointChoice) ofSource(files []indexFile, f File) []indexFile {
+	return filter(files, func(other indexFile) bool { return j.releases.isSameSource(other.File, f) })
+}
+
+// checkSomethingStays refuses a rollback that would merely take a source out of the repository.
+func (j *jointChoice) checkSomethingStays() error {
+	for _, bad := range j.bad {
+		hasOffer := func(c *choice) bool { return c.hasOfferAfter(bad.File) }
+		// A version that only a thief has listed must be withdrawn even if the host has no other version.
+		isOffHost := func(c *choice) bool { return c.Host != nil && !c.servesRelease(bad.File) }
+		if !slices.ContainsFunc(j.choices, hasOffer) && !all(j.choices, isOffHost) {
+			return bad.in.refuse(Request{Name: bad.Name, Version: bad.Version}, ErrNoEarlier, bad.File)
+		}
+	}
+	return nil
+}
+
+// choice is the part of a [jointChoice] that is about one index.
 type choice struct {
+	// record is the history that the next index continues. It differs from signed only if there is a [Host].
 	*record
 
-	bad    []Span // one file of each bad release
+	signed   *record // what the signer has signed, and compares the next index with
+	joint    *jointChoice
+	position int // among the histories
+
+	isServed   map[attest.Digest]bool
+	isUnserved map[attest.Digest]bool // see [record.findUnserved]
+
+	bad    []Span // one file of each bad release that this index has listed
 	isBad  map[attest.Digest]bool
-	wanted []Span // the files that the person has named
+	wanted []Span // the files for this index that the person has named
 
 	// undone has the publications that the rollback takes back, each with the files that it brought.
 	undone     map[int64][]File
 	targets    map[Slot]*Span // the offers afterwards; nil for none
 	unrecorded map[Slot]bool  // the slots whose target may be older than the history
+
+	followers map[attest.Digest]bool // the targets that another index has chosen
+	lacking   []Release
 }
 
-func (c *choice) readRequests(requests []Request) error {
-	for _, q := range filter(requests, func(q Request) bool { return q.File == nil }) {
-		bad, err := c.findNamed(q)
-		if err != nil {
-			return err
-		}
-		c.addBad(bad)
-	}
-	named := slices.Clone(c.bad)
-	for _, q := range filter(requests, func(q Request) bool { return q.File != nil }) {
-		if err := c.checkWanted(q, requests); err != nil {
-			return err
-		}
-		if err := c.addWanted(q, named); err != nil {
-			return err
-		}
-	}
-	for _, wanted := range c.wanted {
-		if c.isBad[wanted.SHA256] {
-			return &Refusal{Request: Request{Name: wanted.Name, File: &wanted.File}, Reason: ErrWithdrawn}
-		}
-	}
-	return nil
-}
-
-func (c *choice) addBad(bad Span) {
-	if c.isBad[bad.SHA256] {
-		return
-	}
-	c.bad = append(c.bad, bad)
-	for _, s := range c.releaseOf(bad.File) {
-		c.isBad[s.SHA256] = true
+func newChoice(j *jointChoice, position int, h *History) *choice {
+	signed := newRecord(h)
+	continued := signed.continuedOnHost()
+	return &choice{
+		record:     continued,
+		signed:     signed,
+		joint:      j,
+		position:   position,
+		isServed:   signed.findServed(),
+		isUnserved: continued.findUnserved(),
+		isBad:      map[attest.Digest]bool{},
+		undone:     map[int64][]File{},
+		targets:    map[Slot]*Span{},
+		unrecorded: map[Slot]bool{},
+		followers:  map[attest.Digest]bool{},
 	}
 }
 
-// addWanted takes in a file that is to return. The release that its machines get now is bad, unless the
-// person has named the bad release of this source.
-func (c *choice) addWanted(q Request, named []Span) error {
-	wanted := c.place(*q.File)
-	c.wanted = append(c.wanted, wanted)
-	last := c.findLastOfferFor(wanted)
-	if last == nil || c.compare(last.File, wanted.File) == 0 {
-		return nil
-	}
-	bad := c.highest(filter(named, func(s Span) bool { return c.isSameSource(s.File, last.File) }))
-	if bad == nil {
-		c.addBad(*last)
-		return nil
-	}
-	if !c.isBad[last.SHA256] && c.compare(last.File, bad.File) > 0 {
-		return &Refusal{Request: q, Reason: ErrOvertaken, Other: last.File}
-	}
-	return nil
+// isBarred reports whether no index may list a file after the rollback.
+func (c *choice) isBarred(s Span) bool {
+	return c.isBad[s.SHA256] || c.Withdrawn[s.SHA256] != NotWithdrawn
 }
 
 // isVoid reports whether the rollback treats a file as if it had never been published.
-func (c *choice) isVoid(s Span) bool {
-	return c.isBad[s.SHA256] || c.Withdrawn[s.SHA256] != NotWithdrawn
-}
+func (c *choice) isVoid(s Span) bool { return c.isBarred(s) || c.isUnserved[s.SHA256] }
 
 // isRolledBack reports whether the machines of a file need another offer. Besides the bad files, these are
 // the withdrawn files of the same sources, because no index may go on listing them.
 func (c *choice) isRolledBack(s Span) bool {
-	if c.isBad[s.SHA256] {
-		return true
-	}
-	isRelated := func(named Span) bool { return c.isSameSource(named.File, s.File) }
-	return s.IsListed() && c.isVoid(s) && slices.ContainsFunc(slices.Concat(c.bad, c.wanted), isRelated)
+	return c.isBad[s.SHA256] || s.IsListed() && c.isBarred(s) && c.joint.concerns(s.File)
 }
 
 // findTargets finds the offers without the void files. Each round can find further publications to undo,
@@ -161,7 +201,7 @@ func (c *choice) prefer(wanted Span) {
 // if the machines of that slot are ahead of the bad release, or have never had the bad release.
 func (c *choice) mayFollow(s Span, slot Slot) bool {
 	target := c.targets[slot]
-	if target == nil || c.isVoid(s) || c.wasRemoved(s) {
+	if target == nil || c.isBarred(s) || c.wasRemoved(s) {
 		return false
 	}
 	isWanted := slices.ContainsFunc(c.wanted, func(w Span) bool { return w.SHA256 == target.SHA256 })
@@ -173,18 +213,8 @@ func (c *choice) setTarget(slot Slot, s Span) {
 	delete(c.unrecorded, slot)
 }
 
-// checkSomethingStays refuses a rollback that would merely take a source out of the index.
-func (c *choice) checkSomethingStays() error {
-	for _, bad := range c.bad {
-		if !c.hasOfferAfter(bad) {
-			return &Refusal{Request: Request{Name: bad.Name, Version: bad.Version}, Reason: ErrNoEarlier, Other: bad.File}
-		}
-	}
-	return nil
-}
-
-func (c *choice) hasOfferAfter(bad Span) bool {
-	isRelated := func(s Span) bool { return s.Name == bad.Name || c.isSameSource(s.File, bad.File) }
+func (c *choice) hasOfferAfter(bad File) bool {
+	isRelated := func(s Span) bool { return s.Name == bad.Name || c.isSameSource(s.File, bad) }
 	for _, target := range c.targets {
 		if target != nil && isRelated(*target) {
 			return true

@@ -1,9 +1,10 @@
 // Package offer says what a repository index offers to machines, and chooses a rollback from what it has
 // offered before. An offer is the file that a machine of one architecture would choose for one package.
 //
-// Fill in a [History], and call [History.Choose]. The package compares only the versions in the entries of
-// an index, in the order of the package manager. It never orders the versions of releases, because a tag
-// such as v1.0.0-rc1 would then come after v1.0.0.
+// Fill in a [History] for each index of a repository, and call [Choose]. docs/design/rollback.md explains the
+// choice with examples. The package compares only the versions in the entries of one index, in the order of
+// the package manager. It never orders the versions of releases, because a tag such as v1.0.0-rc1 would then
+// come after v1.0.0.
 //
 // [Between] needs no history, and compares the offers of two indexes.
 package offer
@@ -41,6 +42,21 @@ type History struct {
 	Spans     []Span                       // in any order
 	Releases  map[attest.Digest]Release    // the first release of each file that was rebuilt
 	Withdrawn map[attest.Digest]Withdrawal // as of now
+
+	// Host is what a remote serves. If it is nil, clients are assumed to get the last signed index.
+	Host *Host
+	// Decided has the log entry of each release's first decision. It orders two releases that no index has both listed.
+	Decided map[Release]int64
+	// Unlisted has package files that the index has never listed; see [Plan].Lacking.
+	Unlisted []File
+}
+
+// ReleaseOf returns the source and the version from which f was built. If f was never rebuilt, they come from its entry.
+func (h *History) ReleaseOf(f File) Release {
+	if release, isRebuilt := h.Releases[f.SHA256]; isRebuilt {
+		return release
+	}
+	return Release{Source: f.Source, Version: f.SourceVersion}
 }
 
 func (h *History) compare(a, b File) int { return h.Format.CompareVersions(a.Version, b.Version) }
@@ -60,12 +76,15 @@ func (h *History) isSameRelease(a, b File) bool {
 	return isRebuilt && release == h.Releases[b.SHA256]
 }
 
-func filter[T any](all []T, keeps func(T) bool) []T {
+func filter[T any](items []T, keeps func(T) bool) []T {
 	var kept []T
-	for _, item := range all {
+	for _, item := range items {
 		if keeps(item) {
 			kept = append(kept, item)
 		}
 	}
 	return kept
 }
+
+// all reports whether holds is true for every item.
+func all[T any](items []T, holds func(T) bool) bool { return len(filter(items, holds)) == len(items) }

@@ -7,6 +7,36 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
+// findPermitted returns the files that the next index may list only with the admins' permission. The signer
+// compares that index with the last signed index, whether or not anybody has served it.
+func (c *choice) findPermitted(returning, after []Span) []Span {
+	stays := digestsOf(after)
+	signed := filter(c.signed.Spans, Span.IsListed)
+	isSigned := digestsOf(signed)
+	dropped := filter(signed, func(s Span) bool { return !stays[s.SHA256] })
+	return filter(after, func(s Span) bool {
+		hasGivenWay := func(other Span) bool { return !stays[other.SHA256] && c.compare(other.File, s.File) > 0 }
+		isBelowEarlier := slices.ContainsFunc(c.signed.byPackage[s.Name], hasGivenWay)
+		switch {
+		case isSigned[s.SHA256]:
+			return c.isUncoveredBelowFloor(s, dropped, after)
+		case !slices.Contains(returning, s): // The host serves the file, but the last signed index lacks it.
+			return isBelowEarlier && c.isHighestOfItsKind(s, after)
+		case c.followers[s.SHA256] && !c.signed.lists(s.File): // This may be a plain upgrade.
+			return isBelowEarlier
+		}
+		return true
+	})
+}
+
+// isHighestOfItsKind reports whether no file in spans has a higher version than s for the same component and architecture.
+func (c *choice) isHighestOfItsKind(s Span, spans []Span) bool {
+	return !slices.ContainsFunc(spans, func(other Span) bool {
+		isSameKind := other.Name == s.Name && other.Component == s.Component && other.Architecture == s.Architecture
+		return isSameKind && c.compare(other.File, s.File) > 0
+	})
+}
+
 // isUncoveredBelowFloor reports whether a file that stays listed needs the admins' permission. One admin's
 // withdrawal is enough only for the plain case, in which the file stood directly below withdrawn files of
 // its own architecture.
@@ -26,7 +56,7 @@ func (c *choice) isUncoveredBelowFloor(s Span, leaving, after []Span) bool {
 	if slices.ContainsFunc(covers, func(other Span) bool { return other.Architecture != s.Architecture }) {
 		return true
 	}
-	return slices.ContainsFunc(c.byPackage[s.Name], func(other Span) bool {
+	return slices.ContainsFunc(c.signed.byPackage[s.Name], func(other Span) bool {
 		isDropped := c.isBad[other.SHA256] || c.Withdrawn[other.SHA256] == WithdrawnByAdmin
 		hasLeft := !other.IsListed() || slices.Contains(leaving, other)
 		return isHigher(other) && hasLeft && !isDropped
@@ -42,16 +72,7 @@ func (h *History) Permission(p *Plan, permitted []File) attest.Rollback {
 		r.Entries = append(r.Entries, f.RollbackEntry)
 		isEntry[f.SHA256] = true
 	}
-	stays := map[attest.Digest]bool{}
-	for _, s := range filter(h.Spans, Span.IsListed) {
-		stays[s.SHA256] = true
-	}
-	for _, f := range p.Returning {
-		stays[f.SHA256] = true
-	}
-	for _, f := range p.Leaving {
-		stays[f.SHA256] = false
-	}
+	stays := digestsOf(p.after)
 	for _, s := range h.Spans {
 		isLower := func(f File) bool { return f.Name == s.Name && h.compare(f, s.File) < 0 }
 		switch {
@@ -66,6 +87,14 @@ func (h *History) Permission(p *Plan, permitted []File) attest.Rollback {
 	r.Replaces = sortDistinct(r.Replaces)
 	r.Beside = sortDistinct(r.Beside)
 	return r
+}
+
+func digestsOf(spans []Span) map[attest.Digest]bool {
+	digests := make(map[attest.Digest]bool, len(spans))
+	for _, s := range spans {
+		digests[s.SHA256] = true
+	}
+	return digests
 }
 
 func compareDigests(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }

@@ -18,9 +18,15 @@ type Plan struct {
 	// Permitted are the files that the index may offer only with the admins' permission; see [History.Permission].
 	Permitted []File
 
+	Reasons  []Reason // why the target is not simply the version before the bad version
 	Partings []Parting
+	// Lacking are the releases that another index goes back to, and of which the history has no file. Put
+	// their packages for this index into [History].Unlisted, and choose again.
+	Lacking []Release
 	// Unrecorded are the slots for which a better file may have left the index before the history begins.
 	Unrecorded []Slot
+
+	after []Span // the files that the index lists afterwards
 }
 
 // Change says what a slot offers before and after a rollback or a publication. A nil file means no offer.
@@ -38,8 +44,10 @@ func (c Change) Differs() bool {
 	return c.Before.SHA256 != c.After.SHA256
 }
 
-// ChangesIndex reports whether the rollback needs a new index.
-func (p *Plan) ChangesIndex() bool { return len(p.Leaving) > 0 || len(p.Returning) > 0 }
+// ChangesIndex reports whether clients must get a new index.
+func (p *Plan) ChangesIndex() bool {
+	return len(p.Leaving) > 0 || len(p.Returning) > 0 || slices.ContainsFunc(p.Offers, Change.Differs)
+}
 
 func (c *choice) plan() *Plan {
 	leaving := filter(c.Spans, func(s Span) bool { return s.IsListed() && (c.isRolledBack(s) || c.hidesTarget(s)) })
@@ -54,15 +62,17 @@ func (c *choice) plan() *Plan {
 
 	p := &Plan{
 		Releases:   filesOf(c.bad),
-		Bad:        filesOf(filter(c.Spans, func(s Span) bool { return c.isBad[s.SHA256] })),
+		Bad:        filesOf(filter(slices.Concat(c.signed.Spans, c.Spans), func(s Span) bool { return c.isBad[s.SHA256] })),
 		Leaving:    filesOf(leaving),
 		Returning:  filesOf(returning),
 		Offers:     c.compareOffers(slices.Concat(leaving, returning), after),
 		Unrecorded: filter(sortedSlots(c.unrecorded), func(slot Slot) bool { return c.unrecorded[slot] }),
+		Permitted:  filesOf(c.findPermitted(returning, after)),
+		Lacking:    c.lacking,
+		after:      after,
 	}
+	p.Reasons = c.findReasons(p.Offers)
 	p.Partings = c.findPartings(p.Offers, after)
-	uncovered := filter(after, func(s Span) bool { return c.isUncoveredBelowFloor(s, leaving, after) })
-	p.Permitted = filesOf(slices.Concat(returning, uncovered))
 	return p
 }
 
@@ -81,6 +91,10 @@ func (c *choice) compareOffers(moved, after []Span) []Change {
 	for slot := range c.targets {
 		slots[slot] = true
 	}
+	// On a host, any package of the source may differ from the last signed index.
+	if c.Host != nil || len(c.targets) == 0 {
+		moved = append(moved, filter(after, func(s Span) bool { return c.joint.concerns(s.File) })...)
+	}
 	for _, s := range moved {
 		for _, slot := range c.slotsOf(s) {
 			slots[slot] = true
@@ -89,7 +103,7 @@ func (c *choice) compareOffers(moved, after []Span) []Change {
 	var changes []Change
 	for _, slot := range sortedSlots(slots) {
 		change := Change{Slot: slot}
-		if before := c.offerIn(slot); before != nil {
+		if before := c.servedIn(slot); before != nil {
 			change.Before = &before.File
 		}
 		if next := c.highest(filter(after, func(s Span) bool { return c.fits(s, slot) })); next != nil {

@@ -119,7 +119,7 @@ func (c *choice) isBelowBad(s Span, slot Slot) bool {
 // the architecture has ended. A void release that was removed as a whole, and for no new release, was merely
 // taken out in a hurry.
 func (c *choice) wasDiscontinued(s Span) bool {
-	if c.isDepartureUndone(s) {
+	if c.isDepartureUndone(s) || c.isUnserved[s.SHA256] || c.Host.holds(s.File) {
 		return false
 	}
 	if !c.isVoid(s) {

@@ -7,7 +7,9 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unicode"
 
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
@@ -16,9 +18,10 @@ type Request struct {
 	Name    string // of a binary package, a source package or a Git project
 	Version string // of the bad release; if it is empty, the last release is bad
 	File    *File  // if not nil, the file that machines are to get; Name is its package
+	Index   int    // the position of the history that File is for
 }
 
-// The reasons for which [History.Choose] refuses a request. It wraps them in a [Refusal].
+// The reasons for which [Choose] refuses a request. It wraps them in a [Refusal].
 var (
 	ErrUnknownPackage = errors.New("the index has not listed this package")
 	ErrUnknownVersion = errors.New("the index has not listed this version")
@@ -29,58 +32,87 @@ var (
 	ErrNotOlder       = errors.New("the file is newer than the offer")
 	ErrOvertaken      = errors.New("the index offers a higher version than the bad version")
 	ErrTwoVersions    = errors.New("two files are for the same machines")
+	ErrNotServed      = errors.New("the host does not offer the last release")
+	ErrMayBeFix       = errors.New("the last release has taken the place of a withdrawn release")
+	ErrTwoReleases    = errors.New("the indexes have different last releases, in an unknown order")
 )
 
 // Refusal says why a request cannot be met.
 type Refusal struct {
-	Request
+	Request // its Index is the position of the history that has caused the refusal
 
 	Reason error
 	Other  File // the file of the history or of another request that the reason is about, if any
+	// Rival is a file of the release that the person may mean instead of Other. It is the served release for
+	// [ErrNotServed], the withdrawn release for [ErrMayBeFix], and the other index's release for [ErrTwoReleases].
+	Rival File
 }
 
 func (r *Refusal) Error() string { return fmt.Sprintf("%s: %v", r.Name, r.Reason) }
 func (r *Refusal) Unwrap() error { return r.Reason }
 
-// findNamed returns a file of the release that a request without a file calls bad.
-func (r *record) findNamed(q Request) (Span, error) {
-	named := filter(r.Spans, func(s Span) bool {
-		return slices.Contains([]string{s.Name, s.Source, r.Releases[s.SHA256].Source}, q.Name)
-	})
-	if len(named) == 0 {
-		return Span{}, &Refusal{Request: q, Reason: ErrUnknownPackage}
-	}
-	slices.SortFunc(named, func(a, b Span) int {
-		return cmp.Or(cmp.Compare(b.Entered, a.Entered), r.compare(b.File, a.File), cmp.Compare(a.FileName, b.FileName))
-	})
-	if q.Version != "" {
-		i := slices.IndexFunc(named, func(s Span) bool { return r.hasVersion(s.File, q.Version) })
-		if i < 0 {
-			return Span{}, &Refusal{Request: q, Reason: ErrUnknownVersion, Other: named[0].File}
-		}
-		return named[i], nil
-	}
-	// The last release stays the last release after its rollback, so a repeated command goes no further.
-	i := slices.IndexFunc(named, func(s Span) bool { return r.beginsRelease(s, named) })
-	if i < 0 {
-		return Span{}, &Refusal{Request: q, Reason: ErrUnrecorded, Other: named[0].File}
-	}
-	// Before the record begins, the highest listed version may itself be the result of a rollback.
-	last := named[i]
-	if last.Entered == indexrecord.Unrecorded && r.Withdrawn[last.SHA256] == NotWithdrawn {
-		return Span{}, &Refusal{Request: q, Reason: ErrUnrecorded, Other: last.File}
-	}
-	return last, nil
+func (c *choice) refuse(q Request, reason error, other File) error {
+	return c.refuseBetween(q, reason, other, File{})
 }
 
-// hasVersion reports whether a person means a file by the version of its entry, its source or its tag.
-func (r *record) hasVersion(f File, version string) bool {
-	for _, own := range []string{f.Version, f.SourceVersion, r.Releases[f.SHA256].Version} {
-		if own != "" && strings.TrimPrefix(own, "v") == strings.TrimPrefix(version, "v") {
-			return true
+func (c *choice) refuseBetween(q Request, reason error, other, rival File) error {
+	q.Index = c.position
+	return &Refusal{Request: q, Reason: reason, Other: other, Rival: rival}
+}
+
+// spansNamed returns the spans of a binary package, a source package or a Git project, the latest first.
+func (r *record) spansNamed(name string) []Span {
+	named := filter(r.Spans, func(s Span) bool {
+		return slices.Contains([]string{s.Name, s.Source, r.Releases[s.SHA256].Source}, name)
+	})
+	slices.SortFunc(named, func(a, b Span) int {
+		return cmp.Or(cmp.Compare(b.Entered, a.Entered), r.compare(b.File, a.File), cmp.Compare(a.Name, b.Name), cmp.Compare(a.FileName, b.FileName))
+	})
+	return named
+}
+
+// findLastRelease returns a file of the last release with a name, or nil if the index has not listed that name.
+// The last release stays the last release after its rollback, so a repeated command goes no further.
+//
+// isCertain is false if the release is older than the record, because it may then be the result of a rollback.
+func (r *record) findLastRelease(name string) (last *Span, isCertain bool) {
+	named := r.spansNamed(name)
+	if len(named) == 0 {
+		return nil, false
+	}
+	i := slices.IndexFunc(named, func(s Span) bool { return r.beginsRelease(s, named) })
+	if i < 0 {
+		return &named[0], false
+	}
+	last = &named[i]
+	return last, last.Entered != indexrecord.Unrecorded || r.Withdrawn[last.SHA256] != NotWithdrawn
+}
+
+// findVersion returns a file with the name and the version of q, or nil. The version may be that of the
+// file's entry, of its source or of its tag.
+func (r *record) findVersion(q Request) *Span {
+	isMeant := func(version string) bool {
+		return version != "" && strings.TrimPrefix(version, "v") == strings.TrimPrefix(q.Version, "v")
+	}
+	for _, s := range r.spansNamed(q.Name) {
+		if isMeant(s.Version) || isMeant(s.SourceVersion) || isMeant(r.Releases[s.SHA256].Version) {
+			return &s
 		}
 	}
-	return false
+	return nil
+}
+
+// findUpstreamVersion is like [record.findVersion] for a version without its epoch and its numeric revision.
+// So 2.0~rc1 also finds the rpm 2.0~rc1-1. It returns nil if the files of several releases match.
+func (r *record) findUpstreamVersion(q Request) *Span {
+	found := filter(r.spansNamed(q.Name), func(s Span) bool {
+		_, upstream, revision := packaging.SplitVersion(s.Version)
+		return upstream == q.Version && (revision == "" || unicode.IsDigit(rune(revision[0])))
+	})
+	if len(found) == 0 || !all(found, func(s Span) bool { return r.isSameRelease(s.File, found[0].File) }) {
+		return nil
+	}
+	return &found[0]
 }
 
 // beginsRelease reports whether a file became an offer with the first index that listed its release among
@@ -134,25 +166,22 @@ func (r *record) findLastOfferFor(s Span) *Span {
 	return r.highest(offers)
 }
 
-// checkWanted refuses a file to which the index cannot go back. all are the requests of the same command.
-func (r *record) checkWanted(q Request, all []Request) error {
+// checkWanted refuses a file to which the index cannot go back. requests are all requests of the same command.
+func (c *choice) checkWanted(q Request, requests []Request) error {
 	f := *q.File
-	if r.Withdrawn[f.SHA256] != NotWithdrawn {
-		return &Refusal{Request: q, Reason: ErrWithdrawn}
+	if c.Withdrawn[f.SHA256] != NotWithdrawn {
+		return c.refuse(q, ErrWithdrawn, f)
 	}
-	for _, s := range r.byPackage[f.Name] {
+	for _, s := range c.byPackage[f.Name] {
 		if s.IsListed() && s.FileName == f.FileName && s.SHA256 != f.SHA256 {
-			return &Refusal{Request: q, Reason: ErrOtherContent, Other: s.File}
+			return c.refuse(q, ErrOtherContent, s.File)
 		}
 	}
-	for _, other := range all {
-		isOtherVersion := other.File != nil && other.Name == f.Name && other.File.SHA256 != f.SHA256
-		if isOtherVersion && r.Format.ShareClients(other.File.Architecture, f.Architecture) {
-			return &Refusal{Request: q, Reason: ErrTwoVersions, Other: *other.File}
+	for _, other := range requests {
+		isOtherVersion := other.File != nil && other.Index == q.Index && other.Name == f.Name && other.File.SHA256 != f.SHA256
+		if isOtherVersion && c.Format.ShareClients(other.File.Architecture, f.Architecture) {
+			return c.refuse(q, ErrTwoVersions, *other.File)
 		}
-	}
-	if last := r.findLastOfferFor(r.place(f)); last != nil && r.compare(f, last.File) > 0 {
-		return &Refusal{Request: q, Reason: ErrNotOlder, Other: last.File}
 	}
 	return nil
 }

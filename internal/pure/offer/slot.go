@@ -120,10 +120,11 @@ func (r *record) wasPushedOut(s Span, slot Slot, counts func(Span) bool) bool {
 	return len(newer) >= s.Keep
 }
 
-// wasRemoved reports whether a file has left although the index had room for it on some machines.
+// wasRemoved reports whether a file has left although the index had room for it on some machines. A publisher's
+// removal deletes the file. So if the host still holds it, it has left only an index that was never served.
 func (r *record) wasRemoved(s Span) bool {
 	hadRoom := func(slot Slot) bool { return !r.wasPushedOut(s, slot, func(Span) bool { return true }) }
-	return !s.IsListed() && slices.ContainsFunc(r.slotsOf(s), hadRoom)
+	return !s.IsListed() && !r.Host.holds(s.File) && slices.ContainsFunc(r.slotsOf(s), hadRoom)
 }
 
 // releaseOf returns the spans of all files that were built with a file.

@@ -1,0 +1,234 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+)
+
+// choose gives each index its plan. It changes nothing.
+func (r *rollback) choose(ctx context.Context) error {
+	if err := r.openIndexes(ctx); err != nil {
+		return err
+	}
+	for _, argument := range r.Packages {
+		if err := r.addRequest(ctx, argument); err != nil {
+			return err
+		}
+	}
+	if err := r.readFacts(ctx); err != nil {
+		return err
+	}
+	r.requests = slices.DeleteFunc(r.requests, r.isSettledUnrecorded)
+	for _, x := range r.indexes {
+		if err := x.readUnrecorded(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.readLacking(ctx); err != nil {
+		return err
+	}
+	err := r.updatePlans()
+	if refusal, isRefusal := errors.AsType[*offer.Refusal](err); isRefusal {
+		return r.participants()[refusal.Index].explainRefusal(refusal)
+	}
+	r.dropUnconcerned()
+	return err
+}
+
+// participants returns the indexes that take part in the choice, in the order that [offer.Request].Index refers to.
+func (r *rollback) participants() []*indexRollback { return slices.Concat(r.indexes, r.bystanders) }
+
+func (r *rollback) histories() []*offer.History {
+	var histories []*offer.History
+	for _, x := range r.participants() {
+		histories = append(histories, &x.facts.History)
+	}
+	return histories
+}
+
+// updatePlans chooses from the facts that are known so far. After a refusal, the plans may be empty.
+func (r *rollback) updatePlans() error {
+	plans, err := offer.Choose(r.histories(), r.requests...)
+	for i, x := range r.participants() {
+		x.plan = &offer.Plan{}
+		if plans != nil {
+			x.plan = plans[i]
+		}
+	}
+	return err
+}
+
+// dropUnconcerned leaves out an index that has nothing to do with the packages, so that it cannot hold up the other index.
+func (r *rollback) dropUnconcerned() {
+	concerned := slices.DeleteFunc(slices.Clone(r.indexes), func(x *indexRollback) bool {
+		return len(x.plan.Offers) == 0 && len(x.plan.Bad) == 0
+	})
+	if len(concerned) > 0 {
+		r.indexes = concerned
+	}
+}
+
+// openIndexes finds the indexes of the repository, and leaves out an index that was never signed.
+func (r *rollback) openIndexes(ctx context.Context) error {
+	targets, err := r.publisher.FindIndexes(r.Index, r.siteDir())
+	if err != nil {
+		return err
+	}
+	for _, t := range targets {
+		if r.publishes() && !t.IsPublishedIn(r.site.Dir) {
+			return r.errNoRepository(t)
+		}
+		x, err := r.openIndex(ctx, t)
+		if err != nil {
+			return err
+		}
+		if x.facts.isSigned {
+			r.indexes = append(r.indexes, x)
+		}
+	}
+	if len(r.indexes) == 0 {
+		return failure.Usagef("%v has never been signed, so there is nothing to roll back", targets[0].Name())
+	}
+	return nil
+}
+
+// siteDir returns the directory that has the repository or the copy of the remote, or "".
+func (r *rollback) siteDir() string {
+	if !r.publishes() {
+		return ""
+	}
+	return r.site.Dir
+}
+
+func (r *rollback) openIndex(ctx context.Context, t publisher.IndexTarget) (*indexRollback, error) {
+	format, err := indexformat.Lookup(t.Index.Format)
+	if err != nil {
+		return nil, err
+	}
+	x := &indexRollback{rollback: r, index: t, format: format, copies: map[attest.Digest]repository.Package{}}
+	last, err := x.readLastSigned(ctx)
+	if err != nil {
+		return nil, err
+	}
+	x.facts = newRollbackFacts(r.conn, t, format, last)
+	return x, nil
+}
+
+// readLastSigned returns the last signed index, after it has verified the index. It returns nil if there is none.
+func (x *indexRollback) readLastSigned(ctx context.Context) (*publisher.SignedIndex, error) {
+	last, err := x.publisher.LastSigned(ctx, x.index)
+	if err != nil || last == nil {
+		return nil, err
+	}
+	_, err = x.publisher.VerifySigned(ctx, last)
+	return last, err
+}
+
+// addRequest reads NAME, NAME=VERSION or the path of a package file.
+func (r *rollback) addRequest(ctx context.Context, argument string) error {
+	if format := formatOfPackage(argument); format != nil {
+		return r.addFile(ctx, argument, format)
+	}
+	name, version, _ := strings.Cut(argument, "=")
+	if attest.CheckPackageName(name) != nil {
+		return r.errNoPackage(argument)
+	}
+	r.requests = append(r.requests, offer.Request{Name: name, Version: version})
+	return nil
+}
+
+func (r *rollback) addFile(ctx context.Context, path string, format *indexformat.Format) error {
+	hasFormat := func(x *indexRollback) bool { return x.format.Name == format.Name }
+	if !slices.ContainsFunc(r.participants(), hasFormat) {
+		if err := r.addBystander(ctx, path, format); err != nil {
+			return err
+		}
+	}
+	position := slices.IndexFunc(r.participants(), hasFormat)
+	x := r.participants()[position]
+	p, err := x.index.ReadPackage(path)
+	if err != nil {
+		return failure.New(failure.Usage, err)
+	}
+	x.copies[p.SHA256] = p
+	r.given = append(r.given, path)
+	r.requests = append(r.requests, offer.Request{Name: p.Name, File: new(indexrecord.FileOf(p.Entry)), Index: position})
+	return nil
+}
+
+// addBystander adds the suite's index for the format of the file at path.
+func (r *rollback) addBystander(ctx context.Context, path string, format *indexformat.Format) error {
+	own := r.indexes[0].index
+	for i := range own.Suite.Indexes {
+		t := publisher.IndexTarget{Suite: own.Suite, Index: &own.Suite.Indexes[i]}
+		if t.Index.Format != format.Name || !t.CanShareDirectoryWith(own) {
+			continue
+		}
+		x, err := r.openIndex(ctx, t)
+		r.bystanders = append(r.bystanders, x)
+		return err
+	}
+	return r.errNoPackage(path)
+}
+
+func (r *rollback) errNoPackage(argument string) error {
+	var formats []string
+	for _, x := range r.indexes {
+		formats = append(formats, string(x.format.Name))
+	}
+	err := failure.Usagef("%s is neither the name of a package nor a package file for %s", argument, words.Or(formats))
+	return failure.Advise(err, "name the package, as in reprosign rollback hello, and the repository with --dir or --remote")
+}
+
+// readFacts collects the history of each index. A name in one index can lead to a source that the other
+// index knows only under other names, so it goes on until no index finds a new source.
+func (r *rollback) readFacts(ctx context.Context) error {
+	var sources []string
+	for _, q := range r.requests {
+		sources = appendNew(sources, q.Name)
+	}
+	for isIncomplete := true; isIncomplete; {
+		isIncomplete = false
+		for position, x := range r.participants() {
+			if containsAll(x.facts.sources, sources) {
+				continue
+			}
+			if err := x.facts.read(ctx, sources, r.filesFor(position)); err != nil {
+				return err
+			}
+			sources = appendNew(sources, x.facts.sources...)
+			isIncomplete = true
+		}
+	}
+	for _, x := range r.indexes {
+		if err := x.checkNoReleaseIsLost(ctx); err != nil {
+			return err
+		}
+		if err := x.readHost(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// filesFor returns the files that the person has passed for one of the participants.
+func (r *rollback) filesFor(position int) []offer.File {
+	var files []offer.File
+	for _, q := range r.requests {
+		if q.File != nil && q.Index == position {
+			files = append(files, *q.File)
+		}
+	}
+	return files
+}

@@ -1,0 +1,75 @@
+package admin
+
+import (
+	"context"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+)
+
+// readHost adds to the facts what the remote serves and holds. It does nothing without a remote, because a
+// directory must have the last signed index.
+func (x *indexRollback) readHost(ctx context.Context) error {
+	if x.Remote == "" {
+		return nil
+	}
+	var others []publisher.IndexTarget
+	for _, other := range x.without(x) {
+		others = append(others, other.index)
+	}
+	served, carried, err := x.site.Listing(ctx, x.index, others...)
+	if err != nil {
+		return err
+	}
+	names, err := baseNamesBelow(x.site.Dir)
+	if err != nil {
+		return err
+	}
+	host := &offer.Host{
+		Served:   x.facts.knownFilesOf(served),
+		Carried:  x.facts.knownFilesOf(carried),
+		Packages: map[attest.Digest]bool{},
+		Evidence: map[attest.Digest]bool{},
+	}
+	for _, s := range x.facts.Spans {
+		evidence := filepath.FromSlash(repoevidence.EvidencePath(x.index.Suite.Name, s.SHA256))
+		host.Packages[s.SHA256] = names[s.FileName]
+		host.Evidence[s.SHA256] = osfile.Exists(filepath.Join(x.site.Dir, evidence))
+	}
+	x.facts.Host = host
+	// The record can lack such a file, for example if only the other index was signed with its release.
+	return x.facts.readFiles(ctx, digestsOf(slices.Concat(host.Served, host.Carried)))
+}
+
+// knownFilesOf returns the files of the entries whose packages are in the history.
+func (f *rollbackFacts) knownFilesOf(entries []repoindex.Entry) []offer.File {
+	isKnown := map[string]bool{}
+	for _, s := range f.Spans {
+		isKnown[s.Name] = true
+	}
+	var files []offer.File
+	for _, e := range entries {
+		if isKnown[e.Name] {
+			files = appendNew(files, indexrecord.FileOf(e))
+		}
+	}
+	return files
+}
+
+// baseNamesBelow returns the names of all files in dir and its subdirectories.
+func baseNamesBelow(dir string) (map[string]bool, error) {
+	names := map[string]bool{}
+	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		names[filepath.Base(path)] = true
+		return err
+	})
+	return names, err
+}

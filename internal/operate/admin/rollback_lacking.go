@@ -1,0 +1,68 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+)
+
+// readLacking gets the packages with which an index can follow the other index to a release that it has never listed.
+func (r *rollback) readLacking(ctx context.Context) error {
+	_ = r.updatePlans() // The final choice reports any refusal.
+	for _, x := range r.indexes {
+		for _, release := range x.plan.Lacking {
+			if err := x.readUnlisted(ctx, release); err != nil {
+				return r.adviseOthersAlone(err, r.without(x))
+			}
+		}
+	}
+	return nil
+}
+
+// readUnlisted adds the packages of a release to the facts. It leaves out the packages that no index has ever
+// listed under their name, because the publisher evidently does not offer them.
+func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release) error {
+	names := map[attest.Digest]string{}
+	for _, status := range x.facts.attemptsAt(release) {
+		for _, a := range x.facts.packagesOf(status) {
+			fileName := outputname.Short(a.Name)
+			if guessed := x.readFileName(fileName, release.Version).Name; guessed == "" || x.isOffered(guessed) {
+				names[a.SHA256] = fileName
+			}
+		}
+	}
+	if err := x.facts.readFiles(ctx, slices.Collect(maps.Keys(names))); err != nil {
+		return err
+	}
+	byPath := map[string]repository.Package{}
+	for sha256, fileName := range names {
+		if x.facts.Withdrawn[sha256] != offer.NotWithdrawn || x.facts.Releases[sha256] != release {
+			continue
+		}
+		p, err := x.findCopy(ctx, fileName, sha256)
+		if err != nil {
+			return err
+		}
+		if x.isOffered(p.Name) {
+			byPath[p.Path] = p
+		}
+	}
+	chosen, _ := repository.ChooseVariants(slices.Sorted(maps.Keys(byPath)))
+	for _, path := range chosen {
+		x.facts.Unlisted = append(x.facts.Unlisted, indexrecord.FileOf(byPath[path].Entry))
+	}
+	return nil
+}
+
+// isOffered reports whether any index of the repository has ever listed a package with this name.
+func (r *rollback) isOffered(name string) bool {
+	return slices.ContainsFunc(r.participants(), func(x *indexRollback) bool {
+		return slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.Name == name })
+	})
+}

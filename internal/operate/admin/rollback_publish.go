@@ -1,0 +1,85 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/publisher/remote"
+)
+
+func publicationsOf(indexes []*indexRollback) []publisher.Publication {
+	var changes []publisher.Publication
+	for _, x := range indexes {
+		changes = append(changes, x.publication())
+	}
+	return changes
+}
+
+// publication returns the change that the plan makes to the index. The returning files must have been fetched.
+func (x *indexRollback) publication() publisher.Publication {
+	change := publisher.Publication{
+		Name:       x.index.Name(),
+		IsRollback: true,
+		// The bad files are deleted, so that clients with an older index cannot install them either.
+		Remove:  fileNames(x.plan.Leaving),
+		Awaited: fileNames(slices.Concat(x.plan.Permitted, offersAfter(x.plan.Offers))),
+	}
+	for _, f := range x.plan.Returning {
+		change.Add = append(change.Add, x.copies[f.SHA256].Path)
+	}
+	return change
+}
+
+// uploadReturning gives a remote the returning files, or at least proves the right to write there.
+func (r *rollback) uploadReturning(ctx context.Context) error {
+	if !r.publishes() {
+		return nil
+	}
+	return r.site.UploadPackages(ctx)
+}
+
+// publish has the indexes signed, and shows them to clients. Even without a change, that finishes a run which
+// died after its signature, and supersedes an index that a remote does not serve.
+func (r *rollback) publish(ctx context.Context) error {
+	err := r.site.Publish(ctx, publicationsOf(r.indexes), r.report)
+	if errors.Is(err, remote.ErrChanged) {
+		return err // The rollback starts again by itself.
+	}
+	if err != nil {
+		return failure.Advise(err, "the admins have signed the rollback, but it is not published; to finish it, run `%s`", r.command(r.arguments()...))
+	}
+	for _, x := range r.indexes {
+		if err := x.checkOffers(ctx); err != nil {
+			return err
+		}
+	}
+	r.reportResult()
+	return nil
+}
+
+// checkOffers makes sure that machines get what the plan has shown. Another run may have changed a directory
+// meanwhile, or this run may have finished an interrupted publication there.
+func (x *indexRollback) checkOffers(ctx context.Context) error {
+	if x.Remote != "" {
+		return nil // Any other signature would have made the rollback start again.
+	}
+	last, err := x.readLastSigned(ctx)
+	if err != nil {
+		return err
+	}
+	if last == nil {
+		return fmt.Errorf("the server has lost %v during the rollback", x.index.Name())
+	}
+	differences := x.plan.CompareWith(x.format, last.Packages)
+	if len(differences) == 0 {
+		return nil
+	}
+	first := differences[0]
+	err = fmt.Errorf("the index has changed during the rollback: for %s, it offers %s instead of %s",
+		x.describeSlots(first.Slot), versionOf(first.Before), versionOf(first.After))
+	return failure.Advise(err, "to see what is left to do, run `%s`", x.command(x.arguments()...))
+}

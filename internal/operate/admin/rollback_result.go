@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+)
+
+// hintPublishing says what to publish after the admins have signed everything.
+func (r *rollback) hintPublishing() {
+	if !r.changesAnyIndex() {
+		r.reportResult()
+		return
+	}
+	r.Warn("nothing is published yet")
+	for _, x := range r.indexes {
+		x.hintOtherTool()
+	}
+	r.warnOfInstalled()
+	r.Hint("if reprosign publish manages the repository, finish on the machine that has it, which needs no admin key: `%s`", r.finishCommand())
+}
+
+func (x *indexRollback) hintOtherTool() {
+	if len(x.plan.Leaving) > 0 {
+		x.Hint("with another tool, remove %s", listFiles(x.plan.Leaving))
+	}
+	for _, f := range x.plan.Returning {
+		if _, isRebuilt := x.facts.Releases[f.SHA256]; !isRebuilt {
+			x.Hint("with another tool, add %s", words.Plain(f.FileName))
+			continue
+		}
+		fetch := x.Invocation.Here("fetch", f.SHA256.String(), "--out", "dist")
+		x.Hint("with another tool, add %s; if you no longer have it, run `%s`", words.Plain(f.FileName), fetch)
+	}
+}
+
+// reportResult says what clients get now.
+func (r *rollback) reportResult() {
+	for _, x := range r.indexes {
+		x.reportOffers()
+	}
+	if !r.changesAnyIndex() && !r.hasWithdrawn() {
+		r.hintGoingFurther()
+	}
+	r.warnOfInstalled()
+}
+
+func (r *rollback) hasWithdrawn() bool { return r.confirmed != nil && r.confirmed.withdraws() }
+
+func (x *indexRollback) reportOffers() {
+	offered := offersAfter(x.plan.Offers)
+	if len(offered) == 0 {
+		x.Done("%v does not list %s", x.index.Name(), words.Shell(x.arguments()...))
+	}
+	for _, source := range x.sourcesOf(offered) {
+		versions := words.Plain(source) + " " + x.describeVersions(source, offered)
+		switch {
+		case x.plan.ChangesIndex():
+			x.Done("%s now offers %s", x.place(), versions)
+		case x.changesAnyIndex() || x.hasWithdrawn():
+			x.Done("%v offers %s, as before", x.index.Name(), versions)
+		default:
+			x.Done("nothing to roll back: %v offers %s", x.index.Name(), versions)
+		}
+	}
+}
+
+// hintGoingFurther names the present version of each source, for a person who has expected the command to take it back.
+func (r *rollback) hintGoingFurther() {
+	var hinted []offer.Release
+	for _, x := range r.indexes {
+		offered := offersAfter(x.plan.Offers)
+		for _, source := range x.sourcesOf(offered) {
+			newest := slices.MaxFunc(x.ofSource(source, offered), func(a, b offer.File) int {
+				return x.format.CompareVersions(a.SourceVersion, b.SourceVersion)
+			})
+			if release := x.facts.ReleaseOf(newest); !slices.Contains(hinted, release) {
+				hinted = append(hinted, release)
+				r.Hint("if %s is bad too, run `%s`", words.Plain(newest.SourceVersion), r.command(argumentFor(newest)))
+			}
+		}
+	}
+}

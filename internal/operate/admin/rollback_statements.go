@@ -1,0 +1,124 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+)
+
+// rollbackStatements is what the admins have not signed yet for a rollback.
+//
+// The withdrawal of a whole release would also stop every file that the release shares with the old
+// version and with the next version, such as a licence. So a rollback withdraws the release alone,
+// and each of its packages.
+type rollbackStatements struct {
+	releases []*bus.ReleaseStatus
+	withdraw map[attest.Digest]string             // the names of the files
+	permit   map[publisher.IndexName][]offer.File // has no empty lists
+}
+
+func (s *rollbackStatements) withdraws() bool { return len(s.releases) > 0 || len(s.withdraw) > 0 }
+func (s *rollbackStatements) isEmpty() bool   { return !s.withdraws() && len(s.permit) == 0 }
+
+func (s *rollbackStatements) hasRelease(id attest.Digest) bool {
+	return slices.ContainsFunc(s.releases, func(release *bus.ReleaseStatus) bool { return release.Release == id })
+}
+
+// includes reports whether other withdraws and permits nothing that s does not.
+func (s *rollbackStatements) includes(other *rollbackStatements) bool {
+	for _, release := range other.releases {
+		if !s.hasRelease(release.Release) {
+			return false
+		}
+	}
+	for index, files := range other.permit {
+		if !containsAll(s.permit[index], files) {
+			return false
+		}
+	}
+	return containsAll(slices.Collect(maps.Keys(s.withdraw)), slices.Collect(maps.Keys(other.withdraw)))
+}
+
+func (r *rollback) findMissingStatements(ctx context.Context) (*rollbackStatements, error) {
+	s := &rollbackStatements{withdraw: map[attest.Digest]string{}, permit: map[publisher.IndexName][]offer.File{}}
+	for _, x := range r.indexes {
+		if err := x.addMissingStatements(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+func (x *indexRollback) addMissingStatements(ctx context.Context, s *rollbackStatements) error {
+	for _, release := range x.facts.attemptsAt(x.badReleases()...) {
+		if release.State != "withdrawn" && !s.hasRelease(release.Release) {
+			s.releases = append(s.releases, release)
+		}
+	}
+	bad, err := x.findBadFiles(ctx, x.packagesOfSuite)
+	if err != nil {
+		return err
+	}
+	// A publisher's withdrawal is not enough: it allows no lower version.
+	maps.DeleteFunc(bad, func(file attest.Digest, _ string) bool { return x.facts.Withdrawn[file] == offer.WithdrawnByAdmin })
+	maps.Copy(s.withdraw, bad)
+	permit, err := x.findUnpermitted(ctx)
+	if len(permit) > 0 {
+		s.permit[x.index.Name()] = permit
+	}
+	return err
+}
+
+// badReleases returns the releases of the bad files in all indexes.
+func (r *rollback) badReleases() []offer.Release {
+	var releases []offer.Release
+	for _, x := range r.participants() {
+		for _, f := range x.plan.Bad {
+			releases = appendNew(releases, x.facts.ReleaseOf(f))
+		}
+	}
+	return releases
+}
+
+// findBadFiles returns the names of the bad files that the index has listed, and of some further files of
+// their releases. A file that an earlier version had too is not bad.
+func (x *indexRollback) findBadFiles(ctx context.Context, filesOf func(*bus.ReleaseStatus) []bus.ArtifactStatus) (map[attest.Digest]string, error) {
+	bad := map[attest.Digest]string{}
+	for _, release := range x.facts.attemptsAt(x.badReleases()...) {
+		for _, a := range filesOf(release) {
+			if err := x.facts.readFiles(ctx, []attest.Digest{a.SHA256}); err != nil {
+				return nil, err
+			}
+			if x.facts.Releases[a.SHA256] == (offer.Release{Source: release.Source, Version: release.Version}) {
+				bad[a.SHA256] = outputname.Short(a.Name)
+			}
+		}
+	}
+	for _, f := range x.plan.Bad {
+		bad[f.SHA256] = f.FileName
+	}
+	return bad, nil
+}
+
+// packagesOfSuite returns the packages of a release for this index, and for an index that serves the same
+// releases to other clients. A later rollback of that index could otherwise go back to the bad release.
+func (x *indexRollback) packagesOfSuite(release *bus.ReleaseStatus) []bus.ArtifactStatus {
+	formats := []policy.IndexFormat{x.format.Name}
+	for _, other := range x.index.Suite.Indexes {
+		if indexformat.CanShareDirectory(other.Format, x.format.Name) {
+			formats = append(formats, other.Format)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(release.Artifacts), func(a bus.ArtifactStatus) bool {
+		format := formatOfPackage(a.Name)
+		return format == nil || !slices.Contains(formats, format.Name)
+	})
+}

@@ -1,0 +1,24 @@
+//go:build e2e
+
+package cycle_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/operate/admin"
+	"github.com/reprosign/reprosign/internal/publisher"
+)
+
+func TestE2EARollbackThatTheFixOvertakesAsksOnceAndKeepsTheFix(t *testing.T) {
+	t.Parallel()
+	v := startTwoIndexes(t, "1.0", "1.1", "1.2")
+	v.publish(t, publisher.Publication{Remote: v.www, Add: slices.Concat(v.files["1.0"], v.files["1.1"])})
+
+	publishFix := func() { v.publish(t, publisher.Publication{Remote: v.www, Add: v.files["1.2"]}) }
+	if n := v.rollBack(t, admin.Rollback{Packages: []string{"hello"}, Remote: v.www}, publishFix); n != 1 {
+		t.Errorf("%d questions, want 1", n)
+	}
+	v.wantListed(t, "1.0", "1.2")
+	v.wantWithdrawn(t, "1.1")
+}

@@ -1,0 +1,127 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// newVendorWith returns a vendor who has released some versions, and has published none.
+func newVendorWith(t *testing.T, versions ...string) *mixedVendor {
+	t.Helper()
+	v := newMixedVendor(t, attest.IndexAll)
+	for _, version := range versions {
+		v.release(version)
+	}
+	return v
+}
+
+// output is [mixedVendor.shell] for a caller that needs the output.
+func (v *mixedVendor) output(status int, line string, texts ...string) string {
+	v.t.Helper()
+	printed := v.Run(v.t, status, "sh", "-c", line)
+	v.t.Logf("$ %s\n%s", line, printed)
+	harness.Expect(v.t, printed, texts...)
+	return printed
+}
+
+// wantWithdrawn checks of which versions any package is withdrawn, and that all their packages are.
+func (v *mixedVendor) wantWithdrawn(versions ...string) {
+	v.t.Helper()
+	var want, got []string
+	for _, version := range versions {
+		want = append(want, testkit.Must(filepath.Glob(v.in(version+"/hello*")))...)
+	}
+	for _, file := range testkit.Must(filepath.Glob(v.in("[0-9]*/hello*"))) {
+		found, err := query.Target{Digest: attest.SHA256(testkit.Must(os.ReadFile(file)))}.Withdrawable(v.t.Context(), v.PublisherConn)
+		testkit.Check(v.t, err)
+		if len(found.Withdrawals) > 0 {
+			got = append(got, file)
+		}
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		v.t.Errorf("withdrawn files (-want +got):\n%s", diff)
+	}
+}
+
+func TestE2EARollbackToADebTakesDnfToTheSameRelease(t *testing.T) {
+	t.Parallel()
+	v := newVendorWith(t, "1.0", "1.1", "1.2")
+	v.shell(failure.OK, "reprosign publish www --keep all 1.0/* 1.1/* && reprosign publish www 1.2/*")
+	v.shell(failure.OK, "cp 1.0/hello_1.0_amd64.deb . && reprosign rollback hello_1.0_amd64.deb --dir www"+bothAdmins,
+		"hello 1.1-1 is skipped because you have passed the file of an older version")
+	v.wantHello("1.0")
+	v.wantFromDnf("1.0")
+
+	v.shell(failure.OK, "reprosign rollback 1.0/hello_1.0_amd64.deb 1.0/hello-1.0-1.x86_64.rpm --dir www"+bothAdmins, "nothing to roll back")
+	v.wantWithdrawn("1.2")
+}
+
+func TestE2EAnIndexFollowsARollbackToAReleaseThatItHasNeverListed(t *testing.T) {
+	t.Parallel()
+	v := newVendorWith(t, "1.0", "1.1", "1.2")
+	v.shell(failure.OK, "reprosign publish www 1.0/* && reprosign publish www 1.1/*.deb && reprosign publish www 1.2/*")
+
+	// In this test, no rebuilder delivers files.
+	lacking := v.output(failure.Failed, "reprosign rollback hello --dir www --timeout 2s"+bothAdmins, "found no copy of hello", "to roll back only index apt")
+	v.wantWithdrawn()
+
+	v.shell(failure.OK, "cp 1.1/*.rpm . && "+v.hintedCommand(lacking, "copy it into"), "hello 1.1-1 is chosen because the other index gets that release")
+	v.wantHello("1.1")
+	v.wantFromDnf("1.1")
+}
+
+func TestE2ETheOtherAdminsGetThePermissionsOfBothIndexesAtOnce(t *testing.T) {
+	t.Parallel()
+	v := newVendorWith(t, "1.0", "1.1")
+	v.shell(failure.OK, "reprosign publish www 1.0/* && reprosign publish www 1.1/*")
+	begun := v.output(failure.Timeout, "reprosign rollback hello --key alice.pem")
+	for _, file := range []string{"rollback-hello.json", "rollback-hello-rpm.json"} {
+		v.shell(failure.OK, strings.Replace(v.hintedCommand(begun, "send them "+file), "KEY", "bob.pem", 1))
+	}
+	v.shell(failure.OK, v.hintedCommand(begun, "when they have signed"))
+	v.wantHello("1.0")
+}
+
+func TestE2EARollbackInAnOutdatedDirectoryDoesNotWithdrawTheFix(t *testing.T) {
+	t.Parallel()
+	v := newVendorWith(t, "1.0", "1.1", "1.1.1")
+	v.shell(failure.OK, "reprosign publish www --keep all 1.0/* 1.1/*")
+	v.withoutUpload("reprosign publish private 1.1.1/*")
+
+	refused := v.output(failure.Refused, "reprosign rollback hello --dir www"+bothAdmins, "does not have the last signed index")
+	v.wantWithdrawn()
+
+	v.shell(failure.OK, "rm -r www && mv private www && "+v.hintedCommand(refused, "the version that www offers"))
+	v.wantHello("1.0 1.1.1")
+	v.wantWithdrawn("1.1")
+}
+
+func TestE2EAfterATheftOfTheRPMKeyARollbackIsRefusedBeforeAnyWithdrawal(t *testing.T) {
+	t.Parallel()
+	v := newVendorWith(t, "1.0", "1.1")
+	v.shell(failure.OK, "reprosign publish www --keep all 1.0/* 1.1/*")
+	revocation := bus.Revocation{Certificate: v.Certificate.Binary(), Signature: evidencetest.Revoke(t, v.Certificate, v.Device.Private)}
+	testkit.Check(t, v.Connect(t, bus.Identity{Role: bus.RoleSigner, Name: v.Signer.Name()}).LogRevocation(t.Context(), revocation))
+
+	// The rpm selects the release for apt even when its own index is left out.
+	refused := v.output(failure.Refused, "reprosign rollback 1.0/hello-1.0-1.x86_64.rpm --dir www"+bothAdmins, "is revoked")
+	v.wantWithdrawn()
+	v.wantHello("1.0 1.1")
+
+	v.shell(failure.OK, v.hintedCommand(refused, "to roll back only index apt"), "www now offers hello 1.0\n", "index rpm of suite stable still lists the bad version")
+	v.wantWithdrawn("1.1")
+}

@@ -1,0 +1,122 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// rollBackRemote returns the command with which both admins roll back on the branch.
+func rollBackRemote(arguments string) string {
+	return "reprosign rollback " + arguments + ` --remote "$REMOTE"` + bothAdmins
+}
+
+// removeAll returns the flags that remove the files which match a pattern.
+func removeAll(pattern string) string {
+	return ` $(for f in ` + pattern + `; do echo --remove "$f"; done)`
+}
+
+func TestE2EARollbackOnABranchIsOneCommandThatCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.OK, job("1.0")+" --keep 1 && "+job("1.1"))
+	v.shell(failure.Usage, rollBackRemote("hello --dir www"), "pass only one of them")
+
+	v.shell(failure.OK, rollBackRemote("hello"), "now offers hello 1.0\n", "now offers hello 1.0-1\n")
+	v.wantServed("1.0")
+	v.wantPackageFiles("hello_1.0_amd64.deb", "hello-1.0-1.x86_64.rpm")
+	v.wantFromDnf("1.0")
+
+	v.shell(failure.OK, rollBackRemote("hello"), "nothing to roll back", "hello=1.0 --remote")
+	v.wantWithdrawn("1.1")
+}
+
+func TestE2EARollbackThatCannotWriteToTheHostWithdrawsNothing(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.OK, job("1.[01]"))
+	v.Write(t, "host.git/hooks/pre-receive", "#!/bin/sh\necho no right to push >&2\nexit 1\n")
+	v.shell(failure.Failed, rollBackRemote("hello"), "no right to push")
+	v.wantWithdrawn()
+}
+
+func TestE2EARollbackThatDiedAfterItsSignaturesIsFinishedByTheSameCommand(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1", "1.2")
+	v.shell(failure.OK, job("1.[01]")+" && "+job("1.2"))
+	v.failJob("InRelease", rollBackRemote("hello"))
+	v.wantServed("1.0 1.1 1.2")
+
+	v.shell(failure.OK, `reprosign rollback hello --remote "$REMOTE"`)
+	v.wantServed("1.0 1.1")
+	v.wantWithdrawn("1.2")
+}
+
+func TestE2EARollbackNeverWithdrawsTheFixOfADeadJob(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1", "1.1.1")
+	v.shell(failure.OK, job("1.[01]"))
+	v.failJob("InRelease", job("1.1.1"))
+
+	refused := v.output(failure.Usage, rollBackRemote("hello"), "if 1.1.1 is the bad version")
+	v.wantWithdrawn()
+	v.shell(failure.OK, v.hintedCommand(refused, "if 1.1 is the bad version"), "hello (amd64): 1.1 -> 1.1.1")
+	v.wantServed("1.0 1.1.1")
+
+	v.shell(failure.Usage, rollBackRemote("hello"), "it may be the fix")
+	v.wantWithdrawn("1.1")
+}
+
+func TestE2EADeadJobsBadReleaseIsWithdrawnWithoutEverBeingServed(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.OK, job("1.0"))
+	v.failJob("InRelease", job("1.1"))
+	v.shell(failure.OK, rollBackRemote("hello=1.1"), "offers hello 1.0, as before")
+	v.wantServed("1.0")
+	v.wantWithdrawn("1.1")
+}
+
+func TestE2EOneRollbackUnblocksTheJobsAfterAThiefHasListedAPreRelease(t *testing.T) {
+	t.Parallel()
+	const list = "reprosign publish private 2.0~rc1/"
+	for name, theft := range map[string]string{
+		"in both indexes":      list + "*",
+		"as an rpm, and alone": list + "*.rpm --keep 1",
+		"and removed it again": list + "*.deb && reprosign publish private" + removeAll("1.[01]/* 2.0~rc1/*.deb"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			v := newBranchVendor(t, "1.0", "1.1", "1.2", "2.0~rc1")
+			v.shell(failure.OK, job("1.[01]"))
+			v.asThief(theft)
+			v.refuse(job("1.2"), "reprosign rollback")
+			v.shell(failure.Usage, rollBackRemote("hello"), "is the bad version, run `reprosign rollback hello=1.1", "hello=2.0~rc1")
+
+			printed := v.output(failure.OK, rollBackRemote("'hello=2.0~rc1'"))
+			if strings.Contains(printed, "downgrade") {
+				t.Error("users are told to downgrade from a version that was never served")
+			}
+			v.wantServed("1.0 1.1")
+			v.wantWithdrawn("2.0~rc1")
+
+			v.shell(failure.OK, job("1.2"))
+			v.wantServed("1.0 1.1 1.2")
+		})
+	}
+}
+
+func TestE2EAThiefsIndexDoesNotChooseTheTargetOfALaterRollback(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1~rc1", "1.1")
+	v.shell(failure.OK, job("1.0")+" --keep 1")
+	v.asThief("reprosign publish private 1.1~rc1/*")
+	v.shell(failure.OK, `reprosign publish --remote "$REMOTE" --prune 0s 1.1/*`)
+
+	v.shell(failure.OK, "cp 1.0/* . && "+rollBackRemote("hello"), "hello 1.1~rc1 is skipped because nothing on the host shows that it was ever served")
+	v.wantServed("1.0")
+	v.wantWithdrawn("1.1")
+}
