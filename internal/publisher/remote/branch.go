@@ -244,7 +244,7 @@ func adviceOnPush(edit change) string {
 		}
 	}
 	if len(large) == 0 {
-		return "check that you may push to the branch, and repeat the upload"
+		return "check that you may push to the branch; " + repeatAdvice
 	}
 	return fmt.Sprintf("GitHub refuses files above 100 MiB, such as %s; release a smaller package, or publish to a bucket, which has no such limit", words.And(large))
 }

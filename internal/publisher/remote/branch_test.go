@@ -130,9 +130,9 @@ func TestARefusedPushShowsTheServersWordsAndCanBeRepeated(t *testing.T) {
 	h := emptyBranch(t).fill()
 	c := h.download()
 	writeFiles(t, h.dir, files{"hooks/pre-receive": "#!/bin/sh\necho The branch is protected.; exit 1\n"})
-	wantError(t, c.CheckWritable(t.Context()), "The branch is protected.", "check that you may push")
+	wantError(t, c.CheckWritable(t.Context()), "The branch is protected", "check that you may push")
 	_, err := h.addPackages(c, files{newPackage: "new package"})
-	wantError(t, err, "The branch is protected.", "repeat the upload")
+	wantError(t, err, "has failed: The branch is protected; pages (pre-receive hook declined)", "repeat the upload")
 
 	h.shell("rm hooks/pre-receive")
 	h.upload(c)

@@ -162,5 +162,5 @@ func (b *bucket) cannotRead(err error) error {
 
 func (b *bucket) cannotWrite(err error) error {
 	return adviseOnTool(fmt.Errorf("the upload to %s has failed: %w", b.address, err),
-		"check that the remote has room and that you may write and delete its files, and repeat the upload")
+		"check that the remote has room and that you may write and delete its files; "+repeatAdvice)
 }

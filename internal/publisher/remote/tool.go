@@ -16,14 +16,22 @@ import (
 )
 
 const (
+	// repeatAdvice fits both a script that uploads and a command that publishes.
+	repeatAdvice = "then run this command again to repeat the upload"
+
 	// maxMessages is how many bytes of a tool's standard error are kept.
 	maxMessages = 64 << 10
 	// maxMessageLines is how many of those lines an error shows.
 	maxMessageLines = 12
 )
 
-// logTime matches the time at the start of a line of rclone's log.
-var logTime = regexp.MustCompile(`^\d{4}/\d\d/\d\d \d\d:\d\d:\d\d `)
+var (
+	// linePrefix matches the times, levels and labels with which rclone and git begin a message.
+	linePrefix = regexp.MustCompile(`^(\d{4}/\d\d/\d\d \d\d:\d\d:\d\d |(remote|error|fatal|ERROR |CRITICAL):\s*|Attempt \d+/\d+ failed with \d+ errors and: |` +
+		`Failed to \w+( with \d+ errors: last error was)?: |! \[[a-z ]+\] +\S+ -> )+`)
+	// noiseLine matches the messages that say nothing about the cause of a failure.
+	noiseLine = regexp.MustCompile(`^(To \S+$|hint:|failed to push some refs|NOTICE: Config file .* not found)`)
+)
 
 // findTool returns the path of git or rclone.
 func findTool(name string) (string, error) {
@@ -60,19 +68,21 @@ func runTool(ctx context.Context, tool process.Tool) error {
 	return &toolError{messages: tidyMessages(stderr.lines()), cause: err}
 }
 
-// tidyMessages returns the last distinct lines of a tool's standard error, without times, passwords and
-// control characters. All lines but the first are indented.
+// tidyMessages returns the last distinct messages of a tool's standard error as one line, without passwords
+// and control characters.
 func tidyMessages(stderr string) string {
 	var lines []string
 	for line := range strings.Lines(stderr) {
-		line = logTime.ReplaceAllString(line, "")
-		line = urlPassword.ReplaceAllString(line, "://")
 		line = words.Plain(strings.TrimSpace(line))
-		if line != "" && !slices.Contains(lines, line) {
+		line = linePrefix.ReplaceAllString(line, "")
+		line = urlPassword.ReplaceAllString(line, "://")
+		line = strings.TrimSuffix(line, ".")
+		isRepeated := slices.ContainsFunc(lines, func(earlier string) bool { return strings.HasSuffix(earlier, line) })
+		if line != "" && !isRepeated && !noiseLine.MatchString(line) {
 			lines = append(lines, line)
 		}
 	}
-	return strings.Join(lines[max(0, len(lines)-maxMessageLines):], "\n  ")
+	return strings.Join(lines[max(0, len(lines)-maxMessageLines):], "; ")
 }
 
 // cappedBuffer keeps the first limit bytes that are written to it, and discards the rest.
