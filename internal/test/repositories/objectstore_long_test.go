@@ -34,6 +34,11 @@ func TestLongJobsPublishThroughAnObjectStore(t *testing.T) {
 		{"files are uploaded in parts", pacman, filesAreUploadedInParts},
 		{"a replaced list stays", apt, replacedListStays},
 		{"jobs with the earlier recipe take turns", apt, earlierRecipeTakesTurns},
+		{"clients work between any two writes with --remote", both, withRemote(clientsWorkBetweenWrites)},
+		{"only changes are uploaded with --remote", both, withRemote(onlyChangesAreUploaded)},
+		{"the next job with --remote heals an interrupted upload", both, withRemote(nextJobHeals)},
+		{"a job with --remote that may not write has nothing signed", apt, withRemote(refusedJobSignsNothing)},
+		{"jobs with --remote take turns with the script", both, withRemote(scriptTakesTurns)},
 	} {
 		for _, format := range c.formats {
 			t.Run(c.name+"/"+string(format), func(t *testing.T) {

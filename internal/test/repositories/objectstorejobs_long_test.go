@@ -28,6 +28,7 @@ type hosted struct {
 
 	programs string
 	recipe   string // the guide's commands
+	script   string // the guide's commands with object-store, even if recipe uses --remote
 	remote   string // for rclone
 	root     string // path of the repository in the URLs of the store
 	origin   string // URL of the repository without the CDN
@@ -48,6 +49,7 @@ func newHosted(t *testing.T, s3 *url.URL, format policy.IndexFormat, programs st
 	})
 	h.random = rand.New(rand.NewPCG(1, 1))
 	h.recipe = strings.ReplaceAll(harness.Block(t, "guides/object-store.md", string(format)), "/usr/lib/reprosign", h.hooks)
+	h.script = h.recipe
 	h.acceptWrites()
 
 	gate := startGate(t, s3, h.writes)
