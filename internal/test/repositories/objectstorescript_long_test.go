@@ -14,9 +14,6 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// releasedScript is the last released object-store that did the work itself, in Bash.
-const releasedScript = "internal/test/repositories/testdata/object-store-bdad4b2e"
-
 // smallStore returns a workspace with the directory store, to which a made-up repository was uploaded
 // from the directory first. The directory repo is a download. The script and reprosign are in PATH.
 func smallStore(t *testing.T) *harness.Workspace {

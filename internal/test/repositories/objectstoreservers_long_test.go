@@ -1,4 +1,4 @@
-//go:build long
+//go:build long || bench
 
 package repositories_test
 
@@ -21,6 +21,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
+// releasedScript is the last released object-store that did the work itself, in Bash.
+const releasedScript = "internal/test/repositories/testdata/object-store-bdad4b2e"
+
 // findWeed returns the program of SeaweedFS: from PATH, or from where .ci/setup installs it.
 func findWeed() string {
 	if path, err := exec.LookPath("weed"); err == nil {
@@ -36,7 +39,7 @@ func startS3(t *testing.T) *url.URL {
 	w.Write(t, "s3/identities.json", `{"identities": [{"name": "ci", "actions": ["Admin", "Read", "Write", "List"],
 		"credentials": [{"accessKey": "test", "secretKey": "test-secret"}]}, {"name": "anonymous", "actions": ["Read"]}]}`)
 	args := []string{
-		"server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.volumeSizeLimitMB=16", "-volume.max=20",
+		"server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.volumeSizeLimitMB=256", "-volume.max=20",
 		"-volume.minFreeSpace=1MiB", "-s3", "-s3.config=identities.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock",
 	}
 	defer harness.LockPorts(t)()
