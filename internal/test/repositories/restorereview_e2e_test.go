@@ -141,7 +141,7 @@ func TestE2EARestoreCompletesADeadJobAndADeadRollbackByItself(t *testing.T) {
 	// The rollback withdraws 1.2, and passes over the two versions below it.
 	v.withoutUpload("reprosign rollback 1.0/hello_1.0_amd64.deb --dir private" + bothAdmins)
 	v.shell(failure.OK, restoringJob("1.3"), "lacks hello 1.1 (amd64)")
-	v.shell(failure.OK, "grep -x 'Version: 1.3' www/dists/stable/main/binary-amd64/Packages")
+	v.wantHello("1.0 1.3")
 }
 
 func TestE2EOnlyAnAdminsWithdrawalTakesTheNewestVersionOutOfARestore(t *testing.T) {
