@@ -77,6 +77,9 @@ func (run *publishRun) continueServed() error {
 		}
 	}
 	for _, e := range c.carried {
+		if run.request.IsRollback && slices.Contains(run.request.Remove, path.Base(e.File)) {
+			continue // It would push out the version that is to stay.
+		}
 		isListed, err := run.repo.CarryOver(e.File)
 		if err != nil {
 			return err

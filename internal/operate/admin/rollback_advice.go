@@ -187,10 +187,12 @@ func (x *indexRollback) findRemovable() []offer.File {
 
 // adviseOnOutdated says how to go on if the directory lacks the last signed index. The plan follows that index,
 // whose last release may be the fix of the version that the directory offers. So the advice names both.
-func (r *rollback) adviseOnOutdated(ctx context.Context, err error) error {
+func (r *rollback) adviseOnOutdated(ctx context.Context, refusal error) error {
 	if r.Remote != "" {
-		return err
+		return refusal
 	}
+	// The refusal's own advice is for publish, and would restore one index without the files that are to leave.
+	err := failure.Mark(failure.Newf(failure.Refused, "%s; nothing was changed", refusal.Error()), publisher.ErrStale)
 	var offered []string
 	for _, x := range r.indexes {
 		if len(offered) == 0 {
@@ -198,10 +200,10 @@ func (r *rollback) adviseOnOutdated(ctx context.Context, err error) error {
 		}
 	}
 	if len(offered) > 0 {
-		err = failure.Advise(err, "but if the version that %s offers is the bad version, run `%s` there instead", r.Dir, r.command(append(offered, r.given...)...))
+		err = failure.Advise(err, "if you mean the version that %s offers now, run `%s` instead", r.Dir, r.command(append(offered, r.given...)...))
 	}
-	return failure.Advise(err, "nothing was changed; get the current repository, for example with a new download from your object store, and run `%s` with that directory",
-		r.command(r.arguments()...))
+	err = failure.Advise(err, "then, if the last signed version is the bad version, run `%s`", r.command(r.arguments()...))
+	return failure.Advise(err, "get the current repository, with a new download from your object store or with `%s`", r.publishCommand("--restore"))
 }
 
 // findOlderOffers returns NAME=VERSION for the newest version that the directory has of each bad package, if
@@ -235,7 +237,9 @@ func (r *rollback) adviseOnRefusal(ctx context.Context, err error, refused []*pu
 	if len(others) > 0 {
 		return failure.Advise(err, "nothing was changed; these packages must go back in the same index: `%s`", r.command(appendNew(r.arguments(), others...)...))
 	}
-	err = failure.Advise(err, "if an earlier version cannot be listed any more, add it as NAME=VERSION to go back further")
+	if len(refused) > 0 {
+		err = failure.Advise(err, "if an earlier version cannot be listed any more, add it as NAME=VERSION to go back further")
+	}
 	return failure.Advise(err, "nothing was changed; when the cause is gone, run `%s`", r.command(r.arguments()...))
 }
 

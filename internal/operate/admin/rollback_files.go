@@ -88,7 +88,7 @@ func (x *indexRollback) download(ctx context.Context, name string, sha256 attest
 	if errors.Is(err, publisher.ErrNoCopy) {
 		err = fmt.Errorf("found no copy of %s with the SHA-256 %v, and cannot download it; nothing was changed: %w", words.Plain(name), sha256, err)
 		err = failure.Advise(err, "copy it into the working directory from a mirror, a backup or a machine's package cache, and run `%s`",
-			x.command(x.Packages...))
+			x.command(x.arguments()...))
 	}
 	if err != nil {
 		return repository.Package{}, err

@@ -43,12 +43,8 @@ func (x *indexRollback) findStuck() []offer.Change {
 // hintDowngrades prints one line for each group of architectures whose users run the same commands.
 func (x *indexRollback) hintDowngrades() {
 	stuck := x.findStuck()
-	var architectures, lines []string
-	for _, c := range x.sortedOffers() {
-		if c.Architecture != rpmname.SourceArchitecture {
-			architectures = appendNew(architectures, c.Architecture)
-		}
-	}
+	architectures := x.findUsersArchitectures()
+	var lines []string
 	users := map[string][]string{} // the architectures for each line
 	for _, architecture := range architectures {
 		if commands := x.downgradeCommands(x.findDowngrades(stuck, architecture)); len(commands) > 0 {
@@ -64,6 +60,22 @@ func (x *indexRollback) hintDowngrades() {
 			x.Hint("users of %s downgrade with %s", x.describeArchitectures(users[line], true), line)
 		}
 	}
+}
+
+// findUsersArchitectures returns the architectures whose machines can run the bad release. A keyring or data
+// package for all architectures does not make the other machines users of a program that was not built for them.
+func (x *indexRollback) findUsersArchitectures() []string {
+	var architectures []string
+	for _, c := range x.sortedOffers() {
+		if c.Architecture != rpmname.SourceArchitecture {
+			architectures = appendNew(architectures, c.Architecture)
+		}
+	}
+	isForAll := func(f offer.File) bool { return f.Architecture == x.format.AnyArchitecture }
+	if len(architectures) == 1 || slices.ContainsFunc(x.plan.Releases, isForAll) {
+		return architectures
+	}
+	return slices.DeleteFunc(architectures, func(architecture string) bool { return architecture == x.format.AnyArchitecture })
 }
 
 // adviseOnPackagesWithoutEarlierVersion tells the users of the packages that leave the repository what to do.

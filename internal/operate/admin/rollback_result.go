@@ -56,7 +56,7 @@ func (x *indexRollback) reportOffers() {
 	for _, source := range x.sourcesOf(offered) {
 		versions := words.Plain(source) + " " + x.describeVersions(source, offered)
 		switch {
-		case x.plan.ChangesIndex():
+		case slices.ContainsFunc(x.plan.Offers, offer.Change.Differs):
 			x.Done("%s now offers %s", x.place(), versions)
 		case x.changesAnyIndex() || x.hasWithdrawn():
 			x.Done("%v offers %s, as before", x.index.Name(), versions)

@@ -144,7 +144,7 @@ func (v *rpmVendor) rollBack(t *testing.T) {
 	printed := v.Run(t, "reprosign rollback hello --dir /srv/rpms")
 	t.Log(printed)
 	for _, c := range v.customers {
-		advice := regexp.MustCompile("users of x86_64 downgrade with .*`(" + c.client + " [^`]*)`").FindStringSubmatch(printed)
+		advice := regexp.MustCompile("users (?:of x86_64 )?downgrade with .*`(" + c.client + " [^`]*)`").FindStringSubmatch(printed)
 		if advice == nil {
 			t.Fatalf("rollback has no command for %s", c.client)
 		}

@@ -105,7 +105,8 @@ func TestE2EARollbackInAnOutdatedDirectoryDoesNotWithdrawTheFix(t *testing.T) {
 	refused := v.output(failure.Refused, "reprosign rollback hello --dir www"+bothAdmins, "does not have the last signed index")
 	v.wantWithdrawn()
 
-	v.shell(failure.OK, "rm -r www && mv private www && "+v.hintedCommand(refused, "the version that www offers"))
+	v.shell(failure.OK, v.hintedCommand(refused, "get the current repository")+" private")
+	v.shell(failure.OK, v.hintedCommand(refused, "the version that www offers"))
 	v.wantHello("1.0 1.1.1")
 	v.wantWithdrawn("1.1")
 }

@@ -25,7 +25,8 @@ func TestE2EARollbackOnABranchIsOneCommandThatCanBeRepeated(t *testing.T) {
 	v.shell(failure.OK, job("1.0")+" --keep 1 && "+job("1.1"))
 	v.shell(failure.Usage, rollBackRemote("hello --dir www"), "pass only one of them")
 
-	v.shell(failure.OK, rollBackRemote("hello"), "now offers hello 1.0\n", "now offers hello 1.0-1\n")
+	v.shell(failure.OK, rollBackRemote("hello"), "now offers hello 1.0\n", "now offers hello 1.0-1\n",
+		"users downgrade with `apt-get", "users downgrade with `dnf")
 	v.wantServed("1.0")
 	v.wantPackageFiles("hello_1.0_amd64.deb", "hello-1.0-1.x86_64.rpm")
 	v.wantFromDnf("1.0")
@@ -73,9 +74,11 @@ func TestE2EARollbackNeverWithdrawsTheFixOfADeadJob(t *testing.T) {
 func TestE2EADeadJobsBadReleaseIsWithdrawnWithoutEverBeingServed(t *testing.T) {
 	t.Parallel()
 	v := newBranchVendor(t, "1.0", "1.1")
-	v.shell(failure.OK, job("1.0"))
+	v.shell(failure.OK, job("1.0")+" --keep 1")
 	v.failJob("InRelease", job("1.1"))
-	v.shell(failure.OK, rollBackRemote("hello=1.1"), "offers hello 1.0, as before")
+	if strings.Contains(v.output(failure.OK, rollBackRemote("hello=1.1"), "offers hello 1.0, as before"), "carrying over") {
+		t.Error("the rollback carries over the bad version")
+	}
 	v.wantServed("1.0")
 	v.wantWithdrawn("1.1")
 }
