@@ -39,6 +39,7 @@ func TestLongJobsPublishThroughAnObjectStore(t *testing.T) {
 		{"the next job with --remote heals an interrupted upload", both, withRemote(nextJobHeals)},
 		{"a job with --remote that may not write has nothing signed", apt, withRemote(refusedJobSignsNothing)},
 		{"jobs with --remote take turns with the script", both, withRemote(scriptTakesTurns)},
+		{"a release is rolled back with --remote", both, withRemote(releaseIsRolledBack)},
 	} {
 		for _, format := range c.formats {
 			t.Run(c.name+"/"+string(format), func(t *testing.T) {

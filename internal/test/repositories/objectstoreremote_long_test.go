@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -46,7 +47,6 @@ func refusedJobSignsNothing(h *hosted) {
 	h.job(first)
 	h.failFrom("")
 	said := h.runOn(h.newRunner(h.packed("hello", 3)), 1, h.recipe)
-	h.t.Log(said)
 	harness.Expect(h.t, said, "403", "check that the remote has room and that you may write")
 	// Without a new package, the job tries to write a hidden file.
 	harness.Expect(h.t, h.runOn(h.newRunner(first), 1, h.recipeWith("--field Label=Other")), ".reprosign-probe")
@@ -75,4 +75,28 @@ func scriptTakesTurns(h *hosted) {
 	}
 	h.job(files[2])
 	h.wantOffered(files...)
+}
+
+func releaseIsRolledBack(h *hosted) {
+	good, bad := h.rebuilt("afl++", 1), h.rebuilt("afl++", 2)
+	h.job(good)
+	h.job(bad)
+	rollback := words.Shell("reprosign", "rollback", "afl++", "--remote", h.remote, "--key", h.in("alice.pem"), "--key", h.in("bob.pem"))
+
+	// An admin who may not write withdraws nothing, so the next job still lists the bad version.
+	h.failFrom("")
+	harness.Expect(h.t, h.runOn(h.newRunner(), 1, rollback), "403")
+	h.acceptWrites()
+	world := h.packed("world", 1)
+	h.job(world)
+	h.wantOffered(bad, world)
+
+	h.runOn(h.newRunner(), 0, rollback)
+	h.wantNothingOutdated()
+	h.wantOffered(good, world)
+	for name := range h.stored {
+		if strings.Contains(name, "afl") && strings.Contains(name, bad.version()) {
+			h.t.Errorf("the store still has %q", name)
+		}
+	}
 }
