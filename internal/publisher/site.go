@@ -3,6 +3,7 @@ package publisher
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 
@@ -117,10 +118,13 @@ func (s *Site) UploadPackages(ctx context.Context) error {
 		return nil
 	}
 	sent, err := s.sendPackages(ctx)
-	if err != nil || sent > 0 || !s.willSign {
+	if err == nil && sent == 0 && s.willSign {
+		err = s.copy.CheckWritable(ctx)
+	}
+	if err == nil || errors.Is(err, remote.ErrChanged) {
 		return err
 	}
-	return s.copy.CheckWritable(ctx)
+	return fmt.Errorf("nothing was signed: %w", err)
 }
 
 // sendPackages uploads the files of s.listed that the remote lacks, and returns their number.
