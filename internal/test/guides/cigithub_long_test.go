@@ -46,6 +46,9 @@ type pagesBuild struct {
 	URL    string `json:"url"`
 	Commit string `json:"commit"`
 	Status string `json:"status"`
+	Error  struct {
+		Message string `json:"message,omitempty"`
+	} `json:"error"`
 }
 
 // releaseReply describes any release.
@@ -180,9 +183,13 @@ func (g *fakeGitHub) getSite(w http.ResponseWriter, _ *http.Request) {
 // requestBuild schedules the states that the next calls of listBuilds return. The first call still shows the earlier build.
 func (g *fakeGitHub) requestBuild(w http.ResponseWriter, r *http.Request) {
 	g.builds++
-	url := fmt.Sprint("https://api.github.com/builds/", g.builds)
-	commit := g.headOf(r, g.pagesBranch)
-	g.nextStates = []pagesBuild{g.newestBuild, {url, commit, "building"}, {url, commit, g.pagesResult}}
+	running := pagesBuild{URL: fmt.Sprint("https://api.github.com/builds/", g.builds), Commit: g.headOf(r, g.pagesBranch), Status: "building"}
+	ended := running
+	ended.Status = g.pagesResult
+	if ended.Status == "errored" {
+		ended.Error.Message = "Page build failed."
+	}
+	g.nextStates = []pagesBuild{g.newestBuild, running, ended}
 	fmt.Fprint(w, `{"status": "queued"}`)
 }
 

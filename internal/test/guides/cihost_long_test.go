@@ -67,7 +67,7 @@ func TestLongReleaseJobForGitHubCopesWithTheLimitsOfPages(t *testing.T) {
 
 	// A failed deployment fails the job, and the job's second run deploys the same commit.
 	j.gitHub.setPages("gh-pages", "errored")
-	j.wantFailure(t, "v1.10", "::error::GitHub Pages has not deployed")
+	j.wantFailure(t, "v1.10", "run this job again: Page build failed.")
 	j.gitHub.setPages("gh-pages", "built")
 	j.wantSuccess(t, "v1.10")
 	j.wantDeployed(t)
@@ -81,7 +81,7 @@ func TestLongReleaseJobForGitHubCopesWithTheLimitsOfPages(t *testing.T) {
 	j.Run(t, letYearsPass)
 	j.gitHub.setPages("", "")
 	printed := j.wantSuccess(t, "v1.2")
-	harness.Expect(t, printed, "::warning::GitHub Pages does not serve the branch gh-pages")
+	harness.Expect(t, printed, "does not list hello_1.2_all.deb", "::warning::GitHub Pages does not serve the branch gh-pages")
 	j.wantListed(t, "1.10")
 	j.wantLatest(t, "v1.10")
 	j.wantStored(t, "hello-1.10-1.noarch.rpm hello_1.10_all.deb")
