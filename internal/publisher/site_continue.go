@@ -56,12 +56,7 @@ func (s *Site) findContinuations(ctx context.Context, runs []*publishRun) error 
 			}
 		}
 	}
-	for _, run := range runs {
-		if err := run.findWithdrawn(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+	return findWithdrawn(ctx, runs)
 }
 
 // findContinuation compares the served index with the last signed index.
@@ -226,24 +221,6 @@ func (run *publishRun) readHeld(ctx context.Context, files []string) (map[string
 		}
 	}
 	return held, nil
-}
-
-// findWithdrawn looks up the withdrawals of the served files, and leaves out the other withdrawn files.
-func (run *publishRun) findWithdrawn(ctx context.Context) (err error) {
-	c := run.continuation
-	known := slices.Concat(c.served, c.carried)
-	if c.unserved != nil {
-		known = append(known, c.unserved.Packages...)
-	}
-	c.withdrawn, err = run.withdrawn(ctx, run.target.Name(), known)
-	c.carried = slices.DeleteFunc(c.carried, c.isWithdrawn)
-	c.ignored = slices.DeleteFunc(c.ignored, c.isWithdrawn)
-	return err
-}
-
-func (c *continuation) isWithdrawn(e repoindex.Entry) bool {
-	_, found := c.withdrawn[e.SHA256]
-	return found
 }
 
 func filesOfEntries(entries []repoindex.Entry) map[string]bool {

@@ -1,0 +1,80 @@
+package publisher
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+)
+
+// findWithdrawn looks up the withdrawals of the served files, and leaves out the other withdrawn files.
+func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
+	byPackage := map[string]map[attest.Digest]repoevidence.Withdrawn{}
+	for _, run := range runs {
+		c := run.continuation
+		known := slices.Concat(c.served, c.carried)
+		if c.unserved != nil {
+			known = append(known, c.unserved.Packages...)
+		}
+		c.withdrawn, err = run.withdrawn(ctx, run.target.Name(), known)
+		if err != nil {
+			return err
+		}
+		for _, e := range known {
+			if !c.isWithdrawn(e) {
+				continue
+			}
+			if byPackage[e.Name] == nil {
+				byPackage[e.Name] = map[attest.Digest]repoevidence.Withdrawn{}
+			}
+			byPackage[e.Name][e.SHA256] = c.withdrawn[e.SHA256]
+		}
+	}
+	for _, run := range runs {
+		c := run.continuation
+		for _, e := range slices.Concat(c.served, c.carried) {
+			if err := run.extendWithdrawal(ctx, e, byPackage[e.Name]); err != nil {
+				return AdviseRetry(fmt.Errorf("looking for a rollback that has not finished: %w", err))
+			}
+		}
+		c.carried = slices.DeleteFunc(c.carried, c.isWithdrawn)
+		c.ignored = slices.DeleteFunc(c.ignored, c.isWithdrawn)
+	}
+	return nil
+}
+
+// extendWithdrawal counts e as withdrawn if its release is withdrawn and contains one of namesakes, which are
+// the withdrawn files of the same package in all indexes.
+//
+// A rollback withdraws the release first, and then one file after the other. If it dies in between, the
+// next job would otherwise take the release away from dnf but not from apt.
+func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, namesakes map[attest.Digest]repoevidence.Withdrawn) error {
+	c := run.continuation
+	if len(namesakes) == 0 || c.isWithdrawn(e) {
+		return nil
+	}
+	suites := append([]string{run.target.Suite.Name}, run.target.Index.Also...)
+	decisions, err := run.Conn.FileDecisions(ctx, suites, []attest.Digest{e.SHA256})
+	if err != nil || len(decisions) == 0 {
+		return err
+	}
+	reply, err := run.Conn.Status(ctx, bus.StatusRequest{Release: decisions[0].Release})
+	if err != nil || reply.Release == nil || reply.Release.State != "withdrawn" {
+		return err
+	}
+	for _, a := range reply.Release.Artifacts {
+		if withdrawal, found := namesakes[a.SHA256]; found {
+			c.withdrawn[e.SHA256] = withdrawal
+		}
+	}
+	return nil
+}
+
+func (c *continuation) isWithdrawn(e repoindex.Entry) bool {
+	_, found := c.withdrawn[e.SHA256]
+	return found
+}
