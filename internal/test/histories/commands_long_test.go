@@ -18,12 +18,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
-
-func TestMain(m *testing.M) { boxtest.Main(m) }
 
 func TestLongRealMachinesGetWhatIsPromisedInNamedHistories(t *testing.T) {
 	playWithCommands(t, namedHistories)
@@ -42,7 +39,7 @@ func playWithCommands(t *testing.T, histories map[string]history) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := histories[name]
-			d := &commandDriver{customers: newCustomers(newServer(t, h.settings), programs)}
+			d := &commandDriver{customers: newCustomers(newServer(t, h.settings, h.addIndexes), programs)}
 			play(t, h, d, d.wantListedFilesToExist, d.wantCheckedMachinesToAgree)
 		})
 	}
@@ -54,8 +51,6 @@ type commandDriver struct {
 
 	handWritten int // counts the indexes of the step sign
 }
-
-const repositoryDir = "www"
 
 // rootOf returns the directory that is published for an index, below the working directory.
 func (s settings) rootOf(index string) string {
@@ -220,10 +215,10 @@ func (d *commandDriver) argumentsOf(s step) []string {
 	if len(s.files) > 0 {
 		return d.store(s.files...)
 	}
-	if s.bad.version == (version{}) {
-		return []string{s.bad.source}
+	if s.release.version == (version{}) {
+		return []string{s.release.source}
 	}
-	return []string{s.bad.source + "=" + d.format.spell(s.bad.version)}
+	return []string{s.release.source + "=" + d.format.spell(s.release.version)}
 }
 
 func (d *commandDriver) countersign() {

@@ -130,11 +130,11 @@ func (d memoryDriver) historyOf(x *memoryIndex) *offer.History {
 }
 
 func (d memoryDriver) requestsOf(s step) []offer.Request {
-	if s.bad.version != (version{}) {
-		return []offer.Request{{Name: s.bad.source, Version: d.format.spell(s.bad.version)}}
+	if s.release.version != (version{}) {
+		return []offer.Request{{Name: s.release.source, Version: d.format.spell(s.release.version)}}
 	}
 	if len(s.files) == 0 {
-		return []offer.Request{{Name: s.bad.source}}
+		return []offer.Request{{Name: s.release.source}}
 	}
 	var requests []offer.Request
 	for _, e := range d.entriesOf(s.files) {

@@ -191,9 +191,9 @@ func (x *expectedIndex) findBadRelease(s step) release {
 	if len(s.files) > 0 {
 		return x.offers()[x.needsMetBy(s.files[0])[0]].release()
 	}
-	if s.bad.version != (version{}) {
-		return s.bad
+	if s.release.version != (version{}) {
+		return s.release
 	}
-	files := ofSource(x.published, s.bad.source)
+	files := ofSource(x.published, s.release.source)
 	return files[len(files)-1].release()
 }

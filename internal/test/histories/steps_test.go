@@ -2,6 +2,8 @@
 //
 // A generator writes histories of commands, a driver runs them, and an oracle says what a machine of each
 // architecture must then install. One driver works in memory, and the other runs the real programs.
+//
+// The files host_*_test.go have histories of a second kind, in which jobs deliver to a bucket or a branch.
 package histories_test
 
 import (
@@ -60,11 +62,21 @@ type step struct {
 	remove      []file
 	entries     []entry
 	keep        int     // zero leaves the setting as it is
-	bad         release // with the zero version for a bare NAME
+	release     release // with the zero version for a bare NAME
 	flags       []string
 }
 
 func (s step) has(flag string) bool { return slices.Contains(s.flags, flag) }
+
+// value returns the value of a flag such as --index=apt, or "" if the step lacks the flag.
+func (s step) value(name string) string {
+	for _, flag := range s.flags {
+		if value, found := strings.CutPrefix(flag, name+"="); found {
+			return value
+		}
+	}
+	return ""
+}
 
 func parseStep(line string) step {
 	words := strings.Fields(line)
@@ -85,9 +97,9 @@ func parseStep(line string) step {
 		case strings.Contains(word, "_"):
 			s.files = append(s.files, parseFile(word))
 		case hasValue:
-			s.bad = release{key, parseVersion(value)}
+			s.release = release{key, parseVersion(value)}
 		default:
-			s.bad = release{source: word}
+			s.release = release{source: word}
 		}
 	}
 	return s

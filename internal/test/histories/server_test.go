@@ -1,5 +1,3 @@
-//go:build long
-
 package histories_test
 
 import (
@@ -39,6 +37,9 @@ const (
 	trustFile    = "trust.json"
 )
 
+// repositoryDir has the files that customers can download.
+const repositoryDir = "www"
+
 // server is a real coordinator and a real signer in the test's process. Unlike the parties that the harness
 // starts, they can continue after a restore. The test casts the rebuilders' votes.
 type server struct {
@@ -66,14 +67,18 @@ func (k watchedKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 	return k.Device.Sign(ctx, digest)
 }
 
-func newServer(t *testing.T, with settings) *server {
+// newServer starts a server whose policy gets its indexes from addIndexes.
+func newServer(t *testing.T, with settings, addIndexes func(p *policy.Policy, certify func(holder string) string)) *server {
 	t.Helper()
 	s := &server{
 		packages:     newPackages(t, with),
 		Installation: &harness.Installation{Dir: t.TempDir(), DSN: boxtest.Database(t, harness.Migrate), Agents: map[string]*bus.Conn{}},
 		certificates: map[string]signer.Certificate{},
 	}
-	s.World = evidencetest.New(t, evidencetest.Options{Rebuilders: 2, Epoch: evidencetest.Recently(time.Now()), Change: s.completePolicy})
+	s.World = evidencetest.New(t, evidencetest.Options{Rebuilders: 2, Epoch: evidencetest.Recently(time.Now()), Change: func(p *policy.Policy) {
+		s.enrolParties(p)
+		addIndexes(p, s.certify)
+	}})
 	s.usePolicy(s.Envelope)
 	s.writeKey(firstAdmin, "admin", s.Admins[0].Name())
 	s.writeKey(secondAdmin, "admin", s.Admins[1].Name())
@@ -88,14 +93,13 @@ func newServer(t *testing.T, with settings) *server {
 	return s
 }
 
-func (s *server) completePolicy(p *policy.Policy) {
+func (s *server) enrolParties(p *policy.Policy) {
 	p.Coordinators[0].NATS = s.Enrol(s.t, bus.RoleCoordinator, p.Coordinators[0].Key.Name())
 	p.Signers[0].NATS = s.Enrol(s.t, bus.RoleSigner, p.Signers[0].Key.Name())
 	p.Publishers[0].NATS = s.Enrol(s.t, bus.RolePublisher, p.Publishers[0].Key.Name())
 	for i, r := range p.Rebuilders {
 		p.Rebuilders[i].NATS = s.Enrol(s.t, bus.RoleRebuilder, r.Key.Name())
 	}
-	s.addIndexes(p, s.certify)
 }
 
 func (s *server) certify(holder string) (fingerprint string) {

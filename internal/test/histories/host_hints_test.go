@@ -1,0 +1,130 @@
+package histories_test
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+// maxHints bounds how often people follow hints in one step of a history.
+const maxHints = 4
+
+// pursue runs a command. If it fails, pursue follows its hints and repeats it, until it has had its effect.
+func (p *player) pursue(c *command, s step) {
+	isFirstTry := !slices.Contains(p.oracle.intents, c.intent)
+	result := p.advance(c, s)
+	if result == nil || result.status == failure.OK && !p.hasDeclined(c) {
+		return
+	}
+	if p.mayBeRefused(c.intent) {
+		if isFirstTry && c.args[0] == "rollback" { // It has changed nothing, so the release stays good.
+			p.oracle.intents = filter(p.oracle.intents, func(i *intent) bool { return i != c.intent })
+		}
+		return
+	}
+	if c.args[0] == "publish" && !p.mayBlock {
+		p.t.Fatal("the job has failed, although nothing has happened that requires a person")
+	}
+	if p.hintsLeft == 0 {
+		p.t.Fatalf("the command has no effect after %d hints", maxHints)
+	}
+	p.hintsLeft--
+	p.followHints(c, result.output)
+}
+
+// hasDeclined reports whether a rollback has found nothing to do, and has advised how to name the bad release.
+// That keeps a repeated command from going back twice.
+func (p *player) hasDeclined(c *command) bool {
+	return slices.ContainsFunc(c.intent.bad, p.oracle.isOffered) && strings.Contains(c.process.result.output, "nothing to roll back")
+}
+
+// mayBeRefused reports whether a person asks for something that cannot be done.
+func (p *player) mayBeRefused(i *intent) bool {
+	o := p.oracle
+	switch {
+	case i.isAdvised:
+		return false
+	case i.publishes.source != "":
+		return !p.canPublish(i.publishes)
+	case i.bad == nil:
+		return true
+	case i.target.source != "":
+		return o.isWithdrawn(i.target) || !slices.Contains(o.delivered, i.target)
+	}
+	bad := i.bad[0]
+	wasListed := slices.Contains(o.delivered, bad) || o.isOffered(bad)
+	return !wasListed || o.bestOf(bad.source).source == ""
+}
+
+func (p *player) canPublish(r release) bool {
+	return p.oracle.isGood(r) && !slices.Contains(p.oracle.refused, r)
+}
+
+var advisedCommand = regexp.MustCompile("(?m)^hint: .*`reprosign ([^`]+)`")
+
+// followHints runs the commands that a failed command has printed, and then the failed command again. Like a
+// person, it passes over an alternative that would take a good release away from clients.
+func (p *player) followHints(failed *command, output string) {
+	o := p.oracle
+	var advised []*command
+	for _, match := range advisedCommand.FindAllStringSubmatch(output, -1) {
+		c := p.parseAdvice(match[1], failed.intent)
+		isHarmful := func(r release) bool { return o.isGood(r) && slices.Contains(o.delivered, r) }
+		if !slices.ContainsFunc(c.intent.bad, isHarmful) {
+			advised = append(advised, c)
+		}
+	}
+	if advised == nil {
+		p.t.Fatal("the command has printed no command that helps")
+	}
+	for _, c := range advised {
+		if c.intent.includes(failed.intent) {
+			p.pursue(c, step{})
+			return
+		}
+		if died := filter(c.intent.bad, p.isUnfinished); len(died) > 0 && strings.Contains(output, "run that job again") {
+			c = p.newJob(step{release: died[0]})
+		}
+		p.pursue(c, step{})
+	}
+	p.pursue(failed.again(), step{})
+}
+
+// isUnfinished reports whether an honest job has begun to publish r, and could be run again.
+func (p *player) isUnfinished(r release) bool { return p.oracle.isHonest(r) && p.canPublish(r) }
+
+// parseAdvice reads a printed command as a shell does. An advised publication repeats the failed publication.
+func (p *player) parseAdvice(line string, failed *intent) *command {
+	printed := harness.Succeed(p.t, p.dir, nil, "sh", "-c", `printf '%s\n' `+line)
+	args := strings.Split(strings.TrimSpace(printed), "\n")
+	i := &intent{isAdvised: true}
+	if at := slices.Index(args, "--index"); at >= 0 {
+		i.index = args[at+1]
+	}
+	if args[0] == "publish" {
+		i.publishes = failed.publishes
+		i.keep = failed.keep
+		return &command{args: args, intent: i}
+	}
+	for _, r := range p.submitted {
+		if slices.Contains(args, r.source+"="+debVersion(r.version)) || slices.Contains(args, r.source+"="+rpmVersion(r.version)) {
+			i.bad = append(i.bad, r)
+		}
+		if slices.Contains(args, p.path(debName(fileOf(r)))) {
+			i.target = r
+		}
+	}
+	if !slices.Contains(args, "--key") {
+		args = p.asAdmins(args...)
+	}
+	return &command{args: args, intent: i}
+}
+
+// includes reports whether a command with intent i makes a command with the other intent unnecessary.
+func (i *intent) includes(other *intent) bool {
+	isMissing := func(r release) bool { return !slices.Contains(i.bad, r) }
+	return i.index == other.index && i.publishes == other.publishes && !slices.ContainsFunc(other.bad, isMissing)
+}

@@ -1,0 +1,236 @@
+package histories_test
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+func TestTheHostServesWhatWasAnnouncedInNamedHistories(t *testing.T) {
+	t.Parallel()
+	playOnHosts(t, namedHostHistories, playInProcess)
+}
+
+func TestTheHostServesWhatWasAnnouncedInRandomHistories(t *testing.T) {
+	t.Parallel()
+	playOnHosts(t, randomHostHistories(2, 3), playInProcess)
+}
+
+func playInProcess(p *player, script string) { p.play(script, p.runInProcess) }
+
+// playOnHosts gives each history its own server and host, so that a seed also fails when it runs alone.
+func playOnHosts(t *testing.T, histories map[string]hostHistory, play func(p *player, script string)) {
+	t.Helper()
+	for _, name := range slices.Sorted(maps.Keys(histories)) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := &player{host: newHost(newVendor(t), histories[name].kind), oracle: &hostOracle{}, isRandom: strings.HasPrefix(name, "seed ")}
+			defer func() {
+				if t.Failed() {
+					t.Logf("the history (on a %s):\n%s", p.kind, strings.Join(p.taken, "\n"))
+				}
+			}()
+			play(p, histories[name].script)
+		})
+	}
+}
+
+// player takes the steps of a history as the people in it would, and shows the host to the oracle after each command.
+type player struct {
+	*host
+
+	oracle   *hostOracle
+	program  program
+	taken    []string // the lines of the script so far
+	held     []*command
+	isRandom bool
+
+	mayBlock   bool // something has happened that may block jobs until somebody follows a hint
+	hasStopped bool // a command has died or was held
+	hintsLeft  int  // for the current step
+	atBackup   struct{ releases, intents int }
+}
+
+// command is an honest call of reprosign.
+type command struct {
+	args   []string
+	intent *intent
+
+	process *process
+	heldAt  moment
+}
+
+func (p *player) play(script string, run program) {
+	p.program = run
+	for line := range strings.Lines(strings.TrimSpace(script)) {
+		p.taken = append(p.taken, strings.TrimSpace(line))
+		p.t.Logf("step %d: %s", len(p.taken), strings.TrimSpace(line))
+		p.hintsLeft = maxHints
+		p.take(parseStep(line))
+	}
+}
+
+func (p *player) take(s step) {
+	switch s.verb {
+	case "job":
+		p.pursue(p.newJob(s), s)
+	case "rollback":
+		c := p.newRollback(s)
+		p.pursue(c, s)
+		if s.has("--twice") {
+			p.pursue(c.again(), step{})
+		}
+	case "resume":
+		if len(p.held) > 0 { // Otherwise the command has ended before its moment.
+			c := p.held[0]
+			p.held = p.held[1:]
+			p.pursue(c, s)
+		}
+	case "refuse":
+		index := aptIndex
+		if s.has("--rpm") {
+			index = rpmIndex
+		}
+		p.refuse(index, s.files[0])
+		p.oracle.refused = append(p.oracle.refused, s.files[0].release())
+	case "thief":
+		p.publishAsThief(s)
+	case "thief-withdraw":
+		p.withdrawAsThief(s.release)
+	case "back-up":
+		p.backUp()
+		p.atBackup.releases = len(p.submitted)
+		p.atBackup.intents = len(p.oracle.intents)
+	case "restore-server":
+		p.restoreAsInManual()
+	case "want":
+		for _, index := range indexesOf(s.release) {
+			if got := p.oracle.served[index].offer(s.release.source); got != s.release {
+				p.t.Fatalf("index %s offers %v, want %v", index, got, s.release)
+			}
+		}
+	default:
+		p.t.Fatalf("unknown step %q", s.verb)
+	}
+}
+
+func (p *player) newJob(s step) *command {
+	args := append([]string{"publish", "--remote", p.address}, p.build(s.release)...)
+	if s.keep > 0 {
+		args = append(args, fmt.Sprint("--keep=", s.keep))
+	}
+	if s.has("--prune") {
+		args = append(args, "--prune=0")
+	}
+	return &command{args: args, intent: &intent{publishes: s.release, keep: s.keep}}
+}
+
+func (p *player) newRollback(s step) *command {
+	bad := s.release
+	argument := bad.source + "=" + debVersion(bad.version)
+	i := &intent{}
+	switch {
+	case len(s.files) > 0:
+		argument = p.store(s.files...)[0]
+		i.target = s.files[0].release()
+		bad = p.oracle.offer(i.target.source)
+	case bad.version == version{}:
+		argument = bad.source
+		bad = p.oracle.offer(bad.source)
+	}
+	if i.target.version.isBelow(bad.version) {
+		i.bad = []release{bad}
+	}
+	return &command{args: p.asAdmins("rollback", argument, "--remote", p.address), intent: i}
+}
+
+func (p *player) asAdmins(args ...string) []string {
+	return append(args, "--key="+p.path(firstAdmin), "--key="+p.path(secondAdmin))
+}
+
+// again returns a new call with the same arguments.
+func (c *command) again() *command { return &command{args: c.args, intent: c.intent} }
+
+// advance starts or resumes a command, and judges the host when the command has ended, has died or is held as
+// s says. It returns nil unless the command has ended by itself.
+func (p *player) advance(c *command, s step) *outcome {
+	o, before := p.oracle, p.oracle.served
+	p.settle()
+	statementsBefore, _ := p.readLog()
+	stopAt := parseMoment(cmp.Or(s.value("--dies"), s.value("--held")))
+	isResumed := c.process != nil
+	if isResumed {
+		p.running.Store(c.process)
+		c.process.resume(stopAt)
+	} else {
+		o.intents = append(o.intents, c.intent)
+		c.process = p.start(c.args, stopAt)
+	}
+	mayOverwrite := p.kind == bucket && c.heldAt.action == upload
+
+	var result *outcome
+	switch isStopped := c.process.wait(); {
+	case isStopped && s.value("--held") != "":
+		c.heldAt = stopAt
+		p.held = append(p.held, c)
+	case isStopped:
+		c.process.kill()
+		<-c.process.ended
+		p.t.Logf("killed before %v:\n%s", stopAt, c.process.result.output)
+		p.mayBlock = p.mayBlock || c.args[0] == "rollback"
+	default:
+		result = &c.process.result
+		p.t.Logf("status %d:\n%s", result.status, result.output)
+		if stopAt.action != "" && !p.isRandom {
+			p.t.Fatalf("the command has ended before %v", stopAt)
+		}
+	}
+
+	p.hasStopped = p.hasStopped || result == nil
+	hasSucceeded := result != nil && result.status == failure.OK
+	o.isTorn = !hasSucceeded && (o.isTorn || p.kind == bucket && stopAt.action == upload)
+	o.isOverwritten = !hasSucceeded && (o.isOverwritten || mayOverwrite)
+	statements, withdrawn := p.readLog()
+	testkit.Check(p.t, o.judge(p.look(), withdrawn))
+	if standIns := p.findStandIns(); standIns != nil {
+		p.t.Fatalf("the host has stand-ins: %v", standIns)
+	}
+	if result != nil && !hasSucceeded && !isResumed && statements != statementsBefore {
+		p.t.Fatalf("the command has failed, but has added %d statements to the log", statements-statementsBefore)
+	}
+	if hasSucceeded && !p.hasDeclined(c) {
+		testkit.Check(p.t, o.judgeSuccess(c.intent, before, result.output))
+	}
+	return result
+}
+
+func (p *player) start(args []string, stopAt moment) *process {
+	p.t.Logf("$ reprosign %s", words.Shell(args...))
+	started := newProcess(p.t, stopAt)
+	p.running.Store(started)
+	started.start(p.t, p.program, p.URL, args)
+	return started
+}
+
+// restoreAsInManual restores the server, submits the lost releases again, and repeats the lost rollbacks.
+func (p *player) restoreAsInManual() {
+	p.restore()
+	p.mayBlock = true
+	for _, r := range p.submitted[p.atBackup.releases:] {
+		if !p.oracle.isWithdrawn(r) {
+			p.submit(r)
+		}
+	}
+	for _, i := range p.oracle.intents[p.atBackup.intents:] {
+		for _, bad := range i.bad {
+			p.advance(p.newRollback(step{release: bad}), step{}) // It is refused if the server has lost that release too.
+		}
+	}
+}

@@ -1,0 +1,193 @@
+package histories_test
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// hostScripts has the wrapper of rclone and the hook of the bare repository.
+var hostScripts = testkit.Path("internal/test/histories/testdata/host")
+
+func TestMain(m *testing.M) {
+	if err := os.Setenv("PATH", hostScripts+":"+os.Getenv("PATH")); err != nil {
+		panic(err)
+	}
+	boxtest.Main(m)
+}
+
+// host is a bucket or a branch. Clients get its files from [repositoryDir].
+type host struct {
+	*vendor
+
+	kind    hostKind
+	address string
+	running atomic.Pointer[process] // Only one command runs at a time, because all others are held.
+}
+
+func newHost(v *vendor, kind hostKind) *host {
+	h := &host{vendor: v, kind: kind, address: v.path(repositoryDir)}
+	testkit.Check(v.t, os.Mkdir(v.path(repositoryDir), 0o755))
+	testkit.Check(v.t, os.WriteFile(v.path("refused"), nil, 0o644))
+	testkit.Check(v.t, os.WriteFile(v.path("gate"), []byte(listen(v.t, h.answerScript)), 0o644))
+	if kind == branch {
+		h.address = "git+file://" + v.path("pages.git") + "#pages:" + repositoryDir
+		h.git("init", "--quiet", "--bare", "--template=", "--initial-branch=pages")
+		h.git("config", "uploadpack.allowFilter", "true")
+		h.git("config", "core.hooksPath", hostScripts)
+	}
+	return h
+}
+
+func (h *host) git(args ...string) string {
+	return harness.Succeed(h.t, h.dir, []string{"GIT_DIR=pages.git"}, "git", args...)
+}
+
+// answerScript is the other side of testdata/host/gate.sh.
+func (h *host) answerScript(conn net.Conn) {
+	actions := map[string]action{"read\n": download, "write\n": upload}
+	if access, err := bufio.NewReader(conn).ReadString('\n'); err == nil {
+		fmt.Fprintln(conn, h.running.Load().mayDo(actions[access]))
+	}
+}
+
+// refuse makes the host refuse the package that an index would list for f.
+func (h *host) refuse(index string, f file) {
+	name := h.formats[index].format.fileName(f)
+	pattern := strings.TrimSuffix(name, filepath.Ext(name)) + "*" + filepath.Ext(name) // A signed rpm has a longer name.
+	patterns := testkit.Must(os.ReadFile(h.path("refused")))
+	testkit.Check(h.t, os.WriteFile(h.path("refused"), fmt.Appendln(patterns, pattern), 0o644))
+}
+
+// view is what clients get from the host, by index.
+type view map[string]servedIndex
+
+// servedIndex has its zero value as long as the host lacks the index.
+type servedIndex struct {
+	listed []release
+	keep   int
+	fields string // of the Release file, except those that change with each index
+	damage error  // stops clients
+}
+
+// offer returns the release of a project that clients install, or the zero value.
+func (x servedIndex) offer(project string) release { return newestOf(project, x.listed) }
+
+func newestOf(project string, releases []release) (newest release) {
+	for _, r := range releases {
+		if r.source == project && newest.version.isBelow(r.version) {
+			newest = r
+		}
+	}
+	return newest
+}
+
+var errSignature = errors.New("the signature does not match")
+
+// look reads the host as clients do.
+func (h *host) look() view {
+	if h.kind == branch && h.git("branch") != "" {
+		h.git("--work-tree=.", "read-tree", "--reset", "-u", "pages")
+	}
+	return h.lookAt(h.path(repositoryDir))
+}
+
+func (h *host) lookAt(root string) view {
+	return view{aptIndex: h.readApt(root), rpmIndex: h.readRPM(root)}
+}
+
+var changingLines = regexp.MustCompile(`(?m)^( |Date:|X-Reprosign-Keep:).*\n?`)
+
+func (h *host) readApt(root string) servedIndex {
+	dir := filepath.Join(root, "dists", aptIndex)
+	message, err := os.ReadFile(filepath.Join(dir, "InRelease"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return servedIndex{}
+	}
+	text, signature, err := openpgp.DecodeCleartext(message)
+	testkit.Check(h.t, err)
+	x := h.readListing(root, aptIndex, text, func(list repoindex.File) string {
+		return filepath.Join(dir, filepath.Dir(list.Name), "by-hash", "SHA256", list.SHA256.String())
+	})
+	x.fields = changingLines.ReplaceAllString(string(text), "")
+	if _, err := openpgp.VerifyText(h.certificates[aptIndex].Certificate, signature, text); err != nil {
+		x.damage = errors.Join(x.damage, err)
+	}
+	return x
+}
+
+func (h *host) readRPM(root string) servedIndex {
+	dir := filepath.Join(root, "repodata")
+	repomd, err := os.ReadFile(filepath.Join(dir, "repomd.xml"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return servedIndex{}
+	}
+	x := h.readListing(root, rpmIndex, repomd, func(list repoindex.File) string { return filepath.Join(dir, list.Name) })
+	signature := testkit.Must(openpgp.Dearmor(testkit.Must(os.ReadFile(filepath.Join(dir, "repomd.xml.asc")))))
+	if _, err := openpgp.Verify(h.certificates[rpmIndex].Certificate, signature, bytes.NewReader(repomd)); err != nil {
+		x.damage = cmp.Or(x.damage, errSignature)
+	}
+	return x
+}
+
+// readListing reads an index with its lists, which pathOf locates, and downloads each listed package.
+func (h *host) readListing(root, index string, content []byte, pathOf func(repoindex.File) string) servedIndex {
+	packages := h.formats[index]
+	parsed := testkit.Must(indexfile.Parse(testkit.Must(indexformat.Lookup(packages.format.name)), content))
+	x := servedIndex{keep: testkit.Must(strconv.Atoi(cmp.Or(parsed.Keep, "1")))}
+	open := func(list repoindex.File) (io.ReadCloser, error) {
+		content, err := os.ReadFile(pathOf(list))
+		if err != nil {
+			return nil, errors.Join(repoindex.ErrMissing, err)
+		}
+		return io.NopCloser(bytes.NewReader(content)), nil
+	}
+	err := parsed.Read(open, nil, func(e repoindex.Entry) error {
+		r := packages.byDigest[e.SHA256].release()
+		if !slices.Contains(x.listed, r) {
+			x.listed = append(x.listed, r)
+		}
+		content, err := os.ReadFile(filepath.Join(root, e.File))
+		if err != nil || attest.SHA256(content) != repository.ServedSHA256(e) {
+			x.damage = fmt.Errorf("%s is missing or has other content", e.File)
+		}
+		return nil
+	})
+	x.damage = errors.Join(x.damage, err)
+	return x
+}
+
+// findStandIns returns the empty package files on the host, whether or not an index lists them.
+func (h *host) findStandIns() (paths []string) {
+	testkit.Check(h.t, filepath.Walk(h.path(repositoryDir), func(path string, info fs.FileInfo, err error) error {
+		isPackage := strings.HasSuffix(path, ".deb") || strings.HasSuffix(path, ".rpm")
+		if err == nil && isPackage && info.Size() == 0 {
+			paths = append(paths, path)
+		}
+		return err
+	}))
+	return paths
+}

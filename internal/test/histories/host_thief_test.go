@@ -1,0 +1,59 @@
+package histories_test
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// publishAsThief has an index signed that nobody uploads. The signer may refuse it.
+func (p *player) publishAsThief(s step) {
+	dir := p.path("thief")
+	if continues := len(p.taken) > 1 && strings.HasPrefix(p.taken[len(p.taken)-2], "thief "); !continues {
+		p.copyRepository(dir)
+	}
+	var added []string
+	if s.release.source != "" {
+		added = p.build(s.release)
+	}
+	// The signer's floor rises by a new version. It stays raised if the thief hides the index of a dead job.
+	p.mayBlock = p.mayBlock || added != nil || p.hasStopped
+	for _, index := range []string{aptIndex, rpmIndex} {
+		if only := s.value("--index"); only != "" && only != index {
+			continue
+		}
+		args := []string{"publish", dir, "--supersede", "--yes", "--index", index}
+		args = append(args, filter(added, func(path string) bool { return strings.HasSuffix(path, "."+p.formats[index].format.kind) })...)
+		for _, r := range p.lookAt(dir)[index].listed {
+			if s.has("--empty") || slices.Contains(s.remove, fileOf(r)) {
+				args = append(args, "--remove="+p.formats[index].format.fileName(fileOf(r)))
+			}
+		}
+		if s.keep > 0 {
+			args = append(args, fmt.Sprint("--keep=", s.keep))
+		}
+		if s.has("--label") && index == aptIndex {
+			args = append(args, "--field=Label="+thiefsLabel)
+		}
+		testkit.Check(p.t, os.MkdirAll(dir, 0o755))
+		thief := p.start(args, moment{})
+		thief.wait()
+		p.t.Logf("status %d:\n%s", thief.result.status, thief.result.output)
+		if thief.result.status != failure.OK && !p.isRandom {
+			p.t.Fatal("the thief has failed")
+		}
+	}
+}
+
+func (p *player) withdrawAsThief(r release) {
+	p.build(r)
+	if !p.oracle.isWithdrawn(r) {
+		p.withdrawAsPublisher(r)
+		p.oracle.stolen = append(p.oracle.stolen, r)
+		p.mayBlock = true
+	}
+}
