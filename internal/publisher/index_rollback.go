@@ -73,11 +73,16 @@ func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
 func (p *Publication) awaitsAllOf(problems []string) bool {
 	for _, line := range problems {
 		file, isOlder := reason.OlderPackage(line)
-		if !isOlder || !slices.Contains(p.Awaited, path.Base(file)) {
+		if !isOlder || !p.awaits(file) {
 			return false
 		}
 	}
 	return len(problems) > 0
+}
+
+// awaits reports whether the file of a repository is in p.Awaited. p may be nil.
+func (p *Publication) awaits(file string) bool {
+	return p != nil && slices.Contains(p.Awaited, path.Base(file))
 }
 
 // findAdded returns the path from which the publication adds a file of the repository, or "" if it does not add the file.
@@ -108,7 +113,8 @@ func (q *indexRequest) findPackagesToRollBack(v *bus.IndexVerdict) []string {
 	return slices.Compact(packages)
 }
 
-// findRefusedEntries returns the entries that a verdict refuses as withdrawn, and as older versions. v may be nil.
+// findRefusedEntries returns the entries that a verdict refuses as withdrawn, and as older versions. It leaves
+// out the older versions that a rollback is about to allow. v may be nil.
 func (q *indexRequest) findRefusedEntries(v *bus.IndexVerdict) (withdrawn, older []repoindex.Entry) {
 	if v == nil || v.Refused == 0 {
 		return nil, nil
@@ -120,7 +126,7 @@ func (q *indexRequest) findRefusedEntries(v *bus.IndexVerdict) (withdrawn, older
 		if file, found := reason.WithdrawnPackage(line); found && (q.base == nil || q.findAdded(file) == "") {
 			isWithdrawn[file] = true
 		}
-		if file, found := reason.OlderPackage(line); found {
+		if file, found := reason.OlderPackage(line); found && !q.publication.awaits(file) {
 			isOlder[file] = true
 		}
 	}

@@ -52,8 +52,29 @@ func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed
 	if !refused[0].request.IsRollback { // A rollback advises its own commands.
 		err = adviseOtherIndexAlone(err, passed)
 		err = s.adviseRollback(ctx, err, refused)
+	} else if s.isRemote() {
+		s.nameBlockersInResults(ctx, refused)
 	}
 	return errors.Join(err, reportAll(results, report))
+}
+
+// nameBlockersInResults replaces the ToRollBack of each result by the versions that are in the way. The files
+// that it names otherwise are in the temporary copy, and a thief's version is in no served index.
+func (s *Site) nameBlockersInResults(ctx context.Context, refused []refusedRun) {
+	for _, r := range refused {
+		if r.result == nil {
+			continue
+		}
+		spans, err := r.findBlockers(ctx)
+		if err != nil {
+			s.client.Progress.Warnf("cannot tell which version is in the way: %v", err)
+		}
+		r.result.ToRollBack = nil
+		for _, span := range spans {
+			r.result.ToRollBack = append(r.result.ToRollBack, span.Name+"="+span.Version)
+		}
+		slices.Sort(r.result.ToRollBack)
+	}
 }
 
 // adviseOtherIndexAlone adds the command for each index that has passed the check and has changes to publish.

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
-	"path/filepath"
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -224,40 +222,20 @@ func (x *indexRollback) findOlderOffers(ctx context.Context) []string {
 	return arguments
 }
 
-// adviseOnRefusal says how to go on if the signer would refuse some indexes of the plan.
+// adviseOnRefusal says how to go on if the signer would refuse some indexes of the plan. The command for all
+// indexes is printed first.
 func (r *rollback) adviseOnRefusal(ctx context.Context, err error, refused []*publisher.IndexResult) error {
 	var others []string
-	for _, x := range r.indexes {
-		for _, result := range refused {
-			if result.IndexName == x.index.Name() {
-				others = appendNew(others, x.findOtherPackages(ctx, result)...)
-			}
-		}
+	for _, result := range refused {
+		others = appendNew(others, result.ToRollBack...)
 	}
 	if len(others) > 0 {
+		err = r.adviseOthersAlone(err, r.findPassingAlone(ctx))
 		return failure.Advise(err, "nothing was changed; these packages must go back in the same index: `%s`", r.command(appendNew(r.arguments(), others...)...))
 	}
 	if len(refused) > 0 {
 		err = failure.Advise(err, "if an earlier version cannot be listed any more, add it as NAME=VERSION to go back further")
 	}
+	err = r.adviseOthersAlone(err, r.findPassingAlone(ctx))
 	return failure.Advise(err, "nothing was changed; when the cause is gone, run `%s`", r.command(r.arguments()...))
-}
-
-// findOtherPackages returns the arguments for the refused packages that the plan is not about.
-func (x *indexRollback) findOtherPackages(ctx context.Context, result *publisher.IndexResult) []string {
-	awaited := x.publication().Awaited
-	others := slices.DeleteFunc(slices.Clone(result.ToRollBack), func(argument string) bool { return slices.Contains(awaited, filepath.Base(argument)) })
-	if x.Remote == "" {
-		return others
-	}
-	// The files in the copy of a remote are gone when the command ends, so their packages stand for them.
-	served, _, _ := x.site.Listing(ctx, x.index) // The check has just read the same index.
-	for i, argument := range others {
-		for _, e := range served {
-			if filepath.Base(argument) == path.Base(e.File) {
-				others[i] = e.Name
-			}
-		}
-	}
-	return others
 }

@@ -33,8 +33,7 @@ func (r *rollback) check(ctx context.Context) error {
 	case errors.Is(err, publisher.ErrStale):
 		return r.adviseOnOutdated(ctx, err)
 	case errors.Is(err, publisher.ErrRefused) || errors.Is(err, evidence.ErrNotVerified):
-		err = r.adviseOnRefusal(ctx, err, refused)
-		return r.adviseOthersAlone(err, r.findPassingAlone(ctx))
+		return r.adviseOnRefusal(ctx, err, refused)
 	}
 	return err
 }

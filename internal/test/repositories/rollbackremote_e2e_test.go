@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
 // rollBackRemote returns the command with which both admins roll back on the branch.
@@ -122,4 +124,34 @@ func TestE2EAThiefsIndexDoesNotChooseTheTargetOfALaterRollback(t *testing.T) {
 	v.shell(failure.OK, "cp 1.0/* . && "+rollBackRemote("hello"), "hello 1.1~rc1 is skipped because nothing on the host shows that it was ever served")
 	v.wantServed("1.0")
 	v.wantWithdrawn("1.1")
+}
+
+func TestE2EARollbackThatAThiefsVersionOfAnotherPackageBlocksNamesBothVersions(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	for _, version := range []string{"1.0", "2.0~rc1"} {
+		r := harness.WriteCatalogue(t, t.TempDir(), version, 21)[1]
+		v.AwaitState(t, v.RebuildPackages(t, r), coordinator.Signed)
+		v.shell(failure.OK, "mkdir tool"+version+" && cp "+r.Files[0]+" tool"+version)
+	}
+	v.shell(failure.OK, job("1.[01]")+" tool1.0/*")
+	v.asThief("reprosign publish private tool2.0~rc1/*")
+
+	refused := v.refuse(rollBackRemote("hello"), "`reprosign rollback hello=1.1 'tool10=2.0~rc1' --remote")
+	v.wantWithdrawn()
+	v.shell(failure.OK, v.hintedCommand(refused, "must go back in the same index"))
+	v.wantServed("1.0")
+}
+
+func TestE2EOneOfTwoAdminsTakesTheBadVersionOffTheHostAndFinishesLater(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.OK, job("1.0")+" --keep 1 && "+job("1.1"))
+	begun := v.output(failure.Timeout, `reprosign rollback hello --remote "$REMOTE" --key alice.pem`)
+	v.shell(failure.OK, v.hintedCommand(begun, "to take it out at once"))
+	v.wantServed("")
+
+	v.shell(failure.OK, "for file in rollback-*.json; do reprosign countersign $file --key bob.pem || exit; done")
+	v.shell(failure.OK, v.hintedCommand(begun, "when they have signed"))
+	v.wantServed("1.0")
 }
