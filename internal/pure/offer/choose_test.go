@@ -123,8 +123,9 @@ func TestARollbackGivesEachMachineWhatItHadWithoutTheBadRelease(t *testing.T) {
 		"a file further back": {
 			story{indexes: "app_1 doc_1 | app_2 doc_2 | app_3 doc_3", arguments: "app_1"}, "-app_3 -doc_3 +app_1 +doc_1",
 		},
-		"a file that was never listed": {story{indexes: "app_2", arguments: "app_1"}, "-app_2 +app_1"},
-		"a name after such a file":     {story{indexes: "app_2 | app_1", withdrawn: "app_2"}, ""},
+		"a version without its revision": {story{indexes: "app_1-1 | app_1:2-1", arguments: "app=2"}, "-app_1:2-1 +app_1-1"},
+		"a file that was never listed":   {story{indexes: "app_2", arguments: "app_1"}, "-app_2 +app_1"},
+		"a name after such a file":       {story{indexes: "app_2 | app_1", withdrawn: "app_2"}, ""},
 	} {
 		plan, err := c.choose(t)
 		if err != nil {
@@ -142,6 +143,7 @@ func TestARequestThatCannotBeMetIsRefusedWithItsReason(t *testing.T) {
 	for s, want := range map[story]error{
 		{indexes: "app_1", arguments: "other"}:                             offer.ErrUnknownPackage,
 		{indexes: "app_1", arguments: "app=2"}:                             offer.ErrUnknownVersion,
+		{indexes: "app_1 | app_2-1 | app_2-2", arguments: "app=2"}:         offer.ErrUnknownVersion,
 		{indexes: "app_1"}:                                                 offer.ErrNoEarlier,
 		{indexes: "app_1 | app_2 | | app_3"}:                               offer.ErrNoEarlier,
 		{indexes: "app_1 | app_2", withdrawn: "app_1", arguments: "app_1"}: offer.ErrWithdrawn,
@@ -213,5 +215,22 @@ func TestAPlanNamesThePackagesThatDoNotGoBackWithTheirRelease(t *testing.T) {
 		if strings.Join(got, " ") != want {
 			t.Errorf("%s: got %q, want %q", indexes, got, want)
 		}
+	}
+}
+
+func TestAThiefCannotDiscontinueAPackageInAnIndexThatIsNeverServed(t *testing.T) {
+	t.Parallel()
+	h := story{indexes: "app_1 doc_1 | app_2 doc_2 | app_2 | app_3 doc_3"}.history(t)
+	h.Host = &offer.Host{Packages: map[attest.Digest]bool{}}
+	for _, name := range []string{"app_1", "doc_1", "app_3", "doc_3"} {
+		h.Host.Packages[entryOf(name).SHA256] = true
+	}
+	for _, name := range []string{"app_3", "doc_3"} {
+		h.Host.Served = append(h.Host.Served, indexrecord.FileOf(entryOf(name)))
+	}
+	plan, err := h.Choose(offer.Request{Name: "app"})
+	testkit.Check(t, err)
+	if got, want := prefixed("", plan.Returning), []string{"app_1", "doc_1"}; !slices.Equal(got, want) {
+		t.Errorf("returning files = %v, want %v", got, want)
 	}
 }
