@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 // beginFromServed is [base.begin] for a run with a continuation. Such a run supersedes the last signed
@@ -80,12 +81,14 @@ func (run *publishRun) continueServed() error {
 		if run.request.IsRollback && slices.Contains(run.request.Remove, path.Base(e.File)) {
 			continue // It would push out the version that is to stay.
 		}
-		isListed, err := run.repo.CarryOver(e.File)
+		isListed, err := run.repo.CarryOver(e.File, run.renewsSignature(e))
 		if err != nil {
 			return err
 		}
 		if isListed {
 			run.Progress.Notef("carrying over %s, which another job has uploaded but not published", path.Base(e.File))
+		} else {
+			run.Progress.Notef("not carrying over %s, because the index has the same version or enough newer versions", path.Base(e.File))
 		}
 	}
 	if len(c.ignored) > 0 && !run.request.IsRollback {
@@ -93,6 +96,18 @@ func (run *publishRun) continueServed() error {
 			words.Count(len(c.ignored), "file"), run.target.Name(), run.request.place(), firstOf(baseNamesOf(c.ignored)))
 	}
 	return nil
+}
+
+// renewsSignature reports whether e is a served rpm with the signature of a current key in place of a key
+// that has left the policy. The reverse change is never carried over, because a thief could ask for it.
+func (run *publishRun) renewsSignature(e repoindex.Entry) bool {
+	current := artifactCertificates(&run.Policy.Policy)
+	hasCurrentKey := func(e repoindex.Entry) bool {
+		at, err := rpmname.ParsePath(e.File)
+		return err == nil && slices.Contains(current, at.Certificate)
+	}
+	isOutdated := func(served repoindex.Entry) bool { return served.SHA256 == e.SHA256 && !hasCurrentKey(served) }
+	return hasCurrentKey(e) && slices.ContainsFunc(run.continuation.served, isOutdated)
 }
 
 func baseNamesOf(entries []repoindex.Entry) []string {

@@ -32,16 +32,20 @@ func PoolFiles(dir string, kind policy.IndexFormat, index string) []string {
 }
 
 // CarryOver lists a file of the pool in place of the lower versions that [Repository.Add] would replace.
-// Unlike Add, it never displaces the same or a higher version, and a file that is added later may replace
-// the carried file. It reports whether the next index now lists the file.
-func (r *Repository) CarryOver(file string) (bool, error) {
+// Unlike Add, it never displaces a higher version, and displaces the same version only if isRenewal is true.
+// A file that is added later may replace the carried file. CarryOver reports whether the next index now lists
+// the file.
+func (r *Repository) CarryOver(file string, isRenewal bool) (bool, error) {
 	p, err := r.describe(r.Path(file))
 	if err != nil {
 		return false, fmt.Errorf("reading %s: %w", file, err)
 	}
 	old := r.replacedBy(p)
-	isNotLower := func(l indexEntry) bool { return r.format.CompareVersions(l.version, p.version) >= 0 }
-	if slices.ContainsFunc(old, isNotLower) || r.countNewer(p) >= r.VersionsKept() {
+	mustStay := func(l indexEntry) bool {
+		order := r.format.CompareVersions(l.version, p.version)
+		return order > 0 || order == 0 && !isRenewal
+	}
+	if slices.ContainsFunc(old, mustStay) || r.countNewer(p) >= r.VersionsKept() {
 		return false, nil
 	}
 	for _, l := range old {

@@ -59,6 +59,9 @@ func CommandsWithTextArgument() []string { return slices.Collect(maps.Keys(textA
 // CheckFirstArgument refuses a package in place of a repository or a text, before the command
 // complains about something else.
 func (c Command) CheckFirstArgument() error {
+	if err := c.checkBranchAsDirectory(); err != nil {
+		return err
+	}
 	if c.Path == "reprosign publish" && c.Flags["remote"] == "" && len(c.Args) > 0 && isRegular(c.Args[0]) {
 		err := failure.Usagef("%s is a file, but the first argument is the directory of the repository", c.Args[0])
 		return failure.Advise(err, "run: reprosign publish DIRECTORY %s", words.Shell(c.Args[0]))

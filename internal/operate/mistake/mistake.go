@@ -32,7 +32,7 @@ type Command struct {
 
 // explanations each return nil unless they recognize the mistake. The first match counts.
 var explanations = []func(Command, error) error{
-	Command.explainGuess, Command.explainDirFlag,
+	Command.explainGuess, Command.explainDirFlag, Command.explainBucketAsDirectory,
 	Command.explainSuite, Command.explainArchitecture, Command.explainPermission,
 	Command.explainKey, Command.explainMissingKey, Command.explainForeignAdminKey,
 	Command.explainConfig, Command.explainDirectory,

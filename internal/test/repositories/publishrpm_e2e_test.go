@@ -30,10 +30,11 @@ type mixedVendor struct {
 	t *testing.T
 }
 
-func newMixedVendor(t *testing.T, rule attest.IndexRule) *mixedVendor {
+// newMixedVendor gives the signer the spare certificates too, which the policy does not name yet.
+func newMixedVendor(t *testing.T, rule attest.IndexRule, spare ...signer.Certificate) *mixedVendor {
 	t.Helper()
 	certificate, device := harness.AnotherCertificate(t)
-	h := harness.Start(t, harness.Options{Also: []signer.Certificate{certificate}, Change: func(p *policy.Policy) {
+	h := harness.Start(t, harness.Options{Also: append(spare, certificate), Change: func(p *policy.Policy) {
 		s := &p.Suites[0]
 		for _, format := range []policy.IndexFormat{policy.IndexApt, policy.IndexRPM} {
 			x := policy.Index{Name: string(format), Format: format, Rule: rule, Relations: format == policy.IndexApt, Publishers: []string{"publisher"}}

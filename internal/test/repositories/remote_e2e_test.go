@@ -4,13 +4,21 @@ package repositories_test
 
 import (
 	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer"
 )
 
 func TestE2EANewRepositoryOnABranchKeepsFiveVersionsAndPrunesTheOthers(t *testing.T) {
@@ -72,6 +80,44 @@ func TestE2ETheJobOfAnotherProductDeliversThePackagesOfADeadJob(t *testing.T) {
 	v.shell(failure.OK, job("tool"), "hello: 1.0 -> 1.1 (amd64)", "hello: 1.0-1 -> 1.1-1 (x86_64)")
 	v.wantServed("1.0 1.1")
 	v.shell(failure.OK, "! grep Label www/dists/stable/InRelease")
+}
+
+func TestE2ETheNextJobDeliversTheRPMsThatADeadJobHasGivenANewKeysSignature(t *testing.T) {
+	t.Parallel()
+	device := &harness.Device{Private: evidencetest.Ed25519("next key for packages")}
+	next := testkit.Must(openpgp.Certify(openpgp.NewCertificate{UserID: "next", Created: keysCreated}, device.Private))
+	v := withBranch(newMixedVendor(t, attest.IndexAll, signer.Certificate{Certificate: next, Key: device}), "1.0")
+	v.shell(failure.OK, job("1.0"))
+	v.download()
+	v.shell(failure.OK, "cp -r www old")
+	newPublishing(t, v.Repository).changePolicy(t, func(s *policy.Suite) {
+		s.Certificates = slices.Clone(s.Certificates)
+		i := slices.IndexFunc(s.Certificates, func(c policy.Certificate) bool { return c.Use == policy.UseArtifacts })
+		s.Certificates[i].Fingerprint = next.Fingerprint()
+	})
+	again := harness.PackageRelease{Source: "hello", Version: "1.0-1", Files: testkit.Must(filepath.Glob(v.in("1.0/*.rpm")))}
+	v.AwaitState(t, v.RebuildPackages(t, again), coordinator.Signed)
+	v.failJob("repomd", job("1.0"))
+
+	wantNextKey := "zcat www/repodata/$(grep -o '[0-9a-f]*-primary.xml.gz' www/repodata/repomd.xml) | grep -c " + next.Fingerprint() + " | grep -x 2"
+	v.shell(failure.OK, `reprosign publish --remote "$REMOTE"`, "carrying over hello-1.0-1.x86_64.rpm")
+	v.wantServed("1.0")
+	v.shell(failure.OK, wantNextKey)
+
+	// The host still has the files with the old signature, and a thief lists them again.
+	v.shell(failure.OK, "reprosign publish old --index rpm --supersede")
+	v.shell(failure.OK, `reprosign publish --remote "$REMOTE"`, "not carrying over hello-1.0-1.x86_64.rpm")
+	v.wantServed("1.0")
+	v.shell(failure.OK, wantNextKey)
+}
+
+func TestE2EAnAddressInPlaceOfADirectoryLeadsToTheFlagRemote(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.Usage, `reprosign publish "$REMOTE" 1.0/*`, "pass that address with --remote")
+	v.shell(failure.OK, job("1.0")+" --keep 2")
+	v.shell(failure.Usage, `reprosign rollback hello --dir "$REMOTE"`, "pass that address with --remote")
+	v.shell(failure.Refused, "reprosign publish store:packages 1.1/*", "pass it as --remote store:packages")
 }
 
 func TestE2EAJobTakesNeitherFieldsNorRemovalsFromAThiefsIndex(t *testing.T) {

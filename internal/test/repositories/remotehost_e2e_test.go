@@ -36,7 +36,14 @@ type branchVendor struct{ *mixedVendor }
 
 func newBranchVendor(t *testing.T, versions ...string) branchVendor {
 	t.Helper()
-	v := branchVendor{newMixedVendor(t, attest.IndexAll)}
+	return withBranch(newMixedVendor(t, attest.IndexAll), versions...)
+}
+
+// withBranch gives a vendor an empty Git repository, and has some versions released.
+func withBranch(mixed *mixedVendor, versions ...string) branchVendor {
+	t := mixed.t
+	t.Helper()
+	v := branchVendor{mixed}
 	v.shell(failure.OK, "git init -q --bare host.git && git -C host.git config uploadpack.allowFilter true && mkdir -p host.git/hooks")
 	testkit.Check(t, os.WriteFile(v.in("host.git/hooks/pre-receive"), []byte(refusingHook), 0o755))
 	v.Environ = append(v.Environ, "REMOTE=git+file://"+v.in("host.git")+"#pages:packages")
