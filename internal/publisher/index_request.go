@@ -89,6 +89,9 @@ func (q *indexRequest) listsRefused(v *bus.IndexVerdict) error {
 	if packages := q.findPackagesToRollBack(v); len(packages) > 0 {
 		return q.adviseRollback(err, packages)
 	}
+	if file := q.findWithdrawnAdded(v); file != "" {
+		return failure.Advise(err, "a withdrawn file cannot be published again; leave out %s and the other files of its release", file)
+	}
 	return failure.Advise(err, "the line for each refused package says why it is refused, and what to do")
 }
 

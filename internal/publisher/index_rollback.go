@@ -98,6 +98,16 @@ func (q *indexRequest) findAdded(file string) string {
 	return ""
 }
 
+// findWithdrawnAdded returns a file that the publication adds although the verdict calls it withdrawn, or "".
+func (q *indexRequest) findWithdrawnAdded(v *bus.IndexVerdict) string {
+	for _, line := range v.Problems {
+		if file, isWithdrawn := reason.WithdrawnPackage(line); isWithdrawn && q.findAdded(file) != "" {
+			return q.findAdded(file)
+		}
+	}
+	return ""
+}
+
 // findPackagesToRollBack returns the arguments with which reprosign rollback ends the refusals of a verdict:
 // NAME=VERSION for a withdrawn package, and the file for an older version. v may be nil.
 func (q *indexRequest) findPackagesToRollBack(v *bus.IndexVerdict) []string {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -95,6 +96,7 @@ func adviseOtherIndexAlone(refusal error, passed []*publishRun) error {
 func (s *Site) adviseRollback(ctx context.Context, refusal error, refused []refusedRun) error {
 	blockers := map[string]string{} // versions by package name
 	isServed := false
+	withdrawnBy := "" // a publisher who has withdrawn one of them
 	for _, r := range refused {
 		spans, err := r.findBlockers(ctx)
 		if err != nil {
@@ -106,6 +108,9 @@ func (s *Site) adviseRollback(ctx context.Context, refusal error, refused []refu
 				blockers[span.Name] = span.Version
 			}
 			isServed = isServed || slices.ContainsFunc(r.continuation.served, func(e repoindex.Entry) bool { return e.SHA256 == span.SHA256 })
+			if w, isWithdrawn := r.continuation.withdrawn[span.SHA256]; isWithdrawn && w.Role != attest.RoleAdmin {
+				withdrawnBy = w.By
+			}
 		}
 	}
 	if len(blockers) == 0 {
@@ -117,11 +122,24 @@ func (s *Site) adviseRollback(ctx context.Context, refusal error, refused []refu
 	}
 	args = slices.Concat(args, refused[0].request.Name.Flags(), []string{"--remote", s.Remote})
 	command := s.client.Invocation.Here(args...)
-	if isServed {
-		return failure.Advise(refusal, "if the newest published version is bad, an admin runs `%s`, which withdraws that version and goes back", command)
+	if !isServed {
+		return s.adviseUnservedVersion(refusal, refused[0].request, command)
 	}
-	return failure.Advise(refusal, "a higher version was signed, but %s does not serve it. If a job of yours has died with that version, run that job again. "+
-		"Otherwise the publisher's secret may be stolen (docs/operate/stolen-key.md#a-thiefs-index), and an admin runs `%s`", s.Remote, command)
+	refusal = failure.Advise(refusal, "if the newest published version is bad, an admin runs `%s`, which withdraws that version and goes back", command)
+	if withdrawnBy == "" {
+		return refusal
+	}
+	return failure.Advise(refusal, "publisher %s has withdrawn the newest version; if that version is good, the admins lift the withdrawal, as this command shows: %s",
+		withdrawnBy, s.client.Invocation.Here("list", "--rests-on", withdrawnBy))
+}
+
+// adviseUnservedVersion adds a next step for each reason why a signed version may be missing on the remote.
+// The advice that is added last is printed first.
+func (s *Site) adviseUnservedVersion(refusal error, p Publication, rollback string) error {
+	refusal = failure.Advise(refusal, "if you have never published that version, the publisher's secret may be stolen (docs/operate/stolen-key.md#a-thiefs-index), "+
+		"and an admin runs `%s`", rollback)
+	refusal = failure.Advise(refusal, "if you have published it, and somebody has put older files on the host since, bring it back: %s", s.client.restoreCommand(p))
+	return failure.Advise(refusal, "a higher version was signed, but %s does not serve it; if a job of yours has died with that version, run that job again", s.Remote)
 }
 
 // findBlockers returns, for each package whose version the signer has refused as too low, the higher

@@ -64,6 +64,7 @@ func (c Command) CheckFirstArgument() error {
 	}
 	if c.Path == "reprosign publish" && c.Flags["remote"] == "" && len(c.Args) > 0 && isRegular(c.Args[0]) {
 		err := failure.Usagef("%s is a file, but the first argument is the directory of the repository", c.Args[0])
+		err = failure.Advise(err, "or name a bucket or a Git branch with --remote")
 		return failure.Advise(err, "run: reprosign publish DIRECTORY %s", words.Shell(c.Args[0]))
 	}
 	want, ok := textArguments[c.Path]

@@ -243,6 +243,9 @@ func adviceOnPush(edit change) string {
 			large = append(large, fmt.Sprintf("%s (%.1f MiB)", path.Base(name), float64(info.Size())/(1<<20)))
 		}
 	}
+	if len(large) == 0 && slices.ContainsFunc(slices.Collect(maps.Keys(edit.files)), isPackage) {
+		return "if the host refuses a package for its size, publish to a bucket; otherwise check that you may push to the branch; " + repeatAdvice
+	}
 	if len(large) == 0 {
 		return "check that you may push to the branch; " + repeatAdvice
 	}

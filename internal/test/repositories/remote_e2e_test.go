@@ -145,8 +145,9 @@ func TestE2EAJobTakesWithdrawnPackagesOffTheHost(t *testing.T) {
 	v := newBranchVendor(t, "1.0", "1.1", "1.2")
 	v.shell(failure.OK, job("1.[01]"))
 	v.shell(failure.OK, "reprosign withdraw hello=1.1 --as publisher --reason crashes --yes")
-	v.refuse(`reprosign publish --remote "$REMOTE"`, "if the newest published version is bad", "hello=1.1")
+	v.refuse(`reprosign publish --remote "$REMOTE"`, "if the newest published version is bad", "hello=1.1", "list --rests-on publisher")
 	v.shell(failure.OK, job("1.2"), "hello_1.1_amd64.deb leaves the repository, because publisher has withdrawn it: crashes")
+	v.refuse(`reprosign publish --remote "$REMOTE" 1.1/*.deb`, "a withdrawn file cannot be published again")
 	v.wantServed("1.0 1.2")
 	v.wantPackageFiles("hello_1.0_amd64.deb", "hello_1.2_amd64.deb", "hello-1.0-1.x86_64.rpm", "hello-1.2-1.x86_64.rpm")
 }
@@ -166,6 +167,18 @@ func TestE2EAJobRefusesABranchThatAnotherToolHasReplacedAndNamesTheRestore(t *te
 	out = v.refuse(job("1.1"))
 	v.shell(failure.OK, v.hintedCommand(out, "on purpose"))
 	v.wantServed("1.1")
+}
+
+func TestE2EAJobNamesTheRestoreForABranchThatWasReset(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.releaseTool()
+	v.shell(failure.OK, job("1.0")+" && "+job("1.1"))
+	v.download() // These rebuilders keep no files.
+	v.shell(failure.OK, "git -C host.git branch -f pages pages~2")
+	out := v.refuse(job("tool"), "a higher version was signed")
+	v.shell(failure.OK, v.hintedCommand(out, "bring it back")+" www")
+	v.wantServed("1.0 1.1")
 }
 
 func TestE2ETheNextJobRepairsABucketWithTheSignatureOfAnotherIndex(t *testing.T) {
