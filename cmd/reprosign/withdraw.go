@@ -148,7 +148,8 @@ func (a *app) hintUnpublishing(w *admin.Withdrawn, staysValid, removal string) {
 		command = append(command, "--key", pathArgument(a.settings.Key))
 	}
 	a.Notef("%s, so if the package is published, clients can still install it", staysValid)
-	a.Hintf("to go back to the previous version, an admin runs `%s`", a.invocation().Here(command...))
+	a.Hintf("to go back to the previous version, an admin runs `%s`; with --remote REMOTE or --dir REPOSITORY, that command also publishes",
+		a.invocation().Here(command...))
 }
 
 func (a *app) liftCommand() *cobra.Command {

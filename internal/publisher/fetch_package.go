@@ -112,3 +112,30 @@ func (c *Client) fetchFromRelease(ctx context.Context, deadline time.Time, relea
 	}
 	return filepath.Join(dir, name), nil
 }
+
+// IsStoppedByTheft reports whether a file was signed for the index, and a key that is declared stolen keeps the
+// evidence of all its releases from verifying with the newest policy.
+func (c *Client) IsStoppedByTheft(ctx context.Context, t IndexTarget, file attest.Digest) (bool, error) {
+	if len(c.Policy.Stolen) == 0 {
+		return false, nil
+	}
+	decisions, err := c.Conn.FileDecisions(ctx, append([]string{t.Suite.Name}, t.Index.Also...), []attest.Digest{file})
+	if err != nil {
+		return false, AdviseRetry(err)
+	}
+	newest := *c
+	if newest.Trust, err = c.followPolicies(ctx); err != nil {
+		return false, AdviseRetry(err)
+	}
+	isStopped := false
+	for _, d := range decisions {
+		if d.Evidence != bus.EvidenceReady {
+			continue
+		}
+		if _, _, err := newest.verifyReleaseOf(ctx, d.Release, file); !errors.Is(err, evidence.ErrNotVerified) {
+			return false, AdviseRetry(err)
+		}
+		isStopped = true
+	}
+	return isStopped, nil
+}

@@ -95,7 +95,7 @@ func (x *indexRollback) errNoEarlierVersion(bad offer.File) error {
 	for _, reason := range x.plan.Reasons {
 		x.Note("%s", words.Plain(reason.String()))
 	}
-	err := fmt.Errorf("found no earlier version of %s that %v would offer without this release, because removals and withdrawals stand; nothing was changed",
+	err := fmt.Errorf("found no earlier version of %s that %v would offer without this release; nothing was changed",
 		words.Plain(bad.Source), x.index.Name())
 	err = failure.Advise(err, "if you have the file of an earlier version, pass that file in place of the name; otherwise publish a fixed, higher version")
 	var listed, notWithdrawn []offer.File
@@ -121,6 +121,12 @@ func (x *indexRollback) errNotRebuilt(files []offer.File) error {
 	err := failure.Newf(failure.Refused, "nobody has rebuilt %s, and the index has the rule %s; nothing was changed", listFiles(files), x.index.Index.Rule)
 	err = failure.Advise(err, "then run `%s`", x.command(x.arguments()...))
 	return failure.Advise(err, "to offer such files all the same, the admins exempt them with `%s`", x.exemptCommand(files))
+}
+
+func (x *indexRollback) errStopped(files []offer.File) error {
+	err := failure.Newf(failure.Refused, "the signing of %s depended on a key that is declared stolen; nothing was changed", listFiles(files))
+	err = failure.Advise(err, "then run `%s`", x.command(x.arguments()...))
+	return failure.Advise(err, "first submit each good version that the index is to list, with reprosign submit --again (docs/operate/stolen-key.md)")
 }
 
 // errLostRelease says how to go on if the repository lists files that a restore of the server has lost. The
@@ -155,7 +161,8 @@ func (r *rollback) errMissingSignatures(pending []savedApproval) error {
 	if r.publishes() {
 		err = failure.Advise(err, "when they have signed, finish here with `%s`", r.finishCommand())
 	} else {
-		err = failure.Advise(err, "when they have signed, finish with `%s` on the machine that has the repository; if another tool manages it, leave out --dir", r.finishCommand())
+		err = failure.Advise(err, "when they have signed, finish with `%s` on the machine that has the repository; %s; if another tool manages it, leave out --dir",
+			r.finishCommand(), remoteAdvice)
 	}
 	for _, a := range slices.Backward(pending) {
 		err = failure.Advise(err, "send them %s; each runs `%s`", a.file, r.Invocation.Elsewhere("countersign", a.file, "--key", "KEY"))

@@ -14,6 +14,10 @@ import (
 // a repository there is no index to judge, so it checks only the rule of each index. It signs nothing.
 func (r *rollback) check(ctx context.Context) error {
 	for _, x := range r.indexes {
+		// A theft stops a whole release, so the other index could not go back alone either.
+		if err := x.checkNotStopped(ctx); err != nil {
+			return err
+		}
 		if err := x.checkReturningAreAllowed(ctx); err != nil {
 			return r.adviseOthersAlone(err, r.without(x))
 		}

@@ -15,6 +15,9 @@ import (
 // unknownDir stands in a hint for a repository that was not found.
 const unknownDir = "REPOSITORY"
 
+// remoteAdvice follows a command with --dir if the person has not said where the repository is.
+const remoteAdvice = "for a bucket or a branch, pass --remote REMOTE in place of --dir"
+
 // argumentFor returns the argument that calls the release of a file bad.
 func argumentFor(f offer.File) string { return words.Plain(f.Source + "=" + f.SourceVersion) }
 
@@ -48,7 +51,11 @@ func (r *rollback) command(packages ...string) string {
 }
 
 func (r *rollback) commandFor(index publisher.IndexName, placeFlags, packages []string) string {
-	return r.Invocation.Here(slices.Concat([]string{"rollback"}, packages, index.Flags(), placeFlags, keyFlags(r.Keys))...)
+	arguments := slices.Concat([]string{"rollback"}, packages, index.Flags(), placeFlags, keyFlags(r.Keys))
+	if r.Reason != "" {
+		arguments = append(arguments, "--reason", r.Reason)
+	}
+	return r.Invocation.Here(arguments...)
 }
 
 // placeFlags returns the flags with which the person has named the repository, if any.

@@ -132,10 +132,11 @@ func (x *indexRollback) findHigherFiles(c offer.Change) []offer.File {
 	return files
 }
 
-// mayBeInstalled is false for a file that was signed, but of which a remote shows no sign that it was served.
+// mayBeInstalled reports whether machines may have a file because of the release that goes back. On a remote,
+// that is not so for a file that was only signed, or that an earlier rollback has taken out.
 func (x *indexRollback) mayBeInstalled(f offer.File) bool {
 	host := x.facts.Host
-	return host == nil || host.Evidence[f.SHA256] || slices.Contains(host.Served, f)
+	return host == nil || slices.Contains(host.Served, f) || host.Evidence[f.SHA256] && slices.Contains(x.plan.Bad, f)
 }
 
 // findDowngrades returns NAME=VERSION for each package that the machines of an architecture must downgrade.

@@ -165,10 +165,47 @@ func (x *indexRollback) checkReturningAreAllowed(ctx context.Context) error {
 	return x.errNotRebuilt(refused)
 }
 
+// checkNotStopped refuses to go back to files whose decisions a theft has stopped. The signer gives one reason
+// for each file, so its verdict names only the lower version until the admins have signed.
+func (x *indexRollback) checkNotStopped(ctx context.Context) error {
+	if x.index.Index.Rule == attest.IndexReport {
+		return nil
+	}
+	files := offersAfter(x.plan.Offers)
+	if x.index.Index.Rule == attest.IndexNew {
+		files = x.plan.Returning // This rule keeps the files that are listed already.
+	}
+	var stopped []offer.File
+	for _, f := range files {
+		isStopped, err := x.publisher.IsStoppedByTheft(ctx, x.index, f.SHA256)
+		if err != nil {
+			return err
+		}
+		if !isStopped {
+			continue
+		}
+		isExempt, err := x.isExempt(ctx, f)
+		if err != nil {
+			return err
+		}
+		if !isExempt {
+			stopped = append(stopped, f)
+		}
+	}
+	if len(stopped) == 0 {
+		return nil
+	}
+	return x.errStopped(stopped)
+}
+
 func (x *indexRollback) isRebuiltOrExempt(ctx context.Context, f offer.File) (bool, error) {
 	if _, isRebuilt := x.facts.Releases[f.SHA256]; isRebuilt {
 		return true, nil
 	}
+	return x.isExempt(ctx, f)
+}
+
+func (x *indexRollback) isExempt(ctx context.Context, f offer.File) (bool, error) {
 	exemption, err := exemptionOf(ctx, x.conn, f.SHA256)
 	if err != nil {
 		return false, err

@@ -18,7 +18,7 @@ func (r *rollback) hintPublishing() {
 		x.hintOtherTool()
 	}
 	r.warnOfInstalled()
-	r.Hint("if reprosign publish manages the repository, finish on the machine that has it, which needs no admin key: `%s`", r.finishCommand())
+	r.Hint("if reprosign publish manages the repository, finish on the machine that has it, which needs no admin key: `%s`; %s", r.finishCommand(), remoteAdvice)
 }
 
 func (x *indexRollback) hintOtherTool() {
@@ -77,7 +77,9 @@ func (r *rollback) hintGoingFurther() {
 			})
 			if release := x.facts.ReleaseOf(newest); !slices.Contains(hinted, release) {
 				hinted = append(hinted, release)
-				r.Hint("if %s is bad too, run `%s`", words.Plain(newest.SourceVersion), r.command(argumentFor(newest)))
+				// The person's --reason is about another release.
+				command := slices.Concat([]string{"rollback", argumentFor(newest)}, r.Index.Flags(), r.placeFlags(), keyFlags(r.Keys))
+				r.Hint("if %s is bad too, run `%s`", words.Plain(newest.SourceVersion), r.Invocation.Here(command...))
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
@@ -125,4 +126,20 @@ func TestE2EAfterATheftOfTheRPMKeyARollbackIsRefusedBeforeAnyWithdrawal(t *testi
 
 	v.shell(failure.OK, v.hintedCommand(refused, "to roll back only index apt"), "www now offers hello 1.0\n", "index rpm of suite stable still lists the bad version")
 	v.wantWithdrawn("1.1")
+}
+
+func TestE2EARollbackToAReleaseOfAStolenPublisherKeyIsRefusedBeforeAnyWithdrawal(t *testing.T) {
+	t.Parallel()
+	v := newVendorWith(t, "1.0", "1.1")
+	v.shell(failure.OK, "reprosign publish www --keep all 1.[01]/*.deb")
+	v.declarePublisherStolen(0)
+
+	refused := v.output(failure.Refused, "reprosign rollback hello --dir www --reason 'loses data'"+bothAdmins,
+		"hello-data_1.0_all.deb depended on a key that is declared stolen", "submit --again", "--reason 'loses data'`")
+	v.wantWithdrawn()
+
+	v.Publisher = evidencetest.Ed25519Key(t, "next", v.Publisher.Name())
+	again := harness.PackageRelease{Source: "hello", Version: "1.0", Files: testkit.Must(filepath.Glob(v.in("1.0/*.deb")))}
+	v.AwaitState(t, v.RebuildPackages(t, again), coordinator.Signed)
+	v.shell(failure.OK, v.hintedCommand(refused, "then run"), "www now offers hello 1.0")
 }
