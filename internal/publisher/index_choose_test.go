@@ -172,3 +172,18 @@ func TestPublishTellsFormatsApart(t *testing.T) {
 		}
 	}
 }
+
+func TestAChoiceAmongRepositoriesKeepsTheIndexesForAptAndRPMTogether(t *testing.T) {
+	t.Parallel()
+	c := clientWith(evidencetest.New(t, evidencetest.Options{}), policy.IndexApt, "stable/apt// testing/apt//")
+	stable := &c.Policy.Suites[0]
+	stable.Indexes = append(stable.Indexes, policy.Index{Name: "rpm", Format: policy.IndexRPM, Publishers: stable.Indexes[0].Publishers})
+
+	_, err := c.FindIndexes(IndexName{}, "")
+	if got, want := failure.Advice(err), []string{"choose one: --suite stable, or --suite testing"}; !slices.Equal(got, want) {
+		t.Errorf("advice is %q, want %q", got, want)
+	}
+	if found := testkit.Must(c.FindIndexes(IndexName{Suite: "stable"}, "")); len(found) != 2 {
+		t.Errorf("the advice chooses %d indexes, want 2", len(found))
+	}
+}

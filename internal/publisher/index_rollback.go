@@ -6,11 +6,13 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
@@ -33,8 +35,33 @@ func (c *Client) FindIndexes(n IndexName, dir string) ([]IndexTarget, error) {
 	if len(found) == 2 && found[0].CanShareDirectoryWith(found[1]) {
 		return found, nil
 	}
+	if suites := found.suitesOfPairs(); suites != nil {
+		return nil, failure.Advise(failure.Usagef("the repository could be that of %s", words.Count(len(suites), "suite")),
+			"choose one: --suite %s", strings.Join(suites, ", or --suite "))
+	}
 	only, err := found.one("the repository")
 	return []IndexTarget{only}, err
+}
+
+// suitesOfPairs returns the suites of ts if a suite alone chooses a repository, and at least one of these
+// repositories has two indexes. Advice with --index would then make a command miss the other index.
+func (ts indexTargets) suitesOfPairs() []string {
+	var suites []string
+	for _, t := range ts {
+		rivals := ts.filter(func(other IndexTarget) bool {
+			return other.Suite.Name == t.Suite.Name && other.Name() != t.Name() && !t.CanShareDirectoryWith(other)
+		})
+		if len(rivals) > 0 {
+			return nil
+		}
+		if !slices.Contains(suites, t.Suite.Name) {
+			suites = append(suites, t.Suite.Name)
+		}
+	}
+	if len(suites) == len(ts) {
+		return nil
+	}
+	return suites
 }
 
 // CanShareDirectoryWith reports whether two indexes serve the releases of one suite to different clients.

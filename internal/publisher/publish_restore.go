@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -124,7 +125,7 @@ func (b *base) resetToLast(ctx context.Context, r *repository.Repository) error 
 	if b.last != nil {
 		err := r.Adopt(b.last.content, b.listOpener(ctx, b.last))
 		if errors.Is(err, repository.ErrOtherTool) {
-			return b.adviseUnrestorable(refusedf("the last signed %v cannot be restored: %w; it lists %s", b.as, err, namesOf(b.last.Packages)),
+			return b.adviseUnrestorable(refusedf("the last signed %v cannot be restored: %w; it lists %s", b.as, err, cmp.Or(namesOf(b.last.Packages), "no package")),
 				"restore the repository with that tool, for which reprosign fetch downloads rebuilt packages; or publish all your packages into an empty directory")
 		}
 		if err != nil {

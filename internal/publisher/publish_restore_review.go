@@ -34,6 +34,7 @@ type restoreReview struct {
 func reviewRestores(ctx context.Context, runs []*publishRun) error {
 	var suspect []*restoreReview
 	var concerns []string
+	isRemoteEmpty := false
 	for _, run := range runs {
 		if !run.request.Restore {
 			continue
@@ -43,10 +44,14 @@ func reviewRestores(ctx context.Context, runs []*publishRun) error {
 			return err
 		}
 		review.show()
+		isRemoteEmpty = isRemoteEmpty || run.request.site.isRemote() && !review.hasIndex
 		if found := review.concerns(); len(found) > 0 {
 			suspect = append(suspect, review)
 			concerns = append(concerns, fmt.Sprintf("in %v, %s", run.target.Name(), strings.Join(found, ", and ")))
 		}
+	}
+	if len(suspect) == 0 && isRemoteEmpty {
+		return runs[0].confirmUncompared(ctx)
 	}
 	if len(suspect) == 0 {
 		return nil
@@ -64,6 +69,20 @@ func reviewRestores(ctx context.Context, runs []*publishRun) error {
 		}
 	}
 	return adviseAfterReview(refusedf("nothing was restored or signed: %s", text), runs, suspect)
+}
+
+// confirmUncompared is for a restore to a remote without an index. Only the person can tell whether clients have
+// had the last signed index, so confirmUncompared warns, and asks if there is somebody to ask.
+func (run *publishRun) confirmUncompared(ctx context.Context) error {
+	run.Progress.Warnf("%s has no index to compare with, so check that the restore lists what you have published; a thief of CI's secret can have an index signed too", run.request.place())
+	if run.request.Confirm == nil {
+		return nil
+	}
+	agreed, err := run.request.Confirm(ctx, "Restore?")
+	if err == nil && !agreed {
+		err = errors.New("not confirmed; nothing was restored or signed")
+	}
+	return err
 }
 
 // suspectTheft explains why a restore needs a confirmation.

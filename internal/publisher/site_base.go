@@ -52,6 +52,10 @@ func (b *base) checkNothingIsLost() error {
 			lost = append(lost, "the field "+f.Name)
 		}
 	}
+	if lost == nil && len(c.carried) == 0 {
+		b.Progress.Warnf("starting a new repository in %s, although %v was signed before; if the host has lost your repository, "+
+			"upload the installation page again, and publish the packages that clients still need", b.request.place(), b.as)
+	}
 	if lost == nil {
 		return nil
 	}

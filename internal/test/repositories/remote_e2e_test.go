@@ -159,7 +159,7 @@ func TestE2EAJobRefusesABranchThatAnotherToolHasReplacedAndNamesTheRestore(t *te
 	v.download() // These rebuilders keep no files.
 	v.shell(failure.OK, "git -C host.git branch -D pages")
 	out := v.refuse(job("1.1"), "clients would lose hello 1.0, hello-data 1.0 and the field Origin")
-	v.shell(failure.OK, v.hintedCommand(out, "restore the repository")+" www")
+	v.shell(failure.OK, v.hintedCommand(out, "restore the repository")+" www", "has no index to compare with")
 	v.wantServed("1.0 1.1")
 	v.shell(failure.OK, "grep -x 'Origin: Example' www/dists/stable/InRelease")
 
@@ -167,6 +167,9 @@ func TestE2EAJobRefusesABranchThatAnotherToolHasReplacedAndNamesTheRestore(t *te
 	out = v.refuse(job("1.1"))
 	v.shell(failure.OK, v.hintedCommand(out, "on purpose"))
 	v.wantServed("1.1")
+
+	v.shell(failure.OK, "git -C host.git branch -D pages")
+	v.shell(failure.OK, job("1.1"), "although index apt of suite stable was signed before")
 }
 
 func TestE2EAJobNamesTheRestoreForABranchThatWasReset(t *testing.T) {
