@@ -148,7 +148,7 @@ func (c clone) readBlobs(ctx context.Context, ids []string, use func(i int, cont
 		writer.CloseWithError(c.run(ctx, asLines(ids), writer, "cat-file", "--batch=%(objectsize)", "--buffer"))
 	}()
 	err := splitBlobs(bufio.NewReader(reader), len(ids), use)
-	reader.CloseWithError(err) // This ends git if it has more to print.
+	_ = reader.Close() // This ends git if it has more to print.
 	<-ended
 	return err
 }
@@ -190,7 +190,7 @@ func (c clone) writeDraft(ctx context.Context, parent string, edit change) error
 		written <- err
 	}()
 	gitErr := c.run(ctx, reader, nil, "fast-import", "--quiet", "--force", "--done")
-	reader.CloseWithError(io.ErrClosedPipe) // This ends the goroutine if git has stopped reading.
+	_ = reader.Close() // This ends the goroutine if git has stopped reading.
 	if err := <-written; err != nil && !errors.Is(err, io.ErrClosedPipe) {
 		return err
 	}
