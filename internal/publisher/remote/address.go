@@ -18,6 +18,8 @@ const (
 var (
 	// urlPassword matches the user and the password in a URL.
 	urlPassword = regexp.MustCompile(`://[^/]*:[^/]*@`)
+	// rcloneSecret matches a secret parameter in a connection string of rclone, such as :s3,secret_access_key=….
+	rcloneSecret = regexp.MustCompile(`(,\w*(?:secret|pass|token|key|sas_url|credentials)\w*=)(?:"[^"]*"|'[^']*'|[^,:])*`)
 	// bareGitURL matches the usual URLs of Git repositories, which rclone would take for names of its remotes.
 	bareGitURL = regexp.MustCompile(`^((https?|ssh|file)://|git@)`)
 	// notInBranchName matches text that would change the meaning of a refspec.
@@ -63,8 +65,9 @@ func parseBranch(text string) (Address, error) {
 	return Address{text: text, url: url, branch: branch, path: path}, nil
 }
 
-// String returns the address as it was written, without slashes at its end.
-func (a Address) String() string { return a.text }
+// String returns the address as it was written, without slashes at its end. It hides the secrets in a
+// connection string of rclone.
+func (a Address) String() string { return rcloneSecret.ReplaceAllString(a.text, "${1}SECRET") }
 
 // IsBranch reports whether the address is a directory in a Git branch.
 func (a Address) IsBranch() bool { return a.branch != "" }

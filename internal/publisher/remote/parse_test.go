@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAddressesAreParsed(t *testing.T) {
@@ -42,6 +43,14 @@ func TestAWrongAddressIsAUsageErrorWithoutItsPassword(t *testing.T) {
 	}
 }
 
+func TestAnAddressIsPrintedWithoutTheSecretsOfAConnectionString(t *testing.T) {
+	t.Parallel()
+	a := testkit.Must(Parse(`:s3,region=eu,secret_access_key="a,b:c",session_token=d:packages/apt`))
+	if got, want := a.String(), ":s3,region=eu,secret_access_key=SECRET,session_token=SECRET:packages/apt"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	f.Add("store:packages/apt/")
 	f.Add("git+https://example.org/a#pages:apt")
@@ -51,7 +60,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := Parse(a.String()); again != a {
+		if again, err := Parse(a.text); again != a {
 			t.Errorf("%#v is parsed again as %#v, %v", a, again, err)
 		}
 		if a.path != "" && !filepath.IsLocal(a.path) {

@@ -86,7 +86,7 @@ func TestE2ETheNextJobDeliversTheRPMsThatADeadJobHasGivenANewKeysSignature(t *te
 	t.Parallel()
 	device := &harness.Device{Private: evidencetest.Ed25519("next key for packages")}
 	next := testkit.Must(openpgp.Certify(openpgp.NewCertificate{UserID: "next", Created: keysCreated}, device.Private))
-	v := withBranch(newMixedVendor(t, attest.IndexAll, signer.Certificate{Certificate: next, Key: device}), "1.0")
+	v := giveBranch(newMixedVendor(t, attest.IndexAll, signer.Certificate{Certificate: next, Key: device}), "1.0")
 	v.shell(failure.OK, job("1.0"))
 	v.download()
 	v.shell(failure.OK, "cp -r www old")

@@ -36,11 +36,11 @@ type branchVendor struct{ *mixedVendor }
 
 func newBranchVendor(t *testing.T, versions ...string) branchVendor {
 	t.Helper()
-	return withBranch(newMixedVendor(t, attest.IndexAll), versions...)
+	return giveBranch(newMixedVendor(t, attest.IndexAll), versions...)
 }
 
-// withBranch gives a vendor an empty Git repository, and has some versions released.
-func withBranch(mixed *mixedVendor, versions ...string) branchVendor {
+// giveBranch gives a vendor an empty Git repository, and has some versions released.
+func giveBranch(mixed *mixedVendor, versions ...string) branchVendor {
 	t := mixed.t
 	t.Helper()
 	v := branchVendor{mixed}
