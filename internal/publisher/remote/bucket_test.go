@@ -41,7 +41,7 @@ func TestARefusedUploadShowsTheCauseAndCanBeRepeated(t *testing.T) {
 	h := emptyBucket(t)
 	c := h.download()
 	h.change("touch pool; mkdir .reprosign-probe")
-	wantError(t, c.CheckWritable(t.Context()), "is a directory")
+	wantError(t, c.CheckWritable(t.Context()), ".reprosign-probe") // Versions of rclone word the cause differently.
 	_, err := h.addPackages(c, files{"pool/a.deb": "a"})
 	wantError(t, err, "not a directory")
 
