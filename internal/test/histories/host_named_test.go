@@ -34,12 +34,13 @@ var namedHostHistories = map[string]hostHistory{
 		job script=1
 		want app=1
 	`},
-	"a file that the host refuses blocks no other release": {branch, `
+	"a refused file and a dead job block no other release": {branch, `
 		job app=1
 		refuse app_2_amd64 --rpm
 		job app=2
+		job app=3 --dies=signature:2
 		job script=1
-		want app=1
+		want app=3
 	`},
 	"two projects publish to a branch at once": {branch, `
 		job app=1 --held=signature:2

@@ -188,6 +188,9 @@ func (o *hostOracle) judgeEffect(i *intent, index string) error {
 	if concerns(i.publishes) && o.isGood(i.publishes) && !x.hasOrOutranks(i.publishes) {
 		return fmt.Errorf("%v is not listed", i.publishes)
 	}
+	if concerns(i.publishes) && i.keep > 0 && x.keep != i.keep {
+		return fmt.Errorf("it keeps %d versions", x.keep)
+	}
 	if slices.ContainsFunc(x.listed, i.takesOut) {
 		return errors.New("the rollback has left a release that it was to take out")
 	}

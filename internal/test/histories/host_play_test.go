@@ -64,7 +64,7 @@ type command struct {
 	intent *intent
 
 	process *process
-	heldAt  moment
+	stoppedAt moment
 }
 
 func (p *player) play(script string, run program) {
@@ -161,47 +161,25 @@ func (c *command) again() *command { return &command{args: c.args, intent: c.int
 // advance starts or resumes a command, and judges the host when the command has ended, has died or is held as
 // s says. It returns nil unless the command has ended by itself.
 func (p *player) advance(c *command, s step) *outcome {
-	o, before := p.oracle, p.oracle.served
+	o := p.oracle
 	p.settle()
+	before := o.served
 	statementsBefore, _ := p.readLog()
-	stopAt := parseMoment(cmp.Or(s.value("--dies"), s.value("--held")))
 	isResumed := c.process != nil
-	if isResumed {
-		p.running.Store(c.process)
-		c.process.resume(stopAt)
-	} else {
-		o.intents = append(o.intents, c.intent)
-		c.process = p.start(c.args, stopAt)
-	}
-	mayOverwrite := p.kind == bucket && c.heldAt.action == upload
+	wasUploading := p.kind == bucket && c.stoppedAt.action == upload
 
-	var result *outcome
-	switch isStopped := c.process.wait(); {
-	case isStopped && s.value("--held") != "":
-		c.heldAt = stopAt
-		p.held = append(p.held, c)
-	case isStopped:
-		c.process.kill()
-		<-c.process.ended
-		p.t.Logf("killed before %v:\n%s", stopAt, c.process.result.output)
-		p.mayBlock = p.mayBlock || c.args[0] == "rollback"
-	default:
-		result = &c.process.result
-		p.t.Logf("status %d:\n%s", result.status, result.output)
-		if stopAt.action != "" && !p.isRandom {
-			p.t.Fatalf("the command has ended before %v", stopAt)
-		}
-	}
+	result := p.runUntilStop(c, s)
 
-	p.hasStopped = p.hasStopped || result == nil
 	hasSucceeded := result != nil && result.status == failure.OK
-	o.isTorn = !hasSucceeded && (o.isTorn || p.kind == bucket && stopAt.action == upload)
-	o.isOverwritten = !hasSucceeded && (o.isOverwritten || mayOverwrite)
+	isUploading := p.kind == bucket && c.stoppedAt.action == upload
+	o.isTorn = !hasSucceeded && (o.isTorn || isUploading)
+	o.isOverwritten = !hasSucceeded && (o.isOverwritten || wasUploading)
 	statements, withdrawn := p.readLog()
 	testkit.Check(p.t, o.judge(p.look(), withdrawn))
 	if standIns := p.findStandIns(); standIns != nil {
 		p.t.Fatalf("the host has stand-ins: %v", standIns)
 	}
+	// A resumed command may have signed before another command made its plan impossible.
 	if result != nil && !hasSucceeded && !isResumed && statements != statementsBefore {
 		p.t.Fatalf("the command has failed, but has added %d statements to the log", statements-statementsBefore)
 	}
@@ -209,6 +187,37 @@ func (p *player) advance(c *command, s step) *outcome {
 		testkit.Check(p.t, o.judgeSuccess(c.intent, before, result.output))
 	}
 	return result
+}
+
+// runUntilStop is [player.advance] without the judgement.
+func (p *player) runUntilStop(c *command, s step) *outcome {
+	stopAt := parseMoment(cmp.Or(s.value("--dies"), s.value("--held")))
+	if c.process == nil {
+		p.oracle.intents = append(p.oracle.intents, c.intent)
+		c.process = p.start(c.args, stopAt)
+	} else {
+		p.running.Store(c.process)
+		c.process.resume(stopAt)
+	}
+	if isStopped := c.process.wait(); !isStopped {
+		result := &c.process.result
+		p.t.Logf("status %d:\n%s", result.status, result.output)
+		if stopAt.action != "" && !p.isRandom {
+			p.t.Fatalf("the command has ended before %v", stopAt)
+		}
+		return result
+	}
+	c.stoppedAt = stopAt
+	p.hasStopped = true
+	p.mayBlock = p.mayBlock || c.args[0] == "rollback" && s.value("--dies") != ""
+	if s.value("--held") != "" {
+		p.held = append(p.held, c)
+		return nil
+	}
+	c.process.kill()
+	<-c.process.ended
+	p.t.Logf("killed before %v:\n%s", stopAt, c.process.result.output)
+	return nil
 }
 
 func (p *player) start(args []string, stopAt moment) *process {
