@@ -2,7 +2,9 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"os"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -65,6 +67,8 @@ type rollback struct {
 	downloads string // a temporary directory
 
 	confirmed *rollbackStatements // what the person has agreed to sign; nil until then
+	// foundNothingBad says that an earlier attempt had no bad release, because the passed files were offered already.
+	foundNothingBad bool
 }
 
 // rollbackAttempt is the state that a rollback discards if another job changes the remote.
@@ -97,8 +101,9 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 	if err := r.choose(ctx); err != nil {
 		return err
 	}
-	// Another job may publish the fix before the next attempt, and a name alone would then mean that fix.
-	r.Packages = r.arguments()
+	if err := r.keepMeaning(); err != nil {
+		return err
+	}
 
 	statements, err := r.findMissingStatements(ctx)
 	if err != nil {
@@ -129,6 +134,19 @@ func (r *rollback) run(ctx context.Context, site *publisher.Site) error {
 		return nil
 	}
 	return r.publish(ctx)
+}
+
+// keepMeaning makes all attempts of a command mean the same bad releases. Another job may publish the fix
+// before the next attempt, and a name or a file alone would then mean that fix.
+func (r *rollback) keepMeaning() error {
+	hasBad := slices.ContainsFunc(r.participants(), func(x *indexRollback) bool { return len(x.plan.Releases) > 0 })
+	if hasBad && r.foundNothingBad {
+		err := errors.New("there was nothing to roll back, but another job has published a release meanwhile; nothing was withdrawn")
+		return failure.Advise(err, "if that release is bad too, run `%s`", r.command(r.arguments()...))
+	}
+	r.foundNothingBad = !hasBad
+	r.Packages = r.arguments()
+	return nil
 }
 
 // publishes reports whether the command changes a repository itself.

@@ -212,10 +212,16 @@ func (r *rollback) readFacts(ctx context.Context) error {
 		}
 	}
 	for _, x := range r.indexes {
-		if err := x.checkNoReleaseIsLost(ctx); err != nil {
+		if err := x.readHost(ctx); err != nil {
 			return err
 		}
-		if err := x.readHost(ctx); err != nil {
+	}
+	// A thief's version keeps publish from recording what a restore has lost, so its rollback must come first.
+	if r.namesOnlyUnservedVersions() {
+		return nil
+	}
+	for _, x := range r.indexes {
+		if err := x.checkNoReleaseIsLost(ctx); err != nil {
 			return err
 		}
 	}

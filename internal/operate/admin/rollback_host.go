@@ -49,6 +49,17 @@ func (x *indexRollback) readHost(ctx context.Context) error {
 	return x.facts.readFiles(ctx, digestsOf(slices.Concat(host.Served, host.Carried)))
 }
 
+// namesOnlyUnservedVersions reports whether each request has the form NAME=VERSION, and the rollback would take
+// no file away from the remote's indexes.
+func (r *rollback) namesOnlyUnservedVersions() bool {
+	isVague := func(q offer.Request) bool { return q.Version == "" || q.File != nil }
+	if r.Remote == "" || slices.ContainsFunc(r.requests, isVague) {
+		return false
+	}
+	plans, err := offer.Choose(r.histories(), r.requests...)
+	return err == nil && !slices.ContainsFunc(plans, (*offer.Plan).ChangesIndex)
+}
+
 // knownFilesOf returns the files of the entries whose packages are in the history.
 func (f *rollbackFacts) knownFilesOf(entries []repoindex.Entry) []offer.File {
 	isKnown := map[string]bool{}

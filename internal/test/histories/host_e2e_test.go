@@ -4,6 +4,36 @@ package histories_test
 
 import "testing"
 
+func TestE2ETheHostServesWhatWasAnnouncedInRareHistories(t *testing.T) {
+	t.Parallel()
+	playOnHosts(t, map[string]hostHistory{
+		"a repeated rollback spares a fix that is published meanwhile": {branch, `
+			job app=1
+			job app=2
+			rollback app_1_amd64
+			rollback app_1_amd64 --held=verdict
+			job app=3
+			resume
+			want app=3
+		`},
+		"a thief blocks no job for good after a restore of the server": {branch, `
+			job app=1
+			back-up
+			job app=2
+			restore-server
+			thief app=4rc --index=rpm
+			job app=3
+			want app=3
+		`},
+		"the first job dies before a thief signs": {branch, `
+			job app=1 --dies=upload
+			thief app=3rc
+			job app=2
+			want app=2
+		`},
+	}, playInProcess)
+}
+
 func TestE2ETheHostServesWhatWasAnnouncedInMoreRandomHistories(t *testing.T) {
 	t.Parallel()
 	playOnHosts(t, randomHostHistories(5, 5), playInProcess)
