@@ -81,7 +81,7 @@ func (p *player) followHints(failed *command, output string) {
 		p.t.Fatal("the command has printed no command that helps")
 	}
 	for _, c := range advised {
-		if c.intent.includes(failed.intent) {
+		if c.args[0] == failed.args[0] && c.intent.includes(failed.intent) {
 			p.pursue(c, step{})
 			return
 		}

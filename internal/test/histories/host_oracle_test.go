@@ -36,6 +36,7 @@ func (i *intent) takesOut(r release) bool {
 // A bucket has no atomic update, so two faults may last there until the next successful command. dnf gets a
 // signature that does not match if an upload stops between repomd.xml.asc and repomd.xml. And a command that has
 // begun its upload before another command may overwrite that command's index, and then die.
+// A bucket also keeps the deb of a release whose rpm it refuses, and a thief can have that deb listed for apt alone.
 type hostOracle struct {
 	served view // the last view that was judged
 
@@ -153,7 +154,6 @@ func (o *hostOracle) judgeSuccess(i *intent, before view, output string) error {
 	}
 	debs, rpms := o.served[aptIndex], o.served[rpmIndex]
 	for _, r := range slices.Concat(debs.listed, rpms.listed) {
-		// A bucket keeps the deb even if it refuses the rpm. A thief can have that deb listed.
 		isIncomplete := slices.Contains(o.refused, o.offer(r.source))
 		if r.source != debsOnly && !isIncomplete && debs.offer(r.source) != rpms.offer(r.source) {
 			return fmt.Errorf("apt installs %v, but dnf installs %v", debs.offer(r.source), rpms.offer(r.source))

@@ -63,7 +63,7 @@ type command struct {
 	args   []string
 	intent *intent
 
-	process *process
+	process   *process
 	stoppedAt moment
 }
 
@@ -209,7 +209,7 @@ func (p *player) runUntilStop(c *command, s step) *outcome {
 	}
 	c.stoppedAt = stopAt
 	p.hasStopped = true
-	p.mayBlock = p.mayBlock || c.args[0] == "rollback" && s.value("--dies") != ""
+	p.mayBlock = p.mayBlock || c.args[0] == "rollback" // It may have withdrawn only half of a release.
 	if s.value("--held") != "" {
 		p.held = append(p.held, c)
 		return nil

@@ -147,8 +147,9 @@ func (h *host) readRPM(root string) servedIndex {
 	}
 	x := h.readListing(root, rpmIndex, repomd, func(list repoindex.File) string { return filepath.Join(dir, list.Name) })
 	signature := testkit.Must(openpgp.Dearmor(testkit.Must(os.ReadFile(filepath.Join(dir, "repomd.xml.asc")))))
-	if _, err := openpgp.Verify(h.certificates[rpmIndex].Certificate, signature, bytes.NewReader(repomd)); err != nil {
-		x.damage = cmp.Or(x.damage, errSignature)
+	_, err = openpgp.Verify(h.certificates[rpmIndex].Certificate, signature, bytes.NewReader(repomd))
+	if err != nil && x.damage == nil { // The oracle may excuse errSignature, so it must hide no other damage.
+		x.damage = errSignature
 	}
 	return x
 }
