@@ -70,7 +70,11 @@ func (r *rollback) updatePlans() error {
 }
 
 // dropUnconcerned leaves out an index that has nothing to do with the packages, so that it cannot hold up the other index.
+// On a remote, all indexes stay, because the rollback also delivers the packages of a job that has died.
 func (r *rollback) dropUnconcerned() {
+	if r.Remote != "" {
+		return
+	}
 	concerned := slices.DeleteFunc(slices.Clone(r.indexes), func(x *indexRollback) bool {
 		return len(x.plan.Offers) == 0 && len(x.plan.Bad) == 0
 	})

@@ -25,6 +25,15 @@ func TestE2ETheHostServesWhatWasAnnouncedInRareHistories(t *testing.T) {
 			job app=3
 			want app=3
 		`},
+		"a rollback of debs delivers the rpm of a dead job too": {branch, `
+			job app=1
+			job script=1
+			job script=2
+			job app=2 --dies=upload
+			rollback script
+			want app=2
+			want script=1
+		`},
 		"the first job dies before a thief signs": {branch, `
 			job app=1 --dies=upload
 			thief app=3rc
