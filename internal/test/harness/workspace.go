@@ -90,6 +90,30 @@ func (w *Workspace) KillAt(t *testing.T, text string, args ...string) {
 	}
 }
 
+// RunWaiting runs reprosign with args, and calls event as soon as the command has printed reason on its
+// standard error. The command must then succeed.
+func (w *Workspace) RunWaiting(t *testing.T, reason string, event func(), args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), filepath.Join(w.Dir, "reprosign"), append(args, "--timeout="+testkit.Patience.String())...)
+	cmd.Dir = w.Dir
+	cmd.Env = w.Environ
+	stderr, err := cmd.StderrPipe()
+	testkit.Check(t, errors.Join(err, cmd.Start()))
+
+	hasWaited := false
+	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+		t.Log(lines.Text())
+		if !hasWaited && strings.Contains(lines.Text(), reason) {
+			hasWaited = true
+			event()
+		}
+	}
+	testkit.Check(t, cmd.Wait())
+	if !hasWaited {
+		t.Fatalf("%s did not wait with %q", args[0], reason)
+	}
+}
+
 // PublisherEnv returns the variables with which reprosign connects as the publisher.
 func (h *Installation) PublisherEnv() []string {
 	name := h.Publisher.Name()

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
@@ -67,6 +68,22 @@ func TestE2EAFileThatTheHostRefusesIsNeverSignedIntoAnIndex(t *testing.T) {
 	v.wantServed("1.0 1.2")
 }
 
+func TestE2EAJobOnARemoteWaitsForItsReleaseOnlyIfItIsToldTo(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0")
+	v.shell(failure.OK, job("1.0"))
+	undecided := harness.WriteCatalogue(t, t.TempDir(), "1.1", 2)[0]
+	publish := slices.Concat([]string{"publish", "--remote", "git+file://" + v.in("host.git") + "#pages:packages"}, undecided.Files)
+	v.Run(t, failure.Refused, slices.Concat([]string{"reprosign"}, publish)...)
+	v.shell(failure.Timeout, `reprosign publish --remote "$REMOTE" --wait --timeout 1s `+strings.Join(undecided.Files, " "))
+	v.wantPackageFiles("hello_1.0_amd64.deb", "hello-1.0-1.x86_64.rpm")
+
+	rebuild := func() { v.RebuildPackages(t, undecided) }
+	v.RunWaiting(t, "not decided yet", rebuild, append(publish, "--wait")...)
+	v.download()
+	v.shell(failure.OK, "grep -x 'Version: 1.1' www/dists/stable/main/binary-amd64/Packages")
+}
+
 func TestE2ETheJobOfAnotherProductDeliversThePackagesOfADeadJob(t *testing.T) {
 	t.Parallel()
 	v := newBranchVendor(t, "1.0", "1.1")
@@ -118,6 +135,21 @@ func TestE2EAnAddressInPlaceOfADirectoryLeadsToTheFlagRemote(t *testing.T) {
 	v.shell(failure.OK, job("1.0")+" --keep 2")
 	v.shell(failure.Usage, `reprosign rollback hello --dir "$REMOTE"`, "pass that address with --remote")
 	v.shell(failure.Refused, "reprosign publish store:packages 1.1/*", "pass it as --remote store:packages")
+}
+
+func TestE2EAJobDoesNotCarryOverAFileWithOtherBytesThanWereSigned(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	v.release("1.0")
+	v.release("1.1")
+	v.release("1.2")
+	v.shell(failure.OK, "mkdir www && reprosign publish --remote www 1.0/* && cp -r www private")
+	v.shell(failure.OK, "reprosign publish private 1.1/hello_*.deb")
+	v.shell(failure.OK, "dpkg-deb --raw-extract 1.1/hello_*.deb other && touch other/backdoor")
+	v.shell(failure.OK, "dpkg-deb --build other www/pool/stable/hello_1.1_amd64.deb")
+
+	v.shell(failure.OK, "reprosign publish --remote www 1.2/*", "ignoring 1 file")
+	v.wantHello("1.0 1.2")
 }
 
 func TestE2EAJobTakesNeitherFieldsNorRemovalsFromAThiefsIndex(t *testing.T) {
