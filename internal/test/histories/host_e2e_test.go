@@ -34,6 +34,14 @@ func TestE2ETheHostServesWhatWasAnnouncedInRareHistories(t *testing.T) {
 			want app=2
 			want script=1
 		`},
+		"a slow upload to a bucket repairs what it has overwritten": {bucket, `
+			job app=1
+			job app=2 --held=upload
+			job tool=1
+			resume
+			want app=2
+			want tool=1
+		`},
 		"the first job dies before a thief signs": {branch, `
 			job app=1 --dies=upload
 			thief app=3rc

@@ -184,6 +184,16 @@ func TestE2EAJobTakesWithdrawnPackagesOffTheHost(t *testing.T) {
 	v.wantPackageFiles("hello_1.0_amd64.deb", "hello_1.2_amd64.deb", "hello-1.0-1.x86_64.rpm", "hello-1.2-1.x86_64.rpm")
 }
 
+func TestE2EAJobDoesNotCarryOverTheWithdrawnPackagesOfADeadJob(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1", "1.2")
+	v.shell(failure.OK, job("1.0"))
+	v.failJob("InRelease", job("1.1"))
+	v.shell(failure.OK, "reprosign withdraw hello=1.1 --as publisher --reason crashes --yes")
+	v.shell(failure.OK, job("1.2"))
+	v.wantServed("1.0 1.2")
+}
+
 func TestE2EAJobRefusesABranchThatAnotherToolHasReplacedAndNamesTheRestore(t *testing.T) {
 	t.Parallel()
 	v := newBranchVendor(t, "1.0", "1.1")
