@@ -155,3 +155,14 @@ func TestE2EOneOfTwoAdminsTakesTheBadVersionOffTheHostAndFinishesLater(t *testin
 	v.shell(failure.OK, v.hintedCommand(begun, "when they have signed"))
 	v.wantServed("1.0")
 }
+
+func TestE2EARollbackWarnsIfAptAndDnfEndOnDifferentReleases(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.2")
+	onlyDebs := harness.WriteCatalogue(t, t.TempDir(), "1.1", 2)[0]
+	v.AwaitState(t, v.RebuildPackages(t, onlyDebs), coordinator.Signed)
+	v.shell(failure.OK, job("1.0")+" "+strings.Join(onlyDebs.Files, " ")+" && "+job("1.2"))
+
+	v.shell(failure.OK, rollBackRemote("hello"), "index apt of suite stable ends on hello 1.1, but index rpm of suite stable on 1.0")
+	v.wantWithdrawn("1.2")
+}
