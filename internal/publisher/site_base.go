@@ -59,7 +59,7 @@ func (b *base) checkNothingIsLost() error {
 	if lost == nil {
 		return nil
 	}
-	err = b.stalef("it has no index at all, and with a new %v clients would lose %s", b.as, words.And(lost))
+	err = b.stalef("%v is missing there, and with a new index clients would lose %s", b.as, words.And(lost))
 	anew := b.request
 	anew.Supersede = true
 	err = failure.Advise(err, "if that index was never served, or to replace the repository on purpose, run `%s`", b.publishCommand(anew))

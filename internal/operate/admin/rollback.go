@@ -82,6 +82,9 @@ type rollbackAttempt struct {
 
 	requests []offer.Request
 	given    []string // the paths of the files among the arguments
+	// unlisted are the bad releases that no index has listed. They need no plan, but are withdrawn so that a
+	// repeated job cannot publish them.
+	unlisted []offer.Release
 }
 
 // indexRollback is the part of a rollback that is about one index.

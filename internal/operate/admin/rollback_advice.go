@@ -72,7 +72,7 @@ func (r *rollback) errNoRepository(t publisher.IndexTarget) error {
 	err := failure.Usagef("%s has no repository that reprosign publish has written for %v", r.place(), t.Name())
 	if r.Remote != "" {
 		restore := r.Invocation.Here(slices.Concat([]string{"publish"}, r.placeFlags(), []string{"--restore"}, r.Index.Flags())...)
-		return failure.Advise(err, "check the address; if the repository is lost, first run `%s`", restore)
+		return failure.Advise(err, "check the address; if the repository is lost, upload the installation page again, and first run `%s`", restore)
 	}
 	// A restore comes last, because on the wrong machine it signs an index that the real repository lacks.
 	restore := r.Invocation.Here(append([]string{"publish", r.Dir, "--restore"}, r.Index.Flags()...)...)

@@ -29,7 +29,7 @@ func (r *rollback) choose(ctx context.Context) error {
 	if err := r.readFacts(ctx); err != nil {
 		return err
 	}
-	r.requests = slices.DeleteFunc(r.requests, r.isSettledUnrecorded)
+	r.setAsideUnlisted()
 	for _, x := range r.indexes {
 		if err := x.readUnrecorded(ctx); err != nil {
 			return err
@@ -76,7 +76,7 @@ func (r *rollback) dropUnconcerned() {
 		return
 	}
 	concerned := slices.DeleteFunc(slices.Clone(r.indexes), func(x *indexRollback) bool {
-		return len(x.plan.Offers) == 0 && len(x.plan.Bad) == 0
+		return len(x.plan.Offers) == 0 && len(x.plan.Bad) == 0 && len(x.facts.attemptsAt(r.unlisted...)) == 0
 	})
 	if len(concerned) > 0 {
 		r.indexes = concerned

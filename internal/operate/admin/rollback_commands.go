@@ -36,6 +36,9 @@ func (r *rollback) arguments() []string {
 	if len(arguments) == 0 {
 		return slices.Clone(r.Packages)
 	}
+	for _, release := range r.unlisted {
+		arguments = append(arguments, words.Plain(release.Source+"="+release.Version))
+	}
 	return append(arguments, r.given...)
 }
 

@@ -49,6 +49,9 @@ func (r *rollback) publish(ctx context.Context) error {
 	if errors.Is(err, remote.ErrChanged) {
 		return err // The rollback starts again by itself.
 	}
+	if err != nil && r.Remote != "" && !r.changesAnyIndex() {
+		return failure.Advise(err, "the served indexes list no bad version; to repeat what has failed, run `%s`", r.command(r.arguments()...))
+	}
 	if err != nil {
 		return failure.Advise(err, "the admins have signed the rollback, but it is not published; to finish it, run `%s`", r.command(r.arguments()...))
 	}

@@ -13,7 +13,12 @@ import (
 
 func (r *rollback) showPlan(s *rollbackStatements) {
 	for _, x := range r.indexes {
-		x.showChange()
+		if x.plan.ChangesIndex() {
+			x.showChange()
+		} else if s.withdraws() {
+			x.Note("%v lists no bad version", x.index.Name())
+			x.showOffers()
+		}
 	}
 	for _, release := range s.releases {
 		r.Note("this withdraws release %s: %s", release.Release.Short(),
@@ -32,9 +37,6 @@ func (r *rollback) showPlan(s *rollbackStatements) {
 }
 
 func (x *indexRollback) showChange() {
-	if !x.plan.ChangesIndex() {
-		return
-	}
 	x.Note("this takes %s in %v", words.And(x.titles()), x.index.Name())
 	x.showOffers()
 	for _, reason := range x.plan.Reasons {

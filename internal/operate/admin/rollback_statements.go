@@ -77,9 +77,9 @@ func (x *indexRollback) addMissingStatements(ctx context.Context, s *rollbackSta
 	return err
 }
 
-// badReleases returns the releases of the bad files in all indexes.
+// badReleases returns the unlisted bad releases, and the releases of the bad files in all indexes.
 func (r *rollback) badReleases() []offer.Release {
-	var releases []offer.Release
+	releases := slices.Clone(r.unlisted)
 	for _, x := range r.participants() {
 		for _, f := range x.plan.Bad {
 			releases = appendNew(releases, x.facts.ReleaseOf(f))

@@ -55,27 +55,39 @@ func (x *indexRollback) checkNoReleaseIsLost(ctx context.Context) error {
 	return x.errLostRelease(lost)
 }
 
-// isSettledUnrecorded reports whether a request names a release that the record lacks, and in whose place the
-// index offers another version. That release was never published here, or was rolled back before the record begins.
-func (r *rollback) isSettledUnrecorded(q offer.Request) bool {
-	if _, err := offer.Choose(r.histories(), q); !errors.Is(err, offer.ErrUnknownVersion) {
-		return false
+// setAsideUnlisted moves to r.unlisted the requests for releases that the record lacks, and in whose place an
+// index offers another version. Such a release was never published here, or left before the record begins.
+func (r *rollback) setAsideUnlisted() {
+	var remaining []offer.Request
+	for _, q := range r.requests {
+		var named []offer.Release
+		if _, err := offer.Choose(r.histories(), q); errors.Is(err, offer.ErrUnknownVersion) {
+			for _, x := range r.indexes {
+				named = append(named, x.findReleasesOfListedPackages(q)...)
+			}
+		}
+		r.unlisted = appendNew(r.unlisted, named...)
+		if len(named) == 0 {
+			remaining = append(remaining, q)
+		}
 	}
-	return slices.ContainsFunc(r.indexes, func(x *indexRollback) bool { return x.listsPackagesOf(q) })
+	r.requests = remaining
 }
 
-// listsPackagesOf reports whether the index lists any version of a package that the release of q has built.
-func (x *indexRollback) listsPackagesOf(q offer.Request) bool {
-	var packages []string
+// findReleasesOfListedPackages returns the releases that q names, if the index lists any version of their packages.
+func (x *indexRollback) findReleasesOfListedPackages(q offer.Request) []offer.Release {
+	var releases []offer.Release
 	for _, release := range x.facts.releases[q.Name] {
 		for _, a := range x.facts.packagesOf(release) {
 			p := x.readFileName(outputname.Short(a.Name), release.Version)
-			if slices.Contains([]string{release.Version, "v" + release.Version, p.Version}, q.Version) {
-				packages = append(packages, p.Name)
+			isNamed := slices.Contains([]string{release.Version, "v" + release.Version, p.Version}, q.Version)
+			isListed := slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.IsListed() && s.Name == p.Name })
+			if isNamed && isListed {
+				releases = append(releases, offer.Release{Source: release.Source, Version: release.Version})
 			}
 		}
 	}
-	return slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.IsListed() && slices.Contains(packages, s.Name) })
+	return releases
 }
 
 // readUnrecorded extends the history backwards, if the bad release is older than the server's record. The

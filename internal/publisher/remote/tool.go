@@ -27,7 +27,7 @@ const (
 
 var (
 	// linePrefix matches the times, levels and labels with which rclone and git begin a message.
-	linePrefix = regexp.MustCompile(`^(\d{4}/\d\d/\d\d \d\d:\d\d:\d\d |(remote|error|fatal|ERROR |CRITICAL):\s*|Attempt \d+/\d+ failed with \d+ errors and: |` +
+	linePrefix = regexp.MustCompile(`^(\d{4}/\d\d/\d\d \d\d:\d\d:\d\d |(remote|error|fatal|ERROR |CRITICAL):[\s:]*|Attempt \d+/\d+ failed with \d+ errors and: |` +
 		`Failed to \w+( with \d+ errors: last error was)?: |! \[[a-z ]+\] +\S+ -> )+`)
 	// noiseLine matches the messages that say nothing about the cause of a failure.
 	noiseLine = regexp.MustCompile(`^(To \S+$|hint:|failed to push some refs|NOTICE: Config file .* not found)`)

@@ -37,6 +37,33 @@ func TestE2EARollbackOnABranchIsOneCommandThatCanBeRepeated(t *testing.T) {
 	v.wantWithdrawn("1.1")
 }
 
+func TestE2EARepeatedRollbackThatCannotUploadDoesNotCallTheBadVersionServed(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.OK, job("1.[01]")+" && "+rollBackRemote("hello"))
+	v.shell(failure.OK, "git clone -q -b pages host.git clone && git -C clone rm -q packages/reprosign/stable/.inventory.json")
+	v.shell(failure.OK, "git -C clone -c user.name=vendor -c user.email=vendor@example.org commit -qm tidy && git -C clone push -q")
+	v.Write(t, "host.git/refuse", ".\n")
+	failed := v.output(failure.Failed, rollBackRemote("hello"), "the served indexes list no bad version")
+
+	v.Write(t, "host.git/refuse", "")
+	v.shell(failure.OK, v.hintedCommand(failed, "to repeat what has failed"), "nothing to roll back")
+	v.wantServed("1.0")
+}
+
+func TestE2EARollbackWithdrawsAReleaseThatNoIndexHasListed(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.OK, job("1.0"))
+	v.failJob(".", job("1.1"))
+
+	v.shell(failure.OK, rollBackRemote("hello=1.1"), "index apt of suite stable lists no bad version", "this withdraws release")
+	v.wantWithdrawn("1.1")
+	v.refuse(job("1.1"), "withdrawn")
+	v.wantServed("1.0")
+	v.shell(failure.OK, `reprosign rollback hello=1.1 --remote "$REMOTE"`, "does not list hello=1.1")
+}
+
 func TestE2EARollbackThatCannotWriteToTheHostWithdrawsNothing(t *testing.T) {
 	t.Parallel()
 	v := newBranchVendor(t, "1.0", "1.1")
