@@ -129,24 +129,6 @@ func (x *indexRollback) errStopped(files []offer.File) error {
 	return failure.Advise(err, "first submit each good version that the index is to list, with reprosign submit --again (docs/operate/stolen-key.md)")
 }
 
-// errLostRelease says how to go on if the repository lists files that a restore of the server has lost. The
-// signer knows nothing of these files, so the files of the backup can return without a permission.
-func (x *indexRollback) errLostRelease(lost []offer.File) error {
-	undo := removeFlags(lost)
-	for _, s := range x.facts.Spans {
-		if !s.IsListed() {
-			continue
-		}
-		if err := x.readStoredCopies(s.FileName); err != nil { // This finds none of a remote's stand-ins.
-			return err
-		}
-		undo = append(undo, cmp.Or(x.copies[s.SHA256].Path, "./"+words.Plain(s.FileName)))
-	}
-	err := failure.Newf(failure.Refused, "%s lists %s, but a restore of the server has lost that index; nothing was changed", x.place(), listFiles(lost))
-	err = failure.Advise(err, "if the signer refuses these files, withdraw them, and go back to the versions of the backup with `%s`", x.publishCommand(undo...))
-	return failure.Advise(err, "first run `%s`, so that the server records them, and then repeat this command", x.publishCommand())
-}
-
 // errMissingSignatures has the status for pending work, so that no script takes the bad version for gone.
 // The advice that is added last is printed first.
 func (r *rollback) errMissingSignatures(pending []savedApproval) error {

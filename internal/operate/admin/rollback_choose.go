@@ -224,12 +224,7 @@ func (r *rollback) readFacts(ctx context.Context) error {
 	if r.namesOnlyUnservedVersions() {
 		return nil
 	}
-	for _, x := range r.indexes {
-		if err := x.checkNoReleaseIsLost(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+	return r.checkNoReleaseIsLost(ctx)
 }
 
 // filesFor returns the files that the person has passed for one of the participants.

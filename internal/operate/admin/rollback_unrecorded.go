@@ -10,7 +10,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 	"github.com/reprosign/reprosign/internal/pure/offer"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
@@ -32,27 +31,6 @@ func (f olderFile) isRemovedIn(d attest.IndexDecision) bool {
 
 func (f olderFile) leavesIn(d attest.IndexDecision) bool {
 	return slices.Contains(d.Barred, attest.KeyOf(f.sha256)) || f.isRemovedIn(d)
-}
-
-// checkNoReleaseIsLost refuses a rollback if the repository has a release that a restore of the server has lost.
-// The record would then pass the release before it off as the bad release.
-func (x *indexRollback) checkNoReleaseIsLost(ctx context.Context) error {
-	if !x.publishes() {
-		return nil
-	}
-	var lost []offer.File
-	err := x.publisher.ReadLost(ctx, x.index, x.site.Dir, func(e repoindex.Entry) error {
-		_, isKnown := x.facts.Withdrawn[e.SHA256]
-		isConcerned := slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.Name == e.Name || s.Source == e.Source })
-		if isConcerned && !isKnown {
-			lost = appendNew(lost, indexrecord.FileOf(e))
-		}
-		return nil
-	})
-	if err != nil || len(lost) == 0 {
-		return err
-	}
-	return x.errLostRelease(lost)
 }
 
 // setAsideUnlisted moves to r.unlisted the requests for releases that the record lacks, and in whose place an

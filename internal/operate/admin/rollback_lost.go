@@ -1,0 +1,83 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+)
+
+// checkNoReleaseIsLost refuses a rollback if the repository has a release that a restore of the server has lost.
+// The record would then pass the release before it off as the bad release.
+func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
+	if !r.publishes() {
+		return nil
+	}
+	var lost []offer.File
+	var displaced []string
+	for _, x := range r.indexes {
+		files, err := x.findLost(ctx)
+		if err != nil {
+			return err
+		}
+		if len(files) == 0 {
+			continue
+		}
+		paths, err := x.findDisplaced(ctx)
+		if err != nil {
+			return err
+		}
+		lost = append(lost, files...)
+		displaced = append(displaced, paths...)
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+
+	// The signer knows nothing of the lost files, so the files of the backup can return without a permission.
+	undo := r.publishCommand(append(removeFlags(lost), displaced...)...)
+	err := failure.Newf(failure.Refused, "%s lists %s, but a restore of the server has lost that index; nothing was changed", r.place(), listFiles(lost))
+	err = failure.Advise(err, "if the signer refuses these files, withdraw them, and go back to the versions of the backup with `%s`", undo)
+	return failure.Advise(err, "first run `%s`, so that the server records them, and then repeat this command", r.publishCommand())
+}
+
+// findLost returns the files of the rollback's sources that only an index from after the backup has listed.
+func (x *indexRollback) findLost(ctx context.Context) ([]offer.File, error) {
+	var lost []offer.File
+	err := x.publisher.ReadLost(ctx, x.index, x.site.Dir, func(e repoindex.Entry) error {
+		isConcerned := slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.Name == e.Name || s.Source == e.Source })
+		isRecorded := slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.SHA256 == e.SHA256 })
+		_, isGiven := x.copies[e.SHA256]
+		if isConcerned && !isRecorded && !isGiven {
+			lost = appendNew(lost, indexrecord.FileOf(e))
+		}
+		return nil
+	})
+	return lost, err
+}
+
+// findDisplaced returns the paths of the files that the backup's index lists and the repository does not.
+// A file that is not on this machine gets a path in the working directory.
+func (x *indexRollback) findDisplaced(ctx context.Context) ([]string, error) {
+	served, _, err := x.site.Listing(ctx, x.index)
+	if err != nil {
+		return nil, err
+	}
+	var paths []string
+	for _, s := range x.facts.Spans {
+		isServed := slices.ContainsFunc(served, func(e repoindex.Entry) bool { return e.SHA256 == s.SHA256 })
+		if !s.IsListed() || isServed {
+			continue
+		}
+		if err := x.readStoredCopies(s.FileName); err != nil { // This finds none of a remote's stand-ins.
+			return nil, err
+		}
+		paths = append(paths, cmp.Or(x.copies[s.SHA256].Path, "./"+words.Plain(s.FileName)))
+	}
+	return paths, nil
+}
