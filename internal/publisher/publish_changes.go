@@ -27,8 +27,9 @@ func (run *publishRun) compareAhead(before []repoindex.Entry, x *Index) (await f
 // recordChanges notes what an index that was just published changes for clients, and warns of new files that
 // will not reach them.
 func (run *publishRun) recordChanges(awaitDifference func() (offer.Difference, error)) {
-	if run.request.IsRollback {
-		return // A rollback shows its own plan.
+	// A rollback shows its own plan. Only on a remote does it also change the packages outside that plan.
+	if run.request.IsRollback && !run.request.site.isRemote() {
+		return
 	}
 	difference, err := awaitDifference()
 	if err != nil {
@@ -39,6 +40,9 @@ func (run *publishRun) recordChanges(awaitDifference func() (offer.Difference, e
 		run.changes = []offer.Update{}
 	}
 	run.changes = append(run.changes, difference.Updates()...)
+	if run.request.IsRollback {
+		return
+	}
 	for _, r := range difference.Outranked() {
 		run.warnOfOutranked(r.New.FileName, r.Other.Name, r.Other.Version)
 	}

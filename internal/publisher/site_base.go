@@ -74,7 +74,7 @@ func (run *publishRun) continueServed() error {
 		if !isWithdrawn {
 			continue
 		}
-		if !run.request.IsRollback { // A rollback shows its own plan.
+		if !run.takesBack(e) {
 			run.Progress.Warnf("%s leaves the repository, because %s has withdrawn it: %s", path.Base(e.File), withdrawal.By, withdrawal.Reason)
 		}
 		if err := run.repo.Remove(run.repo.Path(e.File)); err != nil {
@@ -82,7 +82,7 @@ func (run *publishRun) continueServed() error {
 		}
 	}
 	for _, e := range c.carried {
-		if run.request.IsRollback && slices.Contains(run.request.Remove, path.Base(e.File)) {
+		if run.takesBack(e) {
 			continue // It would push out the version that is to stay.
 		}
 		isListed, err := run.repo.CarryOver(e.File, run.renewsSignature(e))
@@ -100,6 +100,11 @@ func (run *publishRun) continueServed() error {
 			words.Count(len(c.ignored), "file"), run.target.Name(), run.request.place(), firstOf(baseNamesOf(c.ignored)))
 	}
 	return nil
+}
+
+// takesBack reports whether the run is a rollback whose plan takes e out of the index.
+func (run *publishRun) takesBack(e repoindex.Entry) bool {
+	return run.request.IsRollback && slices.Contains(run.request.Remove, path.Base(e.File))
 }
 
 // renewsSignature reports whether e is a served rpm with the signature of a current key in place of a key

@@ -145,6 +145,9 @@ func (s *Site) signAndUpload(ctx context.Context, runs []*publishRun, report fun
 		if errors.Is(err, ErrStale) {
 			return errOvertaken(run.target.Name())
 		}
+		if errors.Is(err, ErrRefused) && run.missesWithdrawal(ctx) {
+			return failure.Mark(fmt.Errorf("a package of %v has just been withdrawn", run.target.Name()), remote.ErrChanged)
+		}
 		if err != nil && last != nil && last.Written == nil {
 			err = errors.Join(err, report(last))
 		}

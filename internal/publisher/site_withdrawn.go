@@ -74,6 +74,14 @@ func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, 
 	return nil
 }
 
+// missesWithdrawal reports whether a served or carried file was withdrawn after the run was planned.
+func (run *publishRun) missesWithdrawal(ctx context.Context) bool {
+	c := run.continuation
+	kept := slices.DeleteFunc(slices.Concat(c.served, c.carried), c.isWithdrawn)
+	withdrawn, _ := run.withdrawn(ctx, run.target.Name(), kept) // Without an answer, the signer's refusal stands.
+	return len(withdrawn) > 0
+}
+
 func (c *continuation) isWithdrawn(e repoindex.Entry) bool {
 	_, found := c.withdrawn[e.SHA256]
 	return found
