@@ -34,6 +34,31 @@ func TestE2ETheHostServesWhatWasAnnouncedInRareHistories(t *testing.T) {
 			want app=2
 			want script=1
 		`},
+		"a job starts again if a served release is withdrawn while it runs": {branch, `
+			job app=1
+			job app=2
+			job script=1 --held=signature:1
+			rollback app --dies=signature:1
+			resume
+			want app=1
+			want script=1
+		`},
+		"a rollback announces that another project's withdrawn release leaves": {branch, `
+			job app=1
+			job app=2
+			job tool=1
+			thief-withdraw tool=1
+			rollback app
+		`},
+		"a rollback takes back a release whose index a restore has lost": {branch, `
+			job app=1
+			job app=2
+			back-up
+			job app=3
+			restore-server
+			rollback app=3
+			want app=2
+		`},
 		"a slow upload to a bucket repairs what it has overwritten": {bucket, `
 			job app=1
 			job app=2 --held=upload
@@ -49,6 +74,20 @@ func TestE2ETheHostServesWhatWasAnnouncedInRareHistories(t *testing.T) {
 			want app=2
 		`},
 	}, playInProcess)
+}
+
+func TestE2ERollbackAdvisesOneCommandThatTakesALostReleaseOutOfBothIndexes(t *testing.T) {
+	t.Parallel()
+	p := &player{host: newHost(newVendor(t), branch), oracle: &hostOracle{}}
+	playInProcess(p, "job app=1\n back-up\n job app=2")
+	p.restore()
+	rollback := p.newRollback(parseStep("rollback app"))
+	hints := advisedCommand.FindAllStringSubmatch(p.advance(rollback, step{}).output, -1)
+	if len(hints) != 2 {
+		t.Fatalf("the rollback has advised %d commands, want 2", len(hints))
+	}
+	p.advance(p.parseAdvice(hints[1][1], rollback.intent), step{})
+	playInProcess(p, "want app=1")
 }
 
 func TestE2ETheHostServesWhatWasAnnouncedInMoreRandomHistories(t *testing.T) {

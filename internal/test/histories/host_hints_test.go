@@ -71,6 +71,9 @@ func (p *player) followHints(failed *command, output string) {
 	o := p.oracle
 	var advised []*command
 	for _, match := range advisedCommand.FindAllStringSubmatch(output, -1) {
+		if strings.Contains(match[0], "if the signer refuses these files") {
+			continue // These people have submitted the lost releases again.
+		}
 		c := p.parseAdvice(match[1], failed.intent)
 		isHarmful := func(r release) bool { return o.isGood(r) && slices.Contains(o.delivered, r) }
 		if !slices.ContainsFunc(c.intent.bad, isHarmful) {

@@ -12,6 +12,7 @@ import (
 type intent struct {
 	publishes release
 	keep      int
+	prunes    bool      // deletes the files that no index lists
 	bad       []release // are to be taken back
 	target    release   // is to return, if a rollback names it by its file
 	index     string    // limits the command to one index
@@ -44,6 +45,7 @@ type hostOracle struct {
 	delivered []release // were listed after a successful command
 	takenBack []release // by a successful rollback
 	stolen    []release // the thief has withdrawn them
+	hidden    []release // the thief has removed them from an index that was never served
 	refused   []release // the host refuses one of their packages
 
 	isTorn, isOverwritten bool // the two faults of a bucket
@@ -80,9 +82,17 @@ func (o *hostOracle) offer(project string) release {
 
 func (o *hostOracle) isOffered(r release) bool { return o.offer(r.source) == r }
 
-// bestOf returns the newest good release of a project that clients have ever been able to install.
+// bestOf returns the newest good release of a project that clients have ever been able to install, and that a
+// rollback can find.
 func (o *hostOracle) bestOf(project string) release {
-	return newestOf(project, filter(o.delivered, o.isGood))
+	return newestOf(project, filter(o.delivered, func(r release) bool { return o.isGood(r) && !o.looksRemoved(r) }))
+}
+
+// looksRemoved reports whether the host may have deleted a release that the thief had removed. Nothing then
+// tells the thief's removal from an honest removal.
+func (o *hostOracle) looksRemoved(r release) bool {
+	isListed := slices.Contains(o.served[aptIndex].listed, r)
+	return slices.Contains(o.hidden, r) && !isListed && o.anyIntent(func(i *intent) bool { return i.prunes })
 }
 
 // judge checks the promises that hold at any moment.

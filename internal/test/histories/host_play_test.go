@@ -129,7 +129,7 @@ func (p *player) newJob(s step) *command {
 	if s.has("--prune") {
 		args = append(args, "--prune=0")
 	}
-	return &command{args: args, intent: &intent{publishes: s.release, keep: s.keep}}
+	return &command{args: args, intent: &intent{publishes: s.release, keep: s.keep, prunes: s.has("--prune")}}
 }
 
 func (p *player) newRollback(s step) *command {
@@ -143,7 +143,7 @@ func (p *player) newRollback(s step) *command {
 		bad = p.oracle.offer(i.target.source)
 	case bad.version == version{}:
 		argument = bad.source
-		bad = p.oracle.offer(bad.source)
+		bad = cmp.Or(p.oracle.offer(bad.source), newestOf(bad.source, p.oracle.delivered))
 	}
 	if i.target.version.isBelow(bad.version) {
 		i.bad = []release{bad}

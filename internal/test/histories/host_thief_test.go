@@ -31,6 +31,7 @@ func (p *player) publishAsThief(s step) {
 		for _, r := range p.lookAt(dir)[index].listed {
 			if s.has("--empty") || slices.Contains(s.remove, fileOf(r)) {
 				args = append(args, "--remove="+p.formats[index].format.fileName(fileOf(r)))
+				p.oracle.hidden = append(p.oracle.hidden, r)
 			}
 		}
 		if s.keep > 0 {
