@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/format/repository"
@@ -59,10 +60,19 @@ func (c *Client) downloadSigned(ctx context.Context, t IndexTarget, request atte
 	if bus.KindOf(err) == bus.KindInvalid {
 		return nil, ErrIndexUnavailable
 	}
+	if err != nil && c.isReplaced(ctx, x) {
+		return nil, failure.Advise(errOvertaken(x.name), "run the command again")
+	}
 	if err != nil {
 		return nil, AdviseRetry(fmt.Errorf("downloading the last signed %v: %w", x.name, err))
 	}
 	return x, nil
+}
+
+// isReplaced reports whether a later index than x is known to be signed. The coordinator then deletes the files of x.
+func (c *Client) isReplaced(ctx context.Context, x *SignedIndex) bool {
+	last, err := c.lastStatus(ctx, x.name)
+	return err == nil && last != nil && last.Request != x.request
 }
 
 // downloadIndexFile gets the evidence, which has the digest and the size of the index file, and then that file.

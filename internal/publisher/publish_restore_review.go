@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/publisher/remote"
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
@@ -40,6 +41,9 @@ func reviewRestores(ctx context.Context, runs []*publishRun) error {
 			continue
 		}
 		review, err := run.reviewRestore(ctx)
+		if errors.Is(err, remote.ErrChanged) && !run.request.site.isRemote() {
+			review, err = run.reviewRestore(ctx) // The signer may just have signed the index of an interrupted run.
+		}
 		if err != nil {
 			return err
 		}

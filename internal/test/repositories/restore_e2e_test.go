@@ -345,6 +345,30 @@ func TestE2EARestoreDoesNotBelieveTheCoordinator(t *testing.T) {
 	harness.Expect(t, fmt.Sprint(p.restoreError(t, p.dir)), "nothing was restored")
 }
 
+func TestE2EARestoreGoesOnIfTheLastSignedIndexIsReplacedDuringItsDownload(t *testing.T) {
+	t.Parallel()
+	p, store := newMisledPublishing(t)
+	earlier := p.publish(t, nil, builtDeb(t, "hello", "1")).Request
+	p.publish(t, nil, builtDeb(t, "world", "1"))
+	// The coordinator deletes the files of an index when it has signed the next index.
+	replace := func(data []byte, err error) ([]byte, error) {
+		if store.last.Swap(nil) != nil {
+			return nil, bus.Errorf(bus.KindNotFound, "no such file")
+		}
+		return data, err
+	}
+	store.pieces.Store(&replace)
+
+	for _, place := range []publisher.Publication{{Dir: t.TempDir()}, {Remote: t.TempDir()}} {
+		store.last.Store(&earlier)
+		place.Add = []string{p.dir}
+		place.Restore = true
+		testkit.Check(t, p.client.PublishAll(t.Context(), place, func(*publisher.IndexResult) error { return nil }))
+		p.dir = place.Dir + place.Remote
+		wantListed(t, p.releaseFile(), "hello 1", "world 1")
+	}
+}
+
 func (p *publishing) target() publisher.IndexTarget {
 	suite := &p.Version.Suites[0]
 	return publisher.IndexTarget{Suite: suite, Index: &suite.Indexes[0]}
