@@ -50,6 +50,7 @@ type player struct {
 	program  program
 	taken    []string // the lines of the script so far
 	held     []*command
+	tearing  *command // the last command that has stopped during its upload to a bucket
 	isRandom bool
 
 	mayBlock   bool // something has happened that may block jobs until somebody follows a hint
@@ -172,6 +173,9 @@ func (p *player) advance(c *command, s step) *outcome {
 
 	hasSucceeded := result != nil && result.status == failure.OK
 	isUploading := p.kind == bucket && c.stoppedAt.action == upload
+	if isUploading {
+		p.tearing = c
+	}
 	o.isTorn = !hasSucceeded && (o.isTorn || isUploading)
 	o.isOverwritten = !hasSucceeded && (o.isOverwritten || wasUploading)
 	statements, withdrawn := p.readLog()
@@ -229,6 +233,7 @@ func (p *player) start(args []string, stopAt moment) *process {
 }
 
 // restoreAsInManual restores the server, submits the lost releases again, and repeats the lost rollbacks.
+// It also repeats a job that has left half an upload in a bucket.
 func (p *player) restoreAsInManual() {
 	p.restore()
 	p.mayBlock = true
@@ -236,6 +241,9 @@ func (p *player) restoreAsInManual() {
 		if !p.oracle.isWithdrawn(r) {
 			p.submit(r)
 		}
+	}
+	if p.oracle.isTorn && p.tearing.args[0] == "publish" {
+		p.pursue(p.tearing.again(), step{})
 	}
 	for _, i := range p.oracle.intents[p.atBackup.intents:] {
 		for _, bad := range i.bad {
