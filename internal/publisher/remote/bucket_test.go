@@ -69,6 +69,13 @@ func TestEverybodyMayReadARemoteThatIsADirectory(t *testing.T) {
 	}
 }
 
+func TestAMissingDirectoryIsNamedWithoutRclonesPrefixes(t *testing.T) {
+	t.Parallel()
+	missing := filepath.Join(t.TempDir(), "missing")
+	_, err := remote.DownloadIndexes(t.Context(), testkit.Must(remote.Parse(missing)), t.TempDir())
+	wantError(t, err, "cannot read "+missing+": error", "directory not found")
+}
+
 func TestANameThatLeavesTheBucketIsRefused(t *testing.T) {
 	tools := t.TempDir()
 	writeFiles(t, tools, files{"rclone": "#!/bin/sh\necho /outside.deb\n"})
