@@ -100,6 +100,9 @@ func (p pacman) findFaults(f *os.File) ([]readable.Fault, error) {
 	return readable.InPackageInfo(text), err
 }
 
+// findFaults finds none, because [rpm.list] has refused what clients cannot read.
+func (rpm) findFaults(*os.File) ([]readable.Fault, error) { return nil, nil }
+
 // readMetadata returns a file at the top of a tar archive, and reads no further.
 func readMetadata(archive io.Reader, name string) (string, error) {
 	for members := tar.NewReader(archive); ; {

@@ -21,7 +21,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/webfile"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
-	"github.com/reprosign/reprosign/internal/pure/readable"
 	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
@@ -71,9 +70,6 @@ func (rpm) describe(f io.ReaderAt, size int64, _ string) (packaging.Description,
 	d.Source, d.SourceVersion = p.Source()
 	return d, nil, nil
 }
-
-// findFaults finds none, because [rpm.list] has refused what clients cannot read.
-func (rpm) findFaults(*os.File) ([]readable.Fault, error) { return nil, nil }
 
 func (rpm) stem(d packaging.Description) string {
 	_, version, release := packaging.SplitVersion(d.Version)
