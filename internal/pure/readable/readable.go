@@ -1,8 +1,12 @@
-// Package readable finds the fields of a package that apt, dpkg or pacman refuse. One such field in an
-// index can stop the package manager on every client.
+// Package readable finds the fields of a package that its clients cannot use. One such field in an index
+// can stop the package manager on every client.
 //
 // The rules follow the parsers of apt 2.6 and 3.0, dpkg 1.21 and 1.22, and pacman 6.0 and 7.0, and not the
 // policy of a distribution. A field is a fault if one of these programs fails on it; a warning is not enough.
+//
+// dnf and zypper do not fail on a misspelled dependency: they drop it, or look for a package of that name.
+// For an rpm, the rules therefore follow the parser of rpmbuild 4.14 to 6. A dependency is a fault if all
+// these versions reject it, and a doubt if one accepts it but clients may not read it as its author meant.
 //
 // Only publishers use these rules. They can therefore follow new clients without changing what the signer
 // or a monitor makes of a logged index.
@@ -13,12 +17,14 @@ import (
 	"strings"
 )
 
-// Fault is a field that a client refuses.
+// Fault is a field that a program refuses or, if Doubt is set, that clients may misread.
 type Fault struct {
 	Field string
 	Value string // in a list of packages, only the first wrong item
 	// Client is a program that refuses the field. It has a version if other versions may accept the field.
 	Client string
+	// Doubt is the reason why Client may misread the field. It is empty if Client refuses the field.
+	Doubt string
 	// Spelling is what the author probably meant by Value. If it is empty, Rule says what to do.
 	Spelling, Rule string
 }
@@ -28,6 +34,9 @@ func (f Fault) String() string {
 	remedy := f.Rule
 	if f.Spelling != "" {
 		remedy = fmt.Sprintf("write %.200q", f.Spelling)
+	}
+	if f.Doubt != "" {
+		return fmt.Sprintf("%s may misread %.200q in the field %s, because %s; %s", f.Client, f.Value, f.Field, f.Doubt, remedy)
 	}
 	return fmt.Sprintf("%s refuses %.200q in the field %s; %s", f.Client, f.Value, f.Field, remedy)
 }
@@ -59,6 +68,20 @@ func (a *alphabet) cut(text string) (word, rest string) {
 		end++
 	}
 	return text[:end], text[end:]
+}
+
+// cutBefore splits a text before its first byte that is in the alphabet.
+func (a *alphabet) cutBefore(text string) (word, rest string) {
+	end := 0
+	for end < len(text) && !a[text[end]] {
+		end++
+	}
+	return text[:end], text[end:]
+}
+
+func (a *alphabet) occursIn(text string) bool {
+	_, rest := a.cutBefore(text)
+	return rest != ""
 }
 
 func (a *alphabet) trimLeft(text string) string {

@@ -1,0 +1,223 @@
+package readable
+
+import (
+	"strings"
+
+	"github.com/reprosign/reprosign/internal/pure/rpmindex"
+)
+
+// maxPerKind bounds the faults, and separately the doubts, that [InRPM] returns for one kind of relation.
+const maxPerKind = 3
+
+// rpmKind describes one of [rpmindex.RelationKinds].
+type rpmKind struct {
+	field string // the tag in a spec
+	// conjunction is the operator of the rich dependency that means the same as a list of this kind.
+	// It is empty if the kind allows no rich dependencies.
+	conjunction  string
+	onlyPackages bool // clients match the names of packages, and not what they provide
+}
+
+var rpmKinds = map[string]rpmKind{
+	"provides":    {field: "Provides"},
+	"obsoletes":   {field: "Obsoletes", onlyPackages: true},
+	"requires":    {field: "Requires", conjunction: "and"},
+	"recommends":  {field: "Recommends", conjunction: "and"},
+	"suggests":    {field: "Suggests", conjunction: "and"},
+	"conflicts":   {field: "Conflicts", conjunction: "or"},
+	"supplements": {field: "Supplements", conjunction: "or"},
+	"enhances":    {field: "Enhances", conjunction: "or"},
+}
+
+var comparisonOperators = map[string]string{"LT": "<", "LE": "<=", "EQ": "=", "GE": ">=", "GT": ">"}
+
+// InRPM checks the relations of p. It returns as faults those that rpmbuild would reject in a spec, and as
+// doubts those that it would accept but that dnf or zypper may not read as their author meant. Each list has
+// at most three results for each kind of relation.
+func InRPM(p *rpmindex.Package) (faults, doubts []Fault) {
+	for i, name := range rpmindex.RelationKinds {
+		moreFaults, moreDoubts := rpmKinds[name].checkAll(p, p.Relations[i])
+		faults = append(faults, moreFaults...)
+		doubts = append(doubts, moreDoubts...)
+	}
+	return faults, doubts
+}
+
+func (k rpmKind) checkAll(p *rpmindex.Package, relations []rpmindex.Relation) (faults, doubts []Fault) {
+	for _, stored := range relations {
+		r := relation{stored.Name, comparisonOperators[stored.Comparison], stored.Version}
+		found := k.check(r)
+		if found == nil || namesItself(p, r) {
+			continue
+		}
+		list := &faults
+		if found.Doubt != "" {
+			list = &doubts
+		}
+		if len(*list) == maxPerKind {
+			continue
+		}
+		found.Field = k.field
+		found.Value = r.rpmText()
+		found.Spelling = k.respell(r, p.Architecture)
+		*list = append(*list, *found)
+	}
+	return faults, doubts
+}
+
+// namesItself reports whether r is NAME, NAME(ARCHITECTURE) or config(NAME) in p's own version. Packaging
+// tools add these relations without the checks for those that an author writes.
+func namesItself(p *rpmindex.Package, r relation) bool {
+	name, _, _ := strings.Cut(strings.TrimPrefix(r.name, "config("), "(")
+	if r.operator != "=" || strings.TrimSuffix(name, ")") != p.Name {
+		return false
+	}
+	withoutEpoch := r.version[strings.IndexByte(r.version, ':')+1:]
+	rest, found := strings.CutPrefix(withoutEpoch, p.Version)
+	return found && (rest == "" || strings.TrimPrefix(rest, "-") == p.Release)
+}
+
+// rpmText returns r as a spec would have it.
+//
+// Tools other than rpmbuild divide the author's text in their own ways, and joining the parts undoes that.
+// nfpm ends the name at the first blank or operator, and stores the rest as the version even without an
+// operator. Tauri stores the whole text as the name.
+func (r relation) rpmText() string {
+	text := r.name
+	for _, part := range [...]string{r.operator, r.version} {
+		if part != "" {
+			text += " " + part
+		}
+	}
+	return text
+}
+
+// check returns a fault or a doubt about r, which lacks Field, Value and Spelling, or nil.
+func (k rpmKind) check(r relation) *Fault {
+	text := r.rpmText()
+	if strings.Contains(text, "%{") { // In a spec, the result would depend on the macro's value.
+		return rpmDoubt("it has an unexpanded macro", "replace the macro with its value")
+	}
+	if text == r.name && isGeneratedName(r.name) && k.checkName(r.name) == nil {
+		return nil
+	}
+	spec := specParser{kind: k, rest: text}
+	if fault := spec.parseList(); fault != nil {
+		return fault
+	}
+	if doubt := k.checkParts(r, spec.count); doubt != nil {
+		return doubt
+	}
+	return spec.doubt
+}
+
+// isGeneratedName reports whether name is a path or a capability such as group(NAME). rpmbuild writes these
+// for the interpreter of a script and the owner of a file without parsing them, so they may contain blanks.
+func isGeneratedName(name string) bool {
+	if strings.HasPrefix(name, "/") {
+		return !strings.Contains(name, " /") && blanks.trimRight(name) == name
+	}
+	return alphanumeric.begins(name) && strings.HasSuffix(name, ")") && nameCharacters.spells(outsideParentheses(name))
+}
+
+// checkParts returns a doubt if rpmbuild would divide the text of r differently than the header does.
+// count is the number of dependencies that rpmbuild finds in that text.
+func (k rpmKind) checkParts(r relation, count int) *Fault {
+	switch {
+	case r.operator == "" && r.version != "":
+		return rpmDoubt("they ignore what follows the first word", k.listRule())
+	case strings.HasPrefix(r.name, "("):
+		// libsolv, the solver of both clients, separates words only by spaces, and drops what it cannot parse.
+		if count > 1 || !strings.HasSuffix(r.name, ")") || strings.ContainsAny(r.name, ",\t\n\v\f\r") {
+			return rpmDoubt("they cannot parse it", richRule)
+		}
+	case specSeparators.occursIn(r.name):
+		return rpmDoubt(oneName, k.listRule())
+	case specSeparators.occursIn(r.version):
+		return rpmDoubt("they take all that follows the operator for the version", k.listRule())
+	}
+	return nil
+}
+
+// Texts that several rules share.
+const (
+	oneName          = "they take it for one name"
+	simpleRule       = `write "name" or "name >= 1.0"`
+	richRule         = `write it as in "(a >= 1.0 or b)", with one kind of operator in each pair of parentheses`
+	variableRule     = "replace the variable with its value, or leave it out"
+	architectureRule = "leave out the architecture, and list the dependency only in the rpms that need it"
+)
+
+func (k rpmKind) listRule() string {
+	if k.conjunction == "" {
+		return `list each name separately, and give a version only if the packaging tool stores it apart from the name`
+	}
+	return `list each dependency separately, as "name", "name >= 1.0" or "(a or b)"`
+}
+
+func rpmFault(rule string) *Fault { return &Fault{Client: "rpmbuild", Rule: rule} }
+
+func rpmDoubt(reason, rule string) *Fault {
+	return &Fault{Client: "dnf and zypper", Doubt: reason, Rule: rule}
+}
+
+var (
+	debianPunctuation = alphabetOf("<=>|,")
+	numberCharacters  = alphabetOf("0123456789.:-")
+)
+
+// checkName returns a doubt about a name that rpmbuild accepts, or nil. Generated names have all sorts of
+// punctuation in parentheses, such as font(:lang=en), so most rules apply only outside them.
+func (k rpmKind) checkName(name string) *Fault {
+	outside := outsideParentheses(name)
+	_, arguments, _ := strings.Cut(name, "(")
+	switch {
+	case strings.Contains(name, "${"):
+		return rpmDoubt("it has an unexpanded variable", variableRule)
+	case debianPunctuation.occursIn(outside), operatorCharacters.begins(blanks.trimLeft(arguments)):
+		return rpmDoubt(oneName, k.listRule())
+	case endsWithArchitecture(outside):
+		return rpmDoubt(oneName, architectureRule)
+	// rpmbuild makes a dependency of each word in "a or b" and in "a 1.0".
+	case name == "or", name == "and":
+		return rpmDoubt("they take it for the name of a package", richRule)
+	case numberCharacters.spells(name) && strings.Contains(name, "."):
+		return rpmDoubt("they take it for the name of a package", `write an operator before the version, as in "name >= 1.0"`)
+	case k.onlyPackages && !nameCharacters.spells(name): // Early releases of rpmbuild 4.14 accept this.
+		return rpmDoubt("they compare it only with the names of packages", "write the name of a package")
+	}
+	return nil
+}
+
+// outsideParentheses returns name without its parts in parentheses. It returns "" if name closes a
+// parenthesis that it has not opened: rpmbuild leaves such a remainder of a generated name with a comma.
+func outsideParentheses(name string) string {
+	if !strings.ContainsAny(name, "()") {
+		return name
+	}
+	var outside strings.Builder
+	depth := 0
+	for _, c := range []byte(name) {
+		switch {
+		case c == '(':
+			depth++
+		case c == ')' && depth == 0:
+			return ""
+		case c == ')':
+			depth--
+		case depth == 0:
+			outside.WriteByte(c)
+		}
+	}
+	return outside.String()
+}
+
+// endsWithArchitecture reports whether name has a Debian qualifier, as in lib:any or lib[amd64].
+func endsWithArchitecture(name string) bool {
+	at := strings.LastIndexAny(name, ":[")
+	if at < 0 {
+		return false
+	}
+	_, isKnown := rpmArchitectures[strings.Trim(name[at+1:], "!]")]
+	return isKnown
+}

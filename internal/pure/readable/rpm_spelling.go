@@ -1,0 +1,169 @@
+package readable
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+)
+
+// maxSpelling is the longest text that is respelled, and the longest result, in bytes.
+// [Fault.String] would cut off a longer one.
+const maxSpelling = 200
+
+// rpmArchitectures translates Debian's architectures. The wildcards, which match every package, map to "".
+var rpmArchitectures = map[string]string{
+	"any": "", "native": "", "linux-any": "",
+	"amd64": "x86_64", "arm64": "aarch64", "i386": "i686", "armhf": "armv7hl", "armel": "armv5tel",
+	"ppc64el": "ppc64le", "riscv64": "riscv64", "s390x": "s390x", "loong64": "loongarch64",
+}
+
+// rpmOperators translates the comparisons of other package managers. For dpkg, no operator means =.
+var rpmOperators = map[string]string{"<<": "<", ">>": ">", "==": "=", "=>": ">=", "=<": "<=", "": "="}
+
+// connectives translates other spellings of the operators of a rich dependency.
+var connectives = map[string]string{"|": "or", "||": "or", "&&": "and"}
+
+// These match the parts of a dependency in the spelling of any package manager, once its blanks are squeezed.
+var (
+	looseName          = regexp.MustCompile(`\A[^ ()<=>!|&,\[]+(?:\((?:[^ ()<=>][^ ()]*)?\))*`)
+	looseCondition     = regexp.MustCompile(`\A ?(?:\( ?)?([<=>]+) ?([^ ()<=>|&,\[]+)`)
+	looseVersion       = regexp.MustCompile(`\A (?:\( ?)?()(\d+(?:[.:][^ ()<=>|&,\[]+|\b))`)
+	looseArchitectures = regexp.MustCompile(`\A ?\[([^\]]*)\]`)
+	looseConnective    = regexp.MustCompile(`\A(?i) ?(\|\|?|&&) ?|\A (and|or|if|unless|else|with|without) `)
+)
+
+// respell returns a dependency without fault or doubt that means what r probably means, or "".
+// architecture is that of the package.
+func (k rpmKind) respell(r relation, architecture string) string {
+	text := r.rpmText()
+	if len(text) > maxSpelling {
+		return ""
+	}
+	spelling := k.translate(text, architecture)
+	// A tool that leaves blanks in a name would also leave the version there. Clients do parse a rich dependency.
+	needsParentheses := blanks.occursIn(r.name) && text == r.name && blanks.occursIn(spelling)
+	if needsParentheses && !strings.HasPrefix(spelling, "(") {
+		spelling = "(" + spelling + ")"
+	}
+	if spelling == text || len(spelling) > maxSpelling || k.check(splitSpelling(spelling)) != nil {
+		return ""
+	}
+	return spelling
+}
+
+// splitSpelling returns the relation that rpmbuild stores for a result of [rpmKind.translate].
+func splitSpelling(spelling string) relation {
+	if strings.HasPrefix(spelling, "(") {
+		return relation{name: spelling}
+	}
+	name, condition, _ := strings.Cut(spelling, " ")
+	operator, version, _ := strings.Cut(condition, " ")
+	return relation{name, operator, version}
+}
+
+// translate rewrites a list of dependencies with alternatives as one dependency. It returns "" if text is
+// no such list.
+func (k rpmKind) translate(text, architecture string) string {
+	text = squeezeBlanks(text)
+	if strings.HasPrefix(text, "(") {
+		text = strings.TrimSuffix(text[len("("):], ")")
+	}
+	list := looseParser{rest: text, architecture: architecture}
+	var words []string
+	for list.rest = specSeparators.trimLeft(list.rest); list.rest != ""; list.rest = specSeparators.trimLeft(list.rest) {
+		group := list.readGroup()
+		if group == "" {
+			return ""
+		}
+		if words != nil {
+			words = append(words, k.conjunction)
+		}
+		words = append(words, group)
+	}
+	return joinRich(words)
+}
+
+// joinRich joins operands and operators to a rich dependency. It returns a single operand as it is.
+func joinRich(words []string) string {
+	if len(words) <= 1 {
+		return strings.Join(words, "")
+	}
+	return "(" + strings.Join(words, " ") + ")"
+}
+
+// looseParser reads dependencies in the spelling of any package manager. Its methods return what they have
+// read in rpm's spelling, or "" if that is unknown.
+type looseParser struct {
+	rest         string // the unread text
+	architecture string // of the package
+}
+
+// take consumes a match of pattern, and returns its submatches, or nil.
+func (l *looseParser) take(pattern *regexp.Regexp) []string {
+	match := pattern.FindStringSubmatch(l.rest)
+	if match != nil {
+		l.rest = l.rest[len(match[0]):]
+	}
+	return match
+}
+
+// readGroup reads a dependency and its alternatives.
+func (l *looseParser) readGroup() string {
+	var words []string
+	for {
+		simple := l.readSimple()
+		if simple == "" {
+			return ""
+		}
+		words = append(words, simple)
+		match := l.take(looseConnective)
+		if match == nil {
+			return joinRich(words)
+		}
+		operator := strings.ToLower(match[1] + match[2])
+		words = append(words, cmp.Or(connectives[operator], operator))
+	}
+}
+
+// readSimple reads a name with its optional version and architectures.
+func (l *looseParser) readSimple() string {
+	match := l.take(looseName)
+	if match == nil {
+		return ""
+	}
+	name := match[0]
+	if plain, qualifier, found := strings.Cut(name, ":"); found && l.includesPackage(qualifier) {
+		name = plain
+	}
+	condition := l.readCondition()
+	if match := l.take(looseArchitectures); match != nil && !l.includesPackage(match[1]) {
+		return ""
+	}
+	return name + condition
+}
+
+// readCondition reads an operator and a version. Its result begins with a space, unless it is empty.
+func (l *looseParser) readCondition() string {
+	match := l.take(looseCondition)
+	if match == nil {
+		match = l.take(looseVersion)
+	}
+	if match == nil {
+		return ""
+	}
+	if strings.Contains(match[0], "(") {
+		l.rest = strings.TrimPrefix(strings.TrimPrefix(l.rest, " )"), ")")
+	}
+	operator, version := match[1], match[2]
+	return " " + cmp.Or(rpmOperators[operator], operator) + " " + version
+}
+
+// includesPackage reports whether a list of Debian's architectures includes that of the package.
+func (l *looseParser) includesPackage(list string) bool {
+	for name := range strings.FieldsSeq(list) {
+		if translated, isKnown := rpmArchitectures[name]; isKnown && (translated == "" || translated == l.architecture) {
+			return true
+		}
+	}
+	return false
+}
