@@ -93,6 +93,7 @@ func TestTheRecordOfUnlistedRPMsMovesOutOfTheHiddenDirectory(t *testing.T) {
 	x := prunedRPMIndex(t)
 	dir := x.create(t)
 	old := filepath.Join(dir, ".rpm/repodata.unlisted.json")
+	testkit.Check(t, os.MkdirAll(filepath.Join(dir, ".rpm"), 0o755))
 	testkit.Check(t, os.Rename(filepath.Join(dir, ".repodata.unlisted.json"), old))
 
 	x.prune(t, dir, firstPrune.Add(time.Hour))

@@ -28,7 +28,6 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/webfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/pure/readable"
@@ -55,7 +54,7 @@ type Repository struct {
 	indexes string // directory of the written indexes, each in one with a number for a name
 	format  *indexformat.Format
 	writer  writer
-	lock    *durable.Locked
+	lock    *indexLock
 
 	toRestore bool // see [OpenToRestore]
 	warnings  []string
@@ -178,13 +177,7 @@ func lock(dir string, kind policy.IndexFormat, name string) (*Repository, error)
 	if err != nil {
 		return nil, fmt.Errorf("opening repository %s: %w", dir, err)
 	}
-	if err := webfile.MakeDirectory(r.indexes); err != nil {
-		return nil, fmt.Errorf("opening a repository: %w", err)
-	}
-	r.lock, err = durable.OpenAppend(filepath.Join(r.indexes, "lock"), webfile.Mode)
-	if errors.Is(err, durable.ErrInUse) {
-		err = ErrInUse
-	}
+	r.lock, err = lockIndexes(r.indexes)
 	if err != nil {
 		return nil, fmt.Errorf("opening repository %s: %w", dir, err)
 	}
