@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/status/theft"
+	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
 // theftReader is the part of a [StatusReader] that knows which files and releases rest on stolen keys.
@@ -43,7 +44,9 @@ func (c *Coordinator) askIndexUnlessStolen(ctx context.Context, request *attest.
 	if reply.Index == nil {
 		return bus.SignReply{}, errNoVerdict
 	}
-	return bus.SignReply{Index: &bus.IndexAnswer{Verdict: stolen.RefuseIn(reply.Index.Verdict)}}, nil
+	judged := verdict.Parse(&reply.Index.Verdict)
+	stolen.RefuseIn(judged)
+	return bus.SignReply{Index: &bus.IndexAnswer{Verdict: judged.Message()}}, nil
 }
 
 // checkNotStolen refuses a decided index if a key was declared stolen since, which one of its packages needed.

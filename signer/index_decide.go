@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
 	"github.com/reprosign/reprosign/internal/status/theft"
+	"github.com/reprosign/reprosign/internal/status/verdict"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -55,7 +55,9 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	if err != nil {
 		return nil, err
 	}
-	out := &bus.IndexAnswer{Verdict: stolen.RefuseIn(verdictOf(c.rules.Rule, result))}
+	judged := verdict.Of(c.rules.Rule, result)
+	stolen.RefuseIn(judged)
+	out := &bus.IndexAnswer{Verdict: judged.Message()}
 	if result.Refused > 0 || len(stolen) > 0 {
 		return out, nil
 	}
@@ -120,27 +122,4 @@ func (s *Signer) checkCanSign(c *indexCase, format *indexformat.Format) error {
 	}
 	_, err := s.usableCertificates(c.suite.IndexCertificates(c.rules.Name), format.SeveralSigners, c.at)
 	return err
-}
-
-// verdictOf turns a result into the answer that the publisher sees.
-func verdictOf(rule attest.IndexRule, r coverage.Result) bus.IndexVerdict {
-	v := bus.IndexVerdict{
-		Rule: rule, Packages: r.Counts.Packages, Covered: r.Counts.Covered, Exempt: r.Counts.Exempt, Kept: r.Counts.Kept, Refused: r.Refused,
-		Uncompared: r.Counts.Uncompared,
-	}
-	for _, p := range r.Problems {
-		v.Problems = append(v.Problems, describeProblem(p))
-	}
-	for _, path := range r.Uncompared {
-		v.UncomparedFiles = append(v.UncomparedFiles, attest.CleanReason(path))
-	}
-	for _, p := range r.Uncovered {
-		v.Uncovered = append(v.Uncovered, describeProblem(p))
-	}
-	return v
-}
-
-func describeProblem(p coverage.Problem) string {
-	p.File = rpmname.Abbreviate(p.File)
-	return attest.CleanReason(p.String())
 }

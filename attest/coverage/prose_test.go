@@ -4,8 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/coverage"
-	"github.com/reprosign/reprosign/internal/status/reason"
+	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
 // A verdict has no codes, so publish and rollback depend on the words of these refusals.
@@ -18,30 +17,21 @@ func TestAPublisherRecognizesOlderAndWithdrawnPackagesInAVerdict(t *testing.T) {
 	r.Withdraw(t, bad.ID)
 	r.follow(t)
 	for _, c := range []struct {
-		what, version        string
-		isOlder, isWithdrawn bool
+		what, version string
+		want          verdict.Kind
 	}{
-		{what: "replaced", version: "1", isOlder: true},
-		{what: "lower", version: "2", isOlder: true},
-		{what: "withdrawn", version: "4", isWithdrawn: true},
-		{what: "never rebuilt", version: "5"},
+		{what: "replaced", version: "1", want: verdict.Older},
+		{what: "lower", version: "2", want: verdict.Older},
+		{what: "withdrawn", version: "4", want: verdict.Withdrawn},
+		{what: "never rebuilt", version: "5", want: verdict.Undecided},
 	} {
-		problems := r.publish(t, hello(c.version)).Problems
+		message := verdict.Of(attest.IndexAll, r.publish(t, hello(c.version))).Message()
+		problems := verdict.Parse(&message).Problems
 		if len(problems) != 1 {
 			t.Fatalf("%s: the problems are %v, want one", c.what, problems)
 		}
-		wantRecognized(t, reason.OlderPackage, problems[0], c.isOlder)
-		wantRecognized(t, reason.WithdrawnPackage, problems[0], c.isWithdrawn)
-	}
-}
-
-func wantRecognized(t *testing.T, recognize func(line string) (string, bool), p coverage.Problem, want bool) {
-	t.Helper()
-	file, got := recognize(p.String())
-	if got != want {
-		t.Errorf("%q is recognized: %t, want %t", p, got, want)
-	}
-	if got && file != p.File {
-		t.Errorf("%q is taken to be about %q", p, file)
+		if got := problems[0].Kind; got != c.want {
+			t.Errorf("%s: %q has the kind %d, want %d", c.what, problems[0], got, c.want)
+		}
 	}
 }

@@ -149,11 +149,11 @@ func indexResultOf(r *publisher.IndexResult) indexResult {
 	for _, s := range v.UncomparedFiles {
 		d.UncomparedFiles = append(d.UncomparedFiles, words.Plain(s))
 	}
-	for _, s := range v.Problems {
-		d.Problems = append(d.Problems, words.Plain(s))
+	for _, p := range v.Problems {
+		d.Problems = append(d.Problems, words.Plain(p.String()))
 	}
-	for _, s := range v.Uncovered {
-		d.Uncovered = append(d.Uncovered, words.Plain(s))
+	for _, p := range v.Uncovered {
+		d.Uncovered = append(d.Uncovered, words.Plain(p.String()))
 	}
 	return d
 }

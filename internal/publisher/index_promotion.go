@@ -8,26 +8,19 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
-	"github.com/reprosign/reprosign/internal/status/reason"
+	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// explainOtherSuites rewrites the lines of a verdict about files that another suite has decided. The signer
-// looks only at the suites that count for the index. The verdict is complete without this, so errors are ignored.
-func (q *indexRequest) explainOtherSuites(ctx context.Context, lines []string) {
-	byPath := map[string]*string{}
-	for i, line := range lines {
-		if file, found := reason.UndecidedPackage(line); found {
-			byPath[file] = &lines[i]
-		}
-	}
-	if len(byPath) == 0 {
+// explainOtherSuites rewrites the problems of files that another suite has decided. The signer looks only at
+// the suites that count for the index. The verdict is complete without this, so errors are ignored.
+func (q *indexRequest) explainOtherSuites(ctx context.Context, problems verdict.Problems) {
+	if !problems.Has(verdict.Undecided) {
 		return
 	}
-	paths := map[attest.Digest]string{}
+	undecided := map[attest.Digest]*verdict.Problem{}
 	_ = q.index.Packages(func(e repoindex.Entry) error {
-		if file := rpmname.Abbreviate(e.File); byPath[file] != nil {
-			paths[e.SHA256] = file
+		if i := problems.Index(e.File); i >= 0 && problems[i].Kind == verdict.Undecided {
+			undecided[e.SHA256] = &problems[i]
 		}
 		return nil
 	})
@@ -40,18 +33,18 @@ func (q *indexRequest) explainOtherSuites(ctx context.Context, lines []string) {
 		if target.counts(suite.Name) {
 			continue
 		}
-		if len(paths) == 0 {
+		if len(undecided) == 0 {
 			return
 		}
-		decisions, err := q.Conn.FileDecisions(ctx, []string{suite.Name}, slices.Collect(maps.Keys(paths)))
+		decisions, err := q.Conn.FileDecisions(ctx, []string{suite.Name}, slices.Collect(maps.Keys(undecided)))
 		if err != nil {
 			return
 		}
 		for _, d := range decisions {
-			if file, asked := paths[d.File]; asked {
-				*byPath[file] = fmt.Sprintf("%s: it was decided in suite %s, which does not count for this index; %s",
-					file, suite.Name, otherSuiteAdvice(&q.Policy.Policy, target, &suite))
-				delete(paths, d.File)
+			if p, asked := undecided[d.File]; asked {
+				p.Why = fmt.Sprintf("it was decided in suite %s, which does not count for this index", suite.Name)
+				p.Advice = otherSuiteAdvice(&q.Policy.Policy, target, &suite)
+				delete(undecided, d.File)
 			}
 		}
 	}

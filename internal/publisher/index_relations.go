@@ -1,44 +1,41 @@
 package publisher
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/reason"
+	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
 // maxExplained bounds the packages that are read for one list of a verdict.
 const maxExplained = 10
 
-// explainRelations adds the fields that differ to the lines of a verdict that are about relations. The
-// signer knows only a digest. A line stays as it is if its package is not on this machine.
-func (x *Index) explainRelations(lines []string) {
-	wanted := map[string]*string{} // by the path in the repository
-	for i, line := range lines {
-		if file, _, found := reason.PackageWithOtherRelations(line); found && len(wanted) < maxExplained {
-			wanted[file] = &lines[i]
+// explainRelations adds the names of the differing fields to the problems about relations. The signer knows
+// only a digest. A problem stays as it is if its package is not on this machine.
+func (x *Index) explainRelations(problems verdict.Problems) {
+	wanted := map[int]bool{} // positions in problems
+	for i, p := range problems {
+		if p.Kind == verdict.OtherRelations && len(wanted) < maxExplained {
+			wanted[i] = true
 		}
 	}
 	if len(wanted) == 0 {
 		return
 	}
 	_ = x.Packages(func(e repoindex.Entry) error { // the verdict is complete without this
-		line := wanted[e.File]
-		if line == nil || e.Irregular != "" { // an irregular file name may lead anywhere
+		i := problems.Index(e.File)
+		if !wanted[i] || e.Irregular != "" { // an irregular file name may lead anywhere
 			return nil
 		}
 		if own, err := x.relationsOf(e); err == nil && string(own) != e.Relations {
-			fields := strings.Join(differingFields(string(own), e.Relations), ", ")
-			_, advice, _ := reason.PackageWithOtherRelations(*line)
-			*line = fmt.Sprintf("%s: %s (%s)%s", e.File, coverage.OtherRelations, fields, advice)
-			delete(wanted, e.File)
+			fields := differingFields(string(own), e.Relations)
+			problems[i].Why += " (" + strings.Join(fields, ", ") + ")"
+			delete(wanted, i)
 		}
 		return nil
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
+	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
 // resubmitInterval bounds the pause before an index is requested again whose packages are not decided.
@@ -71,20 +72,22 @@ func (q *indexRequest) send(ctx context.Context, call func(context.Context, stri
 }
 
 // check returns what the signer makes of the index. The verdict may come with [ErrRefused].
-func (q *indexRequest) check(ctx context.Context) (*bus.IndexVerdict, error) {
+func (q *indexRequest) check(ctx context.Context) (*verdict.Verdict, error) {
 	reply, err := q.send(ctx, q.Conn.CheckIndex)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case reply.Verdict == nil:
-		return nil, errors.New("the coordinator answered without a verdict")
-	case reply.Verdict.Refused > 0:
-		return reply.Verdict, q.listsRefused(reply.Verdict)
 	}
-	return reply.Verdict, nil
+	v := verdict.Parse(reply.Verdict)
+	if v == nil {
+		return nil, errors.New("the coordinator answered without a verdict")
+	}
+	if v.Refused > 0 {
+		return v, q.listsRefused(v)
+	}
+	return v, nil
 }
 
-func (q *indexRequest) listsRefused(v *bus.IndexVerdict) error {
+func (q *indexRequest) listsRefused(v *verdict.Verdict) error {
 	err := refusedf("%v is refused: %s must not be listed", q.as, words.Count(v.Refused, "package"))
 	if packages := q.findPackagesToRollBack(v); len(packages) > 0 {
 		return q.adviseRollback(err, packages)
@@ -161,7 +164,7 @@ func (q *indexRequest) await(ctx context.Context) (*bus.IndexStatus, error) {
 	case status.State == bus.IndexWaiting:
 		return nil, Pendingf("%v: %s", q.as, status.Reason)
 	case refusesPackages(status):
-		return status, q.listsRefused(status.Verdict)
+		return status, q.listsRefused(verdict.Parse(status.Verdict))
 	}
 	return status, refusedf("%v is refused: %w", q.as, refusalOf(status))
 }

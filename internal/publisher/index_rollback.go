@@ -16,8 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
-	"github.com/reprosign/reprosign/internal/status/reason"
+	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
 // statementDelay bounds the time that an accepted permission or withdrawal needs to reach the signer through the log.
@@ -93,14 +92,13 @@ func (c *Client) ReadLost(ctx context.Context, t IndexTarget, dir string, each f
 
 // awaitsAdmins reports whether the signer may have refused a rollback only because it has not yet read what the admins signed.
 func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
-	return q.publication != nil && refusesPackages(s) && q.publication.awaitsAllOf(s.Verdict.Problems)
+	return q.publication != nil && refusesPackages(s) && q.publication.awaitsAllOf(verdict.Parse(s.Verdict).Problems)
 }
 
 // awaitsAllOf reports whether a verdict has problems, and all of them are about the versions in p.Awaited.
-func (p *Publication) awaitsAllOf(problems []string) bool {
-	for _, line := range problems {
-		file, isOlder := reason.OlderPackage(line)
-		if !isOlder || !p.awaits(file) {
+func (p *Publication) awaitsAllOf(problems verdict.Problems) bool {
+	for _, problem := range problems {
+		if problem.Kind != verdict.Older || !p.awaits(problem.Path) {
 			return false
 		}
 	}
@@ -126,10 +124,10 @@ func (q *indexRequest) findAdded(file string) string {
 }
 
 // findWithdrawnAdded returns a file that the publication adds although the verdict calls it withdrawn, or "".
-func (q *indexRequest) findWithdrawnAdded(v *bus.IndexVerdict) string {
-	for _, line := range v.Problems {
-		if file, isWithdrawn := reason.WithdrawnPackage(line); isWithdrawn && q.findAdded(file) != "" {
-			return q.findAdded(file)
+func (q *indexRequest) findWithdrawnAdded(v *verdict.Verdict) string {
+	for _, p := range v.Problems {
+		if added := q.findAdded(p.Path); p.Kind == verdict.Withdrawn && added != "" {
+			return added
 		}
 	}
 	return ""
@@ -137,7 +135,7 @@ func (q *indexRequest) findWithdrawnAdded(v *bus.IndexVerdict) string {
 
 // findPackagesToRollBack returns the arguments with which reprosign rollback ends the refusals of a verdict:
 // NAME=VERSION for a withdrawn package, and the file for an older version. v may be nil.
-func (q *indexRequest) findPackagesToRollBack(v *bus.IndexVerdict) []string {
+func (q *indexRequest) findPackagesToRollBack(v *verdict.Verdict) []string {
 	withdrawn, older := q.findRefusedEntries(v)
 	var packages []string
 	for _, e := range withdrawn {
@@ -152,27 +150,21 @@ func (q *indexRequest) findPackagesToRollBack(v *bus.IndexVerdict) []string {
 
 // findRefusedEntries returns the entries that a verdict refuses as withdrawn, and as older versions. It leaves
 // out the older versions that a rollback is about to allow. v may be nil.
-func (q *indexRequest) findRefusedEntries(v *bus.IndexVerdict) (withdrawn, older []repoindex.Entry) {
+func (q *indexRequest) findRefusedEntries(v *verdict.Verdict) (withdrawn, older []repoindex.Entry) {
 	if v == nil || v.Refused == 0 {
 		return nil, nil
 	}
-	isWithdrawn := map[string]bool{}
-	isOlder := map[string]bool{}
-	for _, line := range v.Problems {
-		// A withdrawn file that is only about to be added has reached no client.
-		if file, found := reason.WithdrawnPackage(line); found && (q.base == nil || q.findAdded(file) == "") {
-			isWithdrawn[file] = true
-		}
-		if file, found := reason.OlderPackage(line); found && !q.publication.awaits(file) {
-			isOlder[file] = true
-		}
-	}
 	_ = q.index.Packages(func(e repoindex.Entry) error { // the verdict is complete without this
-		switch {
-		case e.Irregular != "": // its name must not become an argument
-		case isWithdrawn[rpmname.Abbreviate(e.File)]:
+		i := v.Problems.Index(e.File)
+		if i < 0 || e.Irregular != "" { // An irregular name must not become an argument.
+			return nil
+		}
+		kind := v.Problems[i].Kind
+		// A withdrawn file that is only about to be added has reached no client.
+		if kind == verdict.Withdrawn && (q.base == nil || q.findAdded(e.File) == "") {
 			withdrawn = append(withdrawn, e)
-		case isOlder[rpmname.Abbreviate(e.File)]:
+		}
+		if kind == verdict.Older && !q.publication.awaits(e.File) {
 			older = append(older, e)
 		}
 		return nil

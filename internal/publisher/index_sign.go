@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
 // IndexResult is what the signer made of an index.
@@ -19,9 +20,9 @@ type IndexResult struct {
 
 	SHA256  attest.Digest // of the index file
 	Request attest.Digest
-	Verdict *bus.IndexVerdict // nil if the signer refused the index before it judged the packages
-	Written []string          // files, the one that clients read first at the beginning
-	Left    []string          // package files that [Client.Publish] took out of the index
+	Verdict *verdict.Verdict // nil if the signer refused the index before it judged the packages
+	Written []string         // files, the one that clients read first at the beginning
+	Left    []string         // package files that [Client.Publish] took out of the index
 	// Changes says what [Client.Publish] has changed for clients, beginning with the index of an interrupted run.
 	// It is nil if no index was published, and for a rollback.
 	Changes []offer.Update
@@ -31,7 +32,7 @@ type IndexResult struct {
 	older []repoindex.Entry // the packages that are refused because the index may not go back to their versions
 }
 
-func (q *indexRequest) result(ctx context.Context, v *bus.IndexVerdict) *IndexResult {
+func (q *indexRequest) result(ctx context.Context, v *verdict.Verdict) *IndexResult {
 	if v != nil {
 		q.explainOtherSuites(ctx, v.Problems)
 		q.index.explainRelations(v.Problems)
@@ -71,14 +72,14 @@ func (q *indexRequest) preview(ctx context.Context) (*IndexResult, error) {
 	if err := q.checkReadable(ctx); err != nil {
 		return q.resultOfRefusal(ctx, err), err
 	}
-	verdict, err := q.check(ctx)
-	if verdict == nil && !errors.Is(err, ErrRefused) {
+	v, err := q.check(ctx)
+	if v == nil && !errors.Is(err, ErrRefused) {
 		return nil, err
 	}
 	if files != nil && files.index == nil {
 		q.Progress.Warnf("%s would not be signed, so pacman -Fy would fail: %v", files.path, files.unreadable)
 	}
-	return q.result(ctx, verdict), err
+	return q.result(ctx, v), err
 }
 
 // SignIndex has an index signed, verifies the evidence, and writes signatures and evidence beside the
@@ -125,8 +126,8 @@ func (c *Client) checkAndSign(ctx context.Context, served *evidencedir.Writer, x
 		return nil, err
 	}
 	if status != nil && status.State == bus.IndexSigned {
-		if verdict, err := q.check(ctx); err != nil {
-			return q.result(ctx, verdict), err
+		if v, err := q.check(ctx); err != nil {
+			return q.result(ctx, v), err
 		}
 	}
 	if result, err = q.signOrFind(ctx); err != nil {
@@ -181,7 +182,7 @@ func (q *indexRequest) sign(ctx context.Context, decide func(*filesDatabase) (*b
 	if status == nil {
 		return q.resultOfRefusal(ctx, err), err
 	}
-	result := q.result(ctx, status.Verdict)
+	result := q.result(ctx, verdict.Parse(status.Verdict))
 	if err != nil {
 		return result, err
 	}

@@ -151,37 +151,6 @@ func isGone(download string) bool {
 	return strings.HasSuffix(download, ": HTTP status 404") || strings.HasSuffix(download, ": HTTP status 410")
 }
 
-// UndecidedPackage returns the package's path from a line of a signer's verdict on an index, if the line
-// says that no decision names the package. The lines of a verdict have no codes in any version.
-func UndecidedPackage(line string) (path string, ok bool) {
-	path, _, ok = strings.Cut(line, ": no decision in the log names it")
-	return path, ok
-}
-
-// PackageWithOtherRelations is [UndecidedPackage] for a line that says that the index and the package
-// have different relations. It also returns what follows these words in the line.
-func PackageWithOtherRelations(line string) (path, rest string, ok bool) {
-	return strings.Cut(line, ": its relations in the index differ from those in the package")
-}
-
-// WithdrawnPackage is [UndecidedPackage] for a line that says that the package is withdrawn.
-func WithdrawnPackage(line string) (path string, ok bool) {
-	path, _, ok = strings.Cut(line, ": it was withdrawn by ")
-	return path, ok
-}
-
-// olderPackage matches a line of a verdict about a lower version, or about a version that was replaced.
-var olderPackage = regexp.MustCompile(`^(.*?): (?:its version \S+ is lower than |it was listed before and another version replaced it)`)
-
-// OlderPackage is [UndecidedPackage] for a line that says that the index may not go back to the package's version.
-func OlderPackage(line string) (path string, ok bool) {
-	m := olderPackage.FindStringSubmatch(line)
-	if m == nil {
-		return "", false
-	}
-	return m[1], true
-}
-
 // moved matches the beginning of the file that blocks an installation after its move. The file holds
 // only a sentence in all versions.
 var moved = regexp.MustCompile(`^this installation has moved \(ticket ([^)]*)\)`)

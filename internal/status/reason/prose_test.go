@@ -6,7 +6,6 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/status/backlog"
@@ -86,26 +85,6 @@ func TestAPausedRequestHasItsCodeAndTheSentenceThatReleasedProgramsCompare(t *te
 	}
 	if got := r.Reason(); got != paused {
 		t.Errorf("the reason is %q", got)
-	}
-}
-
-func TestTheLinesOfAVerdictNameTheirPackages(t *testing.T) {
-	t.Parallel()
-	const (
-		undecided = "pool/a.deb: no decision in the log names it; submit its source"
-		relations = "pool/b.deb: its relations in the index differ from those in the package; write its entry"
-	)
-	if path, ok := reason.UndecidedPackage(undecided); !ok || path != "pool/a.deb" {
-		t.Errorf("the undecided package is %q, %v", path, ok)
-	}
-	if _, ok := reason.UndecidedPackage(relations); ok {
-		t.Error("a package with other relations counts as undecided")
-	}
-	if path, rest, _ := reason.PackageWithOtherRelations(relations); path+rest != "pool/b.deb; write its entry" {
-		t.Errorf("the package with other relations is %q, followed by %q", path, rest)
-	}
-	if _, _, ok := reason.PackageWithOtherRelations("pool/b.deb: " + coverage.OtherRelations); !ok {
-		t.Error("the signer's present words are not recognised")
 	}
 }
 

@@ -4,31 +4,28 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/coverage"
-	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
 // Packages are the packages of an index whose quorum needed a stolen key, by their paths. No index may
 // list them, whatever its rule, and even if they are exempt.
 type Packages map[string]Cause
 
-// RefuseIn returns a verdict that also refuses the packages. The verdict may already refuse some of them.
-func (stolen Packages) RefuseIn(v bus.IndexVerdict) bus.IndexVerdict {
+// RefuseIn adds the packages to the refusals of v. It counts no package twice that v refuses already.
+func (stolen Packages) RefuseIn(v *verdict.Verdict) {
 	for _, path := range slices.Sorted(maps.Keys(stolen)) {
-		isAbout := func(line string) bool { return strings.HasPrefix(line, path+": ") }
-		problem := attest.CleanReason(path + ": " + stolen[path].Refusal())
-		if i := slices.IndexFunc(v.Problems, isAbout); i >= 0 {
+		problem := verdict.NewProblem(path, stolen[path].Refusal())
+		if i := v.Problems.Index(path); i >= 0 {
 			v.Problems[i] = problem // the other reason may advise an exemption, which would not help
 			continue
 		}
 		if len(v.Problems) >= coverage.MaxProblems {
 			continue // the verdict may count this package already, without naming it
 		}
-		if slices.ContainsFunc(v.Uncovered, isAbout) {
-			v.Uncovered = slices.DeleteFunc(v.Uncovered, isAbout)
+		if i := v.Uncovered.Index(path); i >= 0 {
+			v.Uncovered = slices.Delete(v.Uncovered, i, i+1)
 		} else {
 			v.Covered = max(0, v.Covered-1)
 		}
@@ -37,7 +34,6 @@ func (stolen Packages) RefuseIn(v bus.IndexVerdict) bus.IndexVerdict {
 	}
 	v.Refused = min(max(v.Refused, len(stolen)), v.Packages)
 	v.Covered = min(v.Covered, v.Packages-v.Refused)
-	return v
 }
 
 // CheckDecided refuses a decided index that lists any of the packages.

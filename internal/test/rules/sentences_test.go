@@ -19,7 +19,8 @@ import (
 
 // sentenceReaders lists the only files that may search the text of an error or a reason, and says why.
 var sentenceReaders = map[string]string{
-	"internal/status/reason/prose.go": "released versions send and store sentences without codes",
+	"internal/status/reason/prose.go":    "released versions send and store sentences without codes",
+	"internal/status/verdict/problem.go": "a verdict on an index has no codes on the bus",
 
 	"cmd/internal/console/usage.go":  "the errors of cobra have no types",
 	"cmd/reprosign-pkcs11/module.go": "the PKCS#11 library has the name of a code only in its error's text",
