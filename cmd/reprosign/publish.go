@@ -56,7 +56,8 @@ clients may use requires --yes. If DIR has the apt index of another tool, the co
 index without a change for its clients.
 
 --remove removes one package file from the index and deletes it. Use it for packages that were withdrawn: as long as
-the index lists a withdrawn package, the command fails, even if you add nothing.
+the index lists a withdrawn package, the command fails, even if you add nothing. If you remove a deb, and the same
+release stays listed as an rpm, or the reverse, a warning gives the command that removes it there too.
 
 If no package has changed, the index is usually left as it is. It is signed again if half of its validity has
 passed, if the policy sets a different validity or different certificates, or if its evidence would not verify with

@@ -49,6 +49,8 @@ type Publication struct {
 
 	reviewed attest.Digest // the request of the last signed index that [reviewRestores] has seen
 
+	addedPackages map[string]bool // the names of the packages that the earlier rounds of a run have added
+
 	// These are set if Add has rpm packages that this program has signed, or only some of the named files.
 	given        []string          // Add as the person has named it
 	originals    map[string]string // the named file for each signed copy
@@ -95,6 +97,8 @@ func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*Ind
 	if err != nil {
 		return err
 	}
+	removals := watchRemovals(runs)
+	defer removals.warnOfCounterparts() // One index may change although the other is refused.
 	scratch := &scratchDirectory{}
 	defer scratch.remove()
 	// No index changes before all packages are known to be readable.

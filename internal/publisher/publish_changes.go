@@ -43,9 +43,7 @@ func (run *publishRun) recordChanges(awaitDifference func() (offer.Difference, e
 	if run.request.IsRollback {
 		return
 	}
-	for _, r := range difference.Outranked() {
-		run.warnOfOutranked(r.New.FileName, r.Other.Name, r.Other.Version)
-	}
+	run.reviewOutranked(difference)
 	for _, r := range difference.SameVersions() {
 		run.Progress.Warnf("%s replaces %s, which has the same version but other content; machines that have %s %s may never get the new file, so build it with a higher version",
 			r.New.FileName, r.Other.FileName, r.Other.Name, r.Other.Version)

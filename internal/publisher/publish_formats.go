@@ -92,6 +92,7 @@ func (c *Client) newRun(p Publication, t IndexTarget) (*publishRun, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.addedPackages = map[string]bool{}
 	p.Add = packagesFor(format, p.Add)
 	p.Remove = packagesFor(format, p.Remove)
 	if !p.IsRollback {

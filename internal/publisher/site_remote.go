@@ -119,7 +119,12 @@ func (c *Client) publishOnRemote(ctx context.Context, p Publication, report func
 		if err := s.UploadPackages(ctx); err != nil {
 			return err
 		}
-		return s.signAndUpload(ctx, runs, report)
+		removals := watchRemovals(runs)
+		if err := s.signAndUpload(ctx, runs, report); err != nil {
+			return err
+		}
+		removals.warnOfCounterparts()
+		return nil
 	})
 }
 

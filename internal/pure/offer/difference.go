@@ -95,18 +95,28 @@ func (r *record) lists(f File) bool {
 type Rival struct{ New, Other File }
 
 // Outranked returns the new files that no machine chooses, because the index already had a higher version.
-// It leaves out a file below a higher version that is new too: that publisher lists older versions on purpose.
+// It leaves out a file that enters with another version of its package: that publisher lists older versions on purpose.
 func (d Difference) Outranked() []Rival {
 	var rivals []Rival
 	for _, s := range d.entered() {
 		// A file for all architectures that loses in its own slot loses in every slot.
 		chosen := d.after.offerIn(Slot{s.Name, s.Component, s.Architecture})
-		if d.before.lists(chosen.File) {
+		if d.before.lists(chosen.File) && !d.entersWithOtherVersion(s) {
 			rivals = append(rivals, Rival{s.File, chosen.File})
 		}
 	}
 	return rivals
 }
+
+// entersWithOtherVersion reports whether another version of the package of s is new for some of its machines.
+func (d Difference) entersWithOtherVersion(s Span) bool {
+	return slices.ContainsFunc(d.after.byPackage[s.Name], func(other Span) bool {
+		return !d.before.lists(other.File) && other.Version != s.Version && d.after.Format.ShareClients(s.Architecture, other.Architecture)
+	})
+}
+
+// Added returns the files that only the later index lists.
+func (d Difference) Added() []File { return filesOf(d.entered()) }
 
 // SameVersions returns the new files that take the place of another file with an equal version.
 func (d Difference) SameVersions() []Rival {

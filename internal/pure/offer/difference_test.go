@@ -79,6 +79,8 @@ func TestNewFilesThatMachinesDoNotInstallAreFound(t *testing.T) {
 		{before: "a_1_all", after: "a_1_all a_2_all a_3_all"},
 		{before: "a_2_amd64", after: "a_2_amd64 a_1_all"},
 		{before: "a_1_amd64", after: "a_1_arm64"},
+		{before: "a_3_all", after: "a_1_all a_2_amd64 a_3_all"},
+		{before: "a_3_amd64", after: "a_1_amd64 a_2_arm64 a_3_amd64", outranking: "a_3_amd64"},
 		{before: "a_2_all", after: "a_2_all a_1_amd64", outranking: "a_2_all"},
 		{before: "a_1:1_all", after: "a_1:1_all a_2_all a_2_all", outranking: "a_1:1_all"},
 		{before: "a_1.0_amd64", after: "a_1.00_all", replaced: "a_1.0_amd64"},

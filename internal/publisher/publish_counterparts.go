@@ -1,0 +1,122 @@
+package publisher
+
+import (
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/repository"
+)
+
+// A repository can serve one release both as debs and as rpms. --remove takes out only the files that it
+// names, so the publisher is told of their counterparts in the other index.
+//
+// The code in this file only gives advice. It ignores an index that it cannot read, because the run for
+// that index reports the error.
+
+// removals has the entries that the runs of a publication are to remove.
+type removals struct {
+	runs  []*publishRun
+	named map[attest.Digest]bool
+	byRun map[*publishRun][]repoindex.Entry
+}
+
+// watchRemovals finds the served entries that the runs name in Remove. Call it before the runs publish.
+func watchRemovals(runs []*publishRun) removals {
+	r := removals{runs: runs, named: map[attest.Digest]bool{}, byRun: map[*publishRun][]repoindex.Entry{}}
+	for _, run := range runs {
+		r.byRun[run] = run.findEntriesToRemove()
+		for _, e := range r.byRun[run] {
+			r.named[e.SHA256] = true
+		}
+	}
+	return r
+}
+
+func (run *publishRun) findEntriesToRemove() []repoindex.Entry {
+	p := run.request
+	if len(p.Remove) == 0 || p.IsRollback { // A rollback has its own plan for each index.
+		return nil
+	}
+	isNamed := map[string]bool{}
+	for _, file := range p.Remove {
+		isNamed[filepath.Base(file)] = true
+		if read, err := run.target.ReadPackage(file); err == nil { // The repository may have renamed the file.
+			isNamed[path.Base(read.Entry.File)] = true
+		}
+	}
+	served, _ := run.target.readServed(p.Dir)
+	return slices.DeleteFunc(served, func(e repoindex.Entry) bool { return !isNamed[path.Base(e.File)] })
+}
+
+// warnOfCounterparts names the counterparts of the entries that have left, with the command that removes them.
+func (r removals) warnOfCounterparts() {
+	for _, run := range r.runs {
+		if len(r.byRun[run]) == 0 {
+			continue
+		}
+		p := run.request
+		remaining, _ := run.target.readServed(p.Dir)
+		for _, other := range targetsOf(&run.Policy.Policy, "").filter(run.target.CanShareDirectoryWith) {
+			if !other.isIn(p.Dir) {
+				continue
+			}
+			candidates, _ := other.readServed(p.Dir)
+			candidates = slices.DeleteFunc(candidates, func(e repoindex.Entry) bool { return r.named[e.SHA256] })
+			if files := findCounterparts(r.byRun[run], remaining, candidates); len(files) > 0 {
+				command := run.publishCommand(Publication{Dir: p.Dir, Remote: p.Remote, Name: other.Name(), Remove: files})
+				run.Progress.Warnf("%v still lists %s of the same release; to remove that too, run `%s`", other.Name(), words.Count(len(files), "file"), command)
+			}
+		}
+	}
+}
+
+// findCounterparts returns the sorted file names of the candidates that correspond to a removed entry. While
+// a part of the entry's release remains, that is the same package for the same machines. Otherwise it is the
+// whole release, because debs and rpms may divide a release in different ways. It leaves out a candidate whose
+// own counterpart remains.
+func findCounterparts(removed, remaining, candidates []repoindex.Entry) []string {
+	var files []string
+	for _, e := range removed {
+		if slices.ContainsFunc(remaining, func(other repoindex.Entry) bool { return other.SHA256 == e.SHA256 }) {
+			continue // The removal has failed.
+		}
+		isPartial := slices.ContainsFunc(remaining, func(other repoindex.Entry) bool { return isSameRelease(e, other) })
+		for _, c := range candidates {
+			if !isSameRelease(e, c) || isPartial && !isSamePackage(e, c) {
+				continue
+			}
+			isPaired := slices.ContainsFunc(remaining, func(other repoindex.Entry) bool { return isSamePackage(c, other) && isSameRelease(c, other) })
+			if !isPaired {
+				files = append(files, path.Base(c.File))
+			}
+		}
+	}
+	slices.Sort(files)
+	return slices.Compact(files)
+}
+
+// isSameRelease reports whether two entries name the same version of a source or of a package. The formats spell
+// it in their own ways: 1:2.0 for apt can be 2.0-1.el9 for dnf.
+func isSameRelease(a, b repoindex.Entry) bool {
+	if a.Source != b.Source && a.Name != b.Name {
+		return false
+	}
+	_, versionA, revisionA := packaging.SplitVersion(a.SourceVersion)
+	_, versionB, revisionB := packaging.SplitVersion(b.SourceVersion)
+	numberA, _, _ := strings.Cut(revisionA, ".")
+	numberB, _, _ := strings.Cut(revisionB, ".")
+	return versionA == versionB && (numberA == numberB || numberA == "" || numberB == "")
+}
+
+// isSamePackage reports whether two entries have the same name, and are for the same machines.
+func isSamePackage(a, b repoindex.Entry) bool {
+	machines := func(e repoindex.Entry) string { return repository.ClientsArchitecture(policy.IndexApt, e.Architecture) }
+	return a.Name == b.Name && machines(a) == machines(b)
+}
