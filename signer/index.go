@@ -191,7 +191,7 @@ func decidedIndexOf(v ledger.View, d attest.IndexDecision) (*decidedIndex, error
 func (c *indexCase) evaluate(v ledger.View, requested *repository, earlier earlierIndexes) coverage.Result {
 	q := coverage.Question{
 		Suite: c.suite.Name, Index: c.rules, Publisher: c.request.Publisher,
-		At: c.at, Previous: c.previous, MayStay: earlier.signed.listing,
+		At: c.at, Previous: c.previous, MayStay: earlier.signed.listing, RefuseFallbacks: true,
 	}
 	result := coverage.Judge(stop.History{Follower: v.Follower}, q, requested.listing, earlier.decided.listing)
 	return c.refuseRevoked(result, requested)

@@ -23,6 +23,10 @@ type Question struct {
 	// Skipped says that indexes with the same files were signed after MayStay, which the caller has
 	// not read. They may have changed relations, so these are compared only with votes.
 	Skipped bool
+	// RefuseFallbacks also refuses a file that machines would install in place of a higher version for
+	// another architecture, as an x86_64 machine installs an rpm for i686. It changes nothing else in the
+	// result. Set it only before an index is signed: an honest signer may have decided a logged index without it.
+	RefuseFallbacks bool
 }
 
 // Problem is a package that has no decision in the log, or that may not be listed.
@@ -119,6 +123,10 @@ func (e *evaluation) judge(p, earlier *listed, r rank) {
 	ofFile := e.exemptionOfFile(p)
 	if why := e.refusalOfVersion(p, earlier, r, ofFile); why != "" {
 		e.refuse(p, why)
+		return
+	}
+	if r.fallback != "" && !ofFile.lasts {
+		e.refuse(p, r.fallback)
 		return
 	}
 	why, hasOtherSHA512 := e.findDecision(p)

@@ -43,10 +43,12 @@ type floors struct {
 	withdrawnByAnybody map[attest.Key]bool
 	withdrawnByAdmins  map[attest.Key]bool
 	inDoubt            map[string]bool // the packages about which a stolen admin key has signed something
+	dropsLastOffer     bool            // see [floors.dropsWithdrawn]
 }
 
 func (e *evaluation) newFloors() *floors {
 	f := &floors{evaluation: e, withdrawnByAnybody: map[attest.Key]bool{}, withdrawnByAdmins: e.log.WithdrawnByAdmins(), inDoubt: map[string]bool{}}
+	f.dropsLastOffer = e.q.Index.KeepExempted
 	for file := range e.withdrawn {
 		f.withdrawnByAnybody[attest.KeyOf(file)] = true
 	}
@@ -64,11 +66,11 @@ func (e *evaluation) newFloors() *floors {
 }
 
 // dropsWithdrawn reports whether the files that an admin has withdrawn no longer count among the last
-// files that clients were offered. Without keep_exempted, one admin can take clients back only to a
-// version that was offered beside the withdrawn version.
+// files that clients were offered. Without dropsLastOffer, which keep_exempted sets, one admin can take
+// clients back only to a version that was offered beside the withdrawn version.
 func (f *floors) dropsWithdrawn(last []attest.Key) bool {
 	isNotWithdrawn := func(file attest.Key) bool { return !f.withdrawnByAdmins[file] }
-	return f.q.Index.KeepExempted || slices.ContainsFunc(last, isNotWithdrawn)
+	return f.dropsLastOffer || slices.ContainsFunc(last, isNotWithdrawn)
 }
 
 // packageFloors finds the floors of one package.

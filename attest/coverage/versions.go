@@ -19,6 +19,8 @@ type rank struct {
 	isPermitted bool
 	// downgrade says why clients may not be given the file as the newest version, "" if they may.
 	downgrade string
+	// fallback says why machines may not be given the file in place of another architecture, "" if they may.
+	fallback string
 	// displaces are the files of the last signed index that are higher than this file, and give way to it.
 	displaces []*listed
 	// uncovers is a file that clients would choose if this file took the place of a higher version.
@@ -38,6 +40,9 @@ func (e *evaluation) compareVersions(now *Listing) map[*listed]rank {
 	ranks := map[*listed]rank{}
 	for name, offered := range now.offersOf(names) {
 		e.rankPackage(offered, floors.of(name, signed[name], offered), ranks)
+		if e.q.RefuseFallbacks && e.format.ArchitectureFamily != nil {
+			floors.rankFallbacks(name, signed[name], offered, ranks)
+		}
 	}
 	return ranks
 }

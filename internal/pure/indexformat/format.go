@@ -71,6 +71,9 @@ type Format struct {
 	ClientsVerifyPackages bool
 	// AnyArchitecture is the architecture of packages that run on all machines.
 	AnyArchitecture string
+	// ArchitectureFamily returns the architectures between which some client chooses, including the given
+	// architecture, with the most preferred first. It is nil if each client accepts only its own architecture.
+	ArchitectureFamily func(architecture string) []string
 	// CompareVersions orders versions of packages as clients do.
 	CompareVersions func(a, b string) int
 	// DowngradeCommands returns a command for each client, with which users go back to some versions of their

@@ -13,12 +13,13 @@ import (
 )
 
 // missingParts returns the members that a format must have and does not. Booleans have a
-// strict default, and FilePrefix and Backend may be empty.
+// strict default, and FilePrefix, Backend and ArchitectureFamily may be empty.
 func missingParts(f *Format) []string {
 	var missing []string
 	collect := func(part any) {
 		for field, value := range reflect.ValueOf(part).Fields() {
-			if value.IsZero() && value.Kind() != reflect.Bool && field.Name != "FilePrefix" && field.Name != "Backend" {
+			isOptional := slices.Contains([]string{"FilePrefix", "Backend", "ArchitectureFamily"}, field.Name)
+			if value.IsZero() && value.Kind() != reflect.Bool && !isOptional {
 				missing = append(missing, field.Name)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 // rpm is repomd.xml with the lists of packages that it names. Its revision is its date. Clients ignore that
@@ -31,6 +32,7 @@ var rpm = Format{
 	PackageEnding:         ".rpm",
 	ClientsVerifyPackages: true,
 	AnyArchitecture:       "noarch",
+	ArchitectureFamily:    rpmname.Family,
 	CompareVersions:       packaging.CompareRPMVersions,
 	DowngradeCommands: func(names, versions string) []string {
 		return []string{"dnf --refresh distro-sync " + names, "zypper refresh && zypper install --oldpackage " + versions}

@@ -57,10 +57,14 @@ func (c *choice) isUncoveredBelowFloor(s Span, leaving, after []Span) bool {
 		return true
 	}
 	return slices.ContainsFunc(c.signed.byPackage[s.Name], func(other Span) bool {
-		isDropped := c.isBad[other.SHA256] || c.Withdrawn[other.SHA256] == WithdrawnByAdmin
 		hasLeft := !other.IsListed() || slices.Contains(leaving, other)
-		return isHigher(other) && hasLeft && !isDropped
+		return isHigher(other) && hasLeft && !c.isDropped(other)
 	})
+}
+
+// isDropped reports whether an admin's withdrawal will have taken a file out of the signer's floor.
+func (c *choice) isDropped(s Span) bool {
+	return c.isBad[s.SHA256] || c.Withdrawn[s.SHA256] == WithdrawnByAdmin
 }
 
 // Permission returns the lists of the statement with which the admins permit some files of a plan. The

@@ -17,6 +17,9 @@ type Plan struct {
 	Offers    []Change // of all slots that the rollback concerns, even if nothing changes there
 	// Permitted are the files that the index may offer only with the admins' permission; see [History.Permission].
 	Permitted []File
+	// Fallbacks are the files that the signer may refuse until the bad releases are withdrawn, because
+	// machines of another architecture would install them.
+	Fallbacks []File
 
 	Reasons  []Reason // why the target is not simply the version before the bad version
 	Partings []Parting
@@ -68,6 +71,7 @@ func (c *choice) plan() *Plan {
 		Offers:     c.compareOffers(slices.Concat(leaving, returning), after),
 		Unrecorded: filter(sortedSlots(c.unrecorded), func(slot Slot) bool { return c.unrecorded[slot] }),
 		Permitted:  filesOf(c.findPermitted(returning, after)),
+		Fallbacks:  filesOf(c.findFallbacks(after)),
 		Lacking:    c.lacking,
 		after:      after,
 	}

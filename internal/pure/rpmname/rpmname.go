@@ -1,4 +1,4 @@
-// Package rpmname says under which name and path an index for dnf and zypper lists a package
+// Package rpmname says under which name, architecture and path an index for dnf and zypper lists a package
 // (docs/spec/rpm-index.md). It is apart from package rpmindex, so that readers of the log link no parser.
 package rpmname
 

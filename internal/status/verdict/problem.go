@@ -19,6 +19,7 @@ const (
 	OtherRelations             // the entry has other relations than the package
 	Withdrawn                  // the package's release is withdrawn
 	Older                      // the index may not go back to the package's version
+	Fallback                   // machines would install the package in place of a higher version for another architecture
 )
 
 // beginnings recognizes each kind by the first words of its reason. Released signers send these words, so a
@@ -28,6 +29,7 @@ var beginnings = map[Kind]*regexp.Regexp{
 	OtherRelations: regexp.MustCompile(`^its relations in the index differ from those in the package`),
 	Withdrawn:      regexp.MustCompile(`^it was withdrawn by `),
 	Older:          regexp.MustCompile(`^(its version \S+ is lower than |it was listed before and another version replaced it)`),
+	Fallback:       regexp.MustCompile(`^machines would fall back to it from `),
 }
 
 // Problem says why a package is refused, or why no decision covers it.

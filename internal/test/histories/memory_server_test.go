@@ -178,6 +178,7 @@ func (m *memoryServer) sign(x *memoryIndex, entries []entry) outcome {
 	}
 	previous, _ := m.log.Newest(suite, x.name)
 	question := coverage.Question{Suite: suite, Index: rules, Publisher: m.Publisher.Name(), At: m.now, Previous: previous.Statement}
+	question.RefuseFallbacks = true
 	result := coverage.Judge(m.log, question, listing, x.signed)
 	if result.Refused > 0 {
 		return outcome{failure.Refused, fmt.Sprint(result.Problems)}

@@ -1,0 +1,63 @@
+//go:build e2e
+
+package repositories_test
+
+import (
+	"testing"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/test/harness"
+)
+
+// releaseFor has an rpm of hello signed for each architecture, and leaves the files in a directory named
+// after the version.
+func (v *mixedVendor) releaseFor(version string, architectures ...string) {
+	v.t.Helper()
+	r := harness.PackageRelease{Source: "hello", Version: version}
+	for _, architecture := range architectures {
+		p := rpmtest.Package{Name: "hello", Version: version, Architecture: architecture, Files: map[string]string{"/usr/share/hello-data.version": version}}
+		name := version + "/" + p.FileName()
+		v.Write(v.t, name, string(rpmtest.Pack(p)))
+		r.Files = append(r.Files, v.in(name))
+	}
+	v.AwaitState(v.t, v.RebuildPackages(v.t, r), coordinator.Signed)
+}
+
+func TestE2EAPublisherAloneCannotTakeDnfToAnOldBuildForI686(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	v.releaseFor("5.0", "i686", "x86_64")
+	v.releaseFor("6.0", "x86_64")
+	v.shell(failure.OK, "reprosign publish www 5.0/* 6.0/* --keep all")
+	const remove = "reprosign publish www --remove hello-5.0-1.x86_64.rpm --remove hello-6.0-1.x86_64.rpm"
+	v.shell(failure.Refused, remove, "hello-5.0-1.i686.rpm: machines would fall back to it from version 6.0-1 for x86_64", "remove the package's files for i686 too")
+	v.wantFromDnf("6.0")
+	v.shell(failure.OK, remove+" --remove hello-5.0-1.i686.rpm")
+	v.shell(failure.Refused, "reprosign publish www 5.0/*.i686.rpm", "machines would fall back to it")
+}
+
+func TestE2ETheFirstReleaseForX8664CanBeRolledBackBesideABuildForI686(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	v.releaseFor("5.0", "i686")
+	v.releaseFor("6.0", "x86_64")
+	v.shell(failure.OK, "reprosign publish www 5.0/* && reprosign publish www 6.0/*")
+	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins)
+	v.wantFromDnf("5.0")
+}
+
+func TestE2EARollbackWithdrawsNothingIfItWouldUncoverAnOlderBuildForI686(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	v.releaseFor("4.0", "i686")
+	v.releaseFor("5.0", "x86_64")
+	v.releaseFor("6.0", "x86_64")
+	v.shell(failure.OK, "reprosign publish www 4.0/* 5.0/* 6.0/* --keep all && reprosign publish www --remove hello-5.0-1.x86_64.rpm")
+	v.shell(failure.Refused, "reprosign rollback hello --dir www"+bothAdmins, "hello-4.0-1.i686.rpm: machines would fall back to it")
+	v.shell(failure.OK, "reprosign index check www/repodata/repomd.xml")
+	v.shell(failure.OK, "reprosign rollback 5.0/hello-5.0-1.x86_64.rpm --dir www"+bothAdmins)
+	v.wantFromDnf("5.0")
+}
