@@ -18,7 +18,7 @@ func (r *rollback) warnOfInstalled() {
 			for _, f := range x.findHigherFiles(c) {
 				if release := x.facts.ReleaseOf(f); !slices.Contains(releases, release) {
 					releases = append(releases, release)
-					versions = appendNew(versions, words.Plain(f.SourceVersion))
+					versions = appendNew(versions, x.describeVersion(f))
 				}
 			}
 		}
@@ -72,7 +72,9 @@ func (x *indexRollback) findUsersArchitectures() []string {
 		}
 	}
 	isForAll := func(f offer.File) bool { return f.Architecture == x.format.AnyArchitecture }
-	if len(architectures) == 1 || slices.ContainsFunc(x.plan.Releases, isForAll) {
+	// The file that stands for a release may be its keyring package, if no package has the project's name.
+	hasMoreThanKeyring := slices.ContainsFunc(x.plan.Bad, func(f offer.File) bool { return isForAll(f) && !isKeyring(f.Name) })
+	if len(architectures) == 1 || hasMoreThanKeyring && slices.ContainsFunc(x.plan.Releases, isForAll) {
 		return architectures
 	}
 	return slices.DeleteFunc(architectures, func(architecture string) bool { return architecture == x.format.AnyArchitecture })
@@ -86,7 +88,7 @@ func (r *rollback) adviseOnPackagesWithoutEarlierVersion() {
 		for _, c := range x.findStuck() {
 			switch {
 			case c.After != nil:
-			case strings.HasSuffix(c.Package, "-keyring"):
+			case isKeyring(c.Package):
 				keyrings = appendNew(keyrings, words.Plain(c.Package))
 			default:
 				others = appendNew(others, x.describeSlots(c.Slot))
@@ -100,6 +102,8 @@ func (r *rollback) adviseOnPackagesWithoutEarlierVersion() {
 		r.Warn("%s has no earlier version, so the installation page's lines fail if they install it; release a new version soon, and let its users keep it", name)
 	}
 }
+
+func isKeyring(name string) bool { return strings.HasSuffix(name, "-keyring") }
 
 // downgradeCommands takes NAME=VERSION for each package.
 func (x *indexRollback) downgradeCommands(versions []string) []string {
@@ -140,6 +144,8 @@ func (x *indexRollback) mayBeInstalled(f offer.File) bool {
 }
 
 // findDowngrades returns NAME=VERSION for each package that the machines of an architecture must downgrade.
+// That includes a keyring package: it keeps its newer keys, and would otherwise miss the keys of a later
+// release whose version is below the bad version.
 func (x *indexRollback) findDowngrades(stuck []offer.Change, architecture string) []string {
 	var versions []string
 	for _, c := range stuck {

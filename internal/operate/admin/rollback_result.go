@@ -72,14 +72,12 @@ func (r *rollback) hintGoingFurther() {
 	for _, x := range r.indexes {
 		offered := offersAfter(x.plan.Offers)
 		for _, source := range x.sourcesOf(offered) {
-			newest := slices.MaxFunc(x.ofSource(source, offered), func(a, b offer.File) int {
-				return x.format.CompareVersions(a.SourceVersion, b.SourceVersion)
-			})
+			newest := slices.MaxFunc(x.ofSource(source, offered), x.facts.CompareSources)
 			if release := x.facts.ReleaseOf(newest); !slices.Contains(hinted, release) {
 				hinted = append(hinted, release)
 				// The person's --reason is about another release.
 				command := slices.Concat([]string{"rollback", argumentFor(newest)}, r.Index.Flags(), r.placeFlags(), keyFlags(r.Keys))
-				r.Hint("if %s is bad too, run `%s`", words.Plain(newest.SourceVersion), r.Invocation.Here(command...))
+				r.Hint("if %s is bad too, run `%s`", x.describeVersion(newest), r.Invocation.Here(command...))
 			}
 		}
 	}

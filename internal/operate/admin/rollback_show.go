@@ -195,11 +195,16 @@ func (x *indexRollback) ofSource(source string, files []offer.File) []offer.File
 	return slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool { return x.facts.ReleaseOf(f).Source != source })
 }
 
+// describeVersion names the version of the release of f, as the clients of the index spell it.
+func (x *indexRollback) describeVersion(f offer.File) string {
+	return words.Plain(x.facts.SourceVersionOf(f))
+}
+
 // describeVersions names the versions that a source has among some files. It returns "" if there are none.
 func (x *indexRollback) describeVersions(source string, files []offer.File) string {
 	var versions []string
 	for _, f := range x.ofSource(source, files) {
-		versions = appendNew(versions, words.Plain(f.SourceVersion))
+		versions = appendNew(versions, x.describeVersion(f))
 	}
 	return strings.Join(versions, " and ")
 }

@@ -76,7 +76,7 @@ func (c *choice) catchUp(leader *choice, bad File) {
 func (c *choice) isAtOrAbove(leader *choice, target Span) bool {
 	own := c.findTargetOf(target.File)
 	return own != nil && slices.ContainsFunc(leader.releaseOf(own.File), func(s Span) bool {
-		return leader.Format.CompareVersions(s.SourceVersion, target.SourceVersion) >= 0
+		return leader.CompareSources(s.File, target.File) >= 0
 	})
 }
 
@@ -95,7 +95,7 @@ func (c *choice) findTargetOf(f File) *Span {
 	if len(offers) == 0 || !all(offers, func(s Span) bool { return s.Component == offers[0].Component }) {
 		return nil
 	}
-	return new(slices.MaxFunc(offers, func(a, b Span) int { return c.Format.CompareVersions(a.SourceVersion, b.SourceVersion) }))
+	return new(slices.MaxFunc(offers, func(a, b Span) int { return c.CompareSources(a.File, b.File) }))
 }
 
 // findFollowers returns the files with which this index can offer the release of f, which is a file of another

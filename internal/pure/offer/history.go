@@ -10,6 +10,8 @@
 package offer
 
 import (
+	"strings"
+
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
@@ -57,6 +59,32 @@ func (h *History) ReleaseOf(f File) Release {
 		return release
 	}
 	return Release{Source: f.Source, Version: f.SourceVersion}
+}
+
+// SourceVersionOf returns the version of f's source, with the epoch that its packages have. The entry of an
+// rpm names its source without an epoch. If the packages differ, the package with the source's name decides,
+// or else the highest epoch.
+func (h *History) SourceVersionOf(f File) string {
+	version := f.SourceVersion
+	for _, s := range h.Spans {
+		_, withoutEpoch, _ := strings.Cut(s.Version, ":")
+		hasSourceVersion := s.Version == f.SourceVersion || withoutEpoch == f.SourceVersion
+		if s.Source != f.Source || s.SourceVersion != f.SourceVersion || !hasSourceVersion {
+			continue
+		}
+		if s.Name == s.Source {
+			return s.Version
+		}
+		if h.Format.CompareVersions(s.Version, version) > 0 {
+			version = s.Version
+		}
+	}
+	return version
+}
+
+// CompareSources orders two files by the versions of their sources, with their epochs.
+func (h *History) CompareSources(a, b File) int {
+	return h.Format.CompareVersions(h.SourceVersionOf(a), h.SourceVersionOf(b))
 }
 
 func (h *History) compare(a, b File) int { return h.Format.CompareVersions(a.Version, b.Version) }

@@ -7,7 +7,7 @@ import (
 
 // A Reason explains why a rollback skips or chooses a version.
 type Reason struct {
-	Source, Version string // the version is that of the entries' source, as the index spells it
+	Source, Version string // the version is from [History.SourceVersionOf]
 	Cause           Cause
 }
 
@@ -33,7 +33,7 @@ const (
 func (c *choice) findReasons(changes []Change) []Reason {
 	var reasons []Reason
 	add := func(f File, cause Cause) {
-		reason := Reason{Source: c.ReleaseOf(f).Source, Version: f.SourceVersion, Cause: cause}
+		reason := Reason{Source: c.ReleaseOf(f).Source, Version: c.SourceVersionOf(f), Cause: cause}
 		if cause != "" && !slices.Contains(reasons, reason) {
 			reasons = append(reasons, reason)
 		}
