@@ -207,14 +207,24 @@ func (w *watch) expiries(ctx context.Context) {
 // certificateEnd returns when a certificate of the policy expires, if it is
 // served: it says so about itself, and its fingerprint is in the policy.
 func (w *watch) certificateEnd(ctx context.Context, fingerprint string) (until attest.Time, ends bool, err error) {
-	data, err := w.Source.Get(ctx, "certificates/"+fingerprint+".asc", maxCertificateFile)
+	c, err := w.downloadCertificate(ctx, fingerprint)
 	if err != nil {
 		return 0, false, err
 	}
+	end, ends := c.Expires()
+	return attest.At(end), ends, nil
+}
+
+// downloadCertificate returns the certificate that the log's server has for a signing key. The fingerprint
+// proves the key, but the server may have an outdated expiry date.
+func (w *watch) downloadCertificate(ctx context.Context, fingerprint string) (*openpgp.Certificate, error) {
+	data, err := w.Source.Get(ctx, "certificates/"+fingerprint+".asc", maxCertificateFile)
+	if err != nil {
+		return nil, err
+	}
 	c, err := openpgp.ParsePublishedKey(data, fingerprint)
 	if err != nil {
-		return 0, false, fmt.Errorf("certificate %s: another one is served: %w", fingerprint, err)
+		return nil, fmt.Errorf("certificate %s: another one is served: %w", fingerprint, err)
 	}
-	end, ends := c.Certificate().Expires()
-	return attest.At(end), ends, nil
+	return c.Certificate(), nil
 }

@@ -146,7 +146,7 @@ func (w *watch) count(ctx context.Context, r Repository, newest translog.IndexSt
 	if err != nil {
 		return err
 	}
-	misstated := r.confirmEntries(ctx, listing, known)
+	misstated := w.confirmEntries(ctx, r, listing, known)
 	if misstated != nil && !errors.Is(misstated, errDiffers) {
 		return misstated
 	}
@@ -196,6 +196,9 @@ func (w *watch) recount(entry int64, rules *policy.Index, now, before *coverage.
 	d, err := fact.IndexDecision()
 	if err != nil {
 		return err
+	}
+	if file := findRevoked(then, rules, now); file != "" {
+		return fmt.Errorf("%w: %s is signed by a key that was revoked before the decision at log entry %d", errDiffers, file, entry)
 	}
 	isBefore := w.listsAs(d.Previous, counted)
 	q := coverage.Question{Suite: d.Suite, Index: rules, At: d.Decided, Previous: d.Previous, Skipped: d.Previous != counted}

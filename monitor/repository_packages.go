@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/coverage"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 )
@@ -21,9 +22,10 @@ const packagesTime = time.Minute
 var errUnfinished = errors.New("not all packages were read yet")
 
 // confirmEntries compares the new entries of an index for dnf and zypper with their packages, as the signer
-// has done. It does not verify the signature in a package, which clients do.
-func (r Repository) confirmEntries(ctx context.Context, listing *coverage.Listing, known *reading) error {
+// has done, and verifies the signatures of reprosign in them.
+func (w *watch) confirmEntries(ctx context.Context, r Repository, listing *coverage.Listing, known *reading) error {
 	began := time.Now()
+	verifier := &packageVerifier{watch: w, certificates: map[string]*openpgp.Certificate{}}
 	for _, e := range listing.Unconfirmed(known.listing) {
 		if known.confirmed[e.Text] {
 			continue
@@ -31,7 +33,11 @@ func (r Repository) confirmEntries(ctx context.Context, listing *coverage.Listin
 		if time.Since(began) > packagesTime {
 			return errUnfinished
 		}
-		if err := r.confirmEntry(ctx, e); err != nil {
+		scanned, err := r.scanListed(ctx, e)
+		if err != nil {
+			return err
+		}
+		if err := verifier.verify(ctx, e.File, scanned); err != nil {
 			return err
 		}
 		if known.confirmed == nil {
@@ -42,20 +48,22 @@ func (r Repository) confirmEntries(ctx context.Context, listing *coverage.Listin
 	return nil
 }
 
-func (r Repository) confirmEntry(ctx context.Context, e repoindex.Entry) error {
+// scanListed downloads the package of e. The error wraps errDiffers if e misstates that package.
+func (r Repository) scanListed(ctx context.Context, e repoindex.Entry) (*rpmfile.Scanned, error) {
 	if r.Root == nil {
-		return errors.New("the monitor cannot find the packages, because the URL of the index does not end with repodata/repomd.xml")
+		return nil, errors.New("the monitor cannot find the packages, because the URL of the index does not end with repodata/repomd.xml")
 	}
 	content, err := r.Root.Get(ctx, e.File, min(e.Size, rpmfile.MaxListedSize))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// Other bytes say nothing about the signer, and clients refuse them.
 	if attest.SHA256(content) != e.Served {
-		return fmt.Errorf("%s does not have the SHA-256 that the index lists", e.File)
+		return nil, fmt.Errorf("%s does not have the SHA-256 that the index lists", e.File)
 	}
-	if _, err := rpmfile.ScanListed(e, bytes.NewReader(content)); err != nil {
-		return fmt.Errorf("%w: %s: %w", errDiffers, e.File, err)
+	scanned, err := rpmfile.ScanListed(e, bytes.NewReader(content))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", errDiffers, e.File, err)
 	}
-	return nil
+	return scanned, nil
 }

@@ -1,0 +1,91 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/coverage"
+	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/format/rpmfile"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
+)
+
+// packageVerifier verifies the signatures in rpm packages during one look at a repository.
+type packageVerifier struct {
+	*watch
+
+	certificates map[string]*openpgp.Certificate // by fingerprint; nil if the server has no usable copy
+}
+
+// verify returns an error that wraps errDiffers if the signer should have refused the signature in p, which
+// the index lists as file. After any other error, the caller tries again later.
+//
+// verify does not look for the signature in the log, because a served package outlasts a restore that has lost
+// its release.
+func (v *packageVerifier) verify(ctx context.Context, file string, p *rpmfile.Scanned) error {
+	fingerprint := p.Path.Certificate
+	if fingerprint == "" {
+		return nil // Another program has signed the package, so the rule judges it by its own digest.
+	}
+	if !v.hasSignedArtifacts(fingerprint) {
+		return fmt.Errorf("%w: %s is signed by %s, which no policy has named for artifacts", errDiffers, file, fingerprint)
+	}
+	certificate, err := v.certificate(ctx, fingerprint)
+	if err != nil || certificate == nil {
+		return err
+	}
+	err = p.VerifySignature(certificate)
+	if errors.Is(err, openpgp.ErrNotValidThen) { // The signer may hold an extended certificate.
+		v.logger.WarnContext(ctx, "signature in a package not verified", slog.String("package", file), slog.Any("reason", err))
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %s: %w", errDiffers, file, err)
+	}
+	return nil
+}
+
+// hasSignedArtifacts reports whether any policy has named a certificate for artifacts. A package keeps its
+// signature when the key is replaced.
+func (v *packageVerifier) hasSignedArtifacts(fingerprint string) bool {
+	return slices.ContainsFunc(v.auditor.follower.Policies(), func(p *policy.Version) bool {
+		suites, _ := p.Uses(fingerprint)
+		return suites > 0
+	})
+}
+
+// certificate downloads each certificate once. It returns nil and no error if the server has no usable copy,
+// which says nothing about the signer.
+func (v *packageVerifier) certificate(ctx context.Context, fingerprint string) (*openpgp.Certificate, error) {
+	if c, isKnown := v.certificates[fingerprint]; isKnown {
+		return c, nil
+	}
+	c, err := v.downloadCertificate(ctx, fingerprint)
+	if errors.Is(err, ErrUnreachable) || err != nil && ctx.Err() != nil {
+		return nil, err
+	}
+	if err != nil {
+		v.logger.WarnContext(ctx, "signatures in packages not verified", slog.String("certificate", fingerprint), slog.Any("reason", err))
+	}
+	v.certificates[fingerprint] = c
+	return c, nil
+}
+
+// findRevoked returns the path of a listed rpm package whose signing key log has revoked, or "".
+func findRevoked(log *translog.Follower, rules *policy.Index, listing *coverage.Listing) string {
+	if rules.Format != policy.IndexRPM {
+		return ""
+	}
+	for file := range listing.Files() {
+		at, _ := rpmname.ParsePath(file) // The reader has refused other paths.
+		if at.Certificate != "" && log.Revoked(at.Certificate) {
+			return file
+		}
+	}
+	return ""
+}
