@@ -83,6 +83,9 @@ func namesItself(p *rpmindex.Package, r relation) bool {
 // nfpm ends the name at the first blank or operator, and stores the rest as the version even without an
 // operator. Tauri stores the whole text as the name.
 func (r relation) rpmText() string {
+	if r.isSplitInParentheses() {
+		return r.name + r.operator + r.version
+	}
 	text := r.name
 	for _, part := range [...]string{r.operator, r.version} {
 		if part != "" {
@@ -90,6 +93,12 @@ func (r relation) rpmText() string {
 		}
 	}
 	return text
+}
+
+// isSplitInParentheses reports whether r's operator was part of one word, as in font(:lang=en) or lib(>=1.0).
+func (r relation) isSplitInParentheses() bool {
+	isOpen := strings.LastIndexByte(r.name, '(') > max(strings.LastIndexByte(r.name, ')'), 0)
+	return isOpen && r.operator != "" && strings.Contains(r.version, ")")
 }
 
 // check returns a fault or a doubt about r, which lacks Field, Value and Spelling, or nil.
@@ -126,6 +135,8 @@ func (k rpmKind) checkParts(r relation, count int) *Fault {
 	switch {
 	case r.operator == "" && r.version != "":
 		return rpmDoubt("they ignore what follows the first word", k.listRule())
+	case r.isSplitInParentheses():
+		return rpmDoubt("its name ends at the operator", k.listRule())
 	case strings.HasPrefix(r.name, "("):
 		// libsolv, the solver of both clients, separates words only by spaces, and drops what it cannot parse.
 		if count > 1 || !strings.HasSuffix(r.name, ")") || strings.ContainsAny(r.name, ",\t\n\v\f\r") {

@@ -40,12 +40,14 @@ func (k rpmKind) respell(r relation, architecture string) string {
 		return ""
 	}
 	spelling := k.translate(text, architecture)
-	// A tool that leaves blanks in a name would also leave the version there. Clients do parse a rich dependency.
-	needsParentheses := blanks.occursIn(r.name) && text == r.name && blanks.occursIn(spelling)
+	// The packaging tool would store the spelling wrongly again if it has done so with the same text, or if
+	// it may leave versions in names. All tools store a rich dependency unchanged.
+	mayLeaveVersions := text == r.name && (blanks.occursIn(text) || strings.HasPrefix(text, "("))
+	needsParentheses := spelling == text || mayLeaveVersions && blanks.occursIn(spelling)
 	if needsParentheses && !strings.HasPrefix(spelling, "(") {
 		spelling = "(" + spelling + ")"
 	}
-	if spelling == text || len(spelling) > maxSpelling || k.check(splitSpelling(spelling)) != nil {
+	if len(spelling) > maxSpelling || k.check(splitSpelling(spelling)) != nil {
 		return ""
 	}
 	return spelling
@@ -62,7 +64,7 @@ func splitSpelling(spelling string) relation {
 }
 
 // translate rewrites a list of dependencies with alternatives as one dependency. It returns "" if text is
-// no such list.
+// no such list, or if the kind has no way to join its items.
 func (k rpmKind) translate(text, architecture string) string {
 	text = squeezeBlanks(text)
 	if strings.HasPrefix(text, "(") {
@@ -72,7 +74,7 @@ func (k rpmKind) translate(text, architecture string) string {
 	var words []string
 	for list.rest = specSeparators.trimLeft(list.rest); list.rest != ""; list.rest = specSeparators.trimLeft(list.rest) {
 		group := list.readGroup()
-		if group == "" {
+		if group == "" || words != nil && k.conjunction == "" {
 			return ""
 		}
 		if words != nil {
