@@ -92,8 +92,8 @@ func (s scope) packageCommand(n *node, platform target, format, arch string) blo
 	key := path.Join(s.fields["PackageName"], format, arch)
 	if format == "deb" {
 		key = path.Join(s.fields["PackageName"], format, repository.ClientsArchitecture(policy.IndexApt, arch))
-		s.warnOfUnreadableFields(n)
 	}
+	s.warnOfUnreadableFields(n, format)
 	first, isTaken := s.t.packaged[key]
 	if isTaken && file == "" {
 		s.t.omitf("left out: the %s package for %v, whose file name would not tell it from the package for %v", format, platform, first)

@@ -2,12 +2,15 @@ package goreleaser
 
 import (
 	"cmp"
+	"regexp"
+	"slices"
 	"strings"
 
 	packagefile "github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/pure/readable"
+	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 )
 
 // indexFormats has the formats of nfpm that publish can list.
@@ -47,27 +50,65 @@ func (t *translator) previewPublication(s scope) {
 	}
 }
 
-// controlFields are the settings that nfpm copies into a deb's control file, and that clients parse.
-var controlFields = []struct{ setting, field string }{
-	{"dependencies", "Depends"},
-	{"recommends", "Recommends"},
-	{"suggests", "Suggests"},
-	{"provides", "Provides"},
-	{"conflicts", "Conflicts"},
-	{"replaces", "Replaces"},
+// relationSetting is a setting that nfpm copies into a package, and that clients parse.
+type relationSetting struct{ name, debField, rpmKind string }
+
+var relationSettings = []relationSetting{
+	{"dependencies", "Depends", "requires"},
+	{"recommends", "Recommends", "recommends"},
+	{"suggests", "Suggests", "suggests"},
+	{"provides", "Provides", "provides"},
+	{"conflicts", "Conflicts", "conflicts"},
+	{"replaces", "Replaces", "obsoletes"},
 }
 
-// warnOfUnreadableFields warns of settings for which publish would refuse a deb.
-func (s scope) warnOfUnreadableFields(n *node) {
-	for _, c := range controlFields {
-		for _, item := range cmp.Or(n.Get("overrides").Get("deb").Get(c.setting), n.Get(c.setting)).Items() {
+// warnOfUnreadableFields warns of settings for which publish would refuse a package in format, or warn of it.
+func (s scope) warnOfUnreadableFields(n *node, format string) {
+	if format != "deb" && format != "rpm" {
+		return
+	}
+	for _, setting := range relationSettings {
+		for _, item := range cmp.Or(n.Get("overrides").Get(format).Get(setting.name), n.Get(setting.name)).Items() {
 			value := s.t.sample(s.textOr(item, ""), 0)
 			if value == "" || strings.Contains(value, "$") { // nfpm drops empty items, and expands variables.
 				continue
 			}
-			for _, fault := range readable.InControl(c.field + ": " + value + "\n") {
-				s.t.warnf("publish would refuse the debs because of line %d: %s", item.Line, fault.String())
+			faults, doubts := setting.check(format, value)
+			for _, fault := range faults {
+				s.t.warnf("publish would refuse the %ss because of line %d: %s", format, item.Line, fault.String())
+			}
+			for _, doubt := range doubts {
+				s.t.warnf("publish would warn of the %ss because of line %d: %s", format, item.Line, doubt.String())
 			}
 		}
 	}
+}
+
+// check returns what package readable finds in a deb or an rpm whose setting has the item value.
+func (r relationSetting) check(format, value string) (faults, doubts []readable.Fault) {
+	if format == "deb" {
+		return readable.InControl(r.debField + ": " + value + "\n"), nil
+	}
+	relation, ok := rpmRelation(strings.TrimSpace(value))
+	if !ok {
+		return nil, nil
+	}
+	var p rpmindex.Package
+	p.Relations[slices.Index(rpmindex.RelationKinds[:], r.rpmKind)] = []rpmindex.Relation{relation}
+	return readable.InRPM(&p)
+}
+
+var (
+	relationParts  = regexp.MustCompile(`([^\s<=>]*)\s*([<=>]*)\s*(.*)`)
+	rpmComparisons = map[string]string{"": "", "<": "LT", "<=": "LE", "=": "EQ", ">=": "GE", ">": "GT"}
+)
+
+// rpmRelation divides value as nfpm does for an rpm. It returns false if nfpm itself refuses the operator.
+func rpmRelation(value string) (_ rpmindex.Relation, ok bool) {
+	if strings.HasPrefix(value, "(") && strings.HasSuffix(value, ")") {
+		return rpmindex.Relation{Name: value}, true
+	}
+	parts := relationParts.FindStringSubmatch(value)
+	comparison, ok := rpmComparisons[parts[2]]
+	return rpmindex.Relation{Name: parts[1], Comparison: comparison, Version: parts[3]}, ok
 }
