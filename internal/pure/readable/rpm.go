@@ -124,7 +124,8 @@ func (k rpmKind) check(r relation) *Fault {
 // for the interpreter of a script and the owner of a file without parsing them, so they may contain blanks.
 func isGeneratedName(name string) bool {
 	if strings.HasPrefix(name, "/") {
-		return !strings.Contains(name, " /") && blanks.trimRight(name) == name
+		isOnePath := !strings.Contains(name, " /") && !debianPunctuation.occursIn(name)
+		return isOnePath && blanks.trimRight(name) == name
 	}
 	return alphanumeric.begins(name) && strings.HasSuffix(name, ")") && nameCharacters.spells(outsideParentheses(name))
 }

@@ -44,6 +44,7 @@ var rpmFaults = []rpmCase{
 	{"requires", "lib", "=", "1.*", "write a version such as"},
 	{"requires", "lib", "=", "1..2", "write a version such as"},
 	{"requires", "/bin/sh", ">=", "1", "the path without a version"},
+	{"requires", "/bin/sh (>= 1)", "", "", "list each dependency separately"},
 	{"requires", "", "", "", "leave the empty dependency out"},
 	{"requires", "()", "", "", "one kind of operator"},
 	{"requires", "(a or b and c)", "", "", "one kind of operator"},
@@ -258,7 +259,7 @@ func TestEachKindOfRelationHasItsFirstThreeFaultsAndDoubts(t *testing.T) {
 	}
 }
 
-// With quadratic time or unbounded recursion, this test would not end.
+// With quadratic time, this test would not end.
 func TestAHugeDependencyGetsAShortMessage(t *testing.T) {
 	t.Parallel()
 	for _, unit := range []string{"(", "a ", "a|", "a() ", "(a)", "a or "} {
