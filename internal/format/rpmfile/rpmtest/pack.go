@@ -23,9 +23,35 @@ type Package struct {
 	Architecture string            // noarch if it is empty
 	Source       string            // Name if it is empty
 	Files        map[string]string // the contents by absolute paths
+	// Relations has the dependencies by kind, such as "requires". Pack adds that the package provides itself.
+	Relations map[string][]Relation
 	// Tags sets further tags of the header, or replaces them. A value is a string, or a list of strings,
 	// of uint16 or of uint32. nil removes the tag.
 	Tags map[uint32]any
+}
+
+// Relation is a dependency as a header stores it.
+type Relation struct{ Name, Operator, Version string }
+
+// relationTags has the tags of the names, the flags and the versions for each kind of relation.
+var relationTags = map[string][3]uint32{
+	"provides": {1047, 1112, 1113}, "requires": {1049, 1048, 1050}, "conflicts": {1054, 1053, 1055}, "obsoletes": {1090, 1114, 1115},
+	"recommends": {5046, 5048, 5047}, "suggests": {5049, 5051, 5050}, "supplements": {5052, 5054, 5053}, "enhances": {5055, 5057, 5056},
+}
+
+var operatorFlags = map[string]uint32{"<": 2, ">": 4, "=": 8, "<=": 2 | 8, ">=": 4 | 8}
+
+// addRelations sets the tags of one kind of relation.
+func addRelations(tags map[uint32]any, kind string, relations []Relation) {
+	var names, versions []string
+	var flags []uint32
+	for _, r := range relations {
+		names = append(names, r.Name)
+		flags = append(flags, operatorFlags[r.Operator])
+		versions = append(versions, r.Version)
+	}
+	numbers := relationTags[kind]
+	maps.Copy(tags, map[uint32]any{numbers[0]: names, numbers[1]: flags, numbers[2]: versions})
 }
 
 // FileName returns the name that rpmbuild would give the file.
@@ -54,8 +80,10 @@ func Pack(p Package) []byte {
 		tags[1003] = []uint32{number}
 		provided = epoch + ":" + provided
 	}
-	const isEqual = 8
-	maps.Copy(tags, map[uint32]any{1047: []string{p.Name}, 1112: []uint32{isEqual}, 1113: []string{provided}})
+	for kind, relations := range p.Relations {
+		addRelations(tags, kind, relations)
+	}
+	addRelations(tags, "provides", append([]Relation{{p.Name, "=", provided}}, p.Relations["provides"]...))
 	maps.Copy(tags, fileTags(p.Files))
 	maps.Copy(tags, p.Tags)
 	maps.DeleteFunc(tags, func(_ uint32, value any) bool { return value == nil })
