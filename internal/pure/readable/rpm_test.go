@@ -44,7 +44,8 @@ var rpmFaults = []rpmCase{
 	{"requires", "lib", "=", "1.*", "write a version such as"},
 	{"requires", "lib", "=", "1..2", "write a version such as"},
 	{"requires", "/bin/sh", ">=", "1", "the path without a version"},
-	{"requires", "/bin/sh (>= 1)", "", "", "list each dependency separately"},
+	{"requires", "/bin/sh (a | b)", "", "", "one kind of operator"},
+	{"requires", strings.Repeat("a | ", 45) + "b", "", "", "list each dependency separately"}, // The spelling is too long to print.
 	{"requires", "", "", "", "leave the empty dependency out"},
 	{"requires", "()", "", "", "one kind of operator"},
 	{"requires", "(a or b and c)", "", "", "one kind of operator"},
@@ -79,6 +80,7 @@ var rpmDoubts = []rpmCase{
 	{"requires", "(a>=1 or b)", "", "", `write "(a >= 1 or b)"`},
 	{"requires", "(a>=1)", "", "", `write "(a >= 1)"`},
 	{"requires", "(a\tor b)", "", "", `because they cannot parse it; write "(a or b)"`},
+	{"requires", "(a or b) ", "", "", `because they cannot parse it; write "(a or b)"`},
 	{"requires", "(a) (b)", "", "", "because they cannot parse it"},
 	{"requires", "lib:any", ">=", "1", `write "lib >= 1"`},
 	{"requires", "lib:amd64", "", "", `write "lib"`},
