@@ -215,12 +215,10 @@ func TestAnRPMThatNamesItselfTwiceIsRefused(t *testing.T) {
 		from, to []byte
 		why      string
 	}{
-		"name twice":     {tag(1022), tag(1000), "tag 1000 is given twice"},
-		"no text":        {tag(1000), append(tag(1000)[:7], 8), "is not a string"},
-		"no version":     {tag(1001), tag(9001), "no version, release or architecture"},
-		"a source rpm":   {tag(1044), tag(9044), "of kind srpm"},
-		"strange source": {[]byte("sesame-2.3-1.src"), []byte("sesame_2.3_1.src"), "not the file name of a source rpm"},
-		"no header":      {[]byte{0x8e, 0xad, 0xe8}, []byte{0, 0, 0}, "no usable header"},
+		"name twice": {tag(1022), tag(1000), "tag 1000 is given twice"},
+		"no text":    {tag(1000), append(tag(1000)[:7], 8), "is not a string"},
+		"no version": {tag(1001), tag(9001), "no version, release or architecture"},
+		"no header":  {[]byte{0x8e, 0xad, 0xe8}, []byte{0, 0, 0}, "no usable header"},
 	} {
 		bad := bytes.ReplaceAll(good, c.from, c.to)
 		if got, err := packaging.Read(bytes.NewReader(bad), int64(len(bad)), "rpm"); err == nil || !strings.Contains(err.Error(), c.why) {

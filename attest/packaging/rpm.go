@@ -7,7 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
+
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 // The parts of an rpm that are read: a lead, the header of signatures, and the
@@ -30,6 +31,8 @@ const (
 	rpmArch    = 1022
 	rpmSource  = 1044 // the file name of the source rpm; source rpms have none
 	rpmText    = 6
+
+	rpmIsSource = 1106 // only source rpms have this tag
 )
 
 // rpmHeader is where the entries and the data of a header lie.
@@ -63,64 +66,62 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 		return Description{}, err
 	}
 	text := map[uint32]string{rpmName: "", rpmVersion: "", rpmRelease: "", rpmArch: "", rpmSource: ""}
-	if err := header.texts(r, text); err != nil {
+	tags, err := header.texts(r, text)
+	if err != nil {
 		return Description{}, err
 	}
 	d := Description{Kind: RPM, Name: text[rpmName], Version: text[rpmVersion] + "-" + text[rpmRelease], Architecture: text[rpmArch]}
 	if text[rpmVersion] == "" || text[rpmRelease] == "" || text[rpmArch] == "" {
 		return Description{}, errors.New("it has no version, release or architecture")
 	}
+	d.Source = d.Name
+	d.SourceVersion = d.Version
 	source := text[rpmSource]
-	if source == "" {
+	// Some libraries leave the source rpm out of a binary rpm too.
+	if source == "" && (tags[rpmIsSource] || KindOf(r, size) != RPM) {
 		// A source rpm states the architecture of the machine that packed it.
 		d.Kind = SourceRPM
 		d.Architecture = ""
-		d.Source = d.Name
-		d.SourceVersion = d.Version
-		return d, nil
 	}
-	// NAME-VERSION-RELEASE.src.rpm; version and release hold no hyphen.
-	file, ok := strings.CutSuffix(source, ".rpm")
-	file = strings.TrimSuffix(strings.TrimSuffix(file, ".src"), ".nosrc")
-	release := strings.LastIndexByte(file, '-')
-	version := strings.LastIndexByte(file[:max(release, 0)], '-')
-	if !ok || version < 0 {
-		return Description{}, fmt.Errorf("source %.80q is not the file name of a source rpm", source)
+	if name, version, ok := rpmname.SplitSource(source); ok {
+		d.Source = name
+		d.SourceVersion = version
 	}
-	d.Source, d.SourceVersion = file[:version], file[version+1:]
 	return d, nil
 }
 
 // texts fills in the texts of the tags that the map has. A tag that is there
-// twice is an error, since rpm may take the one or the other.
-func (h rpmHeader) texts(r io.ReaderAt, text map[uint32]string) error {
-	seen := map[uint32]bool{}
+// twice is an error, since rpm may take the one or the other. It returns
+// all tags of the header.
+func (h rpmHeader) texts(r io.ReaderAt, text map[uint32]string) (tags map[uint32]bool, _ error) {
+	tags = map[uint32]bool{}
 	index := bufio.NewReader(io.NewSectionReader(r, h.entries, h.data-h.entries))
 	entry := make([]byte, rpmEntry)
 	for range (h.data - h.entries) / rpmEntry {
 		if _, err := io.ReadFull(index, entry); err != nil {
-			return noEOF(err)
+			return nil, noEOF(err)
 		}
 		tag := binary.BigEndian.Uint32(entry)
 		kind := binary.BigEndian.Uint32(entry[4:])
 		offset := int64(binary.BigEndian.Uint32(entry[8:]))
+		isRepeated := tags[tag]
+		tags[tag] = true
 		if _, wanted := text[tag]; !wanted {
 			continue
 		}
-		if seen[tag] || kind != rpmText {
-			return fmt.Errorf("tag %d is given twice, or is not a string", tag)
+		if isRepeated || kind != rpmText {
+			return nil, fmt.Errorf("tag %d is given twice, or is not a string", tag)
 		}
-		seen[tag] = true
 		data := make([]byte, maxRPMText)
 		n, err := r.ReadAt(data[:max(0, min(maxRPMText, h.end-h.data-offset))], h.data+offset)
 		if err != nil {
-			return noEOF(err)
+			return nil, noEOF(err)
 		}
 		end := bytes.IndexByte(data[:n], 0)
 		if end < 0 {
-			return fmt.Errorf("tag %d is not a string of at most %d bytes", tag, maxRPMText)
+			return nil, fmt.Errorf("tag %d is not a string of at most %d bytes", tag, maxRPMText)
 		}
 		text[tag] = string(data[:end])
 	}
-	return nil
+	return tags, nil
 }

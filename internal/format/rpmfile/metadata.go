@@ -30,6 +30,7 @@ const (
 	tagFileModes    = 1030
 	tagFileFlags    = 1037
 	tagSourceRPM    = 1044
+	tagIsSource     = 1106
 	tagDirIndexes   = 1116
 	tagBaseNames    = 1117
 	tagDirNames     = 1118
@@ -86,7 +87,8 @@ type values struct {
 }
 
 // readMetadata returns what the header of a package says. The result lacks the fields about the file.
-func readMetadata(h header) (rpmindex.Package, error) {
+// isBinary is what the lead of the file says.
+func readMetadata(h header, isBinary bool) (rpmindex.Package, error) {
 	data, err := readAt(h.data, 0, h.data.Size())
 	if err != nil {
 		return rpmindex.Package{}, err
@@ -119,8 +121,10 @@ func readMetadata(h header) (rpmindex.Package, error) {
 		HeaderStart:   h.start,
 		HeaderEnd:     h.end,
 	}
-	if p.SourceRPM == "" { // The header of a source rpm names the machine that has packed it.
-		p.Architecture = rpmname.SourceArchitecture
+	// Some libraries leave the source rpm out of a binary rpm too.
+	_, isMarkedAsSource := v.entries[tagIsSource]
+	if p.SourceRPM == "" && (isMarkedAsSource || !isBinary) {
+		p.Architecture = rpmname.SourceArchitecture // The header names the machine that has packed it.
 	}
 	for i, kind := range rpmindex.RelationKinds {
 		p.Relations[i] = v.relations(kind)

@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
@@ -103,7 +104,8 @@ func scanHead(r io.Reader) (*Scanned, error) {
 	if err != nil && !errors.Is(err, errNoPayloadDigest) {
 		return nil, fmt.Errorf("reading the rpm header: %w", err)
 	}
-	metadata, err := readMetadata(p.header)
+	kind := packaging.KindOf(p.file, p.file.Size())
+	metadata, err := readMetadata(p.header, kind == packaging.RPM)
 	if err != nil {
 		return nil, fmt.Errorf("reading the rpm header: %w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 // Package is what the lists say of an rpm package. The header of the package has all of it, except for the
@@ -13,7 +14,7 @@ type Package struct {
 	Name, Version, Release string
 	Epoch                  uint32
 	Architecture           string // src for a source rpm
-	SourceRPM              string // the name of a file; empty for a source rpm
+	SourceRPM              string // usually the name of a file; empty for a source rpm
 
 	Summary, Description, Packager, URL string
 	License, Vendor, Group, BuildHost   string
@@ -57,13 +58,11 @@ func (p *Package) FullVersion() string {
 // Source returns the name and the version of the source rpm, which has no epoch. A package that names no
 // source in the usual way is its own source.
 func (p *Package) Source() (name, version string) {
-	stem := strings.TrimSuffix(strings.TrimSuffix(p.SourceRPM, ".src.rpm"), ".nosrc.rpm")
-	beforeRelease := strings.LastIndexByte(stem, '-')
-	beforeVersion := strings.LastIndexByte(stem[:max(beforeRelease, 0)], '-')
-	if stem == p.SourceRPM || beforeVersion <= 0 || !isWord(stem) {
+	name, version, ok := rpmname.SplitSource(p.SourceRPM)
+	if !ok || !isWord(name+"-"+version) {
 		return p.Name, p.Version + "-" + p.Release
 	}
-	return stem[:beforeVersion], stem[beforeVersion+1:]
+	return name, version
 }
 
 // maxWord bounds the name, the version, the release and the architecture of a package, in bytes.
