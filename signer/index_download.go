@@ -79,6 +79,9 @@ func downloadList(ctx context.Context, files Files, want repoindex.File) (*listR
 // downloadPiece returns one piece of a file, still unverified. If the coordinators do not have the
 // file, the error wraps [repoindex.ErrMissing].
 func downloadPiece(ctx context.Context, files Files, file bus.RepositoryFile, number int) ([]byte, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	piece, err := files.Piece(ctx, bus.PieceOf{File: file, Number: number})
 	if bus.KindOf(err) == bus.KindNotFound {
 		return nil, fmt.Errorf("%w: %w", repoindex.ErrMissing, err)

@@ -273,3 +273,37 @@ func TestTheFloorOfAnRPMFollowsTheOrderOfRPM(t *testing.T) {
 		})
 	}
 }
+
+// endingArchive ends a request when the signer downloads one of some packages, and counts these downloads.
+type endingArchive struct {
+	archive
+
+	packages  []attest.Digest
+	end       context.CancelFunc
+	downloads *int
+}
+
+func (a endingArchive) Piece(ctx context.Context, p bus.PieceOf) ([]byte, error) {
+	if slices.Contains(a.packages, p.File.SHA256) {
+		*a.downloads++
+		a.end()
+	}
+	return a.archive.Piece(context.WithoutCancel(ctx), p)
+}
+
+func TestTheSignerReadsNoFurtherRPMAfterItsRequestHasEnded(t *testing.T) {
+	b := newRPMBench(t, attest.IndexAll)
+	first, _ := b.releaseRPM(t, helloRPM("1"))
+	second, _ := b.releaseRPM(t, helloRPM("2"))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	downloads := 0
+	b.files = endingArchive{b.archive, []attest.Digest{attest.SHA256(first), attest.SHA256(second)}, cancel, &downloads}
+	b.restart(t)
+	if reply := b.signer.CheckIndex(ctx, b.request(t, b.indexOf(first, second))); reply.Error == nil {
+		t.Error("the request has a verdict")
+	}
+	if downloads != 1 {
+		t.Errorf("%d packages were read, want 1", downloads)
+	}
+}

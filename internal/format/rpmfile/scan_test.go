@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -150,4 +151,71 @@ func FuzzAScannedPackageConfirmsItsOwnEntry(f *testing.F) {
 		_, err = rpmfile.ScanListed(e, bytes.NewReader(file))
 		testkit.Check(t, err)
 	})
+}
+
+func TestABinaryPackageWithoutASourceRPMKeepsItsArchitecture(t *testing.T) {
+	t.Parallel()
+	const tagSourceRPM, tagIsSource, typeInLead = 1044, 1106, 7
+	withLeadOfSource := packHello(map[uint32]any{tagSourceRPM: nil})
+	withLeadOfSource[typeInLead] = 1
+	for name, c := range map[string]struct {
+		file []byte
+		want string
+	}{
+		"(none)":           {packHello(map[uint32]any{tagSourceRPM: "(none)"}), "noarch"},
+		"empty":            {packHello(map[uint32]any{tagSourceRPM: ""}), "noarch"},
+		"missing":          {packHello(map[uint32]any{tagSourceRPM: nil}), "noarch"},
+		"marked as source": {packHello(map[uint32]any{tagSourceRPM: nil, tagIsSource: []uint32{1}}), "src"},
+		"lead of a source": {withLeadOfSource, "src"},
+	} {
+		s := testkit.Must(scan(c.file))
+		if s.Architecture != c.want {
+			t.Errorf("%s: the architecture is %q, want %q", name, s.Architecture, c.want)
+		}
+		if source, version := s.Source(); source+" "+version != "hello 1.0-3" {
+			t.Errorf("%s: the source is %s %s", name, source, version)
+		}
+	}
+}
+
+// packLongDirectory returns a package whose files all lie in one directory below /usr, with a name of length bytes.
+func packLongDirectory(files, length int) []byte {
+	const tagModes, tagFlags, tagDirIndexes, tagBaseNames, tagDirNames = 1030, 1037, 1116, 1117, 1118
+	return packHello(map[uint32]any{
+		tagDirNames:   []string{"/usr/" + strings.Repeat("bi/", length/3)},
+		tagBaseNames:  slices.Repeat([]string{"f"}, files),
+		tagDirIndexes: make([]uint32, files),
+		tagModes:      make([]uint16, files),
+		tagFlags:      make([]uint32, files),
+	})
+}
+
+// If the directory were searched once for each file, this test would not end for hours.
+func TestManyFilesInOneLongDirectoryAreRefused(t *testing.T) {
+	t.Parallel()
+	for _, length := range []int{4 << 10, 5 << 20, 28 << 20} {
+		_, err := testkit.Must(scan(packLongDirectory(250_000, length))).LinesAs("hello.rpm")
+		if err == nil {
+			t.Fatalf("a directory of %d bytes is accepted", length)
+		}
+		if !strings.Contains(err.Error(), "split the package") {
+			t.Errorf("a directory of %d bytes: %v", length, err)
+		}
+	}
+}
+
+// BenchmarkALongDirectory grows the files and the directory together, so the throughput falls if the time
+// grows faster than the header.
+func BenchmarkALongDirectory(b *testing.B) {
+	for _, files := range []int{31_250, 62_500, 125_000, 250_000} {
+		file := packLongDirectory(files, 60*files)
+		b.Run(strconv.Itoa(files), func(b *testing.B) {
+			b.SetBytes(int64(len(file)))
+			for b.Loop() {
+				if _, err := testkit.Must(scan(file)).LinesAs("hello.rpm"); err == nil {
+					b.Fatal("the package is accepted")
+				}
+			}
+		})
+	}
 }

@@ -32,13 +32,13 @@ func (p *Package) Lines(at rpmname.Path) (Lines, error) {
 		return Lines{}, fmt.Errorf("%.300q cannot be the name of a package in a repository", at.FileName)
 	}
 	var primary, filelists, other line
-	p.writePrimary(&primary, at)
-
-	p.beginFurther(&filelists)
-	for _, f := range p.Files {
-		f.write(&filelists)
+	// Many files can share one long directory, so the paths may be far larger than the header. Once they fit
+	// into filelists, it is safe to search each of them for the primary list.
+	p.writeFiles(&filelists)
+	if filelists.err != nil {
+		return Lines{}, filelists.err
 	}
-	filelists.markup("</package>")
+	p.writePrimary(&primary, at)
 
 	p.beginFurther(&other)
 	other.markup("</package>")
@@ -98,6 +98,14 @@ func (p *Package) writePrimary(l *line, at rpmname.Path) {
 		}
 	}
 	l.markup("</format></package>")
+}
+
+func (p *Package) writeFiles(l *line) {
+	p.beginFurther(l)
+	for _, f := range p.Files {
+		f.write(l)
+	}
+	l.markup("</package>")
 }
 
 func (p *Package) writeVersion(l *line) {
