@@ -93,6 +93,7 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 		if err != nil {
 			return err
 		}
+		c.ReviewFetched(b, results, w.Local)
 		results = a.explainResults(ctx, c, results)
 		for _, r := range results {
 			if r.Release != nil && r.Release.ContradictsClaim() {

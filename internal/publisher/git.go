@@ -65,6 +65,9 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	if err := c.complete(&r, s); err != nil {
 		return Submitted{}, err
 	}
+	if err := c.checkClaimed(ctx, *q, s.Claim); err != nil {
+		return Submitted{}, err
+	}
 	if err := c.repeatClaim(ctx, s, q); err != nil {
 		return Submitted{}, err
 	}

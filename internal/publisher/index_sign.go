@@ -34,7 +34,7 @@ type IndexResult struct {
 
 func (q *indexRequest) result(ctx context.Context, v *verdict.Verdict) *IndexResult {
 	if v != nil {
-		q.explainOtherSuites(ctx, v.Problems)
+		q.explainUndecided(ctx, v.Problems)
 		q.index.explainRelations(v.Problems)
 		q.index.explainRelations(v.Uncovered)
 	}

@@ -104,6 +104,9 @@ func (a *attachment) prepare(ctx context.Context, given string) (string, error) 
 		a.isListed[ready] = true
 		return ready, nil
 	}
+	if err := a.checkDependencies(scanned); err != nil {
+		return "", err
+	}
 	isSignedByOther := scanned.IsSigned && scanned.Path.Certificate == ""
 	if isSignedByOther {
 		a.signedByOthers = append(a.signedByOthers, given)

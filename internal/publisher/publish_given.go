@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/format/rpmfile"
 )
 
 // chooseVariants returns the files to add, and tells the publisher of the others.
@@ -29,31 +31,57 @@ func (run *publishRun) reviewGiven(start *startingPoint) error {
 			continue // The run reports this error when it adds the file.
 		}
 		run.given = append(run.given, file)
-		run.warnOfFileName(file)
-		run.warnOfArchitectureName(file)
+		name := cmp.Or(run.request.originals[path], path) // An rpm is added from a signed copy.
+		run.warnOfFileName(file, name)
+		if warning := file.ArchitectureWarning(run.format.Name, name); warning != "" {
+			run.Progress.Warnf("%s", warning)
+		}
 	}
+	run.warnOfDistributions(start)
 	if run.format.ManyArchitectures {
 		return nil
 	}
 	return run.checkOneArchitecture(start.awaitListed())
 }
 
-func (run *publishRun) warnOfFileName(file repository.PackageFile) {
+func (run *publishRun) warnOfFileName(file repository.PackageFile, name string) {
 	if facts := file.Misstated(); len(facts) > 0 {
 		run.Progress.Warnf("%s is named after another %s: clients see it as %s %s for %s; check that you have built the right file",
-			file.Path, words.And(facts), file.Name, file.Version, file.Architecture)
+			name, words.And(facts), file.Name, file.Version, file.Architecture)
 	}
 }
 
-func (run *publishRun) warnOfArchitectureName(file repository.PackageFile) {
-	const problem = "%s has the architecture %s, so no usual machine installs it; "
-	switch right := repository.ClientsArchitecture(run.format.Name, file.Architecture); right {
-	case file.Architecture:
-	case "":
-		run.Progress.Warnf(problem+"build it with the name that `dpkg --print-architecture` prints on your users' machines", file.Path, file.Architecture)
-	default:
-		run.Progress.Warnf(problem+"build it with %s, which is the name that %s uses", file.Path, file.Architecture, right, run.format.Name)
+// warnOfDistributions warns if the index would have rpms of one version for several distributions.
+func (run *publishRun) warnOfDistributions(start *startingPoint) {
+	var added []packaging.Description
+	for _, file := range run.given {
+		if file.Kind == packaging.RPM && repository.DistributionOf(file.Version) != "" {
+			added = append(added, file.Description)
+		}
 	}
+	if len(added) == 0 {
+		return
+	}
+	var listed []packaging.Description
+	for _, e := range start.awaitListed() {
+		listed = append(listed, packaging.Description{Name: e.Name, Version: e.Version, Architecture: e.Architecture})
+	}
+	for _, warning := range repository.WarnOfDistributions(added, listed) {
+		run.Progress.Warnf("%s", warning)
+	}
+}
+
+// checkDependencies refuses an rpm with a misspelled dependency, and warns of a doubtful dependency. A file that
+// is listed already or that returns in a rollback is accepted as it is, because a refusal would hold back a fix.
+func (a *attachment) checkDependencies(scanned *rpmfile.Scanned) error {
+	if _, isListed := a.listed[scanned.Path.Built]; isListed || a.request.IsRollback {
+		return nil
+	}
+	warnings, err := repository.CheckDependencies(&scanned.Package)
+	for _, warning := range warnings {
+		a.Progress.Warnf("%s", warning)
+	}
+	return err
 }
 
 // warnOfOlderGiven is for a run whose files are all listed already. A publisher who passes only an older

@@ -168,7 +168,6 @@ func (c *Client) complete(r *Request, s Source) (err error) {
 	if err != nil {
 		return err
 	}
-	c.warnOfUnpublishable(r.Statement.Recipe, s.Claim)
 	_, err = c.statementOf(*r)
 	return err
 }
@@ -198,6 +197,9 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 	}
 	s := p.source
 	r := p.request
+	if err := c.checkClaimed(ctx, r.Statement, s.Claim); err != nil {
+		return Batch{}, err
+	}
 	if err := c.repeatClaim(ctx, s, &r.Statement); err != nil {
 		return Batch{}, err
 	}

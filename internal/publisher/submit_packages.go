@@ -1,14 +1,20 @@
 package publisher
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// PreviewPublication says which packages among the files of a release publish would leave out or refuse,
-// because of their names or because of each other. It only warns: the packages may not be meant for a repository.
+// PreviewPublication says which packages among the files of a release publish would leave out or refuse, and
+// which would not reach clients as meant. It only warns: the packages may not be meant for a repository.
 func (p Progress) PreviewPublication(recipe attest.Recipe, paths []string) {
 	preview := repository.PreviewFiles(paths, recipe.Backend == attest.GitBackend)
 	for _, choice := range preview.Choices {
@@ -19,12 +25,55 @@ func (p Progress) PreviewPublication(recipe attest.Recipe, paths []string) {
 	}
 }
 
-// warnOfUnpublishable warns of the claimed files that publish would refuse.
-func (c *Client) warnOfUnpublishable(recipe attest.Recipe, claimed []string) {
+// checkClaimed gives the warnings of reprosign build about the packages among the claimed files of q. It
+// refuses a new rpm with a misspelled dependency, before that package uses up its version.
+func (c *Client) checkClaimed(ctx context.Context, q attest.Request, claimed []string) error {
 	for _, path := range claimed {
-		if err := repository.CheckPackage(path); err != nil {
-			c.Progress.Warnf("publish would refuse %s: %v", filepath.Base(path), err)
+		err := repository.CheckPackage(path)
+		if errors.Is(err, repository.ErrMisspelled) && !c.isDecided(ctx, q.Suite, path) {
+			return failure.Advise(fmt.Errorf("%s: %w", path, err), "nothing was requested")
 		}
+		c.warnIfRefused(path, err)
 	}
-	c.Progress.PreviewPublication(recipe, claimed)
+	c.Progress.PreviewPublication(q.Recipe, claimed)
+	return nil
+}
+
+// isDecided reports whether a release of suite has decided the file at path. Such a file may be listed, and
+// may need another release, for example to get the signature of a new key. It returns false if it cannot tell.
+func (c *Client) isDecided(ctx context.Context, suite, path string) bool {
+	digest, err := userfile.Digest(path)
+	if err != nil {
+		return false
+	}
+	decisions, err := c.Conn.FileDecisions(ctx, []string{suite}, []attest.Digest{digest})
+	return err == nil && len(decisions) > 0
+}
+
+func (c *Client) warnIfRefused(path string, refusal error) {
+	if refusal != nil {
+		c.Progress.Warnf("publish would refuse %s: %v", filepath.Base(path), refusal)
+	}
+}
+
+// ReviewFetched gives the warnings of reprosign build about the packages that were saved for the releases of b.
+// A publisher who has not built these files sees them only now. It leaves out the files in claimed, which
+// [Client.SubmitSource] has reviewed.
+func (c *Client) ReviewFetched(b Batch, results []WaitResult, claimed []string) {
+	isClaimed := map[string]bool{}
+	for _, path := range claimed {
+		isClaimed[filepath.Base(path)] = true
+	}
+	var fetched []string
+	for _, r := range results {
+		fetched = append(fetched, r.Files...)
+	}
+	fetched = slices.DeleteFunc(fetched, func(path string) bool { return isClaimed[filepath.Base(path)] })
+	if len(fetched) == 0 {
+		return
+	}
+	for _, path := range fetched {
+		c.warnIfRefused(path, repository.CheckPackage(path))
+	}
+	c.Progress.PreviewPublication(b.Releases[0].Statement.Recipe, fetched)
 }

@@ -1,33 +1,35 @@
 package repository
 
 import (
-	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 // machineKind has the names of one kind of machines.
 type machineKind struct {
 	dpkg   string
-	pacman string   // empty if the distributions with pacman do not agree on a name
-	others []string // as Go, goreleaser, rpm and uname write it
+	pacman string // empty if the distributions with pacman do not agree on a name
+	rpm    string
+	others []string // as Go, goreleaser and uname write it
 }
 
 // machineKinds are the machines that have several names. For an ambiguous name, the likeliest kind comes first.
 var machineKinds = []machineKind{
-	{"all", "any", []string{"noarch"}},
-	{"amd64", "x86_64", []string{"x86-64", "x64", "64bit", "64-bit", "amd64v1", "amd64v2", "amd64v3", "amd64v4"}},
-	{"i386", "i686", []string{"386", "x86", "ia32", "32bit", "32-bit"}},
-	{"arm64", "aarch64", []string{"armv8", "arm64v8"}},
-	{"armhf", "armv7h", []string{"arm", "arm7", "arm_7", "armv7", "armv7l", "armv7hl"}},
-	{"armhf", "armv6h", []string{"arm", "arm6", "arm_6", "armv6", "armv6l", "armv6hl"}},
-	{"armel", "arm", []string{"arm5", "arm_5", "armv5", "armv5tel", "armv6"}},
-	{"loong64", "", []string{"loongarch64"}},
-	{"mipsel", "", []string{"mipsle"}},
-	{"mips64el", "", []string{"mips64le"}},
-	{"ppc64el", "", []string{"ppc64le", "powerpc64le"}},
+	{"all", "any", "noarch", nil},
+	{"amd64", "x86_64", "x86_64", []string{"x86-64", "x64", "64bit", "64-bit", "amd64v1", "amd64v2", "amd64v3", "amd64v4"}},
+	{"i386", "i686", "i686", []string{"386", "x86", "ia32", "32bit", "32-bit"}},
+	{"arm64", "aarch64", "aarch64", []string{"armv8", "arm64v8"}},
+	{"armhf", "armv7h", "armv7hl", []string{"arm", "arm7", "arm_7", "armv7", "armv7l", "armhfp"}},
+	{"armhf", "armv6h", "armv6hl", []string{"arm", "arm6", "arm_6", "armv6", "armv6l"}},
+	{"armel", "arm", "armv5tel", []string{"arm5", "arm_5", "armv5", "armv6"}},
+	{"loong64", "", "loongarch64", nil},
+	{"mipsel", "", "mipsel", []string{"mipsle"}},
+	{"mips64el", "", "mips64el", []string{"mips64le"}},
+	{"ppc64el", "", "ppc64le", []string{"powerpc64le"}},
 }
 
 // rareArchitectures are the names that dpkg has for Linux besides [knownArchitectures].
@@ -37,7 +39,7 @@ var rareArchitectures = []string{
 }
 
 func (k machineKind) names() []string {
-	names := append([]string{k.dpkg}, k.others...)
+	names := append([]string{k.dpkg, k.rpm}, k.others...)
 	if k.pacman != "" {
 		names = append(names, k.pacman)
 	}
@@ -55,14 +57,41 @@ func ClientsArchitecture(format policy.IndexFormat, name string) string {
 	case policy.IndexPacman:
 		return pacmanArchitecture(name)
 	case policy.IndexRPM:
-		return cmp.Or(rpmArchitectures[name], name)
+		return rpmArchitecture(name)
 	default:
 		return dpkgArchitecture(name)
 	}
 }
 
-// rpmArchitectures corrects the names of other package managers. rpm knows many further names.
-var rpmArchitectures = map[string]string{"all": "noarch", "any": "noarch", "amd64": "x86_64", "arm64": "aarch64", "ppc64el": "ppc64le", "loong64": "loongarch64"}
+// ArchitectureWarning returns a warning if no usual client of format has the architecture of the package, and
+// otherwise "". name is what the warning calls the file.
+func (p PackageFile) ArchitectureWarning(format policy.IndexFormat, name string) string {
+	right := ClientsArchitecture(format, p.Architecture)
+	if right == p.Architecture {
+		return ""
+	}
+	problem := fmt.Sprintf("%s has the architecture %s, so no usual machine installs it; ", name, p.Architecture)
+	if right != "" {
+		return problem + fmt.Sprintf("build it with %s, which is the name that %s uses", right, format)
+	}
+	command := "dpkg --print-architecture"
+	if format == policy.IndexRPM {
+		command = "rpm --eval '%{_target_cpu}'"
+	}
+	return problem + fmt.Sprintf("build it with the name that `%s` prints on your users' machines", command)
+}
+
+func rpmArchitecture(name string) string {
+	if lower := strings.ToLower(name); rpmname.IsArchitecture(lower) {
+		return lower
+	}
+	for _, k := range machineKinds {
+		if k.isCalled(name) {
+			return k.rpm
+		}
+	}
+	return ""
+}
 
 func dpkgArchitecture(name string) string {
 	if name == "any" {

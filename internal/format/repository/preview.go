@@ -10,7 +10,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
@@ -18,25 +20,39 @@ import (
 // repository with the rule all. Their author can then change them before the version is used up.
 type Preview struct {
 	Choices []Choice
-	// Warnings say what publish or the signer would refuse, and how to avoid that.
+	// Warnings say what publish or the signer would refuse, or what would not reach clients as meant, and how to avoid that.
 	Warnings []string
 }
 
-// PreviewFiles is [PreviewPackages] for the packages among some files. It leaves the faults inside a
-// package to [CheckPackage].
+// PreviewFiles is [PreviewPackages] for the packages among some files, with further warnings about their
+// metadata. It leaves the faults inside a package to [CheckPackage].
 func PreviewFiles(paths []string, isFromTag bool) Preview {
-	return PreviewPackages(inspectAll(paths), isFromTag)
+	files := inspectAll(paths)
+	p := PreviewPackages(files, isFromTag)
+	for _, file := range files {
+		if warning := file.ArchitectureWarning(emptyFor(file.Ending).format.Name, filepath.Base(file.Path)); warning != "" {
+			p.warnf("%s", warning)
+		}
+		if file.Kind == packaging.RPM {
+			p.reviewRPM(file.Path)
+		}
+	}
+	return p
 }
 
 // PreviewPackages reads no file, so the packages need not be built yet. A package without a Path has
-// the usual file name. isFromTag says that the release is built from a Git tag. For rpm packages it makes
-// only the choices, because their entries depend on their signatures.
+// the usual file name. isFromTag says that the release is built from a Git tag.
 func PreviewPackages(files []PackageFile, isFromTag bool) Preview {
 	p := Preview{Choices: chooseAmong(files)}
 	indexes := map[string]*Repository{}
+	var rpms []PackageFile
 	for _, file := range files {
 		r := emptyFor(file.Ending)
-		if r == nil || r.format.SignerReadsPackages || isPassedOver(p.Choices, file.Path) {
+		if r == nil || isPassedOver(p.Choices, file.Path) {
+			continue
+		}
+		if r.format.SignerReadsPackages {
+			rpms = append(rpms, file)
 			continue
 		}
 		key := file.Kind
@@ -48,7 +64,47 @@ func PreviewPackages(files []PackageFile, isFromTag bool) Preview {
 		}
 		p.tryToList(indexes[key], file, isFromTag)
 	}
+	p.compareRPMs(rpms)
 	return p
+}
+
+const (
+	uncoverable = "an index for %s with the rule all would refuse the package %.80q: %v"
+	clash       = "publish would refuse %s together with %s, because both are %s for the same machines; build only one of them, or give each its own package name"
+)
+
+// compareRPMs is [Preview.tryToList] for all rpms of a release. Their entries depend on their signatures, so it
+// goes by their descriptions alone.
+func (p *Preview) compareRPMs(files []PackageFile) {
+	var descriptions []packaging.Description
+	for i, file := range files {
+		descriptions = append(descriptions, file.Description)
+		if err := file.checkVersionInName(); err != nil {
+			p.warnf(uncoverable, policy.IndexRPM, file.Name, err)
+		}
+		if rival := slices.IndexFunc(files[:i], file.clashesWith); rival >= 0 {
+			p.warnf(clash, filepath.Base(file.Path), filepath.Base(files[rival].Path), file.Name)
+		}
+	}
+	p.Warnings = append(p.Warnings, WarnOfDistributions(descriptions, nil)...)
+}
+
+// clashesWith reports whether some machine would be offered both of two rpms. Builds for two distributions do
+// not clash, because they belong into two indexes.
+func (p PackageFile) clashesWith(other PackageFile) bool {
+	if p.Name != other.Name {
+		return false
+	}
+	own, others := DistributionOf(p.Version), DistributionOf(other.Version)
+	if own != others && own != "" && others != "" {
+		return false
+	}
+	if p.Architecture == other.Architecture {
+		return true
+	}
+	architectures := []string{p.Architecture, other.Architecture}
+	isForAllAndOne := slices.Contains(architectures, "noarch") && !slices.Contains(architectures, rpmname.SourceArchitecture)
+	return isForAllAndOne && p.Version == other.Version
 }
 
 // tryToList does what [Repository.Add] does, without the file.
@@ -60,9 +116,8 @@ func (p *Preview) tryToList(r *Repository, file PackageFile, isFromTag bool) {
 	}
 	entry, _ := r.writer.list(strings.NewReader("any content"), name, file.Description, namingFieldsOf(file.Description)) // Only reading could fail.
 	if err := r.checkCoverable(entry, file, isFromTag); err != nil {
-		p.warnf("an index for %s with the rule all would refuse the package %.80q: %v", r.format.Name, file.Name, err)
+		p.warnf(uncoverable, r.format.Name, file.Name, err)
 	}
-	const clash = "publish would refuse %s together with %s, because both are %s for the same machines; build only one of them, or give each its own package name"
 	old := r.replacedBy(entry)
 	if rival, found := r.findGiven(entry, old); found {
 		p.warnf(clash, name, path.Base(rival.file), file.Name)
@@ -97,8 +152,12 @@ func (r *Repository) checkCoverable(p indexEntry, file PackageFile, isFromTag bo
 	if tagpackage.Package(file.Description).HasUnderscore() && !isFromTag {
 		return errors.New("only the packages of a Git tag may have _ in their name or source; write a hyphen instead")
 	}
-	// publish renames such a file, and no decision has the new name.
-	if fits, hasVersion := tagpackage.Package(file.Description).FitsName(filepath.Base(file.Path)); fits && !hasVersion {
+	return file.checkVersionInName()
+}
+
+// checkVersionInName refuses a file name without the version. publish renames such a file, and no decision has the new name.
+func (p PackageFile) checkVersionInName() error {
+	if fits, hasVersion := tagpackage.Package(p.Description).FitsName(filepath.Base(p.Path)); fits && !hasVersion {
 		return errors.New("its file name lacks the version; add the version in the build (in goreleaser's nfpms, with file_name_template)")
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/readable"
 )
 
-// CheckPackage returns the reason for which [Repository.Add] would refuse a package file even in an empty
+// CheckPackage returns the reason for which publish would refuse a package file even in an empty
 // repository. It returns nil for a file whose name has none of the [Endings] of a package.
 func CheckPackage(file string) error {
 	r := emptyFor(file)
@@ -25,7 +25,15 @@ func CheckPackage(file string) error {
 	if err != nil {
 		return err
 	}
-	return r.checkNew(file, p)
+	if err := r.checkNew(file, p); err != nil || !r.format.SignerReadsPackages {
+		return err
+	}
+	header, err := describeRPM(file)
+	if err != nil {
+		return err
+	}
+	_, err = CheckDependencies(header)
+	return err
 }
 
 // checkNew refuses a package that the signer or a client could not read.
@@ -53,11 +61,15 @@ func (r *Repository) checkReadable(file string, p indexEntry) error {
 	if err != nil || len(faults) == 0 {
 		return err
 	}
+	return fmt.Errorf("clients cannot use the package %.80q: %s", p.name, joinFaults(faults))
+}
+
+func joinFaults(faults []readable.Fault) string {
 	sentences := make([]string, len(faults))
 	for i, fault := range faults {
 		sentences[i] = fault.String()
 	}
-	return fmt.Errorf("clients cannot use the package %.80q: %s", p.name, strings.Join(sentences, "; "))
+	return strings.Join(sentences, "; ")
 }
 
 // findFaults reads the control file itself, because [apt.describe] drops blanks that matter to dpkg.
@@ -100,7 +112,7 @@ func (p pacman) findFaults(f *os.File) ([]readable.Fault, error) {
 	return readable.InPackageInfo(text), err
 }
 
-// findFaults finds none, because [rpm.list] has refused what clients cannot read.
+// findFaults finds none, because [rpm.list] has refused what clients cannot read. See also [CheckDependencies].
 func (rpm) findFaults(*os.File) ([]readable.Fault, error) { return nil, nil }
 
 // readMetadata returns a file at the top of a tar archive, and reads no further.

@@ -56,7 +56,7 @@ type rpmVendor struct {
 func TestLongCustomersOfTheRPMGuideGetEveryGoodReleaseAndNothingElse(t *testing.T) {
 	t.Parallel()
 	g := harness.NewGuide(t, "one", "customer")
-	g.Others = []string{"dnf", "zypper", "old", "keys"}
+	g.Others = []string{"dnf", "zypper", "old", "keys", "distributions"}
 	v := &rpmVendor{Machine: g.Machines["one"]}
 	v.customers = newRPMCustomers(t, g.Machines["customer"], filepath.Join(g.Dir, "one"))
 	v.Mounts = withHostPrograms

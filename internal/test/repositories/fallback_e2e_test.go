@@ -12,18 +12,30 @@ import (
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
-// releaseFor has an rpm of hello signed for each architecture, and leaves the files in a directory named
-// after the version.
-func (v *mixedVendor) releaseFor(version string, architectures ...string) {
+func helloFor(version, architecture string) rpmtest.Package {
+	return rpmtest.Package{Name: "hello", Version: version, Architecture: architecture, Files: map[string]string{"/usr/share/hello-data.version": version}}
+}
+
+// releaseRPMs has a version of hello signed, and leaves its packages in a directory named after the version.
+func (v *mixedVendor) releaseRPMs(version string, packages ...rpmtest.Package) {
 	v.t.Helper()
 	r := harness.PackageRelease{Source: "hello", Version: version}
-	for _, architecture := range architectures {
-		p := rpmtest.Package{Name: "hello", Version: version, Architecture: architecture, Files: map[string]string{"/usr/share/hello-data.version": version}}
+	for _, p := range packages {
 		name := version + "/" + p.FileName()
 		v.Write(v.t, name, string(rpmtest.Pack(p)))
 		r.Files = append(r.Files, v.in(name))
 	}
 	v.AwaitState(v.t, v.RebuildPackages(v.t, r), coordinator.Signed)
+}
+
+// releaseFor is [mixedVendor.releaseRPMs] with a plain package for each architecture.
+func (v *mixedVendor) releaseFor(version string, architectures ...string) {
+	v.t.Helper()
+	var packages []rpmtest.Package
+	for _, architecture := range architectures {
+		packages = append(packages, helloFor(version, architecture))
+	}
+	v.releaseRPMs(version, packages...)
 }
 
 func TestE2EAPublisherAloneCannotTakeDnfToAnOldBuildForI686(t *testing.T) {

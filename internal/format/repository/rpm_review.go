@@ -1,0 +1,63 @@
+package repository
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/format/rpmfile"
+	"github.com/reprosign/reprosign/internal/pure/readable"
+	"github.com/reprosign/reprosign/internal/pure/rpmindex"
+	"github.com/reprosign/reprosign/internal/pure/rpmname"
+)
+
+// ErrMisspelled is wrapped by the error for an rpm with a dependency that rpmbuild would reject.
+var ErrMisspelled = errors.New("dnf and zypper would misread a dependency")
+
+// CheckDependencies returns an error if rpmbuild would reject a dependency of p, and otherwise a warning for each
+// dependency that clients may misread. Such a dependency harms no other package. So [Repository.Add] does not
+// check it, and callers refuse only a file that the index has not listed yet.
+func CheckDependencies(p *rpmindex.Package) (warnings []string, _ error) {
+	faults, doubts := readable.InRPM(p)
+	if len(faults) > 0 {
+		err := failure.Newf(failure.Refused, "%w of the package %.80q: %s", ErrMisspelled, p.Name, joinFaults(faults))
+		return nil, failure.Advise(err, "fix the dependency, and build the package again; with nfpm, set the dependencies of the rpm under `overrides`")
+	}
+	for _, doubt := range doubts {
+		warnings = append(warnings, fmt.Sprintf("in the package %.80q, %v", p.Name, doubt))
+	}
+	return warnings, nil
+}
+
+// describeRPM reads the header of the rpm at path.
+func describeRPM(path string) (*rpmindex.Package, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	p, err := rpmfile.Describe(bufio.NewReader(f))
+	return &p, err
+}
+
+// reviewRPM adds the warnings that follow from the header of the rpm at path. It leaves errors to [CheckPackage].
+func (p *Preview) reviewRPM(path string) {
+	header, err := describeRPM(path)
+	if err != nil {
+		return
+	}
+	doubts, _ := CheckDependencies(header)
+	for _, doubt := range doubts {
+		p.warnf("%s", doubt)
+	}
+	if _, _, namesSource := rpmname.SplitSource(header.SourceRPM); namesSource || header.Architecture == rpmname.SourceArchitecture {
+		return
+	}
+	p.warnf("%s names no source rpm; older rebuilders take such a file for damaged, so they must upgrade for it (docs/guides/rpm.md#older-rebuilders)", filepath.Base(path))
+	if header.SourceRPM == "" {
+		p.warnf("an older signer or monitor takes an rpm whose field SOURCERPM is empty for a source rpm; upgrade them before you publish it")
+	}
+}

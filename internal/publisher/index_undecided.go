@@ -1,0 +1,104 @@
+package publisher
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/status/verdict"
+)
+
+// undecidedFiles are the problems of the packages that no decision names, by the digests of their files.
+type undecidedFiles map[attest.Digest]*verdict.Problem
+
+func (u undecidedFiles) digests() []attest.Digest { return slices.Collect(maps.Keys(u)) }
+
+// explainUndecided rewrites the problems of the files that were decided, although the signer has found no
+// decision. The signer looks a file up only by its listed name, and only in the suites that count for the
+// index. The verdict is complete without this, so errors are ignored.
+func (q *indexRequest) explainUndecided(ctx context.Context, problems verdict.Problems) {
+	if !problems.Has(verdict.Undecided) {
+		return
+	}
+	undecided := undecidedFiles{}
+	_ = q.index.Packages(func(e repoindex.Entry) error {
+		if i := problems.Index(e.File); i >= 0 && problems[i].Kind == verdict.Undecided {
+			undecided[e.SHA256] = &problems[i]
+		}
+		return nil
+	})
+	suite, index, err := q.Policy.AdmitIndex(q.Name, q.as.Suite, q.as.Index)
+	if err != nil || len(undecided) == 0 {
+		return
+	}
+	target := IndexTarget{suite, index}
+	q.explainOtherNames(ctx, target, undecided)
+	q.explainOtherSuites(ctx, target, undecided)
+}
+
+// explainOtherNames rewrites the problems of the files that were decided for target under another file name, and
+// deletes them from undecided.
+func (q *indexRequest) explainOtherNames(ctx context.Context, target IndexTarget, undecided undecidedFiles) {
+	suites := append([]string{target.Suite.Name}, target.Index.Also...)
+	decisions, err := q.Conn.FileDecisions(ctx, suites, undecided.digests())
+	if err != nil {
+		return
+	}
+	for _, d := range decisions[:min(len(decisions), maxExplained)] {
+		p, asked := undecided[d.File]
+		if !asked || d.Evidence != bus.EvidenceReady {
+			continue
+		}
+		decided := q.findDecidedName(ctx, d)
+		if decided == "" || decided == path.Base(p.Path) {
+			continue // The signer may not have read the decision yet.
+		}
+		p.Why = "it was signed under the name " + outputname.Short(decided)
+		p.Advice = "publish it under that name"
+		if outputname.IsQualified(decided) {
+			p.Why += ", which lacks the version, so it cannot count as rebuilt in an index"
+			p.Advice = "add the version to the file's name in the build and release a new version, or ask the admins to exempt this file"
+		}
+		delete(undecided, d.File)
+	}
+}
+
+// findDecidedName returns the name that a file has in the verified evidence of d, or "" if it cannot tell.
+func (c *Client) findDecidedName(ctx context.Context, d bus.FileDecision) string {
+	report, _, err := c.verifyReleaseOf(ctx, d.Release, d.File)
+	if err != nil {
+		return ""
+	}
+	for _, file := range report.Decision.Files() {
+		if file.SHA256 == d.File {
+			return file.Name
+		}
+	}
+	return ""
+}
+
+// explainOtherSuites rewrites the problems of the files that were decided in a suite that does not count for target.
+func (q *indexRequest) explainOtherSuites(ctx context.Context, target IndexTarget, undecided undecidedFiles) {
+	for _, suite := range q.Policy.Suites {
+		if target.counts(suite.Name) || len(undecided) == 0 {
+			continue
+		}
+		decisions, err := q.Conn.FileDecisions(ctx, []string{suite.Name}, undecided.digests())
+		if err != nil {
+			return
+		}
+		for _, d := range decisions {
+			if p, asked := undecided[d.File]; asked {
+				p.Why = fmt.Sprintf("it was decided in suite %s, which does not count for this index", suite.Name)
+				p.Advice = otherSuiteAdvice(&q.Policy.Policy, target, &suite)
+				delete(undecided, d.File)
+			}
+		}
+	}
+}

@@ -1,0 +1,139 @@
+//go:build long
+
+package guides_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
+)
+
+// packer is the vendor of the rpm guide, whose builds copy packages that another tool has packed.
+type packer struct {
+	*harness.Machine
+
+	t *testing.T
+}
+
+func newPacker(t *testing.T) *packer {
+	t.Helper()
+	v := &packer{installationWithHostPrograms(t), t}
+	v.Run(t, helloInC+"\nprintf 'name: hello\\ncommand: mkdir out && cp packed/* out\\noutputs: [out/*]\\n' >.reprosign.yaml")
+	for _, section := range []string{"add-a-suite", "add-the-index"} {
+		v.Run(t, harness.Block(t, rpmGuide+section, "one"))
+	}
+	return v
+}
+
+// tag signs a tag whose build makes the given files, by their names.
+func (v *packer) tag(version string, files map[string][]byte) {
+	v.t.Helper()
+	v.Run(v.t, "rm -rf hello/packed && mkdir hello/packed")
+	for name, content := range files {
+		testkit.Check(v.t, os.WriteFile(filepath.Join(v.Guide.Dir, "home/hello/packed", name), content, 0o644))
+	}
+	v.Run(v.t, fmt.Sprintf("git -C hello add . && git -C hello commit -qm Next && git -C hello tag --sign v%s --message Next", version))
+}
+
+// expect runs a script that must succeed, and requires some texts in its output.
+func (v *packer) expect(script string, texts ...string) string {
+	v.t.Helper()
+	printed := v.Run(v.t, "exec 2>&1\n"+script)
+	v.t.Logf("$ %s\n%s", script, printed)
+	harness.Expect(v.t, printed, texts...)
+	return printed
+}
+
+// packHello returns rpms of hello for x86_64 in some versions, by their usual names.
+func packHello(tags map[uint32]any, versions ...string) map[string][]byte {
+	files := map[string][]byte{}
+	for _, version := range versions {
+		p := rpmtest.Package{Name: "hello", Version: version, Architecture: "x86_64", Files: map[string]string{"/usr/share/hello": version}, Tags: tags}
+		files[p.FileName()] = rpmtest.Pack(p)
+	}
+	return files
+}
+
+func TestLongAnRPMThatNamesNoSourceRPMIsReleasedAndInstalled(t *testing.T) {
+	t.Parallel()
+	const tagSourceRPM = 1044
+	const install = `reprosign trust export --dir trust --url rpms.rpm=https://pkg.example.org/rpms
+mkdir -p repos
+printf '[hello]\nname=hello\nbaseurl=file:///srv/rpms\ngpgcheck=1\nrepo_gpgcheck=1\ngpgkey=file:///home/trust/web/install/RPM-GPG-KEY-hello\n' >repos/hello.repo
+rm -rf /srv/root
+unshare --pid --fork dnf -y --installroot /srv/root --releasever 1 --forcearch x86_64 --setopt reposdir=/home/repos install hello
+echo installed "$(cat /srv/root/usr/share/hello)"`
+	v := newPacker(t)
+	for i, source := range []any{"(none)", nil} {
+		version := fmt.Sprint("1.", i)
+		v.tag(version, packHello(map[uint32]any{tagSourceRPM: source}, version))
+		v.expect("reprosign build hello --out built-"+version, "names no source rpm")
+		printed := v.expect(fmt.Sprintf("reprosign submit hello --suite rpms --claim built-%s --wait --out dist-%[1]s", version))
+		if n := strings.Count(printed, "older rebuilders take such a file for damaged"); n != 1 {
+			t.Errorf("submit says %d times that rebuilders must upgrade, want once", n)
+		}
+		v.expect(fmt.Sprintf("reprosign publish /srv/rpms dist-%s/*.rpm", version), "1 of 1 package covered")
+		v.expect(install, "installed "+version)
+	}
+}
+
+func TestLongBuildAndSubmitRefuseDebiansSpellingInAnRPMBeforeItsVersionIsUsed(t *testing.T) {
+	t.Parallel()
+	requiring := func(name, rest string) map[uint32]any {
+		return map[uint32]any{1049: []string{name}, 1050: []string{rest}, 1048: []uint32{0}}
+	}
+	v := newPacker(t)
+	v.tag("1.0", packHello(requiring("absent", "| lib"), "1.0"))
+	v.expect("! reprosign build hello", `write "(absent or lib)"`)
+	v.expect("! reprosign submit hello --suite rpms --claim hello/packed", `write "(absent or lib)"`, "nothing was requested")
+
+	v.Run(t, "git -C hello tag --delete v1.0")
+	v.tag("1.0", packHello(requiring("(absent or lib)", ""), "1.0"))
+	v.expect("reprosign submit hello --suite rpms --claim hello/packed --wait")
+
+	// Without a claim, only the signed files show the mistake. Such a release may be repeated, as after a theft.
+	v.tag("2.0", packHello(requiring("lib", "(>= 2.0)"), "2.0"))
+	v.expect("reprosign submit hello --suite rpms --wait --out dist", `write "lib >= 2.0"`)
+	v.expect("reprosign submit hello --suite rpms --claim hello/packed --wait", "publish would refuse")
+}
+
+func TestLongSubmitAndPublishSayThatASignedPackageLacksTheVersionInItsName(t *testing.T) {
+	t.Parallel()
+	v := newPacker(t)
+	v.Run(t, `reprosign index add --repository apt --suite rpms --rule all --yes
+mkdir -p root/DEBIAN
+printf 'Package: hello\nVersion: 1.0\nArchitecture: amd64\nMaintainer: Example <packages@example.org>\nDescription: greets\n' >root/DEBIAN/control
+dpkg-deb --root-owner-group -b root hello.deb`)
+	v.tag("1.0", map[string][]byte{
+		"hello_linux_amd64.deb": testkit.Must(os.ReadFile(filepath.Join(v.Guide.Dir, "home/hello.deb"))),
+		"hello_linux_amd64.rpm": packHello(nil, "1.0")["hello-1.0-1.x86_64.rpm"],
+	})
+	const warning = `with the rule all would refuse the package "hello": its file name lacks the version`
+	v.expect("reprosign submit hello --suite rpms --wait --out dist", "apt "+warning, "rpm "+warning)
+	for _, file := range []string{"hello_linux_amd64.deb", "hello_linux_amd64.rpm"} {
+		v.expect("! reprosign publish /srv/rpms dist/"+file, "it was signed under the name "+file+", which lacks the version")
+	}
+	v.expect(`reprosign index exempt dist/*.deb --until "$(date -d '+2 days' +%F)" --reason 'no version' --key reprosign/private/admin/example.pem
+reprosign publish /srv/rpms dist/*.deb`, "1 exempt")
+}
+
+func TestLongEachDistributionGetsItsOwnBuildFromTheGuidesIndexes(t *testing.T) {
+	t.Parallel()
+	v := newPacker(t)
+	v.tag("1.2", packHello(nil, "1.2-1.el9", "1.2-1.fc41"))
+	v.expect("reprosign build hello", "hello is built for el9 and fc41, but from one index every machine gets 1.2-1.fc41", "rpm.md#several-distributions")
+	v.expect("reprosign submit hello --suite rpms --wait --out dist")
+	printed := v.expect(harness.Block(t, rpmGuide+"several-distributions", "distributions"), "nothing -> 1.2-1.el9", "nothing -> 1.2-1.fc41")
+	if strings.Contains(printed, "is built for") {
+		t.Error("the guide's way gets the warning too")
+	}
+	for _, distribution := range []string{"el9", "fc41"} {
+		v.expect("cat trust/web/install/*"+distribution+"*.repo", "baseurl=https://pkg.example.org/"+distribution)
+	}
+}
