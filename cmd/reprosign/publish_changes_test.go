@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -133,6 +134,17 @@ func TestPublishExplainsASecondArchitectureInADatabase(t *testing.T) {
 	p.publishWith(t, failure.OK, emptyPacmanPackage(t, "tool", "1-1", "amd64")).has("build it with x86_64").lacks("index add")
 	p.publishWith(t, failure.OK, emptyPacmanPackage(t, "boot", "1-1", "aarch64")).has(advice)
 	p.publishWith(t, failure.OK, arm, "--remove", intel).has("app: 1-1 -> 2-1 (aarch64)")
+}
+
+func TestARefusedFirstDatabaseLeavesNoDirectory(t *testing.T) {
+	t.Parallel()
+	p := newPublisher(t, policy.IndexPacman)
+	p.dir = filepath.Join(p.dir, "new")
+	p.signing.refuse(-1, "app-1-1-any.pkg.tar: not decided")
+	p.publishWith(t, failure.Refused, emptyPacmanPackage(t, "app", "1-1", "any")).has("not decided")
+	if osfile.Exists(p.dir) {
+		t.Errorf("%s is left behind", p.dir)
+	}
 }
 
 func TestEveryCommandWarnsIfItIgnoresARepeatedIndex(t *testing.T) {
