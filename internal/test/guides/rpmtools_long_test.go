@@ -45,7 +45,7 @@ func (v *packer) tag(version string, files map[string][]byte) {
 func (v *packer) expect(script string, texts ...string) string {
 	v.t.Helper()
 	printed := v.Run(v.t, "exec 2>&1\n"+script)
-	v.t.Logf("$ %s\n%s", script, printed)
+	v.t.Logf("$ %s\n%.3000s", script, printed)
 	harness.Expect(v.t, printed, texts...)
 	return printed
 }
@@ -126,14 +126,16 @@ reprosign publish /srv/rpms dist/*.deb`, "1 exempt")
 func TestLongEachDistributionGetsItsOwnBuildFromTheGuidesIndexes(t *testing.T) {
 	t.Parallel()
 	v := newPacker(t)
-	v.tag("1.2", packHello(nil, "1.2-1.el9", "1.2-1.fc41"))
+	files := packHello(nil, "1.2-1.el9", "1.2-1.fc41")
+	keyring := rpmtest.Package{Name: "hello-keyring", Version: "1.2"}
+	files[keyring.FileName()] = rpmtest.Pack(keyring)
+	v.tag("1.2", files)
 	v.expect("reprosign build hello", "hello is built for el9 and fc41, but from one index every machine gets 1.2-1.fc41", "rpm.md#several-distributions")
 	v.expect("reprosign submit hello --suite rpms --wait --out dist")
 	printed := v.expect(harness.Block(t, rpmGuide+"several-distributions", "distributions"), "nothing -> 1.2-1.el9", "nothing -> 1.2-1.fc41")
 	if strings.Contains(printed, "is built for") {
 		t.Error("the guide's way gets the warning too")
 	}
-	for _, distribution := range []string{"el9", "fc41"} {
-		v.expect("cat trust/web/install/*"+distribution+"*.repo", "baseurl=https://pkg.example.org/"+distribution)
-	}
+	v.expect("cat trust/web/install/*.repo", "baseurl=https://pkg.example.org/el9", "baseurl=https://pkg.example.org/fc41")
+	v.expect("grep '<h2>' trust/web/install/index.html", "rpms.el9", "rpms.fc41")
 }
