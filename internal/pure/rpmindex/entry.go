@@ -15,6 +15,16 @@ var errOtherEntry = errors.New("it does not have the form that reprosign publish
 
 // Entry returns the identity of the package. Only the package file shows whether the lines are true.
 func (l Lines) Entry() (repoindex.Entry, error) {
+	e, err := l.parse()
+	if err != nil {
+		return repoindex.Entry{}, err
+	}
+	e.Text = l.ID()
+	return e, nil
+}
+
+// parse is like [Lines.Entry], but leaves out Text, which takes longer than all other fields.
+func (l Lines) parse() (repoindex.Entry, error) {
 	c := cursor{rest: l[0]}
 	var p Package
 	p.Name = c.between(`<package type="rpm"><name>`, "<")
@@ -43,7 +53,6 @@ func (l Lines) Entry() (repoindex.Entry, error) {
 		Size:         int64(size),
 		SHA256:       at.Built,
 		Served:       p.SHA256,
-		Text:         l.ID(),
 	}
 	e.Source, e.SourceVersion = p.Source()
 	return e, nil
@@ -68,8 +77,8 @@ func (c *cursor) between(before, after string) string {
 	return strings.Clone(field)
 }
 
-// compareEntries is the order of the lists. Clients cannot tell two packages apart for which it returns 0.
-func compareEntries(a, b repoindex.Entry) int {
+// Compare orders entries as the lists do. Clients cannot tell two packages apart for which it returns 0.
+func Compare(a, b repoindex.Entry) int {
 	if order := cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Architecture, b.Architecture)); order != 0 {
 		return order
 	}

@@ -75,7 +75,7 @@ func readPackages(readers [len(lists)]*listReader, each func(repoindex.Entry, Li
 }
 
 func checkOrder(previous, next repoindex.Entry) error {
-	order := compareEntries(previous, next)
+	order := Compare(previous, next)
 	if order == 0 {
 		return fmt.Errorf("%s and %s have the same name, architecture and version", previous.File, next.File)
 	}

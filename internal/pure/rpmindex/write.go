@@ -73,20 +73,26 @@ type listedPackage struct {
 func sortLines(packages []Lines) ([]*listedPackage, error) {
 	sorted := make([]*listedPackage, len(packages))
 	for i, lines := range packages {
-		entry, err := lines.Entry()
+		entry, err := lines.parse()
 		if err != nil {
 			return nil, fmt.Errorf("the entry of a package: %w", err)
 		}
 		sorted[i] = &listedPackage{lines, entry}
 	}
-	slices.SortFunc(sorted, func(a, b *listedPackage) int { return compareEntries(a.entry, b.entry) })
+	slices.SortFunc(sorted, func(a, b *listedPackage) int { return Compare(a.entry, b.entry) })
 	return sorted, nil
 }
 
 func writeList(list int, packages []*listedPackage) (Packed, error) {
 	form := lists[list]
+	head := form.head(len(packages))
+	size := len(head) + len(form.tail())
+	for _, p := range packages {
+		size += len(p.lines[list]) + len("\n")
+	}
 	var plain, packed bytes.Buffer
-	plain.WriteString(form.head(len(packages)))
+	plain.Grow(size)
+	plain.WriteString(head)
 	for _, p := range packages {
 		plain.WriteString(p.lines[list])
 		plain.WriteByte('\n')
