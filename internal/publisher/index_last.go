@@ -30,6 +30,7 @@ type SignedIndex struct {
 	request  attest.Digest
 	content  []byte
 	evidence []byte
+	cache    repository.Cache // has the packages of an rpm index, for the repository that continues it
 }
 
 // LastSigned downloads the last signed version of an index. It returns nil if none was signed.
@@ -108,7 +109,7 @@ func (c *Client) readPackages(ctx context.Context, x *SignedIndex, t IndexTarget
 		return err
 	}
 	seen := map[attest.Digest]bool{}
-	return parsed.Read(c.listOpener(ctx, x), t.Index.MayMiss, func(e repoindex.Entry) error {
+	return x.cache.Read(parsed, c.listOpener(ctx, x), t.Index.MayMiss, func(e repoindex.Entry) error {
 		if !seen[e.SHA256] { // Other tools list a package for all architectures in each list.
 			seen[e.SHA256] = true
 			x.Packages = append(x.Packages, e)

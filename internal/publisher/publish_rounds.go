@@ -30,6 +30,7 @@ func (run *publishRun) publishInRounds(ctx context.Context, report func(*IndexRe
 			run.Progress.Notef("round %d of %d adds %s, because the signer reads only some packages at once", i+1, len(rounds), words.Count(len(files), "package"))
 		}
 		result, err := round.publishOnce(ctx)
+		run.cache = round.cache
 		if result != nil {
 			err = errors.Join(report(result), err)
 		}
@@ -42,9 +43,12 @@ func (run *publishRun) publishInRounds(ctx context.Context, report func(*IndexRe
 
 // newRound returns the run for round i, counted from 0, which adds files.
 func (run *publishRun) newRound(i int, files []string) *publishRun {
-	round := &publishRun{Client: run.Client, request: run.request.forRound(i, files), target: run.target, format: run.format}
+	round := &publishRun{Client: run.Client, request: run.request.forRound(i, files), target: run.target, format: run.format, cache: run.cache}
 	if i == 0 {
 		round.continuation = run.continuation
+	}
+	if i == 0 && run.signedRPMs != nil {
+		round.cache = run.signedRPMs.cache
 	}
 	return round
 }

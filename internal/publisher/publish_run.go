@@ -45,6 +45,7 @@ type publishRun struct {
 
 	isListed map[string]bool                    // the rpm packages of request.Add that the last signed index has already
 	verified map[attest.Digest]*evidence.Report // see [publishRun.verifyOnce]
+	cache    repository.Cache
 
 	// These are set by [publishRun.publish].
 	served  *evidencedir.Writer
@@ -283,6 +284,9 @@ func readWritten(r *repository.Repository, path string) (*Index, error) {
 		return nil, err
 	}
 	x.pathOf = r.Path
+	if entries, isCached := r.CachedEntries(x.parsed); isCached {
+		x.entries = func() ([]repoindex.Entry, error) { return entries, nil }
+	}
 	return x, nil
 }
 

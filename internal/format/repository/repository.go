@@ -55,6 +55,7 @@ type Repository struct {
 	format  *indexformat.Format
 	writer  writer
 	lock    *indexLock
+	cache   *Cache
 
 	toRestore bool // see [OpenToRestore]
 	warnings  []string
@@ -83,6 +84,8 @@ type indexEntry struct {
 	size     string // of the file, as the entry has it
 	text     string // the entry in the index
 	contents string // the entry in pacman's files database; empty if it is not known yet
+
+	parsed *repoindex.Entry // what the signer reads in text; set only for rpm
 }
 
 // compareEntries puts the newest version of a package last, because debootstrap takes the last entry of a name.
@@ -147,21 +150,22 @@ type writer interface {
 // Only one process at a time can open a repository; for
 // others the error wraps [ErrInUse]. Call [Repository.Close] at the end.
 func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
-	return open(dir, kind, name, false)
+	return new(Cache).Open(dir, kind, name)
 }
 
 // OpenToRestore is [Open], but does not fail with [ErrDamaged]. It takes a damaged index for a missing
 // index, so [Repository.Base] is then empty. Call [Repository.Adopt] in that case.
 func OpenToRestore(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
-	return open(dir, kind, name, true)
+	return new(Cache).OpenToRestore(dir, kind, name)
 }
 
-func open(dir string, kind policy.IndexFormat, name string, toRestore bool) (*Repository, error) {
+func open(dir string, kind policy.IndexFormat, name string, toRestore bool, cache *Cache) (*Repository, error) {
 	r, err := lock(dir, kind, name)
 	if err != nil {
 		return nil, err
 	}
 	r.toRestore = toRestore
+	r.cache = cache
 	if err := r.load(); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening repository %s: %w", dir, err), r.lock.Close())
 	}
@@ -226,7 +230,7 @@ func (r *Repository) in(names ...string) string {
 
 // read reads the published index, and forgets all changes.
 func (r *Repository) read() error {
-	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, toRestore: r.toRestore, warnings: r.warnings}
+	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, cache: r.cache, toRestore: r.toRestore, warnings: r.warnings}
 	r.base = r.Current()
 	dir := r.in(current)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
@@ -245,7 +249,7 @@ func (r *Repository) read() error {
 }
 
 func (r *Repository) readIndex(dir string) (err error) {
-	r.packages, r.date, r.until, err = r.writer.read(dir)
+	r.packages, r.date, r.until, err = r.readThroughCache(dir)
 	if err != nil {
 		return err
 	}
@@ -297,6 +301,7 @@ func (r *Repository) Write(date time.Time, validity time.Duration) (string, erro
 	}
 	r.change.Number = r.published() + 1
 	dir := r.number(r.change.Number)
+	path := filepath.Join(dir, r.writer.index())
 	err := os.RemoveAll(dir) // what a crash left
 	if err == nil {
 		err = webfile.MakeDirectory(dir)
@@ -304,11 +309,14 @@ func (r *Repository) Write(date time.Time, validity time.Duration) (string, erro
 	if err == nil {
 		err = r.writer.write(dir, r.packages, r.fields, date, until, r.Path)
 	}
+	if err == nil {
+		err = r.cacheWritten(path)
+	}
 	if err != nil {
 		return "", fmt.Errorf("writing the index of %s: %w", r.dir, err)
 	}
 	r.change.Date = date
-	return filepath.Join(dir, r.writer.index()), nil
+	return path, nil
 }
 
 func (r *Repository) number(n int) string { return r.in(strconv.Itoa(n)) }

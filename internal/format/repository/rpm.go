@@ -92,7 +92,7 @@ func (w rpm) list(content io.Reader, name string, _ packaging.Description, _ deb
 func (rpm) entryOf(e repoindex.Entry, lines rpmindex.Lines) indexEntry {
 	return indexEntry{
 		name: e.Name, architecture: e.Architecture, version: e.Version,
-		file: e.File, size: strconv.FormatInt(e.Size, 10), text: strings.Join(lines[:], "\n"),
+		file: e.File, size: strconv.FormatInt(e.Size, 10), text: strings.Join(lines[:], "\n"), parsed: &e,
 	}
 }
 
@@ -101,7 +101,7 @@ func (rpm) linesOf(p indexEntry) (lines rpmindex.Lines) {
 	return lines
 }
 
-func (w rpm) parse(p indexEntry) (repoindex.Entry, error) { return w.linesOf(p).Entry() }
+func (rpm) parse(p indexEntry) (repoindex.Entry, error) { return *p.parsed, nil }
 
 func (w rpm) readRepomd(dir string) (*rpmindex.Repomd, error) {
 	content, err := userfile.ReadFile(filepath.Join(dir, w.index()), rpmindex.MaxRepomd)
