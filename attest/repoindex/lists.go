@@ -97,29 +97,34 @@ func listsOf(files []File, lines []int) ([]List, error) {
 // mayMiss reports whether another file, given by its name, may be missing too. Clients might
 // then read a list that nobody has checked. A nil mayMiss allows none.
 func (r *Release) Read(open func(File) (io.ReadCloser, error), mayMiss func(name string) bool, each func(Entry) error) error {
-	return r.readLists(mayMiss, each, func(i int, mayMiss func(string) bool, each func(Entry) error) error {
+	return r.readLists(mayMiss, each, func(i int, mayMiss func(string) bool, seen *tally, each func(Entry) error) error {
 		l := r.Lists[i]
-		return l.readAllForms(open, mayMiss, func(text io.Reader) error { return readPackages(l.Name, text, nil, each) })
+		return l.readAllForms(open, mayMiss, func(text io.Reader) error { return readPackages(l.Name, text, nil, checkedBy(seen.addEntry, each)) })
 	})
 }
 
-// listReader calls each for the entries of the list at position i of [Release.Lists].
-type listReader func(i int, mayMiss func(name string) bool, each func(Entry) error) error
+// listReader calls each for the entries of the list at position i of [Release.Lists]. It first adds each
+// entry to seen.
+type listReader func(i int, mayMiss func(name string) bool, seen *tally, each func(Entry) error) error
 
-// readLists is [Release.Read] with the reader that the caller chooses.
-func (r *Release) readLists(mayMiss func(string) bool, each func(Entry) error, read listReader) error {
-	seen := newTally(r.Lists)
-	countAndPass := func(e Entry) error {
-		if err := seen.addEntry(e); err != nil {
+// checkedBy returns a function that passes an entry to each, unless check returns an error.
+func checkedBy(check, each func(Entry) error) func(Entry) error {
+	return func(e Entry) error {
+		if err := check(e); err != nil {
 			return err
 		}
 		return each(e)
 	}
+}
+
+// readLists is [Release.Read] with the reader that the caller chooses.
+func (r *Release) readLists(mayMiss func(string) bool, each func(Entry) error, read listReader) error {
+	seen := newTally(r.Lists)
 	if mayMiss == nil {
 		mayMiss = func(string) bool { return false }
 	}
 	for i, l := range r.Lists {
-		if err := read(i, mayMiss, countAndPass); err != nil {
+		if err := read(i, mayMiss, &seen, each); err != nil {
 			return fmt.Errorf("list %s: %w", l.Name, err)
 		}
 	}

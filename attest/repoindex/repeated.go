@@ -27,13 +27,14 @@ type entryAt struct {
 }
 
 // readList must be called for each list in turn, and not after an error.
-func (r *againReader) readList(i int, mayMiss func(string) bool, each func(Entry) error) error {
+func (r *againReader) readList(i int, mayMiss func(string) bool, seen *tally, each func(Entry) error) error {
 	l := r.lists[i]
 	isRepeatedNext := i+1 < len(r.lists) && l.hasDigestsOf(r.lists[i+1])
 	if r.isKept {
 		r.isKept = isRepeatedNext
-		return r.repeat(l.Name, each)
+		return r.repeat(l.Name, checkedBy(seen.count, each))
 	}
+	each = checkedBy(seen.addEntry, each)
 	// A form that may be missing stays unchecked, so it cannot stand for a form of the next list.
 	mayBeMissing := func(f File) bool { return mayMiss(f.Name) }
 	r.isKept = isRepeatedNext && l.Size <= maxRepeatedList && !slices.ContainsFunc(l.forms(), mayBeMissing)

@@ -29,6 +29,14 @@ func newTally(lists []List) tally {
 
 // addEntry counts an entry, and returns an error if the index now breaks a rule.
 func (t *tally) addEntry(e Entry) error {
+	if err := t.count(e); err != nil {
+		return err
+	}
+	return t.addFile(e)
+}
+
+// count is [tally.addEntry] for an entry that was added before, so that its file and its digest are known.
+func (t *tally) count(e Entry) error {
 	t.entries++
 	t.text += len(e.Name) + len(e.Version) + len(e.Architecture) + len(e.File)
 	if e.Source != e.Name || e.SourceVersion != e.Version {
@@ -37,6 +45,10 @@ func (t *tally) addEntry(e Entry) error {
 	if t.entries > maxEntries || t.text > maxText {
 		return malformed("index has more than %d entries, or more than %d bytes of names and versions", maxEntries, maxText)
 	}
+	return nil
+}
+
+func (t *tally) addFile(e Entry) error {
 	if t.digests == nil {
 		t.digests = make(map[string]attest.Digest)
 	}

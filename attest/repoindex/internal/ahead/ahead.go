@@ -17,7 +17,7 @@ const (
 // meanwhile. This saves time, because unpacking, hashing and parsing a list each take about equally
 // long. Nothing reads r after Read has returned.
 func Read(r io.Reader, size int64, consume func(io.Reader) error) error {
-	if size <= blockSize {
+	if size <= ringSize*blockSize { // Allocating the ring would cost more than it saves.
 		return consume(r)
 	}
 	// The channel holds two blocks fewer than the ring, because one block is being filled and one is being
