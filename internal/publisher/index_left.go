@@ -39,6 +39,9 @@ func readEntries(path string) ([]repoindex.Entry, error) {
 func (x *Index) readEntries() ([]repoindex.Entry, error) {
 	var entries []repoindex.Entry
 	err := x.Packages(func(e repoindex.Entry) error {
+		if len(entries) == cap(entries) {
+			entries = slices.Grow(entries, len(entries)) // append alone would copy each large entry about four times.
+		}
 		entries = append(entries, e)
 		return nil
 	})
