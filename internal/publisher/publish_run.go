@@ -312,15 +312,18 @@ func (run *publishRun) newReadableRequest(x *Index) (*indexRequest, error) {
 // finish has the pending index signed and publishes it, or discards it if it is refused. After
 // any other error it stays pending.
 func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
-	var repairing sync.WaitGroup // This examines every package file, so it runs while the signer works.
-	repairing.Go(func() { r.RepairModes(q.Progress.Warnf) })
+	var preparing sync.WaitGroup // These steps examine every package and list, so they run while the signer works.
+	preparing.Go(func() {
+		r.RepairModes(q.Progress.Warnf)
+		r.Prepare()
+	})
 	decided := false
 	result, err := q.sign(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
 		status, err := decide(files)
 		decided = status != nil && (status.LogIndex != nil || !refusesPackages(status))
 		return status, err
 	})
-	repairing.Wait()
+	preparing.Wait()
 	if err == nil {
 		result.Written = []string{q.publication.place()}
 		return result, r.Publish()

@@ -137,6 +137,19 @@ func (r *Repository) removeDraft() error {
 	return errors.Join(err, os.RemoveAll(r.in(draft)))
 }
 
+// maxPreparedAge bounds the time between [Repository.Prepare] and the replacement of the index. Prepare
+// records the published lists as replaced, so this time is deducted from the time for which they are kept.
+const maxPreparedAge = time.Minute
+
+// Prepare does the part of [Repository.Publish] that needs no signature, so that a caller can do it while the
+// pending index is being signed. Clients see no change. If Prepare fails, Publish repeats the work and returns the error.
+func (r *Repository) Prepare() {
+	began := time.Now()
+	if r.writer.prepare(r.number(r.change.Number)) == nil {
+		r.prepared = began
+	}
+}
+
 // Publish replaces the published index by the one that [Repository.Write] wrote, or that is
 // pending, together with all files in its directory. If Write returned no path, Publish keeps
 // the index and stores only added files, such as signatures.
@@ -214,8 +227,10 @@ func (r *Repository) replaceIndex() error {
 	if next <= r.published() {
 		return nil
 	}
-	if err := r.writer.prepare(r.number(next)); err != nil {
-		return err
+	if time.Since(r.prepared) > maxPreparedAge {
+		if err := r.writer.prepare(r.number(next)); err != nil {
+			return err
+		}
 	}
 	if err := r.touch(r.number(next)); err != nil {
 		return err

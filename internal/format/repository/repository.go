@@ -73,6 +73,8 @@ type Repository struct {
 	downgrades []Downgrade
 	change     change
 	kept       bool // the change is pending
+
+	prepared time.Time // when [Repository.Prepare] began, if it has succeeded
 }
 
 // indexEntry is a package as the index lists it.
