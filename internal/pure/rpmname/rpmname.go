@@ -4,7 +4,6 @@ package rpmname
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
@@ -48,14 +47,21 @@ func (p Path) String() string {
 	return Pool + "/" + p.Built.String() + "/" + signed + "/" + p.FileName
 }
 
-// fileName matches the names that need no escape in XML, and that all clients can download.
-var fileName = regexp.MustCompile(`^[A-Za-z0-9@_+][A-Za-z0-9@_+.:~^-]*\.rpm$`)
+const fileNameCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789@_+.:~^-"
 
 // maxFileName leaves room in every file system for the name of a temporary copy.
 const maxFileName = 240
 
-// IsFileName reports whether a package can have this name in a repository.
-func IsFileName(name string) bool { return len(name) <= maxFileName && fileName.MatchString(name) }
+// IsFileName reports whether a package can have this name in a repository. Such a name needs no escape in
+// XML, and all clients can download it.
+func IsFileName(name string) bool {
+	stem, isRPM := strings.CutSuffix(name, ".rpm")
+	if !isRPM || stem == "" || len(name) > maxFileName {
+		return false
+	}
+	// A regular expression would take a tenth of the time for reading an index.
+	return strings.IndexAny(stem, ".:~^-") != 0 && strings.TrimLeft(stem, fileNameCharacters) == ""
+}
 
 // ParsePath is the reverse of [Path.String].
 func ParsePath(text string) (Path, error) {

@@ -2,6 +2,7 @@ package rpmname_test
 
 import (
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -37,6 +38,19 @@ func TestAPathThatAClientCouldReadInAnotherWayIsRefused(t *testing.T) {
 	} {
 		if _, err := rpmname.ParsePath(path); err == nil {
 			t.Errorf("%q is accepted", path)
+		}
+	}
+}
+
+func TestAFileNameHasOnlyPlainCharacters(t *testing.T) {
+	t.Parallel()
+	plain := regexp.MustCompile(`^[A-Za-z0-9@_+][A-Za-z0-9@_+.:~^-]*\.rpm$`)
+	for b := range 256 {
+		for _, form := range []string{"?", "?.rpm", "?a.rpm", "a?.rpm", "a?a.rpm", "a?rpm", "a.rpm?"} {
+			name := strings.Replace(form, "?", string([]byte{byte(b)}), 1)
+			if got := rpmname.IsFileName(name); got != plain.MatchString(name) {
+				t.Errorf("IsFileName(%q) = %v", name, got)
+			}
 		}
 	}
 }
