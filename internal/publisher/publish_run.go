@@ -97,6 +97,7 @@ func (run *publishRun) withRepository(ctx context.Context, served *evidencedir.W
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, run.closeRepository()) }()
+	run.repo.ListPoolAhead()
 	run.warnIfLost(ctx, run.format.EvidencePath(run.repo.Current()))
 	start, err := run.findStartingPoint(ctx)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
@@ -20,6 +21,7 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 	if err != nil {
 		return // locate has joined the two paths
 	}
+	r.ListPoolAhead()
 	links := r.writer.links()
 	added := map[string]bool{}
 	for _, file := range r.change.Added {
@@ -33,6 +35,21 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 	webfile.Repair(r.dir, slices.Concat(stored, r.change.Added, r.servedPackages(), []string{r.unlistedRecord()}), warn)
 }
 
+// ListPoolAhead begins to list the pool for [Repository.RepairModes], in another goroutine. That takes long for
+// rpm, which has two directories for each package. A file that enters the pool later is listed by the next
+// index, or has the right mode already.
+func (r *Repository) ListPoolAhead() {
+	if r.awaitPool != nil {
+		return
+	}
+	pool := &Repository{dir: r.dir, writer: r.writer} // The caller goes on changing r.
+	r.awaitPool = sync.OnceValue(func() []string {
+		stored, _ := pool.poolFiles() // The listed files are repaired even if the pool cannot be read.
+		return stored
+	})
+	go r.awaitPool()
+}
+
 // servedPackages returns the packages that clients may ask for, and their signatures. For apt and rpm, these
 // include the replaced packages. pacman's packages lie in the top directory, where an unlisted file may
 // be the operator's.
@@ -43,8 +60,7 @@ func (r *Repository) servedPackages() []string {
 		files = append(files, p.file)
 		listed[p.file] = true
 	}
-	stored, _ := r.poolFiles() // The listed files are repaired even if the pool cannot be read.
-	for _, file := range stored {
+	for _, file := range r.awaitPool() {
 		if listed[file] {
 			continue
 		}
