@@ -31,7 +31,7 @@ func publishForRPM(t *testing.T) *published {
 }
 
 // putRPMs has an index signed without any check, and serves it.
-func (p *published) putRPMs(t *testing.T, x *evidencetest.Index, content *repotest.Index) {
+func (p *published) putRPMs(t *testing.T, x *evidencetest.Index, content *repotest.Index, removed ...attest.Removed) {
 	t.Helper()
 	content.Date = x.Decision.Date.Time()
 	var files map[string][]byte
@@ -39,7 +39,7 @@ func (p *published) putRPMs(t *testing.T, x *evidencetest.Index, content *repote
 	x.Request.File = attest.IndexFile{SHA256: attest.SHA256(x.Content), SHA512: sha512.Sum512(x.Content), Size: int64(len(x.Content))}
 	x.Decision.File = x.Request.File
 	x.Decision.Counts = attest.Counts{Packages: len(content.Packages)}
-	x.Decision.Removed = nil
+	x.Decision.Removed = removed
 	x.Decision.Barred = nil
 	p.SignIndex(t, x)
 	p.Publish(t)
@@ -74,4 +74,20 @@ func TestADamagedDownloadOfAnRPMDoesNotAccuseTheSigner(t *testing.T) {
 	p.quiet(t)
 	p.now += 30 * 60
 	p.wants(t, "does not have the SHA-256 that the index lists", monitor.IndexUnknown)
+}
+
+// Signers have not always refused such an index, so it accuses nobody.
+func TestAFallbackToAnotherArchitectureIsNoAlarm(t *testing.T) {
+	t.Parallel()
+	p := publishForRPM(t)
+	old := repotest.SignAsOther(t, rpmtest.Pack(rpmtest.Package{Name: "hello", Version: "1", Architecture: "i686"}))
+	current := repotest.SignAsOther(t, rpmtest.Pack(rpmtest.Package{Name: "hello", Version: "2", Architecture: "x86_64"}))
+	first := p.NewIndex()
+	p.putRPMs(t, first, repotest.NewIndex(p.now.Time(), old, current))
+	p.quiet(t)
+	gone := attest.KeyOf(attest.SHA256(current))
+	removed := []attest.Removed{{Package: attest.KeyOfPackage("hello", "x86_64"), File: gone}, {Package: attest.KeyOfPackage("hello", "all"), File: gone}}
+	attest.SortRemoved(removed)
+	p.putRPMs(t, follow(first), repotest.NewIndex(p.now.Time(), old), removed...)
+	p.quiet(t)
 }

@@ -17,20 +17,40 @@ func (f floors) rankFallbacks(name string, signed, now offers, ranks map[*listed
 	f.dropsLastOffer = true
 	pf := f.of(name, signed, now)
 	for _, at := range now.places() {
-		family := f.format.ArchitectureFamily(at.architecture)
-		for machine := range family {
-			accepted := family[machine:]
-			if now.firstOf(at.list, accepted) != at.architecture {
-				continue
-			}
-			chosen := f.newestOf(now[at])
-			if why := pf.describeFallback(at.list, accepted, chosen); why != "" {
+		chosen := f.newestOf(now[at])
+		for _, former := range pf.findFormerArchitectures(at) {
+			if why := pf.describeFallback(place{at.list, former}, chosen); why != "" {
 				r := ranks[chosen]
 				r.fallback = why
 				ranks[chosen] = r
 			}
 		}
 	}
+}
+
+// findFormerArchitectures returns the other architectures in which the package was offered to the machines
+// that now choose the place at. An architecture may occur more than once.
+func (pf *packageFloors) findFormerArchitectures(at place) []string {
+	var formers []string
+	family := pf.format.ArchitectureFamily(at.architecture)
+	for machine := range family {
+		accepted := family[machine:]
+		if pf.now.firstOf(at.list, accepted) != at.architecture {
+			continue
+		}
+		if listed := pf.signed.firstOf(at.list, accepted); listed != "" {
+			formers = append(formers, listed)
+			continue
+		}
+		// The package had left, and the log does not say which of these architectures the machine had last.
+		for _, architecture := range accepted {
+			id, _, _ := keysOf(pf.name, architecture)
+			if len(pf.log.EverRemoved(pf.q.Previous, id)) > 0 {
+				formers = append(formers, architecture)
+			}
+		}
+	}
+	return slices.DeleteFunc(formers, func(architecture string) bool { return architecture == at.architecture })
 }
 
 // firstOf returns the first of the architectures for which a list has a file, or "" if it has none of them.
@@ -43,18 +63,14 @@ func (o offers) firstOf(list string, architectures []string) string {
 	return ""
 }
 
-// describeFallback says why a machine may not get the file chosen, or returns "" if it may. accepted are the
-// architectures of the machine, with the most preferred first.
-func (pf *packageFloors) describeFallback(list string, accepted []string, chosen *listed) string {
-	architecture := chosen.called.architecture()
-	former := pf.findFormerArchitecture(list, accepted)
-	if former == "" || former == architecture {
-		return "" // The floor of the file's own place applies.
-	}
-	floor := pf.floorOfFormer(place{list, former})
-	installed := pf.newer(chosen, pf.newestOf(pf.now[place{list, every}]))
+// describeFallback says why the machines that were offered the place former may not get the file chosen, or
+// returns "" if they may.
+func (pf *packageFloors) describeFallback(former place, chosen *listed) string {
+	floor := pf.floorOfFormer(former)
+	installed := pf.newer(chosen, pf.newestOf(pf.now[place{former.list, every}]))
 	higher, isBelow := pf.findHigher(floor, installed)
-	if !isBelow && !floor.isUnknownFor(installed) {
+	mayBeBelow := isBelow || floor.isUnknownFor(installed)
+	if !mayBeBelow || pf.mayFallBackTo(chosen, former.architecture) {
 		return ""
 	}
 	offered := "version " + higher.version
@@ -62,23 +78,22 @@ func (pf *packageFloors) describeFallback(list string, accepted []string, chosen
 		offered = "a version that was never rebuilt"
 	}
 	return fmt.Sprintf("machines would fall back to it from %s for %s, which was listed before; "+
-		"remove the package's files for %s too, or have an admin roll that version back"+orExempt, offered, former, architecture)
+		"remove the package's files for %s too, or have an admin roll that version back"+orExempt, offered, former.architecture, chosen.called.architecture())
 }
 
-// findFormerArchitecture returns the architecture in which a machine was last offered the package, or "" if
-// the machine was never offered a file for any of the architectures that it accepts.
-func (pf *packageFloors) findFormerArchitecture(list string, accepted []string) string {
-	if listed := pf.signed.firstOf(list, accepted); listed != "" {
-		return listed
+// mayFallBackTo reports whether the admins have permitted the file p, and knew every higher version for the
+// architecture former when they did.
+func (pf *packageFloors) mayFallBackTo(p *listed, former string) bool {
+	for _, m := range pf.permissions[pf.name] {
+		if !m.lastsAt(pf.q.At) || !m.names(p) {
+			continue
+		}
+		m.entry.Architecture = former
+		if pf.knowsHigherOffers(m) && pf.knowsHigherPast(m) {
+			return true
+		}
 	}
-	i := slices.IndexFunc(accepted, func(architecture string) bool {
-		id, _, _ := keysOf(pf.name, architecture)
-		return len(pf.log.EverRemoved(pf.q.Previous, id)) > 0
-	})
-	if i < 0 {
-		return ""
-	}
-	return accepted[i]
+	return false
 }
 
 // floorOfFormer returns the highest version that a place has offered, and that no admin has withdrawn.

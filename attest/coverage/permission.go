@@ -45,6 +45,8 @@ func (m permission) names(p *listed) bool {
 	}
 }
 
+func (m permission) lastsAt(at attest.Time) bool { return !m.Stolen && at < m.Until }
+
 func (m permission) replaces(file attest.Key) bool {
 	return slices.ContainsFunc(m.Replaces, func(d attest.Digest) bool { return attest.KeyOf(d) == file })
 }
@@ -57,8 +59,7 @@ func (m permission) passes(file attest.Key, left attest.Time) bool {
 // mayGoBackTo reports whether a permission lets the index list a file below the floor now.
 func (pf *packageFloors) mayGoBackTo(p *listed) bool {
 	for _, m := range pf.permissions[pf.name] {
-		lasts := !m.Stolen && pf.q.At < m.Until
-		if !lasts || !m.names(p) {
+		if !m.lastsAt(pf.q.At) || !m.names(p) {
 			continue
 		}
 		if pf.hasHigherEntriesOf(m) && pf.knowsHigherOffers(m) && pf.knowsHigherPast(m) {

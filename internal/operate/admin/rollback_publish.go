@@ -27,7 +27,7 @@ func (x *indexRollback) publication() publisher.Publication {
 		// The bad files are deleted, so that clients with an older index cannot install them either.
 		Remove:           fileNames(x.plan.Leaving),
 		Awaited:          fileNames(slices.Concat(x.plan.Permitted, offersAfter(x.plan.Offers))),
-		AwaitedFallbacks: fileNames(x.plan.Fallbacks),
+		AwaitedFallbacks: fileNames(slices.Concat(x.plan.Permitted, x.plan.Fallbacks)),
 	}
 	for _, f := range x.plan.Returning {
 		change.Add = append(change.Add, x.copies[f.SHA256].Path)
