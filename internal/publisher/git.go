@@ -65,7 +65,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	if err := c.complete(&r, s); err != nil {
 		return Submitted{}, err
 	}
-	if err := c.checkClaimed(ctx, *q, s.Claim); err != nil {
+	warnings, err := c.checkClaimed(ctx, *q, s.Claim)
+	if err != nil {
 		return Submitted{}, err
 	}
 	if err := c.repeatClaim(ctx, s, q); err != nil {
@@ -84,7 +85,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	if err := c.checkKeyring(ctx, *q, g.Checked.Project()); err != nil {
 		return Submitted{}, err
 	}
-	if err := c.reviewGit(ctx, s, t, g); err != nil {
+	if err := c.reviewGit(ctx, s, t, g, warnings); err != nil {
 		return Submitted{}, err
 	}
 	if withPackages {

@@ -12,8 +12,9 @@ import (
 )
 
 // reviewGit says what is likely to be wrong with a new release, and asks before its names are spent.
-// Whoever has written a build file, or repeats a release, has decided already.
-func (c *Client) reviewGit(ctx context.Context, s Source, t gitsource.Target, g *recipe.Git) error {
+// packageWarnings is the number of warnings that the claimed packages have got. Whoever repeats a release has
+// decided already, and so has the author of a build file, unless its packages have faults.
+func (c *Client) reviewGit(ctx context.Context, s Source, t gitsource.Target, g *recipe.Git, packageWarnings int) error {
 	source := scaffold.SourceOf(g.Checked)
 	source.Version = g.Version
 	findings := scaffold.Review(source, g.Summary(), t.ProjectDir())
@@ -23,7 +24,8 @@ func (c *Client) reviewGit(ctx context.Context, s Source, t gitsource.Target, g 
 			c.Progress.Warnf("%s", warning)
 		}
 	}
-	if s.Confirm == nil || s.Again || source.HasBuildFile() || !scaffold.Doubtful(findings) {
+	isDoubtful := packageWarnings > 0 || !source.HasBuildFile() && scaffold.Doubtful(findings)
+	if s.Confirm == nil || s.Again || !isDoubtful {
 		return nil
 	}
 	c.Progress.Idle()

@@ -34,12 +34,22 @@ func (c *Client) FindIndexes(n IndexName, dir string) ([]IndexTarget, error) {
 	if len(found) == 2 && found[0].CanShareDirectoryWith(found[1]) {
 		return found, nil
 	}
-	if suites := found.suitesOfPairs(); suites != nil {
-		return nil, failure.Advise(failure.Usagef("the repository could be that of %s", words.Count(len(suites), "suite")),
-			"choose one: --suite %s", strings.Join(suites, ", or --suite "))
+	if err := found.requireSuite("the repository"); err != nil {
+		return nil, err
 	}
 	only, err := found.one("the repository")
 	return []IndexTarget{only}, err
+}
+
+// requireSuite returns an error that advises --suite if [indexTargets.suitesOfPairs] finds several suites. what
+// names the repository.
+func (ts indexTargets) requireSuite(what string) error {
+	suites := ts.suitesOfPairs()
+	if len(suites) < 2 {
+		return nil
+	}
+	return failure.Advise(failure.Usagef("%s could be that of %s", what, words.Count(len(suites), "suite")),
+		"choose one: --suite %s", strings.Join(suites, ", or --suite "))
 }
 
 // suitesOfPairs returns the suites of ts if a suite alone chooses a repository, and at least one of these

@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -41,6 +42,10 @@ func (c *Client) chooseTargets(p Publication) ([]IndexTarget, error) {
 	var targets []IndexTarget
 	for _, format := range formats {
 		t, err := c.chooseTarget(p, format)
+		if err != nil && len(formats) > 1 {
+			candidates := targetsOf(&c.Policy.Policy, "").filter(p.Name.allows).filter(c.mayRequest)
+			return nil, cmp.Or(candidates.requireSuite(p.place()), err)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -197,7 +197,7 @@ func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 	}
 	s := p.source
 	r := p.request
-	if err := c.checkClaimed(ctx, r.Statement, s.Claim); err != nil {
+	if _, err := c.checkClaimed(ctx, r.Statement, s.Claim); err != nil {
 		return Batch{}, err
 	}
 	if err := c.repeatClaim(ctx, s, &r.Statement); err != nil {

@@ -1,6 +1,7 @@
 package publisher
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -150,7 +151,9 @@ func hashFile(path string, r attest.Request) (attest.Artifact, error) {
 		name = verify.ArchiveName(name)
 	}
 	if _, err := verify.Describe(f, info.Size(), name, r); err != nil {
-		return attest.Artifact{}, failure.Advise(failure.Usagef("%s: %w", path, err), "if the file is left from another build, build into an empty directory, and claim that directory")
+		err = failure.Usagef("%s: %w", path, err)
+		return attest.Artifact{}, cmp.Or(AdviseFileName(err),
+			failure.Advise(err, "if the file is left from another build, build into an empty directory, and claim that directory"))
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return attest.Artifact{}, fmt.Errorf("reading %s: %w", path, err)

@@ -8,14 +8,17 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
 // PreviewPublication says which packages among the files of a release publish would leave out or refuse, and
 // which would not reach clients as meant. It only warns: the packages may not be meant for a repository.
-func (p Progress) PreviewPublication(recipe attest.Recipe, paths []string) {
+// It returns the number of warnings.
+func (p Progress) PreviewPublication(recipe attest.Recipe, paths []string) (warnings int) {
 	preview := repository.PreviewFiles(paths, recipe.Backend == attest.GitBackend)
 	for _, choice := range preview.Choices {
 		p.Notef("%v", choice)
@@ -23,20 +26,33 @@ func (p Progress) PreviewPublication(recipe attest.Recipe, paths []string) {
 	for _, warning := range preview.Warnings {
 		p.Warnf("%s", warning)
 	}
+	return len(preview.Warnings)
 }
 
-// checkClaimed gives the warnings of reprosign build about the packages among the claimed files of q. It
-// refuses a new rpm with a misspelled dependency, before that package uses up its version.
-func (c *Client) checkClaimed(ctx context.Context, q attest.Request, claimed []string) error {
+// AdviseFileName adds the remedy to err if err says that a built package has a wrong file name. It returns nil otherwise.
+func AdviseFileName(err error) error {
+	c, isContradiction := errors.AsType[*packaging.Contradiction](err)
+	if !isContradiction || c.What != "file name" {
+		return nil
+	}
+	return failure.Advise(err, "a package's file must be named after its content; have the build rename %s to %s", words.Plain(c.File), words.Plain(c.Found))
+}
+
+// checkClaimed gives the warnings of reprosign build about the packages among the claimed files of q, and returns
+// their number. It refuses a new rpm with a misspelled dependency, before that package uses up its version.
+func (c *Client) checkClaimed(ctx context.Context, q attest.Request, claimed []string) (warnings int, _ error) {
 	for _, path := range claimed {
 		err := repository.CheckPackage(path)
-		if errors.Is(err, repository.ErrMisspelled) && !c.isDecided(ctx, q.Suite, path) {
-			return failure.Advise(fmt.Errorf("%s: %w", path, err), "nothing was requested")
+		if err == nil {
+			continue
 		}
-		c.warnIfRefused(path, err)
+		if errors.Is(err, repository.ErrMisspelled) && !c.isDecided(ctx, q.Suite, path) {
+			return 0, failure.Advise(fmt.Errorf("%s: %w", path, err), "nothing was requested")
+		}
+		c.warnOfRefusal(path, err)
+		warnings++
 	}
-	c.Progress.PreviewPublication(q.Recipe, claimed)
-	return nil
+	return warnings + c.Progress.PreviewPublication(q.Recipe, claimed), nil
 }
 
 // isDecided reports whether a release of suite has decided the file at path. Such a file may be listed, and
@@ -50,10 +66,8 @@ func (c *Client) isDecided(ctx context.Context, suite, path string) bool {
 	return err == nil && len(decisions) > 0
 }
 
-func (c *Client) warnIfRefused(path string, refusal error) {
-	if refusal != nil {
-		c.Progress.Warnf("publish would refuse %s: %v", filepath.Base(path), refusal)
-	}
+func (c *Client) warnOfRefusal(path string, refusal error) {
+	c.Progress.Warnf("publish would refuse %s: %v", filepath.Base(path), refusal)
 }
 
 // ReviewFetched gives the warnings of reprosign build about the packages that were saved for the releases of b.
@@ -73,7 +87,9 @@ func (c *Client) ReviewFetched(b Batch, results []WaitResult, claimed []string) 
 		return
 	}
 	for _, path := range fetched {
-		c.warnIfRefused(path, repository.CheckPackage(path))
+		if err := repository.CheckPackage(path); err != nil {
+			c.warnOfRefusal(path, err)
+		}
 	}
 	c.Progress.PreviewPublication(b.Releases[0].Statement.Recipe, fetched)
 }

@@ -184,6 +184,9 @@ const (
 
 // advise says what a developer can do. A report's remedy is for the operator of a rebuilder.
 func (j *job) advise(err error, report backend.Report) error {
+	if advised := publisher.AdviseFileName(err); advised != nil {
+		return advised
+	}
 	remedy := report.Environment[attest.EnvironmentRemedy]
 	switch cause := attest.Cause(report.Environment[attest.EnvironmentCause]); {
 	case errors.Is(err, gomodules.ErrSettings):

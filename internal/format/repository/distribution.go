@@ -2,7 +2,6 @@ package repository
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,41 +31,54 @@ func DistributionOf(version string) string {
 	return ""
 }
 
-// WarnOfDistributions returns a warning for each version of a package that is built for several distributions.
-// One index gives all machines the build that sorts highest. added are the rpms that are about to be
-// published, and listed are the rpms that the index has already. Only versions in added get a warning.
+// WarnOfDistributions returns a warning for each added rpm that would compete with a build for another
+// distribution, because one index gives all machines the build that sorts highest. An rpm competes with the other
+// builds of its version, and with the highest listed version. listed are the rpms that the index has already.
 func WarnOfDistributions(added, listed []packaging.Description) []string {
-	builds := map[upstream]map[string]string{} // the full versions by their distributions
-	for _, d := range added {
-		builds[upstreamOf(d)] = map[string]string{}
-	}
+	builds := map[rpmKey][]string{} // the full versions, by name, architecture and upstream version
 	for _, d := range slices.Concat(added, listed) {
-		versions, isAdded := builds[upstreamOf(d)]
-		if !isAdded {
-			continue
-		}
-		if distribution := DistributionOf(d.Version); distribution != "" {
-			versions[distribution] = d.Version
+		builds[keyWithVersion(d)] = append(builds[keyWithVersion(d)], d.Version)
+	}
+	highestListed := map[rpmKey]string{} // by name and architecture
+	for _, d := range listed {
+		key := rpmKey{name: d.Name, architecture: d.Architecture}
+		if highest, isKnown := highestListed[key]; !isKnown || packaging.CompareRPMVersions(d.Version, highest) > 0 {
+			highestListed[key] = d.Version
 		}
 	}
 	var warnings []string
-	for u, versions := range builds {
-		if len(versions) < 2 {
-			continue
+	for _, d := range added {
+		offered := highestListed[rpmKey{name: d.Name, architecture: d.Architecture}]
+		if warning := describeDistributions(d.Name, append([]string{offered}, builds[keyWithVersion(d)]...)); warning != "" {
+			warnings = append(warnings, warning)
 		}
-		highest := slices.MaxFunc(slices.Collect(maps.Values(versions)), packaging.CompareRPMVersions)
-		warnings = append(warnings, fmt.Sprintf("%s is built for %s, but from one index every machine gets %s; "+
-			"give each distribution an index and a directory of its own (docs/guides/rpm.md#several-distributions)",
-			u.name, words.And(slices.Sorted(maps.Keys(versions))), highest))
 	}
 	slices.Sort(warnings)
 	return slices.Compact(warnings)
 }
 
-// upstream identifies the builds of one version of an rpm, which differ only in their releases.
-type upstream struct{ name, architecture, version string }
+// rpmKey identifies the rpms between which a machine chooses.
+type rpmKey struct{ name, architecture, upstreamVersion string }
 
-func upstreamOf(d packaging.Description) upstream {
-	_, version, _ := packaging.SplitVersion(d.Version)
-	return upstream{d.Name, d.Architecture, version}
+func keyWithVersion(d packaging.Description) rpmKey {
+	_, upstream, _ := packaging.SplitVersion(d.Version)
+	return rpmKey{d.Name, d.Architecture, upstream}
+}
+
+// describeDistributions returns a warning if some versions of a package are for several distributions, and otherwise "".
+func describeDistributions(name string, versions []string) string {
+	var distributions []string
+	for _, version := range versions {
+		if distribution := DistributionOf(version); distribution != "" {
+			distributions = append(distributions, distribution)
+		}
+	}
+	slices.Sort(distributions)
+	distributions = slices.Compact(distributions)
+	if len(distributions) < 2 {
+		return ""
+	}
+	return fmt.Sprintf("%s is built for %s, but from one index every machine gets %s; "+
+		"give each distribution an index and a directory of its own (docs/guides/rpm.md#several-distributions)",
+		name, words.And(distributions), slices.MaxFunc(versions, packaging.CompareRPMVersions))
 }

@@ -24,7 +24,7 @@ func CheckDependencies(p *rpmindex.Package) (warnings []string, _ error) {
 	faults, doubts := readable.InRPM(p)
 	if len(faults) > 0 {
 		err := failure.Newf(failure.Refused, "%w of the package %.80q: %s", ErrMisspelled, p.Name, joinFaults(faults))
-		return nil, failure.Advise(err, "fix the dependency, and build the package again; with nfpm, set the dependencies of the rpm under `overrides`")
+		return nil, failure.Advise(err, "fix the dependency and build the package again, or leave the file out; with nfpm, set the dependencies of the rpm under `overrides`")
 	}
 	for _, doubt := range doubts {
 		warnings = append(warnings, fmt.Sprintf("in the package %.80q, %v", p.Name, doubt))

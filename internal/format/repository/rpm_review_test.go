@@ -124,7 +124,7 @@ func TestTheDistributionOfAnRPMIsTakenFromItsRelease(t *testing.T) {
 	}
 }
 
-func TestOnlyAnAddedVersionForSeveralDistributionsGetsAWarning(t *testing.T) {
+func TestOnlyAnAddedRPMThatCompetesWithAnotherDistributionGetsAWarning(t *testing.T) {
 	t.Parallel()
 	builds := func(versions string) (all []packaging.Description) {
 		for version := range strings.FieldsSeq(versions) {
@@ -138,7 +138,9 @@ func TestOnlyAnAddedVersionForSeveralDistributionsGetsAWarning(t *testing.T) {
 	}{
 		{"2-1.el8", "2-1.fc41", 1},
 		{"2-2.el8", "2-1.el8 1-1.el8", 0},
-		{"2-1.el9", "1-1.el8", 0}, // The vendor has moved on to another distribution.
+		{"2-1.fc41", "1-1.el8", 1},
+		{"3-1.el9", "1-1.el8 2-1.el9", 0}, // The vendor has moved on to another distribution.
+		{"1-1.el8 2-1.el9", "", 0},
 		{"2-1.el9", "1-1.el8 1-1.el9", 0},
 	} {
 		if got := repository.WarnOfDistributions(builds(c.added), builds(c.listed)); len(got) != c.warnings {

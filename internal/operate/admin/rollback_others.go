@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/offer"
@@ -28,7 +29,11 @@ func (r *rollback) nameOtherIndexes(ctx context.Context) {
 		}
 		if len(listed) > 0 {
 			advised = append(advised, name)
-			r.Warn("%v still lists the bad version; run `%s`", other.Name(), r.commandFor(name, r.findPlaceFlags(other), slices.Concat(listed, r.givenFor(other))))
+			place := r.findPlaceFlags(other)
+			if place == nil && other.Index.Format == policy.IndexRPM { // No other tool publishes such an index.
+				place = []string{"--dir", unknownDir}
+			}
+			r.Warn("%v still lists the bad version; run `%s`", other.Name(), r.commandFor(name, place, slices.Concat(listed, r.givenFor(other))))
 		}
 	}
 }

@@ -202,8 +202,13 @@ func (x *indexRollback) describeVersion(f offer.File) string {
 
 // describeVersions names the versions that a source has among some files. It returns "" if there are none.
 func (x *indexRollback) describeVersions(source string, files []offer.File) string {
+	files = x.ofSource(source, files)
+	// A keyring rpm has a release of its own, which no package of the product has.
+	if product := slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool { return isKeyring(f.Name) }); len(product) > 0 {
+		files = product
+	}
 	var versions []string
-	for _, f := range x.ofSource(source, files) {
+	for _, f := range files {
 		versions = appendNew(versions, x.describeVersion(f))
 	}
 	return strings.Join(versions, " and ")

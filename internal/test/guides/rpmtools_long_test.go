@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -103,17 +104,33 @@ func TestLongBuildAndSubmitRefuseDebiansSpellingInAnRPMBeforeItsVersionIsUsed(t 
 	v.expect("reprosign submit hello --suite rpms --claim hello/packed --wait", "publish would refuse")
 }
 
-func TestLongSubmitAndPublishSayThatASignedPackageLacksTheVersionInItsName(t *testing.T) {
-	t.Parallel()
-	v := newPacker(t)
-	v.Run(t, `reprosign index add --repository apt --suite rpms --rule all --yes
+// tagWithDeb adds an index for apt, and signs a tag with a deb and an rpm whose names begin with stem.
+func (v *packer) tagWithDeb(stem string) {
+	v.t.Helper()
+	v.Run(v.t, `reprosign index add --repository apt --suite rpms --rule all --yes
 mkdir -p root/DEBIAN
 printf 'Package: hello\nVersion: 1.0\nArchitecture: amd64\nMaintainer: Example <packages@example.org>\nDescription: greets\n' >root/DEBIAN/control
 dpkg-deb --root-owner-group -b root hello.deb`)
 	v.tag("1.0", map[string][]byte{
-		"hello_linux_amd64.deb": testkit.Must(os.ReadFile(filepath.Join(v.Guide.Dir, "home/hello.deb"))),
-		"hello_linux_amd64.rpm": packHello(nil, "1.0")["hello-1.0-1.x86_64.rpm"],
+		stem + ".deb": testkit.Must(os.ReadFile(filepath.Join(v.Guide.Dir, "home/hello.deb"))),
+		stem + ".rpm": packHello(nil, "1.0")["hello-1.0-1.x86_64.rpm"],
 	})
+}
+
+func TestLongTheAdviceForDebsAndRPMsOfOneOfTwoSuitesPublishesBoth(t *testing.T) {
+	t.Parallel()
+	v := newPacker(t)
+	v.tagWithDeb("hello_1.0_linux_amd64")
+	v.Run(t, "reprosign index add --repository apt --suite stable --yes\nreprosign submit hello --suite rpms --wait --out dist")
+	const publish = "reprosign publish /srv/rpms dist/*.deb dist/*.rpm"
+	v.expect("! "+publish, "choose one: --suite stable, or --suite rpms\n")
+	v.expect(publish+" --suite rpms", "apt of suite rpms: 1 of 1", "rpm of suite rpms: 1 of 1")
+}
+
+func TestLongSubmitAndPublishSayThatASignedPackageLacksTheVersionInItsName(t *testing.T) {
+	t.Parallel()
+	v := newPacker(t)
+	v.tagWithDeb("hello_linux_amd64")
 	const warning = `with the rule all would refuse the package "hello": its file name lacks the version`
 	v.expect("reprosign submit hello --suite rpms --wait --out dist", "apt "+warning, "rpm "+warning)
 	for _, file := range []string{"hello_linux_amd64.deb", "hello_linux_amd64.rpm"} {
@@ -123,13 +140,38 @@ dpkg-deb --root-owner-group -b root hello.deb`)
 reprosign publish /srv/rpms dist/*.deb`, "1 exempt")
 }
 
+func TestLongBuildAndSubmitSayHowToNameAPackageAndAskBeforeAWarningCostsTheVersion(t *testing.T) {
+	t.Parallel()
+	v := newPacker(t)
+	content := packHello(nil, "1.0")["hello-1.0-1.x86_64.rpm"]
+	retag := func(name string) {
+		v.Run(t, "git -C hello tag --delete v1.0 || true")
+		v.tag("1.0", map[string][]byte{name: content})
+	}
+	const submit = "reprosign submit hello --suite rpms --claim hello/packed"
+	retag("Hello-1.0-1.x86_64.rpm")
+	v.expect("! reprosign build hello", "rename Hello-1.0-1.x86_64.rpm to hello-1.0-1.x86_64.rpm")
+	v.expect("! "+submit, "rename Hello-1.0-1.x86_64.rpm to hello-1.0-1.x86_64.rpm")
+
+	const atTerminal = "echo no | script --quiet --return --command '" + submit + " --no-environment' /dev/null"
+	retag("hello_linux_amd64.rpm")
+	v.expect("! "+atTerminal, "lacks the version", "not confirmed; nothing was requested")
+	retag("hello-1.0-1.x86_64.rpm")
+	v.expect(atTerminal)
+}
+
+func (v *packer) tagForDistributions(version string) {
+	v.t.Helper()
+	files := packHello(nil, version+"-1.el9", version+"-1.fc41")
+	keyring := rpmtest.Package{Name: "hello-keyring", Version: version, Source: "hello"}
+	files[keyring.FileName()] = rpmtest.Pack(keyring)
+	v.tag(version, files)
+}
+
 func TestLongEachDistributionGetsItsOwnBuildFromTheGuidesIndexes(t *testing.T) {
 	t.Parallel()
 	v := newPacker(t)
-	files := packHello(nil, "1.2-1.el9", "1.2-1.fc41")
-	keyring := rpmtest.Package{Name: "hello-keyring", Version: "1.2"}
-	files[keyring.FileName()] = rpmtest.Pack(keyring)
-	v.tag("1.2", files)
+	v.tagForDistributions("1.2")
 	v.expect("reprosign build hello", "hello is built for el9 and fc41, but from one index every machine gets 1.2-1.fc41", "rpm.md#several-distributions")
 	v.expect("reprosign submit hello --suite rpms --wait --out dist")
 	printed := v.expect(harness.Block(t, rpmGuide+"several-distributions", "distributions"), "nothing -> 1.2-1.el9", "nothing -> 1.2-1.fc41")
@@ -138,4 +180,14 @@ func TestLongEachDistributionGetsItsOwnBuildFromTheGuidesIndexes(t *testing.T) {
 	}
 	v.expect("cat trust/web/install/*.repo", "baseurl=https://pkg.example.org/el9", "baseurl=https://pkg.example.org/fc41")
 	v.expect("grep '<h2>' trust/web/install/index.html", "rpms.el9", "rpms.fc41")
+
+	v.tagForDistributions("1.3")
+	v.expect(`reprosign submit hello --suite rpms --wait --out next
+for system in el9 fc41; do reprosign publish /srv/$system next/*.$system.*.rpm next/hello-keyring-*.rpm; done`)
+	printed = v.expect("reprosign rollback hello --dir /srv/el9", "/srv/el9 now offers hello 1.2-1.el9\n")
+	advised := regexp.MustCompile("still lists the bad version; run `([^`]*)`").FindStringSubmatch(printed)
+	if advised == nil {
+		t.Fatal("rollback has no command for the other distribution")
+	}
+	v.expect(strings.Replace(advised[1], "REPOSITORY", "/srv/fc41", 1), "/srv/fc41 now offers hello 1.2-1.fc41\n")
 }
