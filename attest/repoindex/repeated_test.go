@@ -96,3 +96,17 @@ func TestAListThatMayBeMissingDoesNotVouchForAnEqualList(t *testing.T) {
 		t.Errorf("got %v, want that b/Packages.gz is missing", err)
 	}
 }
+
+func TestTheEntriesOfRepeatedListsCountTowardsTheLimit(t *testing.T) {
+	t.Parallel()
+	list := []byte(strings.Repeat("Package: a\nSHA256: "+strings.Repeat("1", 64)+"\n\n", 1<<14))
+	files := repository{}
+	for i := range 1<<7 + 1 {
+		files[fmt.Sprintf("%03d/Packages", i)] = list
+	}
+	release := testkit.Must(repoindex.ParseRelease([]byte(files.release())))
+	err := release.ReadAgain(files.open, nil, newMemory().recall, func(repoindex.Entry) error { return nil })
+	if err == nil || !strings.Contains(err.Error(), "2097152 entries") {
+		t.Errorf("got %v, want the limit of entries", err)
+	}
+}

@@ -44,3 +44,20 @@ func TestAKeptIndexIsPublishedWhereverTheProcessEnded(t *testing.T) {
 		testkit.Check(t, r.Remove(old), r.Close()) // the interrupted command is run again
 	}
 }
+
+func TestPublishPreparesAgainOnlyAfterALongWait(t *testing.T) {
+	t.Parallel()
+	for wait, wantAgain := range map[time.Duration]bool{0: false, time.Hour: true} {
+		r := testkit.Must(Open(t.TempDir(), policy.IndexApt, "stable"))
+		record := filepath.Join(filepath.Dir(testkit.Must(r.Write(time.Now(), 0))), replacedLists)
+		testkit.Check(t, r.Keep(nil))
+		r.Prepare()
+		prepared := testkit.Must(os.Open(record)) // While it is open, no other file can get its inode.
+		r.prepared = time.Now().Add(-wait)
+		testkit.Check(t, r.Publish(), r.Close())
+		if again := !os.SameFile(testkit.Must(prepared.Stat()), testkit.Must(os.Stat(record))); again != wantAgain {
+			t.Errorf("after a wait of %v, prepared again = %v", wait, again)
+		}
+		testkit.Check(t, prepared.Close())
+	}
+}
