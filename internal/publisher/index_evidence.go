@@ -56,6 +56,13 @@ func (q *indexRequest) serve(ctx context.Context, bundle []byte) error {
 	return AdviseRetry(q.served.Add(ctx, signed))
 }
 
+// repairEvidenceAhead does the part of [indexRequest.serve] that examines the evidence of every package. It
+// needs no signature, so it can run while the signer works.
+func (q *indexRequest) repairEvidenceAhead() {
+	packages, _ := q.index.digests() // serve reports this error.
+	q.served.RepairModes(q.as.Suite, packages)
+}
+
 // servePublished completes the evidence of an index that needs no new signature.
 func (q *indexRequest) servePublished(ctx context.Context) error {
 	bundle, err := userfile.ReadFile(q.index.format.EvidencePath(q.index.path), evidence.MaxBundle)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"sync"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
@@ -178,7 +179,10 @@ func (q *indexRequest) sign(ctx context.Context, decide func(*filesDatabase) (*b
 	if err := q.checkReadable(ctx); err != nil {
 		return q.resultOfRefusal(ctx, err), err
 	}
+	var repairing sync.WaitGroup
+	repairing.Go(q.repairEvidenceAhead)
 	status, err := decide(files)
+	repairing.Wait()
 	if status == nil {
 		return q.resultOfRefusal(ctx, err), err
 	}

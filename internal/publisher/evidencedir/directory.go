@@ -55,12 +55,12 @@ func makeDirectory(path string) error {
 	return durable.SyncDirectory(filepath.Dir(path))
 }
 
-// repairModes lets the web server read the directory. Evidence is included only after [directory.scan].
-func (d *directory) repairModes(warn webfile.Warn) {
+// repairModes lets the web server read the directory, and the evidence of files.
+func (d *directory) repairModes(files []attest.Digest, warn webfile.Warn) {
 	names := []string{
 		repoevidence.TrustPath(d.suite), repoevidence.NoticesPath(d.suite), filepath.Join(repoevidence.Directory(d.suite), inventoryName),
 	}
-	for file := range d.present {
+	for _, file := range files {
 		names = append(names, repoevidence.EvidencePath(d.suite, file))
 	}
 	webfile.Repair(d.root, names, warn)

@@ -93,3 +93,14 @@ func FuzzAnyInventoryCanBeContinued(f *testing.F) {
 		}
 	})
 }
+
+func TestARepairAheadOpensTheEvidenceOfTheNamedFiles(t *testing.T) {
+	file := attest.Digest{1}
+	d := directoryWith(t, t.TempDir(), file)
+	testkit.Check(t, os.Chmod(d.pathOf(file), 0o600))
+	w := &Writer{Root: d.root}
+	w.RepairModes(d.suite, []attest.Digest{file})
+	if mode := testkit.Must(os.Stat(d.pathOf(file))).Mode(); mode != 0o644 {
+		t.Errorf("the evidence has the mode %v", mode)
+	}
+}

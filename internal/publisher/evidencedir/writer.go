@@ -51,8 +51,9 @@ type Writer struct {
 	// Invocation writes the commands that warnings advise.
 	Invocation invocation.Invocation
 
-	warned []string
-	lost   map[string]string // for [Writer.WarnOfLostIndexes], by the name of the index
+	warned   []string
+	lost     map[string]string // for [Writer.WarnOfLostIndexes], by the name of the index
+	repaired map[string]set    // by [Writer.RepairModes], for each suite
 }
 
 // Index is a signed index.
@@ -150,6 +151,18 @@ func (w *Writer) Add(ctx context.Context, x Index) error {
 	})
 }
 
+// RepairModes lets the web server read the evidence that files have in the directory of suite, so that
+// [Writer.Add] need not examine it again. It takes no lock. If it fails for any file, it leaves all files
+// and the warning to Add.
+func (w *Writer) RepairModes(suite string, files []attest.Digest) {
+	dir := &directory{root: w.Root, suite: suite}
+	hasFailed := false
+	dir.repairModes(files, func(string, ...any) { hasFailed = true })
+	if !hasFailed {
+		w.repaired = map[string]set{suite: setOf(files)}
+	}
+}
+
 // change locks a directory, writes its notices, and calls do.
 func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) error) error {
 	defer w.Progress.Idle()
@@ -174,7 +187,9 @@ func (w *Writer) change(ctx context.Context, dir *directory, do func(*update) er
 	if err := errors.Join(err, u.save()); err != nil {
 		return fmt.Errorf("updating the evidence in %s: %w", dir.path(), err)
 	}
-	dir.repairModes(w.warnf)
+	isRepaired := func(file attest.Digest) bool { return w.repaired[dir.suite][file] }
+	present := slices.Collect(maps.Keys(dir.present)) // empty unless do has scanned the directory
+	dir.repairModes(slices.DeleteFunc(present, isRepaired), w.warnf)
 	return nil
 }
 
