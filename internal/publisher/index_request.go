@@ -51,16 +51,38 @@ func (q *indexRequest) forFile(x *Index) (*indexRequest, error) {
 	return next, nil
 }
 
-// send calls SubmitIndex or CheckIndex of the connection, and uploads the files that the
-// coordinators do not have.
-func (q *indexRequest) send(ctx context.Context, call func(context.Context, string, bus.IndexSubmission) (bus.IndexSubmitted, error)) (reply bus.IndexSubmitted, err error) {
+// withAllFiles returns the submission with the files that the signer must read, and those files.
+func (q *indexRequest) withAllFiles(ctx context.Context) (bus.IndexSubmission, []File, error) {
 	packages, err := q.findNewPackages(ctx)
 	if err != nil {
-		return reply, err
+		return bus.IndexSubmission{}, nil, err
 	}
 	files := slices.Concat(q.index.files, packages)
 	submission := q.submission
 	submission.Files = filesOf(files)
+	return submission, files, nil
+}
+
+// uploadAhead uploads the files that the coordinators do not have, and requests no signature. It ignores
+// errors, because [indexRequest.send] uploads whatever is still missing, and reports them.
+func (q *indexRequest) uploadAhead(ctx context.Context) {
+	submission, files, err := q.withAllFiles(ctx)
+	if err != nil {
+		return
+	}
+	// As long as a file is missing, as a new index file is, the coordinator does not ask the signer.
+	if reply, err := q.Conn.CheckIndex(ctx, q.Name, submission); err == nil {
+		_ = q.upload(ctx, selectFiles(files, reply.Missing))
+	}
+}
+
+// send calls SubmitIndex or CheckIndex of the connection, and uploads the files that the
+// coordinators do not have.
+func (q *indexRequest) send(ctx context.Context, call func(context.Context, string, bus.IndexSubmission) (bus.IndexSubmitted, error)) (reply bus.IndexSubmitted, err error) {
+	submission, files, err := q.withAllFiles(ctx)
+	if err != nil {
+		return reply, err
+	}
 	err = q.withFiles(ctx, files, func() ([]attest.Digest, error) {
 		reply, err = call(ctx, q.Name, submission)
 		if IsRefusal(err) {

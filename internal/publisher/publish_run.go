@@ -160,8 +160,12 @@ func (run *publishRun) attempt(ctx context.Context, start *startingPoint, isFirs
 	if err := run.uploadPackages(ctx); err != nil {
 		return nil, err
 	}
+	q, err := run.newReadableRequest(ctx, x)
+	if err != nil {
+		return nil, err
+	}
 	awaitDifference := run.compareAhead(before, x)
-	result, err := run.signAndPublish(ctx, x, start.base)
+	result, err := run.signAndPublish(ctx, q, start.base)
 	if err != nil {
 		return result, err
 	}
@@ -266,11 +270,7 @@ func (run *publishRun) checkPublished(ctx context.Context) (*IndexResult, error)
 	return nil, nil
 }
 
-func (run *publishRun) signAndPublish(ctx context.Context, x *Index, continued *base) (*IndexResult, error) {
-	q, err := run.newReadableRequest(x)
-	if err != nil {
-		return nil, err
-	}
+func (run *publishRun) signAndPublish(ctx context.Context, q *indexRequest, continued *base) (*IndexResult, error) {
 	if err := run.repo.Keep(q.submission.Request.Payload); err != nil {
 		return nil, err
 	}
@@ -302,12 +302,23 @@ func (run *publishRun) newRequest(x *Index, as IndexName) (*indexRequest, error)
 	return q, nil
 }
 
-// newReadableRequest returns the request for a written index, unless the signer could not read it.
-func (run *publishRun) newReadableRequest(x *Index) (*indexRequest, error) {
+// newReadableRequest returns the request for a written index, unless the signer could not read it. Reading
+// the index takes about as long as uploading its files, so newReadableRequest does both at the same time.
+func (run *publishRun) newReadableRequest(ctx context.Context, x *Index) (*indexRequest, error) {
+	q, err := run.newRequest(x, run.target.Name())
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var uploading sync.WaitGroup
+	defer uploading.Wait()
+	uploading.Go(func() { q.uploadAhead(ctx) })
 	if _, err := x.read(); err != nil {
+		cancel()
 		return nil, failure.Advise(refusedf("the signer could not read the new index, so nothing is changed: %w", err), "leave out the package, or split the repository if it is too large")
 	}
-	return run.newRequest(x, run.target.Name())
+	return q, nil
 }
 
 // finish has the pending index signed and publishes it, or discards it if it is refused. After

@@ -139,7 +139,7 @@ func (run *publishRun) previewNext(ctx context.Context, start *startingPoint, is
 	}
 	run.needsIndex = true
 	run.request.site.willSign = true
-	q, err := run.newReadableRequest(x)
+	q, err := run.newReadableRequest(ctx, x)
 	if err != nil {
 		return nil, err
 	}

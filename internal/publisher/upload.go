@@ -76,11 +76,15 @@ func (c *Client) withFiles(ctx context.Context, files []File, ask func() (missin
 			err := fmt.Errorf("%d of %d uploaded files are still missing at the coordinators", len(missing), len(files))
 			return failure.Advise(err, "run the command again")
 		}
-		required := slices.DeleteFunc(slices.Clone(files), func(f File) bool { return !slices.Contains(missing, f.SHA256) })
-		if err := c.upload(ctx, required); err != nil {
+		if err := c.upload(ctx, selectFiles(files, missing)); err != nil {
 			return err
 		}
 	}
+}
+
+// selectFiles returns the files whose SHA-256 is in digests.
+func selectFiles(files []File, digests []attest.Digest) []File {
+	return slices.DeleteFunc(slices.Clone(files), func(f File) bool { return !slices.Contains(digests, f.SHA256) })
 }
 
 // upload sends files to the coordinators in pieces, several at a time.
