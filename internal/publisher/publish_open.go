@@ -131,9 +131,9 @@ func (c *Client) isPublishedAs(n IndexName, name string) bool {
 
 // openNamed waits until no other process has the repository, and finishes what is pending.
 func (run *publishRun) openNamed(ctx context.Context, name string) (r *repository.Repository, result *IndexResult, err error) {
-	open := repository.Open
+	open := run.cache.Open
 	if run.request.Restore || run.request.site.isRemote() { // An interrupted upload can leave parts of an index.
-		open = repository.OpenToRestore
+		open = run.cache.OpenToRestore
 	}
 	err = run.awaitLock(ctx, name, func() (err error) {
 		r, err = open(run.request.Dir, run.target.Index.Format, name)
