@@ -86,13 +86,13 @@ func (r relation) rpmText() string {
 	if r.isSplitInParentheses() {
 		return r.name + r.operator + r.version
 	}
-	text := r.name
+	parts := []string{r.name}
 	for _, part := range [...]string{r.operator, r.version} {
 		if part != "" {
-			text += " " + part
+			parts = append(parts, part)
 		}
 	}
-	return text
+	return strings.Join(parts, " ")
 }
 
 // isSplitInParentheses reports whether r's operator was part of one word, as in font(:lang=en) or lib(>=1.0).
