@@ -12,10 +12,13 @@ import (
 func (r *Repository) Exchange(remove, add []string) error {
 	for _, file := range remove {
 		name := filepath.Base(file)
-		wasListed := r.remove(name)
-		// Clients with an older index could still download a file that has left the index.
-		if !wasListed {
-			r.change.Removed = append(r.change.Removed, r.storedAs(name)...)
+		r.remove(name)
+		// Clients with an older index could still download a file that has left the index, such as an rpm with the
+		// signature of an earlier key.
+		for _, stored := range r.storedAs(name) {
+			if !slices.Contains(r.change.Removed, stored) {
+				r.change.Removed = append(r.change.Removed, stored)
+			}
 		}
 	}
 	for _, from := range add {

@@ -3,16 +3,21 @@
 package repositories_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer"
 )
 
 // helloRecommending returns hello with one recommendation that has no operator, as nfpm stores what it cannot parse.
@@ -56,4 +61,23 @@ func TestE2EAListedRPMWithAMisspelledDependencyStaysAndCanReturn(t *testing.T) {
 	v.releaseFor("2.0", "x86_64")
 	v.shell(failure.OK, "reprosign publish www 2.0/*", "hello: 1.0-1 -> 2.0-1")
 	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins, "www now offers hello 1.0-1")
+}
+
+func TestE2EARollbackDeletesTheBadRPMWithTheSignatureOfEachKey(t *testing.T) {
+	t.Parallel()
+	device := &harness.Device{Private: evidencetest.Ed25519("next key for packages")}
+	next := testkit.Must(openpgp.Certify(openpgp.NewCertificate{UserID: "next", Created: keysCreated}, device.Private))
+	v := newMixedVendor(t, attest.IndexAll, signer.Certificate{Certificate: next, Key: device})
+	v.releaseFor("1.0", "x86_64")
+	v.releaseFor("2.0", "x86_64")
+	v.shell(failure.OK, "reprosign publish www 1.0/* 2.0/* --keep all")
+	newPublishing(t, v.Repository).changePolicy(t, func(s *policy.Suite) {
+		s.Certificates = slices.Clone(s.Certificates)
+		i := slices.IndexFunc(s.Certificates, func(c policy.Certificate) bool { return c.Use == policy.UseArtifacts })
+		s.Certificates[i].Fingerprint = next.Fingerprint()
+	})
+	v.releaseRPMs("2.0-1", helloFor("2.0", "x86_64"))
+	v.shell(failure.OK, "reprosign publish www 2.0/* && find www -name 'hello-2.0*.rpm' | wc -l | grep -x 2")
+	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins)
+	v.shell(failure.OK, "find www -name 'hello-2.0*.rpm' | wc -l | grep -x 0")
 }
