@@ -25,9 +25,9 @@ type builds struct {
 	releases map[string]attest.Digest
 }
 
-func newBuilds(t *testing.T, rule attest.IndexRule) *builds {
+func newBuilds(t *testing.T) *builds {
 	t.Helper()
-	return &builds{newRPMBench(t, rule), map[string][]byte{}, map[string]attest.Digest{}}
+	return &builds{newRPMBench(t, attest.IndexAll), map[string][]byte{}, map[string]attest.Digest{}}
 }
 
 func helloFor(build string) rpmtest.Package {
@@ -82,7 +82,7 @@ func TestNoMachineFallsBackToALowerVersionForAnotherArchitecture(t *testing.T) {
 		"a file below the withdrawn one left": {[]string{"4.i686 3.x86_64 5.x86_64 6.x86_64", "4.i686 3.x86_64 6.x86_64", "withdraw 6.x86_64"}, "4.i686", "4.i686"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBuilds(t, attest.IndexAll)
+			b := newBuilds(t)
 			b.play(t, c.before)
 			b.restart(t)
 			b.wantRefused(t, b.listing(t, c.next), helloFor(c.refused).FileName(), fallsBack)
@@ -101,12 +101,12 @@ func TestArchitecturesComeAndGoIfNoMachineGetsALowerVersion(t *testing.T) {
 		"all files leave and return":         {"5.i686 6.x86_64", "", "5.i686 6.x86_64"},
 		"the only preferred file is bad":     {"5.i686 6.x86_64", "withdraw 6.x86_64", "5.i686", "5.i686 5.aarch64"},
 	} {
-		t.Run(name, func(t *testing.T) { newBuilds(t, attest.IndexAll).play(t, steps) })
+		t.Run(name, func(t *testing.T) { newBuilds(t).play(t, steps) })
 	}
 }
 
 func TestAnExemptionAllowsAFallbackForGood(t *testing.T) {
-	b := newBuilds(t, attest.IndexAll)
+	b := newBuilds(t)
 	b.play(t, []string{"5.i686 6.x86_64"})
 	old := attest.SHA256(rpmtest.Pack(helloFor("5.i686")))
 	b.Log.Record(t, attest.RecordApproval, b.Coordinator, evidencetest.Exempt(t, b.Admins, b.clock, b.clock+60, old))
@@ -132,7 +132,7 @@ func (b *builds) permit(t *testing.T, returning, replaced string) {
 }
 
 func TestAPermissionAllowsAFallbackOnlyFromTheVersionsThatTheAdminsSaw(t *testing.T) {
-	b := newBuilds(t, attest.IndexAll)
+	b := newBuilds(t)
 	b.play(t, []string{"5.i686 6.x86_64"})
 	b.permit(t, "5.i686", "6.x86_64")
 	b.play(t, []string{"5.i686", "5.i686 7.x86_64"})
@@ -142,7 +142,7 @@ func TestAPermissionAllowsAFallbackOnlyFromTheVersionsThatTheAdminsSaw(t *testin
 }
 
 func TestAPermissionAllowsAFallbackOnlyToItsFileAndWhileItLasts(t *testing.T) {
-	b := newBuilds(t, attest.IndexAll)
+	b := newBuilds(t)
 	b.play(t, []string{"4.i386 5.i686 6.x86_64"})
 	b.permit(t, "4.i386", "6.x86_64")
 	b.wantRefused(t, b.listing(t, "4.i386 5.i686"), "hello-5-1.i686.rpm", fallsBack)
@@ -152,7 +152,7 @@ func TestAPermissionAllowsAFallbackOnlyToItsFileAndWhileItLasts(t *testing.T) {
 }
 
 func TestAFallbackFromAFileThatWasNeverRebuiltIsRefused(t *testing.T) {
-	b := newBuilds(t, attest.IndexAll)
+	b := newBuilds(t)
 	foreign := repotest.SignAsOther(t, rpmtest.Pack(helloFor("6.x86_64")))
 	b.Log.Record(t, attest.RecordApproval, b.Coordinator, evidencetest.Exempt(t, b.Admins, b.clock, b.clock+60, attest.SHA256(foreign)))
 	b.publish(t)
@@ -188,7 +188,7 @@ func TestAPublisherAloneLowersTheVersionOfNoMachine(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
-			b := newBuilds(t, attest.IndexAll)
+			b := newBuilds(t)
 			highest := make([]int, len(family))
 			var signed [][]string
 			for range 25 {

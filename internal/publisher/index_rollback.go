@@ -105,12 +105,11 @@ func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
 	return q.publication != nil && refusesPackages(s) && q.publication.awaitsAllOf(verdict.Parse(s.Verdict).Problems)
 }
 
-// awaitsAllOf reports whether a verdict has problems, and all of them end with the statements that p awaits.
+// awaitsAllOf reports whether a verdict has problems, and all of them are about the versions in p.Awaited.
 func (p *Publication) awaitsAllOf(problems verdict.Problems) bool {
 	for _, problem := range problems {
-		isAwaitedVersion := problem.Kind == verdict.Older && p.awaits(problem.Path)
-		isAwaitedFallback := problem.Kind == verdict.Fallback && slices.Contains(p.AwaitedFallbacks, path.Base(problem.Path))
-		if !isAwaitedVersion && !isAwaitedFallback {
+		isAboutVersion := problem.Kind == verdict.Older || problem.Kind == verdict.Fallback
+		if !isAboutVersion || !p.awaits(problem.Path) {
 			return false
 		}
 	}

@@ -10,7 +10,7 @@ func TestARollbackWaitsOnlyForTheVersionsOfTheAwaitedFiles(t *testing.T) {
 	t.Parallel()
 	const older = ": its version 1 is lower than 2, which was listed before"
 	const fallback = ": machines would fall back to it from version 2 for x86_64, which was listed before"
-	q := &indexRequest{publication: &Publication{IsRollback: true, Awaited: []string{"a.deb"}, AwaitedFallbacks: []string{"c.rpm"}}}
+	q := &indexRequest{publication: &Publication{IsRollback: true, Awaited: []string{"a.deb"}}}
 	for _, c := range []struct {
 		problems []string
 		want     bool
@@ -18,9 +18,8 @@ func TestARollbackWaitsOnlyForTheVersionsOfTheAwaitedFiles(t *testing.T) {
 		{[]string{"pool/a.deb" + older}, true},
 		{[]string{"pool/a.deb" + older, "pool/b.deb" + older}, false},
 		{[]string{"pool/a.deb: it was withdrawn by alice"}, false},
-		{[]string{"pool/a.deb" + older, "pool/c.rpm" + fallback}, true},
-		{[]string{"pool/a.deb" + fallback}, false},
-		{[]string{"pool/c.rpm" + older}, false},
+		{[]string{"pool/a.deb" + fallback}, true},
+		{[]string{"pool/b.deb" + fallback}, false},
 		{nil, false},
 	} {
 		status := &bus.IndexStatus{Verdict: &bus.IndexVerdict{Refused: len(c.problems), Problems: c.problems}}

@@ -35,8 +35,6 @@ type Publication struct {
 	// Awaited has the base names of older files that the admins have allowed only a moment ago, by a permission
 	// or by withdrawing a later version. The run waits while the signer refuses nothing but their versions.
 	Awaited []string
-	// AwaitedFallbacks is like Awaited, for files that machines of another architecture will fall back to.
-	AwaitedFallbacks []string
 
 	// Confirm, if not nil, asks the person before a change that stops existing clients.
 	Confirm func(ctx context.Context, question string) (bool, error)

@@ -67,7 +67,7 @@ func (c *Client) isDecided(ctx context.Context, suite, path string) bool {
 }
 
 func (c *Client) warnOfRefusal(path string, refusal error) {
-	c.Progress.Warnf("publish would refuse %s: %v", filepath.Base(path), refusal)
+	c.Progress.Warnf("publish would refuse %s, unless the index lists it already: %v", filepath.Base(path), refusal)
 }
 
 // ReviewFetched gives the warnings of reprosign build about the packages that were saved for the releases of b.

@@ -25,9 +25,11 @@ func (x *indexRollback) publication() publisher.Publication {
 		Name:       x.index.Name(),
 		IsRollback: true,
 		// The bad files are deleted, so that clients with an older index cannot install them either.
-		Remove:           fileNames(x.plan.Leaving),
-		Awaited:          fileNames(slices.Concat(x.plan.Permitted, offersAfter(x.plan.Offers))),
-		AwaitedFallbacks: fileNames(slices.Concat(x.plan.Permitted, x.plan.Fallbacks)),
+		Remove:  fileNames(x.plan.Leaving),
+		Awaited: fileNames(slices.Concat(x.plan.Permitted, offersAfter(x.plan.Offers))),
+	}
+	for _, f := range x.plan.Fallbacks {
+		change.Awaited = append(change.Awaited, f.File.FileName)
 	}
 	for _, f := range x.plan.Returning {
 		change.Add = append(change.Add, x.copies[f.SHA256].Path)

@@ -109,6 +109,11 @@ func (x *indexRollback) showOffers() {
 	for _, l := range lines {
 		x.Note("  %s: %s", x.describeSlots(slots[l]...), l.change)
 	}
+	for _, f := range x.plan.Fallbacks {
+		if f.Before != nil && f.After == nil {
+			x.Warn("no file is left for %s, so these machines can install %s", x.describeSlots(f.Slot), words.Plain(f.File.FileName))
+		}
+	}
 	for _, c := range x.plan.Offers {
 		if c.After == nil && slices.Contains(x.plan.Unrecorded, c.Slot) {
 			x.Warn("the server's record begins too late for %s, and no older file of it was found; if there was an earlier version, add its file to the command",

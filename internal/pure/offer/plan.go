@@ -17,9 +17,8 @@ type Plan struct {
 	Offers    []Change // of all slots that the rollback concerns, even if nothing changes there
 	// Permitted are the files that the index may offer only with the admins' permission; see [History.Permission].
 	Permitted []File
-	// Fallbacks are the files that the signer may refuse until the bad releases are withdrawn, because
-	// machines of another architecture would install them.
-	Fallbacks []File
+	// Fallbacks are the files that machines get because their own architecture has none left.
+	Fallbacks []Fallback
 
 	Reasons  []Reason // why the target is not simply the version before the bad version
 	Partings []Parting
@@ -70,11 +69,11 @@ func (c *choice) plan() *Plan {
 		Returning:  filesOf(returning),
 		Offers:     c.compareOffers(slices.Concat(leaving, returning), after),
 		Unrecorded: filter(sortedSlots(c.unrecorded), func(slot Slot) bool { return c.unrecorded[slot] }),
-		Permitted:  filesOf(c.findPermitted(returning, after)),
-		Fallbacks:  filesOf(c.findFallbacks(after)),
 		Lacking:    c.lacking,
 		after:      after,
 	}
+	p.Fallbacks = c.findFallbacks(p.Offers, after)
+	p.Permitted = filesOf(slices.Concat(c.findPermitted(returning, after), c.findPermittedFallbacks(p.Fallbacks, after)))
 	p.Reasons = c.findReasons(p.Offers)
 	p.Partings = c.findPartings(p.Offers, after)
 	return p
