@@ -18,6 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
+// addressOf tells a string from an equal string that another parse has allocated.
+func addressOf(s string) *byte { return unsafe.StringData(s) } //nolint:gosec // The pointer is only compared.
+
 // signedRPM returns the path of a new package.
 func signedRPM(t *testing.T, version string) string {
 	t.Helper()
@@ -64,7 +67,7 @@ func TestAPublicationParsesEachListedRPMOnce(t *testing.T) {
 	// Each parse allocates the name of the file anew, so the addresses count the parses.
 	parses := map[*byte]bool{}
 	count := func(e repoindex.Entry) error {
-		parses[unsafe.StringData(e.File)] = true
+		parses[addressOf(e.File)] = true
 		return nil
 	}
 	var c Cache
@@ -85,10 +88,10 @@ func TestPublishDoesNotParseTheWrittenListsAgain(t *testing.T) {
 	forFormatsWithLists(t, func(t *testing.T, kind policy.IndexFormat, files []string) {
 		r := testkit.Must(Open(t.TempDir(), kind, Repodata))
 		testkit.Check(t, r.Add(files[0]))
-		added := unsafe.StringData(r.packages[0].text)
+		added := addressOf(r.packages[0].text)
 		testkit.Must(r.Write(time.Now(), 0))
 		testkit.Check(t, r.Publish(), r.Close())
-		if unsafe.StringData(r.packages[0].text) != added {
+		if addressOf(r.packages[0].text) != added {
 			t.Error("the entry was read again")
 		}
 	})
