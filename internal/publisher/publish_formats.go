@@ -1,7 +1,6 @@
 package publisher
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -44,7 +43,9 @@ func (c *Client) chooseTargets(p Publication) ([]IndexTarget, error) {
 		t, err := c.chooseTarget(p, format)
 		if err != nil && len(formats) > 1 {
 			candidates := targetsOf(&c.Policy.Policy, "").filter(p.Name.allows).filter(c.mayRequest)
-			return nil, cmp.Or(candidates.requireSuite(p.place()), err)
+			if ambiguous := candidates.requireSuite(p.place()); ambiguous != nil {
+				return nil, ambiguous
+			}
 		}
 		if err != nil {
 			return nil, err
