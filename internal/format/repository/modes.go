@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
@@ -21,7 +20,6 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 	if err != nil {
 		return // locate has joined the two paths
 	}
-	r.ListPoolAhead()
 	links := r.writer.links()
 	added := map[string]bool{}
 	for _, file := range r.change.Added {
@@ -35,32 +33,23 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 	webfile.Repair(r.dir, slices.Concat(stored, r.change.Added, r.servedPackages(), []string{r.unlistedRecord()}), warn)
 }
 
-// ListPoolAhead begins to list the pool for [Repository.RepairModes], in another goroutine. That takes long for
-// rpm, which has two directories for each package. A file that enters the pool later is listed by the next
-// index, or has the right mode already.
-func (r *Repository) ListPoolAhead() {
-	if r.awaitPool != nil {
-		return
-	}
-	pool := &Repository{dir: r.dir, writer: r.writer} // The caller goes on changing r.
-	r.awaitPool = sync.OnceValue(func() []string {
-		stored, _ := pool.poolFiles() // The listed files are repaired even if the pool cannot be read.
-		return stored
-	})
-	go r.awaitPool()
-}
-
 // servedPackages returns the packages that clients may ask for, and their signatures. For apt and rpm, these
 // include the replaced packages. pacman's packages lie in the top directory, where an unlisted file may
 // be the operator's.
 func (r *Repository) servedPackages() []string {
 	var files []string
 	listed := make(map[string]bool, len(r.packages))
+	// Each rpm has directories of its own, and reading them all would take a sixth of a run. Beside a listed
+	// rpm, they can hold only its copy with an earlier signature, which was repaired while it was listed.
+	ofListed := make(map[string]bool, len(r.packages))
 	for _, p := range r.packages {
 		files = append(files, p.file)
 		listed[p.file] = true
+		ofListed[path.Dir(path.Dir(p.file))] = true
 	}
-	for _, file := range r.awaitPool() {
+	// The listed files are repaired even if the pool cannot be read.
+	stored, _ := r.filesBelow(r.writer.pool(), r.writer.poolDepth(), ofListed)
+	for _, file := range stored {
 		if listed[file] {
 			continue
 		}

@@ -39,3 +39,32 @@ func TestARepairOpensReplacedAndPendingFilesButNoSecret(t *testing.T) {
 		return err
 	}))
 }
+
+func TestTheModesOfListedAndReplacedRPMsAreRepaired(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	publish := func(files ...string) {
+		r := testkit.Must(repository.Open(dir, policy.IndexRPM, repository.Repodata))
+		for _, file := range files {
+			testkit.Check(t, r.Add(file))
+		}
+		testkit.Must(r.Write(time.Now(), 0))
+		r.RepairModes(t.Errorf)
+		testkit.Check(t, r.Publish(), r.Close())
+	}
+	publish(builtRPM{version: "1"}.write(t))
+	publish(builtRPM{version: "2"}.write(t))
+	stored := testkit.Must(filepath.Glob(filepath.Join(dir, "Packages/*/*/*.rpm")))
+	if len(stored) != 2 {
+		t.Fatalf("the pool has %q, want two files", stored)
+	}
+	for _, file := range stored {
+		testkit.Check(t, os.Chmod(file, 0o600))
+	}
+	publish()
+	for _, file := range stored {
+		if info := testkit.Must(os.Stat(file)); !webfile.IsReadable(info) {
+			t.Errorf("%s has the mode %v", filepath.Base(file), info.Mode())
+		}
+	}
+}

@@ -179,10 +179,11 @@ func (r *Repository) deletePackages(files []string) (deleted []string, _ error) 
 
 // poolFiles returns the paths of the regular files in the places where the pool has its packages.
 func (r *Repository) poolFiles() ([]string, error) {
-	return r.filesBelow(r.writer.pool(), r.writer.poolDepth())
+	return r.filesBelow(r.writer.pool(), r.writer.poolDepth(), nil)
 }
 
-func (r *Repository) filesBelow(dir string, depth int) ([]string, error) {
+// filesBelow returns the files that lie depth directories below dir. It does not enter the directories in skipped.
+func (r *Repository) filesBelow(dir string, depth int, skipped map[string]bool) ([]string, error) {
 	entries, err := os.ReadDir(filepath.Join(r.dir, filepath.FromSlash(dir)))
 	if err != nil {
 		return nil, osfile.IgnoreMissing(err)
@@ -193,10 +194,10 @@ func (r *Repository) filesBelow(dir string, depth int) ([]string, error) {
 		if depth == 0 && e.Type().IsRegular() {
 			files = append(files, name)
 		}
-		if depth == 0 || !e.IsDir() {
+		if depth == 0 || !e.IsDir() || skipped[name] {
 			continue
 		}
-		below, err := r.filesBelow(name, depth-1)
+		below, err := r.filesBelow(name, depth-1, skipped)
 		if err != nil {
 			return nil, err
 		}

@@ -59,7 +59,6 @@ type Repository struct {
 
 	toRestore bool // see [OpenToRestore]
 	warnings  []string
-	awaitPool func() []string // nil until [Repository.ListPoolAhead]
 
 	base       string // path of the index that the next one continues
 	fields     deb822.Paragraph
@@ -233,10 +232,7 @@ func (r *Repository) in(names ...string) string {
 
 // read reads the published index, and forgets all changes.
 func (r *Repository) read() error {
-	*r = Repository{
-		dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, cache: r.cache,
-		toRestore: r.toRestore, warnings: r.warnings, awaitPool: r.awaitPool,
-	}
+	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, cache: r.cache, toRestore: r.toRestore, warnings: r.warnings}
 	r.base = r.Current()
 	dir := r.in(current)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
@@ -336,9 +332,6 @@ func (r *Repository) published() int {
 
 // Close closes the repository, and discards all changes that were neither published nor kept.
 func (r *Repository) Close() error {
-	if r.awaitPool != nil {
-		r.awaitPool()
-	}
 	var err error
 	if !r.kept {
 		err = r.removeDraft()
