@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/pure/rpmindex"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -97,7 +98,6 @@ func (run *publishRun) withRepository(ctx context.Context, served *evidencedir.W
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, run.closeRepository()) }()
-	run.repo.ListPoolAhead()
 	run.warnIfLost(ctx, run.format.EvidencePath(run.repo.Current()))
 	start, err := run.findStartingPoint(ctx)
 	if err != nil {
@@ -302,12 +302,16 @@ func (run *publishRun) newRequest(x *Index, as IndexName) (*indexRequest, error)
 	return q, nil
 }
 
-// newReadableRequest returns the request for a written index, unless the signer could not read it. Reading
-// the index takes about as long as uploading its files, so newReadableRequest does both at the same time.
+// newReadableRequest returns the request for a written index, unless the signer could not read it. For rpm, the
+// cached entries show that. Any other index is read again. That takes about as long as uploading its files, so
+// newReadableRequest does both at the same time.
 func (run *publishRun) newReadableRequest(ctx context.Context, x *Index) (*indexRequest, error) {
 	q, err := run.newRequest(x, run.target.Name())
 	if err != nil {
 		return nil, err
+	}
+	if entries, isCached := run.repo.CachedEntries(x.parsed); isCached {
+		return q, refuseUnreadableIndex(rpmindex.CheckEntries(entries))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -316,9 +320,17 @@ func (run *publishRun) newReadableRequest(ctx context.Context, x *Index) (*index
 	uploading.Go(func() { q.uploadAhead(ctx) })
 	if _, err := x.read(); err != nil {
 		cancel()
-		return nil, failure.Advise(refusedf("the signer could not read the new index, so nothing is changed: %w", err), "leave out the package, or split the repository if it is too large")
+		return nil, refuseUnreadableIndex(err)
 	}
 	return q, nil
+}
+
+// refuseUnreadableIndex returns the refusal for an error in reading a written index, or nil if err is nil.
+func refuseUnreadableIndex(err error) error {
+	if err == nil {
+		return nil
+	}
+	return failure.Advise(refusedf("the signer could not read the new index, so nothing is changed: %w", err), "leave out the package, or split the repository if it is too large")
 }
 
 // finish has the pending index signed and publishes it, or discards it if it is refused. After

@@ -74,6 +74,24 @@ func readPackages(readers [len(lists)]*listReader, each func(repoindex.Entry, Li
 	return nil
 }
 
+// CheckEntries returns the error that [Repomd.Read] would return for lists that [WriteLists] has written, if they
+// have these entries in this order. So the writer need not unpack its lists again to check them.
+func CheckEntries(entries []repoindex.Entry) error {
+	if len(entries) > MaxPackages {
+		return errTooManyPackages
+	}
+	var previous repoindex.Entry
+	for _, entry := range entries {
+		if err := checkOrder(previous, entry); err != nil {
+			return malformed(err)
+		}
+		previous = entry
+	}
+	return nil
+}
+
+var errTooManyPackages = malformed(fmt.Errorf("it has more than %d packages; split the repository", MaxPackages))
+
 func checkOrder(previous, next repoindex.Entry) error {
 	order := Compare(previous, next)
 	if order == 0 {
@@ -126,7 +144,7 @@ func beginList(file io.Reader, l List, form listForm) (*listReader, error) {
 		return nil, errOtherList
 	}
 	if r.packages > MaxPackages {
-		return nil, malformed(fmt.Errorf("it has more than %d packages; split the repository", MaxPackages))
+		return nil, errTooManyPackages
 	}
 	return r, nil
 }

@@ -3,8 +3,10 @@ package rpmindex_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -147,4 +149,23 @@ func FuzzOnlyARepomdThatWeWouldWriteIsRead(f *testing.F) {
 			t.Errorf("%q is written as %q", content, r.Encode())
 		}
 	})
+}
+
+func TestTheEntriesOfWrittenListsShowWhetherTheyAreReadable(t *testing.T) {
+	t.Parallel()
+	distinct := recordedPackages()
+	for name, packages := range map[string][]rpmindex.Lines{"none": nil, "distinct": distinct, "one twice": {distinct[0], distinct[1], distinct[0]}} {
+		var entries []repoindex.Entry
+		for _, lines := range packages {
+			entries = append(entries, testkit.Must(lines.Entry()))
+		}
+		slices.SortFunc(entries, rpmindex.Compare)
+		_, want := readIndex(&repotest.Index{Date: time.Unix(1_700_000_000, 0), Lists: unpackedLists(packages)})
+		if got := rpmindex.CheckEntries(entries); fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Errorf("%s: the entries give %v, and the lists give %v", name, got, want)
+		}
+	}
+	if err := rpmindex.CheckEntries(make([]repoindex.Entry, rpmindex.MaxPackages+1)); !strings.Contains(fmt.Sprint(err), "split the repository") {
+		t.Errorf("too many packages: %v", err)
+	}
 }
