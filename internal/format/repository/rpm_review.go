@@ -18,8 +18,8 @@ import (
 var ErrMisspelled = errors.New("dnf and zypper would misread a dependency")
 
 // CheckDependencies returns an error if rpmbuild would reject a dependency of p, and otherwise a warning for each
-// dependency that clients may misread. Such a dependency harms no other package. So [Repository.Add] does not
-// check it, and callers refuse only a file that the index has not listed yet.
+// dependency that clients may misread. Clients can still read an index with such a dependency. So [Repository.Add]
+// does not check it, and callers refuse only a file that the index has not listed yet.
 func CheckDependencies(p *rpmindex.Package) (warnings []string, _ error) {
 	faults, doubts := readable.InRPM(p)
 	if len(faults) > 0 {
