@@ -95,8 +95,10 @@ func (p PackageFile) clashesWith(other PackageFile) bool {
 	if p.Name != other.Name {
 		return false
 	}
-	own, others := DistributionOf(p.Version), DistributionOf(other.Version)
-	if own != others && own != "" && others != "" {
+	distribution := DistributionOf(p.Version)
+	otherDistribution := DistributionOf(other.Version)
+	areBothKnown := distribution != "" && otherDistribution != ""
+	if areBothKnown && distribution != otherDistribution {
 		return false
 	}
 	if p.Architecture == other.Architecture {

@@ -213,8 +213,10 @@ func mayFollow(previous, operator string) bool {
 func cutRichWord(text string) (word, rest string) {
 	depth := 0
 	for i := range len(text) {
-		switch c := text[i]; {
-		case specSeparators[c], c == ')' && depth == 0:
+		c := text[i]
+		closesOuter := c == ')' && depth == 0
+		switch {
+		case specSeparators[c] || closesOuter:
 			return text[:i], text[i:]
 		case c == '(':
 			depth++

@@ -87,7 +87,8 @@ func parseLines(lines []string) Problems {
 	for _, line := range lines {
 		path, sentence, hasPath := strings.Cut(line, ": ")
 		if !hasPath { // The limit on the line's length has cut a very long path.
-			path, sentence = "", line
+			path = ""
+			sentence = line
 		}
 		problems = append(problems, NewProblem(path, sentence))
 	}
