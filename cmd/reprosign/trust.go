@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/installpage"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/publisher/remote"
 	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
@@ -99,7 +101,8 @@ func (a *app) trustExportCommand() *cobra.Command {
   README                 what a check with each tool proves, and what it does not
 
 With --url, the address of your repository, the command also writes these directories, and prints only your next
-steps and the two lines for your users. Later exports into the directory remember the address.
+steps and the lines for your users. Later exports into the directory remember the address. They print the lines
+again, or ask you to commit keyring/ again, only if the earlier ones are outdated.
 
   web/                   an installation page with the keys, which --remote uploads
   keyring/               for a Git suite: commit it, so that each tag builds the keyring package
@@ -201,7 +204,7 @@ func (a *app) uploadPage(ctx context.Context, from exportFlags, to remote.Addres
 	return nil
 }
 
-// printWebSteps says what to upload and what to commit. Only the lines for users go to standard output.
+// printWebSteps prints what to upload, and what has changed for the project and for its users. Only the lines for users go to standard output.
 func (a *app) printWebSteps(dir string, r *export.Exported, adviseUpload bool) {
 	web := r.Web
 	a.Donef("exported policy %d, which expires at %v", r.Policy.Serial, r.Policy.Expires)
@@ -209,8 +212,10 @@ func (a *app) printWebSteps(dir string, r *export.Exported, adviseUpload bool) {
 		a.Warnf("users download the keys without TLS, so anybody on their network can replace them; use an https address")
 	}
 	for _, k := range web.Commit {
-		a.Hintf("copy %s into your project and commit it, so that the next tag builds %s", filepath.Join(dir, k.Dir), k.Package)
-		if k.HasRPM {
+		if k.HasChanged {
+			a.Hintf("copy %s into your project and commit it, so that the next tag builds %s", filepath.Join(dir, k.Dir), k.Package)
+		}
+		if k.HasNewRPM {
 			a.hintKeyringRPM(k.Package)
 		}
 	}
@@ -224,6 +229,13 @@ func (a *app) printWebSteps(dir string, r *export.Exported, adviseUpload bool) {
 			filepath.Join(dir, export.WebDir), web.URL)
 		a.Hintf("for a bucket or a Git branch, run this here, or on a machine with a copy of the directory: reprosign trust export --dir %s --remote REMOTE", shellPath(dir))
 	}
+	if web.HasNewLines {
+		a.printInstallLines(web)
+	}
+}
+
+// printInstallLines prints the usual lines of the installation page.
+func (a *app) printInstallLines(web *export.Web) {
 	a.Notef("%s tells users to run as root:", web.Page)
 	for _, offer := range web.Offers {
 		if len(web.Offers) > 1 {
@@ -232,9 +244,10 @@ func (a *app) printWebSteps(dir string, r *export.Exported, adviseUpload bool) {
 		for _, line := range offer.Install {
 			a.Printf("%s", line)
 		}
-		if offer.Zypper != nil {
-			a.Printf("# with zypper in place of dnf")
+		if !offer.IsForSUSE() {
+			continue
 		}
+		a.Printf("# with zypper in place of dnf")
 		for _, line := range offer.Zypper {
 			a.Printf("%s", line)
 		}
@@ -274,6 +287,7 @@ func (a *app) exportTrust(ctx context.Context, o export.Options) (*export.Export
 		return nil, err
 	}
 	o.Installation = filepath.Dir(a.settings.Trust)
+	o.PublicDashboard = cmp.Or(setup.Place{Dir: o.Installation}.PublicDashboard(), a.settings.Dashboard)
 	o.Now = time.Now()
 	o.Warn = a.Warnf
 	if a.settings.Dashboard != "" {

@@ -38,6 +38,9 @@ func TestATagIsWarnedOfOnlyIfItsKeyringLacksAChangeOfTheCustomersKeys(t *testing
 		current := &policy.Version{Policy: w.Policy}
 		current.Serial++
 		current.Suites = []policy.Suite{suite}
+		// Other builders and witnesses change no key of a customer.
+		current.Suites[0].Threshold++
+		current.Witnesses.Quorum++
 		current.Suites[0].Certificates = slices.Concat(suite.Certificates, c.added)
 
 		said := ""

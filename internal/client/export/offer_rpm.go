@@ -3,6 +3,7 @@ package export
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +16,12 @@ const rpmKeysDir = "/etc/pki/rpm-gpg/"
 
 // IsRPM reports whether the repository is for dnf and zypper.
 func (o Offer) IsRPM() bool { return o.Format == policy.IndexRPM }
+
+// indexForDNF matches the ID of an index that is named like the packages of Fedora or RHEL, such as rpms.fc41 or rpms.el9.
+var indexForDNF = regexp.MustCompile(`\.(el|epel|rhel|fc|fedora)-?\d*$`)
+
+// IsForSUSE reports whether the page offers the repository to the users of zypper.
+func (o Offer) IsForSUSE() bool { return o.IsRPM() && !indexForDNF.MatchString(o.ID) }
 
 // RepoID returns the name by which dnf and zypper know the repository.
 func (o Offer) RepoID() string { return o.stem }

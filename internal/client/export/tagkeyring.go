@@ -6,12 +6,20 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
+// keyringSpec is the file from which a tag builds the keyring rpm.
+const keyringSpec = "keyring.spec"
+
 // TagKeyring is a directory of the export from which a project's signed tags build a keyring package.
 type TagKeyring struct {
 	Dir, Package string
 	// HasRPM reports whether the directory can build the package as an rpm. It does so only if the
 	// project's build file asks for that, because older build files do not install rpmbuild.
 	HasRPM bool
+	// HasNewRPM reports whether the directory can build the rpm, and the previous export's could not.
+	HasNewRPM bool
+	// HasChanged reports whether the directory is new, or whether a copy from the previous export
+	// would now give customers other files, or a build job other package archives.
+	HasChanged bool
 }
 
 // addTagKeyrings adds a directory for each keyring package of a Git suite. Such a suite
@@ -89,7 +97,7 @@ func (p *packages) addKeyringRPM(to *collection, dir, name string) *keyringRPM {
 	if spec.Offers == nil {
 		return nil
 	}
-	to.render(dir+"keyring.spec", "tag-spec", spec)
+	to.render(dir+keyringSpec, "tag-spec", spec)
 	// No policy names these keys, so submit needs this file to tell them from a stranger's keys.
 	if p.ownRPMKeys.armored != nil {
 		to.add(dir+ownRPMKeysFile, p.ownRPMKeys.armored)

@@ -54,6 +54,9 @@ type Options struct {
 	// WebURL is where the content of [WebDir] is served. The default is the value of the previous
 	// export, or else the first repository's address.
 	WebURL string
+	// PublicDashboard is the URL of the dashboard, to which the installation page links. The page
+	// has no link if the URL has a login, or names the local host.
+	PublicDashboard string
 
 	Now  time.Time // only for warnings; no file depends on it
 	Warn func(format string, args ...any)
@@ -94,6 +97,9 @@ func Trust(ctx context.Context, trust evidence.Trust, o Options) (*Exported, err
 	if err != nil {
 		return nil, err
 	}
+	if result.Web != nil {
+		previous(o.Dir).markChanges(result)
+	}
 	if err := update(o, result.Files, now, before); err != nil {
 		return nil, err
 	}
@@ -124,7 +130,7 @@ func (k *keys) render(o Options, m *manifest) (*Exported, error) {
 		p.warnOfRetiredRPMKeys(o)
 		m.Packages = p.add(&c, m.Packages)
 		result.Version = m.Packages.Version.String()
-		result.Web = p.addWeb(&c, &m.Site, users.Checksum)
+		result.Web = p.addWeb(&c, &m.Site, users.Checksum, o.PublicDashboard)
 	} else if len(m.Site.Locations) > 0 {
 		o.Warn("no installation page is written either, because its lines install the keyring package")
 	}

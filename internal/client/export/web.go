@@ -3,9 +3,11 @@ package export
 import (
 	"bytes"
 	"html/template"
+	"net/url"
 	"path/filepath"
 	"slices"
 
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/webfile"
 	"github.com/reprosign/reprosign/internal/service/settings"
@@ -24,11 +26,18 @@ type Web struct {
 	Files  string // the URL of the page's directory, with a final slash
 	Offers []Offer
 	Commit []TagKeyring
+	// HasNewLines reports whether users must run a line that the previous export's page does not have.
+	HasNewLines bool
 }
 
 // HasRival reports whether the page offers another repository to the same clients, so that its heading must name the index.
 func (w *Web) HasRival(o Offer) bool {
 	return slices.ContainsFunc(w.Offers, func(other Offer) bool { return other.Format == o.Format && other.ID != o.ID })
+}
+
+// HasCheck reports whether the page offers the install-time check for any repository.
+func (w *Web) HasCheck() bool {
+	return slices.ContainsFunc(w.Offers, func(o Offer) bool { return o.Check != nil })
 }
 
 // IDSuffix returns the suffix that makes the HTML ids of o's sections unique on the page.
@@ -41,7 +50,7 @@ func (w *Web) IDSuffix(o Offer) string {
 
 // addWeb adds the installation page with its downloads, and the keyring packages that tags build.
 // It returns nil if no repository has a location.
-func (p *packages) addWeb(to *collection, s *site, checksum string) *Web {
+func (p *packages) addWeb(to *collection, s *site, checksum, dashboard string) *Web {
 	if len(p.offers) == 0 {
 		return nil
 	}
@@ -60,8 +69,9 @@ func (p *packages) addWeb(to *collection, s *site, checksum string) *Web {
 	to.encode(dir+trustFile, p.trust.Encode)
 	page := struct {
 		*Web
-		Title, Checksum string
-	}{web, pageTitle(p.offers[0]), checksum}
+		Title, Checksum, Dashboard string
+		Builders                   []builders
+	}{web, pageTitle(p.offers[0]), checksum, publicLink(dashboard), p.describeBuilders()}
 	to.renderPage(dir+"index.html", "page.html", page)
 	to.renderPage(WebDir+"index.html", "forward.html", page)
 	web.Commit = p.addTagKeyrings(to)
@@ -73,6 +83,15 @@ func pageTitle(first Offer) string {
 		return "Install packages from " + first.Name
 	}
 	return "Install " + first.Source
+}
+
+// publicLink returns address if a public page may link to it, and otherwise "".
+func publicLink(address string) string {
+	parsed, err := url.Parse(address)
+	if err != nil || !plainURL.MatchString(address) || httpclient.IsLoopback(parsed) {
+		return ""
+	}
+	return address
 }
 
 // renderPage is [collection.render] for HTML, in which all values are escaped.

@@ -155,8 +155,9 @@ func (v keyringVendor) warnsOfMissingKeyringRPM(t *testing.T) {
 	t.Helper()
 	const warning = "has no step for the keyring rpm"
 	v.wantOnce(t, "tag v7.1\nsubmit widget@v7.1", warning)
-	// The export prints the entries for the build file with an indentation.
-	printed := v.run(t, `reprosign trust export --dir trust 2>&1 | sed -n 's/^  //p' >>widget/.reprosign.yaml
+	// An export that writes a new keyring/ prints the entries for the build file, with an indentation.
+	printed := v.run(t, `rm -r trust/keyring
+reprosign trust export --dir trust 2>&1 | sed -n 's/^  //p' >>widget/.reprosign.yaml
 tag v7.2
 submit widget@v7.2 --wait --out dist`)
 	if strings.Contains(printed, warning) {
