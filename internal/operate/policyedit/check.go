@@ -130,13 +130,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 	w = append(w, tagWarnings(&p, now)...)
 	w = append(w, approvalWarnings(&p)...)
 	w = append(w, secureBootWarnings(&p)...)
-	for i := range p.Suites {
-		s := &p.Suites[i]
-		if m := p.Operators(s); m == s.Threshold {
-			add("suite %s requires all of its %d operators: if one is unavailable, no release is signed", s.Name, m)
-		}
-	}
-	return w
+	return append(w, absenceWarnings(&p)...)
 }
 
 // ChangeWarnings returns what may surprise the admins who sign the later of two policies.
@@ -144,6 +138,7 @@ func ChangeWarnings(before, after policy.Policy) []string {
 	all := slices.Concat(endingKeys(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
 	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after), doublingWarnings(&after))
 	all = slices.Concat(all, shortArchitectures(&before, &after), ignoredNames(&before, &after), unconfirmedIndexes(&before, &after))
+	all = append(all, newAbsenceWarnings(&before, &after)...)
 	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
 		return all
 	}
@@ -214,8 +209,6 @@ func witnessWarnings(p policy.Policy) []string {
 	case !p.Witnessed():
 		return []string{fmt.Sprintf("a quorum of %s is possible with fewer than two operators other than %s: every verdict will say unwitnessed",
 			words.Count(p.Witnesses.Quorum, "cosignature"), p.Log.Operator)}
-	case p.Witnesses.Quorum == len(p.Witnesses.Keys):
-		return []string{fmt.Sprintf("all %d witnesses must cosign: if one is unavailable, no release is signed", p.Witnesses.Quorum)}
 	}
 	return nil
 }

@@ -92,20 +92,15 @@ func doublingWarnings(p *policy.Policy) (warnings []string) {
 // shortArchitectures returns a warning for each architecture that a change leaves with too few operators.
 // The threshold follows from all operators of a suite, whatever they build.
 func shortArchitectures(before, after *policy.Policy) (warnings []string) {
-	var architectures []string
-	for i := range after.Rebuilders {
-		architectures = append(architectures, after.Rebuilders[i].Architectures...)
-	}
-	slices.Sort(architectures)
-	for _, architecture := range slices.Compact(architectures) {
+	for _, architecture := range architecturesOf(after) {
 		for i := range after.Suites {
 			s := &after.Suites[i]
-			n := countOperators(after, s, architecture)
+			n := votesFor(after, s, architecture).total()
 			if n == 0 || n >= s.Threshold {
 				continue
 			}
 			old, err := before.Suite(s.Name)
-			if err == nil && old.Threshold == s.Threshold && countOperators(before, old, architecture) == n {
+			if err == nil && old.Threshold == s.Threshold && votesFor(before, old, architecture).total() == n {
 				continue // the admins were told when this began
 			}
 			warnings = append(warnings, fmt.Sprintf("suite %s requires %d operators, but has only %d for %s; it refuses releases for %[4]s until more operators build them",
@@ -115,10 +110,22 @@ func shortArchitectures(before, after *policy.Policy) (warnings []string) {
 	return warnings
 }
 
-func countOperators(p *policy.Policy, s *policy.Suite, architecture string) int {
-	operators := map[string]bool{}
-	for _, r := range p.Invited(s, architecture) {
-		operators[r.Operator] = true
+// architecturesOf returns the sorted architectures that any rebuilder of p builds.
+func architecturesOf(p *policy.Policy) []string {
+	var architectures []string
+	for i := range p.Rebuilders {
+		architectures = append(architectures, p.Rebuilders[i].Architectures...)
 	}
-	return len(operators)
+	slices.Sort(architectures)
+	return slices.Compact(architectures)
+}
+
+// votesFor returns the operators that may vote on a release of suite for architecture. Each has one
+// vote, however many rebuilders it runs.
+func votesFor(p *policy.Policy, suite *policy.Suite, architecture string) shares {
+	votes := shares{}
+	for _, r := range p.Invited(suite, architecture) {
+		votes[r.Operator] = 1
+	}
+	return votes
 }

@@ -1,0 +1,93 @@
+package policyedit
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/pure/witnesscount"
+)
+
+// newAbsenceWarnings returns the [absenceWarnings] of after that before does not have, so that the
+// admins read each of them once, and not at every renewal.
+func newAbsenceWarnings(before, after *policy.Policy) []string {
+	known := absenceWarnings(before)
+	return slices.DeleteFunc(absenceWarnings(after), func(w string) bool { return slices.Contains(known, w) })
+}
+
+// absenceWarnings returns a warning for each way in which the absence of one organization stops
+// releases. It ignores the log's own operator, without whose machines nothing is signed anyway.
+func absenceWarnings(p *policy.Policy) []string {
+	own := cmp.Or(p.Log.Operator, OperatorOf(p.Log.Origin))
+	var warnings []string
+	for i := range p.Suites {
+		warnings = append(warnings, absentOperators(p, &p.Suites[i], own)...)
+	}
+	return append(warnings, absentWitnesses(p.Witnesses, own)...)
+}
+
+// shares counts how many votes or cosignatures each organization contributes.
+type shares map[string]int
+
+func (s shares) total() int {
+	total := 0
+	for _, n := range s {
+		total += n
+	}
+	return total
+}
+
+// indispensable returns the sorted organizations, except own, without which the total is less than needed.
+func (s shares) indispensable(needed int, own string) []string {
+	spare := s.total() - needed
+	names := slices.Sorted(maps.Keys(s))
+	return slices.DeleteFunc(names, func(name string) bool { return name == own || s[name] <= spare })
+}
+
+// absentOperators returns a warning for each architecture for which suite has no operator to spare.
+func absentOperators(p *policy.Policy, suite *policy.Suite, own string) (warnings []string) {
+	remedy := "add another operator"
+	if lower := suite.Threshold - 1; lower >= majority(p.Operators(suite)) {
+		remedy += fmt.Sprintf(", or pass --threshold %d", lower)
+	}
+	for _, architecture := range architecturesOf(p) {
+		votes := votesFor(p, suite, architecture)
+		names := votes.indispensable(suite.Threshold, own)
+		if len(names) == 0 || votes.total() < suite.Threshold { // shortArchitectures warns of the latter.
+			continue
+		}
+		warnings = append(warnings, fmt.Sprintf("if %s is absent, suite %s signs no release for %s, because it requires %d of %s; to avoid this, %s",
+			words.Or(names), suite.Name, architecture, suite.Threshold, words.Count(votes.total(), "operator"), remedy))
+	}
+	return warnings
+}
+
+// absentWitnesses returns a warning if the log cannot do without the witnesses of one organization.
+// A coordinator that starts needs more witnesses than the quorum, unless that is a majority.
+func absentWitnesses(w policy.Witnesses, own string) []string {
+	cosignatures := shares{}
+	for _, k := range w.Keys {
+		cosignatures[k.Operator]++
+	}
+	needed := w.Quorum
+	effect := "nothing is signed, because the log requires"
+	if len(cosignatures.indispensable(needed, own)) == 0 {
+		needed = witnesscount.ToStart(len(w.Keys), w.Quorum)
+		effect = "nothing is signed after a restart of the coordinator, which must then reach"
+	}
+	names := cosignatures.indispensable(needed, own)
+	if len(names) == 0 {
+		return nil
+	}
+	// Of all quorums, the least majority lets a coordinator start with the fewest witnesses.
+	best := majority(len(w.Keys))
+	remedy := fmt.Sprintf("pass --witness-quorum %d", best)
+	if len(cosignatures.indispensable(best, own)) > 0 {
+		remedy = "add witnesses until each organization runs fewer than half of them"
+	}
+	return []string{fmt.Sprintf("if %s is absent, %s %d of %s; to avoid this, %s",
+		words.Or(names), effect, needed, words.Count(len(w.Keys), "witness"), remedy)}
+}
