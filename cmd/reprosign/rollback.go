@@ -54,6 +54,7 @@ The command requires a publisher's configuration. Without --key, it uses the adm
 				return err
 			}
 			defer c.Conn.Close()
+			defer a.watchHealth(ctx, c.Conn)()
 			q.Packages = args
 			q.Index = s.name
 			if q.Keys == nil {

@@ -3,6 +3,7 @@ package sequencer
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/words"
@@ -50,7 +51,7 @@ func (s *Sequencer) examineLog(err error) health.Finding {
 		f = health.Forked("the database does not continue what was signed")
 		f.Detail = err.Error()
 	case errors.As(err, &lacks):
-		f.Text, f.Advice = "the log is "+lacks.what, "start or repair these witnesses; signing then continues by itself"
+		f.Text, f.Advice = "the log is "+lacks.what, waitAdvice(s.lastRule, lacks.removable)
 	default:
 		// Another coordinator may be able to.
 		f.Topic = health.Coordinator
@@ -60,6 +61,24 @@ func (s *Sequencer) examineLog(err error) health.Finding {
 		f.Advice = "check the database and its disk; the coordinator's log has the cause"
 	}
 	return f
+}
+
+// waitAdvice says how a wait for witnesses ends. The command that removes the witnesses named in
+// removable needs no --witness-quorum: all others answer, and policy edit lowers a quorum that is too high.
+func waitAdvice(r rule, removable []string) string {
+	advice := "start or repair these witnesses; signing then continues by itself"
+	if len(removable) == 0 {
+		return advice
+	}
+	command := []string{"reprosign policy edit"}
+	for _, name := range removable {
+		command = append(command, "--remove-witness", words.Shell(name))
+	}
+	advice += "; to go on without them, an admin runs `" + strings.Join(command, " ") + " --key ADMIN-KEY`"
+	if remaining := len(r.set.Keys) - len(removable); remaining < r.set.Quorum {
+		advice += ", and then replaces CI's secret and the users' trust files, which require " + words.Count(r.set.Quorum, "cosignature")
+	}
+	return advice
 }
 
 // examineWitnesses reports on the witnesses of the last round. Those without an address stop

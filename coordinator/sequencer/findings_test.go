@@ -113,6 +113,46 @@ func TestWitnessesWithoutAnAddressStopTheLogIfTheOthersAreTooFew(t *testing.T) {
 	}
 }
 
+// adviceOfWait drains q, which must then wait for witnesses, and returns the advice about the log.
+func adviceOfWait(t *testing.T, q *sequencer.Sequencer) string {
+	t.Helper()
+	if err := q.Drain(t.Context()); err == nil {
+		t.Fatal("the log does not wait")
+	}
+	findings := q.Findings()
+	return findings[slices.IndexFunc(findings, func(f health.Finding) bool { return f.Topic == health.Log })].Advice
+}
+
+func TestAWaitingLogNamesTheCommandThatRemovesTheAbsentWitnesses(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 3)
+	running := w.open(t, w.writer)
+	drain(t, running)
+	w.servers[0].fault(goneAway)
+	w.servers[2].fault(goneAway)
+	add(t, connect(t, w.dsn), "entry", 1)
+
+	const want = "`reprosign policy edit --remove-witness witness-1 --remove-witness witness-3 --key ADMIN-KEY`, and then replaces CI's secret"
+	if got := adviceOfWait(t, running); !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q in it", got, want)
+	}
+	if got := adviceOfWait(t, w.open(t, w.writer)); !strings.Contains(got, want) {
+		t.Errorf("after a restart: got %q, want %q in it", got, want)
+	}
+}
+
+func TestNobodyIsAdvisedToRemoveAWitnessThatKnowsALargerLog(t *testing.T) {
+	t.Parallel()
+	w := newWatched(t, 3)
+	w.servers[0].fault(goneAway)
+	w.servers[1].fault(func(rw http.ResponseWriter, _ *http.Request) { http.Error(rw, "99", http.StatusConflict) })
+
+	got := adviceOfWait(t, w.open(t, w.writer))
+	if want := "start or repair these witnesses; signing then continues by itself"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func blamesAWitness(q *sequencer.Sequencer) bool {
 	return slices.ContainsFunc(q.Findings(), func(f health.Finding) bool { return f.Topic == health.Witness && f.Level != health.OK })
 }

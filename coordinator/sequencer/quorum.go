@@ -22,7 +22,11 @@ const courtesy = 50 * time.Millisecond
 
 // missingError says which witnesses a checkpoint waits for. It is an error that
 // passes by itself.
-type missingError struct{ what string }
+type missingError struct {
+	what string
+	// removable names the failing witnesses whose removal from the policy would end the wait.
+	removable []string
+}
 
 func (e *missingError) Error() string { return e.what }
 
@@ -249,10 +253,27 @@ func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) er
 func lacking(what string, want int, all []*witness, there map[*witness][]byte) error {
 	var said strings.Builder
 	fmt.Fprintf(&said, "%s: %d of %d witnesses", what, len(there), want)
-	for _, w := range all {
-		if _, ok := there[w]; !ok {
-			fmt.Fprintf(&said, ", %s %s", w.key.Name(), w.trouble())
+	missing := slices.DeleteFunc(slices.Clone(all), func(w *witness) bool {
+		_, answered := there[w]
+		return answered
+	})
+	for _, w := range missing {
+		fmt.Fprintf(&said, ", %s %s", w.key.Name(), w.trouble())
+	}
+	return &missingError{what: said.String(), removable: removable(missing)}
+}
+
+// removable returns the names of the missing witnesses that have failed. It returns nil if one of
+// them contradicts the database: that witness may be all that keeps an old copy from forking the log.
+func removable(missing []*witness) []string {
+	var names []string
+	for _, w := range missing {
+		if w.contradicts() != nil {
+			return nil
+		}
+		if w.failed() {
+			names = append(names, w.key.Name())
 		}
 	}
-	return &missingError{said.String()}
+	return names
 }

@@ -155,6 +155,13 @@ func (w *witness) failing() bool {
 	return w.fault != nil && !w.busy
 }
 
+// failed reports whether the last exchange has failed, or none is possible for lack of an address.
+func (w *witness) failed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.fault != nil || w.url == ""
+}
+
 // contradicts returns the last exchange's contradiction, or nil.
 func (w *witness) contradicts() *contradiction {
 	w.mu.Lock()
