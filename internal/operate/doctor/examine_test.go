@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
@@ -96,6 +97,24 @@ func TestATagRuleThatAPublisherCanBypassIsAWarning(t *testing.T) {
 		})
 		if strings.Contains(said, "warning: suite stable also releases sources without tag keys") != warned {
 			t.Errorf("with a rule for %s:\n%s", source, said)
+		}
+	}
+}
+
+func TestTheCoordinatorsCopyOfThePolicyIsNotJudgedWhileItReportsANewerOne(t *testing.T) {
+	t.Parallel()
+	saved := evidencetest.New(t, evidencetest.Options{}).Version
+	for ahead, judged := range []bool{true, false} {
+		inForce := saved.Policy
+		inForce.Serial += uint64(ahead)
+		findings := testkit.Must(json.Marshal(health.OfPolicy(&inForce, inForce.Issued.Time())))
+		address := answering(t, 200, fmt.Sprintf(`{"started":true,"findings":%s}`, findings))
+		said := examine(t, map[string]string{
+			"coordinator.toml":           fmt.Sprintf("listen = %q\nstate = 'DIR/state'", address),
+			"state/" + health.PolicyFile: string(testkit.Must(saved.Envelope.Encode())),
+		})
+		if strings.Contains(said, "the log has no witnesses") != judged {
+			t.Errorf("the copy has policy %d, and policy %d is in force:\n%s", saved.Serial, inForce.Serial, said)
 		}
 	}
 }

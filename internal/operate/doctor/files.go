@@ -61,7 +61,9 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 	if pinned != "" {
 		dated = perhapsOutdated(pinned, dated)
 	}
-	return slices.Concat(findings, problems, dated, in.examineRebuilderKeys(newest), in.weaknesses(newest, pinned == ""))
+	// The coordinator writes its copy of a new policy a moment after that policy has come into force.
+	current := pinned == "" && !health.ReportsOtherPolicy(known, newest)
+	return slices.Concat(findings, problems, dated, in.examineRebuilderKeys(newest), in.weaknesses(newest, current))
 }
 
 func (in installation) examineDisks() []health.Finding {

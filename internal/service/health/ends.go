@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -59,7 +60,7 @@ func (e Expiry) At(now time.Time) Finding {
 // OfPolicy reports the end of a policy, and of the rebuilders' keys that end before it.
 func OfPolicy(p *policy.Policy, now time.Time) []Finding {
 	findings := []Finding{Expiry{
-		Topic: Policy, What: fmt.Sprintf("policy %d", p.Serial), Ends: p.Expires, Notice: Notice, After: Stopped,
+		Topic: Policy, What: policyTitle(p), Ends: p.Expires, Notice: Notice, After: Stopped,
 		Advice: "nothing is signed under an expired policy; an admin renews it with `reprosign policy edit --renew`",
 	}.At(now)}
 	for i := range p.Rebuilders {
@@ -72,6 +73,16 @@ func OfPolicy(p *policy.Policy, now time.Time) []Finding {
 	}
 	return findings
 }
+
+// ReportsOtherPolicy reports whether findings include what [OfPolicy] returns for a policy other than p.
+func ReportsOtherPolicy(findings []Finding, p *policy.Policy) bool {
+	return slices.ContainsFunc(findings, func(f Finding) bool {
+		isExpiry := f.Topic == Policy && f.Name == ""
+		return isExpiry && !strings.HasPrefix(f.Text, policyTitle(p)+" ")
+	})
+}
+
+func policyTitle(p *policy.Policy) string { return fmt.Sprintf("policy %d", p.Serial) }
 
 // FromPolicy reports whether [OfPolicy] makes findings of this topic.
 func (f Finding) FromPolicy() bool { return f.Topic == Policy || f.Topic == RebuilderKey }
