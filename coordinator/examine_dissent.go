@@ -11,11 +11,11 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// dissentLasts is how long late dissent or a [Suspect] is reported after its vote came, unless the release is withdrawn.
+// dissentLasts is how long dissent or a [Suspect] is reported after its vote came, unless the release is withdrawn.
 const dissentLasts = 7 * 24 * time.Hour
 
-// LateDissent is a logged or signed release for which rebuilders voted for other files after its
-// votes were closed.
+// LateDissent is a logged or signed release for which rebuilders voted for other files without
+// stopping it: either after its votes were closed, or earlier and within the suite's max_dissent.
 type LateDissent struct {
 	Release      attest.Digest
 	Source       string
@@ -24,21 +24,21 @@ type LateDissent struct {
 	Rebuilders   []string // sorted
 }
 
-// LateDissentReader is a reader that knows of late dissent.
+// LateDissentReader is a reader that knows of dissent on decided releases.
 type LateDissentReader interface {
-	// LateDissent returns at most limit releases that got late dissent within a time before now,
+	// LateDissent returns at most limit releases that got dissent within a time before now,
 	// the newest dissent first, and how many such releases there are.
 	LateDissent(ctx context.Context, within time.Duration, limit int) (newest []LateDissent, count int, err error)
 }
 
-// examineDissent warns of late dissent. The vote came too late to stop the signature, so only a
-// person can still act on it.
+// examineDissent warns of dissent on decided releases. The vote has not stopped the signature, so
+// only a person can still act on it.
 func (e *Examiner) examineDissent(ctx context.Context) ([]health.Finding, error) {
 	newest, count, err := e.config.Reader.LateDissent(ctx, dissentLasts, stuckListed)
 	if err != nil || count == 0 {
 		return nil, err
 	}
-	parts := []string{"late dissent on " + words.Count(count, "decided release")}
+	parts := []string{"dissent on " + words.Count(count, "decided release")}
 	for _, d := range newest {
 		parts = append(parts, fmt.Sprintf("%s built other files for %s %s (release %s)", words.And(d.Rebuilders), d.Source, d.Version, d.Release.Short()))
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Notice is a state change or late dissent on its way to a receiver of webhooks. It holds nothing
+// Notice is a state change or dissent on its way to a receiver of webhooks. It holds nothing
 // that the public may not read.
 type Notice struct {
 	Sequence     int64 // unique; of one release in the order of its states
@@ -27,11 +27,11 @@ type Notice struct {
 	// file or a tag that was approved. State is then signed, refused or withdrawn.
 	Approved *ApprovedNotice
 	// Dissent is set if the notice is not about State, but about a vote for other files that came
-	// at the time At, after the votes of the release were closed.
+	// at the time At, and did not stop the release.
 	Dissent *DissentNotice
 }
 
-// DissentNotice says whose late dissent a [Notice] is about.
+// DissentNotice says whose dissent a [Notice] is about.
 type DissentNotice struct {
 	Rebuilder string
 	Operator  string

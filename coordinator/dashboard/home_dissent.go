@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// lateDissent is the releases that got a vote for other files after their votes were closed.
+// lateDissent is the releases that were decided in spite of a vote for other files. See [coordinator.LateDissent].
 type lateDissent struct {
 	newest []coordinator.LateDissent
 	count  int
@@ -35,17 +35,17 @@ func (l lateDissent) names(release attest.Digest) bool {
 }
 
 func (l lateDissent) notices(rules *policy.Policy) []Notice {
-	const what = "Late dissent"
+	const what = "Dissent"
 	var notices []Notice
 	for _, d := range l.newest {
-		text := fmt.Sprintf("%s %s (%s) was accepted, but %s built different files, too late to count.", d.Source, d.Version, d.Architecture, words.And(operatorsIn(rules, d.Rebuilders)))
+		text := fmt.Sprintf("%s %s (%s) was accepted, but %s built different files.", d.Source, d.Version, d.Architecture, words.And(operatorsIn(rules, d.Rebuilders)))
 		notices = append(notices, Notice{
 			What: what, Text: text, Link: "/releases/" + d.Release.String(),
 			Advice: "If the agreed files may be wrong, withdraw the release.",
 		})
 	}
 	if more := l.count - len(l.newest); more > 0 {
-		notices = append(notices, Notice{What: what, Text: plural(more, "more release has late dissent.", "more releases have late dissent."), Link: "/releases"})
+		notices = append(notices, Notice{What: what, Text: plural(more, "more release has dissent.", "more releases have dissent."), Link: "/releases"})
 	}
 	return notices
 }

@@ -16,10 +16,9 @@ func TestLateDissentNeedsAttentionUntilTheReleaseIsWithdrawn(t *testing.T) {
 	h.vote(release.ID, threshold, build(t, "other", "hello_1.0_amd64.deb"))
 	h.reword()
 	first := h.page("/")
-	wantText(t, first, "Late dissent", "operator-4 built different files, too late to count.")
-	refuseText(t, first, "operator-4 built different files.")
+	wantText(t, first, "Dissent", "operator-4 built different files.", "If the agreed files may be wrong, withdraw the release.")
 
 	h.withdraw(release)
 	h.server = serve(t, h.reader, h.logged) // a board remembers its first page for a while
-	refuseText(t, h.page("/"), "Late dissent")
+	refuseText(t, h.page("/"), "Dissent")
 }

@@ -209,7 +209,7 @@ func stuckNotices(stuck coordinator.Stuck) []Notice {
 }
 
 // dissent points to releases that were decided although some rebuilders built other files.
-// It leaves out the releases that have a notice of late dissent.
+// It leaves out the releases that late names. Coordinators of earlier versions record only late votes there.
 func dissent(o *overview, late lateDissent, now attest.Time) []Notice {
 	var notices []Notice
 	for _, r := range o.releases {

@@ -14,6 +14,6 @@ func TestTwoResultsOfAnOperatorAreShownWithoutBlamingOneRebuilder(t *testing.T) 
 		h.vote(id, 3, agreed)
 		h.vote(id, 3, build(t, "other", "hello.deb"))
 	})
-	wantText(t, h.page("/"), "hello 1.0 (amd64) was accepted, but a machine of ")
+	wantText(t, h.page("/"), "hello 1.0 (amd64) was accepted, but operator-4 built different files.")
 	wantText(t, h.page("/releases/"+release.ID.String()), "two results from its operator, not counted")
 }

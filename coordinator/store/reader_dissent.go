@@ -11,7 +11,7 @@ import (
 
 var _ coordinator.LateDissentReader = (*Reader)(nil)
 
-// LateDissent returns at most limit releases that got late dissent within a time before now,
+// LateDissent returns at most limit releases that got late or tolerated dissent within a time before now,
 // the newest dissent first, and how many such releases there are.
 func (r *Reader) LateDissent(ctx context.Context, within time.Duration, limit int) (newest []coordinator.LateDissent, count int, err error) {
 	rows, err := r.pool.Query(ctx, `
@@ -24,5 +24,5 @@ func (r *Reader) LateDissent(ctx context.Context, within time.Duration, limit in
 		err := row.Scan(digest{&d.Release}, &d.Source, &d.Version, &d.Architecture, &d.Rebuilders, &count)
 		return d, err
 	})
-	return newest, count, wrap("reading late dissent", err)
+	return newest, count, wrap("reading dissent", err)
 }

@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -55,6 +56,39 @@ func TestWebhooksTellOfDissentAfterTheSignature(t *testing.T) {
 	}
 	if n != want {
 		t.Errorf("got %+v, want %+v", n, want)
+	}
+}
+
+func TestToleratedDissentIsReportedAlikeWhetherItComesEarlyOrLate(t *testing.T) {
+	t.Parallel()
+	for name, early := range map[string]bool{"early": true, "late": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t)
+			h := newHook(t, nil)
+			w.tell(h.receiver())
+			agreed := build(t, "content", "hello.deb")
+			release := w.open("hello", "1.0", rules{invited: operators("alpha", "beta", "gamma", "delta"), threshold: 2}).ID
+			dissent := w.vote(release, "gamma", build(t, "other", "hello.deb"))
+
+			if early {
+				w.ingest(dissent)
+			}
+			w.ingest(w.vote(release, "alpha", agreed), w.vote(release, "beta", agreed))
+			w.decide(release, fingerprint)
+			w.publish()
+			if !early {
+				w.ingest(dissent)
+			}
+
+			want := []coordinator.LateDissent{{Release: release, Source: "hello", Version: "1.0", Architecture: "amd64", Rebuilders: []string{"gamma"}}}
+			if got := w.lateDissent(); !reflect.DeepEqual(got, want) {
+				t.Fatalf("got %+v, want %+v", got, want)
+			}
+			if n := h.nextDissent(); n.Operator != "op-gamma" {
+				t.Errorf("the webhook got %+v, want a notice about op-gamma", n)
+			}
+		})
 	}
 }
 

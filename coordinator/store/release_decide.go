@@ -240,6 +240,7 @@ func storeDecisions(ctx context.Context, tx pgx.Tx, due []pendingDecision) error
 	}
 	b := &pgx.Batch{}
 	queueArtifacts(b, due)
+	queueToleratedDissent(b, releases)
 	exec(b, `
 		UPDATE releases SET state = 'agreed', reason = 'decided, waiting for the log', decided_at = now(), claimable_at = NULL
 		 WHERE id = ANY($1)`, releases)
@@ -250,6 +251,18 @@ func storeDecisions(ctx context.Context, tx pgx.Tx, due []pendingDecision) error
 		return err
 	}
 	return notify(ctx, tx, coordinator.TopicOutbox)
+}
+
+// queueToleratedDissent records the votes for other files that releases are decided in spite of. They
+// join the late dissent, which a trigger records, so that no report depends on the order of the votes.
+func queueToleratedDissent(b *pgx.Batch, releases [][]byte) {
+	exec(b, `
+		INSERT INTO late_dissent (release, rebuilder, operator, at)
+		SELECT s.release, s.rebuilder, s.operator, min(s.received_at)
+		  FROM statements s JOIN releases r ON r.id = s.release
+		 WHERE s.release = ANY($1) AND s.set_digest <> r.agreed_set
+		 GROUP BY s.release, s.rebuilder, s.operator
+		    ON CONFLICT DO NOTHING`, releases)
 }
 
 func queueArtifacts(b *pgx.Batch, due []pendingDecision) {

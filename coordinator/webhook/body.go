@@ -48,7 +48,7 @@ type approvedBody struct {
 	Link     string              `json:"link,omitzero"`
 }
 
-// dissentBody is what a receiver gets about late dissent. It has no member "state", so that a
+// dissentBody is what a receiver gets about dissent. It has no member "state", so that a
 // receiver that ignores the schema does not take it for a change of the release.
 type dissentBody struct {
 	Schema       string        `json:"schema"`
