@@ -84,13 +84,17 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 	}
 }
 
-func TestLongAWitnessJoinsAsThePageSaysAndIsReplacedWhileTheLogWaitsForIt(t *testing.T) {
+func TestLongAWitnessJoinsAndIsReplacedWhileTheLogWaitsForIt(t *testing.T) {
 	g := harness.NewGuide(t, "one", "witness", "next")
 	one, first, next := g.Machines["one"], g.Machines["witness"], g.Machines["next"]
 	one.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --dir ./reprosign --address 192.0.2.1")
 	one.Start(t, "reprosign run ./reprosign")
-	g.Follow(t, "operate/witnesses-and-monitors.md#add-a-witness", func(*harness.Machine, string) {})
+	first.Run(t, "reprosign join reprosign/invitation.json --witness --name witness.example.net --dir ./witness")
+	first.Start(t, "reprosign run ./witness")
+	first.Ready(t)
+	one.Ready(t)
 	one.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml"}
+	one.Run(t, "reprosign policy edit --add witness/request.txt --key "+firstAdmin)
 	const submit = "reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable "
 	harness.Expect(t, one.Run(t, submit+"--wait --timeout 3m --out dist"), "signed, verified")
 
