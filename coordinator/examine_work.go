@@ -49,7 +49,7 @@ func (e *Examiner) examineWork(ctx context.Context, reports health.Reports) ([]h
 		return nil, err
 	}
 	waits, err := e.examineWaits(ctx, p)
-	return slices.Concat(ofRebuilders(p, reports, work, now), idle, stuck, dissent, suspects, exemptions, indexes, waits), err
+	return slices.Concat(ofRebuilders(p, reports, work, now), ofSchedules(p, work, now), idle, stuck, dissent, suspects, exemptions, indexes, waits), err
 }
 
 func (e *Examiner) examineStuck(ctx context.Context, p *policy.Policy, work map[string]WorkView, now attest.Time) ([]health.Finding, error) {
