@@ -98,7 +98,7 @@ func (a *app) printFinding(word string, f health.Finding) {
 func (a *app) supervise(ctx context.Context, dir string, programs []process.Kept) error {
 	ready := func() { a.PrintStep("ok", "all processes are ready") }
 	report := func(f health.Finding) {
-		if f.Level == health.Stopped || f.Topic == health.Process {
+		if f.Level == health.Stopped || f.Topic == health.Process && f.Level == health.Problem {
 			a.printFinding("error", f)
 		} else {
 			a.printWarning(f)

@@ -43,6 +43,10 @@ const (
 // ErrNotAdded says that the bus does not know a party's key.
 var ErrNotAdded = nats.ErrAuthorization
 
+// NotAddedYet is in the message of a party that waits because of [ErrNotAdded]. It identifies that
+// wait in the health checks of another process, which have only the text.
+const NotAddedYet = "is not added yet"
+
 var errNotConnected = errors.New("not connected")
 
 // Config says where the bus is and who is calling.
@@ -262,8 +266,8 @@ func (c *Conn) notAdded() error {
 	if c.id.Role == RoleBus {
 		return wrapf(ErrNotAdded, KindDenied, "the server has not loaded accounts.conf of this host; include it in the configuration of NATS, and restart NATS")
 	}
-	return wrapf(ErrNotAdded, KindDenied, "%s is not added yet, or its keys were replaced or removed; if these keys have worked before, use its newer keys (docs/operate/lost-key.md); "+
-		"a new party gets in when the admins add its request with reprosign policy edit --add", c.id)
+	return wrapf(ErrNotAdded, KindDenied, "%s %s, or its keys were replaced or removed; if these keys have worked before, use its newer keys (docs/operate/lost-key.md); "+
+		"a new party gets in when the admins add its request with reprosign policy edit --add", c.id, NotAddedYet)
 }
 
 // isUnreachable tells a server that is not there yet from one that will never do.

@@ -86,6 +86,7 @@ func (in installation) examine(ctx context.Context, o Options) []health.Finding 
 	switch p, here := in.find(coordinator); {
 	case !here:
 		others = in.askOthers(ctx, o.Connect)
+		in.allowForSchedule(findings, others)
 	case p.nats.URL != "" && stops(findings, health.RoleCoordinator):
 		// A separate bus may have other coordinators, and only they know whether signing goes on.
 		health.Tolerate(findings, health.RoleCoordinator)
@@ -199,8 +200,11 @@ func (in installation) examineProcesses(ctx context.Context, run string) (findin
 	return findings, answers
 }
 
+// nothingRuns is the text of the finding that [installation.notRunning] returns.
+const nothingRuns = "no process of the installation runs on this machine"
+
 func (in installation) notRunning(run string) health.Finding {
-	f := health.Finding{Level: health.Problem, Topic: health.Process, Text: "no process of the installation runs on this machine"}
+	f := health.Finding{Level: health.Problem, Topic: health.Process, Text: nothingRuns}
 	var units []string
 	for _, p := range in.parts {
 		units = append(units, p.unit)

@@ -2,11 +2,14 @@ package doctor
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -83,6 +86,10 @@ func (w *watcher) take(answers []answer, now time.Time) {
 	var findings []health.Finding
 	for _, a := range answers {
 		ready = ready && a.err == nil && a.state.Ready()
+		if a.awaitsAdmission() {
+			findings = append(findings, awaitingAdmission(a.name))
+			continue
+		}
 		findings = append(findings, a.findings()...)
 	}
 	before := w.standing
@@ -114,5 +121,18 @@ func (w *watcher) take(answers []answer, now time.Time) {
 		w.saidReady = true
 		w.saidStopped = false
 		w.ready()
+	}
+}
+
+// awaitsAdmission reports whether the service is a rebuilder that the bus does not know.
+func (a answer) awaitsAdmission() bool {
+	return a.role() == health.RoleRebuilder && slices.ContainsFunc(a.state.Failing, func(check string) bool { return strings.Contains(check, bus.NotAddedYet) })
+}
+
+// awaitingAdmission is only a warning, because a new operator starts the rebuilder before the admins add it.
+func awaitingAdmission(name string) health.Finding {
+	return health.Finding{
+		Level: health.Warning, Topic: health.Process, Name: name, Text: "the rebuilder waits until the admins have added it to the policy",
+		Advice: "leave it running; if it has worked before, the admins have replaced or removed its keys: see docs/operate/lost-key.md",
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/observe"
 )
@@ -45,6 +46,20 @@ func TestWatchSaysWhatLastsOnceAndReadyAfterEachRepair(t *testing.T) {
 		if !slices.Equal(said, step.want) {
 			t.Errorf("step %d: said %q, want %q", i, said, step.want)
 		}
+	}
+}
+
+func TestWatchWarnsOfARebuilderThatIsNotAddedYetAndSaysWhenItIsReady(t *testing.T) {
+	t.Parallel()
+	var said []string
+	w := watcher{ready: func() { said = append(said, "ready") }, report: func(f health.Finding) { said = append(said, string(f.Level)+": "+f.Text) }}
+	waiting := answer{service: service{name: rebuilder}, state: observe.State{Failing: []string{"nats: rebuilder gamma " + bus.NotAddedYet}}}
+	added := answer{service: service{name: rebuilder}, state: observe.State{Started: true}}
+	for i, a := range []answer{waiting, waiting, waiting, added} {
+		w.take([]answer{a}, time.Unix(0, 0).Add(time.Duration(i)*startGrace))
+	}
+	if want := []string{"warning: the rebuilder waits until the admins have added it to the policy", "ready"}; !slices.Equal(said, want) {
+		t.Errorf("said %q, want %q", said, want)
 	}
 }
 

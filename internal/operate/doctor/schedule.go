@@ -1,0 +1,28 @@
+package doctor
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/health"
+)
+
+// allowForSchedule corrects the finding in local that no process runs, if the installation is a single
+// rebuilder. Its operator may build in a scheduled job elsewhere, which only the coordinator's
+// findings in remote can show. The coordinator itself warns if such a job is overdue.
+func (in installation) allowForSchedule(local, remote []health.Finding) {
+	if len(in.parts) != 1 || in.parts[0].kind != rebuilder {
+		return
+	}
+	i := slices.IndexFunc(local, func(f health.Finding) bool { return f.Text == nothingRuns })
+	if i < 0 {
+		return
+	}
+	name := in.parts[0].party
+	isScheduledRun := func(f health.Finding) bool { return f.Topic == health.Agent && f.Name == name+"/"+bus.ScheduledAgent }
+	if !slices.ContainsFunc(remote, isScheduledRun) {
+		local[i].Advice += "; if a scheduled job builds for you instead, this finding ends with its first run"
+		return
+	}
+	local[i] = health.Finding{Level: health.Note, Topic: health.Process, Text: "rebuilder " + name + " runs on a schedule, and no process runs on this machine"}
+}
