@@ -165,6 +165,7 @@ func (a *app) explainJoined(j setup.Joined) {
 	case "publisher":
 		a.explainJoinedPublisher(j)
 	case "rebuilder":
+		a.explainSchedule(j)
 		a.explainJoinedAdmin(j)
 	case "signer":
 		a.explainJoinedSigner(j)
@@ -219,17 +220,28 @@ func (a *app) explainJoinedPublisher(j setup.Joined) {
 	}
 }
 
+// explainJoinedAdmin prints how a new admin signs a policy. The policy that adds the admin may be
+// accepted without that signature.
 func (a *app) explainJoinedAdmin(j setup.Joined) {
 	if j.Request.Admin == nil {
 		return
 	}
 	key, settings := j.AdminFiles()
-	edit := "reprosign --config " + shellPath(settings) + " policy edit"
+	command := "reprosign"
+	if a.settings.NATS.URL != "" { // countersign would prefer this configuration to the one beside the key
+		command += " --config " + shellPath(settings)
+	}
 	a.Printf("")
-	a.Printf("When an admin sends you a policy to sign, such as the one that adds you:")
-	a.Printf("  reprosign --config %s countersign policy-%d.json --key %s", shellPath(settings), j.Trusted.Serial+1, shellPath(key))
-	a.Printf("Once you are in the policy, you can also propose changes, such as its yearly renewal:")
-	a.Printf("  %s --renew --key %s", edit, shellPath(key))
+	a.Printf("If another admin sends you a policy to sign:")
+	a.Printf("  %s countersign policy-%d.json --key %s", command, j.Trusted.Serial+1, shellPath(key))
+}
+
+// explainSchedule names the alternative to a rebuilder that runs permanently.
+func (a *app) explainSchedule(j setup.Joined) {
+	if j.System() || j.SharesKeys {
+		return
+	}
+	a.Printf("If a scheduled CI job builds for you instead, follow docs/reference/scheduled-rebuilders.md.")
 }
 
 // explainUpdated says what a newer invitation or policy has changed.

@@ -61,7 +61,7 @@ func TestLongOperatorsJoinWithOneCommandOnEachSide(t *testing.T) {
 	two.Ready(t)
 
 	// The admin who joined renews the policy, and the first one completes it without naming settings.
-	said = two.Run(t, printedCommand(t, joined[two], "policy edit --renew"))
+	said = two.Run(t, "reprosign policy edit --renew --key "+dir+"/private/admin/gamma.pem")
 	harness.Expect(t, one.Run(t, strings.Replace(printedCommand(t, said, "countersign policy-3.json"), "KEY", dir+"/private/admin/example.pem", 1)), "policy 3 is accepted")
 
 	// The third machine was stolen; two operators are still more than half.
@@ -123,15 +123,16 @@ func TestLongAnOperatorJoinsAndLeavesAsThePageSays(t *testing.T) {
 	one.Run(t, `reprosign init --name log.example.org --user-id Example --hsm software --address 192.0.2.1 --dir ./reprosign
 cp reprosign/invitation.json .`)
 	one.Start(t, "reprosign run ./reprosign")
-	_, printed := g.Follow(t, "start/run-a-rebuilder.md#join", func(*harness.Machine, string) {})
-	harness.Expect(t, printed, "Its checksum is")
 	one.Ready(t)
+	join, run, _ := strings.Cut(harness.Block(t, "start/add-operators.md#2-the-partners-join", "gamma"), "\n")
+	harness.Expect(t, gamma.Run(t, join), "Its checksum is")
+	gamma.Start(t, strings.TrimSpace(run))
+	gamma.Run(t, "timeout 120 sh -c 'until grep -q \"^warning: the rebuilder waits until the admins have added it\" "+gamma.Logs[0]+"; do sleep 0.1; done'")
 	one.Run(t, "reprosign policy edit --add gamma/request.txt --key "+firstAdmin)
-	gamma.Start(t, "reprosign run ./gamma")
 	gamma.Ready(t)
 	gamma.Run(t, "timeout 60 sh -c 'until reprosign doctor ./gamma; do :; done'")
 	one.In(t, "/home/reprosign", "release 1.1")
-	_, printed = g.Follow(t, "start/run-a-rebuilder.md#leave", func(*harness.Machine, string) {})
+	_, printed := g.Follow(t, "start/run-a-rebuilder.md#leave", func(*harness.Machine, string) {})
 	harness.Expect(t, printed, "rebuilder gamma is removed")
 	harness.Expect(t, one.In(t, "/home/reprosign", `reprosign trust export --dir trust
 reprosign evidence update evidence/*.evidence.json --dashboard http://192.0.2.1:8080 --trust trust/trust.json
