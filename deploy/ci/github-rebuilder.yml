@@ -1,8 +1,9 @@
 # Runs a rebuilder every hour. Copy it to .github/workflows/rebuilder.yml in a repository of the
-# operator, and set the values under env. docs/reference/scheduled-rebuilders.md explains them.
+# operator, and set INSTALL_SHA256. docs/reference/scheduled-rebuilders.md explains the job.
 #
-# Store the secrets ATTESTATION_KEY and NATS_SEED in the environment "rebuilder". Allow only the default
-# branch to use that environment, because whoever can change this file can vote.
+# Store the output of `reprosign ci-secret --config DIRECTORY/rebuilder.toml` as the secret REBUILDER_SECRET in the
+# environment "rebuilder". Allow only the default branch to use that environment, because whoever can change
+# this file can vote.
 #
 # Set runs-on to a runner of your own: GitHub's terms limit hosted runners to the repository's own
 # project. On the free plan, a private repository has no environments, so the job would get no keys.
@@ -26,10 +27,6 @@ defaults:
 env:
   INSTALL_URL: https://github.com/reprosign/reprosign/releases/download/v0.1.0/reprosign_0.1.0_linux_amd64.tar.gz
   INSTALL_SHA256: the archive's digest from SHA256SUMS
-  NATS_URL: tls://nats.example.org:4222 # wss://nats.example.org uses port 443
-  NATS_CA: .ci/reprosign/nats-ca.pem # empty for the system's certificate authorities
-  POLICY: .ci/reprosign/policy.json
-  REBUILDER: gamma
   EVERY: 1h # must match the schedule
   STATE: /var/lib/reprosign-once
 
@@ -38,13 +35,7 @@ jobs:
     runs-on: ubuntu-24.04
     environment: rebuilder
     timeout-minutes: 330
-    permissions:
-      contents: read
     steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-
       # as-root is sudo with the runner's proxy. It sends the variables through a pipe, because Ubuntu's
       # sudo-rs ignores -E, and sudo would log the proxy's password if they were listed.
       - name: Keep the proxy for root
@@ -66,25 +57,24 @@ jobs:
           sudo install -d -m 711 "$STATE"
           sudo tar -xzf reprosign.tar.gz -C "$STATE" --strip-components=1
 
-      # This is a step of its own, so that the keys are not in the environment of the rebuilder.
-      - name: Write the keys to files
+      # This is a step of its own, so that the secret is not in the environment of the rebuilder.
+      - name: Write the rebuilder's secret to files
         env:
-          ATTESTATION_KEY: ${{ secrets.ATTESTATION_KEY }}
-          NATS_SEED: ${{ secrets.NATS_SEED }}
+          REBUILDER_SECRET: ${{ secrets.REBUILDER_SECRET }}
         run: |
-          # A killed run leaves its keys behind, and Ubuntu's install cannot replace a file from a pipe.
-          sudo rm -f "$STATE/attestation.pem" "$STATE/nats.seed"
-          printenv ATTESTATION_KEY | sudo install -m 600 /dev/stdin "$STATE/attestation.pem"
-          printenv NATS_SEED | sudo install -m 600 /dev/stdin "$STATE/nats.seed"
+          : "${REBUILDER_SECRET:?is not set in the environment rebuilder}"
+          sudo rm -rf "$STATE/secret" # a killed run leaves it behind
+          sudo install -d -m 700 "$STATE/secret"
+          # tr drops the spaces and line ends that pasting adds.
+          printenv REBUILDER_SECRET | tr -cd 'A-Za-z0-9+/=' | base64 -d | sudo tar -xz -C "$STATE/secret"
 
       # As root the rebuilder gives each build a user of its own, which cannot read the runner's files.
       - name: Build what is waiting
         run: |
-          "$RUNNER_TEMP/as-root" "$STATE/bin/reprosign-rebuilder" once --once-every "$EVERY" --timeout 4h --drain 0s --debian-enabled \
-            --name "$REBUILDER" --policy "$POLICY" --key "$STATE/attestation.pem" \
-            --nats-url "$NATS_URL" --nats-ca "$NATS_CA" --nats-seed "$STATE/nats.seed" \
+          "$RUNNER_TEMP/as-root" "$STATE/bin/reprosign-rebuilder" once --config "$STATE/secret/rebuilder.toml" \
+            --once-every "$EVERY" --timeout 4h --drain 0s \
             --spool "$STATE/spool" --packages-dir "$STATE/packages" --sandbox-work-dir "$STATE/work" --sandbox-level bwrap
 
-      - name: Remove the keys
+      - name: Remove the secret
         if: always()
-        run: sudo rm -f "$STATE/attestation.pem" "$STATE/nats.seed"
+        run: sudo rm -rf "$STATE/secret"

@@ -69,6 +69,12 @@ func unpackSecret(t *testing.T, s settings.CLI, trust evidence.Trust) (dir strin
 	t.Helper()
 	secret, err := CISecret(s, trust)
 	testkit.Check(t, err)
+	return unpackLine(t, secret)
+}
+
+// unpackLine checks that a CI service can store secret, and unpacks it as a job does.
+func unpackLine(t *testing.T, secret string) (dir string) {
+	t.Helper()
 	if !regexp.MustCompile(`^[A-Za-z0-9+/=]{8,}$`).MatchString(secret) {
 		t.Error("GitLab cannot mask the secret")
 	}

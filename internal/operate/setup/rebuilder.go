@@ -6,6 +6,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
+// rebuilderSettings is the name of a rebuilder's settings file.
+const rebuilderSettings = "rebuilder.toml"
+
 // rebuilderState returns a directory of the rebuilder.
 func (p Place) rebuilderState(name string) string {
 	if p.Instance != "" {
@@ -37,7 +40,7 @@ func (p Place) rebuilderFile() string {
 	if p.System() && p.Instance == "" {
 		return p.Public("rebuilder-1.toml")
 	}
-	return p.Public("rebuilder.toml")
+	return p.Public(rebuilderSettings)
 }
 
 // RebuilderSettings returns what init and join write to rebuilder.toml, but for the address of the health checks.

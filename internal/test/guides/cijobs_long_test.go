@@ -161,22 +161,21 @@ reprosign secure-boot enable --suite releases --key $key
 reprosign policy edit --suite releases --rpm-headers on --key $key
 `+useCIMirror+` --key $key
 reprosign ci-secret >secret.txt
+reprosign ci-secret --config reprosign/rebuilder.toml >rebuilder-secret.txt
 reprosign trust export --dir trust`)
 
-	var publisher, agent struct {
+	var publisher struct {
 		Name, Key string
 		NATS      struct{ URL, Seed, CA string }
 	}
-	for file, into := range map[string]any{"config.toml": &publisher, "rebuilder.toml": &agent} {
-		testkit.Check(t, toml.Unmarshal([]byte(c.Run(t, "cat reprosign/"+file)), into))
-	}
+	testkit.Check(t, toml.Unmarshal([]byte(c.Run(t, "cat reprosign/config.toml")), &publisher))
 	secret := func(file string) string { return strings.TrimSpace(c.Run(t, "cat "+file)) }
 	c.secrets = map[string]string{
 		"release/PUBLISHER_KEY": secret(publisher.Key), "release/NATS_SEED": secret(publisher.NATS.Seed),
-		"rebuilder/ATTESTATION_KEY": secret(agent.Key), "rebuilder/NATS_SEED": secret(agent.NATS.Seed),
 	}
 	c.secrets["release/PUBLISHER_SECRET"] = secret("secret.txt")
-	maps.Copy(c.settings, map[string]string{"SUITE": "releases", "KEYRING": ".ci/reprosign", "NATS_URL": publisher.NATS.URL, "PUBLISHER": publisher.Name, "REBUILDER": agent.Name})
+	c.secrets["rebuilder/REBUILDER_SECRET"] = secret("rebuilder-secret.txt")
+	maps.Copy(c.settings, map[string]string{"SUITE": "releases", "KEYRING": ".ci/reprosign", "NATS_URL": publisher.NATS.URL, "PUBLISHER": publisher.Name})
 	c.Run(t, `mkdir -p hello/.ci/reprosign
 cp reprosign/policy.json trust/trust.json trust/archives.keyring hello/.ci/reprosign
 cp `+publisher.NATS.CA+` hello/.ci/reprosign/nats-ca.pem

@@ -56,7 +56,8 @@ printf '#!/bin/sh\necho "$HTTPS_PROXY $no_proxy" >>proxies\n' | tee bin/apt-get 
 echo '#!/bin/sh' >bin/curl
 chmod +x bin/*
 tar -cz ./bin | tee reprosign.tar.gz | sha256sum | head -c 64`)
-	env = append(env, "INSTALL_SHA256="+digest, "STATE=state", "ATTESTATION_KEY=key", "NATS_SEED=seed")
+	secret := runStep(t, t.TempDir(), "touch rebuilder.toml; tar -cz rebuilder.toml | base64 -w0")
+	env = append(env, "INSTALL_SHA256="+digest, "STATE=state", "REBUILDER_SECRET="+secret)
 	text := testkit.Must(os.ReadFile(testkit.Path("deploy/ci/github-rebuilder.yml")))
 	var said strings.Builder
 	for _, step := range testkit.Must(yamlnode.Parse(string(text))).Get("jobs").Get("rebuild").Get("steps").Items() {
@@ -79,6 +80,9 @@ func TestTheRebuilderJobForGitHubPassesTheProxyThroughSudo(t *testing.T) {
 
 func TestTheRebuilderJobForGitHubWorksAfterAKilledRun(t *testing.T) {
 	dir := t.TempDir()
-	runStep(t, dir, "mkdir state; touch state/attestation.pem state/nats.seed")
+	runStep(t, dir, "mkdir -p state/secret; touch state/secret/rebuilder.toml")
 	runRebuilderJob(t, dir)
+	if left := runStep(t, dir, "find state -name rebuilder.toml"); left != "" {
+		t.Errorf("the job has left its secret behind: %s", left)
+	}
 }

@@ -1,0 +1,92 @@
+package setup
+
+import (
+	"path/filepath"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/settings"
+)
+
+// The keys in a rebuilder's secret have the names that join gives them.
+const (
+	packedAttestationKey = "private/rebuilder/" + attestationFile
+	packedRebuilderSeed  = "private/rebuilder/" + seedFile
+)
+
+const rebuilderAdvice = "pass the rebuilder.toml that `reprosign join INVITATION --name NAME --dir DIRECTORY` writes, with the keys that it creates"
+
+// IsRebuilderSettings reports whether file has the name that join gives to a rebuilder's settings.
+func IsRebuilderSettings(file string) bool { return filepath.Base(file) == rebuilderSettings }
+
+// RebuilderSecret returns the keys, the policy and the settings of the rebuilder that file configures,
+// as a secret for a scheduled CI job. The settings are in the secret's file rebuilder.toml.
+func RebuilderSecret(file string) (string, error) {
+	s, err := config.Load(config.Source{File: file}, settings.Rebuilder{Explain: true})
+	if err != nil {
+		return "", err
+	}
+	if s.Name == "" || s.Key == "" || s.Policy == "" || s.NATS.URL == "" || s.NATS.Seed == "" {
+		return "", failure.Advise(failure.Usagef("the secret requires the settings name, key, policy, nats.url and nats.seed"), rebuilderAdvice)
+	}
+	chain, err := config.LoadPolicy(s.Policy)
+	if err != nil {
+		return "", err
+	}
+	place := Place{Dir: filepath.Dir(file)}
+	secret := ciSecret{agentAdvice: rebuilderAdvice}
+	packed := portableSettings(s)
+	packed.Key = secret.addKey(packedAttestationKey, s.Key)
+	packed.NATS.URL = place.PublicBus(s.NATS.URL)
+	packed.NATS.Seed = secret.addKey(packedRebuilderSeed, s.NATS.Seed)
+	packed.NATS.CA = secret.addAuthority(s.NATS.CA)
+	packed.Policy = secret.addTrust(evidence.Trust{Policy: chain.Newest().Envelope})
+	secret.addSettings(rebuilderSettings, packed, "explain") // its default is true
+	line, err := secret.encode()
+	if err != nil {
+		return "", err
+	}
+	if err := place.checkRebuilderKeys(s, chain.Newest()); err != nil {
+		return "", err
+	}
+	return line, nil
+}
+
+// portableSettings returns the settings that say who the rebuilder is, what it builds and what it uploads.
+// It drops those that describe this machine, such as directories and limits, which the job sets for its runner.
+func portableSettings(s settings.Rebuilder) settings.Rebuilder {
+	portable := settings.Rebuilder{Name: s.Name, Explain: s.Explain, Backends: s.Backends}
+	portable.Golang.Go = ""
+	portable.Golang.Cache = ""
+	return portable
+}
+
+// checkRebuilderKeys returns an error unless s names the keys that the pinned policy or the request
+// in p lists for the rebuilder. It is not enough to refuse the admins' keys in pinned, because an
+// operator who has just joined as an admin is not among them.
+func (p Place) checkRebuilderKeys(s settings.Rebuilder, pinned *policy.Version) error {
+	key, err := config.LoadKey(s.Key, s.Name)
+	if err != nil {
+		return err
+	}
+	seed, err := bus.LoadSeed(s.NATS.Seed)
+	if err != nil {
+		return err
+	}
+	matches := func(listedKey attest.VerifierKey, listedSeed string) bool {
+		return listedKey.Fingerprint() == key.Fingerprint() && listedSeed == seed.Public()
+	}
+	if listed, err := pinned.Rebuilder(s.Name); err == nil && matches(listed.Key, listed.NATS) {
+		return nil
+	}
+	request := p.requestOf(rebuilderName)
+	if requested, _, err := readRequest(request); err == nil && matches(requested.Key, requested.NATS) {
+		return nil
+	}
+	return failure.Advise(failure.Usagef("the settings key and nats.seed do not name the keys that policy %d or %s lists for rebuilder %s",
+		pinned.Serial, request, s.Name), rebuilderAdvice)
+}
