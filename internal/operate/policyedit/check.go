@@ -155,7 +155,7 @@ func raisedThresholds(before, after *policy.Policy) (warnings []string) {
 		old, err := before.Suite(suite.Name)
 		if err == nil && suite.Threshold > old.Threshold && isListed(after, suite.Name) {
 			warnings = append(warnings, fmt.Sprintf("machines with reprosign-verify will refuse the packages of suite %s that fewer than %d operators built; "+
-				"the next reprosign publish names them, and reprosign submit --again has them rebuilt", suite.Name, suite.Threshold))
+				"have them rebuilt with reprosign submit --listed, or with --again if their source is not in Git", suite.Name, suite.Threshold))
 		}
 	}
 	return warnings

@@ -53,6 +53,27 @@ func IsTarget(arg string) bool {
 // checkout needs no "@TAG". Both parts may contain "@". A project in a subdirectory is named by its
 // path in a checkout, or by "#subdirectory=PATH" at the end. Errors have the status [failure.Usage].
 func ParseTarget(arg string) (Target, error) {
+	t, err := parseWithSubdirectory(arg)
+	if err != nil {
+		return Target{}, err
+	}
+	arg, _, _ = strings.Cut(arg, subdirectoryMark)
+	if t.Tag == "" {
+		if t.Dir == "" || !isCheckout(t.Dir) || strings.HasSuffix(arg, "@") {
+			return Target{}, failure.Advise(failure.Usagef("%q names no tag", withoutCredentials(arg)),
+				"Add the tag after an @, as in git+https://example.org/hello.git@v1.2.")
+		}
+		return t, nil
+	}
+	t.Tag = strings.TrimPrefix(t.Tag, "refs/tags/")
+	if err := checkTagName(t.Tag); err != nil {
+		return Target{}, failure.New(failure.Usage, err)
+	}
+	return t, nil
+}
+
+// parseWithSubdirectory is [ParseTarget] without the checks of the tag.
+func parseWithSubdirectory(arg string) (Target, error) {
 	arg, below, hasMark := strings.Cut(arg, subdirectoryMark)
 	t, err := parseTarget(strings.TrimPrefix(arg, targetPrefix))
 	if err != nil {
@@ -65,17 +86,6 @@ func ParseTarget(arg string) (Target, error) {
 		if err := CheckSubdirectory(t.Subdirectory); err != nil {
 			return Target{}, failure.New(failure.Usage, err)
 		}
-	}
-	if t.Tag == "" {
-		if t.Dir == "" || !isCheckout(t.Dir) || strings.HasSuffix(arg, "@") {
-			return Target{}, failure.Advise(failure.Usagef("%q names no tag", withoutCredentials(arg)),
-				"Add the tag after an @, as in git+https://example.org/hello.git@v1.2.")
-		}
-		return t, nil
-	}
-	t.Tag = strings.TrimPrefix(t.Tag, "refs/tags/")
-	if err := checkTagName(t.Tag); err != nil {
-		return Target{}, failure.New(failure.Usage, err)
 	}
 	return t, nil
 }

@@ -1,0 +1,31 @@
+package main
+
+import (
+	"context"
+
+	"github.com/reprosign/reprosign/internal/publisher"
+)
+
+// submitListed has the listed versions of a project built again.
+func (a *app) submitListed(ctx context.Context, s publisher.Source, after afterSubmit) error {
+	c, err := a.publisherFor(&after)
+	if err != nil {
+		return err
+	}
+	c.Trust, err = a.trust()
+	if err != nil {
+		return err
+	}
+	if err := a.connectClient(ctx, c, true); err != nil {
+		return err
+	}
+	defer c.Conn.Close()
+	defer a.watchHealth(ctx, c.Conn)()
+	batch, failures := c.SubmitListed(ctx, s)
+	if len(batch.Releases) > 0 || len(failures) == 0 {
+		if err := a.afterSubmit(ctx, c, batch, after); err != nil {
+			failures = append(failures, err)
+		}
+	}
+	return a.ReportButWorst(failures, exitCode)
+}

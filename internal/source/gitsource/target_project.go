@@ -1,0 +1,66 @@
+package gitsource
+
+import (
+	"context"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+)
+
+// Project is a repository, or a subdirectory of it, with all its tags.
+type Project struct {
+	target Target
+	name   string // of the repository
+}
+
+// ParseProject is like [ParseTarget], but arg must name no tag.
+func ParseProject(ctx context.Context, arg string) (Project, error) {
+	t, err := parseWithSubdirectory(arg)
+	if err != nil {
+		return Project{}, err
+	}
+	if t.Tag != "" {
+		return Project{}, failure.Advise(failure.Usagef("%q names the tag %s", withoutCredentials(arg), t.Tag), "Leave out @%s.", t.Tag)
+	}
+	repository, err := t.repositoryName(ctx)
+	if err != nil {
+		return Project{}, err
+	}
+	return Project{target: t, name: projectName(repository)}, nil
+}
+
+// repositoryName returns the address of the repository or of its origin, or else its directory.
+func (t Target) repositoryName(ctx context.Context) (string, error) {
+	address := t.URL
+	if t.Dir != "" && isCheckout(t.Dir) {
+		checkout, err := openCheckout(ctx, t.Dir)
+		if err != nil {
+			return "", err
+		}
+		address = checkout.url
+	}
+	if public, ok := publicAddress(address); ok && !strings.HasPrefix(public, "file:") {
+		return public, nil
+	}
+	return filepath.Base(t.Dir), nil
+}
+
+// Name returns the repository's name, followed by the subdirectory if there is one.
+func (p Project) Name() string { return path.Join(p.name, p.target.Subdirectory) }
+
+// MayHave reports whether origin seems to be a tag of p. It compares only the last elements of the
+// addresses, because a repository has several addresses. So the caller must check the commit.
+func (p Project) MayHave(origin attest.GitSource) bool {
+	return projectName(origin.Repository) == p.name && origin.Subdirectory == p.target.Subdirectory
+}
+
+// Target returns the tag of p that origin names.
+func (p Project) Target(origin attest.GitSource) Target {
+	t := p.target
+	t.Tag = origin.Tag
+	t.Subdirectory = origin.Subdirectory
+	return t
+}
