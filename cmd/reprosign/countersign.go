@@ -40,8 +40,8 @@ func (a *app) countersignCommand() *cobra.Command {
 rollback, the lift of a withdrawal, or the approval of a file or a Git tag.
 
 The command shows what you sign, and at a terminal it asks you to confirm. It then adds your signature to FILE. If
-yours is the last signature that is required, it also submits the result. If it cannot do that, it prints the command
-that finishes the job. Without --key, it only submits a file that has enough signatures.
+yours is the last signature that is required, it also submits the result, except that only a publisher can submit a policy.
+If it cannot submit, it prints the command that finishes the job. Without --key, it only submits a file that has enough signatures.
 
 If no configuration is found, the command uses the configuration in the directory where reprosign init or reprosign
 join created the key. Only a lift requires a connection to the server.
@@ -113,6 +113,7 @@ func (s *countersigning) signNextPolicy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.reviewForOwnTrust(&p)
 	r, err := countersign.Policy(ctx, s.file, p, s.isOnline)
 	if err != nil {
 		return err

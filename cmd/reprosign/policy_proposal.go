@@ -102,6 +102,9 @@ func (a *app) proposal(ctx context.Context, f proposalFlags) (p policyedit.Propo
 		p.Keys = a.ownAdminKeys(p.Current)
 	}
 	p.Submit = a.policySubmitter()
+	if f.current == "" { // --policy may name a policy of another installation
+		a.reviewForOwnTrust(&p)
+	}
 	return p, err
 }
 
@@ -147,7 +150,7 @@ func (a *app) policySubmitter() func(context.Context, string) error {
 	client := a.admin()
 	client.Warn = func(string, ...any) {} // The proposal has shown the same warnings.
 	return func(ctx context.Context, file string) error {
-		p, err := a.sendPolicy(ctx, client, file)
+		p, policies, err := a.sendPolicy(ctx, client, file)
 		if errors.Is(err, bus.ErrNotAdded) {
 			return failure.Advise(err, "%s has enough signatures; you can send it to another publisher, who runs `reprosign policy edit %s`",
 				shellPath(file), shellPath(filepath.Base(file)))
@@ -156,6 +159,7 @@ func (a *app) policySubmitter() func(context.Context, string) error {
 			return err
 		}
 		a.reportAccepted(p)
+		a.advanceTrust(policies)
 		return nil
 	}
 }
@@ -231,9 +235,7 @@ func (a *app) reportProposed(f proposalFlags, p policyedit.Proposal, r policyedi
 		a.Printf("Policy %d is in force.", r.Serial)
 	default:
 		a.Hintf("policy %d is in %s; write the new trust files for your users with %s trust export --dir trust", r.Serial, file, a.self())
-		if p.Current.Insecure && !r.Insecure {
-			a.Hintf("an old trust file still accepts the insecure policy, and results say so; give the new trust.json to your users and to CI, and save it as your own trust file (trust in config.toml)")
-		}
+		a.hintOutdatedTrust(p.Current.Policy, r.Policy)
 		a.hintConsequences(f, p.Current.Policy, r)
 	}
 	return editDocument{schemaPolicyEdit, r.Serial, r.File, r.State}
@@ -272,7 +274,7 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 	a.Hintf("to keep a release that you know to be good, have it rebuilt with submit --again")
 	a.Hintf("an affected release has the state stolen until other keys confirm it, or you withdraw it: %s withdraw RELEASE --reason 'stolen key' --as admin --key %s", a.self(), a.adminKey(f))
 	a.Hintf("then remove its files from each repository, as with publish --remove; to have the package signed again, submit it with a higher version")
-	a.Hintf("every publisher must replace its trust file (the setting trust) with trust/trust.json; until then reprosign verify accepts affected releases")
+	a.Hintf("every other publisher must replace its trust file (the setting trust) with trust/trust.json; until then reprosign verify accepts affected releases")
 }
 
 // invocation returns how this program is called with the settings file that it has now.

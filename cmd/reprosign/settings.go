@@ -173,6 +173,7 @@ func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.advanceTrust(a.policiesForTrust(ctx, conn))
 	conn.RepeatUntil(a.deadline)
 	return conn, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -23,7 +24,7 @@ import (
 func (a *app) submitCommand() *cobra.Command {
 	var s publisher.Source
 	var policyFile string
-	var dryRun, yes bool
+	var dryRun, yes, listed bool
 	var after afterSubmit
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
@@ -67,12 +68,17 @@ If your files differ from the rebuilt files, --wait lists their added, missing a
 example, to get a signature from the suite's new key. Files that were signed must be rebuilt to the same bytes, and
 withdrawn files are still refused. While the new release is open, repeating the command continues with that release.
 
+--listed is for the time after operators have joined. Name a Git repository without a tag. The command finds that
+project's versions in the last signed indexes, and submits each tag as --again does. The tags must still name the same
+commits. Versions that all operators have built are skipped, unless you add --again. The next publish delivers the new evidence.
+
 If the rebuilders are busy, the request waits in a queue, and its deadline starts only when it leaves the queue. The
 command then prints the id of the request, which every command accepts in place of a release id. --urgent skips the
 queue and the quota, and rebuilders build the release next. This also works for a request that is already queued.
 
 --policy submits a policy that enough admins have signed. If it changes the log's key, use reprosign log switch.`,
 		Example: `  reprosign submit git+https://example.org/hello.git@v1.2 --suite releases --wait --out dist
+  reprosign submit git+https://example.org/hello.git --suite releases --listed --wait
   reprosign submit pkg:deb/debian/hello@2.10-5 --suite stable --wait
   reprosign submit hello_2.10-3.dsc --suite stable --url-base https://deb.example.org/pool/h/hello --wait
   reprosign submit hello.json --suite stable --source hello --version 2.10-3 --arch amd64 --claim hello_2.10-3_amd64.deb
@@ -99,6 +105,11 @@ queue and the quota, and rebuilders build the release next. This also works for 
 			if !yes && a.interactive() && console.IsTerminal(a.Stderr) { // the question needs the warnings before it
 				s.Confirm = func(ctx context.Context, question string) (bool, error) { return confirm(ctx, question, "no") }
 			}
+			s.Archives.Cache = cmp.Or(s.Archives.Cache, a.defaultCache())
+			s.Archives.Trust = a.settings.Trust
+			if listed {
+				return a.submitListed(ctx, s, after)
+			}
 			return a.submit(ctx, s, after)
 		}),
 	}
@@ -114,6 +125,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 	archiveFlags(cmd, &s.Archives)
 	f.BoolVar(&s.NoEnvironment, "no-environment", false, "build a tag or a .dsc with what the rebuilders have installed")
 	f.BoolVar(&s.Again, "again", false, "request a new release even if an earlier one is signed, has failed or was withdrawn")
+	f.BoolVar(&listed, "listed", false, "have all operators rebuild the versions of a Git project that your repositories list")
 	f.BoolVar(&yes, "yes", false, "request a tag without asking about warnings; without a terminal, the command never asks")
 	f.StringVar(&s.Inputs, "inputs", "", "file that describes the build inputs, for example a .buildinfo")
 	f.StringArrayVar(&s.Claim, "claim", nil, "file of your own build, a pattern for such files, or their directory; may be given several times")
@@ -129,6 +141,10 @@ queue and the quota, and rebuilders build the release next. This also works for 
 	cmd.MarkFlagsMutuallyExclusive("wait", "policy")
 	cmd.MarkFlagsMutuallyExclusive("again", "policy")
 	cmd.MarkFlagsMutuallyExclusive("urgent", "policy")
+	// --listed takes these from each earlier release, and several releases cannot share a directory.
+	for _, name := range []string{"policy", "recipe", "claim", "claim-set", "commit", "version", "arch", "rules", "inputs", "no-environment", "out"} {
+		cmd.MarkFlagsMutuallyExclusive("listed", name)
+	}
 	return cmd
 }
 
@@ -137,8 +153,6 @@ func (a *app) submit(ctx context.Context, s publisher.Source, after afterSubmit)
 	if err != nil {
 		return err
 	}
-	s.Archives.Cache = cmp.Or(s.Archives.Cache, a.defaultCache())
-	s.Archives.Trust = a.settings.Trust
 	prepared, err := c.Prepare(s)
 	if err != nil {
 		return err
@@ -180,10 +194,11 @@ func (a *app) submitPolicy(ctx context.Context, file, output string) error {
 	if err := console.OneOf("output", output, "text", "json"); err != nil {
 		return err
 	}
-	p, err := a.sendPolicy(ctx, a.admin(), file)
+	p, policies, err := a.sendPolicy(ctx, a.admin(), file)
 	if err != nil {
 		return err
 	}
+	a.advanceTrust(policies)
 	if output == "json" {
 		return a.PrintJSON(submitDocument{Schema: schemaSubmit, Policy: p.Digest})
 	}
@@ -217,11 +232,14 @@ func (a *app) noteSeparateBus() {
 }
 
 // sendPolicy submits the policy in a file, and warns of what is wrong once that policy is in force.
-func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) (*policy.Version, error) {
+// It returns that policy, and the accepted policies for [app.advanceTrust].
+func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) (*policy.Version, []*attest.Envelope, error) {
 	var certificates []health.Finding
+	var earlier []*attest.Envelope
 	client.Connect = func(ctx context.Context) (*bus.Conn, error) {
 		conn, err := a.connect(ctx)
 		if err == nil {
+			earlier = a.policiesForTrust(ctx, conn)
 			query.WatchHealth(ctx, conn, func(f health.Finding) {
 				switch {
 				case f.FromPolicy(): // These findings are about the policy that is being replaced.
@@ -236,12 +254,12 @@ func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) 
 	}
 	p, err := client.SubmitPolicy(ctx, file, a.settings.Name)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, f := range append(health.WithoutRetired(certificates, &p.Policy), health.OfPolicy(&p.Policy, time.Now())...) {
 		if f.ForEverybody() {
 			a.printWarning(f)
 		}
 	}
-	return p, nil
+	return p, append(earlier, p.Envelope), nil
 }

@@ -79,6 +79,8 @@ type Proposal struct {
 	Confirm func(ctx context.Context, serial uint64) (bool, error)
 	// SignedAlready gets each admin in Keys whose signature the policy has.
 	SignedAlready func(admin string)
+	// Reviewed gets a signed policy after Review and Confirm, and before Submit. It may be nil.
+	Reviewed func(next Draft)
 	// Submit sends the policy in a file to the coordinator. It may be nil.
 	Submit func(ctx context.Context, file string) error
 }
@@ -269,6 +271,9 @@ func (p Proposal) complete(ctx context.Context, next Draft) (Result, error) {
 	}
 	if err := p.store(ctx, next); err != nil {
 		return r, err
+	}
+	if p.Reviewed != nil {
+		p.Reviewed(next)
 	}
 	switch {
 	case Count(next.Admins, next.Envelope).Missing > 0, Count(p.Current.Admins, next.Envelope).Missing > 0:

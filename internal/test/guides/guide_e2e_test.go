@@ -39,12 +39,3 @@ for p in coordinator signer dashboard rebuilder; do reprosign-$p --config repros
 		"ok: OpenPGP signature: over the file, by ", "verified, unwitnessed: reprosign-sample_1.0_all.deb", "(stable); built once, not compared",
 		"1 of 1 packages built by a rebuilder; rule: all", "insecure policy")
 }
-
-func TestE2EAnOperatorJoinsAsThePageSays(t *testing.T) {
-	t.Parallel()
-	g := harness.NewGuide(t, "one", "gamma")
-	g.Machines["one"].Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --dir ./reprosign")
-	// Before the last command the bus has accepted the new agent.
-	_, printed := g.Follow(t, "start/add-operators.md", func(*harness.Machine, string) {})
-	harness.Expect(t, printed, "Policy 2 is in force.")
-}

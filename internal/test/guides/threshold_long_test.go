@@ -14,15 +14,13 @@ func TestLongSubmittingAgainEndsTheWarningAfterAnOperatorJoins(t *testing.T) {
 	const submit = "reprosign submit reprosign/sample/reprosign-sample_1.0.dsc --suite stable --wait --timeout 2m"
 	g := harness.NewGuide(t, "one", "gamma")
 	one := g.Machines["one"]
-	one.Run(t, "reprosign init --snapshots none --name log.example.org --user-id Example --hsm software --repository apt --rule all --dir ./reprosign")
+	one.Run(t, "reprosign init --snapshots none --name log.example.org --user-id Example --hsm software --repository apt --rule all --address 192.0.2.1 --dir ./reprosign")
 	one.Env = []string{"REPROSIGN_CONFIG=/home/reprosign/config.toml"}
 	one.Start(t, "reprosign run ./reprosign")
 	one.Ready(t)
 	one.Run(t, submit+" --out dist\nreprosign publish ./apt dist/*.deb")
-	one.Interrupt(t)
 
-	_, printed := g.Follow(t, "start/add-operators.md", func(*harness.Machine, string) {})
-	harness.Expect(t, printed, "will refuse the packages of suite stable that fewer than 2 operators built")
+	harness.Expect(t, addGamma(t, g, ""), "will refuse the packages of suite stable that fewer than 2 operators built")
 	for range 2 {
 		harness.Expect(t, one.Run(t, "reprosign publish ./apt"), "refuse 1 package of index apt: reprosign-sample_1.0_all.deb.")
 	}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/operate/owntrust"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
+	"github.com/reprosign/reprosign/internal/status/policydiff"
+)
+
+// ownTrust returns the trust file if it may advance by itself, and otherwise nil.
+func (a *app) ownTrust() *owntrust.File {
+	isFlag := a.settingFlags != nil && a.settingFlags.Changed("trust")
+	if isFlag || a.getenv("REPROSIGN_TRUST") != "" {
+		return nil
+	}
+	settings, _ := a.configFile() // an error was reported when they were loaded
+	return owntrust.Open(settings, a.settings.Trust)
+}
+
+// reviewForOwnTrust makes the admin's review of a proposal count for the admin's own trust file.
+func (a *app) reviewForOwnTrust(p *policyedit.Proposal) {
+	own := a.ownTrust()
+	if own == nil {
+		return
+	}
+	review := p.Review
+	p.Review = func(before, after policy.Policy) {
+		a.explainMissedChanges(own, before)
+		review(before, after)
+	}
+	p.Reviewed = func(next policyedit.Draft) {
+		if err := own.RecordReview(next.Serial, next.Envelope); err != nil {
+			a.Warnf("your trust file will keep policy %d: %v", own.Pinned.Serial, err)
+		}
+	}
+}
+
+// explainMissedChanges shows what current permits beyond the policy in the admin's trust file. The
+// admin may never have seen these changes, and the file will advance past them.
+func (a *app) explainMissedChanges(own *owntrust.File, current policy.Policy) {
+	if own.Pinned.Serial >= current.Serial {
+		return
+	}
+	heading := fmt.Sprintf("Your trust file has policy %d. Policy %d, which is in force, already permits more:\n", own.Pinned.Serial, current.Serial)
+	for _, c := range policydiff.Summarize(&own.Pinned.Policy, &current, attest.At(time.Now())) {
+		if c.Loosens {
+			fmt.Fprintf(a.Stdout, "%s  %s\n", heading, words.Plain(c.Text))
+			heading = ""
+		}
+	}
+}
+
+// policiesForTrust returns the coordinator's policies if the trust file waits for a reviewed policy.
+// It returns nil after a failure, because the next command tries again.
+func (a *app) policiesForTrust(ctx context.Context, conn *bus.Conn) []*attest.Envelope {
+	const timeout = 5 * time.Second
+	if !owntrust.HasReview(a.settings.Trust) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	reply, _ := conn.Policies(ctx, bus.PolicyRequest{})
+	return reply.Policies
+}
+
+// advanceTrust moves the admin's own trust file to the policy that the admin has reviewed, if accepted contains it.
+func (a *app) advanceTrust(accepted []*attest.Envelope) {
+	if len(accepted) == 0 {
+		return
+	}
+	own := a.ownTrust()
+	if own == nil {
+		return
+	}
+	pinned, err := own.Advance(accepted)
+	if err != nil {
+		a.Warnf("your trust file keeps policy %d: %v", own.Pinned.Serial, err)
+	}
+	if pinned != nil {
+		a.Notef("your trust file %s now has policy %d", shellPath(own.Path), pinned.Serial)
+	}
+}
+
+// hintOutdatedTrust names the trust files that must be replaced, now that current has followed before.
+func (a *app) hintOutdatedTrust(before, current policy.Policy) {
+	if fault := policyedit.OutdatedTrust(&before, &current); fault != "" {
+		a.Hintf("an older trust file %s; give the new trust.json to your users, and create CI's secret again with %s ci-secret", fault, a.self())
+	}
+	trust, err := a.trust()
+	if err != nil {
+		return // There is no file to replace.
+	}
+	pinned, _, err := trust.Pinned()
+	if err == nil && policyedit.OutdatedTrust(&pinned.Policy, &current) != "" {
+		a.Hintf("your own trust file is outdated too, so replace it first: cp trust/trust.json %s", shellPath(a.settings.Trust))
+	}
+}

@@ -1,0 +1,158 @@
+// Package owntrust keeps an admin's own trust file current.
+//
+// A verifier follows later policies by itself, but it takes the mark insecure, the witnesses and the
+// stolen keys from the policy in its trust file. Only a person may replace that policy. An admin who
+// has reviewed a policy has made that decision already, so the file advances as soon as that policy
+// is accepted. The review is recorded beside the file, because another admin may submit the policy later.
+package owntrust
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/operate/setup"
+)
+
+const (
+	reviewFile    = "policy.reviewed"
+	maxReviewSize = 1 << 10
+)
+
+// review identifies the policy that the admin has reviewed last.
+type review struct {
+	Serial uint64        `json:"serial"`
+	Digest attest.Digest `json:"digest"`
+}
+
+// File is a trust file that may advance.
+type File struct {
+	Path string
+	// Pinned is the policy that the file had when it was opened.
+	Pinned *policy.Version
+
+	trust evidence.Trust
+}
+
+// Open returns the trust file at path, if init or join wrote it for the configuration in settingsFile.
+// It returns nil for any other file, such as the file in a CI secret, and for a file that cannot be read.
+// A file that names its own witnesses is a person's choice too, so it never advances.
+func Open(settingsFile, path string) *File {
+	if !setup.WroteTrustFile(settingsFile, path) {
+		return nil
+	}
+	trust, err := verify.ReadTrust(path)
+	if err != nil || !trust.Witnesses.IsZero() {
+		return nil
+	}
+	pinned, _, err := trust.Pinned()
+	if err != nil {
+		return nil
+	}
+	return &File{Path: path, Pinned: pinned, trust: trust}
+}
+
+// HasReview reports whether a reviewed policy waits for acceptance beside the trust file at path.
+func HasReview(path string) bool {
+	_, err := os.Stat(reviewPath(path))
+	return err == nil
+}
+
+func reviewPath(trustFile string) string { return filepath.Join(filepath.Dir(trustFile), reviewFile) }
+
+// RecordReview records that the admin has reviewed the signed policy e, which has the given serial.
+// The caller must have shown all that e permits beyond f.Pinned. It replaces an earlier record.
+func (f *File) RecordReview(serial uint64, e *attest.Envelope) error {
+	data, err := json.Marshal(review{Serial: serial, Digest: e.Digest()})
+	if err != nil {
+		return err
+	}
+	return durable.Replace(reviewPath(f.Path), append(data, '\n'), 0o644)
+}
+
+// Advance moves the file to the reviewed policy if that policy is among accepted, and returns it.
+// accepted has the coordinator's policies, oldest first, and need not be trustworthy. If Advance
+// returns no policy, the file is unchanged.
+//
+// The record of the review is deleted as soon as any policy with its serial is accepted.
+func (f *File) Advance(accepted []*attest.Envelope) (*policy.Version, error) {
+	reviewed, err := f.readReview()
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, errors.Join(err, os.Remove(reviewPath(f.Path)))
+	}
+	last := slices.IndexFunc(accepted, func(e *attest.Envelope) bool { return serialOf(e) >= reviewed.Serial })
+	if last < 0 {
+		return nil, nil
+	}
+	if err := os.RemoveAll(reviewPath(f.Path)); err != nil { // another command may have removed it
+		return nil, err
+	}
+	if accepted[last].Digest() != reviewed.Digest || reviewed.Serial <= f.Pinned.Serial {
+		return nil, nil
+	}
+	return f.pinLast(accepted[:last+1])
+}
+
+func (f *File) readReview() (review, error) {
+	data, err := userfile.ReadText(reviewPath(f.Path), maxReviewSize)
+	if err != nil {
+		return review{}, err
+	}
+	var r review
+	if err := json.Unmarshal(data, &r); err != nil {
+		return review{}, fmt.Errorf("reading %s: %w", reviewPath(f.Path), err)
+	}
+	return r, nil
+}
+
+// serialOf returns the serial that a policy claims, or 0 if it has none.
+func serialOf(e *attest.Envelope) uint64 {
+	head, err := policy.ReadHead(e.Payload)
+	if err != nil {
+		return 0
+	}
+	return head.Serial
+}
+
+// pinLast verifies that policies follow from the pinned policy, and writes the last of them to the file.
+// The file also gets the earlier policies, so that it still verifies old evidence.
+func (f *File) pinLast(policies []*attest.Envelope) (*policy.Version, error) {
+	chain, err := f.trust.Chain()
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range policies {
+		if serialOf(e) <= f.Pinned.Serial {
+			continue
+		}
+		if err := chain.Add(e); err != nil {
+			return nil, fmt.Errorf("policy %d does not follow from policy %d: %w", serialOf(e), f.Pinned.Serial, err)
+		}
+	}
+	newest := chain.Newest()
+	earlier := slices.Concat(f.trust.History, []*attest.Envelope{f.trust.Policy}, policies)
+	trust, err := evidence.Trust{Policy: newest.Envelope}.WithHistory(earlier)
+	if err != nil {
+		return nil, err
+	}
+	data, err := trust.Encode()
+	if err != nil {
+		return nil, err
+	}
+	if err := setup.Rewrite(durable.File{Path: f.Path, Data: append(data, '\n'), Mode: 0o644}); err != nil {
+		return nil, err
+	}
+	return newest, nil
+}

@@ -1,0 +1,33 @@
+package policyedit
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// OutdatedTrust returns what goes wrong if a trust file keeps the policy pinned while current is in force.
+// It returns "" if the file can stay, which is the usual case, because verifiers follow later policies.
+func OutdatedTrust(pinned, current *policy.Policy) string {
+	switch {
+	case slices.ContainsFunc(current.Stolen, func(s policy.Stolen) bool { return !knowsTheft(pinned, s) }):
+		return "still accepts the stolen key"
+	case pinned.Insecure && !current.Insecure:
+		return "still accepts the insecure policy, and its results say so"
+	case !sameWitnesses(pinned.Witnesses, current.Witnesses):
+		return "counts only the witnesses that it names"
+	default:
+		return ""
+	}
+}
+
+func knowsTheft(p *policy.Policy, s policy.Stolen) bool {
+	_, known := p.StolenAt(s.Key, s.Since)
+	return known
+}
+
+// sameWitnesses ignores the addresses, which only a coordinator uses.
+func sameWitnesses(a, b policy.Witnesses) bool {
+	same := func(x, y policy.Witness) bool { return x.Key.String() == y.Key.String() && x.Operator == y.Operator }
+	return a.Quorum == b.Quorum && slices.EqualFunc(a.Keys, b.Keys, same)
+}
