@@ -49,7 +49,7 @@ func (v *indexVerifier) whyNotReproduced() string {
 			continue
 		}
 		for _, s := range p.Suites {
-			if slices.Contains(suites, s.Name) && !requiresSecondBuild(s) {
+			if slices.Contains(suites, s.Name) && !reproduced.BySuite(s.Threshold, s.ConfirmedBuilds) {
 				return fmt.Sprintf("policy %d accepts a single build in suite %s", p.Serial, s.Name)
 			}
 		}
@@ -71,11 +71,6 @@ func knowsAllBefore(chain *policy.Chain, p *policy.Version) bool {
 		p = previous
 	}
 	return true
-}
-
-// requiresSecondBuild reports whether every file that a suite signs is reproduced.
-func requiresSecondBuild(s policy.Suite) bool {
-	return reproduced.ByOperators(s.Threshold) || s.ConfirmedBuilds
 }
 
 // coveredAs returns what the evidence of an index shows about its covered packages.

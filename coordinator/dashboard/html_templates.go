@@ -158,6 +158,7 @@ func (ts *templates) functions() template.FuncMap {
 		"noLinks":  reason.NoDownloads,
 		"vote":     lookOfVoteIn,
 		"fileRows": fileRows,
+		"ranked":   rankedArtifacts,
 		"prose":    prose,
 		"cell":     lookOfCellIn,
 		"version":  wholeVersion,

@@ -45,8 +45,16 @@ func endsSoon(e coordinator.Exemption) bool { return e.Until < attest.At(time.No
 type repositoriesPage struct {
 	Decisions Indexes
 	Users     enrol.Instructions
+	// InstallPage is the URL of the installation page; it may be empty.
+	InstallPage string
 
 	findings []health.Finding
+	policies policyHistory
+}
+
+// IsReproduced reports whether the policies prove that two builds agree on every covered package of v.
+func (p repositoriesPage) IsReproduced(v coordinator.IndexView) bool {
+	return p.policies.provesReproduced(v)
 }
 
 // Looks returns how the state of an index is shown. The last signed version of an index is green only
@@ -105,11 +113,12 @@ func (b *Board) repositories(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := repositoriesPage{Decisions: decisions, findings: b.findings(r.Context())}
+	page := repositoriesPage{Decisions: decisions, InstallPage: b.installPage(), findings: b.findings(r.Context())}
 	policies, err := b.reader.Policies(r.Context())
 	if err != nil || len(policies) == 0 {
 		return page, err
 	}
+	page.policies = b.policies.history(policies)
 	newest := policies[0]
 	if _, err := b.policies.parse(newest); err != nil { // its error says that this program is outdated
 		return nil, err

@@ -26,7 +26,7 @@ func (h *house) signIndex(previous attest.Digest, packages int) attest.Digest {
 	testkit.Check(h.t, err)
 
 	d := attest.IndexDecision{
-		Signer: h.world.Signer.Name(), Request: request.Digest(), Policy: h.world.Version.Digest, PolicySerial: 1, Suite: q.Suite, Index: q.Index, File: file,
+		Signer: h.world.Signer.Name(), Request: request.Digest(), Policy: h.world.Version.Digest, PolicySerial: h.world.Policy.Serial, Suite: q.Suite, Index: q.Index, File: file,
 		Rule: attest.IndexReport, Decided: attest.At(time.Now()), Previous: previous, Counts: attest.Counts{Packages: packages, Covered: 1},
 	}
 	decision := testkit.Must(d.Seal(h.world.Signer))

@@ -10,7 +10,7 @@ import (
 )
 
 // maxMatrixFiles bounds the artifacts in the vote matrix. Those that differ come first.
-const maxMatrixFiles = 6
+const maxMatrixFiles = 10
 
 // Cell is the result of one rebuilder for one artifact.
 type Cell struct {
@@ -55,6 +55,8 @@ func matrix(v *coordinator.View, sets map[attest.Digest]attest.Artifacts, publis
 		}
 		whole = true
 	}
+	sortByRank(unlike, sets)
+	sortByRank(alike, sets)
 	files = append(unlike, alike...)
 	more = max(0, len(files)-maxMatrixFiles)
 	files = files[:len(files)-more]

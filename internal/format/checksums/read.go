@@ -48,11 +48,14 @@ var (
 	untagged    = regexp.MustCompile(`\A\\?` + digestText + `( [ *]?|\z)`)
 )
 
+// IsListName reports whether name is usual for a file of checksums, such as SHA256SUMS or hello.tar.gz.sha256.
+func IsListName(name string) bool { return listName.MatchString(name) }
+
 // Entries yields the entries of the file with this name, in constant memory. Like sha256sum -c, it
 // skips all other lines. A file that is not a list has no entries. All errors come from reading r.
 func Entries(name string, r io.Reader) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		p := parser{named: listName.MatchString(name), bare: digestName.MatchString(name)}
+		p := parser{named: IsListName(name), bare: digestName.MatchString(name)}
 		from := bufio.NewReaderSize(r, textProbe)
 		head, err := from.Peek(textProbe)
 		if err != nil && !errors.Is(err, io.EOF) {

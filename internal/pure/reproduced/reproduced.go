@@ -12,6 +12,11 @@ const BuiltOnce = "built once, not compared"
 // ByOperators reports whether so many different operators reproduce a file without a claim.
 func ByOperators(operators int) bool { return operators >= 2 }
 
+// BySuite reports whether every file that a suite with these settings signs is reproduced.
+func BySuite(threshold int, confirmedBuilds bool) bool {
+	return ByOperators(threshold) || confirmedBuilds
+}
+
 // File reports whether two builds agree on a file of a decided release: the builds of two operators,
 // or one operator's build and the publisher's claim for this file. operators is how many different
 // operators voted for the decided files. claim is nil if the request makes none. name is the file's

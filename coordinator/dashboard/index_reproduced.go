@@ -1,0 +1,60 @@
+package dashboard
+
+import (
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/pure/reproduced"
+)
+
+// policyHistory holds policies by their digests.
+type policyHistory map[attest.Digest]*policy.Policy
+
+// history returns the policies in envelopes, apart from those that this program cannot parse.
+func (p *policies) history(envelopes []*attest.Envelope) policyHistory {
+	all := policyHistory{}
+	for _, e := range envelopes {
+		if parsed, err := p.parse(e); err == nil {
+			all[e.Digest()] = parsed
+		}
+	}
+	return all
+}
+
+// provesReproduced reports whether two builds agree on every covered package of v. It applies the
+// verifier's rule: a package may have been decided under any policy up to the policy of v, so all
+// these policies must be known, and each must require a second build.
+func (h policyHistory) provesReproduced(v coordinator.IndexView) bool {
+	suites := h.coveringSuites(v)
+	if suites == nil {
+		return false
+	}
+	acceptsSingleBuild := func(s policy.Suite) bool {
+		return slices.Contains(suites, s.Name) && !reproduced.BySuite(s.Threshold, s.ConfirmedBuilds)
+	}
+	for digest := v.Policy; !digest.IsZero(); digest = h[digest].Previous {
+		if h[digest] == nil || slices.ContainsFunc(h[digest].Suites, acceptsSingleBuild) {
+			return false
+		}
+	}
+	return true
+}
+
+// coveringSuites returns the suites whose decisions cover packages of v, or nil if its policy is unknown.
+func (h policyHistory) coveringSuites(v coordinator.IndexView) []string {
+	own := h[v.Policy]
+	if own == nil {
+		return nil
+	}
+	suite, err := own.Suite(v.Suite)
+	if err != nil {
+		return nil
+	}
+	index, err := suite.Index(v.Index)
+	if err != nil {
+		return nil
+	}
+	return append([]string{suite.Name}, index.Also...)
+}
