@@ -2,6 +2,7 @@ package gitsource_test
 
 import (
 	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/sha512"
 	"errors"
@@ -148,7 +149,6 @@ func TestFilesWithoutUsableKeysAreRefused(t *testing.T) {
 		"-----BEGIN PGP PRIVATE KEY BLOCK-----\nsecret\n": "this is a secret key",
 		"\x94\x06secret":                                      "this is a secret key",
 		"ssh-ed25519 AAAAsecret\n":                            "damaged",
-		"ssh-dss AAAAB3NzaC1kc3M=\n":                          "must be of type",
 		"cert-authority " + securityKeyLine():                 "has options",
 		`ann valid-before="20200101" ` + securityKeyLine():    "has options",
 		"ssh-ed25519 " + strings.Fields(securityKeyLine())[1]: "damaged",
@@ -159,6 +159,48 @@ func TestFilesWithoutUsableKeysAreRefused(t *testing.T) {
 			t.Errorf("the error quotes the file: %v", err)
 		}
 	}
+}
+
+func TestAPastedKeyIsRefusedWithItsRealFault(t *testing.T) {
+	t.Parallel()
+	const (
+		encoded = "AAAAC3NzaC1lZDI1NTE5AAAAIG0mtnungURzdb7FBFBrfuXZ/WSsukVp4FpRJa2sQJFZ"
+		key     = "ssh-ed25519 " + encoded
+	)
+	for file, want := range map[string]string{
+		key + " ann@laptop" + securityKeyLine(): "line 1 has more than one key",
+		key + securityKeyLine():                 "line 1 has more than one key",
+		key + "\u00a0" + securityKeyLine():      "line 1 has more than one key",
+		key + "\n" + sampleCertificate:          "both an OpenPGP key and an SSH key",
+		encoded:                                 "lacks the key's type",
+		"ssh-ed25519\n" + encoded:               "must be on one line",
+		key[:60] + "\n" + key[60:]:              "broken into several lines",
+		key + ".":                               "a stray character",
+		`"` + key + ` ann"`:                     "must be exactly ssh-ed25519",
+		"“" + key + " ann”":                     "must be exactly ssh-ed25519",
+		"Ssh–ed25519 " + encoded:                "must be exactly ssh-ed25519",
+		"my key: " + key:                        "other text before the key",
+		"PuTTY-User-Key-File-3: ssh-ed25519\n":  "this is a secret key",
+		"---- BEGIN SSH2 PUBLIC KEY ----\n" + encoded + "\n---- END SSH2 PUBLIC KEY ----\n": "ssh-keygen -i",
+		certificateLine(t): "must not be a certificate",
+	} {
+		_, err := gitsource.ReadKeys([]byte(file))
+		wantError(t, err, gitsource.ErrMalformed, want)
+	}
+	for _, file := range []string{"\u00a0" + key, "éva@example.org " + key, key + " AAAA laptop", key + " my ssh-key"} {
+		if keys := readKeys(t, []byte(file)); keys[0].SSH != key {
+			t.Errorf("%q has the key %q", file, keys[0].SSH)
+		}
+	}
+}
+
+// certificateLine returns a self-signed SSH certificate, as in a .pub file.
+func certificateLine(t *testing.T) string {
+	t.Helper()
+	signer := testkit.Must(ssh.NewSignerFromKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))))
+	certificate := &ssh.Certificate{Key: signer.PublicKey(), CertType: ssh.UserCert}
+	testkit.Check(t, certificate.SignCert(rand.Reader, signer))
+	return string(ssh.MarshalAuthorizedKey(certificate))
 }
 
 func TestAKeyWithMisplacedSignaturesVerifies(t *testing.T) {
