@@ -163,7 +163,7 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 	if source.Dirty {
 		c.Progress.Warnf("the checkout has changes that are not committed; they are not part of the release")
 	}
-	if warning := g.ToolchainWarning(); warning != "" {
+	for _, warning := range g.Warnings() {
 		c.Progress.Warnf("%s", warning)
 	}
 	q.Claim = attest.Digest{1} // the claim is added later, and SubmitSource has checked whether the suite requires one

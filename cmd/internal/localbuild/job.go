@@ -87,7 +87,7 @@ func (m *machine) prepare(ctx context.Context, src *source) (*job, error) {
 	if toolchain := g.Recipe.Parameters[project.ParamGo]; toolchain != "" {
 		m.Step("Go toolchain: " + toolchain)
 	}
-	if warning := g.ToolchainWarning(); warning != "" {
+	for _, warning := range g.Warnings() {
 		m.Progress.Warnf("%s", warning)
 	}
 	archives, err := m.addEnvironment(ctx, g)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -282,6 +283,25 @@ func TestATagBuildsAReproducibleKeyringPackageThatRebuildersAccept(t *testing.T)
 		if fits, _ := p.FitsName(filepath.Base(deb)); !fits {
 			t.Errorf("%+v may not have the name %s", p, filepath.Base(deb))
 		}
+	}
+}
+
+func TestAScriptWithWindowsLineEndsStopsTheKeyringsBuildWithTheCause(t *testing.T) {
+	t.Parallel()
+	a := newProject(t, "widget")
+	a.exportWeb(export.Options{URLs: []string{repositoryURL}})
+	for _, script := range []string{"keyring/build", "keyring/postinst", "keyring/postrm"} {
+		writeAt(t, filepath.Join(a.dir, script), []byte(strings.ReplaceAll(a.files()[script], "\n", "\r\n")))
+		build := exec.Command("env", "REPROSIGN_VERSION=1.0", "SOURCE_DATE_EPOCH=1", "sh", filepath.Join(a.dir, "keyring/build"), t.TempDir())
+		printed, err := build.CombinedOutput()
+		if err == nil {
+			t.Errorf("the package is built with CRLF in %s", script)
+		}
+		if !strings.Contains(string(printed), "Windows line ends") {
+			t.Errorf("with CRLF in %s, the build prints: %s", script, printed)
+		}
+		a.export()
+		a.buildKeyring("1.0", "022")
 	}
 }
 

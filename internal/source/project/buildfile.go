@@ -1,6 +1,7 @@
 package project
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -55,6 +56,8 @@ type buildFile struct {
 
 	// converted says that the file was saved in a form that only version 4 of the rules reads, such as UTF-16.
 	converted bool
+	// isBlank says that the file exists, but has not even a comment.
+	isBlank bool
 }
 
 // Input is a file that the build requires besides the tree.
@@ -77,6 +80,7 @@ func readBuildFile(tree fs.FS, rules Rules) (buildFile, error) {
 	}
 	f, err := parseBuildFile(data, rules)
 	if err == nil {
+		f.isBlank = found && len(bytes.TrimSpace(savedtext.Decode(data))) == 0
 		return f, nil
 	}
 	err = fmt.Errorf("%s: %w", FileName, err)

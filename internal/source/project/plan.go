@@ -131,9 +131,17 @@ func (in Input) measure(ctx context.Context, client fetch.Client) (attest.Source
 	return source, err
 }
 
-// ToolchainWarning says that the release is built with a stale Go toolchain. Otherwise it is empty.
-func (p *Plan) ToolchainWarning() string {
-	return gomodules.ToolchainWarning(p.Recipe.Parameters[ParamGo])
+// Warnings returns a message for each likely mistake that does not stop the build: an empty build
+// file, and a stale Go toolchain.
+func (p *Plan) Warnings() []string {
+	var warnings []string
+	if p.project.isBlank {
+		warnings = append(warnings, FileName+" is empty, so the release has only "+p.Builds+"; restore its content, or delete it if you want just that")
+	}
+	if stale := gomodules.ToolchainWarning(p.Recipe.Parameters[ParamGo]); stale != "" {
+		warnings = append(warnings, stale)
+	}
+	return warnings
 }
 
 func (p *Plan) add(s attest.Source) {

@@ -39,6 +39,28 @@ func TestAPublisherLearnsAtOnceWhatAgentsWouldRefuse(t *testing.T) {
 	}
 }
 
+func TestOnlyABuildFileWithoutAnyTextIsWarnedOf(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		tree         files
+		wantWarnings int
+	}{
+		"an empty file":     {files{project.FileName: ""}, 1},
+		"a byte-order mark": {files{project.FileName: "\ufeff\r\n"}, 1},
+		"only a comment":    {files{project.FileName: "# The built-in rules suffice.\n"}, 0},
+		"no file":           {files{"README": ""}, 0},
+	} {
+		r := gitsourcetest.New(t, c.tree)
+		r.Tag("v1.2")
+		src := testkit.Must(gitsource.Fetch(t.Context(), gitsource.Target{Dir: r.Dir, Tag: "v1.2"}, t.TempDir(), gitsource.Options{}))
+		plan := testkit.Must(project.NewPlan(t.Context(), src, project.Options{Source: "hello"}))
+		testkit.Check(t, src.Close())
+		if got := plan.Warnings(); len(got) != c.wantWarnings {
+			t.Errorf("%s: got %q, want %d warnings", name, got, c.wantWarnings)
+		}
+	}
+}
+
 func TestNobodyHasToNameAnArchitecture(t *testing.T) {
 	t.Parallel()
 	var p policy.Policy

@@ -45,6 +45,7 @@ type Project struct {
 
 	tagSuffix string // as in [buildFile]
 	converted bool   // as in [buildFile]
+	isBlank   bool   // as in [buildFile]
 	chosen    bool   // see [Summary]
 	tarball   bool
 	python    *python // nil unless the built-in rule builds it
@@ -90,7 +91,7 @@ func read(top fs.FS, subdirectory string, rules Rules) (*Project, error) {
 	p := &Project{
 		Rules: rules, Subdirectory: subdirectory, Image: f.image, Inputs: f.inputs, name: f.name, namedIn: FileName, chosen: f.chooses(),
 		tarball: f.wants(f.tarball), command: f.command, outputs: f.outputs, checksums: f.checksums, normalize: f.normalize,
-		FullHistory: f.fullHistory, converted: f.converted, tagSuffix: f.tagSuffix,
+		FullHistory: f.fullHistory, converted: f.converted, isBlank: f.isBlank, tagSuffix: f.tagSuffix,
 	}
 	if err := f.resolveLocks(subdirectory); err != nil {
 		return nil, err
