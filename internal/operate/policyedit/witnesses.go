@@ -3,7 +3,6 @@ package policyedit
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
@@ -11,12 +10,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
-
-// OperatorOf returns the usual name of a host's operator in a policy: example for log.example.org.
-func OperatorOf(host string) string {
-	labels := strings.Split(host, ".")
-	return labels[max(0, len(labels)-2)]
-}
 
 func witnessOf(r policydiff.JoinRequest) policy.Witness {
 	return policy.Witness{Key: r.Key, Operator: r.Operator, URL: r.URL}
@@ -64,7 +57,7 @@ func (o Operators) setQuorum(p *policy.Policy, wasMajority bool) {
 		w.Quorum = majority(len(w.Keys))
 	}
 	w.Quorum = cmp.Or(o.WitnessQuorum, w.Quorum)
-	p.Log.Operator = cmp.Or(p.Log.Operator, OperatorOf(p.Log.Origin))
+	p.Log.Operator = cmp.Or(p.Log.Operator, OperatorIn(p, p.Log.Origin))
 }
 
 func witnessKeys(p *policy.Policy) []attest.VerifierKey {

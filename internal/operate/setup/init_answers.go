@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -29,6 +30,10 @@ type Answers struct {
 	HSM      string `toml:"hsm"`       // NoHSM, or one of [DeviceChoices]
 	HSMTrust string `toml:"hsm_trust"` // how to recognize it
 	Address  string `toml:"address"`   // host name or IP address for the bus and the pages
+
+	// OperatorName is empty if the operator has the name that released versions derive from Name.
+	// These versions refuse a file that has the setting.
+	OperatorName string `toml:"operator,omitempty"`
 
 	Repository  string `toml:"repository,omitempty"`   // format of the suite's index; empty if it has none
 	Rule        string `toml:"rule,omitempty"`         // of the index; empty means [Answers.usualRule]
@@ -69,6 +74,9 @@ func (a Answers) Check() error {
 	if err := checkLogName(a.Name); err != nil {
 		return err
 	}
+	if err := attest.CheckName(a.Operator()); err != nil {
+		return fmt.Errorf("operator: %w", err)
+	}
 	if err := attest.CheckName(a.Suite); err != nil {
 		return fmt.Errorf("suite: %w", err)
 	}
@@ -94,7 +102,17 @@ func (a Answers) Check() error {
 }
 
 // Operator returns the name of the organisation in the policy: example for log.example.org.
-func (a Answers) Operator() string { return policyedit.OperatorOf(a.Name) }
+func (a Answers) Operator() string {
+	return cmp.Or(a.OperatorName, policyedit.SecondLevelLabel(a.Name))
+}
+
+// setOperator makes [Answers.Operator] return name. Call it only for new answers, after setting Name:
+// the admin's key file and the HSM's user are named after the operator.
+func (a *Answers) setOperator(name string) {
+	if name != policyedit.SecondLevelLabel(a.Name) {
+		a.OperatorName = name
+	}
+}
 
 // Local reports whether only this machine can reach the installation.
 func (a Answers) Local() bool { return isLocal(a.Address) }

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
@@ -43,6 +44,7 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 	if err := i.askBasics(ctx, &a); err != nil {
 		return a, err
 	}
+	a.setOperator(policyedit.OperatorOf(a.Name))
 	// With a flag for the repository or for tag keys the others have their defaults, so that nobody is asked
 	// who has said all that is required.
 	if a.Repository == "" && !a.Git && i.Ask != nil {
@@ -163,7 +165,7 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 	}{
 		{"--name", "Host name by which the log will be known", &a.Name, hostName},
 		{"--user-id", "Owner of the signing key, as users see it", &a.UserID, func() string {
-			return fmt.Sprintf("%s packages <packages@%s>", a.Operator(), a.Name)
+			return fmt.Sprintf("%s packages <packages@%s>", policyedit.OperatorOf(a.Name), a.Name)
 		}},
 		{"--hsm", "Signing device: " + DeviceChoices(), &a.HSM, func() string { return SoftwareHSM }},
 		{"--suite", "Name of the first suite", &a.Suite, func() string { return firstSuite }},

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
@@ -128,6 +129,7 @@ func (a *Answers) takeSuite(p *policy.Policy) error {
 		return failure.Advise(failure.Usagef("the installation has its signing keys already, and this invitation gives no access to their device"), furtherSignerAdvice)
 	}
 	a.Name = p.Log.Origin
+	a.setOperator(policyedit.OperatorIn(p, a.Name))
 	a.Suite = s.Name
 	a.Git = s.RPMHeaders
 	for _, x := range s.Indexes {

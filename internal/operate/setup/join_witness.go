@@ -63,7 +63,7 @@ func (i Installer) joinWitness(ctx context.Context, place Place, o JoinOptions) 
 	if err != nil {
 		return j, err
 	}
-	w, err := planWitness(ctx, place, o, bus)
+	w, err := planWitness(ctx, place, o, &offered.Newest().Policy, bus)
 	if err != nil {
 		return j, err
 	}
@@ -120,7 +120,7 @@ func readOffer(o JoinOptions) (offered *policy.Chain, bus string, err error) {
 }
 
 // planWitness checks the options, and fills in their defaults.
-func planWitness(ctx context.Context, place Place, o JoinOptions, bus string) (w cosigner, err error) {
+func planWitness(ctx context.Context, place Place, o JoinOptions, offered *policy.Policy, bus string) (w cosigner, err error) {
 	if err := checkWitnessPlace(place); err != nil {
 		return w, err
 	}
@@ -129,7 +129,7 @@ func planWitness(ctx context.Context, place Place, o JoinOptions, bus string) (w
 		return w, err
 	}
 	w = cosigner{Place: place, name: cmp.Or(o.Name, earlier.Key.Name()), url: cmp.Or(strings.TrimSuffix(o.URL, "/"), earlier.URL), listen: o.Listen}
-	w.operator = cmp.Or(o.Operator, earlier.Operator, policyedit.OperatorOf(w.name))
+	w.operator = cmp.Or(o.Operator, earlier.Operator, policyedit.OperatorIn(offered, w.name))
 	if err := checkLogName(w.name); err != nil {
 		return w, failure.Usagef("--name: %w", err)
 	}

@@ -1,0 +1,44 @@
+package policyedit
+
+import (
+	"slices"
+	"strings"
+
+	"golang.org/x/net/publicsuffix"
+
+	"github.com/reprosign/reprosign/attest/policy"
+)
+
+// OperatorOf returns the usual name of a host's operator in a policy, which is the first label of the
+// registered domain: example for log.example.org, and acme for log.acme.co.uk.
+func OperatorOf(host string) string {
+	domain, err := publicsuffix.EffectiveTLDPlusOne(host)
+	if err != nil { // The host has a single label, or is itself a public suffix.
+		return SecondLevelLabel(host)
+	}
+	name, _, _ := strings.Cut(domain, ".")
+	return name
+}
+
+// SecondLevelLabel returns the last label but one of host, or its only label. Released versions
+// have named operators after it, such as co for log.acme.co.uk.
+func SecondLevelLabel(host string) string {
+	labels := strings.Split(host, ".")
+	return labels[max(0, len(labels)-2)]
+}
+
+// OperatorIn is like [OperatorOf], but returns the [SecondLevelLabel] if p has given that name to the
+// operator of a log or witness in the same domain. Under a second name, one organization would count
+// as two, and its witness as independent of its own log.
+func OperatorIn(p *policy.Policy, host string) string {
+	usual := OperatorOf(host)
+	former := SecondLevelLabel(host)
+	if p.Log.Operator == former && OperatorOf(p.Log.Origin) == usual {
+		return former
+	}
+	hasFormerName := func(w policy.Witness) bool { return w.Operator == former && OperatorOf(w.Key.Name()) == usual }
+	if slices.ContainsFunc(p.Witnesses.Keys, hasFormerName) {
+		return former
+	}
+	return usual
+}
