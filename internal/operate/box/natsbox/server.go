@@ -12,7 +12,6 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -60,7 +59,7 @@ type Server struct {
 // lose the messages of two minutes.
 func Start(ctx context.Context, config string, opts Options) (*Server, error) {
 	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
-	s := &Server{opts: opts, log: &natsLog{box.NewOutput(opts.Logger, "nats"), opts.Logger}}
+	s := &Server{opts: opts, log: &natsLog{Output: box.NewOutput(opts.Logger, "nats"), logger: opts.Logger}}
 	options, err := s.parse(config)
 	if err != nil {
 		return nil, err
@@ -181,37 +180,4 @@ func (s *Server) Reload(config string) error {
 func (s *Server) Shutdown() {
 	s.server.Shutdown()
 	s.server.WaitForShutdown()
-}
-
-// natsLog brings the server's log lines to slog, errors and warnings at their
-// levels and all else at debug level.
-type natsLog struct {
-	*box.Output
-
-	logger *slog.Logger
-}
-
-var _ server.Logger = (*natsLog)(nil)
-
-func (l *natsLog) Noticef(format string, v ...any) { l.line(format, v) }
-func (l *natsLog) Debugf(format string, v ...any)  { l.line(format, v) }
-func (l *natsLog) Tracef(format string, v ...any)  { l.line(format, v) }
-
-func (l *natsLog) Warnf(format string, v ...any) {
-	l.line(format, v)
-	l.logger.Warn("nats warning", slog.String("line", fmt.Sprintf(format, v...)))
-}
-
-func (l *natsLog) Errorf(format string, v ...any) {
-	l.line(format, v)
-	l.logger.Error("nats error", slog.String("line", fmt.Sprintf(format, v...)))
-}
-
-// Fatalf only logs: the server gives up by itself after it, and Start
-// reports that with this line.
-func (l *natsLog) Fatalf(format string, v ...any) { l.Errorf(format, v...) }
-
-// line cannot fail, as Output.Write does not.
-func (l *natsLog) line(format string, v []any) {
-	_, _ = l.Write([]byte(strings.ReplaceAll(fmt.Sprintf(format, v...), "\n", " ") + "\n"))
 }

@@ -1,0 +1,73 @@
+package natsbox
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/reprosign/reprosign/internal/operate/box"
+)
+
+// maxRefusedKeys bounds the memory for refused keys, which anybody can make up.
+const maxRefusedKeys = 100
+
+// natsLog brings the server's log lines to slog, errors and warnings at their
+// levels and all else at debug level.
+type natsLog struct {
+	*box.Output
+
+	logger *slog.Logger
+
+	mu      sync.Mutex
+	refused map[string]bool // the keys whose refusal has been logged as an error
+}
+
+var _ server.Logger = (*natsLog)(nil)
+
+func (l *natsLog) Noticef(format string, v ...any) { l.line(format, v) }
+func (l *natsLog) Debugf(format string, v ...any)  { l.line(format, v) }
+func (l *natsLog) Tracef(format string, v ...any)  { l.line(format, v) }
+
+func (l *natsLog) Warnf(format string, v ...any) {
+	l.line(format, v)
+	l.logger.Warn("nats warning", slog.String("line", fmt.Sprintf(format, v...)))
+}
+
+func (l *natsLog) Errorf(format string, v ...any) {
+	l.line(format, v)
+	line := fmt.Sprintf(format, v...)
+	if !l.repeatsRefusal(line) {
+		l.logger.Error("nats error", slog.String("line", line))
+	}
+}
+
+// repeatsRefusal reports whether line refuses a key that was refused before. A new rebuilder
+// connects every few seconds until the admins add it, which can take days.
+func (l *natsLog) repeatsRefusal(line string) bool {
+	_, key, isRefusal := strings.Cut(line, " - authentication error - Nkey ")
+	if !isRefusal {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.refused[key] {
+		return true
+	}
+	if l.refused == nil || len(l.refused) >= maxRefusedKeys {
+		l.refused = map[string]bool{}
+	}
+	l.refused[key] = true
+	return false
+}
+
+// Fatalf only logs: the server gives up by itself after it, and Start
+// reports that with this line.
+func (l *natsLog) Fatalf(format string, v ...any) { l.Errorf(format, v...) }
+
+// line cannot fail, as Output.Write does not.
+func (l *natsLog) line(format string, v []any) {
+	_, _ = l.Write([]byte(strings.ReplaceAll(fmt.Sprintf(format, v...), "\n", " ") + "\n"))
+}
