@@ -35,8 +35,7 @@ mkdir planted && cp hello-doc_1.2_all.deb planted && dpkg-deb --root-owner-group
 
 func TestLongAVendorReachesConfirmedBuildsAndAddsAPartnerAsThePageSays(t *testing.T) {
 	t.Parallel()
-	g := harness.NewGuide(t, "one", "ci", "gamma")
-	g.Others = []string{"tags"}
+	g := harness.NewGuide(t, "one", "ci", "gamma", "delta")
 	ci := g.Machines["ci"]
 	ci.Run(t, theOldKey+builtInCI+"build 1.3 hello\n"+plantedInCI)
 	follow := func(step string) string {
@@ -63,8 +62,8 @@ func TestLongAVendorReachesConfirmedBuildsAndAddsAPartnerAsThePageSays(t *testin
 	ci.Run(t, "reprosign build hello_1.2.dsc --no-environment --out built")
 	harness.Expect(t, ci.Run(t, submit+"--claim built"), "hello 1.2 amd64 (stable): signed, verified")
 
-	g.Follow(t, "start/add-operators.md#invite-the-operator", func(*harness.Machine, string) {})
-	harness.Expect(t, follow("4-add-a-partner"), "policy 6 is accepted",
+	harness.Expect(t, addPartners(t, g), "policy 5 is accepted")
+	harness.Expect(t, follow("4-add-a-partner"),
 		"hello 1.1 amd64 (stable): signed, verified", "hello 1.0 amd64 (stable): signed, verified", "ok: ./apt")
 	printed = ci.Run(t, "reprosign submit hello_1.3.dsc --suite stable --claim hello_1.3_all.deb --wait")
 	harness.Expect(t, printed, "hello 1.3 amd64 (stable): signed, verified")

@@ -3,10 +3,12 @@
 package guides_test
 
 import (
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 const partnersPage = "start/add-operators.md#"
@@ -47,6 +49,11 @@ func TestE2ETwoPartnersJoinAsThePageSaysAndReviewedTrustFilesAdvance(t *testing.
 	printed := addPartners(t, g)
 	harness.Expect(t, printed, "policy 2 is accepted", "reprosign/policy.json now has policy 2", "create CI's secret again")
 	wantAbsent(t, printed, "your own trust file is outdated")
+
+	serverLog := string(testkit.Must(os.ReadFile(one.Logs[0])))
+	if n := strings.Count(serverLog, "authentication error"); n > 2 {
+		t.Errorf("the server has logged %d errors for the two rebuilders that waited, want one each", n)
+	}
 
 	// gamma has countersigned policy 2, and delta has never seen it.
 	harness.Expect(t, connectAsPartner(t, gamma), "gamma/policy.json now has policy 2")

@@ -128,16 +128,16 @@ func (v *vendor) rollBack(t *testing.T) {
 	v.wantAfterUpgrade(t, "1.1.0")
 }
 
+// addPartner takes the page's way for only one partner.
 func (v *vendor) addPartner(t *testing.T) {
 	t.Helper()
-	const step = "start/adopt.md#4-add-a-partner"
-	v.follow(t, "start/add-operators.md#invite-the-operator")
-	v.follow(t, step)
-	harness.Expect(t, v.server.Run(t, harness.Block(t, step, "tags")), "widget 1.1.0 amd64 (stable): signed, verified")
+	addGamma(t, v.server.Guide, "--admin-threshold 2")
+	v.gamma.Run(t, harness.Block(t, partnersPage+"3-add-the-partners", "gamma"))
+	v.server.Run(t, "reprosign policy edit policy-2.json")
+	harness.Expect(t, v.follow(t, partnersPage+"4-rebuild-the-earlier-versions"), "widget 1.1.0 amd64 (stable): signed")
+	v.follow(t, partnersPage+"5-hand-out-the-new-trust-file")
 	v.storeSecret(t)
-	if printed := v.release(t, "1.3.0"); strings.Contains(printed, "insecure") {
-		t.Errorf("a release that the partner has rebuilt is marked as insecure:\n%s", printed)
-	}
+	wantAbsent(t, v.release(t, "1.3.0"), "insecure")
 }
 
 func (v *vendor) rotateIndexKey(t *testing.T) {
@@ -166,8 +166,8 @@ gpg --no-options --homedir /srv --dearmor <rotation/old.asc >old.pgp
 // changeKeys has both admins sign a change of the policy, and uploads the exported keys.
 func (v *vendor) changeKeys(t *testing.T, flags string) {
 	t.Helper()
-	v.server.Run(t, "rm next.json\nreprosign policy edit "+flags+" --out next.json --yes --key "+firstAdmin)
-	v.partner.Run(t, "reprosign countersign next.json --key gamma/private/admin/gamma.pem")
+	v.server.Run(t, "rm -f next.json\nreprosign policy edit "+flags+" --out next.json --yes --key "+firstAdmin)
+	v.gamma.Run(t, "reprosign countersign next.json --key gamma/private/admin/gamma.pem")
 	v.server.Run(t, "reprosign policy edit next.json\nreprosign trust export --dir trust")
 	v.follow(t, quickStartPage+"2-upload-the-installation-page")
 }

@@ -22,7 +22,7 @@ import (
 
 // vendor has the machines of the quick start, each with a network of its own.
 type vendor struct {
-	server, laptop, partner, customer *harness.Machine
+	server, laptop, gamma, delta, customer *harness.Machine
 	ci                                *ciService
 	withDNF                           *rpmCustomer
 }
@@ -32,9 +32,10 @@ const packagedFiles = `install -D -t "$0/share/doc/reprosign/examples/ci" "$1/ci
 
 func newVendor(t *testing.T) *vendor {
 	t.Helper()
-	g := harness.NewGuide(t, "one", "laptop", "runner", "gamma", "customer")
-	g.Others = []string{"ci", "tags", "dnf"}
-	v := &vendor{server: g.Machines["one"], laptop: g.Machines["laptop"], partner: g.Machines["gamma"], customer: g.Machines["customer"]}
+	g := harness.NewGuide(t, "one", "laptop", "runner", "gamma", "delta", "customer")
+	g.Others = []string{"ci", "dnf"}
+	v := &vendor{server: g.Machines["one"], laptop: g.Machines["laptop"], customer: g.Machines["customer"]}
+	v.gamma, v.delta = g.Machines["gamma"], g.Machines["delta"]
 	v.ci = newCIRunner(t, g.Machines["runner"], "widget")
 
 	usr := t.TempDir()
@@ -43,7 +44,7 @@ func newVendor(t *testing.T) *vendor {
 		m.Mounts = "mount -t overlay none -o lowerdir=" + usr + ":/usr /usr"
 		m.HasArchiveKeys = true
 	}
-	for _, m := range []*harness.Machine{v.server, v.laptop, v.partner, v.ci.Machine} {
+	for _, m := range []*harness.Machine{v.server, v.laptop, v.gamma, v.delta, v.ci.Machine} {
 		allowDownloads(t, m)
 	}
 	v.installCustomer(t)
@@ -142,14 +143,21 @@ func (v *vendor) follow(t *testing.T, section string) string {
 	return printed
 }
 
+const publisherSecret = "release/PUBLISHER_SECRET"
+
 func (v *vendor) storeSecret(t *testing.T) {
 	t.Helper()
-	v.ci.secrets["release/PUBLISHER_SECRET"] = strings.TrimSpace(v.server.Run(t, "cat secret.txt\nrm secret.txt"))
+	v.ci.secrets[publisherSecret] = strings.TrimSpace(v.server.Run(t, "cat secret.txt\nrm secret.txt"))
+}
+
+func (v *vendor) writeProgram(t *testing.T, version string) {
+	t.Helper()
+	v.laptop.Run(t, `printf '#!/bin/sh\necho widget %s\n' `+version+" >widget/widget.sh")
 }
 
 func (v *vendor) tag(t *testing.T, tag string) {
 	t.Helper()
-	v.laptop.Run(t, `printf '#!/bin/sh\necho widget %s\n' `+strings.TrimPrefix(tag, "v")+" >widget/widget.sh")
+	v.writeProgram(t, strings.TrimPrefix(tag, "v"))
 	v.laptop.Run(t, "cd widget\ngit add .\ngit commit -q --allow-empty -m Next\ngit tag --sign -m Next "+tag)
 }
 
