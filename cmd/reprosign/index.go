@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -161,16 +162,48 @@ func indexResultOf(r *publisher.IndexResult) indexResult {
 // printIndex prints the verdict: the counts, then a line for each package that nothing
 // covers, those that must not be listed first. Without a result it prints nothing.
 func (a *app) printIndex(r *publisher.IndexResult, output string) error {
+	p := indexPrinter{app: a, output: output}
+	defer p.flush()
+	return p.print(r)
+}
+
+// indexPrinter prints the results for several indexes. If they were written to the same place, it names
+// that place only once, after the last of them. Call flush at the end.
+type indexPrinter struct {
+	app     *app
+	output  string
+	written []string // by the last result, and not printed yet
+}
+
+func (p *indexPrinter) print(r *publisher.IndexResult) error {
 	if r == nil {
 		return nil
 	}
-	d := indexResultOf(r)
-	if output == "json" {
-		return a.PrintJSON(d)
+	if p.output == "json" {
+		return p.app.PrintJSON(indexResultOf(r))
 	}
+	if !slices.Equal(p.written, r.Written) {
+		p.flush()
+	}
+	p.app.printVerdict(r)
+	if r.Verdict != nil {
+		p.written = r.Written
+	}
+	return nil
+}
+
+func (p *indexPrinter) flush() {
+	for _, file := range p.written {
+		p.app.PrintStep("ok", file)
+	}
+	p.written = nil
+}
+
+func (a *app) printVerdict(r *publisher.IndexResult) {
+	d := indexResultOf(r)
 	if r.Verdict == nil {
 		a.printChanges(d.Changes)
-		return nil
+		return
 	}
 	uncompared := ""
 	if d.Uncompared > 0 {
@@ -184,10 +217,6 @@ func (a *app) printIndex(r *publisher.IndexResult, output string) error {
 	for _, file := range r.LeftWithoutSuccessor() {
 		a.printUnlisted(file)
 	}
-	for _, file := range d.Written {
-		a.PrintStep("ok", file)
-	}
-	return nil
 }
 
 func (a *app) printChanges(changes []offer.Update) {

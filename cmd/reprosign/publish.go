@@ -112,9 +112,11 @@ reprosign trust export --url writes a .repo file.`,
 			p.Confirm = a.asker(yes)
 			p.AcceptsLosses = yes
 			hasResult := false
+			printer := indexPrinter{app: a, output: output}
+			defer printer.flush()
 			err = c.PublishAll(ctx, p, func(result *publisher.IndexResult) error {
 				hasResult = true
-				return a.printIndex(result, output)
+				return printer.print(result)
 			})
 			switch {
 			case hasResult || err != nil:

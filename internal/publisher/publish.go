@@ -93,7 +93,7 @@ func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*Ind
 	if p.Remote != "" {
 		return c.publishOnRemote(ctx, p, report)
 	}
-	runs, err := c.planRuns(p)
+	runs, err := c.withProgress(c.Progress.withoutRepeats()).planRuns(p)
 	if err != nil {
 		return err
 	}

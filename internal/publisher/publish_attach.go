@@ -56,6 +56,7 @@ type attachment struct {
 
 	signedByOthers []string // the new files that another program has signed
 	signedLong     []string // the new files whose signature old versions of rpm cannot read
+	signedRetired  []string // the files that no current certificate has signed
 }
 
 // attachSignatures replaces each rpm package of the run by the file that clients are to get. That file has the
@@ -87,6 +88,9 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 	if len(a.signedByOthers) > 0 {
 		run.Progress.Hintf("another program has signed %s; unless you have imported that key, put it into rpm-keys.asc in the directory of "+
 			"reprosign trust export, and export again (docs/guides/rpm.md#bring-along-your-packages)", firstOf(a.signedByOthers))
+	}
+	if len(a.signedRetired) > 0 {
+		run.Progress.Warnf("%s: %v; to get a signature of the current key, submit the source again", firstOf(a.signedRetired), errRetired)
 	}
 	if len(a.signedLong) > 0 {
 		run.warnOfLongSignatures(ctx, a.signedLong)
@@ -207,7 +211,7 @@ func (a *attachment) choose(signatures []headerSignature) headerSignature {
 			return signatures[i]
 		}
 	}
-	a.Progress.Warnf("%s is %v; to get a signature of the current key, submit its source again", signatures[0].fileName, errRetired)
+	a.signedRetired = append(a.signedRetired, signatures[0].fileName)
 	return signatures[0]
 }
 

@@ -50,11 +50,6 @@ func (run *publishRun) recordChanges(awaitDifference func() (offer.Difference, e
 	}
 }
 
-func (run *publishRun) warnOfOutranked(file, name, higher string) {
-	run.Progress.Warnf("clients stay on %s %s, which %s sorts above the version of %s; if they are to get that file, build it with a higher version, or see reprosign rollback",
-		name, higher, run.format.Name, file)
-}
-
 // withChanges completes the result of a run. Even a run that fails may have published the index of an interrupted run.
 func (run *publishRun) withChanges(result *IndexResult) *IndexResult {
 	if result == nil && run.resumed != nil && run.changes != nil {

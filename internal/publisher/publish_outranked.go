@@ -14,19 +14,24 @@ func (run *publishRun) reviewOutranked(difference offer.Difference) {
 	for _, f := range difference.Added() {
 		added[f.Name] = true
 	}
-	if len(rivals) == 0 {
-		return
-	}
-	if r := rivals[0]; len(rivals) == 1 {
-		run.warnOfOutranked(r.New.FileName, r.Other.Name, r.Other.Version)
-		return
-	}
 	var files, chosen []string
 	for _, r := range rivals {
 		files = append(files, r.New.FileName)
 		chosen = append(chosen, r.Other.Name+" "+r.Other.Version)
 	}
+	run.warnOfOutranked(files, chosen)
+}
+
+// warnOfOutranked gives one warning for files, if there are any. chosen has the name and version of each
+// package that clients prefer, in any order.
+func (run *publishRun) warnOfOutranked(files, chosen []string) {
+	if len(files) == 0 {
+		return
+	}
 	slices.Sort(chosen)
-	run.Progress.Warnf("clients stay on %s, which %s sorts above the versions of %s; if they are to get these files, build them with a higher version, or see reprosign rollback",
-		firstOf(slices.Compact(chosen)), run.format.Name, firstOf(files))
+	format := "clients stay on %s, which %s sorts above the versions of %s; if they are to get these files, build them with a higher version, or see reprosign rollback"
+	if len(files) == 1 {
+		format = "clients stay on %s, which %s sorts above the version of %s; if they are to get that file, build it with a higher version, or see reprosign rollback"
+	}
+	run.Progress.Warnf(format, firstOf(slices.Compact(chosen)), run.format.Name, firstOf(files))
 }

@@ -81,9 +81,17 @@ func (run *publishRun) makeRoom(ctx context.Context) (err error) {
 	return err
 }
 
+// noteDeleted names the pruned files in one note. It leaves out the directories of an rpm, which are digests.
 func (run *publishRun) noteDeleted(files []string) {
+	var names []string
 	for _, file := range files {
-		run.Progress.Notef("deleted %s, which no index lists", words.Plain(rpmname.Abbreviate(file)))
+		if at, err := rpmname.ParsePath(file); err == nil {
+			file = at.FileName
+		}
+		names = append(names, words.Plain(file))
+	}
+	if len(names) > 0 {
+		run.Progress.Notef("deleted %s, which no index lists", firstOf(names))
 	}
 }
 
@@ -98,7 +106,7 @@ func (run *publishRun) prune() error {
 	}
 	deleted, waiting, err := run.repo.Prune(listed, time.Now(), *run.request.Prune)
 	run.noteDeleted(deleted)
-	if waiting > 0 {
+	if waiting > 0 && len(deleted) == 0 {
 		run.Progress.Notef("kept %s for clients with an older index; a later run with --prune deletes files that have been out of the index for long enough", words.Count(waiting, "unlisted file"))
 	}
 	return err

@@ -54,7 +54,12 @@ func (u *update) add(ctx context.Context, x Index) error {
 			return err
 		}
 	}
-	u.warnOfRefusals(x.Entries)
+	for _, index := range u.checkedIndexes() {
+		u.warnOfRefusedIndex(index)
+		if index == x.Name { // The evidence of the other indexes' packages may be outdated.
+			u.warnOfRefusedPackages(index, x.Entries)
+		}
+	}
 	if err := u.warnOfOutdatedLifts(ctx); err != nil {
 		return err
 	}

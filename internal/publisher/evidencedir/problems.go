@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -39,26 +40,38 @@ func (u *update) giveUp(ctx context.Context, files []attest.Digest, why error) e
 	return nil
 }
 
-// warnOfRefusals tells what clients will refuse in each index of the suite. entries may be nil.
-func (u *update) warnOfRefusals(entries Entries) {
-	for _, index := range slices.Sorted(maps.Keys(u.inventory.Indexes)) {
-		l := u.inventory.Indexes[index]
-		if why := u.problems[l.Index]; why != nil && !u.holdsTrust {
-			u.warnf("machines with reprosign-verify refuse index %s: %v; publish it again", index, why)
+// checkedIndexes returns the sorted names of the indexes whose clients can check packages at install time.
+// dnf and zypper have no such check.
+func (u *update) checkedIndexes() []string {
+	isRPM := func(index string) bool {
+		rules := u.rulesOf(index)
+		return rules != nil && rules.Format == policy.IndexRPM
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(u.inventory.Indexes)), isRPM)
+}
+
+// warnOfRefusedIndex warns if clients will refuse the evidence of an index itself.
+func (u *update) warnOfRefusedIndex(index string) {
+	if why := u.problems[u.inventory.Indexes[index].Index]; why != nil && !u.holdsTrust {
+		u.warnf("machines with reprosign-verify refuse index %s: %v; publish it again", index, why)
+	}
+}
+
+// warnOfRefusedPackages names the packages of an index that clients will refuse. The caller must have looked
+// for new evidence of these packages. entries may be nil.
+func (u *update) warnOfRefusedPackages(index string, entries Entries) {
+	exemptions := u.exemptions(index)
+	u.addExemptNames(exemptions, index, entries)
+	byAdvice := map[string]refusals{}
+	for file, why := range u.refusedIn(u.inventory.Indexes[index], exemptions) {
+		advice := u.adviceOn(why, exemptions[file])
+		if byAdvice[advice] == nil {
+			byAdvice[advice] = refusals{}
 		}
-		exemptions := u.exemptions(index)
-		u.addExemptNames(exemptions, index, entries)
-		byAdvice := map[string]refusals{}
-		for file, why := range u.refusedIn(l, exemptions) {
-			advice := u.adviceOn(why, exemptions[file])
-			if byAdvice[advice] == nil {
-				byAdvice[advice] = refusals{}
-			}
-			byAdvice[advice][file] = why
-		}
-		for _, advice := range slices.Sorted(maps.Keys(byAdvice)) {
-			u.warnf("machines with reprosign-verify refuse %s. %s, and publish again", u.describe(index, byAdvice[advice], entries), advice)
-		}
+		byAdvice[advice][file] = why
+	}
+	for _, advice := range slices.Sorted(maps.Keys(byAdvice)) {
+		u.warnf("machines with reprosign-verify refuse %s. %s, and publish again", u.describe(index, byAdvice[advice], entries), advice)
 	}
 }
 

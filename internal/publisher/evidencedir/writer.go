@@ -114,7 +114,10 @@ func (w *Writer) RefreshAndWarn(ctx context.Context, suite string) error {
 		if err := u.fetchRefusedAgain(ctx); err != nil {
 			return err
 		}
-		u.warnOfRefusals(nil)
+		for _, index := range u.checkedIndexes() {
+			u.warnOfRefusedIndex(index)
+			u.warnOfRefusedPackages(index, nil)
+		}
 		return u.warnOfOutdatedLifts(ctx)
 	})
 }
