@@ -55,7 +55,9 @@ The files come from a rebuilder that built them, through the coordinators. The f
 			if targets, err = query.ResolveAll(ctx, targets, c.Conn, query.ToWait, a.Notef); err != nil {
 				return err
 			}
-			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets, w.WaitOptions)))
+			results := a.explainResults(ctx, c, c.Wait(ctx, targets, w.WaitOptions))
+			a.linkResults(ctx, c, w, results)
+			return a.printResults(w, results)
 		}),
 	}
 	cmd.Flags().StringVar(&w.OutDir, "out", ".", "directory for the files; created if it does not exist")

@@ -95,6 +95,7 @@ func (a *app) afterSubmit(ctx context.Context, c *publisher.Client, b publisher.
 		}
 		c.ReviewFetched(b, results, w.Local)
 		results = a.explainResults(ctx, c, results)
+		a.linkResults(ctx, c, w.waitFlags, results)
 		for _, r := range results {
 			if r.Release != nil && r.Release.ContradictsClaim() {
 				a.printClaimDifferences(ctx, c, r.Release, w)

@@ -116,11 +116,16 @@ func (a *app) supervise(ctx context.Context, dir string, programs []process.Kept
 
 // progress remembers what a person was told of the work, so that it is not repeated.
 type progress struct {
-	mu       sync.Mutex
-	reasons  map[string]string // the last one, by what is waited for
-	transfer string            // the last one that was written to a log
-	logged   time.Time         // when
+	mu      sync.Mutex
+	reasons map[string]string    // the last one, by what is waited for
+	due     map[string]time.Time // when each transfer gets its next line in a log
 }
+
+// Without a terminal, a transfer gets its first line after firstProgress, and then one every nextProgress.
+const (
+	firstProgress = 15 * time.Second
+	nextProgress  = time.Minute
+)
 
 // showProgress returns the callback that shows the events of a client on standard error.
 func (a *app) showProgress() publisher.Progress {
@@ -128,15 +133,16 @@ func (a *app) showProgress() publisher.Progress {
 		switch e.Kind {
 		case publisher.Activity:
 			a.display.Activity(e.Text)
+			a.progress.endTransfers()
 		case publisher.Transfer:
 			a.display.Activity(e.Text)
-			if a.display == nil && a.progress.dueInLog(e.Subject) {
+			if a.display == nil && a.progress.dueInLog(e.Subject, time.Now()) {
 				a.Say("progress", e.Text)
 			}
 		case publisher.Waiting:
 			if a.display != nil && e.Release != nil {
 				a.display.Follow(e.Release)
-			} else {
+			} else if !e.Routine {
 				a.waitingOn(e.Subject, e.Text)
 			}
 		case publisher.Followed:
@@ -153,17 +159,30 @@ func (a *app) showProgress() publisher.Progress {
 	}
 }
 
-// dueInLog reports whether a transfer needs a line of its own. Without a terminal it gets one when
-// it begins, and then one every ten seconds.
-func (p *progress) dueInLog(transfer string) bool {
+// dueInLog reports whether a transfer has taken so long that it needs a line in a log.
+func (p *progress) dueInLog(transfer string, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if transfer == p.transfer && time.Since(p.logged) < 10*time.Second {
+	if p.due == nil {
+		p.due = map[string]time.Time{}
+	}
+	due, hasBegun := p.due[transfer]
+	if !hasBegun {
+		p.due[transfer] = now.Add(firstProgress)
 		return false
 	}
-	p.transfer = transfer
-	p.logged = time.Now()
+	if now.Before(due) {
+		return false
+	}
+	p.due[transfer] = now.Add(nextProgress)
 	return true
+}
+
+// endTransfers makes a later transfer of the same name begin anew.
+func (p *progress) endTransfers() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	clear(p.due)
 }
 
 // waitingFor tells why the command as a whole waits.

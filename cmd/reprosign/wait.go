@@ -32,7 +32,8 @@ release expires, the command continues with its next attempt. If it ends unsigne
 waits up to a minute for their comparison, and prints the likely cause.
 
 At a terminal, the command shows what each operator is doing and for how long, and shortens ids to 12 digits. If the
-output is a pipe or a file, it prints a line for each change, with full ids.
+output is a pipe or a file, it prints who is awaited and each unusual reason to wait, with full ids. For a signed
+release, it names the operators that agree, and warns of any operator that built other files.
 
 If you name a directory, the command waits for the packages and programs in it. It lists the other files that it
 skips, such as tarballs or images; pass --all to wait for these too. If --evidence names the same directory, each
@@ -78,7 +79,9 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 			if targets.List, err = query.ResolveAll(ctx, targets.List, c.Conn, query.ToWait, a.Notef); err != nil {
 				return err
 			}
-			return a.printResults(w, a.explainResults(ctx, c, c.Wait(ctx, targets.List, w.WaitOptions)))
+			results := a.explainResults(ctx, c, c.Wait(ctx, targets.List, w.WaitOptions))
+			a.linkResults(ctx, c, w, results)
+			return a.printResults(w, results)
 		}),
 	}
 	w.flags(cmd)

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
@@ -72,7 +74,7 @@ func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 			return err
 		}
 	} else {
-		a.printWait(doc)
+		a.printWait(results)
 		if slices.ContainsFunc(results, publisher.WaitResult.NeedsNewerTrust) {
 			a.hintReplacingTrust()
 		}
@@ -85,25 +87,59 @@ func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 	return a.ReportButWorst(failures, exitCode)
 }
 
-// printWait prints a line for each target that reached its state.
-func (a *app) printWait(doc waitDocument) {
-	for _, r := range doc.Results {
-		if !r.Met {
+// printWait prints a line for each target that reached its state. It describes a release only once,
+// although several targets may name it.
+func (a *app) printWait(results []publisher.WaitResult) {
+	caveats := map[attest.Digest][]string{} // as printed, by release
+	for _, r := range results {
+		if r.Err != nil {
 			continue
 		}
 		verified := "verified"
-		if !r.Verified {
+		if r.Report == nil {
 			verified = "not verified"
 		}
-		a.PrintStep("ok", fmt.Sprintf("%s: %s, %s: release %v", r.Release.Title(), r.Release.State, verified, r.Release.Release))
-		for _, path := range r.Files {
-			a.PrintStep("ok", path+": stored with its signature")
+		id := r.Release.Release
+		a.PrintStep("ok", fmt.Sprintf("%s: %s, %s: release %v", r.Release.Title(), r.Release.State, verified, id))
+		a.printStored(r.Files)
+		printed, isDescribed := caveats[id]
+		if !isDescribed && r.Report != nil {
+			a.printVotes(r)
 		}
-		for _, c := range level.Shorten(r.Caveats) {
-			if level.Describes(c) {
-				a.PrintStep("note", c)
-				continue
-			}
+		fresh := slices.DeleteFunc(level.Shorten(r.Caveats()), func(c string) bool { return slices.Contains(printed, c) })
+		a.printCaveats(fresh)
+		caveats[id] = append(printed, fresh...)
+	}
+}
+
+// printStored prints one line for the files of a release, which are all in one directory.
+func (a *app) printStored(paths []string) {
+	switch len(paths) {
+	case 0:
+	case 1:
+		a.PrintStep("ok", paths[0]+": stored with its signature")
+	default:
+		a.PrintStep("ok", fmt.Sprintf("%s: %d files stored with their signatures", filepath.Dir(paths[0]), len(paths)))
+	}
+}
+
+// printVotes prints who agreed on a verified release and who did not, and the release's page.
+func (a *app) printVotes(r publisher.WaitResult) {
+	agreement := r.Agreement()
+	if r.Release.Page != "" {
+		agreement += "; see " + r.Release.Page
+	}
+	a.Notef("%s", agreement)
+	if dissenters := r.Dissenters(); len(dissenters) > 0 {
+		a.Warnf("dissent: %s built other files than the signed files; `reprosign explain %v` shows how they differ", words.And(dissenters), r.Release.Release)
+	}
+}
+
+func (a *app) printCaveats(caveats []string) {
+	for _, c := range caveats {
+		if level.Describes(c) {
+			a.PrintStep("note", c)
+		} else {
 			a.Warnf("%s", c)
 		}
 	}
@@ -188,6 +224,23 @@ func (a *app) explainResults(ctx context.Context, c *publisher.Client, results [
 		}
 	}
 	return results
+}
+
+// linkResults adds their pages to the verified releases, for output that people read. A failure only
+// takes the pages away.
+func (a *app) linkResults(ctx context.Context, c *publisher.Client, w waitFlags, results []publisher.WaitResult) {
+	if w.output == "json" {
+		return
+	}
+	var verified []*query.Release
+	for _, r := range results {
+		if r.Err == nil && r.Report != nil {
+			verified = append(verified, r.Release)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, inquiryTimeout)
+	defer cancel()
+	_ = a.inquiry(c.Conn).Link(ctx, verified)
 }
 
 // explainError adds cause and page to the error about a release that will not be signed, and

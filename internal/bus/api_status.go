@@ -145,9 +145,12 @@ func (c *Conn) IndexEvidence(ctx context.Context, request attest.Digest) ([]byte
 	return r.Evidence, err
 }
 
-// AwaitIndex asks for a requested index until it is signed or refused, or ctx ends. It tells
-// [Config.Waiting] what the index waits for. A coordinator that is away for a while does not
-// end the waiting.
+// UsualSigning is how long the signer and the log may take for a step before a user needs to know the reason.
+const UsualSigning = 5 * time.Second
+
+// AwaitIndex asks for a requested index until it is signed or refused, or ctx ends. After
+// [UsualSigning], it tells [Config.Waiting] what the index waits for. A coordinator that is away
+// for a while does not end the waiting.
 func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStatus, error) {
 	return await(ctx, c, "an index",
 		func(waitSeconds int) (IndexStatus, error) { return c.IndexStatus(ctx, request, waitSeconds) },
@@ -157,6 +160,7 @@ func (c *Conn) AwaitIndex(ctx context.Context, request attest.Digest) (IndexStat
 // await asks for the status of something that is to be signed, until it waits no longer.
 func await[S any](ctx context.Context, c *Conn, what string, ask func(waitSeconds int) (S, error), waits func(S) (reason string, waiting bool)) (none S, _ error) {
 	pauses := newPauses()
+	began := time.Now()
 	// The reason may change between two questions, so the first one after a change is short.
 	for wait, reported := 1, ""; ; {
 		status, err := ask(wait)
@@ -173,6 +177,9 @@ func await[S any](ctx context.Context, c *Conn, what string, ask func(waitSecond
 			return status, nil
 		}
 		pauses.Reset()
+		if time.Since(began) < UsualSigning {
+			continue
+		}
 		wait = min(2*wait, pollSeconds)
 		if reason != reported {
 			wait = 1

@@ -59,7 +59,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	q.Version = g.Version
 	q.Architecture = g.Architecture
 	q.Recipe = g.Recipe
-	if err := c.admitGit(ctx, *q, suite, g, s.NoEnvironment); err != nil {
+	if err := c.admitGit(ctx, *q, suite, g, s); err != nil {
 		return Submitted{}, err
 	}
 	if err := c.complete(&r, s); err != nil {
@@ -95,7 +95,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	}
 	q.Recipe = g.Recipe
 	r.Files = uploadsOf(g.Files)
-	c.Progress.Wait("for the coordinators to store the request and its files")
+	defer c.Progress.Idle()
+	c.Progress.Activityf("sending the request and its files")
 	submitted, err := c.Submit(ctx, r)
 	if refusal, ok := errors.AsType[*bus.Error](err); ok && refusal.Kind == bus.KindConflict { // this version has another commit
 		err = failure.Newf(failure.Refused, "%s", refusal.Message)
@@ -151,7 +152,7 @@ func (w waitingLines) Write(text []byte) (int, error) {
 }
 
 // admitGit says what will be built, and refuses it if the policy does.
-func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.Suite, g *recipe.Git, noEnvironment bool) error {
+func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.Suite, g *recipe.Git, s Source) error {
 	source := g.Checked
 	c.Progress.Notef("repository %s, tag %s, commit %s", source.Repository, source.Tag, source.Commit)
 	if source.Subdirectory != "" {
@@ -193,12 +194,14 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 				"git tag --sign --force --message %[2]s %[2]s %[3]s && git push --force origin tag %[2]s", anyOf(keys), words.Shell(source.Tag), source.Commit)
 		}
 		c.Progress.Notef("the tag is signed by %v", key)
-		chosen := project.Choices{Source: q.Source, Version: q.Version, Tag: source.Tag, Subdirectory: source.Subdirectory, OnHosts: noEnvironment && g.Image == ""}
+		chosen := project.Choices{Source: q.Source, Version: q.Version, Tag: source.Tag, Subdirectory: source.Subdirectory, OnHosts: s.NoEnvironment && g.Image == ""}
 		if err := c.checkChoices(ctx, suite, g, chosen); err != nil {
 			return failure.Newf(failure.Denied, "suite %s has tag keys for %s: %w", suite.Name, q.Source, err)
 		}
 	}
-	c.Progress.Notef("%s %s: rebuilders for %s build %s", q.Source, q.Version, q.Architecture, g.Builds)
+	if len(s.Claim) == 0 { // Whoever claims files knows what the tag builds.
+		c.Progress.Notef("%s %s: rebuilders for %s build %s", q.Source, q.Version, q.Architecture, g.Builds)
+	}
 	return checkUploadSize(source.Packs)
 }
 
@@ -236,6 +239,7 @@ func (c *Client) addPackages(ctx context.Context, s Source, q attest.Request, g 
 	if err != nil {
 		return err
 	}
-	c.Progress.Wait("for the package lists of the suite's archives")
+	defer c.Progress.Idle()
+	c.Progress.Activityf("reading the package lists of the suite's archives")
 	return g.AddEnvironment(ctx, conf)
 }

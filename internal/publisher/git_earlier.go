@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // earlierRelease is a release of the same source or commit that was requested before.
@@ -77,9 +78,9 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 		func(e earlierRelease) bool { return decided(e) && (r.Claim == nil || e.request.Claim == claim) },
 		func(e earlierRelease) bool { return e.status.State == "signed" }, // with another claim, which resume compares
 		func(e earlierRelease) bool { return e.mayProceed(c.Key) && alike(e) },
-		// A job that is restarted must not undo a withdrawal.
+		// A job that is restarted must not undo a withdrawal, unless the job has made it.
 		func(e earlierRelease) bool {
-			return e.status.State == "withdrawn" && (alike(e) || e.status.LogIndex != nil)
+			return e.status.State == "withdrawn" && (alike(e) && !reason.WasHeld(e.status.Reason) || e.status.LogIndex != nil)
 		},
 	} {
 		if at := slices.IndexFunc(all, stands); at >= 0 {

@@ -38,6 +38,8 @@ type Event struct {
 	Subject string // what is waited for or transferred; empty if the whole work waits
 	Text    string
 	Release *query.Release // that is waited for, if any
+	// Routine marks a [Waiting] event that every release has, and that a log may leave out.
+	Routine bool
 }
 
 // Progress receives events. It may be called concurrently. A nil Progress discards them.
@@ -49,8 +51,8 @@ func (p Progress) send(kind EventKind, subject, text string) {
 	}
 }
 
-// withoutRepeats returns a Progress that passes each note, hint and warning to p only once. A [Site] writes each
-// index twice, for the check and for the signature, and would otherwise repeat its messages.
+// withoutRepeats returns a Progress that passes each note, hint and warning to p only once. The indexes of one
+// repository share some messages, and a [Site] writes each index twice, for the check and for the signature.
 func (p Progress) withoutRepeats() Progress {
 	if p == nil {
 		return nil

@@ -57,7 +57,7 @@ func (o ArchiveOptions) Config(archives []policy.Archive, architecture string, p
 		Archives: archives, Architecture: architecture, Cache: o.Cache, Packaging: o.Packaging,
 		Keyring: o.Keyring, TrustDir: filepath.Dir(o.Trust),
 		Progress: func(url string, done, size int64) {
-			progress.Activityf("downloading %s: %d of %d MB", path.Base(url), done>>20, size>>20)
+			progress.Transfer("downloading "+path.Base(url), done, size)
 		},
 		Waiting: progress.Wait,
 		Warn:    func(message string) { progress.Warnf("%s", message) },

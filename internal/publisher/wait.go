@@ -45,6 +45,9 @@ type WaitOptions struct {
 	BinarySignatures bool
 	// Local are files that are copied to OutDir if they are artifacts.
 	Local []string
+	// WithdrawHeld has a release withdrawn as soon as dissent holds it, so that its result can say who
+	// differs. The targets must be requests of this publisher.
+	WithdrawHeld bool
 }
 
 // completed returns the one of Directories that has a file and gets its signature and evidence, or "".
@@ -82,7 +85,7 @@ func (c *Client) Wait(ctx context.Context, targets []query.Target, o WaitOptions
 	all.SetLimit(followedAtOnce)
 	for i, t := range targets {
 		all.Go(func() error {
-			results[i] = c.waitFor(ctx, t, o.Until)
+			results[i] = c.waitFor(ctx, t, o)
 			c.Progress.Activityf("%d of %d done", done.Add(1), len(targets))
 			return nil
 		})
@@ -138,18 +141,19 @@ func (c *Client) prepareForUsers(ctx context.Context, results []WaitResult) {
 	}
 }
 
-func (c *Client) waitFor(ctx context.Context, t query.Target, until string) WaitResult {
+func (c *Client) waitFor(ctx context.Context, t query.Target, o WaitOptions) WaitResult {
 	r := WaitResult{Target: t}
-	status, err := c.Follow(ctx, t, until, c.Deadline)
+	f := follower{client: c, target: t, until: o.Until, deadline: c.Deadline, withdrawHeld: o.WithdrawHeld}
+	status, err := f.follow(ctx)
 	if status != nil {
 		r.Release = t.Describe(status)
 	}
 	switch {
 	case err != nil:
 		r.Err = err
-	case !bus.Reached(status.State, until):
+	case !bus.Reached(status.State, o.Until):
 		r.Err = r.Release.NotSigned()
-	case until == "signed" || bus.Reached(status.State, "signed") && c.Trust.Policy != nil:
+	case o.Until == "signed" || bus.Reached(status.State, "signed") && c.Trust.Policy != nil:
 		r.Report, r.bundle, r.Err = c.verifyRelease(ctx, t, status)
 	}
 	if r.Report != nil {

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 const (
@@ -21,6 +23,8 @@ const (
 	// maxLongPoll bounds how late a changed reason is shown: a coordinator answers early only when
 	// the release has reached the state.
 	maxLongPoll = 3 * time.Second
+	// usualBuild is how long the rebuilders may take before each of their answers is worth a line in a log.
+	usualBuild = 15 * time.Minute
 )
 
 // Follow waits until the newest attempt at a target's request has reached the state until (agreed,
@@ -30,7 +34,33 @@ const (
 // also [query.ErrUnknown] if the release was never seen. With an error, the status is the last one
 // seen, or nil.
 func (c *Client) Follow(ctx context.Context, t query.Target, until string, deadline time.Time) (*bus.ReleaseStatus, error) {
-	f := follower{client: c, target: t, until: until, deadline: deadline, withWork: c.WatchWork && time.Now().Before(deadline)}
+	f := follower{client: c, target: t, until: until, deadline: deadline}
+	return f.follow(ctx)
+}
+
+// follower is one call of [Client.Follow].
+type follower struct {
+	client       *Client
+	target       query.Target
+	until        string
+	deadline     time.Time
+	withdrawHeld bool // see [WaitOptions]
+
+	withWork   bool
+	last       *bus.ReleaseStatus
+	known      attest.Digest // the attempt that the user knows of
+	stage      stage         // of the last [Waiting] event
+	stageBegan time.Time
+}
+
+// stage is a part of the wait for a release.
+type stage struct {
+	release attest.Digest
+	state   string
+}
+
+func (f *follower) follow(ctx context.Context) (*bus.ReleaseStatus, error) {
+	f.withWork = f.client.WatchWork && time.Now().Before(f.deadline)
 	err := f.find(ctx)
 	if err == nil && f.withWork && !f.settled() { // the next answer may take maxLongPoll
 		err = f.ask(ctx, bus.StatusRequest{Request: f.last.Request})
@@ -38,19 +68,8 @@ func (c *Client) Follow(ctx context.Context, t query.Target, until string, deadl
 	for err == nil && !f.settled() {
 		err = f.await(ctx)
 	}
-	f.notify(Followed, "")
+	f.notify(Event{Kind: Followed})
 	return f.last, err
-}
-
-// follower is one call of [Client.Follow].
-type follower struct {
-	client   *Client
-	target   query.Target
-	until    string
-	deadline time.Time
-	withWork bool
-	last     *bus.ReleaseStatus
-	known    attest.Digest // the attempt that the user knows of
 }
 
 // find asks until the release is known.
@@ -72,7 +91,7 @@ func (f *follower) find(ctx context.Context) error {
 		if left <= 0 {
 			return Pendingf("%w", err)
 		}
-		f.notify(Waiting, "not known yet, or not decided")
+		f.notify(Event{Kind: Waiting, Text: "not known yet, or not decided"})
 		if err := retry.Sleep(ctx, min(retry.Jitter(pollUnknown), left)); err != nil {
 			return err
 		}
@@ -86,7 +105,7 @@ func (f *follower) await(ctx context.Context) error {
 	if left <= 0 {
 		release := f.target.Describe(f.last)
 		err := Pendingf("%s is %s: %s", release.Title(), f.last.State, f.last.Reason)
-		if release.LacksDownload() { // Waiting longer may not help.
+		if release.LacksDownload() || release.State == "held" { // Waiting longer may not help.
 			return failure.Advise(err, "%s", release.Advice())
 		}
 		return err
@@ -94,12 +113,52 @@ func (f *follower) await(ctx context.Context) error {
 	if f.known != f.last.Release {
 		f.announce(ctx)
 	}
-	f.notify(Waiting, strings.TrimSuffix(fmt.Sprintf("%s, attempt %d: %s", f.last.State, f.last.Attempt, f.last.Reason), ": "))
+	if f.withdrawHeld && f.last.State == "held" {
+		return f.endHeld(ctx)
+	}
+	text := strings.TrimSuffix(fmt.Sprintf("%s, attempt %d: %s", f.last.State, f.last.Attempt, f.last.Reason), ": ")
+	f.notify(Event{Kind: Waiting, Text: text, Routine: f.isRoutine()})
 	if c := f.client; c.Agents != nil {
 		c.Agents.Warn(ctx, c.Conn, f.last, c.Progress.Warnf)
 	}
 	seconds := max(1, int(min(left, maxLongPoll)/time.Second))
 	return f.ask(ctx, bus.StatusRequest{Request: f.last.Request, WaitFor: f.until, WaitSeconds: seconds})
+}
+
+// isRoutine reports whether the last status tells nothing that the user does not expect. That holds for a new
+// count of answers, and for the steps after the agreement, unless they take unusually long.
+func (f *follower) isRoutine() bool {
+	current := stage{f.last.Release, f.last.State}
+	isNew := current != f.stage
+	if isNew {
+		f.stage = current
+		f.stageBegan = time.Now()
+	}
+	if bus.Reached(f.last.State, "agreed") {
+		return time.Since(f.stageBegan) < bus.UsualSigning
+	}
+	return !isNew && onlyLacksAnswers(f.last) && time.Since(f.stageBegan) < usualBuild
+}
+
+// onlyLacksAnswers reports whether a release is being built, no build has failed, and too few operators have answered.
+func onlyLacksAnswers(s *bus.ReleaseStatus) bool {
+	answered := map[string]bool{}
+	for _, vote := range s.Votes {
+		if policy.View(vote.View) != policy.ViewPending {
+			answered[vote.Operator] = true
+		}
+	}
+	hasFailure := reason.OfRelease(s.Reason, s.Code).Failure != ""
+	return s.State == "building" && !hasFailure && len(answered) < s.Threshold
+}
+
+// endHeld withdraws the held release, and reads its status again. If the withdrawal fails, the wait goes on.
+func (f *follower) endHeld(ctx context.Context) error {
+	f.withdrawHeld = false
+	if err := f.client.withdrawHeld(ctx, f.target.Request, f.last.Release); err != nil {
+		f.client.Progress.Warnf("the held release could not be withdrawn, so who differs stays secret: %v", err)
+	}
+	return f.ask(ctx, bus.StatusRequest{Request: f.last.Request})
 }
 
 // announce says why a new attempt is followed, and its id.
@@ -142,12 +201,12 @@ func (f *follower) ask(ctx context.Context, q bus.StatusRequest) error {
 	return nil
 }
 
-// notify sends an event with the release as it was last seen.
-func (f *follower) notify(kind EventKind, text string) {
+// notify sends e with the release as it was last seen.
+func (f *follower) notify(e Event) {
 	if f.client.Progress == nil {
 		return
 	}
-	e := Event{Kind: kind, Subject: f.target.Given, Text: text}
+	e.Subject = f.target.Given
 	if f.last != nil {
 		e.Release = f.target.Describe(f.last)
 	}

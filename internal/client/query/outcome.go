@@ -79,14 +79,11 @@ func isAboutToCount(v bus.VoteStatus) bool {
 // Complete adds the URL of its page to a release, and why its builds differ, as far as the
 // coordinator knows these. After an error the release has what was known until then.
 func (q Inquiry) Complete(ctx context.Context, d *Release) error {
-	reply, err := q.Conn.Status(ctx, bus.StatusRequest{Release: d.Release, Dashboard: true})
-	if err != nil && bus.KindOf(err) != bus.KindInvalid { // an older coordinator does not know the question
+	base, err := q.dashboardURL(ctx, d.Release)
+	if err != nil {
 		return err
 	}
-	base := strings.TrimSuffix(cmp.Or(q.Dashboard, words.Plain(reply.Dashboard)), "/")
-	if base != "" {
-		d.Page = base + "/releases/" + d.Release.String()
-	}
+	d.link(base)
 	for {
 		found, err := q.Conn.Differences(ctx, d.Release)
 		if err != nil || found == nil {
@@ -106,6 +103,34 @@ func (q Inquiry) Complete(ctx context.Context, d *Release) error {
 		if err := retry.Sleep(ctx, min(pollComparison, left)); err != nil {
 			return err
 		}
+	}
+}
+
+// Link adds the URL of its page to each release, if the dashboard's URL is known.
+func (q Inquiry) Link(ctx context.Context, releases []*Release) error {
+	if len(releases) == 0 {
+		return nil
+	}
+	base, err := q.dashboardURL(ctx, releases[0].Release)
+	for _, d := range releases {
+		d.link(base)
+	}
+	return err
+}
+
+// dashboardURL returns the dashboard's URL without a final slash, or "" if it is unknown. The coordinator
+// reports it only with the status of a release.
+func (q Inquiry) dashboardURL(ctx context.Context, release attest.Digest) (string, error) {
+	reply, err := q.Conn.Status(ctx, bus.StatusRequest{Release: release, Dashboard: true})
+	if err != nil && bus.KindOf(err) != bus.KindInvalid { // an older coordinator does not know the question
+		return "", err
+	}
+	return strings.TrimSuffix(cmp.Or(q.Dashboard, words.Plain(reply.Dashboard)), "/"), nil
+}
+
+func (d *Release) link(dashboard string) {
+	if dashboard != "" {
+		d.Page = dashboard + "/releases/" + d.Release.String()
 	}
 }
 

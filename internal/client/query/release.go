@@ -152,8 +152,8 @@ func (d *Release) Advice() string {
 	case d.State == "held":
 		return fmt.Sprintf("operators disagree more than the policy allows; so that no rebuilder can copy a result, who differs stays secret until the release has ended; "+
 			"to end it now, run `reprosign withdraw %v --only-release --reason dissent --as publisher`; then `reprosign explain %[1]v` says who differs", d.Release)
-	case d.State == "withdrawn" && d.Log == nil && d.Diagnosis.Kind != "":
-		return reason.Ended{Release: d.Release, Withdrawn: true, Diagnosis: d.Diagnosis, Git: d.Git != nil, Differences: d.Differences}.NextStep()
+	case d.isWithdrawnWithDifferences():
+		return reason.Ended{Release: d.Release, Reason: d.Reason, Withdrawn: true, Diagnosis: d.Diagnosis, Git: d.Git != nil, Differences: d.Differences}.NextStep()
 	case d.State == "withdrawn":
 		return "a withdrawn release cannot be retried; submit another version, or use submit --again if the admins have lifted the withdrawal or it covers no files"
 	case d.Final:
@@ -164,6 +164,11 @@ func (d *Release) Advice() string {
 		return fmt.Sprintf("the rebuilders try the download again; to use another URL instead, run `%s`, and submit the release with that URL", reason.WithdrawReplaced(d.Release))
 	}
 	return fmt.Sprintf("reprosign wait %v returns when it is signed", d.Release)
+}
+
+// isWithdrawnWithDifferences reports whether the release was withdrawn before a decision, and its builds differ.
+func (d *Release) isWithdrawnWithDifferences() bool {
+	return d.State == "withdrawn" && d.Log == nil && d.Diagnosis.Kind != ""
 }
 
 // LacksDownload reports whether the release is open, and a rebuilder could not download an input.
@@ -191,7 +196,7 @@ func (d *Release) NotSigned(hints ...string) error {
 
 // hints say why a release was not signed, where to see more, and what helps.
 func (d *Release) hints() []string {
-	if d.State == "withdrawn" || d.State == "stolen" {
+	if d.State == "stolen" || d.State == "withdrawn" && !d.isWithdrawnWithDifferences() {
 		return []string{d.Advice()}
 	}
 	var hints []string

@@ -138,8 +138,8 @@ func disputed(f bus.DifferingFile) bool {
 }
 
 // Wait is [publisher.Client.Wait] for releases that were just requested. If a published package
-// ends in conflict, Wait first tries it in other ways, and returns the result of the last try. An
-// error means that a try could not be requested.
+// ends in conflict, Wait first tries it in other ways, and returns the result of the last try. It withdraws
+// the release of a tag if dissent holds it. An error means that a try could not be requested.
 func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publisher.WaitOptions) ([]publisher.WaitResult, error) {
 	defer c.Progress.Idle()
 	d := &driver{client: c, catalogs: b.Catalogs, template: b.Template, until: o.Until}
@@ -173,5 +173,7 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 	for _, s := range releases {
 		targets = append(targets, s.Target())
 	}
+	// Only for a tag does the same command request a new release after such a withdrawal.
+	o.WithdrawHeld = !slices.ContainsFunc(releases, func(s publisher.Submitted) bool { return s.Statement.Recipe.Backend != attest.GitBackend })
 	return c.Wait(ctx, targets, o), nil
 }

@@ -14,6 +14,13 @@ import (
 // AfterTheft is the next step for a release that rests on a stolen key, in the form of [Ended.NextStep].
 const AfterTheft = "do not use its files; have other keys confirm them with `reprosign submit --again`, or withdraw the release and remove its files from each repository"
 
+// Held is the reason with which reprosign submit withdraws a release that dissent holds. The log stores it,
+// and [WasHeld] recognizes it, so it must not change.
+const Held = "submit ended it, because more operators differ than the suite allows"
+
+// WasHeld reports whether text is the reason of a release that was withdrawn with [Held].
+func WasHeld(text string) bool { return text == "withdrawn: "+Held }
+
 // Ended is a release that is in conflict or has expired, and that no attempt follows. It can also be a
 // release whose builds differ, and that was withdrawn before a decision.
 type Ended struct {
@@ -82,6 +89,9 @@ func NoDownloads(files []bus.DifferingFile) string {
 func built(b bus.BuildOf) bool { return b.Outcome == attest.Built }
 
 func (e Ended) retry() string {
+	if WasHeld(e.Reason) {
+		return "the same `reprosign submit` command, or run its CI job again"
+	}
 	if e.Withdrawn {
 		return "the same `reprosign submit` command with `--again`"
 	}

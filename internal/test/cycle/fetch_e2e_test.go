@@ -76,8 +76,10 @@ func TestE2EReleasesShareADirectoryAndNoOtherFileIsReplaced(t *testing.T) {
 	d.run(t, 0, "verify", "--dir", "copied")
 
 	d.serveOutputs(t)
-	harness.Expect(t, d.get(t, 0, one, "dist"), "progress: downloading hello.tar", "ok: dist/hello.tar")
-	if out := d.get(t, 0, two, "dist") + d.get(t, 0, one, "dist"); strings.Contains(out, "downloading hello.tar") {
+	harness.Expect(t, d.get(t, 0, one, "dist"), "ok: dist: 2 files stored with their signatures")
+	stat := func() os.FileInfo { return testkit.Must(os.Stat(filepath.Join(d.work, "dist", shared.name))) }
+	first := stat()
+	if out := d.get(t, 0, two, "dist") + d.get(t, 0, one, "dist"); !stat().ModTime().Equal(first.ModTime()) {
 		t.Errorf("a file that is there is downloaded again:\n%s", out)
 	}
 	d.wantFiles(t, "dist", "empty", "empty.asc", "hello.tar", "hello.tar.asc", "own", "own.asc", one.String()+".evidence.json", two.String()+".evidence.json")
@@ -159,6 +161,16 @@ func (d *depot) startFetch(t *testing.T, release attest.Digest, until string) *e
 	return c
 }
 
+// startStuckFetch starts a download, and returns when isStuck is set.
+func (d *depot) startStuckFetch(t *testing.T, release attest.Digest, isStuck *atomic.Bool) *exec.Cmd {
+	t.Helper()
+	isStuck.Store(false)
+	c := d.command(t, "fetch", release.String(), "--out", "dist", "--timeout=2m")
+	testkit.Check(t, c.Start())
+	testkit.Eventually(t, "the download reaches the missing piece", isStuck.Load)
+	return c
+}
+
 // askRebuilder has a rebuilder without a process asked for a file, and returns what uploads it.
 func (d *depot) askRebuilder(t *testing.T, release attest.Digest, o output) (upload func()) {
 	t.Helper()
@@ -187,19 +199,25 @@ func TestE2EADownloadSurvivesFaultsOrEndsWithTheirCause(t *testing.T) {
 	d.askRebuilder(t, release, large) // it never sends anything
 	d.serveOutputs(t)
 
-	tamper.piece.Store(new(func(p bus.ArtifactPiece, _ []byte) bool { return p.Number <= 10 }))
-	interrupted := d.startFetch(t, release, "downloading large")
+	var isStuck atomic.Bool
+	tamper.piece.Store(new(func(p bus.ArtifactPiece, _ []byte) bool {
+		if p.Number > 10 {
+			isStuck.Store(true)
+		}
+		return p.Number <= 10
+	}))
+	interrupted := d.startStuckFetch(t, release, &isStuck)
 	testkit.Check(t, interrupted.Process.Signal(os.Interrupt))
 	if err := interrupted.Wait(); interrupted.ProcessState.ExitCode() != failure.Interrupted {
 		t.Errorf("after Ctrl-C: %v", err)
 	}
 	d.wantFiles(t, "dist")
-	killed := d.startFetch(t, release, "downloading large")
+	killed := d.startStuckFetch(t, release, &isStuck)
 	testkit.Check(t, killed.Process.Kill())
 	_ = killed.Wait()
 	d.run(t, failure.Unverified, "verify", "--dir", "dist")
 
-	lasting := d.startFetch(t, release, "downloading large")
+	lasting := d.startStuckFetch(t, release, &isStuck)
 	d.RestartNATS(t, &d.Policy)
 	tamper.piece.Store(nil)
 	testkit.Check(t, lasting.Wait())
@@ -241,7 +259,6 @@ func TestE2EASlowUploadIsNotCutOff(t *testing.T) {
 		}
 	}))
 	out := d.get(t, 0, release, "dist", "--timeout=0")
-	harness.Expect(t, out, "progress: a rebuilder uploads the files: 0%")
 	if strings.Contains(out, "waiting:") {
 		t.Errorf("the command blames the rebuilders:\n%s", out)
 	}
