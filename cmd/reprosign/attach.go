@@ -128,7 +128,7 @@ func (a *app) printAttached(r *export.AttachResult, output string) error {
 		a.Printf("attached: %s is signed by %s (%s)", r.Path, s.Fingerprint, s.UserID)
 	}
 	for _, path := range r.Removed {
-		a.Notef("%s is removed: it is valid only for the unsigned file", path)
+		a.PrintStep("note", path+" is removed: it is valid only for the unsigned file")
 	}
 	return nil
 }

@@ -42,7 +42,8 @@ If both builds agree, the files are printed with their SHA-256. If they differ, 
 what the build skips, and what looks wrong with the files.
 
 --once leaves out the second build, and so does not show whether the files are reproducible. It is for a CI job that
-passes the files to submit --claim, which has the rebuilders build them again.
+passes the files to submit --claim, which has the rebuilders build them again. With --out, it leaves out the warnings
+that submit gives too.
 
 --compare compares each file that you ship with the built file of the same name, or else with the only built file of
 its format. For tarballs, zip files, wheels and packages it lists the added, missing and changed members, or says that
@@ -166,11 +167,7 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 		if r.Once {
 			summary = "built " + words.Count(len(r.Same), "file") + " once, with no second build to compare"
 		}
-		if scaffold.Doubtful(r.Findings) {
-			a.Warnf("%s, but this may not be the release that you want", summary)
-		} else {
-			a.Say("ok", summary)
-		}
+		a.Say("ok", summary)
 		if r.Provisional {
 			a.Hintf("a release may have different digests: commit and tag first if you need files for --claim")
 		}

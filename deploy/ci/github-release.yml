@@ -62,8 +62,9 @@ jobs:
           sudo sysctl --ignore --write kernel.apparmor_restrict_unprivileged_userns=0
 
       # The trust file names the Debian release from which the suite's rebuilders take their tools.
+      # Standard output has only the digests, which the release's page shows too.
       - name: Build
-        run: reprosign build ".@$GITHUB_REF_NAME" --once --suite "$SUITE" --trust "$KEYRING/trust.json" --out "$RUNNER_TEMP/built"
+        run: reprosign build ".@$GITHUB_REF_NAME" --once --suite "$SUITE" --trust "$KEYRING/trust.json" --out "$RUNNER_TEMP/built" >/dev/null
 
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
@@ -112,10 +113,11 @@ jobs:
             --claim "$RUNNER_TEMP/built" --claim-public="$PUBLIC" --archive-keyring "$KEYRING/archives.keyring" \
             --wait --timeout 4h --nats-patience 5m --out "$RUNNER_TEMP/dist" --output github
 
+      # submit has printed the verdict and its caveats, so the log needs only warnings and errors.
       - name: Attach the signatures of rpm packages and EFI programs, and verify
         run: |
-          reprosign attach --dir "$RUNNER_TEMP/dist"
-          reprosign verify --dir "$RUNNER_TEMP/dist" --suite "$SUITE" --version "$GITHUB_REF_NAME"
+          reprosign attach --dir "$RUNNER_TEMP/dist" >/dev/null
+          reprosign verify --dir "$RUNNER_TEMP/dist" --suite "$SUITE" --version "$GITHUB_REF_NAME" >/dev/null
 
       - name: Decide where the files go
         run: |

@@ -54,7 +54,8 @@ build-tag:
       fi
     - apt-get -q -y install --no-install-recommends bubblewrap uidmap
     # The trust file names the Debian release from which the suite's rebuilders take their tools.
-    - clean "$work/bin/reprosign" build ".@$CI_COMMIT_TAG" --once --suite "$SUITE" --trust "$KEYRING/trust.json" --out reprosign-built
+    # Standard output has only the digests, which the release's page shows too.
+    - clean "$work/bin/reprosign" build ".@$CI_COMMIT_TAG" --once --suite "$SUITE" --trust "$KEYRING/trust.json" --out reprosign-built >/dev/null
   artifacts:
     paths: [reprosign-built]
 
@@ -83,8 +84,9 @@ release:
         --claim "$work/built" --claim-public="$public" --archive-keyring "$KEYRING/archives.keyring" \
         --wait --timeout 2h --nats-patience 5m --out "$work/dist"
     # Attach the signatures of rpm packages and EFI programs, and verify.
-    - reprosign attach --dir "$work/dist"
-    - reprosign verify --dir "$work/dist" --suite "$SUITE" --version "$CI_COMMIT_TAG"
+    # submit has printed the verdict and its caveats, so the log needs only warnings and errors.
+    - reprosign attach --dir "$work/dist" >/dev/null
+    - reprosign verify --dir "$work/dist" --suite "$SUITE" --version "$CI_COMMIT_TAG" >/dev/null
     # Update the package repository. A file that has left the index stays for a week, because
     # clients with an older index still ask for it.
     - |

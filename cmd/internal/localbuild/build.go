@@ -163,7 +163,8 @@ func (m *machine) buildAndInspect(ctx context.Context, src *source, shipped []Sh
 
 // buildOnce builds into dir, and adds the files to r.
 func (j *job) buildOnce(ctx context.Context, r *Result, dir string) (backend.Report, error) {
-	j.Step("one build")
+	j.Progress.Activityf("building")
+	defer j.Progress.Idle()
 	report, err := j.runInNewSlot(ctx, dir)
 	if err != nil {
 		return report, err

@@ -20,6 +20,12 @@ func (j *job) checkPublishable(files attest.Artifacts, dir string) error {
 			return failure.New(failure.Refused, fmt.Errorf("publish would refuse %s: %w", file.Name, err))
 		}
 	}
-	j.Progress.PreviewPublication(j.work.Recipe, paths)
+	if !j.isForClaim() {
+		j.Progress.PreviewPublication(j.work.Recipe, paths)
+	}
 	return nil
 }
+
+// isForClaim reports whether the files are built only to be passed to submit --claim. That command gives the
+// same warnings about the packages and the tree, so a CI job would print them twice.
+func (j *job) isForClaim() bool { return j.Once && j.Out != "" }

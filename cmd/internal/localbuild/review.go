@@ -26,7 +26,10 @@ func (j *job) inspect(src *source, files attest.Artifacts, dir string, finished 
 	if src.guessedVersion {
 		version = ""
 	}
-	found := j.findings
+	var found []scaffold.Finding
+	if !j.isForClaim() {
+		found = j.findings
+	}
 	for _, file := range files {
 		found = append(found, scaffold.InspectDates(os.DirFS(dir), file.Name, j.committed, finished)...)
 		for _, f := range scaffold.Inspect(os.DirFS(dir), file.Name, version) {

@@ -48,7 +48,13 @@ func newGitHubJob() *releaseJob {
 // project writes the build file.
 func (j *releaseJob) setUp(t *testing.T, indexes, project string) {
 	t.Helper()
-	j.ciService = newCIRunner(t, harness.NewGuide(t, "ci").Machines["ci"], "hello")
+	j.setUpOn(t, harness.NewGuide(t, "ci").Machines["ci"], indexes, project)
+}
+
+// setUpOn is [releaseJob.setUp] on m, which must be the first machine of its guide.
+func (j *releaseJob) setUpOn(t *testing.T, m *harness.Machine, indexes, project string) {
+	t.Helper()
+	j.ciService = newCIRunner(t, m, "hello")
 	j.useHostTools(t)
 	j.watchCredentials(t)
 	j.Run(t, newMaintainer+"\n"+project+"\nmkdir -p bucket/packages/apt")

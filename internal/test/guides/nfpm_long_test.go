@@ -142,7 +142,7 @@ $apt update --error-on=any
 $apt download hello-ping_exporter:armhf hello-usual:armhf
 cmp hello-ping*.deb 1.3.0/hello-ping*armv6.deb
 dpkg-deb --contents hello-usual*.deb`),
-			"init: warning: an index for apt", "build: warning: an index for apt", "submit: warning: an index for apt",
+			"init: warning: an index for apt", "submit: warning: an index for apt",
 			"has the character 'B'; correct that", "8 of 8 packages covered", "./v6/hello")
 	})
 
