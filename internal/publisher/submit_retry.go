@@ -203,7 +203,7 @@ func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, al
 	}
 	newest := all[0]
 	wasSigned := newest.status.State == "signed" || newest.status.State == "stolen"
-	if !wasSigned || !alike(newest) || !maps.Equal(newest.request.Recipe.Parameters, r.Statement.Recipe.Parameters) {
+	if !wasSigned || !alike(newest) || !sameParameters(newest.request.Recipe, r.Statement.Recipe) {
 		return nil, nil
 	}
 	statement, err := openedRelease{newest.status, newest.sealed}.again(c.Key)
@@ -220,6 +220,17 @@ func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, al
 	}
 	c.Progress.Notef("building again with the packages of release %v", newest.status.Release)
 	return &s, nil
+}
+
+// sameParameters reports whether two recipes from Git differ at most in the address of the repository.
+// CI and a person often spell that address differently, and the commit identifies the source anyway.
+func sameParameters(a, b attest.Recipe) bool {
+	withoutAddress := func(r attest.Recipe) map[string]string {
+		parameters := maps.Clone(r.Parameters)
+		delete(parameters, "repository")
+		return parameters
+	}
+	return maps.Equal(withoutAddress(a), withoutAddress(b))
 }
 
 // hintAtNewCertificates says how a signed release gets the signatures of certificates that its suite has got since.
