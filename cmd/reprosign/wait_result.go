@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/level"
 	"github.com/reprosign/reprosign/internal/status/reason"
@@ -148,9 +149,13 @@ func (a *app) printCaveats(caveats []string) {
 // hintReplacingTrust says how a publisher gets the newest trust file. The old file cannot rule out that
 // the export is forged, so the person has to compare its checksum.
 func (a *app) hintReplacingTrust() {
+	settings, _ := a.configFile() // an error was reported when they were loaded
+	if setup.IsTrustFileOfSecret(settings, a.settings.Trust) {
+		a.Hintf("this job's secret has an old trust file; create the secret again with `reprosign ci-secret`, as docs/guides/ci.md#when-to-create-the-secret-again says")
+		return
+	}
 	file := shellPath(a.settings.Trust)
 	a.Hintf("to replace your trust file, run `%s trust export --trust %s --dir trust`, compare the checksum with the admins, and run `cp trust/trust.json %[2]s`", a.self(), file)
-	a.Hintf("if the trust file is part of a CI secret, then create the secret again with `%s ci-secret`", a.self())
 }
 
 // writeGitHubOutput writes the outputs of a workflow step and its summary. Nothing

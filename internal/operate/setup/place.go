@@ -152,23 +152,3 @@ func (p Place) HSMOperator() string { return p.Private(signerName, "passphrase")
 func (p Place) HSMAdminFiles() []string {
 	return []string{p.HSMAdmin(), p.HSMNamespaceAdmin(), p.HSMBackupPassphrase()}
 }
-
-// WroteTrustFile reports whether init or join wrote trustFile, together with the settings in settingsFile.
-// An unpacked CI secret has both files too, but neither the answers of init nor the request of a party.
-func WroteTrustFile(settingsFile, trustFile string) bool {
-	if settingsFile == "" {
-		return false
-	}
-	p := Place{Dir: filepath.Dir(settingsFile)}
-	// Lstat, because a symlink leads to a file that somebody else maintains.
-	written, err := os.Lstat(p.Public(policyFile))
-	if err != nil {
-		return false
-	}
-	used, err := os.Stat(trustFile)
-	if err != nil || !os.SameFile(written, used) {
-		return false
-	}
-	marks := []string{p.Public(AnswersFile), p.requestOf(rebuilderName), p.requestOf(publisherName)}
-	return slices.ContainsFunc(marks, osfile.NameExists)
-}

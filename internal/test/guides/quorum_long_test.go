@@ -26,7 +26,7 @@ func TestLongAVendorGetsFromTheQuickStartToTwoOfThreeOperators(t *testing.T) {
 	v.tamperWithDelta(t)
 }
 
-// releaseAlone follows the quick start, and releases two versions of a shell script.
+// releaseAlone follows the quick start, and releases as many versions of a shell script as the repository keeps.
 func (v *vendor) releaseAlone(t *testing.T) {
 	t.Helper()
 	v.laptop.Run(t, plainGoProgram)
@@ -40,7 +40,9 @@ func (v *vendor) releaseAlone(t *testing.T) {
 	v.follow(t, quickStartPage+"4-release")
 	v.wantWorkflowToSucceed(t, "v1.0.0")
 	v.asCustomer(t, harness.Block(t, quickStartPage+"5-install", "customer"))
-	v.release(t, "1.1.0")
+	for _, version := range []string{"1.1.0", "1.2.0", "1.3.0", "1.4.0"} {
+		v.release(t, version)
+	}
 }
 
 var checkCommands = regexp.MustCompile(`(?s)<summary>Optional: check each package.*?<pre><code>(.*?)</code></pre>\s*<pre><code>(.*?)</code>`)
@@ -70,7 +72,8 @@ func (v *vendor) followPartnersPage(t *testing.T) {
 		t.Logf("%s:\n%s", section, printed)
 		all.WriteString(printed)
 	}
-	harness.Expect(t, all.String(), "policy 2 is accepted", "widget 1.0.0 amd64 (stable): signed", "widget 1.1.0 amd64 (stable): signed")
+	harness.Expect(t, all.String(), "policy 2 is accepted", "building again with the packages of release",
+		"widget 1.0.0 amd64 (stable): signed", "widget 1.4.0 amd64 (stable): signed")
 	for machine, most := range map[string]int{"one": 6, "gamma": 2, "delta": 2} {
 		if commands[machine] > most {
 			t.Errorf("machine %s has run %d commands, want at most %d", machine, commands[machine], most)
@@ -79,7 +82,7 @@ func (v *vendor) followPartnersPage(t *testing.T) {
 	v.storeSecret(t)
 
 	repeated := v.server.Run(t, harness.Block(t, partnersPage+"4-rebuild-the-earlier-versions", "one"))
-	harness.Expect(t, repeated, "widget 1.0.0 amd64: all operators have built it already", "widget 1.1.0 amd64: all operators have built it already")
+	harness.Expect(t, repeated, "widget 1.0.0 amd64: all operators have built it already", "widget 1.4.0 amd64: all operators have built it already")
 }
 
 func (v *vendor) releaseWithQuorum(t *testing.T, oldSecret string) {
@@ -89,7 +92,7 @@ func (v *vendor) releaseWithQuorum(t *testing.T, oldSecret string) {
 	v.follow(t, partnersPage+"6-release")
 	job := v.wantWorkflowToSucceed(t, "v2.0.0")
 	harness.Expect(t, job, "gamma", "delta", "http://192.0.2.1:8080/")
-	wantAbsent(t, job, "insecure", "refuse")
+	wantAbsent(t, job, "insecure", "refuse", "differs")
 
 	onServer := v.server.Run(t, "reprosign wait widget=2.0.0 --out dist\nreprosign status widget=2.0.0")
 	wantAbsent(t, onServer, "insecure")
@@ -100,7 +103,7 @@ func (v *vendor) releaseWithQuorum(t *testing.T, oldSecret string) {
 
 	newSecret := v.ci.secrets[publisherSecret]
 	v.ci.secrets[publisherSecret] = oldSecret
-	harness.Expect(t, v.wantWorkflowToSucceed(t, "v2.0.0"), "insecure", "ci-secret")
+	harness.Expect(t, v.wantWorkflowToSucceed(t, "v2.0.0"), "insecure", "create the secret again")
 	v.ci.secrets[publisherSecret] = newSecret
 
 	upgraded := v.asCustomer(t, "apt-get update --error-on=any\napt-get --yes upgrade </dev/null")
@@ -108,7 +111,7 @@ func (v *vendor) releaseWithQuorum(t *testing.T, oldSecret string) {
 	harness.Expect(t, upgraded, "built by at least")
 	wantAbsent(t, upgraded, "insecure")
 	// The check accepts an earlier version, because the partners have rebuilt it.
-	v.asCustomer(t, "apt-get --yes --allow-downgrades install widget=1.0.0")
+	v.asCustomer(t, "apt-get --yes --allow-downgrades install widget=1.1.0")
 	v.wantAfterUpgrade(t, "2.0.0")
 }
 
@@ -121,6 +124,7 @@ func (v *vendor) releaseAndRollBackWithoutDelta(t *testing.T) {
 
 	harness.Expect(t, v.release(t, "2.1.0"), "delta")
 
+	// 1.1.0 has left the repository, and the rollback brings it back.
 	rollback := harness.Block(t, quickStartPage+"if-a-release-is-bad", "one")
 	unfinished, _ := v.server.Command(rollback).CombinedOutput()
 	t.Log(string(unfinished))
