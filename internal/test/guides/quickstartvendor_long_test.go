@@ -23,8 +23,8 @@ import (
 // vendor has the machines of the quick start, each with a network of its own.
 type vendor struct {
 	server, laptop, gamma, delta, customer *harness.Machine
-	ci                                *ciService
-	withDNF                           *rpmCustomer
+	ci                                     *ciService
+	withDNF                                *rpmCustomer
 }
 
 // packagedFiles lays out in $0 the file of our package that the page names. $1 is the directory deploy.
