@@ -114,6 +114,14 @@ func TestLongAPartnerVotesFromTheReadyJobsWithOneSecret(t *testing.T) {
 	nextStep := regexp.MustCompile(`reprosign policy edit --settle \w+ --key `).FindString(warned)
 	harness.Expect(t, p.server.Run(t, nextStep+firstAdmin), "is accepted")
 	harness.Expect(t, awaitDoctor(t, p.Machine, "./delta", "status 0"), "rebuilder delta runs on a schedule")
+
+	// A daily run does not fit into the deadline either, for which there is no flag.
+	p.Run(t, "reprosign-rebuilder once --config delta/rebuilder.toml --once-every 24h")
+	warned = awaitDoctor(t, p.server, "./reprosign", "and deadline to at least")
+	times := regexp.MustCompile(`set settle to (\w+), and deadline to at least (\w+)`).FindStringSubmatch(warned)
+	editor := fmt.Sprintf(`sed -i -e 's/ settle: .*/ settle: %s/' -e 's/ deadline: .*/ deadline: %s/'`, times[1], times[2])
+	harness.Expect(t, p.server.Run(t, `EDITOR="`+editor+`" reprosign policy edit --key `+firstAdmin), "is accepted")
+	awaitDoctor(t, p.Machine, "./delta", "status 0")
 }
 
 func TestLongAPartnerVotesFromTheRebuilderJobsOfAReleasedVersion(t *testing.T) {
