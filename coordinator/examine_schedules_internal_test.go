@@ -59,7 +59,7 @@ func TestDoctorAcceptsAScheduleThatKeepsNoReleaseWaitingInVain(t *testing.T) {
 	for name, findings := range map[string][]health.Finding{
 		"releases wait for the next run": examineSchedule(t, "rebuilder-1", 3600, hourly),
 		"releases do not wait":           examineSchedule(t, "rebuilder-1", 0, hourly),
-		"a permanent agent runs too":     examineSchedule(t, "rebuilder-1", tenMinutes, hourly, permanent),
+		"a permanent agent runs too":     examineSchedule(t, "rebuilder-1", tenMinutes, permanent, hourly),
 		"the suite does not invite it":   examineSchedule(t, "rebuilder-2", tenMinutes, hourly),
 		"it is reported as missing":      examineSchedule(t, "rebuilder-1", tenMinutes, scheduledAgent(time.Hour, 3*time.Hour)),
 	} {

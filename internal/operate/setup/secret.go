@@ -3,7 +3,6 @@ package setup
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"compress/gzip"
 	"encoding/base64"
 	"fmt"
@@ -39,7 +38,9 @@ type packedFile struct {
 
 func (c *ciSecret) add(name string, data []byte, err error) string {
 	c.files = append(c.files, packedFile{name, data})
-	c.err = cmp.Or(c.err, err)
+	if c.err == nil {
+		c.err = err
+	}
 	return name
 }
 

@@ -58,7 +58,7 @@ var forms = []struct {
 	}},
 	// What Go's own compressors write changes with the version of Go, but go.mod fixes the version of a library.
 	{regexp.MustCompile(`(?s)"(compress/\w+|archive/zip)".*\b(gzip|zlib|flate|zip)\.NewWriter`), "github.com/klauspost/compress", []string{
-		"coordinator/dashboard", "internal/operate/setup/publisher_secret.go", // nobody signs or compares these bytes
+		"coordinator/dashboard", "internal/operate/setup/secret.go", // nobody signs or compares these bytes
 		"deploy/package/image", // the programs in the image depend on the version of Go anyway
 	}},
 	// An advised command that loses --config fails, or addresses another installation.
