@@ -38,10 +38,11 @@ func TestAReleasesPageShowsPackagesFirstAndChecksumFilesLast(t *testing.T) {
 	for _, section := range []string{table, list} {
 		rest := anyTag.ReplaceAllString(section, "")
 		for _, name := range []string{deb, tarball, firstChecksums} {
-			var found bool
-			if _, rest, found = strings.Cut(rest, name); !found {
+			_, after, found := strings.Cut(rest, name)
+			if !found {
 				t.Fatalf("%s is missing or comes too early:\n%s", name, section)
 			}
+			rest = after
 		}
 	}
 }
