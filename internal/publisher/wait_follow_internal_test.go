@@ -44,7 +44,7 @@ func TestOnlyExpectedWaitsAreRoutine(t *testing.T) {
 			{"the wait for the log", 0, statusOfThree("agreed", 3), true},
 			{"a long wait for the log", bus.UsualSigning, statusOfThree("agreed", 3), false},
 		} {
-			time.Sleep(step.after)
+			<-time.After(step.after)
 			f.last = step.status
 			if got := f.isRoutine(); got != step.want {
 				t.Errorf("%s is routine: got %t, want %t", step.name, got, step.want)

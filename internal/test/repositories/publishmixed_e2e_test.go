@@ -87,5 +87,7 @@ func TestE2EBringingAlongOldRPMsCausesAtMostOneWarning(t *testing.T) {
 	v.writeOldRPM("single", "other", "0.8")
 	v.writeOldRPM("higher", "other", "2")
 	v.shell(failure.OK, "reprosign publish www higher/*.rpm")
-	v.wantWarnings(v.output(failure.OK, "reprosign publish www single/*.rpm", "clients stay on hello-data 1.0-1, other 2-1"), 1)
+	for range 2 { // The second run finds them listed.
+		v.wantWarnings(v.output(failure.OK, "reprosign publish www single/*.rpm", "clients stay on hello-data 1.0-1, other 2-1"), 1)
+	}
 }
