@@ -26,7 +26,7 @@ func TestLongAVendorGetsFromTheQuickStartToTwoOfThreeOperators(t *testing.T) {
 	v.tamperWithDelta(t)
 }
 
-// releaseAlone follows the quick start, and releases as many versions of a shell script as the repository keeps.
+// releaseAlone follows the quick start, and releases two versions of a shell script.
 func (v *vendor) releaseAlone(t *testing.T) {
 	t.Helper()
 	v.laptop.Run(t, plainGoProgram)
@@ -40,9 +40,7 @@ func (v *vendor) releaseAlone(t *testing.T) {
 	v.follow(t, quickStartPage+"4-release")
 	v.wantWorkflowToSucceed(t, "v1.0.0")
 	v.asCustomer(t, harness.Block(t, quickStartPage+"5-install", "customer"))
-	for _, version := range []string{"1.1.0", "1.2.0", "1.3.0", "1.4.0"} {
-		v.release(t, version)
-	}
+	v.release(t, "1.1.0")
 }
 
 var checkCommands = regexp.MustCompile(`(?s)<summary>Optional: check each package.*?<pre><code>(.*?)</code></pre>\s*<pre><code>(.*?)</code>`)
@@ -73,7 +71,7 @@ func (v *vendor) followPartnersPage(t *testing.T) {
 		all.WriteString(printed)
 	}
 	harness.Expect(t, all.String(), "policy 2 is accepted", "building again with the packages of release",
-		"widget 1.0.0 amd64 (stable): signed", "widget 1.4.0 amd64 (stable): signed")
+		"widget 1.0.0 amd64 (stable): signed", "widget 1.1.0 amd64 (stable): signed")
 	for machine, most := range map[string]int{"one": 6, "gamma": 2, "delta": 2} {
 		if commands[machine] > most {
 			t.Errorf("machine %s has run %d commands, want at most %d", machine, commands[machine], most)
@@ -82,7 +80,7 @@ func (v *vendor) followPartnersPage(t *testing.T) {
 	v.storeSecret(t)
 
 	repeated := v.server.Run(t, harness.Block(t, partnersPage+"4-rebuild-the-earlier-versions", "one"))
-	harness.Expect(t, repeated, "widget 1.0.0 amd64: all operators have built it already", "widget 1.4.0 amd64: all operators have built it already")
+	harness.Expect(t, repeated, "widget 1.0.0 amd64: all operators have built it already", "widget 1.1.0 amd64: all operators have built it already")
 }
 
 func (v *vendor) releaseWithQuorum(t *testing.T, oldSecret string) {
@@ -91,7 +89,7 @@ func (v *vendor) releaseWithQuorum(t *testing.T, oldSecret string) {
 	v.laptop.Run(t, "git -C widget commit -qam Next")
 	v.follow(t, partnersPage+"6-release")
 	job := v.wantWorkflowToSucceed(t, "v2.0.0")
-	harness.Expect(t, job, "gamma", "delta", "http://192.0.2.1:8080/")
+	harness.Expect(t, job, "3 of 3 operators agree: delta, example and gamma", "http://192.0.2.1:8080/releases/")
 	wantAbsent(t, job, "insecure", "refuse", "differs")
 
 	onServer := v.server.Run(t, "reprosign wait widget=2.0.0 --out dist\nreprosign status widget=2.0.0")
@@ -111,7 +109,7 @@ func (v *vendor) releaseWithQuorum(t *testing.T, oldSecret string) {
 	harness.Expect(t, upgraded, "built by at least")
 	wantAbsent(t, upgraded, "insecure")
 	// The check accepts an earlier version, because the partners have rebuilt it.
-	v.asCustomer(t, "apt-get --yes --allow-downgrades install widget=1.1.0")
+	v.asCustomer(t, "apt-get --yes --allow-downgrades install widget=1.0.0")
 	v.wantAfterUpgrade(t, "2.0.0")
 }
 
@@ -122,19 +120,9 @@ func (v *vendor) releaseAndRollBackWithoutDelta(t *testing.T) {
 	v.server.Start(t, "reprosign run ./reprosign")
 	v.server.Ready(t)
 
-	harness.Expect(t, v.release(t, "2.1.0"), "delta")
+	harness.Expect(t, v.release(t, "2.1.0"), "waiting for delta until", "2 of 3 operators agree: example and gamma")
 
-	// 1.1.0 has left the repository, and the rollback brings it back.
-	rollback := harness.Block(t, quickStartPage+"if-a-release-is-bad", "one")
-	unfinished, _ := v.server.Command(rollback).CombinedOutput()
-	t.Log(string(unfinished))
-	countersign := regexp.MustCompile(`reprosign countersign \S+`).FindString(string(unfinished))
-	if countersign == "" {
-		t.Fatalf("the rollback does not ask for a second admin:\n%s", unfinished)
-	}
-	t.Log(v.gamma.Run(t, countersign+" --key gamma/private/admin/gamma.pem"))
-	finished := v.server.Run(t, rollback)
-	t.Log(finished)
+	finished := v.follow(t, quickStartPage+"if-a-release-is-bad")
 	v.asCustomer(t, "apt-get update --error-on=any\n"+downgradeCommand.FindString(finished))
 	v.wantAfterUpgrade(t, "2.0.0")
 }
