@@ -74,8 +74,8 @@ git commit -q --allow-empty -m Third && git tag v64`)
 
 	expect("cp -r dist/64 mixed\ncp dist/1.0.1/SHA256SUMS* dist/1.0.1/*.json mixed\nreprosign verify mixed/SHA256SUMS"+trust, "SHA256SUMS of one 1.0.1 ")
 	expect("! reprosign verify --dir mixed --version v64"+trust, `SHA256SUMS: it belongs to a release with version "1.0.1"`)
-	expect("reprosign status SHA256SUMS=64\nreprosign explain dist/64/SHA256SUMS\nreprosign evidence show dist/64/*.json", "  SHA256SUMS, 1 signature")
-	expect("reprosign evidence extract dist/64/*.json --dir parts\ncmp parts/SHA256SUMS.sig dist/64/SHA256SUMS.sig")
+	expect("reprosign status SHA256SUMS=64\nreprosign explain dist/64/SHA256SUMS\nreprosign evidence show dist/64/*.evidence.json", "  SHA256SUMS, 1 signature")
+	expect("reprosign evidence extract dist/64/*.evidence.json --dir parts\ncmp parts/SHA256SUMS.sig dist/64/SHA256SUMS.sig")
 	expect(`board=http://127.0.0.1:8080
 curl -fsSL "$board/search?q=SHA256SUMS"
 curl -fsSL "$board/search?q=one=64" | tee page
