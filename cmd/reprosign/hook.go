@@ -101,7 +101,7 @@ func (a *app) withHook(cmd *cobra.Command, call func(context.Context, *repohook.
 		}
 		defer signer.Close()
 		defer func() { stopWatching() }()
-		hook := &repohook.Hook{Signer: signer, Timeout: s.timeout, Stdout: a.Stdout, Stderr: a.Stderr, Warn: a.Warnf, Unlisted: a.printUnlisted}
+		hook := &repohook.Hook{Signer: signer, Timeout: s.timeout, Stdout: a.Stdout, Stderr: a.Stderr, Warn: a.Warnf, Unlisted: func(file string) { a.printUnlisted(file) }}
 		return call(ctx, hook, args)
 	})
 	s.flags(cmd)

@@ -214,8 +214,9 @@ func (a *app) printVerdict(r *publisher.IndexResult) {
 	a.printPackages("refused", d.Problems, d.Refused)
 	a.printPackages("uncovered", d.Uncovered, d.Packages-d.Covered-d.Exempt-d.Refused)
 	a.printChanges(d.Changes)
-	for _, file := range r.LeftWithoutSuccessor() {
-		a.printUnlisted(file)
+	const filesPerLine = 10 // enough for all packages of a usual release
+	for files := range slices.Chunk(r.LeftWithoutSuccessor(), filesPerLine) {
+		a.printUnlisted(files...)
 	}
 }
 
@@ -228,8 +229,12 @@ func (a *app) printChanges(changes []offer.Update) {
 	}
 }
 
-func (a *app) printUnlisted(file string) {
-	a.PrintStep("unlisted", words.Plain(rpmname.Abbreviate(file)))
+func (a *app) printUnlisted(files ...string) {
+	names := make([]string, len(files))
+	for i, file := range files {
+		names[i] = words.Plain(rpmname.Abbreviate(file))
+	}
+	a.PrintStep("unlisted", strings.Join(names, ", "))
 }
 
 func (a *app) printPackages(word string, lines []string, all int) {

@@ -162,6 +162,11 @@ func TestLongReleaseJobPrintsEachFactOnce(t *testing.T) {
 				"3 of 3 operators agree: delta, example and gamma; see http://192.0.2.1:8080/releases/",
 				"hello: 1.1 -> 1.2 (all)", "hello: 1.1-1 -> 1.2-1 (noarch)")
 			wantCount(t, log, 0, "insecure", "reprosign-verify refuse")
+
+			// From the sixth version on, each release takes the oldest version out of both indexes.
+			j.wantShortLog(t, "v1.3")
+			j.wantShortLog(t, "v1.4")
+			wantCount(t, j.wantShortLog(t, "v1.5"), 2, "unlisted")
 		})
 	}
 }
