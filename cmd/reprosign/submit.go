@@ -40,6 +40,9 @@ they must match the repository. With --commit, the tag must point to that commit
 release, the command continues with that release, or requests a new release if it has failed. A new tag is refused
 if its keyring/ gives customers a key that no policy has named, or a revoked key without its revocation.
 
+If more operators differ on a tag than the suite allows, --wait withdraws that release, names the operators, and exits
+with status 3. No file is blocked, so you can repeat the command once the cause is fixed.
+
 To rebuild a package that Debian has published, name its package URL, with the name and version of the source or
 binary package. The command finds everything else in the suite's archives: the source, the build dependencies, and
 the published files that the rebuilders must reproduce. Debian builds architecture-independent packages separately,

@@ -132,12 +132,11 @@ const plantInDelta = `for tool in $(find delta/state -path '*/usr/bin/install' -
 	mv $tool $tool.real
 	printf '#!/bin/sh\ninstall.real "$@" || exit\nfor file; do :; done\nif [ -f "$file" ]; then echo "# planted" >>"$file"; fi\n' >$tool
 	chmod 755 $tool
-	echo $tool
 done`
 
 func (v *vendor) tamperWithDelta(t *testing.T) {
 	t.Helper()
-	t.Log(v.delta.Run(t, plantInDelta))
+	v.delta.Run(t, plantInDelta)
 	v.delta.Start(t, "reprosign run ./delta")
 	v.delta.Ready(t)
 
@@ -147,7 +146,7 @@ func (v *vendor) tamperWithDelta(t *testing.T) {
 	if err == nil {
 		t.Fatal("the release was signed, although delta has built other files")
 	}
-	harness.Expect(t, job, "delta")
+	harness.Expect(t, job, "The rebuilder of delta differs from all others")
 	wantAbsent(t, v.server.Run(t, "reprosign list --source widget --state signed"), "2.2.0")
 	v.wantAfterUpgrade(t, "2.0.0")
 }
