@@ -40,7 +40,7 @@ func (a *Agent) explain(ctx context.Context) error {
 		if a.allAreDue(now.Sub(all)) {
 			if err := a.explainOnce(ctx); err != nil && ctx.Err() == nil {
 				a.metrics.failures.WithLabelValues("explain").Inc()
-				a.Log.InfoContext(ctx, "uploading build logs failed, retrying; older coordinators do not accept them", slog.Any("reason", err))
+				a.Log.InfoContext(ctx, "uploading build logs failed, retrying", slog.Any("reason", err))
 			}
 			all = time.Now()
 		} else if err := a.explainSome(ctx, recent); err != nil {

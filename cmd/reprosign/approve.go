@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -158,7 +157,9 @@ func (a *app) knownPolicy(ctx context.Context, timeout time.Duration) (p *policy
 		p, err = policyedit.Newest(ctx, conn, trust.Policy)
 	}
 	if errors.Is(err, bus.ErrNotAdded) { // A new admin signs the policy that adds them.
-		err = fmt.Errorf("the bus does not admit %s, which is normal until a policy adds it; if its keys have worked before, see docs/operate/lost-key.md", a.settings.Name)
+		a.Notef("working offline, with policy %d of your trust file: the bus does not admit %s, which is normal until a policy adds it; "+
+			"if its keys have worked before, see docs/operate/lost-key.md", chain.Newest().Serial, a.settings.Name)
+		return chain.Newest(), false, nil
 	}
 	if err != nil {
 		a.Notef("working offline, with policy %d of your trust file: %v", chain.Newest().Serial, err)

@@ -91,7 +91,8 @@ func (a *app) advanceTrust(accepted []*attest.Envelope) {
 // hintOutdatedTrust names the trust files that must be replaced, now that current has followed before.
 func (a *app) hintOutdatedTrust(before, current policy.Policy) {
 	if fault := policyedit.OutdatedTrust(&before, &current); fault != "" {
-		a.Hintf("an older trust file %s; give the new trust.json to your users, and create CI's secret again with %s ci-secret", fault, a.self())
+		a.Hintf("an older trust file %s; create CI's secret again with %s ci-secret, publish each repository, and then give the new trust.json to your users",
+			fault, a.self())
 	}
 	trust, err := a.trust()
 	if err != nil {

@@ -201,6 +201,10 @@ func (a *app) uploadPage(ctx context.Context, from exportFlags, to remote.Addres
 		a.Notef("your own index.html stays; link from it to install/index.html")
 	}
 	a.Donef("%s has the page of policy %d (%d uploaded, %d deleted); check it at %s/", to, page.Policy, result.Uploaded, result.Deleted, page.URL)
+	for _, suite := range result.Unpublished {
+		a.Warnf("suite %s still has the evidence of an earlier policy, which the page's trust file may refuse", suite)
+		a.Hintf("to update the evidence before your next release, run `%s`", a.invocation().Here("publish", "--remote", to.String(), "--suite", suite))
+	}
 	return nil
 }
 

@@ -174,7 +174,8 @@ func (a *app) writeGitHubOutput(doc waitDocument) error {
 			notes = append(notes, r.Release.Diagnosis.Text, r.Release.Cause, r.Release.Page)
 			ids = append(ids, r.Release.Release.String())
 		}
-		fmt.Fprintf(summary, "| %s | %s | %v | %s |\n", cell(title), cell(state), r.Verified, cell(strings.TrimSpace(strings.Join(notes, " "))))
+		notes = slices.DeleteFunc(notes, func(note string) bool { return note == "" })
+		fmt.Fprintf(summary, "| %s | %s | %v | %s |\n", cell(title), cell(state), r.Verified, cell(strings.Join(notes, "; ")))
 	}
 	outputs := fmt.Sprintf("met=%v\nverified=%v\nreleases=%s\nexit=%d\n", met, verified, strings.Join(ids, " "), doc.Exit)
 	if err := appendTo(a.getenv("GITHUB_OUTPUT"), outputs); err != nil {

@@ -110,7 +110,7 @@ func (w *Worker) Run(ctx context.Context) error {
 		pause := w.Pause
 		if err != nil {
 			pause = pauses.Next()
-			w.Log.InfoContext(ctx, "comparison failed, retrying; older coordinators do not support comparisons", slog.Any("reason", err))
+			w.Log.InfoContext(ctx, "comparison failed, retrying", slog.Any("reason", err))
 		} else {
 			pauses.Reset()
 		}

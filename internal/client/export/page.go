@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
@@ -34,8 +35,12 @@ type Page struct {
 	URL    string // where the export expects the content of [WebDir]
 	Policy uint64 // the serial number of the newest policy in the page's trust file
 
-	files []File // named relative to [WebDir]
+	files  []File // named relative to [WebDir]
+	newest *policy.Version
 }
+
+// Newest returns the newest policy in the page's trust file.
+func (p *Page) Newest() *policy.Version { return p.newest }
 
 // ReadPage returns the installation page of the export in dir.
 func ReadPage(dir string) (*Page, error) {
@@ -79,6 +84,7 @@ func (p *Page) read(dir, name string) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	p.Policy = newest.Serial
+	p.newest = newest
 	return nil
 }
 

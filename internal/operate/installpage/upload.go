@@ -6,8 +6,13 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/publisher/remote"
 )
 
@@ -19,6 +24,9 @@ type Result struct {
 	remote.Summary
 
 	HasOwnIndex bool // the host's index.html is not from an export, and was kept
+	// Unpublished has the suites whose evidence on the host is older than the page's trust file, and may
+	// not satisfy it. New users of the install-time check are then refused until the next publication.
+	Unpublished []string
 }
 
 // Upload replaces the installation page at address, by the rules of [export.Page.CopyTo]. It does not
@@ -48,5 +56,29 @@ func uploadOnce(ctx context.Context, page *export.Page, address remote.Address, 
 		return Result{}, err
 	}
 	summary, err := site.Upload(ctx)
-	return Result{Summary: summary, HasOwnIndex: hasOwnIndex}, err
+	return Result{Summary: summary, HasOwnIndex: hasOwnIndex, Unpublished: unpublishedSuites(site.Dir, page.Newest())}, err
+}
+
+// unpublishedSuites returns the suites that were last published in dir under a policy that asks for less than newest.
+func unpublishedSuites(dir string, newest *policy.Version) []string {
+	var names []string
+	for _, suite := range newest.Suites {
+		served, err := config.LoadPolicy(filepath.Join(dir, repoevidence.TrustPath(suite.Name)))
+		if err != nil {
+			continue // The suite is published elsewhere, or not at all.
+		}
+		if isWeaker(served.Newest(), newest, &suite) {
+			names = append(names, suite.Name)
+		}
+	}
+	return names
+}
+
+// isWeaker reports whether served is older than newest, and accepts evidence for suite that newest may refuse.
+func isWeaker(served, newest *policy.Version, suite *policy.Suite) bool {
+	earlier, err := served.Suite(suite.Name)
+	if err != nil || served.Serial >= newest.Serial {
+		return false
+	}
+	return earlier.Threshold < suite.Threshold || policyedit.OutdatedTrust(&served.Policy, &newest.Policy) != ""
 }

@@ -29,7 +29,7 @@ func ReviewKeys(known []*policy.Version, next *policy.Policy) (review KeyReview)
 	last := known[len(known)-1]
 	if !oldest.Previous.IsZero() && policydiff.AddsKeys(&last.Policy, next) {
 		review.Warnings = append(review.Warnings, fmt.Sprintf("the policies before policy %d are not known here, and may have retired a key that policy %d adds; "+
-			"to check that, name the trust.json of reprosign trust export in place of policy %d", oldest.Serial, next.Serial, last.Serial))
+			"if any of its parties has been in the policy before, first get the admins' trust.json, and use it in place of policy %d", oldest.Serial, next.Serial, last.Serial))
 	}
 	// After a restore, an admin signs without a coordinator, and may have only an old trust file.
 	if !next.Previous.IsZero() && next.Previous != last.Digest {

@@ -3,7 +3,9 @@
 package guides_test
 
 import (
+	"maps"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -71,6 +73,20 @@ func TestE2ETwoPartnersJoinAsThePageSaysAndReviewedTrustFilesAdvance(t *testing.
 	harness.Expect(t, printed, "policy 3 is accepted")
 	wantAbsent(t, printed, "now has policy", "secret", "outdated")
 	harness.Expect(t, connectAsPartner(t, delta), "delta/policy.json now has policy 3")
+}
+
+func TestE2EThePageForPartnersTakesFewCommands(t *testing.T) {
+	t.Parallel()
+	page := string(testkit.Must(os.ReadFile(testkit.Path("docs/start/add-operators.md"))))
+	steps, _, _ := strings.Cut(page, "\n## If a partner is away")
+	commands := map[string]int{}
+	for _, block := range regexp.MustCompile("(?s)```sh (\\w+)\n(.*?)```").FindAllStringSubmatch(steps, -1) {
+		machine, text := block[1], block[2]
+		commands[machine] += strings.Count(text, "reprosign ") - strings.Count(text, "reprosign run ")
+	}
+	if want := map[string]int{"one": 6, "laptop": 0, "gamma": 2, "delta": 1}; !maps.Equal(commands, want) {
+		t.Errorf("the page has these commands, apart from run: %v, want %v", commands, want)
+	}
 }
 
 // connectAsPartner runs a command that connects to the bus, which loads a policy a moment after it is in force.

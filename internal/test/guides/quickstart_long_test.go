@@ -135,8 +135,20 @@ func (v *vendor) addPartner(t *testing.T) {
 	v.gamma.Run(t, harness.Block(t, partnersPage+"3-add-the-partners", "gamma"))
 	v.server.Run(t, "reprosign policy edit policy-2.json")
 	harness.Expect(t, v.follow(t, partnersPage+"4-rebuild-the-earlier-versions"), "widget 1.1.0 amd64 (stable): signed")
-	v.follow(t, partnersPage+"5-hand-out-the-new-trust-file")
+	v.follow(t, partnersPage+"5-replace-ci-s-secret")
 	v.storeSecret(t)
+
+	// This vendor uploads the page before the next release, and takes the advice.
+	const uploadPage = partnersPage + "7-upload-the-new-installation-page"
+	advice := regexp.MustCompile("`(reprosign publish [^`]*)`").FindStringSubmatch(v.follow(t, uploadPage))
+	if advice == nil {
+		t.Fatal("nothing says that the repository lacks the partner's votes")
+	}
+	v.server.Run(t, advice[1])
+	wantAbsent(t, v.follow(t, uploadPage), "warning")
+	v.enableInstallCheck(t)
+	v.asCustomer(t, "apt-get update --error-on=any\napt-get --yes --reinstall install widget")
+
 	wantAbsent(t, v.release(t, "1.3.0"), "insecure")
 }
 

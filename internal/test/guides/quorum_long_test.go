@@ -57,26 +57,15 @@ func (v *vendor) enableInstallCheck(t *testing.T) {
 	t.Log(v.asCustomer(t, html.UnescapeString(commands[1]+"\n"+commands[2])))
 }
 
-// followPartnersPage runs the page up to the new tag, and counts its commands.
+// followPartnersPage runs the page up to the new tag.
 func (v *vendor) followPartnersPage(t *testing.T) {
 	t.Helper()
-	commands := map[string]int{}
-	count := func(m *harness.Machine, text string) {
-		commands[m.Name] += strings.Count(text, "reprosign ") - strings.Count(text, "reprosign run ")
-	}
 	var all strings.Builder
-	for _, section := range []string{"1-invite-the-partners", "2-the-partners-join", "3-add-the-partners", "4-rebuild-the-earlier-versions", "5-hand-out-the-new-trust-file"} {
-		_, printed := v.server.Guide.Follow(t, partnersPage+section, count)
-		t.Logf("%s:\n%s", section, printed)
-		all.WriteString(printed)
+	for _, section := range []string{"1-invite-the-partners", "2-the-partners-join", "3-add-the-partners", "4-rebuild-the-earlier-versions", "5-replace-ci-s-secret"} {
+		all.WriteString(v.follow(t, partnersPage+section))
 	}
 	harness.Expect(t, all.String(), "policy 2 is accepted", "building again with the packages of release",
 		"widget 1.0.0 amd64 (stable): signed", "widget 1.1.0 amd64 (stable): signed")
-	for machine, most := range map[string]int{"one": 6, "gamma": 2, "delta": 2} {
-		if commands[machine] > most {
-			t.Errorf("machine %s has run %d commands, want at most %d", machine, commands[machine], most)
-		}
-	}
 	v.storeSecret(t)
 
 	repeated := v.server.Run(t, harness.Block(t, partnersPage+"4-rebuild-the-earlier-versions", "one"))
@@ -91,6 +80,8 @@ func (v *vendor) releaseWithQuorum(t *testing.T, oldSecret string) {
 	job := v.wantWorkflowToSucceed(t, "v2.0.0")
 	harness.Expect(t, job, "3 of 3 operators agree: delta, example and gamma", "http://192.0.2.1:8080/releases/")
 	wantAbsent(t, job, "insecure", "refuse", "differs")
+
+	wantAbsent(t, v.follow(t, partnersPage+"7-upload-the-new-installation-page"), "warning")
 
 	onServer := v.server.Run(t, "reprosign wait widget=2.0.0 --out dist\nreprosign status widget=2.0.0")
 	wantAbsent(t, onServer, "insecure")

@@ -18,6 +18,8 @@ const witnessedServer = `reprosign init --name log.example.org --user-id Example
 git config --global url.file:///home/.insteadOf https://github.com/example/
 git init -q --bare widget`
 
+const witnessedRemote = "'git+https://github.com/example/widget#gh-pages:packages'"
+
 // serveSamples is the web server from which the partners fetch sources.
 const serveSamples = "python3 -u -m http.server --directory reprosign/sample --bind 192.0.2.1 8000"
 
@@ -72,11 +74,10 @@ func wantNoMark(t *testing.T, who, printed string) {
 }
 
 func TestLongThreeWitnessesEndTheMarkAndOneOfThemMayBeAway(t *testing.T) {
-	const page = "start/add-operators.md#"
 	g := harness.NewGuide(t, "one", "gamma", "delta", "epsilon")
 	server := g.Machines["one"]
 	follow := func(section string) string {
-		_, printed := g.Follow(t, page+section, func(*harness.Machine, string) {})
+		_, printed := g.Follow(t, partnersPage+section, func(*harness.Machine, string) {})
 		t.Logf("%s:\n%s", section, printed)
 		return printed
 	}
@@ -87,12 +88,10 @@ func TestLongThreeWitnessesEndTheMarkAndOneOfThemMayBeAway(t *testing.T) {
 	printed := follow("1-invite-the-partners")
 	printed += follow("2-the-partners-join")
 	printed += follow("3-add-the-partners")
-	inWitnessed(t, server, "release 1.0\nreprosign publish ./apt --keep all dist/1.0/*.deb")
+	inWitnessed(t, server, "release 1.0\nreprosign publish --remote "+witnessedRemote+" --keep all dist/1.0/*.deb")
 	server.Run(t, "reprosign trust export --dir trust\ncp trust/trust.json partners.json")
 	printed += follow("add-witnesses")
-	if strings.Contains(printed, " is absent") {
-		t.Errorf("the page's policies cause a warning about an absent party:\n%s", printed)
-	}
+	wantAbsent(t, printed, " is absent", "may refuse")
 
 	t.Log("New trust files show no mark, and old ones still verify.")
 	server.Run(t, "mkdir -m 700 ci\nbase64 -d secret.txt | tar -xz -C ci\ngit -C widget show gh-pages:packages/install/trust.json >customer.json")
@@ -106,10 +105,12 @@ func TestLongThreeWitnessesEndTheMarkAndOneOfThemMayBeAway(t *testing.T) {
 	harness.Expect(t, inWitnessed(t, server, "! check 1.0 customer.json"), "reprosign evidence update")
 	inWitnessed(t, server, "reprosign evidence update dist/1.0/*.evidence.json --dashboard http://192.0.2.1:8080 --trust customer.json")
 	harness.Expect(t, inWitnessed(t, server, "check 1.0 customer.json"), "verified, unwitnessed")
-	inWitnessed(t, server, "reprosign publish ./apt dist/1.2/*.deb")
-	const checkPublished = `sum=$(sha256sum dist/1.0/*.deb | cut -c -64)
-reprosign-verify dist/1.0/*.deb apt/reprosign/stable/*/$sum.json --trust apt/reprosign/stable/trust.json`
+	const checkPublished = `git clone -q -b gh-pages widget site
+sum=$(sha256sum dist/1.0/*.deb | cut -c -64)
+reprosign-verify dist/1.0/*.deb site/packages/reprosign/stable/*/$sum.json --trust customer.json`
 	harness.Expect(t, server.Run(t, checkPublished), "policy 3 is pinned", "verified, unwitnessed")
+
+	inWitnessed(t, server, "reprosign publish --remote "+witnessedRemote+" dist/1.2/*.deb")
 
 	t.Log("One witness is away.")
 	stopWitness(t, g.Machines["epsilon"])
@@ -129,7 +130,7 @@ reprosign-verify dist/1.0/*.deb apt/reprosign/stable/*/$sum.json --trust apt/rep
 	server.Start(t, serveSamples)
 	harness.Expect(t, server.Run(t, strings.Replace(removeTwoWitnesses, "ADMIN-KEY", firstAdmin, 1)), "if gamma is absent, nothing is signed")
 	harness.Expect(t, g.Machines["gamma"].Run(t, "reprosign countersign policy-4.json --key gamma/private/admin/gamma.pem"), "if gamma is absent, nothing is signed")
-	t.Log(server.Run(t, "reprosign policy edit policy-4.json"))
+	wantAbsent(t, server.Run(t, "reprosign policy edit policy-4.json"), "--remove-witness")
 	harness.Expect(t, inWitnessed(t, server, "release 1.5"), "verified")
 	harness.Expect(t, inWitnessed(t, server, "! check 1.5 customer.json"), "ask the admins for the new one")
 }
@@ -142,8 +143,8 @@ func wantWayOut(t *testing.T, server *harness.Machine) {
 	for _, command := range []string{
 		witnessedShell + "release 1.5 --timeout 8s",
 		"reprosign wait reprosign-sample=1.5 --timeout 1s",
-		"reprosign publish ./apt dist/1.4/*.deb --timeout 1s",
-		"reprosign rollback reprosign-sample --dir ./apt --reason test --timeout 1s",
+		"reprosign publish --remote " + witnessedRemote + " dist/1.4/*.deb --timeout 1s",
+		"reprosign rollback reprosign-sample --remote " + witnessedRemote + " --reason test --timeout 1s",
 		"reprosign doctor reprosign",
 	} {
 		awaitOutput(t, server, command, "`"+removeTwoWitnesses+"`")
