@@ -43,6 +43,19 @@ func awaitsDissenters(k Case, verdict policy.Verdict, at attest.Time) bool {
 	return dissent > suite.MaxDissent
 }
 
+// foreseeDissenters returns t, unless the release will wait for earlier dissenters when it is judged again
+// at next. It then gives that reason at once, instead of promising a signature at the end of the settle time.
+func foreseeDissenters(t Transition, k Case, next attest.Time) Transition {
+	if len(k.Earlier) == 0 {
+		return t
+	}
+	settled := policy.Evaluate(k.Case, next)
+	if settled.Outcome != policy.Agreed || !awaitsDissenters(k, settled, next) {
+		return t
+	}
+	return waitForDissenters(t, k, settled)
+}
+
 // withoutResult returns the invited operators that have neither voted nor reported that their build failed.
 // A fault of a machine and a lapsed key say nothing about the files, so these operators are included.
 func withoutResult(verdict policy.Verdict) []string {
@@ -79,7 +92,8 @@ func waitForDissenters(t Transition, k Case, verdict policy.Verdict) Transition 
 	t.Due = min(deadline, verdict.Next)
 	t.ReasonCode = policy.ReasonCode{Kind: policy.ReasonOther}
 	t.Reason = fmt.Sprintf("waiting for an operator that dissented earlier; %d of %d operators agree, but an earlier attempt or request "+
-		"for this version got a vote for other files; no result yet from %s; at the deadline, %v, it is signed without that operator",
+		"for this version got a vote for other files; no result yet from %s; at the deadline, %v, it is signed without that operator; "+
+		"the admins can end the wait by removing an operator that is gone",
 		len(verdict.Agree), verdict.Operators, strings.Join(withoutResult(verdict), ", "), deadline)
 	return t
 }

@@ -131,3 +131,16 @@ func TestTheReasonOfTheWaitDoesNotTellWhoDissented(t *testing.T) {
 		t.Errorf("the reason does not name who has not answered: %s", fourth)
 	}
 }
+
+func TestTheSettleTimePromisesNoSignatureWhileAnEarlierDissenterIsSilent(t *testing.T) {
+	t.Parallel()
+	version, k := agreedCase(t, func(p *policy.Policy) { p.Suites[0].Settle = 600 })
+	const promise = "then it is signed without them"
+	if got := coordinator.Judge(version, k, k.Opening.Opened); !strings.Contains(got.Reason, promise) {
+		t.Fatalf("without earlier dissent, the reason is %q", got.Reason)
+	}
+	k.Earlier = []coordinator.EarlierVote{earlierVoteOf("4", otherSet)}
+	if got := coordinator.Judge(version, k, k.Opening.Opened); !strings.HasPrefix(got.Reason, "waiting for an operator that dissented earlier") {
+		t.Errorf("with earlier dissent, the reason is %q", got.Reason)
+	}
+}

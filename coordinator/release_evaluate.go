@@ -87,6 +87,7 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	}
 	switch verdict.Outcome {
 	case policy.Waiting:
+		return foreseeDissenters(t, k, verdict.Next)
 	case policy.Held:
 		t.State = Held
 	case policy.Conflict:
