@@ -92,6 +92,7 @@ func (o RestoreOptions) findLost(ctx context.Context, in setup.Existing, db data
 			lost.saw(c, "witness "+name)
 		}
 	}
+	o.warnOfNewerPolicy(newest)
 	lost.Titles = map[string]string{}
 	var files []string
 	var decisions []attest.Digest

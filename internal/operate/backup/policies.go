@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -105,4 +106,22 @@ func envelopes(chain *policy.Chain) (list []*attest.Envelope) {
 		list = append(list, v.Envelope)
 	}
 	return list
+}
+
+// warnOfNewerPolicy warns if a published repository in o.Evidence has a later policy than newest. The restore
+// would undo that policy, and might bring back a single operator or a stolen key.
+func (o RestoreOptions) warnOfNewerPolicy(newest *policy.Version) {
+	isTrustFile := func(file string) bool { return filepath.Base(file) == "trust.json" }
+	for _, file := range o.filesInEvidence(isTrustFile) {
+		if !isTrustFile(file) { // It was named as evidence.
+			continue
+		}
+		served, err := config.LoadPolicy(file)
+		if err != nil || served.Newest().Serial <= newest.Serial {
+			continue
+		}
+		o.Warn("%s has policy %d, but this restore continues from policy %d, and so undoes the later changes; "+
+			"to keep them, restore the backup into an empty directory, and pass that file with --trust", file, served.Newest().Serial, newest.Serial)
+		return
+	}
 }
