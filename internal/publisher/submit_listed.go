@@ -44,6 +44,9 @@ func (c *Client) SubmitListed(ctx context.Context, s Source) (batch Batch, failu
 	}
 	for _, v := range slices.SortedFunc(maps.Keys(versions), compareVersions) {
 		reports, err := c.verifyListed(ctx, versions[v])
+		if ctx.Err() != nil {
+			return Batch{}, []error{ctx.Err()}
+		}
 		if err != nil {
 			err = fmt.Errorf("verifying the earlier release of %v: %w", v, err)
 			failures = append(failures, failure.Advise(err, "if the version is good, submit its tag with --again"))
@@ -80,15 +83,22 @@ func (c *Client) listedProject(ctx context.Context, s Source) (gitsource.Project
 	return project, suite, err
 }
 
-// listedVersions returns the listed versions of project, each with the decisions about its files.
-// If wanted has a source, that name identifies the project, which helps after a repository was renamed.
+// listedVersions returns the listed versions of project, each with the decisions about its files. If wanted
+// has a source, that name identifies the project. Otherwise the project has each source that is named
+// like it or was once released from it, because earlier releases may name another copy of the repository.
 func (c *Client) listedVersions(ctx context.Context, wanted attest.Request, project gitsource.Project) (map[listedVersion][]bus.FileDecision, error) {
 	decisions, err := c.listedDecisions(ctx, wanted.Suite)
 	if err != nil {
 		return nil, err
 	}
 	versions := map[listedVersion][]bus.FileDecision{}
-	others := map[string]bool{}
+	isOwn := map[string]bool{} // by source
+	isProject := func(source string, origin attest.GitSource) bool {
+		if wanted.Source != "" {
+			return source == wanted.Source
+		}
+		return source == project.Name() || project.MayHave(origin)
+	}
 	for _, d := range decisions {
 		opened, err := fetchOpened(ctx, c.Conn, d.Release)
 		if err != nil {
@@ -99,17 +109,16 @@ func (c *Client) listedVersions(ctx context.Context, wanted attest.Request, proj
 			return nil, err
 		}
 		origin, isGit := q.Recipe.Git()
-		switch {
-		case !isGit:
-		case q.Source == wanted.Source, wanted.Source == "" && project.MayHave(origin):
-			v := listedVersion{q.Source, q.Version, q.Architecture}
-			versions[v] = append(versions[v], d)
-		default:
-			others[q.Source] = true
+		if !isGit {
+			continue
 		}
+		v := listedVersion{q.Source, q.Version, q.Architecture}
+		versions[v] = append(versions[v], d)
+		isOwn[q.Source] = isOwn[q.Source] || isProject(q.Source, origin)
 	}
+	maps.DeleteFunc(versions, func(v listedVersion, _ []bus.FileDecision) bool { return !isOwn[v.source] })
 	if len(versions) == 0 {
-		return nil, nothingListed(cmp.Or(wanted.Source, project.Name()), wanted.Suite, slices.Sorted(maps.Keys(others)))
+		return nil, nothingListed(cmp.Or(wanted.Source, project.Name()), wanted.Suite, slices.Sorted(maps.Keys(isOwn)))
 	}
 	return versions, nil
 }

@@ -12,6 +12,7 @@ import (
 const releaseDeb = `release() {
 	git init -q -b main $1
 	cat >$1/.reprosign.yaml <<END
+name: $1
 command: |
   mkdir -p -m 755 root/DEBIAN out
   printf 'Package: $1\nVersion: $2\nArchitecture: all\nMaintainer: A <a@example.org>\nDescription: greets\n' >root/DEBIAN/control
@@ -36,7 +37,9 @@ func TestLongSubmitListedRebuildsOnlyTheListedVersionsOfOneProject(t *testing.T)
 	one.Start(t, "reprosign run ./reprosign")
 	one.Ready(t)
 	const listed = " --suite stable --listed --wait --timeout 2m"
-	one.Run(t, releaseDeb+"release hello 1.0\nrelease hello 1.1\nrelease hello 1.2\nrelease other 1.0")
+	one.Run(t, releaseDeb+"release hello 1.0\nrelease other 1.0")
+	// Version 1.1 names another copy of the repository.
+	one.Run(t, releaseDeb+"git -C hello remote add origin https://example.org/fork\nrelease hello 1.1\ngit -C hello remote remove origin\nrelease hello 1.2")
 	harness.Expect(t, one.Run(t, "! reprosign submit hello"+listed), "there is nothing to rebuild")
 	one.Run(t, "reprosign publish ./apt dist-hello-1.[12]/*.deb dist-other-1.0/*.deb --keep all")
 	addGamma(t, g, "")
