@@ -48,7 +48,8 @@ func (a *app) printRebuilderSecret() error {
 	return nil
 }
 
-func (a *app) printPublisherSecret(context.Context, []string) error {
+func (a *app) printPublisherSecret(ctx context.Context, _ []string) error {
+	a.refreshTrust(ctx)
 	trust, err := a.trust()
 	if err != nil {
 		return err

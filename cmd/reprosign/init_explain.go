@@ -111,6 +111,10 @@ const adminKeyPage = "docs/operate/keys-and-policy.md#move-the-admin-key-off-the
 // warnOfOneMachine names all weaknesses of a new installation in one warning. The command doctor
 // repeats them for as long as they last.
 func (a *app) warnOfOneMachine(in setup.Installation, command string) {
+	if !in.IsAsCreated() {
+		a.Hintf("`%s doctor` lists what is still weak", command)
+		return
+	}
 	weak := []string{"you are the only operator and admin", "the log has no witnesses"}
 	if in.HSM == setup.SoftwareHSM {
 		weak = append(weak, "the signing key is in a file")

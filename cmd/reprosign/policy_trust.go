@@ -14,6 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
+// trustTimeout limits the requests that serve only the trust file, because no command depends on them.
+const trustTimeout = 5 * time.Second
+
 // ownTrust returns the trust file if it may advance by itself, and otherwise nil.
 func (a *app) ownTrust() *owntrust.File {
 	isFlag := a.settingFlags != nil && a.settingFlags.Changed("trust")
@@ -60,11 +63,10 @@ func (a *app) explainMissedChanges(own *owntrust.File, current policy.Policy) {
 // policiesForTrust returns the coordinator's policies if the trust file waits for a reviewed policy.
 // It returns nil after a failure, because the next command tries again.
 func (a *app) policiesForTrust(ctx context.Context, conn *bus.Conn) []*attest.Envelope {
-	const timeout = 5 * time.Second
 	if !owntrust.HasReview(a.settings.Trust) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, trustTimeout)
 	defer cancel()
 	reply, _ := conn.Policies(ctx, bus.PolicyRequest{})
 	return reply.Policies
@@ -94,12 +96,43 @@ func (a *app) hintOutdatedTrust(before, current policy.Policy) {
 		a.Hintf("an older trust file %s; create CI's secret again with %s ci-secret, publish each repository, and then give the new trust.json to your users",
 			fault, a.self())
 	}
-	trust, err := a.trust()
-	if err != nil {
-		return // There is no file to replace.
-	}
-	pinned, _, err := trust.Pinned()
-	if err == nil && policyedit.OutdatedTrust(&pinned.Policy, &current) != "" {
+	if a.ownTrustFault(&current) != "" {
 		a.Hintf("your own trust file is outdated too, so replace it first: cp trust/trust.json %s", shellPath(a.settings.Trust))
 	}
+}
+
+// refreshTrust lets the trust file advance before it is copied, and warns if it is still outdated.
+// It does nothing if the server does not answer, because the file can be copied offline.
+func (a *app) refreshTrust(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, trustTimeout)
+	defer cancel()
+	patience := a.settings.NATS.Patience
+	a.settings.NATS.Patience = 0
+	conn, err := a.connect(ctx)
+	a.settings.NATS.Patience = patience // The caller copies the settings too.
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	current, err := a.newestPolicy(ctx, conn)
+	if err != nil {
+		return
+	}
+	if fault := a.ownTrustFault(&current.Policy); fault != "" {
+		a.Warnf("your trust file is older than policy %d, and %s", current.Serial, fault)
+		a.hintReplacingTrust()
+	}
+}
+
+// ownTrustFault is [policyedit.OutdatedTrust] for the trust file of the settings. It returns "" if there is none.
+func (a *app) ownTrustFault(current *policy.Policy) string {
+	trust, err := a.trust()
+	if err != nil {
+		return ""
+	}
+	pinned, _, err := trust.Pinned()
+	if err != nil {
+		return ""
+	}
+	return policyedit.OutdatedTrust(&pinned.Policy, current)
 }

@@ -246,7 +246,7 @@ func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) 
 			query.WatchHealth(ctx, conn, func(f health.Finding) {
 				switch {
 				case f.FromPolicy(): // These findings are about the policy that is being replaced.
-				case f.Topic == health.Witness: // A policy needs no witness, and may be the way out.
+				case f.Topic == health.Witness, f.Topic == health.Log: // A policy does not wait for the log, and may end its wait.
 				case f.Topic == health.Certificate: // The new policy may remove the certificate.
 					certificates = append(certificates, f)
 				default:

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
@@ -56,6 +57,12 @@ func (in Installation) AdminKey() string { return in.Private("admin", in.Operato
 
 // PolicyFile returns the file with the signed policy.
 func (in Installation) PolicyFile() string { return in.Public(policyFile) }
+
+// IsAsCreated reports whether the pinned policy is still the first, as far as that can be told.
+func (in Installation) IsAsCreated() bool {
+	pinned, err := config.LoadPolicy(in.PolicyFile())
+	return err != nil || pinned.Newest().Serial == 1
+}
 
 // PublisherSettings returns the settings of the command reprosign.
 func (in Installation) PublisherSettings() string { return in.Public(commandSettings) }

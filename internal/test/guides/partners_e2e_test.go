@@ -61,6 +61,12 @@ func TestE2ETwoPartnersJoinAsThePageSaysAndReviewedTrustFilesAdvance(t *testing.
 	harness.Expect(t, connectAsPartner(t, gamma), "gamma/policy.json now has policy 2")
 	wantAbsent(t, connectAsPartner(t, delta), "now has policy")
 
+	// ci-secret does not pack an outdated trust file silently.
+	one.Run(t, "reprosign ci-secret 2>warnings >secret.txt\ntest ! -s warnings")
+	printed = one.Run(t, "REPROSIGN_TRUST=delta/policy.json reprosign ci-secret >secret.txt")
+	harness.Expect(t, printed, "your trust file is older than policy 2, and still accepts the insecure policy")
+	wantAbsent(t, one.Run(t, "reprosign init --dir reprosign"), "only operator")
+
 	// The services start with the advanced file.
 	one.Interrupt(t)
 	one.Start(t, "reprosign run ./reprosign")
