@@ -66,6 +66,9 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 		if err := awaitSchema(ctx, w, p.Log); err != nil {
 			return err
 		}
+		if err := refuseOldDatabase(ctx, s.Policy, trust.Newest(), w); err != nil {
+			return err
+		}
 		if err := recallPolicies(ctx, trust, w); err != nil {
 			return err
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/accepted"
 )
 
 const (
@@ -79,12 +80,12 @@ func (f *File) RecordReview(serial uint64, e *attest.Envelope) error {
 	return durable.Replace(reviewPath(f.Path), append(data, '\n'), 0o644)
 }
 
-// Advance moves the file to the reviewed policy if that policy is among accepted, and returns it.
-// accepted has the coordinator's policies, oldest first, and need not be trustworthy. If Advance
+// Advance moves the file to the reviewed policy if that policy is among policies, and returns it.
+// policies are those that the coordinator has accepted, oldest first, and need not be trustworthy. If Advance
 // returns no policy, the file is unchanged.
 //
 // The record of the review is deleted as soon as any policy with its serial is accepted.
-func (f *File) Advance(accepted []*attest.Envelope) (*policy.Version, error) {
+func (f *File) Advance(policies []*attest.Envelope) (*policy.Version, error) {
 	reviewed, err := f.readReview()
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
@@ -92,17 +93,17 @@ func (f *File) Advance(accepted []*attest.Envelope) (*policy.Version, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(reviewPath(f.Path)))
 	}
-	last := slices.IndexFunc(accepted, func(e *attest.Envelope) bool { return serialOf(e) >= reviewed.Serial })
+	last := slices.IndexFunc(policies, func(e *attest.Envelope) bool { return serialOf(e) >= reviewed.Serial })
 	if last < 0 {
 		return nil, nil
 	}
 	if err := os.RemoveAll(reviewPath(f.Path)); err != nil { // another command may have removed it
 		return nil, err
 	}
-	if accepted[last].Digest() != reviewed.Digest || reviewed.Serial <= f.Pinned.Serial {
+	if policies[last].Digest() != reviewed.Digest || reviewed.Serial <= f.Pinned.Serial {
 		return nil, nil
 	}
-	return f.pinLast(accepted[:last+1])
+	return f.pinLast(policies[:last+1])
 }
 
 func (f *File) readReview() (review, error) {
@@ -149,6 +150,9 @@ func (f *File) pinLast(policies []*attest.Envelope) (*policy.Version, error) {
 	}
 	data, err := trust.Encode()
 	if err != nil {
+		return nil, err
+	}
+	if err := accepted.Mark(f.Path, newest.Digest); err != nil {
 		return nil, err
 	}
 	if err := setup.Rewrite(durable.File{Path: f.Path, Data: append(data, '\n'), Mode: 0o644}); err != nil {

@@ -120,8 +120,9 @@ EDITOR="sed -i -E 's/^( *(expires|valid_until)):.*/\1: `+soon+`/'" reprosign pol
 
 func (p examined) loseACertificate(t *testing.T) {
 	t.Helper()
-	// The files tell the same when nothing runs, although policy 1 is pinned.
+	// The files tell the same when nothing runs, although an earlier policy is pinned.
 	p.Interrupt(t)
+	p.Run(t, "cp /srv/old.json /srv/r/policy.json")
 	p.says(t, "mv /srv/r/certificates/stable.asc .; reprosign doctor /srv/r", "ok: policy 7 is valid until", "cannot use the certificate file stable.asc", "status 1")
 
 	// Without a certificate it starts, and is ready after the repair.
@@ -139,13 +140,18 @@ func (p examined) loseACertificate(t *testing.T) {
 func (p examined) putOldCopiesBack(t *testing.T) {
 	t.Helper()
 	p.Interrupt(t)
-	p.Run(t, "cp -a /srv/r/state /srv/old")
+	p.Run(t, "cp -a /srv/r/state /srv/old; cp /srv/r/policy.json /srv/old.json")
 	p.Start(t, "reprosign run /srv/r")
 	p.Ready(t)
 	p.Run(t, "for i in 1 2 3; do reprosign policy edit --renew --key $admin; done")
 	p.says(t, "sed -n 2p /srv/r/state/rebuilder/spool/checkpoint.txt; curl -s 127.0.0.1:9465/metrics", "4\n#", "reprosign_signer_log_size 4")
 	p.Interrupt(t)
 	p.Run(t, "mv /srv/r/state /srv/new")
+
+	// The pinned policy has advanced, which shows that the database is old.
+	p.Run(t, "cp -a /srv/old /srv/r/state")
+	harness.Expect(t, p.Run(t, "! reprosign-coordinator --config /srv/r/coordinator.toml"), "the database is an old copy: it lacks policy 4")
+	p.Run(t, "cp /srv/old.json /srv/r/policy.json")
 
 	for _, ahead := range []string{"signer", "rebuilder"} {
 		p.Run(t, fmt.Sprintf("rm -rf /srv/r/state; cp -a /srv/old /srv/r/state; rm -r /srv/r/state/%[1]s; cp -a /srv/new/%[1]s /srv/r/state", ahead))

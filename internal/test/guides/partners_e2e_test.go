@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,7 +22,11 @@ func addPartners(t *testing.T, g *harness.Guide) string {
 	t.Helper()
 	var all strings.Builder
 	for _, section := range []string{"1-invite-the-partners", "2-the-partners-join", "3-add-the-partners"} {
-		_, printed := g.Follow(t, partnersPage+section, func(*harness.Machine, string) {})
+		_, printed := g.Follow(t, partnersPage+section, func(m *harness.Machine, text string) {
+			if strings.Contains(text, "countersign") { // The number is higher after earlier changes.
+				m.Run(t, `newest=$(ls -v policy-*.json | tail -n 1); test $newest = policy-2.json || mv $newest policy-2.json`)
+			}
+		})
 		all.WriteString(printed)
 	}
 	return all.String()
@@ -53,8 +58,10 @@ func TestE2ETwoPartnersJoinAsThePageSaysAndReviewedTrustFilesAdvance(t *testing.
 	wantAbsent(t, printed, "your own trust file is outdated")
 
 	serverLog := string(testkit.Must(os.ReadFile(one.Logs[0])))
-	if n := strings.Count(serverLog, "authentication error"); n > 2 {
-		t.Errorf("the server has logged %d errors for the two rebuilders that waited, want one each", n)
+	refusals := regexp.MustCompile(`authentication error - Nkey .*`).FindAllString(serverLog, -1)
+	slices.Sort(refusals)
+	if len(slices.Compact(slices.Clone(refusals))) < len(refusals) {
+		t.Errorf("the server has logged the refusal of one key several times: %q", refusals)
 	}
 
 	// gamma has countersigned policy 2, and delta has never seen it.

@@ -118,7 +118,7 @@ func (m *Machine) Ready(t *testing.T) {
 }
 
 // Started is what programs say when they can be used, or when only the admins can make them usable.
-var Started = regexp.MustCompile(`all processes are ready|waiting to be added|Server is ready|Serving HTTP|\nlistening https`)
+var Started = regexp.MustCompile(`all processes are ready|rebuilder +\| .*waiting to be added|Server is ready|Serving HTTP|\nlistening https`)
 
 // withReleases defines shell functions for the installation in $D: release builds and signs a
 // version of the sample, and publish publishes one.
