@@ -51,7 +51,7 @@ func (a Approval) Check() error {
 	if a.Kind != ApprovalLift && a.Kind != ApprovalListing {
 		return fmt.Errorf("approval: %w", malformed("kind %q", clip(string(a.Kind))))
 	}
-	if !a.hasEndOfKind() {
+	if !a.hasValidUntil() {
 		return fmt.Errorf("approval: %w", malformed("from %v until %v: an exemption must end, at most 90 days later; other approvals have no end", a.At, a.Until))
 	}
 	countInRange := len(a.Digests) >= 1 && len(a.Digests) <= MaxApproved
@@ -70,8 +70,8 @@ func (a Approval) Check() error {
 	return nil
 }
 
-// hasEndOfKind reports whether an exemption ends in time, or an approval of another kind has no end.
-func (a Approval) hasEndOfKind() bool {
+// hasValidUntil reports whether an exemption ends in time, or an approval of another kind has no end.
+func (a Approval) hasValidUntil() bool {
 	if a.Kind != ApprovalListing {
 		return a.Until.IsZero()
 	}

@@ -183,11 +183,11 @@ func ParseLoss(payload []byte) (Loss, error) {
 	if err := UnmarshalStrict(payload, MaxPayload, &s); err != nil {
 		return Loss{}, fmt.Errorf("parsing loss: %w", err)
 	}
-	again, err := s.Predicate.Encode()
+	reencoded, err := s.Predicate.Encode()
 	if err != nil {
 		return Loss{}, fmt.Errorf("parsing %w", err)
 	}
-	if !slices.Equal(again, payload) {
+	if !slices.Equal(reencoded, payload) {
 		return Loss{}, fmt.Errorf("parsing loss: %w", malformed("its type or subject does not fit its predicate"))
 	}
 	return s.Predicate, nil

@@ -37,13 +37,13 @@ func CheckPackageName(s string) error {
 	if strings.ContainsAny(s, "*?[") {
 		return malformed("%q is a pattern; give the exact name of each package", clip(s))
 	}
-	if strings.ContainsFunc(s, isNotInPackageNames) || s[0] == '-' || s[0] == '.' {
+	if strings.ContainsFunc(s, isInvalidInPackageName) || s[0] == '-' || s[0] == '.' {
 		return malformed("%q is not a package name, which has only letters, digits and @._+- and begins with no hyphen or dot", clip(s))
 	}
 	return nil
 }
 
-func isNotInPackageNames(r rune) bool {
+func isInvalidInPackageName(r rune) bool {
 	return !isAlphanumeric(r) && !strings.ContainsRune("@._+-", r)
 }
 
