@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// ApprovalKind says what the admins approve.
+// ApprovalKind identifies the action that an [Approval] permits.
 type ApprovalKind string
 
 // The kinds of approvals.
@@ -19,30 +19,31 @@ const (
 	ApprovalLift ApprovalKind = "lift-withdrawal"
 	// ApprovalListing exempts files from the rules of repository indexes until a given
 	// time: an index may list them although no decision covers them, or although a newer
-	// version was listed before. Withdrawn files stay refused. Of several approvals about
-	// one file the newest counts, see [Period.Supersedes].
+	// version was listed before. Withdrawn files are still refused. If several approvals
+	// name the same file, the newest applies; see [Period.Supersedes].
 	ApprovalListing ApprovalKind = "index-exemption"
 )
 
 // MaxExemption is the longest time from [Approval].At to [Approval].Until.
 const MaxExemption = 90 * 24 * time.Hour
 
-// ErrTooFewSigned says that not enough admins signed an approval.
+// ErrTooFewSigned is returned, wrapped, if fewer admins signed an approval than required.
 var ErrTooFewSigned = errors.New("too few admins signed")
 
 // MaxApproved is the largest number of digests in one approval.
 const MaxApproved = 64
 
-// Approval permits something that one admin alone may not permit. As many admins must
-// sign it as the newest policy requires. To have something signed, see [SigningApproval].
+// Approval is a statement that permits an action which a single admin may not permit. It
+// must be signed by as many admins as the newest policy requires. To approve the signing of
+// a file or tag, use [SigningApproval].
 //
-// It lists digests, not names of releases or files. So nobody can use an old approval
-// again for something newer. Some fields belong to one kind only, such as Until.
+// An approval lists digests, not names of releases or files, so it cannot be replayed for a
+// newer withdrawal or file.
 type Approval struct {
 	Kind    ApprovalKind
 	Digests []Digest // of the withdrawals, or of the files (SHA-256), sorted, 1 to [MaxApproved]
-	Reason  string   // for people, public
-	At      Time     // by the clock of whoever wrote it
+	Reason  string   // public explanation for human readers
+	At      Time     // creation time, by the author's clock
 	Until   Time     // end of an [ApprovalListing], at most [MaxExemption] after At; zero for other kinds
 }
 
@@ -70,7 +71,8 @@ func (a Approval) Check() error {
 	return nil
 }
 
-// hasValidUntil reports whether an exemption ends in time, or an approval of another kind has no end.
+// hasValidUntil reports whether a.Until suits a.Kind. An exemption must end after a.At and
+// within [MaxExemption], and other kinds must leave Until zero.
 func (a Approval) hasValidUntil() bool {
 	if a.Kind != ApprovalListing {
 		return a.Until.IsZero()
@@ -113,14 +115,15 @@ func ParseApproval(payload []byte) (Approval, error) {
 	return parseStatement[Approval]("approval", payload)
 }
 
-// OpenApproval returns an approval if at least threshold of the admins signed it, and
-// at least one. An admin who signed twice counts once. If too few signed, the error
-// wraps [ErrTooFewSigned].
+// OpenApproval parses the approval in e and verifies that at least threshold of admins
+// signed it. One signature is required even if threshold is zero, and an admin who signed
+// twice counts once. If too few signed, the error wraps [ErrTooFewSigned].
 func OpenApproval(e *Envelope, admins []VerifierKey, threshold int) (Approval, error) {
 	return openByAdmins("approval", e, ParseApproval, admins, threshold)
 }
 
-// openByAdmins is [openStatement] for a statement that several admins must sign.
+// openByAdmins parses the statement in e with parse and verifies that at least threshold of
+// admins signed it. The argument what names the statement in errors.
 func openByAdmins[S any](what string, e *Envelope, parse func([]byte) (S, error), admins []VerifierKey, threshold int) (S, error) {
 	var none S
 	if e == nil || e.PayloadType != StatementType {
@@ -140,15 +143,16 @@ func openByAdmins[S any](what string, e *Envelope, parse func([]byte) (S, error)
 	return s, nil
 }
 
-// Period holds the times of an [ApprovalListing], a [NameExemption] or a [Rollback].
+// Period is the validity period of an [ApprovalListing], a [NameExemption] or a [Rollback].
 type Period struct {
 	At    Time `json:"at"`
 	Until Time `json:"until"`
 }
 
-// Supersedes reports whether p sets the end of a file's exemption instead of other: it was
-// signed later, or in the same second and is shorter. The order in the log does not matter,
-// so nobody can prolong an exemption by delivering an older approval.
+// Supersedes reports whether p takes precedence over other when both exempt the same file
+// or name. The period with the later At wins, and on a tie the shorter period wins. The
+// order in the log does not matter, so nobody can prolong an exemption by submitting an
+// older approval.
 func (p Period) Supersedes(other Period) bool {
 	return p.At > other.At || p.At == other.At && p.Until < other.Until
 }

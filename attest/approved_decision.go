@@ -7,19 +7,21 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// GroundApproval says that enough people approved a file or a Git tag. Nobody rebuilt it.
+// GroundApproval is the ground of a decision about a file or Git tag that enough people
+// approved but nobody rebuilt.
 const GroundApproval Ground = "approval"
 
-// ApprovedDecision says that what a [SigningApproval] names may be signed. The signer signs
-// it. The decision determines every byte of the OpenPGP signature.
+// ApprovedDecision is the signer's decision to sign the file or tag that a
+// [SigningApproval] names. The decision determines every byte of the OpenPGP signature.
 //
-// Its in-toto subject is the approval, never the file. So a tool that only compares subjects
-// cannot take it for a [Decision] about a reproduced file.
+// Its in-toto subject is the approval, never the file, so a tool that only compares
+// subjects cannot mistake it for a [Decision] about a reproduced file.
 type ApprovedDecision struct {
 	Signer    string    // name of the statement key
-	Approval  *Envelope // with the approvers' signatures
-	Approvers []string  // names of those whose signatures count, sorted
-	// Threshold is how many of the Eligible people had to sign.
+	Approval  *Envelope // the SigningApproval with the approvers' signatures
+	Approvers []string  // sorted names of the approvers whose signatures count
+	// Threshold is the number of signatures that were required, and Eligible is the number
+	// of people who were allowed to approve.
 	Threshold int
 	Eligible  int
 	// Certificate is the fingerprint of the key that is to sign, 40 upper-case hexadecimal digits.
@@ -27,7 +29,7 @@ type ApprovedDecision struct {
 	// Decided is when the signer evaluated the approval. It is also the creation time of the
 	// OpenPGP signature.
 	Decided      Time
-	Policy       Digest // in force when it was decided
+	Policy       Digest // digest of the policy in force at the decision
 	PolicySerial uint64
 }
 
@@ -48,8 +50,9 @@ func (d ApprovedDecision) parseApproval() (SigningApproval, error) {
 	return ParseSigningApproval(d.Approval.Payload)
 }
 
-// Sentence returns the words with which signatures, evidence and pages state the ground, such
-// as "approved by 2 of 3, not rebuilt". They are signed, so they can never change.
+// Sentence returns the phrase that states the decision's ground in signatures, evidence and
+// web pages, such as "approved by 2 of 3, not rebuilt". The phrase is signed, so its
+// wording must never change.
 func (d ApprovedDecision) Sentence() string {
 	return fmt.Sprintf("approved by %d of %d, not rebuilt", len(d.Approvers), d.Eligible)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// ApprovedKind says what a [SigningApproval] is about.
+// ApprovedKind is the type of object that a [SigningApproval] names.
 type ApprovedKind string
 
 // The kinds of things that can be signed by approval.
@@ -23,34 +23,35 @@ func ApprovedKinds() []ApprovedKind { return []ApprovedKind{ApprovedFile, Approv
 // MaxApprovalAge is the longest time from [SigningApproval].At to [SigningApproval].Until.
 const MaxApprovalAge = 30 * 24 * time.Hour
 
-// maxOrigin is the length of the longest host name.
+// maxOrigin is the maximum length of a log's origin, which is a host name.
 const maxOrigin = 253
 
 // isOrigin reports whether s has the length and the characters that the origin of a log may have.
 func isOrigin(s string) bool { return s != "" && len(s) <= maxOrigin && isPrintableASCII(s) }
 
-// SigningApproval permits the signature of one file or Git tag that nobody has rebuilt. Each
-// approver adds a signature to the same envelope. It names no policy, so that it survives a
-// change of the policy while it goes from one approver to the next. policy.Policy.Approve
-// says whether enough of the right people signed it.
+// SigningApproval permits the signing of one file or Git tag that nobody has rebuilt. Each
+// approver adds a signature to the same envelope. The approval names no policy, so it stays
+// valid if the policy changes while the signatures are collected. policy.Policy.Approve
+// checks that enough eligible people signed it.
 type SigningApproval struct {
 	Kind  ApprovedKind
 	Log   string // origin of the log, so that no other installation accepts it
 	Suite string
-	Name  string // of the file, see [CheckArtifactName], or of the tag
+	Name  string // file name (see [CheckArtifactName]) or tag name
 	// Size, SHA256 and SHA512 describe the file, or Text if the approval is for a tag.
 	Size   int64
 	SHA256 Digest
 	SHA512 Digest512
-	Reason string // for people, public
-	At     Time   // by the clock of the first approver
+	Reason string // public explanation for human readers
+	At     Time   // creation time, by the first approver's clock
 	Until  Time   // the first second in which it is no longer valid, at most [MaxApprovalAge] after At
 
-	Source string // of a tag: the project, as in [Request]
-	Text   string // of a tag: its object without a signature, see [Tag]
+	Source string // for a tag: the project's name, as in [Request]
+	Text   string // for a tag: the tag object without a signature, see [Tag]
 }
 
-// SetTag makes a an approval of the tag with this text, in the project source.
+// SetTag turns a into an approval of a Git tag in the project named source. It parses text
+// as a tag object and derives the name, size and digests from it.
 func (a *SigningApproval) SetTag(source, text string) error {
 	tag, err := ParseTag(text)
 	if err != nil {
@@ -71,7 +72,8 @@ func (a SigningApproval) Artifact() Artifact {
 	return Artifact{Kind: string(a.Kind), Name: a.Name, SHA256: a.SHA256, SHA512: a.SHA512, Size: a.Size}
 }
 
-// Subject names what is approved, for people: "file image.iso" or "tag v1.2 of hello".
+// Subject describes the approved object for human readers, such as "file image.iso" or "tag
+// v1.2 of hello".
 func (a SigningApproval) Subject() string {
 	if a.Kind == ApprovedTag {
 		return "tag " + a.Name + " of " + a.Source
@@ -79,9 +81,9 @@ func (a SigningApproval) Subject() string {
 	return "file " + a.Name
 }
 
-// State returns the SHA-512 state of the approved bytes. For a file, it returns the delivered state
-// after checking it against the approval. For a tag, no state may be delivered, because the approval
-// contains the whole text. Errors wrap [ErrBadState].
+// State returns the SHA-512 state of the approved bytes. For a file, it checks delivered
+// against the approval and returns it. For a tag, it computes the state from a.Text, and
+// delivered must be empty. If delivered is unacceptable, the error wraps [ErrBadState].
 func (a SigningApproval) State(delivered State) (State, error) {
 	if a.Kind != ApprovedTag {
 		if err := delivered.Check(a.Artifact()); err != nil {
@@ -132,6 +134,7 @@ func (a SigningApproval) check() error {
 	return malformed("kind %q", clip(string(a.Kind)))
 }
 
+// checkTag checks that a has a source, and that its name, size and digests match a.Text.
 func (a SigningApproval) checkTag() error {
 	if err := checkText("source name", a.Source); err != nil {
 		return err

@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// ApprovedSigned says that the HSM made the one signature that an [ApprovedDecision] allows.
-// The signer signs it. It is logged, so that monitors can compare the log with the number of
-// signatures that the HSM counts.
+// ApprovedSigned is the signer's statement that the HSM made the single signature that an
+// [ApprovedDecision] allows. It is logged, so that monitors can compare the log with the
+// HSM's signature count.
 type ApprovedSigned struct {
 	Signer      string
 	Decision    Digest

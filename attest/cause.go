@@ -1,11 +1,10 @@
 package attest
 
-// EnvironmentList is the name in [Rebuild].Environment of the digest of the build environment
-// that the recipe pins, if it pins one.
+// EnvironmentList is the key in [Rebuild].Environment that holds the digest of the build
+// environment, if the recipe pins one.
 const EnvironmentList = "environment"
 
-// Names in [Rebuild].Environment that say why a build gave no artifacts. All of them
-// are optional.
+// Optional keys in [Rebuild].Environment that explain why a build produced no artifacts.
 const (
 	// EnvironmentCause holds one of the causes below.
 	EnvironmentCause = "cause"
@@ -13,14 +12,15 @@ const (
 	// from the request, one from the source or the built file.
 	EnvironmentRequested = "requested"
 	EnvironmentFound     = "found"
-	// EnvironmentRemedy says what the agent's operator has to do, in a sentence.
+	// EnvironmentRemedy holds a sentence that tells the rebuilder's operator how to fix the
+	// fault.
 	EnvironmentRemedy = "remedy"
-	// EnvironmentAgain is when the agent will build the release again, in the text form
-	// of a [Time]. Without it the agent has given up.
+	// EnvironmentAgain holds the time at which the rebuilder will retry the build, in the
+	// text form of a [Time]. If it is absent, the rebuilder has given up.
 	EnvironmentAgain = "again"
 )
 
-// Cause is why a build gave no artifacts, for programs.
+// Cause is a machine-readable reason why a build produced no artifacts.
 type Cause string
 
 // The causes. The first three are faults of the source or the request, and so occur on
@@ -28,23 +28,24 @@ type Cause string
 const (
 	CauseSource        Cause = "source"        // the source does not build
 	CauseContradiction Cause = "contradiction" // name, version or architecture differ from the request
-	CauseLookalike     Cause = "lookalike"     // a client would take a built file for an index or a Git object
+	CauseLookalike     Cause = "lookalike"     // a client would mistake a built file for an index or a Git object
 
-	CauseDependencies  Cause = "missing-dependencies" // something to build with is not installed
-	CauseConfiguration Cause = "configuration"        // the agent is not set up for this recipe
+	CauseDependencies  Cause = "missing-dependencies" // a build dependency is not installed
+	CauseConfiguration Cause = "configuration"        // the rebuilder is not configured for this recipe
 	CauseDisk          Cause = "disk-full"
 	CauseMemory        Cause = "out-of-memory"
-	CauseKilled        Cause = "killed" // by somebody outside the build
+	CauseKilled        Cause = "killed" // the build was killed from outside
 	CauseDownload      Cause = "download"
 	CauseTime          Cause = "time-out"
-	CauseRestart       Cause = "restart" // the agent was stopped or crashed during the build
+	CauseRestart       Cause = "restart" // the rebuilder was stopped or crashed during the build
 	CauseOther         Cause = "other"
 )
 
-// Cause returns why the build gave no artifacts, or "" if the statement does not say.
+// Cause returns why the build produced no artifacts, or "" if r gives no cause.
 func (r Rebuild) Cause() Cause { return Cause(r.Environment[EnvironmentCause]) }
 
-// Again returns when the agent will build the release again, or zero if it will not.
+// Again returns the time at which the rebuilder will retry the build, or zero if r
+// announces no retry.
 func (r Rebuild) Again() Time {
 	text, given := r.Environment[EnvironmentAgain]
 	if !given || r.Outcome == Built {

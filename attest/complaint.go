@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// Complaint says that a decision omits a statement of this rebuilder, although the
-// coordinator confirmed in a receipt that the statement is counted. Complaint, receipt
-// and statement together prove it; policy.Dispute.Judge checks them.
+// Complaint is a rebuilder's report that a decision omits one of its statements, although
+// the coordinator confirmed in a receipt that the statement was counted. The complaint, the
+// receipt and the statement together prove the omission; policy.Dispute.Judge checks them.
 type Complaint struct {
 	Rebuilder string
 	Release   Digest

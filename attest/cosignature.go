@@ -15,19 +15,19 @@ import (
 	"filippo.io/mldsa"
 )
 
-// The algorithms of witness keys. Witness keys sign only checkpoints, together with the
-// time (C2SP tlog-cosignature; the values are its signed-note types). With such a key
-// [VerifierKey.Verify] and [SigningKey.Sign] always fail, so that it can sign no votes.
+// The algorithms of witness keys, numbered by their signed-note types in C2SP
+// tlog-cosignature. A witness key signs only timestamped checkpoints. [VerifierKey.Verify]
+// and [SigningKey.Sign] always fail with such a key, so it cannot sign votes.
 const (
 	Cosignature        Algorithm = 0x04 // Ed25519
-	CosignatureMLDSA44 Algorithm = 0x06 // ML-DSA-44, which quantum computers do not break
+	CosignatureMLDSA44 Algorithm = 0x06
 )
 
-// Cosigns reports whether the algorithm is one of witness keys.
+// Cosigns reports whether a is an algorithm of witness keys.
 func (a Algorithm) Cosigns() bool { return a == Cosignature || a == CosignatureMLDSA44 }
 
-// timeSize is the length of the time that a cosignature begins with, in seconds,
-// big-endian.
+// timeSize is the length in bytes of the timestamp that begins a cosignature. The timestamp
+// is in Unix seconds, big-endian.
 const timeSize = 8
 
 // NewCosignatureKey returns the verifier key of a witness with an Ed25519 key.
@@ -69,12 +69,12 @@ func NewCosigningKey(name string, signer crypto.Signer) (SigningKey, error) {
 	return SigningKey{VerifierKey: k, signer: signer}, nil
 }
 
-// Cosign signs a checkpoint as a witness: it states that at this time no larger tree of
-// the log was known. text is the note text of the checkpoint with its final newline. The
-// result begins with the time, in seconds since 1970 as 8 bytes, big-endian.
+// Cosign signs a checkpoint as a witness. The cosignature states that the witness knew no
+// larger tree of the log at the time at. text is the checkpoint's note text with its final
+// newline. The result begins with at, in Unix seconds as 8 big-endian bytes.
 //
-// Store the checkpoint durably before you call Cosign. A witness that forgets what it
-// cosigned might cosign a second, different history of the log.
+// Store the checkpoint durably before calling Cosign. A witness that loses its record of a
+// cosigned checkpoint might cosign a conflicting history of the log.
 func (k SigningKey) Cosign(text []byte, at Time) ([]byte, error) {
 	if !k.alg.Cosigns() {
 		return nil, fmt.Errorf("cosigning: key of %q is %v, but must be a witness key", k.name, k.alg)
@@ -97,8 +97,8 @@ func (k SigningKey) Cosign(text []byte, at Time) ([]byte, error) {
 	return cosignature, nil
 }
 
-// VerifyCosignature verifies what [SigningKey.Cosign] returned for text, and returns the
-// time in it. Errors wrap [ErrBadSignature] or [ErrMalformed].
+// VerifyCosignature verifies a cosignature that [SigningKey.Cosign] made over text, and
+// returns its timestamp. Errors wrap [ErrBadSignature] or [ErrMalformed].
 func (k VerifierKey) VerifyCosignature(text, cosignature []byte) (Time, error) {
 	if !k.alg.Cosigns() {
 		return 0, fmt.Errorf("%w: key of %q is %v, but must be a witness key", ErrBadSignature, k.name, k.alg)
@@ -170,8 +170,8 @@ func cosignedTree(witness string, text []byte, at Time) ([]byte, error) {
 	return append(b, root...), nil
 }
 
-// checkCosignatureTime refuses a time that no clock can show. It also refuses zero, which marks
-// other kinds of cosignatures that make no statement about time.
+// checkCosignatureTime rejects a time outside the years 1970 to 9999. It also rejects zero,
+// which marks other kinds of cosignatures that make no statement about time.
 func checkCosignatureTime(at Time) error {
 	if at <= 0 || at > latestTime {
 		return errors.New("time is outside the years 1970 to 9999")

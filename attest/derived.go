@@ -7,11 +7,13 @@ import (
 	"strings"
 )
 
-// Derivation is a way to compute a small value from a built file (docs/spec/derived-values.md).
-// The signer never has the file, so rebuilders vote on the value too: it is a member of their
-// artifact set, with the derivation as its kind.
+// Derivation is a way to compute a small value from a built file
+// (docs/spec/derived-values.md). The signer cannot compute the value without the file, so
+// rebuilders vote on it too: it is a member of their artifact set, with the derivation as
+// its kind.
 //
-// What a derivation gives for a file must never change, because agents of all versions must agree.
+// The value that a derivation yields for a file must never change, because rebuilders of
+// all versions must agree on it.
 type Derivation string
 
 // The derivations. At most one applies to a file.
@@ -29,12 +31,13 @@ func Derivations() []Derivation {
 	return []Derivation{DeriveAuthenticode, DeriveRelations, DeriveRPMHeader}
 }
 
-// NameFor returns the name of the value that d derives from a file: FILE/DERIVATION. No file name
-// has a slash, so no build can supply such a value, and no earlier release seems to have one.
+// NameFor returns the artifact name of the value that d derives from file: FILE/DERIVATION.
+// File names cannot contain a slash, so a build cannot forge a derived value, and no file
+// of an earlier release can be mistaken for one.
 func (d Derivation) NameFor(file string) string { return file + "/" + string(d) }
 
-// SplitDerived is the reverse of [Derivation.NameFor]. For the name of a file it returns that
-// name and "".
+// SplitDerived is the inverse of [Derivation.NameFor]. If name is a plain file name, it
+// returns name and "".
 func SplitDerived(name string) (file string, d Derivation) {
 	file, rest, _ := strings.Cut(name, "/")
 	return file, Derivation(rest)
@@ -43,7 +46,8 @@ func SplitDerived(name string) (file string, d Derivation) {
 // IsDerived reports whether a name in a set or a decision refers to a derived value rather than a file.
 func IsDerived(name string) bool { return strings.Contains(name, "/") }
 
-// Hash is [HashArtifact] for the value that d has derived from the named file.
+// Hash is like [HashArtifact], but hashes the value that d derived from file, and names the
+// artifact with [Derivation.NameFor].
 func (d Derivation) Hash(value io.Reader, file string) (Artifact, State, error) {
 	a, state, err := HashArtifact(value, file, string(d))
 	if err != nil {
@@ -69,7 +73,7 @@ func (d Decision) Files() []Agreed {
 	return slices.DeleteFunc(slices.Clone(d.Artifacts), func(a Agreed) bool { return IsDerived(a.Name) })
 }
 
-// checkMemberName accepts the name of a file, or of a value that is derived from one.
+// checkMemberName checks that name is a valid name for a file or for a derived value.
 func checkMemberName(name string) error {
 	if file, d := SplitDerived(name); slices.Contains(Derivations(), d) {
 		name = file
@@ -77,7 +81,8 @@ func checkMemberName(name string) error {
 	return CheckArtifactName(name)
 }
 
-// checkDerived requires that each derived value of a sorted set belongs to one of its files.
+// checkDerived checks that each derived value in s belongs to a file in s and has its
+// derivation as its kind. s must be sorted.
 func (s Artifacts) checkDerived() error {
 	for _, a := range s {
 		file, d := SplitDerived(a.Name)
@@ -91,7 +96,8 @@ func (s Artifacts) checkDerived() error {
 	return nil
 }
 
-// checkMemberCount checks the length of a list of files and derived values.
+// checkMemberCount checks that list has 1 to [MaxSet] members, of which at most
+// [MaxArtifacts] are files. The argument what names the members in errors.
 func checkMemberCount[T any](what string, list []T, name func(T) string) error {
 	files := 0
 	for _, member := range list {
@@ -108,11 +114,13 @@ func checkMemberCount[T any](what string, list []T, name func(T) string) error {
 	return nil
 }
 
-// DeriveParameter is the parameter of a recipe, for any back-end, that lists its derivations: sorted,
-// with one space between them. An agent that does not know it refuses the recipe.
+// DeriveParameter is the recipe parameter that lists the recipe's derivations, sorted and
+// separated by single spaces. It applies to every back-end. A rebuilder that does not know
+// the parameter refuses the recipe.
 const DeriveParameter = "derive"
 
-// Derivations returns what [DeriveParameter] lists. The error wraps [ErrMalformed].
+// Derivations parses the recipe's [DeriveParameter]. It returns nil if the parameter is
+// absent. Errors wrap [ErrMalformed].
 func (r Recipe) Derivations() ([]Derivation, error) {
 	value, given := r.Parameters[DeriveParameter]
 	if !given {

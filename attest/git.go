@@ -3,15 +3,15 @@ package attest
 // GitBackend is the back-end that builds a tagged commit of a Git repository.
 const GitBackend = "git"
 
-// GitSource is what a recipe of [GitBackend] says about its origin. Agents check the tag,
-// the commit and the image. Nobody checks the repository: it is the publisher's word, and
-// may be any text.
+// GitSource identifies the source code that a recipe of [GitBackend] builds. Rebuilders
+// verify the tag, the commit and the image. Repository is not verified: the publisher may
+// set it to any text.
 type GitSource struct {
 	Repository string `json:"repository"`
 	Tag        string `json:"tag"`
 	Commit     string `json:"commit"`
 	Image      string `json:"image,omitzero"` // NAME@sha256:DIGEST, if the build runs in a container image
-	// Subdirectory is the path of the project in the repository. It is empty for the top.
+	// Subdirectory is the path of the project in the repository. It is empty for the root.
 	Subdirectory string `json:"subdirectory,omitzero"`
 }
 

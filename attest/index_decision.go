@@ -9,25 +9,26 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// GroundCoverage says that a repository index follows the [IndexRule] of its suite.
+// GroundCoverage is the ground of a decision about a repository index that satisfies its
+// [IndexRule].
 const GroundCoverage Ground = "coverage"
 
-// IndexRule says which packages of an index need a decision in the log about exactly
-// their bytes. Such packages are called covered.
+// IndexRule determines which packages of an index must be covered. A package is covered if
+// the log has a decision about exactly its bytes.
 type IndexRule string
 
 // The rules, from the weakest to the strictest.
 const (
-	IndexReport IndexRule = "report" // none; packages without a decision are only counted
-	IndexNew    IndexRule = "new"    // those that the last signed index did not list
-	IndexAll    IndexRule = "all"    // all
+	IndexReport IndexRule = "report" // no package must be covered; uncovered packages are only counted
+	IndexNew    IndexRule = "new"    // packages that the last signed index did not list must be covered
+	IndexAll    IndexRule = "all"    // every package must be covered
 )
 
 // IndexRules returns all rules, from the weakest to the strictest.
 func IndexRules() []IndexRule { return []IndexRule{IndexReport, IndexNew, IndexAll} }
 
-// Key is the first 8 bytes of a SHA-256. That is enough to find a package among
-// millions, but not to verify it.
+// Key is a short identifier of a package or file: the first 8 bytes of a SHA-256. It is
+// long enough for a lookup among millions, but too short for verification.
 type Key [8]byte
 
 // KeyOf returns the key of a digest.
@@ -39,37 +40,40 @@ func KeyOfPackage(name, architecture string) Key {
 	return KeyOf(SHA256([]byte(name + "\x00" + architecture)))
 }
 
-// Removed is a package file that the index no longer lists. The same file may return as
-// long as no other version of the package was listed. Each file has two entries, since the
-// other version can be for one architecture or for all.
+// Removed identifies a package file that the index no longer lists. The file may return as
+// long as no other version of the package has been listed. A file is recorded under two
+// package keys, because that other version can be for a specific architecture or for all
+// architectures.
 type Removed struct {
 	Package Key
-	File    Key // of the file's SHA-256
+	File    Key // key of the file's SHA-256
 }
 
-// Counts says how many packages an index lists, and why they are allowed there. The rest,
-// Packages - Covered - Exempt - Kept, has no decision but the rule does not ask for one.
+// Counts breaks down the packages of an index by the reason why they may be listed. The
+// remaining packages, Packages - Covered - Exempt - Kept, have no decision, and the rule
+// requires none.
 type Counts struct {
 	Packages int // all packages
-	Covered  int // a decision is about exactly these bytes
-	Exempt   int // several admins exempted them, see [ApprovalListing] and [NameExemption]
-	Kept     int // not covered, but listed before
-	// Uncompared is how many of the Covered were decided before rebuilders had to vote on relations,
-	// in an index that compares them.
+	Covered  int // packages with a decision about exactly their bytes
+	Exempt   int // packages that the admins exempted, see [ApprovalListing] and [NameExemption]
+	Kept     int // packages that are not covered, but were listed before
+	// Uncompared counts the covered packages whose relations could not be compared, because
+	// they were decided before rebuilders had to vote on relations. It applies only to an
+	// index that compares relations.
 	Uncompared int
 }
 
-// IndexDecision says that a repository index may be signed: it follows the rule of its
-// suite, and it is the successor of the previous index. The signer signs it. Decision and
-// certificate together determine every byte of the OpenPGP signatures.
+// IndexDecision is the signer's decision to sign a repository index: the index satisfies
+// its rule and is the successor of the previous index. The decision and the certificate
+// together determine every byte of the OpenPGP signatures.
 //
-// A package that was replaced must not return as an older version. So each decision lists
-// the files that left the index, in Removed and Barred. From these lists a signer knows
-// what may not return, even if it never read the older indexes.
+// A package must not go back to an older version, so each decision lists the files that
+// left the index, in Removed and Barred. These lists tell a signer which files may not
+// return, even if it never read the older indexes.
 type IndexDecision struct {
 	Signer       string // name of the statement key
 	Request      Digest
-	Policy       Digest // in force when it was decided
+	Policy       Digest // digest of the policy in force at the decision
 	PolicySerial uint64
 	Suite        string
 	Index        string
@@ -83,11 +87,11 @@ type IndexDecision struct {
 	// Previous is the decision about the previous index, zero for the first one.
 	Previous Digest
 	Counts   Counts
-	// Removed are files that were listed before, where the index lists no other version of
-	// the package now, or only a lower version. Sorted by package, then by file.
+	// Removed lists the files that left the index without a successor: the index lists no
+	// other version of their package. It is sorted by package, then by file.
 	Removed []Removed
-	// Barred are files that were listed before, where the index lists another version of
-	// the package now. They may return only as docs/spec/coverage.md allows. Sorted.
+	// Barred lists the files that another version of their package has replaced. They may
+	// return only as docs/spec/coverage.md allows. It is sorted.
 	Barred []Key
 }
 
@@ -152,8 +156,9 @@ func SortRemoved(r []Removed) { slices.SortFunc(r, compareRemoved) }
 // SortKeys sorts k as [IndexDecision].Barred requires it.
 func SortKeys(k []Key) { slices.SortFunc(k, compareKeys) }
 
-// Encode returns the payload of a valid decision. It has room for some
-// 15,000 packages that leave at one time, or 60,000 that other versions replace.
+// Encode returns the decision in canonical JSON: the payload of its envelope. It fails if
+// [IndexDecision.Check] does, or if the payload exceeds [MaxPayload]. That limit leaves
+// room for about 15,000 removed packages or 60,000 replaced packages in one decision.
 func (d IndexDecision) Encode() ([]byte, error) {
 	if err := d.Check(); err != nil {
 		return nil, err

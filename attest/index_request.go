@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// MaxIndex is the size limit of a repository index in bytes: of the signed file, without
-// the package lists that it names. Debian's Release file has 200 KiB, the largest pacman
-// database 10 MiB.
+// MaxIndex is the size limit of a repository index in bytes. It applies to the signed file,
+// not to the package lists that the file names. Debian's Release file is 200 KiB, and the
+// largest pacman database is 10 MiB.
 const MaxIndex = 64 << 20
 
 // IndexFile is the signed file that a package manager reads first: apt's Release file or
@@ -19,8 +19,9 @@ type IndexFile struct {
 	Size   int64
 }
 
-// IndexRequest asks for a signature on a repository index. A publisher signs it. Two
-// requests for the same bytes and the same index are equal.
+// IndexRequest is a publisher's signed request to sign a repository index. It contains no
+// time or counter, so repeating a request for the same file and index yields the same
+// statement.
 type IndexRequest struct {
 	Publisher string
 	Suite     string
@@ -30,7 +31,7 @@ type IndexRequest struct {
 
 const indexSubject = "index"
 
-// check refuses a file without digests, or with a size that no index can have.
+// check returns an error if f lacks a digest or its size is out of range.
 func (f IndexFile) check() error {
 	if f.SHA256.IsZero() || f.SHA512.IsZero() {
 		return malformed("digest of the index file missing")

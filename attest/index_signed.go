@@ -7,9 +7,9 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// IndexSigned says that the HSM made these signatures after an index decision. The signer
-// signs it. It is logged, so that monitors can compare the log with the number of
-// signatures that the HSM counts.
+// IndexSigned is the signer's statement that the HSM made the listed signatures for an
+// [IndexDecision]. It is logged, so that monitors can compare the log with the HSM's
+// signature count.
 type IndexSigned struct {
 	Signer      string
 	Decision    Digest

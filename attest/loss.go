@@ -18,42 +18,44 @@ const (
 	maxLostText = 1024
 )
 
-// Lost lists the names and withdrawals that forbade signatures in an earlier log, and that a restore
-// has lost. The list can only forbid signatures, so it needs no proof. If an item is false, the
-// admins lift it by its ID, with an [ApprovalLift].
+// Lost lists name reservations and withdrawals from an earlier log that were lost when the
+// database was restored. The items can only forbid signatures, so they need no proof. If an
+// item is wrong, the admins lift it by naming its ID in an [ApprovalLift].
 type Lost struct {
 	Names       []LostName       `json:"names,omitempty"`
 	Withdrawals []LostWithdrawal `json:"withdrawals,omitempty"`
 }
 
-// LostName is what the name of a file or a Git tag stands for.
+// LostName binds the name of a file or Git tag to the content that it had in the lost part
+// of the log.
 type LostName struct {
 	Suite   string `json:"suite"`
-	Source  string `json:"source,omitzero"`  // empty if only an index shows the file
+	Source  string `json:"source,omitzero"`  // empty if the file is known only from an index
 	Version string `json:"version,omitzero"` // of the source; empty if it is not known
 	Name    string `json:"name"`
 	Tag     bool   `json:"tag,omitzero"`
 	SHA256  Digest `json:"sha256"` // of the file, or of the tag's text
 }
 
-// LostWithdrawal is what a [Withdrawal] has stopped.
+// LostWithdrawal describes a lost [Withdrawal] and the release or files that it stopped.
 type LostWithdrawal struct {
 	Statement Digest `json:"statement"` // digest of the withdrawal
 	Role      Role   `json:"role"`
 	By        string `json:"by"`
 	// Request identifies the request of the withdrawn release. It is zero if the withdrawal names a file.
 	Request Digest `json:"request,omitzero"`
-	// OnlyRelease says that the withdrawal covers no files, or that it was lifted.
+	// OnlyRelease is true if the withdrawal covers no files, or if it was lifted.
 	OnlyRelease bool     `json:"onlyRelease,omitzero"`
 	Files       []Digest `json:"files,omitempty"` // SHA-256 of the files that it covers
-	// Signed is the withdrawal itself, or nil if nobody has kept it. It is no part of the ID.
+	// Signed is the withdrawal's envelope, or nil if no copy survived. It does not affect
+	// the ID.
 	Signed *Envelope `json:"signed,omitzero"`
 }
 
-// ID returns the digest by which the admins lift the name.
+// ID returns the digest that identifies n in an [ApprovalLift].
 func (n LostName) ID() Digest { return digestOfJSON(n) }
 
-// ID returns the digest by which the admins lift the withdrawal.
+// ID returns the digest that identifies w in an [ApprovalLift].
 func (w LostWithdrawal) ID() Digest {
 	w.Signed = nil
 	return digestOfJSON(w)
@@ -136,7 +138,8 @@ func (w LostWithdrawal) Check() error {
 	return nil
 }
 
-// Loss is the statement by which a coordinator adds to the log what a restore has lost.
+// Loss is the statement with which a coordinator adds the items of a [Lost] to the log
+// after a restore.
 type Loss struct {
 	Coordinator string `json:"coordinator"`
 	Lost        Lost   `json:"lost"`
@@ -156,7 +159,8 @@ type lossSubject struct {
 }
 
 // Encode returns the statement in canonical JSON: the payload of its envelope. It fails if
-// [Lost.Check] does, and above [MaxPayload].
+// the coordinator's name is invalid, if [Lost.Check] fails, or if the payload exceeds
+// [MaxPayload].
 func (l Loss) Encode() ([]byte, error) {
 	if err := CheckName(l.Coordinator); err != nil {
 		return nil, fmt.Errorf("loss: coordinator: %w", err)

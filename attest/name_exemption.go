@@ -13,23 +13,25 @@ const NameExemptionType = specBase + "name-exemption/v1"
 // MaxExemptNames is the largest number of packages in one [NameExemption].
 const MaxExemptNames = 2048
 
-// NameExemption lets the repository indexes of a suite list every version of some packages without a
-// decision, until a given time. Under these names, a publisher alone chooses the bytes and relations.
-// As many admins must sign it as the newest policy requires. Of several exemptions of one name the
-// newest counts, see [Period.Supersedes].
+// NameExemption lets the repository indexes of a suite list any version of the named
+// packages without a decision, until a given time. The publisher alone then chooses the
+// bytes and relations of these packages. The exemption must be signed by as many admins as
+// the newest policy requires. If several exemptions name the same package, the newest
+// applies; see [Period.Supersedes].
 //
-// Unlike an [ApprovalListing], it permits no lower version and no return of a replaced file.
+// Unlike an [ApprovalListing], it permits neither a lower version nor the return of a
+// replaced file.
 type NameExemption struct {
 	Period // Until is at most [MaxExemption] after At
 
 	Log      string // origin of the log, so that no other installation accepts it
 	Suite    string
-	Packages []string // their names, sorted by bytes, 1 to [MaxExemptNames]
-	Reason   string   // for people, public
+	Packages []string // package names, sorted bytewise, 1 to [MaxExemptNames]
+	Reason   string   // public explanation for human readers
 }
 
-// CheckPackageName returns an error unless s can be the name of a package for apt or pacman, and
-// so cannot be a pattern. The error wraps [ErrMalformed].
+// CheckPackageName returns an error unless s is a valid package name for apt or pacman.
+// Glob patterns are rejected. The error wraps [ErrMalformed].
 func CheckPackageName(s string) error {
 	if s == "" || len(s) > MaxText {
 		return malformed("package name %q has %d bytes, 1 to %d allowed", clip(s), len(s), MaxText)
@@ -97,7 +99,8 @@ func (x *NameExemption) walk(w *canonical.Walk) {
 	canonical.Word(w, `,"reason":`, &x.Reason)
 	canonical.Word(w, `,"suite":`, &x.Suite)
 	walkTime(w, `,"until":`, &x.Until)
-	// in-toto requires a subject with a digest. It follows from the names, so the reader only compares it.
+	// in-toto requires a subject with a digest. The digest is computed from the names, so
+	// parsing only compares it.
 	list := SHA256([]byte(strings.Join(x.Packages, "\n") + "\n"))
 	w.Text(`},"predicateType":"` + NameExemptionType + oneSubject + `"` + list.String() + `"},"name":"packages"}]}`)
 }
@@ -112,7 +115,8 @@ func ParseNameExemption(payload []byte) (NameExemption, error) {
 	return parseStatement[NameExemption]("exemption by name", payload)
 }
 
-// OpenNameExemption is [OpenApproval] for an exemption by name.
+// OpenNameExemption parses the exemption in e and verifies the admins' signatures as
+// [OpenApproval] does.
 func OpenNameExemption(e *Envelope, admins []VerifierKey, threshold int) (NameExemption, error) {
 	return openByAdmins("exemption by name", e, ParseNameExemption, admins, threshold)
 }

@@ -12,12 +12,14 @@ const (
 	maxRevocationSignature = 16 << 10
 )
 
-// Revocation adds the revocation of an OpenPGP key to the log. A coordinator signs the statement
-// only because each log entry needs an author. The authority is Signature, which the certificate's
-// primary key has made, and which each reader of the log verifies.
+// Revocation adds the revocation of an OpenPGP key to the log. A coordinator signs the
+// statement only because each log entry needs an author. The revocation takes its authority
+// from Signature, which is made by the certificate's primary key and verified by each
+// reader of the log.
 type Revocation struct {
 	Coordinator string
-	// Certificate is binary, in the form that evidence contains: without its revocations.
+	// Certificate is the binary OpenPGP certificate without its revocations, as evidence
+	// contains it.
 	Certificate []byte
 	// Signature is one binary OpenPGP packet that revokes the primary key or the signing subkey.
 	Signature []byte

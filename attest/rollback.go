@@ -17,26 +17,28 @@ const MaxRollback = 7 * 24 * time.Hour
 // MaxRollbackEntries is the largest number of entries in one [Rollback].
 const MaxRollbackEntries = 512
 
-// maxHigherFiles bounds each list of higher versions in a [Rollback].
+// maxHigherFiles is the maximum length of [Rollback].Replaces and of [Rollback].Beside.
 const maxHigherFiles = 4 * MaxRollbackEntries
 
-// Rollback is the admins' permission for one repository index to go back to some entries, although it
-// has listed higher versions. As many admins must sign it as the newest policy requires.
+// Rollback is the admins' permission for one repository index to return to older package
+// files, although it has listed higher versions. It must be signed by as many admins as the
+// newest policy requires.
 //
-// Unlike an [ApprovalListing], it replaces no vote. It also names the versions that the admins saw, so a
-// publisher cannot use it again to undo a later release.
+// Unlike an [ApprovalListing], it is no substitute for votes. It also names the higher
+// versions that the admins saw, so a publisher cannot reuse it to undo a later release.
 type Rollback struct {
-	Period // in which the index may go back; the entries may stay afterwards
+	Period // when the index may go back; the entries may stay listed afterwards
 
 	Log     string // origin of the log, so that no other installation accepts it
 	Suite   string
 	Index   string
 	Entries []RollbackEntry // sorted by SHA256, 1 to [MaxRollbackEntries]
-	// Replaces are the files of these packages that give way to the entries. Beside are the higher
-	// versions that must stay listed, because other machines get them. Both are sorted.
+	// Replaces lists the SHA-256 of the files that Entries replace. Beside lists the
+	// SHA-256 of higher versions that must stay listed, because other machines install
+	// them. Both are sorted.
 	Replaces []Digest
 	Beside   []Digest
-	Reason   string // for people, public
+	Reason   string // public explanation for human readers
 }
 
 // RollbackEntry is a package file as the index must list it.
@@ -78,6 +80,8 @@ func (r Rollback) check() error {
 	return checkReason(r.Reason)
 }
 
+// checkFiles checks Entries, Replaces and Beside: each must be sorted and within its size
+// limit, and no file may occur twice among them.
 func (r Rollback) checkFiles() error {
 	if len(r.Entries) == 0 || len(r.Entries) > MaxRollbackEntries {
 		return malformed("%d entries, 1 to %d allowed", len(r.Entries), MaxRollbackEntries)
@@ -148,7 +152,8 @@ func ParseRollback(payload []byte) (Rollback, error) {
 	return parseStatement[Rollback]("rollback", payload)
 }
 
-// OpenRollback is [OpenApproval] for a permission to go back.
+// OpenRollback parses the rollback in e and verifies the admins' signatures as
+// [OpenApproval] does.
 func OpenRollback(e *Envelope, admins []VerifierKey, threshold int) (Rollback, error) {
 	return openByAdmins("rollback", e, ParseRollback, admins, threshold)
 }

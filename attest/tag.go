@@ -11,8 +11,8 @@ import (
 // MaxTagText is the size limit of a tag's text in bytes.
 const MaxTagText = 16 << 10
 
-// Tag is an annotated Git tag of a commit, without a signature. It has fewer forms than git
-// accepts, so that people and all versions of git read the same in it.
+// Tag is an annotated Git tag of a commit, without a signature. Its syntax is stricter than
+// git's, so that people and all versions of git interpret the text in the same way.
 type Tag struct {
 	Commit  string // 40 or 64 lower-case hexadecimal digits
 	Name    string // see [CheckTagName]
@@ -29,8 +29,8 @@ var (
 	tagZone   = regexp.MustCompile(`^[+-](0[0-9]|1[0-4])[0-5][0-9]$`)
 )
 
-// ParseTag reads the text of a tag object. It accepts exactly what [Tag.Text] writes. Errors
-// wrap [ErrMalformed].
+// ParseTag parses the text of a tag object. It accepts exactly the output of [Tag.Text].
+// Errors wrap [ErrMalformed].
 func ParseTag(text string) (Tag, error) {
 	if err := checkTagSize(text); err != nil {
 		return Tag{}, err
@@ -98,8 +98,8 @@ func checkTagMessage(message string) error {
 		if !isPrintable(strings.ReplaceAll(line, "\t", " ")) {
 			return malformed("the tag's message is not UTF-8 or contains a control character")
 		}
-		// Git takes four lines with this prefix for the start of a signature. Later versions may
-		// add more, so every such line is refused.
+		// Git recognizes four different lines with this prefix as the start of a signature.
+		// Later versions may add more, so every such line is refused.
 		if strings.HasPrefix(line, "-----BEGIN ") {
 			return malformed("the tag's message has the line %q, which git could take for the start of a signature", clip(line))
 		}

@@ -6,12 +6,13 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// walkTime reads or writes a time in its text form.
+// walkTime reads or writes the fixed text before, followed by t as a quoted string.
 func walkTime(w *canonical.Walk, before string, t *Time) {
 	w.Text(before)
 	w.Text(`"`)
 	if w.Reading() {
-		// If the input is not a valid time, Spelling finds below that it differs from the guess.
+		// The error can be ignored: if the input is not a valid time, it differs from the
+		// encoded guess, and Spelling fails below.
 		var guess time.Time
 		_ = guess.UnmarshalText(w.Ahead(len(timeLayout)))
 		*t = At(guess)
