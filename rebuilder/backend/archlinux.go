@@ -38,19 +38,19 @@ import (
 //	git                fixed: each source REPOSITORY.git.refs names a repository that the rebuilder downloads
 //	locks              lock files whose packages the build gets, each as SOURCE/PATH, separated by spaces
 var archlinuxParameters = map[string]parameter{
-	"source_date_epoch": {pattern: whole(`0|[1-9][0-9]{0,11}`), required: true},
-	"packager":          {pattern: whole(`.*`), required: true},
-	"builddir":          {pattern: whole(ownDirectory), required: true},
-	"startdir":          {pattern: whole(ownDirectory)},
-	"buildenv":          {pattern: whole(`(?:` + makepkgOption + `(?: ` + makepkgOption + `)*)?`)},
-	"options":           {pattern: whole(`(?:` + makepkgOption + `(?: ` + makepkgOption + `)*)?`)},
-	"buildtool":         {pattern: whole(`[A-Za-z0-9._+-]+`)},
-	"buildtoolver":      {pattern: whole(`[A-Za-z0-9._+~:-]+`)},
-	"check":             {pattern: whole(`yes`)},
-	"executable":        {pattern: whole(`[!-~]+(?: [!-~]+)*`)},
-	"escaped":           {pattern: whole(`yes`)},
-	"git":               {pattern: whole(`fixed`)},
-	"locks":             {pattern: whole(`[!-~]+(?: [!-~]+)*`)},
+	"source_date_epoch": {pattern: fullMatch(`0|[1-9][0-9]{0,11}`), required: true},
+	"packager":          {pattern: fullMatch(`.*`), required: true},
+	"builddir":          {pattern: fullMatch(ownDirectory), required: true},
+	"startdir":          {pattern: fullMatch(ownDirectory)},
+	"buildenv":          {pattern: fullMatch(`(?:` + makepkgOption + `(?: ` + makepkgOption + `)*)?`)},
+	"options":           {pattern: fullMatch(`(?:` + makepkgOption + `(?: ` + makepkgOption + `)*)?`)},
+	"buildtool":         {pattern: fullMatch(`[A-Za-z0-9._+-]+`)},
+	"buildtoolver":      {pattern: fullMatch(`[A-Za-z0-9._+~:-]+`)},
+	"check":             {pattern: fullMatch(`yes`)},
+	"executable":        {pattern: fullMatch(`[!-~]+(?: [!-~]+)*`)},
+	"escaped":           {pattern: fullMatch(`yes`)},
+	"git":               {pattern: fullMatch(`fixed`)},
+	"locks":             {pattern: fullMatch(`[!-~]+(?: [!-~]+)*`)},
 }
 
 const (
@@ -203,7 +203,7 @@ func localeOf(job Job) string {
 }
 
 // oldDevtools matches the versions before 1:1.0.0, which were dates.
-var oldDevtools = whole(`20[0-9]{6}.*`)
+var oldDevtools = fullMatch(`20[0-9]{6}.*`)
 
 // startdirFiles returns mode, source and file name of each file beside the PKGBUILD.
 func startdirFiles(job Job) ([]string, error) {

@@ -26,15 +26,15 @@ const argumentPrefix = "arg."
 
 // commandParameters are the recipe's parameters, besides any that begin with argumentPrefix.
 var commandParameters = map[string]parameter{
-	"command":           {pattern: whole(`[a-z0-9][a-z0-9-]{0,63}`), required: true},
-	"sha256":            {pattern: whole(`[0-9a-f]{64}`), required: true},
-	"input":             {pattern: whole(`[A-Za-z0-9][!-.0-~]{0,127}`)},
-	"source_date_epoch": {pattern: whole(`0|[1-9][0-9]{0,11}`)},
+	"command":           {pattern: fullMatch(`[a-z0-9][a-z0-9-]{0,63}`), required: true},
+	"sha256":            {pattern: fullMatch(`[0-9a-f]{64}`), required: true},
+	"input":             {pattern: fullMatch(`[A-Za-z0-9][!-.0-~]{0,127}`)},
+	"source_date_epoch": {pattern: fullMatch(`0|[1-9][0-9]{0,11}`)},
 }
 
 var (
-	argumentName  = whole(`[a-z][a-z0-9_]{0,31}`)
-	argumentValue = whole(`[ -~]*`)
+	argumentName  = fullMatch(`[a-z][a-z0-9_]{0,31}`)
+	argumentValue = fullMatch(`[ -~]*`)
 )
 
 // Executable is a program that the agent's operator installed and trusts to build.

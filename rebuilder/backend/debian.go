@@ -27,12 +27,12 @@ import (
 //
 // The last two need a build environment.
 var debianParameters = map[string]parameter{
-	"build":           {pattern: whole(`binary|any|all`)},
-	"build_locale":    {pattern: whole(`[A-Za-z_]{1,16}(\.[A-Za-z0-9-]{1,16})?(@[a-z]{1,16})?`)},
-	"build_options":   {pattern: whole(debianOption + `( ` + debianOption + `)*`)},
-	"build_profiles":  {pattern: whole(debianProfile + `( ` + debianProfile + `){0,31}`)},
-	"build_path":      {pattern: whole(`(/[A-Za-z0-9_+~:@][A-Za-z0-9_+~:@.-]*){2,16}`)},
-	"changelog_entry": {pattern: whole(`([^\\]|\\n|\\\\)+`)},
+	"build":           {pattern: fullMatch(`binary|any|all`)},
+	"build_locale":    {pattern: fullMatch(`[A-Za-z_]{1,16}(\.[A-Za-z0-9-]{1,16})?(@[a-z]{1,16})?`)},
+	"build_options":   {pattern: fullMatch(debianOption + `( ` + debianOption + `)*`)},
+	"build_profiles":  {pattern: fullMatch(debianProfile + `( ` + debianProfile + `){0,31}`)},
+	"build_path":      {pattern: fullMatch(`(/[A-Za-z0-9_+~:@][A-Za-z0-9_+~:@.-]*){2,16}`)},
+	"changelog_entry": {pattern: fullMatch(`([^\\]|\\n|\\\\)+`)},
 }
 
 const (

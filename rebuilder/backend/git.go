@@ -24,14 +24,14 @@ import (
 
 // gitParameters are the recipe's parameters; see docs/spec/git-backend.md.
 var gitParameters = map[string]parameter{
-	"repository":       {pattern: whole(`.+`), required: true},
-	"tag":              {pattern: whole(`.+`), required: true},
-	"commit":           {pattern: whole(`[0-9a-f]{40}|[0-9a-f]{64}`), required: true},
-	"image":            {pattern: whole(`.+`)},
-	project.ParamRules: {pattern: whole(`[1-9][0-9]{0,5}`), required: true},
-	project.ParamGo:    {pattern: whole(`go1[0-9a-z.]+`)},
+	"repository":       {pattern: fullMatch(`.+`), required: true},
+	"tag":              {pattern: fullMatch(`.+`), required: true},
+	"commit":           {pattern: fullMatch(`[0-9a-f]{40}|[0-9a-f]{64}`), required: true},
+	"image":            {pattern: fullMatch(`.+`)},
+	project.ParamRules: {pattern: fullMatch(`[1-9][0-9]{0,5}`), required: true},
+	project.ParamGo:    {pattern: fullMatch(`go1[0-9a-z.]+`)},
 
-	project.ParamSubdirectory: {pattern: whole(`.+`)},
+	project.ParamSubdirectory: {pattern: fullMatch(`.+`)},
 }
 
 // Directories of the back-end git, below the scratch directory and below the inputs.

@@ -31,13 +31,13 @@ import (
 //	tags      build tags, separated by commas
 //	names     versioned calls artifacts NAME_VERSION_GOOS_GOARCH; without it they have the program's name alone
 var golangParameters = map[string]parameter{
-	"module":   {pattern: whole(`[A-Za-z0-9._~/-]+`), required: true},
-	"version":  {pattern: whole(`v[0-9A-Za-z.+-]+`), required: true},
-	"packages": {pattern: whole(`[A-Za-z0-9._~/-]+( [A-Za-z0-9._~/-]+)*`), required: true},
-	"goos":     {pattern: whole(`[a-z0-9]+`)},
-	"goarch":   {pattern: whole(`[a-z0-9]+`)},
-	"tags":     {pattern: whole(`[A-Za-z0-9_.]+(,[A-Za-z0-9_.]+)*`)},
-	"names":    {pattern: whole(versionedNames)},
+	"module":   {pattern: fullMatch(`[A-Za-z0-9._~/-]+`), required: true},
+	"version":  {pattern: fullMatch(`v[0-9A-Za-z.+-]+`), required: true},
+	"packages": {pattern: fullMatch(`[A-Za-z0-9._~/-]+( [A-Za-z0-9._~/-]+)*`), required: true},
+	"goos":     {pattern: fullMatch(`[a-z0-9]+`)},
+	"goarch":   {pattern: fullMatch(`[a-z0-9]+`)},
+	"tags":     {pattern: fullMatch(`[A-Za-z0-9_.]+(,[A-Za-z0-9_.]+)*`)},
+	"names":    {pattern: fullMatch(versionedNames)},
 }
 
 // goArchitectures translates Debian's names of architectures.
@@ -171,7 +171,7 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 		return nil, failure(attest.FetchFailed, "go found no modules to build: %s", lastLine(said.String()))
 	}
 	download := filepath.Join(dir, "mod", "cache", "download")
-	return takeModules(download, filepath.Join(site.In, "proxy"), job)
+	return importModules(download, filepath.Join(site.In, "proxy"), job)
 }
 
 const golangBuild = `set -e

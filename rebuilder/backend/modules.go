@@ -20,9 +20,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
-// takeModules copies the modules of a go download cache to a directory that serves as GOPROXY, and checks every zip file
+// importModules copies the modules of a go download cache to a directory that serves as GOPROXY, and checks every zip file
 // among them: the main module's against the recipe, all others against the main module's go.sum.
-func takeModules(download, proxy string, job Job) (Inputs, error) {
+func importModules(download, proxy string, job Job) (Inputs, error) {
 	inputs, err := copyModules(download, proxy)
 	if err != nil {
 		return nil, err
@@ -52,15 +52,15 @@ func takeModules(download, proxy string, job Job) (Inputs, error) {
 	if err != nil {
 		return nil, err
 	}
-	if inputs, err = withoutParents(inputs, proxy, main, sums); err != nil {
+	if inputs, err = removeUnusedParents(inputs, proxy, main, sums); err != nil {
 		return nil, err
 	}
 	return inputs, checkSums(inputs, main, proxy, sums)
 }
 
-// withoutParents removes modules that are no part of the build. For a package of example.org/a/b go also looks into
+// removeUnusedParents removes modules that are no part of the build. For a package of example.org/a/b go also looks into
 // example.org/a, which may hold it too: unless go.sum names such a parent, it was fetched for that alone.
-func withoutParents(inputs Inputs, proxy, main string, sums map[string]string) (Inputs, error) {
+func removeUnusedParents(inputs Inputs, proxy, main string, sums map[string]string) (Inputs, error) {
 	var kept Inputs
 	mainModule, _, _ := strings.Cut(main, "/@v/")
 	for _, in := range inputs {

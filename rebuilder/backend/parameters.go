@@ -12,8 +12,8 @@ type parameter struct {
 	required bool
 }
 
-// whole makes a pattern that must match the whole value.
-func whole(expr string) *regexp.Regexp { return regexp.MustCompile(`\A(?:` + expr + `)\z`) }
+// fullMatch makes a pattern that must match the whole value.
+func fullMatch(expr string) *regexp.Regexp { return regexp.MustCompile(`\A(?:` + expr + `)\z`) }
 
 // checkParameters refuses every parameter that is not listed, is missing or does not match: a misspelt parameter that is
 // passed over would give rebuilders different builds of one recipe.

@@ -112,20 +112,20 @@ func (s *Site) run(ctx context.Context, log io.Writer, script string, args []str
 	if adapt != nil {
 		adapt(&spec)
 	}
-	said := &tailBuffer{}
+	outputTail := &tailBuffer{}
 	if spec.Log == nil {
 		spec.Log = io.Discard
 	}
-	spec.Log = io.MultiWriter(spec.Log, said)
+	spec.Log = io.MultiWriter(spec.Log, outputTail)
 	result, err := s.Slot.Run(ctx, spec)
 	switch {
 	case err != nil:
-		err = classifyStart(err, said.kept)
+		err = classifyStart(err, outputTail.kept)
 	case result.TimedOut:
 	case result.Fault.Cause != "":
 		err = Fault(result.Fault.Cause, result.Fault.Remedy, fmt.Errorf("command ended with status %d because of this machine: %s", result.ExitCode, result.Fault.Cause))
 	case s.Root != "": // the recipe chooses the programs of a build environment, so there the operator cannot add one
-	case result.ExitCode == notFound || result.ExitCode == notExecutable, failed(result) && notFoundByMake.Match(said.kept):
+	case result.ExitCode == notFound || result.ExitCode == notExecutable, failed(result) && notFoundByMake.Match(outputTail.kept):
 		err = Fault(attest.CauseDependencies, "install the program that the end of the build log names",
 			fmt.Errorf("command ended with status %d: a program is not installed", result.ExitCode))
 	}

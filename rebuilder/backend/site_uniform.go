@@ -51,8 +51,8 @@ func (s *Site) describe(env map[string]string, result sandbox.Result) {
 }
 
 // classifyStart says whose fault it is that the sandbox did not run a command to its end.
-func classifyStart(err error, said []byte) error {
-	if !bytes.HasPrefix(said, []byte("unshare: unshare failed")) {
+func classifyStart(err error, outputTail []byte) error {
+	if !bytes.HasPrefix(outputTail, []byte("unshare: unshare failed")) {
 		return classifyRoot(err)
 	}
 	return Fault(attest.CauseConfiguration, "allow user namespaces: set user.max_user_namespaces to 10000 with sysctl",

@@ -72,7 +72,7 @@ type Config struct {
 type Worker struct {
 	Config
 
-	made *prometheus.CounterVec
+	comparisons *prometheus.CounterVec
 }
 
 // New returns a worker. The error says what the operator has to change.
@@ -96,14 +96,14 @@ func New(c Config) (*Worker, error) {
 }
 
 // Collectors returns the worker's metrics.
-func (w *Worker) Collectors() []prometheus.Collector { return []prometheus.Collector{w.made} }
+func (w *Worker) Collectors() []prometheus.Collector { return []prometheus.Collector{w.comparisons} }
 
 // Run compares until ctx ends. What fails because of this machine or the bus is left to
 // the next rebuilder that asks.
 func (w *Worker) Run(ctx context.Context) error {
 	pauses := retry.Pauses{First: w.Pause, Longest: max(w.Pause, DefaultPause)}
 	for {
-		found, err := w.next(ctx)
+		found, err := w.compareNext(ctx)
 		if ctx.Err() != nil {
 			return nil //nolint:nilerr // told to stop
 		}
@@ -122,19 +122,19 @@ func (w *Worker) Run(ctx context.Context) error {
 	}
 }
 
-// next makes a comparison, if there is one to make.
-func (w *Worker) next(ctx context.Context) (found bool, err error) {
-	c := w.interrupted()
+// compareNext makes a comparison, if there is one to make.
+func (w *Worker) compareNext(ctx context.Context) (found bool, err error) {
+	c := w.loadState()
 	if c == nil {
 		c, err = w.coordinators().ClaimComparison(ctx)
 		if err != nil || c == nil {
 			return false, err
 		}
-		w.remember(ctx, c)
+		w.saveState(ctx, c)
 	}
 	err = w.complete(ctx, c)
 	if err == nil || ctx.Err() == nil && bus.KindOf(err) != bus.KindUnavailable {
-		err = errors.Join(err, w.forget())
+		err = errors.Join(err, w.removeState())
 	}
 	return true, err
 }
@@ -159,7 +159,7 @@ func (w *Worker) complete(ctx context.Context, c *bus.Comparison) error {
 	if err := w.coordinators().UploadBuildFile(ctx, result.TextFile(), bytes.NewReader(text)); err != nil {
 		return err
 	}
-	w.made.WithLabelValues(outcome).Inc()
+	w.comparisons.WithLabelValues(outcome).Inc()
 	w.Log.InfoContext(ctx, "comparison finished", slog.Any("release", c.Release), slog.Int("number", c.Number), slog.String("outcome", outcome), slog.Int("bytes", len(text)))
 	return nil
 }
@@ -208,7 +208,7 @@ func (w *Worker) compare(ctx context.Context, name string, first, second opener)
 		if err != nil {
 			return "", nil, err
 		}
-		if err := store(open, filepath.Join(dir, name)); err != nil {
+		if err := copyToFile(open, filepath.Join(dir, name)); err != nil {
 			return "", nil, err
 		}
 		mounts = append(mounts, sandbox.Mount{Host: dir, Inside: inside})
@@ -237,11 +237,11 @@ func (w *Worker) compare(ctx context.Context, name string, first, second opener)
 	if f := result.Fault; !result.TimedOut && (f.Cause != "" || result.ExitCode == notExecutable || result.ExitCode == notFound) {
 		return "", nil, fmt.Errorf("diffoscope failed because of this machine: status %d, %s %s: %.500s", result.ExitCode, f.Cause, f.Remedy, clean(printed.Bytes()))
 	}
-	outcome, note := w.judge(result)
-	return outcome, textOf(note, printed.Bytes(), result.LogTruncated), nil
+	outcome, note := w.outcomeOf(result)
+	return outcome, reportText(note, printed.Bytes(), result.LogTruncated), nil
 }
 
-func store(open opener, name string) error {
+func copyToFile(open opener, name string) error {
 	from, err := open()
 	if err != nil {
 		return err
@@ -255,8 +255,8 @@ func store(open opener, name string) error {
 	return errors.Join(err, to.Chmod(0o644), to.Close()) // whatever the agent's umask
 }
 
-// judge says what the end of diffoscope means, with a sentence if there is no full report.
-func (w *Worker) judge(r sandbox.Result) (outcome, note string) {
+// outcomeOf says what the end of diffoscope means, with a sentence if there is no full report.
+func (w *Worker) outcomeOf(r sandbox.Result) (outcome, note string) {
 	const different = 1 // as diff ends
 	switch {
 	case r.TimedOut:

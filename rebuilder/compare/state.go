@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// remember writes a claimed comparison to the state file. The comparison can be made without that.
-func (w *Worker) remember(ctx context.Context, c *bus.Comparison) {
+// saveState writes a claimed comparison to the state file. The comparison can be made without that.
+func (w *Worker) saveState(ctx context.Context, c *bus.Comparison) {
 	if w.StateFile == "" {
 		return
 	}
@@ -28,9 +28,9 @@ func (w *Worker) remember(ctx context.Context, c *bus.Comparison) {
 	}
 }
 
-// interrupted returns the comparison in the state file, or nil. After [MaxTimeout] it is left to
+// loadState returns the comparison in the state file, or nil. After [MaxTimeout] it is left to
 // the coordinators, so that one that crashes the agent is not repeated for ever.
-func (w *Worker) interrupted() *bus.Comparison {
+func (w *Worker) loadState() *bus.Comparison {
 	if info, err := os.Stat(w.StateFile); err != nil || time.Since(info.ModTime()) > MaxTimeout {
 		return nil
 	}
@@ -41,8 +41,8 @@ func (w *Worker) interrupted() *bus.Comparison {
 	return &c
 }
 
-// forget removes the state file, if there is one.
-func (w *Worker) forget() error {
+// removeState removes the state file, if there is one.
+func (w *Worker) removeState() error {
 	if err := os.Remove(w.StateFile); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

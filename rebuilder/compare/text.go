@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/diffoscope"
 )
 
-// textOf returns what diffoscope printed as a text that is safe to show, after a sentence
+// reportText returns what diffoscope printed as a text that is safe to show, after a sentence
 // about how it ended. It has at least one byte and at most [bus.MaxComparison].
-func textOf(note string, printed []byte, cut bool) []byte {
+func reportText(note string, printed []byte, cut bool) []byte {
 	text := printed
 	if len(printed) == 0 && note == "" {
 		note = "diffoscope printed nothing."

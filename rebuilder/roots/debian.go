@@ -137,22 +137,22 @@ func debianRelations(i *installation, p buildenv.Package) (relations, error) {
 		return relations{}, err
 	}
 	defer f.Close()
-	says, fields, err := packaging.ReadFields(f, p.Size, packaging.Deb)
+	info, fields, err := packaging.ReadFields(f, p.Size, packaging.Deb)
 	if err != nil {
 		return relations{}, fmt.Errorf("%w: %w", attest.ErrMalformed, err)
 	}
-	if says.Name != p.Name || says.Version != p.Version || says.Architecture != p.Architecture {
-		return relations{}, fmt.Errorf("%w: the file says %s %s %s", attest.ErrMalformed, says.Name, says.Version, says.Architecture)
+	if info.Name != p.Name || info.Version != p.Version || info.Architecture != p.Architecture {
+		return relations{}, fmt.Errorf("%w: the file says %s %s %s", attest.ErrMalformed, info.Name, info.Version, info.Architecture)
 	}
 	kibibytes, _ := strconv.ParseUint(fields.Get("Installed-Size"), 10, 32) // the field is optional
 	return relations{
-		needs: names(fields.Get("Pre-Depends") + "," + fields.Get("Depends")), provides: names(fields.Get("Provides")),
+		needs: dependencyNames(fields.Get("Pre-Depends") + "," + fields.Get("Depends")), provides: dependencyNames(fields.Get("Provides")),
 		essential: fields.Get("Essential") == "yes", required: fields.Get("Priority") == "required",
 	}, i.reserve(int64(kibibytes) << 10)
 }
 
-// names returns the names in a list of dependencies, of all alternatives.
-func names(dependencies string) (names []string) {
+// dependencyNames returns the names in a list of dependencies, of all alternatives.
+func dependencyNames(dependencies string) (names []string) {
 	for d := range strings.FieldsFuncSeq(dependencies, func(r rune) bool { return r == ',' || r == '|' }) {
 		if words := strings.FieldsFunc(d, func(r rune) bool { return r <= ' ' || r == ':' || r == '(' }); len(words) > 0 {
 			names = append(names, words[0])

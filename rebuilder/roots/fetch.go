@@ -28,7 +28,7 @@ import (
 // ErrFetch is wrapped by errors about a file that could not be downloaded.
 var ErrFetch = errors.New("download failed")
 
-const downloads = 6 // at the same time
+const maxParallelDownloads = 6 // at the same time
 
 // open opens a file that [buildenv.List.Vouch] asks for: an index from the coordinators, or a
 // package from an archive.
@@ -60,7 +60,7 @@ func (s *Store) open(ctx context.Context, f buildenv.File, l buildenv.List, arch
 // downloadAll downloads the packages of a list that are not there yet.
 func (s *Store) downloadAll(ctx context.Context, l buildenv.List, archives []policy.Archive) error {
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(downloads)
+	group.SetLimit(maxParallelDownloads)
 	origins := sync.OnceValue(func() []origin { return s.origins(l, archives) })
 	for _, p := range l.Packages {
 		if file, err := s.files.open(p.File); err == nil {

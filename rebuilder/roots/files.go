@@ -25,22 +25,22 @@ type files struct {
 	metrics *metrics
 
 	mu     sync.Mutex
-	known  map[attest.Digest]*kept
+	known  map[attest.Digest]*cachedFile
 	pinned map[attest.Digest]int // how many installations need a file, there or not
 	total  int64
 }
 
-// kept is a file that is there.
-type kept struct {
+// cachedFile is a file that is there.
+type cachedFile struct {
 	size  int64
 	until time.Time // zero until an archive has vouched for a list with this file
 }
 
-// unchecked is the modification time of a file until an archive has vouched for it.
-var unchecked = time.Unix(0, 0)
+// unvouchedModTime is the modification time of a file until an archive has vouched for it.
+var unvouchedModTime = time.Unix(0, 0)
 
 func openFiles(dir string, limit int64, m *metrics) (*files, error) {
-	f := &files{dir: dir, limit: limit, metrics: m, known: map[attest.Digest]*kept{}, pinned: map[attest.Digest]int{}}
+	f := &files{dir: dir, limit: limit, metrics: m, known: map[attest.Digest]*cachedFile{}, pinned: map[attest.Digest]int{}}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
@@ -54,16 +54,16 @@ func openFiles(dir string, limit int64, m *metrics) (*files, error) {
 			return nil, err
 		}
 		digest, err := attest.ParseDigest(e.Name())
-		if err != nil || info.ModTime().Equal(unchecked) { // what a crash left
+		if err != nil || info.ModTime().Equal(unvouchedModTime) { // what a crash left
 			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		f.known[digest] = &kept{size: info.Size(), until: info.ModTime()}
+		f.known[digest] = &cachedFile{size: info.Size(), until: info.ModTime()}
 		f.total += info.Size()
 	}
-	f.report()
+	f.updateMetrics()
 	return f, nil
 }
 
@@ -115,8 +115,8 @@ func (f *files) store(r io.Reader, want buildenv.File) error {
 	defer part.Close()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	k := cmp.Or(f.known[want.SHA256], &kept{})
-	if err := os.Chtimes(part.Name(), time.Time{}, cmp.Or(k.until, unchecked)); err != nil {
+	k := cmp.Or(f.known[want.SHA256], &cachedFile{})
+	if err := os.Chtimes(part.Name(), time.Time{}, cmp.Or(k.until, unvouchedModTime)); err != nil {
 		return err
 	}
 	if err := part.Commit(); err != nil {
@@ -170,7 +170,7 @@ func (f *files) discard(refused buildenv.List) {
 
 // trim removes files until those that are left are within the limit. Files in use stay.
 func (f *files) trim() {
-	defer f.report()
+	defer f.updateMetrics()
 	if f.total <= f.limit {
 		return
 	}
@@ -204,7 +204,7 @@ func (f *files) remove(d attest.Digest) {
 	delete(f.known, d)
 }
 
-func (f *files) report() {
+func (f *files) updateMetrics() {
 	f.metrics.bytes.Set(float64(f.total))
 	f.metrics.limit.Set(float64(f.limit))
 }

@@ -66,7 +66,7 @@ func (s *Store) ensureImage(ctx context.Context, r *root, key attest.Digest, ref
 	}
 	if !r.ready {
 		began := time.Now()
-		if err := s.makeRoot(ctx, r, mark{}, func(dir string) error { return s.unpackImage(ctx, ref, dir, log) }); err != nil {
+		if err := s.makeRoot(ctx, r, rootMarker{}, func(dir string) error { return s.unpackImage(ctx, ref, dir, log) }); err != nil {
 			return unpacked, err
 		}
 		s.metrics.made.Observe(time.Since(began).Seconds())
@@ -92,9 +92,9 @@ func (s *Store) unpackImage(ctx context.Context, ref image.Reference, dir string
 	if s.cfg.Client != nil {
 		client.Transport = s.cfg.Client.Transport
 	}
-	limited, cancel := context.WithTimeoutCause(ctx, installTime, &MachineError{
+	limited, cancel := context.WithTimeoutCause(ctx, installTimeout, &MachineError{
 		sandbox.Fault{Cause: attest.CauseOther, Remedy: "give the rebuilder a faster connection to the registry, or put packages.dir on a faster disk"},
-		fmt.Errorf("downloading and unpacking took more than %v", installTime),
+		fmt.Errorf("downloading and unpacking took more than %v", installTimeout),
 	})
 	defer cancel()
 	unpacked, err := client.Unpack(limited, ref, files)

@@ -33,7 +33,7 @@ type MachineError struct {
 // Error implements error.
 func (m *MachineError) Error() string { return m.err.Error() }
 
-const installTime = time.Hour // of one step
+const installTimeout = time.Hour // of one step
 
 // installer is all that this package knows about one format of packages.
 type installer struct {
@@ -139,12 +139,12 @@ for name; do
 done
 `
 
-// tarOf writes the files of a package as an archive for tar.
-type tarOf func(to io.Writer, from *io.SectionReader) error
+// tarWriter writes the files of a package as an archive for tar.
+type tarWriter func(to io.Writer, from *io.SectionReader) error
 
 // unpack puts the files of packages into the root directory, so that the package manager among
 // them can run. It then installs them again. The script then runs after that with the host's programs.
-func (i *step) unpack(ctx context.Context, write tarOf, then string) error {
+func (i *step) unpack(ctx context.Context, write tarWriter, then string) error {
 	data, err := i.slot.Dir("data", sandbox.AgentWrites)
 	if err != nil {
 		return err
@@ -168,7 +168,7 @@ func (i *step) unpack(ctx context.Context, write tarOf, then string) error {
 	})
 }
 
-func (i *installation) writeTar(p buildenv.Package, name string, write tarOf) error {
+func (i *installation) writeTar(p buildenv.Package, name string, write tarWriter) error {
 	from, err := i.store.files.open(p.File)
 	if err != nil {
 		return err
@@ -185,7 +185,7 @@ func (i *installation) writeTar(p buildenv.Package, name string, write tarOf) er
 // run runs a step of the installation. Only a fault of the machine is no [ErrInstall].
 func (i *step) run(ctx context.Context, what string, spec sandbox.Spec) error {
 	seen := &progress{steps: i.format.steps, packages: i.list.Packages}
-	spec.Log, spec.Timeout = io.MultiWriter(i.log, seen), installTime
+	spec.Log, spec.Timeout = io.MultiWriter(i.log, seen), installTimeout
 	spec.Limits.DiskBytes = i.store.cfg.RootBytes
 	result, err := i.slot.Run(ctx, spec)
 	if err != nil {
@@ -199,7 +199,7 @@ func (i *step) run(ctx context.Context, what string, spec sandbox.Spec) error {
 	case result.TimedOut:
 		return &MachineError{
 			sandbox.Fault{Cause: attest.CauseOther, Remedy: "run fewer builds at one time, or put packages.dir on a faster disk"},
-			fmt.Errorf("%s, after the limit of %v", ended, installTime),
+			fmt.Errorf("%s, after the limit of %v", ended, installTimeout),
 		}
 	case result.Fault.Cause != "":
 		return &MachineError{result.Fault, fmt.Errorf("%s, because of this machine: %s", ended, result.Fault.Cause)}

@@ -18,18 +18,18 @@ import (
 )
 
 const (
-	rootsDir = "roots"
-	newRoot  = ".new-"
-	// vouchedEnd is the ending of the file beside a complete root directory that holds its [mark].
-	vouchedEnd = ".vouched"
-	bootIDFile = "/proc/sys/kernel/random/boot_id"
-	// method says how root directories are made. Change it when the same list would give another
+	rootsDir       = "roots"
+	tempRootPrefix = ".new-"
+	// markerSuffix is the ending of the file beside a complete root directory that holds its [rootMarker].
+	markerSuffix = ".vouched"
+	bootIDFile   = "/proc/sys/kernel/random/boot_id"
+	// installMethod says how root directories are made. Change it when the same list would give another
 	// one, so that updated agents do not use what older ones have left.
-	method = 2
+	installMethod = 2
 )
 
-// mark describes a complete root directory.
-type mark struct {
+// rootMarker describes a complete root directory.
+type rootMarker struct {
 	// Boot is the machine's boot id. Nobody waits for the directory's files to reach the disk, so
 	// after a new boot they may be incomplete.
 	Boot   string        `json:"boot"`
@@ -65,11 +65,11 @@ func (s *Store) findRoots(ctx context.Context) error {
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		digest, notRoot := attest.ParseDigest(strings.TrimSuffix(e.Name(), vouchedEnd))
-		data, err := os.ReadFile(s.rootDir(digest) + vouchedEnd)
-		var m mark
+		digest, notRoot := attest.ParseDigest(strings.TrimSuffix(e.Name(), markerSuffix))
+		data, err := os.ReadFile(s.rootDir(digest) + markerSuffix)
+		var m rootMarker
 		switch {
-		case errors.Join(notRoot, err, json.Unmarshal(data, &m)) != nil || m.Boot != s.boot || m.Method != method:
+		case errors.Join(notRoot, err, json.Unmarshal(data, &m)) != nil || m.Boot != s.boot || m.Method != installMethod:
 			if err := sandbox.RemoveRoot(ctx, path); err != nil {
 				return err
 			}
@@ -91,13 +91,13 @@ func (s *Store) findRoots(ctx context.Context) error {
 }
 
 // makeRoot has fill make a root directory, which then is ready, or else is gone. The caller holds r's lock.
-func (s *Store) makeRoot(ctx context.Context, r *root, m mark, fill func(dir string) error) error {
-	m.Boot, m.Method = s.boot, method
+func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(dir string) error) error {
+	m.Boot, m.Method = s.boot, installMethod
 	marked, err := json.Marshal(m)
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp(filepath.Join(s.cfg.Dir, rootsDir), newRoot)
+	dir, err := os.MkdirTemp(filepath.Join(s.cfg.Dir, rootsDir), tempRootPrefix)
 	if err != nil {
 		return err
 	}
@@ -111,8 +111,8 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m mark, fill func(dir str
 		err = os.Rename(dir, s.rootDir(r.key))
 	}
 	if err == nil {
-		dir = s.rootDir(r.key)                                         // without its mark it must go too, or it is in the way of the next attempt
-		err = os.WriteFile(s.rootDir(r.key)+vouchedEnd, marked, 0o644) // a part of it is no mark
+		dir = s.rootDir(r.key)                                           // without its mark it must go too, or it is in the way of the next attempt
+		err = os.WriteFile(s.rootDir(r.key)+markerSuffix, marked, 0o644) // a part of it is no mark
 	}
 	if err != nil {
 		return errors.Join(err, sandbox.RemoveRoot(context.WithoutCancel(ctx), dir))
@@ -138,7 +138,7 @@ func (s *Store) dropRoots(ctx context.Context) error {
 
 // dropRoot removes one root directory if there are more than limit, or else a base that nothing needs.
 func (s *Store) dropRoot(ctx context.Context, limit int) (dropped bool, _ error) {
-	dir, err := s.takeNeedless(limit)
+	dir, err := s.detachEvictable(limit)
 	if err == nil && dir != "" {
 		err = sandbox.RemoveRoot(context.WithoutCancel(ctx), dir)
 	}
@@ -148,12 +148,12 @@ func (s *Store) dropRoot(ctx context.Context, limit int) (dropped bool, _ error)
 	return dir != "", nil
 }
 
-// takeNeedless forgets one root directory that has to go, and returns its new path, or "". It gets
+// detachEvictable forgets one root directory that has to go, and returns its new path, or "". It gets
 // another name at once, since the same list may be wanted in this moment.
-func (s *Store) takeNeedless(limit int) (dir string, err error) {
+func (s *Store) detachEvictable(limit int) (dir string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := s.needless(limit)
+	r := s.nextEvictable(limit)
 	if r == nil {
 		return "", nil
 	}
@@ -161,15 +161,15 @@ func (s *Store) takeNeedless(limit int) (dir string, err error) {
 	if !r.shared {
 		s.metrics.kept.Dec()
 	}
-	if err := os.Remove(s.rootDir(r.key) + vouchedEnd); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(s.rootDir(r.key) + markerSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
-	dir = filepath.Join(s.cfg.Dir, rootsDir, newRoot+rand.Text())
+	dir = filepath.Join(s.cfg.Dir, rootsDir, tempRootPrefix+rand.Text())
 	return dir, os.Rename(s.rootDir(r.key), dir)
 }
 
-// needless returns the next root directory to remove, or nil. The caller holds the store's lock.
-func (s *Store) needless(limit int) *root {
+// nextEvictable returns the next root directory to remove, or nil. The caller holds the store's lock.
+func (s *Store) nextEvictable(limit int) *root {
 	var oldest *root
 	kept, bases := 0, map[attest.Digest]bool{}
 	for _, r := range s.roots {

@@ -28,7 +28,7 @@ func (s *Store) Shrink(ctx context.Context, isShort func(dir string) bool) (remo
 func (f *files) shrink(isShort func(dir string) bool) (removed int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	defer f.report()
+	defer f.updateMetrics()
 	all := slices.SortedFunc(maps.Keys(f.known), func(a, b attest.Digest) int { return f.known[a].until.Compare(f.known[b].until) })
 	for _, d := range all {
 		if !isShort(f.dir) {

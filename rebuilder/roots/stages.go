@@ -110,7 +110,7 @@ func (s *Store) install(ctx context.Context, r *root, rules attest.Digest, forma
 		}
 		before = base.key
 	}
-	return s.makeRoot(ctx, r, mark{Rules: rules, Base: before}, func(dir string) error { return i.fill(ctx, dir, before, stages[len(stages)-1]) })
+	return s.makeRoot(ctx, r, rootMarker{Rules: rules, Base: before}, func(dir string) error { return i.fill(ctx, dir, before, stages[len(stages)-1]) })
 }
 
 // ensureBase makes a base unless it is there. If another installation is making it, it waits.
@@ -123,7 +123,7 @@ func (i *installation) ensureBase(ctx context.Context, base *root, before attest
 		_, err := fmt.Fprintf(i.log, "Using %d packages that are installed already\n", len(stage))
 		return err
 	}
-	return i.store.makeRoot(ctx, base, mark{Shared: true, Base: before}, func(dir string) error { return i.fill(ctx, dir, before, stage) })
+	return i.store.makeRoot(ctx, base, rootMarker{Shared: true, Base: before}, func(dir string) error { return i.fill(ctx, dir, before, stage) })
 }
 
 // fill turns the empty directory dir into a root directory. It contains the packages of base,
