@@ -13,8 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// checkLists refuses a list whose signature would vouch for bytes that nobody built. The
-// publisher chooses back-end and rules, so it applies to all of them.
+// checkLists returns a build failure if one of files, which are in dir, is a checksum list
+// whose signature would vouch for bytes that nobody built. The publisher chooses the
+// back-end and the rules, so the check applies to all of them.
 func checkLists(ctx context.Context, job Job, files attest.Artifacts, dir string, noVote bool) error {
 	scope := checksums.PlainLists
 	remedy := "list only the files that are released"
@@ -22,7 +23,7 @@ func checkLists(ctx context.Context, job Job, files attest.Artifacts, dir string
 	case tagpackage.Applies(job.Recipe):
 		scope = checksums.AllText
 		remedy = "replace the list by checksums: NAME in " + project.FileName
-	case noVote: // the files of any earlier release can be built again
+	case noVote: // no vote is cast, and earlier releases must stay rebuildable
 		return nil
 	}
 	err := checksums.Check(files, scope, func(name string) (io.ReadCloser, error) {

@@ -20,8 +20,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
 
-// importModules copies the modules of a go download cache to a directory that serves as GOPROXY, and checks every zip file
-// among them: the main module's against the recipe, all others against the main module's go.sum.
+// importModules copies the modules in the Go download cache download to the directory
+// proxy, which then serves as GOPROXY. It verifies the main module's zip file against the
+// recipe, and the other zip files against the main module's go.sum.
 func importModules(download, proxy string, job Job) (Inputs, error) {
 	inputs, err := copyModules(download, proxy)
 	if err != nil {
@@ -43,7 +44,8 @@ func importModules(download, proxy string, job Job) (Inputs, error) {
 	if !found {
 		return nil, failure(attest.FetchFailed, "go downloaded no zip file of %s@%s", p["module"], p["version"])
 	}
-	// go asks which versions there are, to warn of retractions. Later ones than the recipe's do not concern the build.
+	// The go command fetches the list of versions to warn of retractions. Versions after
+	// the recipe's do not concern the build, so the list has just that version.
 	list := filepath.Join(proxy, filepath.FromSlash(path.Dir(main)), "list")
 	if err := os.WriteFile(list, []byte(p["version"]+"\n"), 0o644); err != nil {
 		return nil, err
@@ -58,8 +60,10 @@ func importModules(download, proxy string, job Job) (Inputs, error) {
 	return inputs, checkSums(inputs, main, proxy, sums)
 }
 
-// removeUnusedParents removes modules that are no part of the build. For a package of example.org/a/b go also looks into
-// example.org/a, which may hold it too: unless go.sum names such a parent, it was fetched for that alone.
+// removeUnusedParents deletes the files of unused parent modules from proxy, and returns
+// the remaining inputs. To resolve a package of example.org/a/b, the go command also
+// fetches example.org/a, which could contain the package too. Unless go.sum lists such a
+// parent, it is not part of the build.
 func removeUnusedParents(inputs Inputs, proxy, main string, sums map[string]string) (Inputs, error) {
 	var kept Inputs
 	mainModule, _, _ := strings.Cut(main, "/@v/")
@@ -105,8 +109,9 @@ func checkSums(inputs Inputs, main, proxy string, sums map[string]string) error 
 	return nil
 }
 
-// readGoSum returns the sums of zip and mod files by their paths on a proxy. A module without dependencies
-// has no go.sum.
+// readGoSum reads the go.sum file member from zipFile, and returns the sums of zip and mod
+// files by their paths on a proxy. A missing go.sum is not an error, because a module
+// without dependencies has none.
 func readGoSum(zipFile, member string) (map[string]string, error) {
 	z, err := zip.OpenReader(zipFile)
 	if err != nil {
@@ -132,7 +137,9 @@ func readGoSum(zipFile, member string) (map[string]string, error) {
 	return sums, nil
 }
 
-// copyModules copies the files that make up module versions, and nothing else of a download cache.
+// copyModules copies the .zip, .mod and .info files of module versions from the download
+// cache to proxy, and returns them sorted. It fails if they exceed the limits of package
+// gomodules.
 func copyModules(download, proxy string) (Inputs, error) {
 	root, err := os.OpenRoot(download)
 	if err != nil {

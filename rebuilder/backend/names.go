@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// checkName refuses the name of an output if it belongs to another release or source.
+// checkName returns a build failure if an output's name has the form of a qualified name,
+// or is reserved for another source.
 func (j Job) checkName(name, kind string) error {
 	if outputname.IsQualified(name) {
 		return failure(attest.BuildFailed, "the name of the output %q has the reserved form SOURCE@VERSION@ARCHITECTURE@NAME; rename the file", name)
@@ -19,7 +20,8 @@ func (j Job) checkName(name, kind string) error {
 	return j.checkReserved(outputname.Decided(j.request(), name, kind))
 }
 
-// qualifyNames gives the artifacts, and their copies in keep, the names that are voted on.
+// qualifyNames renames the artifacts, and their copies in the directory keep, to the names
+// that appear in the vote.
 func (r *Report) qualifyNames(job Job, keep string) error {
 	var renamed Report
 	for i, a := range outputname.DecidedSet(job.request(), r.Artifacts) {

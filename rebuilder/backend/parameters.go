@@ -6,17 +6,18 @@ import (
 	"slices"
 )
 
-// parameter is what a back-end accepts under one name.
+// parameter describes the values that a back-end accepts for one recipe parameter.
 type parameter struct {
 	pattern  *regexp.Regexp
 	required bool
 }
 
-// fullMatch makes a pattern that must match the whole value.
+// fullMatch compiles expr so that it must match the whole value.
 func fullMatch(expr string) *regexp.Regexp { return regexp.MustCompile(`\A(?:` + expr + `)\z`) }
 
-// checkParameters refuses every parameter that is not listed, is missing or does not match: a misspelt parameter that is
-// passed over would give rebuilders different builds of one recipe.
+// checkParameters returns an error if a parameter is unknown, does not match its pattern,
+// or is required and missing. Ignoring a misspelled parameter could make rebuilders build
+// one recipe differently.
 func checkParameters(given map[string]string, known map[string]parameter) error {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		p, ok := known[name]

@@ -25,7 +25,8 @@ func environmentOf(sources []attest.Source) (attest.Source, bool) {
 	return sources[i], true
 }
 
-// imageOf returns the container image that a recipe builds in, or "". To other back-ends the parameter means something else.
+// imageOf returns the container image that a Git recipe builds in, or "" if there is none.
+// In other back-ends the parameter has a different meaning.
 func imageOf(recipe attest.Recipe) string {
 	source, _ := recipe.Git()
 	return source.Image
@@ -37,8 +38,10 @@ func hasRoot(recipe attest.Recipe) bool {
 	return listed || imageOf(recipe) != ""
 }
 
-// enter has the site's commands see the root directory of the job's build environment, and returns what to say of it. The
-// directory stays until leave is called.
+// enter obtains the job's build environment from store and makes it the root directory of
+// the site's commands. tools describes the environment for the statement: the versions of
+// its main packages, or the image's manifest digest. The directory is kept until leave is
+// called.
 func (s *Site) enter(ctx context.Context, job Job, store *roots.Store, log io.Writer) (tools map[string]string, leave func(), err error) {
 	if store == nil {
 		return nil, nil, Fault(attest.CauseConfiguration, "set packages.dir to a directory for the packages of build environments",
@@ -57,7 +60,7 @@ func (s *Site) enter(ctx context.Context, job Job, store *roots.Store, log io.Wr
 		return nil, nil, err
 	}
 	wanted := roots.Wanted{List: list, Archives: job.Archives, Keep: job.KeepPackages}
-	if s.checkout != nil { // other sources take any list
+	if s.checkout != nil { // other sources accept any package list
 		wanted.Packages = s.checkout.Packages()
 	}
 	root, err := store.Root(ctx, wanted, log)
@@ -74,12 +77,14 @@ func (s *Site) enter(ctx context.Context, job Job, store *roots.Store, log io.Wr
 	return tools, root.Release, nil
 }
 
-// isTool names the packages that a statement names with their versions: they explain most differences.
+// isTool reports whether statements record the version of the package name. These packages
+// explain most differences between builds.
 func isTool(name string) bool {
 	return slices.Contains([]string{"dpkg-dev", "debhelper", "gcc", "binutils", "libc6", "glibc", "pacman"}, name)
 }
 
-// classifyRoot says whose fault it is that a build environment cannot be made or entered.
+// classifyRoot attributes an error from creating or entering a build environment to the
+// machine, the recipe or a download. It returns other errors unchanged.
 func classifyRoot(err error) error {
 	var machine *roots.MachineError
 	var registry *image.DownloadError

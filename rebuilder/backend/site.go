@@ -14,15 +14,17 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// Where commands find a site's directories. The build path is fixed, since compilers write it into their output.
+// The paths at which commands see a site's directories. The build path is fixed, since
+// compilers write it into their output.
 const (
-	inPath       = "/in"       // what was fetched, read-only
+	inPath       = "/in"       // fetched inputs, read-only
 	buildPath    = "/build"    // scratch
 	outPath      = "/out"      // artifacts
-	evidencePath = "/evidence" // what explains them
+	evidencePath = "/evidence" // files that explain the artifacts
 )
 
-// Site is the directories of one job, by host path, in a slot of the sandbox. The agent writes In, the build the others.
+// Site holds the host paths of one job's directories in a sandbox slot. The rebuilder
+// writes to In, and the build writes to Build, Out and Evidence.
 type Site struct {
 	Slot     *sandbox.Slot
 	In       string
@@ -35,11 +37,12 @@ type Site struct {
 	Root string
 	// image is set if Root is a container image.
 	image *sandbox.Image
-	// checkout is what Fetch of the back-end git leaves for the later steps.
+	// checkout is set by Fetch of the git back-end, for the later steps.
 	checkout *checkout
-	// locked is what Fetch of the back-end archlinux has downloaded for the build's tools, or nil.
+	// locked describes the files that Fetch of the archlinux back-end downloaded for the
+	// build's tools. It may be nil.
 	locked *pkglocks.Locked
-	// scratch is where commands find Build.
+	// scratch is the path at which commands see Build.
 	scratch string
 	// toolchain is the job's Go toolchain in In, or nil if the job has none.
 	toolchain *goToolchain
@@ -81,10 +84,11 @@ func (s *Site) mounts() []sandbox.Mount {
 	}
 }
 
-// path is where a command of this site finds what is at the fixed path inside.
+// path translates the fixed path inside, such as inPath, to the path that this site's
+// commands must use.
 func (s *Site) path(inside string) string { return s.Slot.Path(s.mounts(), inside) }
 
-// How a shell ends if there is no such program, or none that it can run.
+// A shell's exit statuses for a program that cannot be executed or does not exist.
 const (
 	notExecutable = 126
 	notFound      = 127
@@ -93,8 +97,10 @@ const (
 // notFoundByMake is how make reports a command that ended with notFound. Its own status is 2 for every error.
 var notFoundByMake = regexp.MustCompile(`(?m)^g?make(\[\d+\])?: \*\*\* \[.*\] Error 127$`)
 
-// run runs a shell script with arguments in the build directory, with the site's directories mounted. It returns the result
-// with an error if the command ended as it did because of the machine.
+// run runs a shell script with args in the build directory, with the site's directories
+// mounted. If adapt is not nil, it can change the sandbox spec first. A failing script is
+// reported in the result. run returns an error if the sandbox failed, or if a fault of the
+// machine explains how the script ended.
 func (s *Site) run(ctx context.Context, log io.Writer, script string, args []string, adapt func(*sandbox.Spec)) (sandbox.Result, error) {
 	if s.Root == "" || s.image != nil || s.uniform() { // the build daemons of distributions have no home directory
 		script = "mkdir -p \"$HOME\"\n" + script
@@ -132,7 +138,8 @@ func (s *Site) run(ctx context.Context, log io.Writer, script string, args []str
 	return result, err
 }
 
-// makeReadable opens a tree that the agent wrote to builds, which may have another uid, whatever the agent's umask.
+// makeReadable makes the tree at dir readable for builds, which may run under another uid,
+// regardless of the rebuilder's umask.
 func makeReadable(dir string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

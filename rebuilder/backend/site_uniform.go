@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// uniform reports whether commands run with [sandbox.Spec.Uniform]. That changes what some builds
-// give, so it requires a recipe that says so.
+// uniform reports whether commands run with [sandbox.Spec.Uniform]. That changes the output
+// of some builds, so it applies only if the recipe selects version 2 or later of the rules.
 func (s *Site) uniform() bool { return s.checkout != nil && s.checkout.Rules >= project.Rules2 }
 
 // openInputs lets the build read the fetched files. tar and cp -p record a file's owner and time,
@@ -36,8 +36,9 @@ func (s *Site) openInputs() error {
 	})
 }
 
-// describe adds to a statement's environment what explains a different result of a level without
-// namespaces, or of a larger machine.
+// describe adds the build's uid, CPU count and directory to a statement's environment, for
+// Git builds. They explain a different result at an isolation level without namespaces, or
+// on a larger machine.
 func (s *Site) describe(env map[string]string, result sandbox.Result) {
 	if s.checkout == nil {
 		return
@@ -50,7 +51,8 @@ func (s *Site) describe(env map[string]string, result sandbox.Result) {
 	}
 }
 
-// classifyStart says whose fault it is that the sandbox did not run a command to its end.
+// classifyStart attributes an error from the sandbox to its cause, as classifyRoot does. It
+// also recognizes a machine that forbids user namespaces, from the command's output.
 func classifyStart(err error, outputTail []byte) error {
 	if !bytes.HasPrefix(outputTail, []byte("unshare: unshare failed")) {
 		return classifyRoot(err)

@@ -1,12 +1,13 @@
-// Package compare runs diffoscope for the coordinators: on two versions of an artifact that
-// rebuilders built differently, or on a rebuilt and the published one. The text that comes out
-// helps people to find the reason. It is no evidence, and the pages say which rebuilder made it.
+// Package compare runs diffoscope for the coordinators, either on two versions of an
+// artifact that rebuilders built differently, or on a rebuilt artifact and the published
+// one. The report helps people to find the cause. It is not evidence, and the pages that
+// show it name the rebuilder that made it.
 //
-// Call [New] first, then [Worker.Run]. [Worker.Files] compares two files of this machine.
+// Call [New] first, then [Worker.Run]. [Worker.Files] compares two local files.
 //
 // The files come from other rebuilders and may attack diffoscope. So it runs in a sandbox
-// without network, within limits of time, memory and disk, and what it prints is cut and
-// cleaned before it leaves this machine.
+// without network, within limits of time, memory and disk, and its output is truncated and
+// sanitized before it leaves this machine.
 package compare
 
 import (
@@ -34,7 +35,8 @@ import (
 const (
 	// DefaultTimeout bounds one comparison.
 	DefaultTimeout = 20 * time.Minute
-	// MaxTimeout is well below the time after which the coordinators ask another rebuilder.
+	// MaxTimeout is the largest Config.Timeout. It is well below the time after which the
+	// coordinators reassign a comparison to another rebuilder.
 	MaxTimeout = time.Hour
 	// DefaultMemory bounds the memory of each process of a comparison, in bytes.
 	DefaultMemory = 4 << 30
@@ -46,14 +48,14 @@ const (
 	processes = 256
 )
 
-// Bus is what a worker needs of the message bus.
+// Bus is the part of the message bus that a worker uses.
 type Bus interface {
 	bus.Explainer
 	// OpenFile reads a file that the coordinators keep.
 	OpenFile(ctx context.Context, f bus.RepositoryFile) (io.ReadCloser, error)
 }
 
-// Config is what a worker needs.
+// Config configures a [Worker].
 type Config struct {
 	Rebuilder string // its name in the policy
 	Bus       Bus
@@ -68,14 +70,15 @@ type Config struct {
 	StateFile string
 }
 
-// Worker makes one comparison after the other.
+// Worker runs comparisons, one at a time.
 type Worker struct {
 	Config
 
 	comparisons *prometheus.CounterVec
 }
 
-// New returns a worker. The error says what the operator has to change.
+// New validates c and returns a worker. The sandbox must have the isolation level bwrap or
+// userns.
 func New(c Config) (*Worker, error) {
 	if level := c.Sandbox.Level(); level != attest.IsolationBwrap && level != attest.IsolationUserns {
 		return nil, fmt.Errorf("isolation level %v does not block the network; diffoscope reads untrusted files and requires bwrap or userns", level)
@@ -98,8 +101,9 @@ func New(c Config) (*Worker, error) {
 // Collectors returns the worker's metrics.
 func (w *Worker) Collectors() []prometheus.Collector { return []prometheus.Collector{w.comparisons} }
 
-// Run compares until ctx ends. What fails because of this machine or the bus is left to
-// the next rebuilder that asks.
+// Run claims and runs comparisons until ctx is done, and then returns nil. After an error
+// it backs off and continues. A comparison that failed because of this machine or the bus
+// is left for the coordinators to reassign, unless it is still in the state file.
 func (w *Worker) Run(ctx context.Context) error {
 	pauses := retry.Pauses{First: w.Pause, Longest: max(w.Pause, DefaultPause)}
 	for {
@@ -122,7 +126,9 @@ func (w *Worker) Run(ctx context.Context) error {
 	}
 }
 
-// compareNext makes a comparison, if there is one to make.
+// compareNext runs the comparison in the state file, or else claims a new one. found
+// reports whether there was a comparison. The state file is kept for another try if the
+// comparison failed because ctx is done or the bus is unavailable.
 func (w *Worker) compareNext(ctx context.Context) (found bool, err error) {
 	c := w.loadState()
 	if c == nil {
@@ -143,7 +149,7 @@ func (w *Worker) coordinators() bus.ExplainClient {
 	return bus.ExplainClient{Conn: w.Bus, Rebuilder: w.Rebuilder}
 }
 
-// complete makes a claimed comparison and uploads its text.
+// complete runs a claimed comparison, reports its outcome, and uploads the report.
 func (w *Worker) complete(ctx context.Context, c *bus.Comparison) error {
 	outcome, text, err := w.compare(ctx, c.Name, w.download(ctx, c.First), w.download(ctx, c.Second))
 	if err != nil {
@@ -164,15 +170,15 @@ func (w *Worker) complete(ctx context.Context, c *bus.Comparison) error {
 	return nil
 }
 
-// Where diffoscope finds its files.
+// The paths of diffoscope's directories inside the sandbox.
 const (
 	firstPath  = "/first"
 	secondPath = "/second"
 	workPath   = "/work"
 )
 
-// Files returns diffoscope's report on two versions of an artifact, given by their paths. It is
-// cut and cleaned like one for the coordinators. Config.Bus is not used.
+// Files returns diffoscope's report on the local files first and second. The report is
+// truncated and sanitized like a report for the coordinators. Config.Bus is not used.
 func (w *Worker) Files(ctx context.Context, first, second string) ([]byte, error) {
 	local := func(name string) opener { return func() (io.ReadCloser, error) { return os.Open(name) } }
 	_, text, err := w.compare(ctx, filepath.Base(first), local(first), local(second))
@@ -194,7 +200,7 @@ func (w *Worker) download(ctx context.Context, f bus.RepositoryFile) opener {
 
 // compare runs diffoscope on two versions of the artifact with that name.
 func (w *Worker) compare(ctx context.Context, name string, first, second opener) (outcome string, text []byte, err error) {
-	if err := attest.CheckArtifactName(name); err != nil { // it becomes a file's name here
+	if err := attest.CheckArtifactName(name); err != nil { // name is used as a file name below
 		return "", nil, err
 	}
 	slot, err := w.Sandbox.Acquire(ctx)
@@ -221,7 +227,8 @@ func (w *Worker) compare(ctx context.Context, name string, first, second opener)
 	result, err := slot.Run(ctx, sandbox.Spec{
 		Command: []string{
 			w.Program, "--no-progress", "--text-color=never", "--text=-",
-			// When half of the time is over, it tells what it has found.
+			// After half of the time, diffoscope stops and reports the differences found so
+			// far.
 			"--timeout=" + strconv.Itoa(int(w.Timeout/time.Second/2)),
 			path.Join(firstPath, name), path.Join(secondPath, name),
 		},
@@ -233,7 +240,7 @@ func (w *Worker) compare(ctx context.Context, name string, first, second opener)
 	if err != nil {
 		return "", nil, err
 	}
-	const notExecutable, notFound = 126, 127 // as a shell ends
+	const notExecutable, notFound = 126, 127 // a shell's exit statuses
 	if f := result.Fault; !result.TimedOut && (f.Cause != "" || result.ExitCode == notExecutable || result.ExitCode == notFound) {
 		return "", nil, fmt.Errorf("diffoscope failed because of this machine: status %d, %s %s: %.500s", result.ExitCode, f.Cause, f.Remedy, clean(printed.Bytes()))
 	}
@@ -255,9 +262,10 @@ func copyToFile(open opener, name string) error {
 	return errors.Join(err, to.Chmod(0o644), to.Close()) // whatever the agent's umask
 }
 
-// outcomeOf says what the end of diffoscope means, with a sentence if there is no full report.
+// outcomeOf maps diffoscope's result to the outcome of the comparison. note is a sentence
+// for the reader, and is empty if diffoscope ended normally and found differences.
 func (w *Worker) outcomeOf(r sandbox.Result) (outcome, note string) {
-	const different = 1 // as diff ends
+	const different = 1 // the exit status for differing files, as with diff
 	switch {
 	case r.TimedOut:
 		return bus.ComparisonTimeout, fmt.Sprintf("diffoscope did not end within %v.", w.Timeout)

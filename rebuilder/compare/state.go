@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// saveState writes a claimed comparison to the state file. The comparison can be made without that.
+// saveState writes a claimed comparison to the state file. It only logs a failure, because
+// the comparison can run without the file.
 func (w *Worker) saveState(ctx context.Context, c *bus.Comparison) {
 	if w.StateFile == "" {
 		return
@@ -28,8 +29,8 @@ func (w *Worker) saveState(ctx context.Context, c *bus.Comparison) {
 	}
 }
 
-// loadState returns the comparison in the state file, or nil. After [MaxTimeout] it is left to
-// the coordinators, so that one that crashes the agent is not repeated for ever.
+// loadState returns the comparison in the state file, or nil. It ignores a file older than
+// [MaxTimeout], so that a comparison that crashes the rebuilder is not repeated forever.
 func (w *Worker) loadState() *bus.Comparison {
 	if info, err := os.Stat(w.StateFile); err != nil || time.Since(info.ModTime()) > MaxTimeout {
 		return nil

@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/diffoscope"
 )
 
-// reportText returns what diffoscope printed as a text that is safe to show, after a sentence
-// about how it ended. It has at least one byte and at most [bus.MaxComparison].
+// reportText returns note followed by diffoscope's output printed, sanitized for display.
+// cut indicates that printed is already truncated. The result has at least one byte and at
+// most [bus.MaxComparison] bytes.
 func reportText(note string, printed []byte, cut bool) []byte {
 	text := printed
 	if len(printed) == 0 && note == "" {
@@ -27,8 +28,9 @@ func reportText(note string, printed []byte, cut bool) []byte {
 	return text
 }
 
-// clean replaces what a terminal or a reader could be misled by: control characters, marks
-// that turn the direction of writing, and what is no UTF-8. The text never grows.
+// clean replaces characters that could mislead a terminal or a reader with '?': control
+// characters other than newline and tab, bidirectional controls, and invalid UTF-8. The
+// text never grows.
 func clean(text []byte) []byte {
 	return bytes.Map(func(r rune) rune {
 		if r == '\n' || r == '\t' {

@@ -21,7 +21,7 @@ func (i *installation) blame(ctx context.Context, unsafe *sandbox.LayoutError) e
 			return context.Cause(ctx)
 		}
 		found, err := i.contains(p, unsafe)
-		if err != nil { // which must not hide the refusal
+		if err != nil { // only logged, so that it does not hide the layout error
 			i.store.cfg.Log.WarnContext(ctx, "searching a package for an unsafe entry failed", slog.String("package", p.String()), slog.Any("error", err))
 		}
 		if found {
@@ -31,7 +31,7 @@ func (i *installation) blame(ctx context.Context, unsafe *sandbox.LayoutError) e
 	return fmt.Errorf("%w: %w; no package lists it, so look for it in the packages' installation scripts, and report it to the archive", ErrInstall, unsafe)
 }
 
-// contains reports whether a package has an entry of this path and type.
+// contains reports whether the package p has an entry with the path and type of entry.
 func (i *installation) contains(p buildenv.Package, entry *sandbox.LayoutError) (bool, error) {
 	f, err := i.store.files.open(p.File)
 	if err != nil {

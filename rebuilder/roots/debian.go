@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// Where an installation finds the kept packages, and what dpkg knows about the new system. In
-// /run nothing stays.
+// Paths inside the sandbox during an installation: the package cache, dpkg's database, and
+// the copy of that database on disk. Nothing in /run remains in the root directory.
 const (
 	packagesPath = "/run/packages"
 	dpkgPath     = "/var/lib/dpkg"
@@ -34,7 +34,8 @@ const mergeUsr = `for dir in bin lib lib32 lib64 libo32 libx32 sbin; do
 done
 `
 
-// keepUnmerged writes the file by which usr-is-merged accepts Debian 12's builders.
+// keepUnmerged writes the file that makes the package usr-is-merged accept an unmerged
+// /usr, as on Debian 12's builders.
 const keepUnmerged = `mkdir -p etc
 echo 'this system will not be supported in the future' >etc/unsupported-skip-usrmerge-conversion
 `
@@ -47,10 +48,10 @@ echo build >/etc/hostname
 printf '127.0.0.1 localhost build\n::1 localhost\n' >/etc/hosts
 `
 
-// installDebianPackages has dpkg unpack all packages, and configure them in the order of their
-// dependencies. As with sbuild, services are not started and manual pages are not indexed. dpkg
-// writes to the disk after each small step, which would take most of the time, so its own files
-// are in memory meanwhile.
+// installDebianPackages runs dpkg to unpack all packages and configure them in dependency
+// order. As with sbuild, services are not started and manual pages are not indexed. dpkg
+// writes its database after each small step, which would take most of the time, so the
+// database is in memory during the installation and is copied back at the end.
 const installDebianPackages = `set -e
 cp -a /run/dpkg/. /var/lib/dpkg/
 : >>/var/lib/dpkg/status
@@ -111,12 +112,14 @@ func installDebian(ctx context.Context, i *step) error {
 		Mounts: []sandbox.Mount{
 			{Host: i.store.files.dir, Inside: packagesPath}, {Host: filepath.Join(i.dir, dpkgPath), Inside: dpkgDisk, Writable: true},
 		},
-		InMemory: []string{dpkgPath}, // so the sandbox refuses a link there, which the mount above would follow
+		// This also makes the sandbox refuse a symlink at dpkgPath, which the mount above
+		// would follow.
+		InMemory: []string{dpkgPath},
 		Env:      map[string]string{"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive", "DEBCONF_NONINTERACTIVE_SEEN": "true"},
 	})
 }
 
-// copyData copies the member of a package that holds its files.
+// copyData copies the data archive of a .deb file, which holds the package's files.
 func copyData(to io.Writer, from *io.SectionReader) error {
 	data, name, err := packaging.DebData(from, from.Size())
 	if err != nil {
@@ -131,6 +134,8 @@ func copyData(to io.Writer, from *io.SectionReader) error {
 	return err
 }
 
+// debianRelations reads the relations of p from its control fields, and reserves its
+// installed size. It fails if the file's name, version or architecture differs from p.
 func debianRelations(i *installation, p buildenv.Package) (relations, error) {
 	f, err := i.store.files.open(p.File)
 	if err != nil {
@@ -151,7 +156,8 @@ func debianRelations(i *installation, p buildenv.Package) (relations, error) {
 	}, i.reserve(int64(kibibytes) << 10)
 }
 
-// dependencyNames returns the names in a list of dependencies, of all alternatives.
+// dependencyNames returns the package names in a Debian dependency field, including all
+// alternatives.
 func dependencyNames(dependencies string) (names []string) {
 	for d := range strings.FieldsFuncSeq(dependencies, func(r rune) bool { return r == ',' || r == '|' }) {
 		if words := strings.FieldsFunc(d, func(r rune) bool { return r <= ' ' || r == ':' || r == '(' }); len(words) > 0 {

@@ -28,10 +28,10 @@ import (
 // ErrFetch is wrapped by errors about a file that could not be downloaded.
 var ErrFetch = errors.New("download failed")
 
-const maxParallelDownloads = 6 // at the same time
+const maxParallelDownloads = 6
 
-// open opens a file that [buildenv.List.Vouch] asks for: an index from the coordinators, or a
-// package from an archive.
+// open opens a file for [buildenv.List.Vouch]. If the file is not cached, open first
+// downloads it: a package from a peer or an archive, and an index from the coordinators.
 func (s *Store) open(ctx context.Context, f buildenv.File, l buildenv.List, archives []policy.Archive) (io.ReadCloser, error) {
 	if file, err := s.files.open(f); !errors.Is(err, fs.ErrNotExist) {
 		return file, err
@@ -57,7 +57,7 @@ func (s *Store) open(ctx context.Context, f buildenv.File, l buildenv.List, arch
 	return s.files.open(f)
 }
 
-// downloadAll downloads the packages of a list that are not there yet.
+// downloadAll downloads the packages of l that are not cached yet.
 func (s *Store) downloadAll(ctx context.Context, l buildenv.List, archives []policy.Archive) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxParallelDownloads)
@@ -76,9 +76,9 @@ func (s *Store) downloadAll(ctx context.Context, l buildenv.List, archives []pol
 
 // origin is where the packages of one index come from.
 type origin struct {
-	archive      policy.Archive // zero if the policy does not allow it
+	archive      policy.Archive // zero if the policy does not allow the index's archive
 	architecture string
-	seen         time.Time // when the mirrors had them; zero if that is unknown
+	seen         time.Time // when the mirrors had the packages; zero if unknown
 }
 
 // origins returns the origin of each index of a list.
@@ -86,7 +86,8 @@ func (s *Store) origins(l buildenv.List, archives []policy.Archive) []origin {
 	origins := make([]origin, len(l.Indexes))
 	for n, x := range l.Indexes {
 		if at := slices.IndexFunc(archives, func(a policy.Archive) bool { return a.Name == x.Archive }); at >= 0 {
-			// Without a time there are still the mirrors, and a damaged index is refused elsewhere.
+			// The error can be ignored: the mirrors work without a date, and a damaged
+			// index is refused elsewhere.
 			seen, _ := s.dateOf(x, l.Keyring, archives[at])
 			origins[n] = origin{archive: archives[at], architecture: l.Architecture, seen: seen}
 		}
@@ -118,7 +119,8 @@ func (s *Store) dateOf(x buildenv.Index, keyring []byte, a policy.Archive) (time
 	return release.Date, nil
 }
 
-// download gets a package from the first place that has it: a peer, a mirror or a snapshot.
+// download stores p in the cache, from the first location that has it: a peer, a mirror or
+// a snapshot.
 func (s *Store) download(ctx context.Context, p buildenv.Package, from origin) error {
 	var urls []string
 	for _, peer := range s.cfg.Peers {
@@ -146,8 +148,8 @@ func (s *Store) download(ctx context.Context, p buildenv.Package, from origin) e
 // peerPath is where stores serve their files, by digest.
 const peerPath = "/packages/"
 
-// ServeHTTP serves the kept files to other agents of the operator: GET /packages/SHA256.
-// Packages are public, so that nobody has to authenticate.
+// ServeHTTP serves the cached files that an archive has vouched for to the operator's other
+// rebuilders, at GET /packages/SHA256. Packages are public, so there is no authentication.
 func (s *Store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name, ok := strings.CutPrefix(r.URL.Path, peerPath)
 	digest, err := attest.ParseDigest(name)

@@ -17,8 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
-// files keeps files by their digest. The modification time of each says until when it is
-// wanted: what was wanted longest ago is removed first.
+// files is a disk cache of packages and indexes, named by digest. A file's modification
+// time records until when it should be retained. The file with the earliest time is evicted
+// first.
 type files struct {
 	dir     string
 	limit   int64
@@ -26,14 +27,14 @@ type files struct {
 
 	mu     sync.Mutex
 	known  map[attest.Digest]*cachedFile
-	pinned map[attest.Digest]int // how many installations need a file, there or not
+	pinned map[attest.Digest]int // how many installations need a file, cached or not
 	total  int64
 }
 
-// cachedFile is a file that is there.
+// cachedFile describes a file in the cache.
 type cachedFile struct {
 	size  int64
-	until time.Time // zero until an archive has vouched for a list with this file
+	until time.Time // end of retention; zero until an archive has vouched for a list with this file
 }
 
 // unvouchedModTime is the modification time of a file until an archive has vouched for it.
@@ -54,7 +55,7 @@ func openFiles(dir string, limit int64, m *metrics) (*files, error) {
 			return nil, err
 		}
 		digest, err := attest.ParseDigest(e.Name())
-		if err != nil || info.ModTime().Equal(unvouchedModTime) { // what a crash left
+		if err != nil || info.ModTime().Equal(unvouchedModTime) { // left over from a crash
 			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
 				return nil, err
 			}
@@ -69,7 +70,8 @@ func openFiles(dir string, limit int64, m *metrics) (*files, error) {
 
 func (f *files) path(d attest.Digest) string { return filepath.Join(f.dir, d.String()) }
 
-// open opens a file; [fs.ErrNotExist] if it is not there.
+// open opens the cached file want. It returns [fs.ErrNotExist] if the file is not cached or
+// has another size.
 func (f *files) open(want buildenv.File) (*os.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -80,7 +82,8 @@ func (f *files) open(want buildenv.File) (*os.File, error) {
 	return os.Open(f.path(want.SHA256))
 }
 
-// pin keeps the files of a list until unpin is called, even if they come only later.
+// pin protects the files of l from eviction until unpin is called, including files that are
+// downloaded later. unpin also trims the cache to its limit.
 func (f *files) pin(l buildenv.List) (unpin func()) {
 	wanted := filesOf(l)
 	f.mu.Lock()
@@ -101,13 +104,14 @@ func (f *files) pin(l buildenv.List) (unpin func()) {
 	}
 }
 
-// store keeps what r holds if it has the wanted size and digest, else nothing.
+// store adds the content of r to the cache. If the content does not have the size and
+// digest of want, store returns an error and adds nothing.
 func (f *files) store(r io.Reader, want buildenv.File) error {
 	fill := func(to *os.File) error {
 		_, err := io.Copy(to, fetch.Verified(r, want))
 		return err
 	}
-	// Builds' installers read it as other users.
+	// The file must be world-readable, because installations run under other uids.
 	part, err := durable.File{Path: f.path(want.SHA256), Fill: fill, Mode: 0o644, IgnoreUmask: true}.Prepare()
 	if err != nil {
 		return err
@@ -127,7 +131,8 @@ func (f *files) store(r io.Reader, want buildenv.File) error {
 	return nil
 }
 
-// keep notes how long the files of a list are wanted.
+// keep extends the retention of the cached files of l to at least longer from now. That
+// also marks them as vouched for, so call it only for a list that has been verified.
 func (f *files) keep(l buildenv.List, longer time.Duration) {
 	until := time.Now().Add(longer)
 	f.mu.Lock()
@@ -135,7 +140,7 @@ func (f *files) keep(l buildenv.List, longer time.Duration) {
 	for d := range filesOf(l) {
 		if k := f.known[d]; k != nil && k.until.Before(until) {
 			k.until = until
-			_ = os.Chtimes(f.path(d), time.Time{}, until) // else it goes earlier after a restart
+			_ = os.Chtimes(f.path(d), time.Time{}, until) // on failure, the file is evicted earlier after a restart
 		}
 	}
 }
@@ -157,7 +162,8 @@ func filesOf(l buildenv.List) map[attest.Digest]bool {
 	return all
 }
 
-// discard removes each file that the caller pinned, if nobody vouched for it and nobody else uses it.
+// discard removes the files of the list refused that no archive has vouched for and that no
+// other installation has pinned. The caller must have pinned the list.
 func (f *files) discard(refused buildenv.List) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -168,14 +174,14 @@ func (f *files) discard(refused buildenv.List) {
 	}
 }
 
-// trim removes files until those that are left are within the limit. Files in use stay.
+// trim evicts unpinned files until the cache is within its limit. The caller holds f.mu.
 func (f *files) trim() {
 	defer f.updateMetrics()
 	if f.total <= f.limit {
 		return
 	}
 	var idle []attest.Digest
-	var unvouched int64 // they must not displace others
+	var unvouched int64 // not counted, so that unverified downloads cannot evict other files
 	for d, k := range f.known {
 		if f.pinned[d] == 0 {
 			idle = append(idle, d)
@@ -192,7 +198,8 @@ func (f *files) trim() {
 	}
 }
 
-// remove removes a file. If that fails, the file still counts.
+// remove deletes the cached file d. If that fails, the file still counts toward the limit.
+// The caller holds f.mu.
 func (f *files) remove(d attest.Digest) {
 	if err := os.Remove(f.path(d)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return
@@ -209,7 +216,8 @@ func (f *files) updateMetrics() {
 	f.metrics.limit.Set(float64(f.limit))
 }
 
-// openVouched opens a file of any size, if an archive has vouched for it.
+// openVouched opens the cached file d. It returns [fs.ErrNotExist] if the file is not
+// cached or no archive has vouched for it.
 func (f *files) openVouched(d attest.Digest) (*os.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

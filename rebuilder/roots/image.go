@@ -19,23 +19,26 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// The directory of an image holds its files, and what its configuration says.
+// The entries of an image's directory: the unpacked files, and a description that includes
+// the image's environment variables.
 const (
 	imageFiles       = "files"
 	imageDescription = "image.json"
 )
 
-// imageKey begins what is hashed to name an image's directory. Change it when the same image
-// would be unpacked differently, so that updated agents do not use what older ones have left.
+// imageKey is hashed with an image's digest to name the image's directory. Change it when
+// the same image would be unpacked differently, so that updated rebuilders do not reuse the
+// directories of older versions.
 const imageKey = "image 1 " + runtime.GOARCH + " "
 
-// Image returns the root directory for the container image REGISTRY/NAME[:TAG]@sha256:DIGEST,
-// and downloads and unpacks it if need be. Progress goes to log. The caller must have checked
-// that the policy allows the image.
+// Image returns the root directory for the container image
+// REGISTRY/NAME[:TAG]@sha256:DIGEST, and downloads and unpacks the image if it is not
+// cached. It writes progress to log. The caller must have checked that the policy allows
+// the image.
 //
-// Errors that wrap [attest.ErrMalformed] or [ErrInstall] are the image's fault, the same on every
-// machine of one architecture. Those that wrap [ErrFetch] are the registry's. All others are this
-// machine's.
+// An error that wraps [attest.ErrMalformed] or [ErrInstall] is the image's fault, and
+// occurs on every machine of the same architecture. An error that wraps [ErrFetch] is the
+// registry's fault. Any other error is a fault of this machine.
 func (s *Store) Image(ctx context.Context, reference string, log io.Writer) (*Root, error) {
 	ref, err := image.ParseReference(reference)
 	if err != nil {
@@ -54,7 +57,8 @@ func (s *Store) Image(ctx context.Context, reference string, log io.Writer) (*Ro
 	}, nil
 }
 
-// ensureImage unpacks an image unless it is there, and describes it.
+// ensureImage unpacks the image ref into r unless r is ready, and returns the image's
+// description.
 func (s *Store) ensureImage(ctx context.Context, r *root, key attest.Digest, ref image.Reference, log io.Writer) (image.Image, error) {
 	var unpacked image.Image
 	if err := r.making.Acquire(ctx, 1); err != nil {
@@ -111,7 +115,7 @@ func (s *Store) unpackImage(ctx context.Context, ref image.Reference, dir string
 	return os.WriteFile(filepath.Join(dir, imageDescription), data, 0o644)
 }
 
-// classifyImage gives an error the class that [Store.Image] promises.
+// classifyImage wraps err so that it matches the errors that [Store.Image] documents.
 func classifyImage(err error) error {
 	_, download := errors.AsType[*image.DownloadError](err)
 	switch {
@@ -125,7 +129,8 @@ func classifyImage(err error) error {
 	return err
 }
 
-// classified is an error that also wraps a class, whose text is about packages and so is left out.
+// classified is an error that also matches class in errors.Is. Its message omits the text
+// of class, which would not fit the error.
 type classified struct {
 	error
 

@@ -19,8 +19,9 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// ErrInstall is wrapped by errors about packages that cannot be installed together or are not
-// those that the source requires, and about an image that is refused. It is no fault of the machine.
+// ErrInstall is wrapped by errors about packages that cannot be installed together or do
+// not match the source's requirements, and about a refused image. It does not indicate a
+// fault of the machine.
 var ErrInstall = errors.New("the packages cannot be installed together")
 
 // MachineError is a fault of this machine that its operator can fix.
@@ -33,25 +34,30 @@ type MachineError struct {
 // Error implements error.
 func (m *MachineError) Error() string { return m.err.Error() }
 
-const installTimeout = time.Hour // of one step
+const installTimeout = time.Hour // for one command, or for fetching one image
 
-// installer is all that this package knows about one format of packages.
+// installer holds the operations and properties of one package format.
 type installer struct {
-	// relations reads what a package says about others. It may reserve room for it.
+	// relations reads a package's dependencies and the names it provides. It may also
+	// reserve disk space for the package.
 	relations func(*installation, buildenv.Package) (relations, error)
 	// bases returns for each base the names of the packages that it adds, without their
 	// dependencies. Names that the list lacks are ignored.
 	bases func(l buildenv.List, essential []string) ([][]string, error)
-	// install adds packages to a root directory, and leaves it as a build sees it.
+	// install installs the step's packages into its root directory, and leaves the
+	// directory ready for builds.
 	install func(context.Context, *step) error
-	// open returns the files of a package, and a function to call afterwards.
+	// open returns a reader for the files of a package, and a function that closes the
+	// reader.
 	open func(*io.SectionReader) (*tar.Reader, func(), error)
 	// steps matches the lines in which the package manager names a package; see [stepPattern].
 	steps *regexp.Regexp
-	// signedPackages says that the archive signs each package, and not an index. Then all
-	// packages are downloaded before they are verified, which is faster than one at a time.
+	// signedPackages is true if the archive signs each package instead of an index. All
+	// packages are then downloaded in parallel before they are verified, which is faster
+	// than one at a time.
 	signedPackages bool
-	// checksVersions says that the package manager refuses a stage that lacks a dependency.
+	// checksVersions is true if the package manager refuses a stage that lacks a dependency
+	// in the required version.
 	checksVersions bool
 }
 
@@ -69,13 +75,13 @@ func installerOf(format policy.IndexFormat) (installer, error) {
 	return found, nil
 }
 
-// installation is the making of a list's root directory.
+// installation is the state of creating the root directory for one package list.
 type installation struct {
 	format   installer
 	list     buildenv.List
 	store    *Store
 	log      io.Writer
-	reserved int64 // bytes
+	reserved int64 // bytes, see reserve
 }
 
 // step is the installation of one stage.
@@ -84,7 +90,7 @@ type step struct {
 
 	packages []buildenv.Package
 	dir      string // the new root directory
-	first    bool   // it is empty
+	first    bool   // the first stage, for which dir is empty
 	slot     *sandbox.Slot
 }
 
@@ -104,7 +110,7 @@ func (i *installation) step(ctx context.Context, dir string, packages []buildenv
 	return errors.Join(err, slot.Close())
 }
 
-// files returns where the package manager finds the step's packages.
+// files returns the paths of the step's packages inside the sandbox.
 func (i *step) files() []string {
 	var files []string
 	for _, p := range i.packages {
@@ -113,8 +119,10 @@ func (i *step) files() []string {
 	return files
 }
 
-// reserve counts bytes that a package announces, before they are written. The sandbox stops
-// packages that write more than they say.
+// reserve adds the size that a package declares to the installation's total, before the
+// files are written. It returns a [MachineError] if the total would exceed
+// Config.RootBytes. The sandbox enforces that limit on packages that write more than they
+// declare.
 func (i *installation) reserve(bytes int64) error {
 	limit := i.store.cfg.RootBytes
 	if bytes > limit-i.reserved {
@@ -127,8 +135,8 @@ func (i *installation) reserve(bytes int64) error {
 	return nil
 }
 
-// unpackFiles unpacks one archive for each argument with the host's tar. All files belong to
-// whoever unpacks.
+// unpackFiles is a script that unpacks one archive for each argument with the host's tar.
+// All files are owned by the user who runs it.
 const unpackFiles = `set -e
 cd /root-directory
 n=0
@@ -139,11 +147,12 @@ for name; do
 done
 `
 
-// tarWriter writes the files of a package as an archive for tar.
+// tarWriter writes the files of the package from as an archive that tar can read.
 type tarWriter func(to io.Writer, from *io.SectionReader) error
 
-// unpack puts the files of packages into the root directory, so that the package manager among
-// them can run. It then installs them again. The script then runs after that with the host's programs.
+// unpack extracts the step's packages into the root directory, so that the package manager
+// among them can run and install them properly. After the extraction, the shell script then
+// runs with the host's programs.
 func (i *step) unpack(ctx context.Context, write tarWriter, then string) error {
 	data, err := i.slot.Dir("data", sandbox.AgentWrites)
 	if err != nil {
@@ -182,7 +191,9 @@ func (i *installation) writeTar(p buildenv.Package, name string, write tarWriter
 	return errors.Join(to.Chmod(0o644), write(to, io.NewSectionReader(from, 0, p.Size)), to.Close())
 }
 
-// run runs a step of the installation. Only a fault of the machine is no [ErrInstall].
+// run runs one command of the installation; what describes it in errors. If the command
+// fails, run returns a [MachineError] for a timeout or a fault of the machine, and
+// otherwise an error that wraps [ErrInstall].
 func (i *step) run(ctx context.Context, what string, spec sandbox.Spec) error {
 	seen := &progress{steps: i.format.steps, packages: i.list.Packages}
 	spec.Log, spec.Timeout = io.MultiWriter(i.log, seen), installTimeout

@@ -20,22 +20,24 @@ import (
 const (
 	rootsDir       = "roots"
 	tempRootPrefix = ".new-"
-	// markerSuffix is the ending of the file beside a complete root directory that holds its [rootMarker].
+	// markerSuffix is the suffix of the file next to a complete root directory that holds
+	// its [rootMarker].
 	markerSuffix = ".vouched"
 	bootIDFile   = "/proc/sys/kernel/random/boot_id"
-	// installMethod says how root directories are made. Change it when the same list would give another
-	// one, so that updated agents do not use what older ones have left.
+	// installMethod is the version of the installation procedure. Change it when the same
+	// list would give a different root directory, so that updated rebuilders do not reuse
+	// the directories of older versions.
 	installMethod = 2
 )
 
-// rootMarker describes a complete root directory.
+// rootMarker marks a root directory as complete, and describes it.
 type rootMarker struct {
-	// Boot is the machine's boot id. Nobody waits for the directory's files to reach the disk, so
-	// after a new boot they may be incomplete.
+	// Boot is the machine's boot ID. The directory's files are not synced to disk, so they
+	// may be incomplete after a reboot.
 	Boot   string        `json:"boot"`
 	Method int           `json:"method"`
-	Rules  attest.Digest `json:"rules,omitzero"`  // that its list has passed
-	Base   attest.Digest `json:"base,omitzero"`   // what it was made from
+	Rules  attest.Digest `json:"rules,omitzero"`  // digest of the rules that the list has passed
+	Base   attest.Digest `json:"base,omitzero"`   // key of the base it was derived from
 	Shared bool          `json:"shared,omitzero"` // it is a base itself
 }
 
@@ -51,7 +53,8 @@ func (s *Store) rootDir(d attest.Digest) string {
 	return filepath.Join(s.cfg.Dir, rootsDir, d.String())
 }
 
-// findRoots takes over complete root directories, and removes what a crash or an earlier boot left.
+// findRoots loads the complete root directories from disk. It removes directories that are
+// incomplete, or that come from an earlier boot or another installMethod.
 func (s *Store) findRoots(ctx context.Context) error {
 	dir := filepath.Join(s.cfg.Dir, rootsDir)
 	// Root directories hold programs that are setuid root, also old ones. Other users of this
@@ -90,7 +93,9 @@ func (s *Store) findRoots(ctx context.Context) error {
 	return s.dropRoots(ctx)
 }
 
-// makeRoot has fill make a root directory, which then is ready, or else is gone. The caller holds r's lock.
+// makeRoot creates r's directory: it calls fill on an empty temporary directory, renames
+// that into place, writes the marker m, and marks r as ready. On an error it removes the
+// directory. The caller holds r.making.
 func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(dir string) error) error {
 	m.Boot, m.Method = s.boot, installMethod
 	marked, err := json.Marshal(m)
@@ -111,8 +116,8 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(d
 		err = os.Rename(dir, s.rootDir(r.key))
 	}
 	if err == nil {
-		dir = s.rootDir(r.key)                                           // without its mark it must go too, or it is in the way of the next attempt
-		err = os.WriteFile(s.rootDir(r.key)+markerSuffix, marked, 0o644) // a part of it is no mark
+		dir = s.rootDir(r.key)                                           // remove it if the marker fails, or it blocks the next attempt
+		err = os.WriteFile(s.rootDir(r.key)+markerSuffix, marked, 0o644) // a partly written marker does not parse
 	}
 	if err != nil {
 		return errors.Join(err, sandbox.RemoveRoot(context.WithoutCancel(ctx), dir))
@@ -125,8 +130,9 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(d
 	return nil
 }
 
-// dropRoots removes the root directories that were not used for the longest time, until no more
-// are there than may be, and the bases that none of the others was made from.
+// dropRoots evicts the least recently used root directories until at most Config.Roots
+// remain, and the bases from which no remaining directory is derived. Directories in use
+// are kept.
 func (s *Store) dropRoots(ctx context.Context) error {
 	for {
 		dropped, err := s.dropRoot(ctx, s.cfg.Roots)
@@ -148,8 +154,9 @@ func (s *Store) dropRoot(ctx context.Context, limit int) (dropped bool, _ error)
 	return dir != "", nil
 }
 
-// detachEvictable forgets one root directory that has to go, and returns its new path, or "". It gets
-// another name at once, since the same list may be wanted in this moment.
+// detachEvictable removes the next evictable root directory from the store, and returns the
+// path that the caller must delete, or "" if there is none. It renames the directory under
+// the lock, because a build may request the same list at any moment.
 func (s *Store) detachEvictable(limit int) (dir string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +175,9 @@ func (s *Store) detachEvictable(limit int) (dir string, err error) {
 	return dir, os.Rename(s.rootDir(r.key), dir)
 }
 
-// nextEvictable returns the next root directory to remove, or nil. The caller holds the store's lock.
+// nextEvictable returns the next root directory to remove: the least recently used idle
+// directory if there are more than limit, or else an unused base. It returns nil if there
+// is none. The caller holds s.mu.
 func (s *Store) nextEvictable(limit int) *root {
 	var oldest *root
 	kept, bases := 0, map[attest.Digest]bool{}

@@ -6,7 +6,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics say how full the store is, and what it costs.
+// metrics reports the store's disk usage, downloads and installation times.
 type metrics struct {
 	*metric.Set
 

@@ -50,8 +50,9 @@ var pacmanInstaller = installer{
 	checksVersions: true,
 }
 
-// pacmanBases returns what devtools installs for every build, with the programs that an
-// installation runs. Nothing says what is essential in a list without base-devel, so it has no base.
+// pacmanBases returns one base: the packages that devtools installs for every build, and
+// the programs that an installation runs. Nothing marks packages as essential, so a list
+// without base-devel has no base.
 func pacmanBases(l buildenv.List, _ []string) ([][]string, error) {
 	if !slices.ContainsFunc(l.Packages, func(p buildenv.Package) bool { return p.Name == "base-devel" }) {
 		return nil, nil
@@ -59,7 +60,7 @@ func pacmanBases(l buildenv.List, _ []string) ([][]string, error) {
 	return [][]string{{"base-devel", "bash", "coreutils", "filesystem", "findutils", "pacman", "util-linux"}}, nil
 }
 
-// maxPackageInfo bounds what is read of a .PKGINFO, in bytes.
+// maxPackageInfo is the maximum number of bytes read from a .PKGINFO file.
 const maxPackageInfo = 1 << 20
 
 func pacmanRelations(i *installation, p buildenv.Package) (relations, error) {
@@ -119,8 +120,9 @@ func installPacman(ctx context.Context, i *step) error {
 	})
 }
 
-// plainTar writes the files of a package as a plain archive, without those that describe
-// the package. The host may have no program for zstd.
+// plainTar writes the files of the package f as an uncompressed tar archive, without its
+// metadata files, and reserves disk space for them. It decompresses because the host may
+// have no zstd program.
 func (i *installation) plainTar(out io.Writer, f *io.SectionReader) error {
 	from, closeArchive, err := packaging.OpenPacman(f)
 	if err != nil {

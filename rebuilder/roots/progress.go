@@ -8,14 +8,14 @@ import (
 	"github.com/reprosign/reprosign/attest/buildenv"
 )
 
-// progress reads what an installation prints, to tell at which package it failed. Packages can
-// print anything, so only names from the list are believed.
+// progress scans an installation's output to find the package at which it failed. Packages
+// can print anything, so it accepts only packages that are in the list.
 type progress struct {
 	steps    *regexp.Regexp
 	packages []buildenv.Package
 	line     []byte // the beginning of the unfinished line
 	at       *buildenv.Package
-	failed   bool // dpkg goes on after an error, and the first one explains the others
+	failed   bool // an error was seen; dpkg continues, but the first error explains the rest
 }
 
 // stepPattern matches the lines in which unpackFiles or a package manager names a package or its

@@ -8,9 +8,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Shrink frees disk space for as long as isShort reports that the store's directory needs more. It
-// removes the least recently used root directories first, and then packages, which an archive may no
-// longer have. It keeps whatever a build is using, and returns how many things it has removed.
+// Shrink frees disk space for as long as isShort reports that the store's directory is
+// short of space. It removes the least recently used root directories first, and only then
+// packages, because an archive may no longer have those. It keeps everything that is in
+// use, and returns the number of directories and files removed.
 func (s *Store) Shrink(ctx context.Context, isShort func(dir string) bool) (removed int, err error) {
 	for isShort(s.cfg.Dir) {
 		dropped, err := s.dropRoot(ctx, 0)
