@@ -26,10 +26,10 @@ func ofOperators(p *policy.Policy, online map[string]int) []health.Finding {
 			Level: health.Note, Topic: health.Rebuilders, Name: "operator/" + operator,
 			Text: fmt.Sprintf("operator %s has one vote; its processes online: %s", operator, words.And(parts)),
 		}
-		if doubling := fleet.Doubling(p, operator); doubling != "" {
+		if doubling := fleet.DescribeDuplicates(p, operator); doubling != "" {
 			f.Level = health.Warning
 			f.Text = doubling
-			f.Advice = fleet.DoublingAdvice
+			f.Advice = fleet.DuplicatesAdvice
 		}
 		findings = append(findings, f)
 	}

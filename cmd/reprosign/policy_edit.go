@@ -266,7 +266,7 @@ func (a *app) changeOf(ctx context.Context, e editFlags, next policyedit.Proposa
 
 // showRequest names the role, because the sender of a request chooses it.
 func (a *app) showRequest(r policydiff.JoinRequest, checksum string) {
-	role := r.Asks()
+	role := r.RequestedRole()
 	if r.Admin != nil {
 		role += " and admin"
 	}

@@ -151,7 +151,7 @@ func (o Operators) withRequest(apply func(*policy.Policy, policydiff.JoinRequest
 		}
 		if !r.IsFor(p) {
 			return failure.Advise(failure.Usagef("%s is a request to another installation than this %s", file, p.Log.Origin),
-				"nothing was changed; send its operator the output of reprosign invite %s, to join with", r.Asks())
+				"nothing was changed; send its operator the output of reprosign invite %s, to join with", r.RequestedRole())
 		}
 		if err := checkWitnessKnowsLog(p, r); err != nil {
 			return err

@@ -39,10 +39,10 @@ func findParty(p *policy.Policy, flag, role, name string) (int, error) {
 
 // addParty gives the party of a request the role that it asks for.
 func (o Operators) addParty(p *policy.Policy, r policydiff.JoinRequest) error {
-	if slices.Contains(namesOf(p, r.Asks()), r.Party()) {
+	if slices.Contains(namesOf(p, r.RequestedRole()), r.Party()) {
 		return o.explainTakenName(p, r)
 	}
-	switch r.Asks() {
+	switch r.RequestedRole() {
 	case policydiff.RoleCoordinator:
 		p.Coordinators = append(p.Coordinators, policy.Party{Key: r.Key, NATS: r.NATS})
 	case policydiff.RoleMonitor:
@@ -65,11 +65,11 @@ func (o Operators) explainTakenName(p *policy.Policy, r policydiff.JoinRequest) 
 	if err := checkNotRetired(r, o.Known); err != nil {
 		return err
 	}
-	taken := failure.Usagef("the policy has a %s %s already", r.Asks(), r.Party())
+	taken := failure.Usagef("the policy has a %s %s already", r.RequestedRole(), r.Party())
 	if r.IsIn(p) {
 		return failure.Advise(taken, "it has the keys of this request, so the policy needs no change")
 	}
-	return failure.Advise(taken, "to give it new keys, use --replace-key; another %s needs another name", r.Asks())
+	return failure.Advise(taken, "to give it new keys, use --replace-key; another %s needs another name", r.RequestedRole())
 }
 
 // addPublisher lets a publisher request every source and index of all suites.
@@ -87,11 +87,11 @@ func addPublisher(p *policy.Policy, r policydiff.JoinRequest) {
 
 // replaceParty gives a party the keys of a request. Its rights stay, and the old keys no longer count.
 func replaceParty(p *policy.Policy, r policydiff.JoinRequest) error {
-	i, err := findParty(p, "--replace-key", r.Asks(), r.Party())
+	i, err := findParty(p, "--replace-key", r.RequestedRole(), r.Party())
 	if err != nil {
 		return failure.Advise(err, "to add it, use --add")
 	}
-	switch r.Asks() {
+	switch r.RequestedRole() {
 	case policydiff.RoleCoordinator:
 		p.Coordinators[i] = policy.Party{Key: r.Key, NATS: r.NATS}
 	case policydiff.RoleMonitor:

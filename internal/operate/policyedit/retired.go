@@ -62,7 +62,7 @@ func checkNotRetired(r policydiff.JoinRequest, known []*policy.Version) error {
 	if len(retired) == 0 {
 		return nil
 	}
-	return failure.Advise(failure.Usagef("this is an old request of %s %s: it has %v", r.Asks(), r.Party(), retired[0]),
+	return failure.Advise(failure.Usagef("this is an old request of %s %s: it has %v", r.RequestedRole(), r.Party(), retired[0]),
 		"the policy needs no change; whoever has sent the request must use the newer keys of %s, or create new keys in a new directory (docs/operate/lost-key.md#a-partys-keys-were-replaced)", r.Party())
 }
 

@@ -83,21 +83,21 @@ func (s State) Next(v *policy.Version) (Head, bool) {
 		if err != nil {
 			return head, true
 		}
-		crew := fleet.crewOf(v, suite, head.Architecture)
-		if len(crew.operators) < suite.Threshold {
+		pacers := fleet.pacersOf(v, suite, head.Architecture)
+		if len(pacers.operators) < suite.Threshold {
 			return head, true
 		}
 		ofLane, ofPublisher := s.started(head.Lane)
-		if ofPublisher >= crew.share(publisher.Quota) {
+		if ofPublisher >= pacers.usableQuota(publisher.Quota) {
 			continue
 		}
-		if crew.withRoom(reserved) >= suite.Threshold {
+		if pacers.operatorsWithRoom(reserved) >= suite.Threshold {
 			return head, true
 		}
 		// A suite that needs more operators, or has a shorter deadline, would never find room beside
 		// the others. A lane that has releases of its own reserves nothing: they may be stuck.
-		if crew.running && ofLane == 0 {
-			reserved = append(reserved, crew.full()...)
+		if pacers.running && ofLane == 0 {
+			reserved = append(reserved, pacers.fullRebuilders()...)
 		}
 	}
 	return Head{}, false
@@ -116,7 +116,7 @@ func (s State) AtQuota(v *policy.Version) (publishers []string) {
 			continue
 		}
 		_, started := s.started(head.Lane)
-		if started >= fleet.crewOf(v, suite, head.Architecture).share(publisher.Quota) {
+		if started >= fleet.pacersOf(v, suite, head.Architecture).usableQuota(publisher.Quota) {
 			publishers = append(publishers, head.Publisher)
 		}
 	}
@@ -160,11 +160,11 @@ func (s State) fleet(v *policy.Version) fleet {
 	return f
 }
 
-// presence says how soon a rebuilder can be expected to build.
-type presence int
+// availability says how soon a rebuilder can be expected to build.
+type availability int
 
 const (
-	running presence = iota
+	running availability = iota
 	scheduled
 	offline
 )
@@ -175,18 +175,18 @@ type member struct {
 	hasRoom bool
 }
 
-// crew has the rebuilders that set the pace of a suite, by operator.
-type crew struct {
+// pacers has the rebuilders that set the pace of a suite, by operator.
+type pacers struct {
 	operators map[string][]member
 	running   bool // all of them run
 }
 
-// crewOf takes the running rebuilders. It adds the scheduled ones, and then those that are offline,
+// pacersOf takes the running rebuilders. It adds the scheduled ones, and then those that are offline,
 // only if the threshold needs them.
-func (f fleet) crewOf(v *policy.Version, suite *policy.Suite, architecture string) crew {
+func (f fleet) pacersOf(v *policy.Version, suite *policy.Suite, architecture string) pacers {
 	perSlot := min(max(int(suite.Deadline.Duration()/timePerBuild), leastPerSlot), mostPerSlot)
-	c := crew{operators: map[string][]member{}}
-	for _, wanted := range []presence{running, scheduled, offline} {
+	c := pacers{operators: map[string][]member{}}
+	for _, wanted := range []availability{running, scheduled, offline} {
 		for _, invited := range v.Invited(suite, architecture) {
 			name := invited.Key.Name()
 			if is, hasRoom := f.room(name, perSlot); is == wanted {
@@ -203,7 +203,7 @@ func (f fleet) crewOf(v *policy.Version, suite *policy.Suite, architecture strin
 
 // room reports whether a rebuilder can take another release. Nobody knows how much a scheduled
 // rebuilder builds in one run, so only the quota limits its work.
-func (f fleet) room(name string, perSlot int) (is presence, hasRoom bool) {
+func (f fleet) room(name string, perSlot int) (status availability, hasRoom bool) {
 	r, seen := f[name]
 	switch {
 	case r.Slots > 0:
@@ -214,17 +214,17 @@ func (f fleet) room(name string, perSlot int) (is presence, hasRoom bool) {
 	return offline, r.Owes < max(r.LastSlots, 1)*perSlot
 }
 
-// share is the part of a publisher's quota that releases for this crew may fill.
-func (c crew) share(quota int) int {
+// usableQuota is the part of a publisher's quota that releases for this crew may fill.
+func (c pacers) usableQuota(quota int) int {
 	if c.running {
 		return quota
 	}
 	return quota - quota/10 // these releases may wait for a day, and the publisher's others need room
 }
 
-// withRoom counts the operators that can take another release. It is zero if the release would
+// operatorsWithRoom counts the operators that can take another release. It is zero if the release would
 // give work to a reserved rebuilder.
-func (c crew) withRoom(reserved []string) (n int) {
+func (c pacers) operatorsWithRoom(reserved []string) (n int) {
 	for _, members := range c.operators {
 		if slices.ContainsFunc(members, func(m member) bool { return slices.Contains(reserved, m.name) }) {
 			return 0
@@ -236,7 +236,7 @@ func (c crew) withRoom(reserved []string) (n int) {
 	return n
 }
 
-func (c crew) full() (names []string) {
+func (c pacers) fullRebuilders() (names []string) {
 	for _, members := range c.operators {
 		for _, m := range members {
 			if !m.hasRoom {

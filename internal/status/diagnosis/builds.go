@@ -11,9 +11,9 @@ import (
 
 // builds are all builds of a release, in groups of equal builds.
 type builds struct {
-	groups    []group  // the largest first
-	silent    []string // the operators that have not answered, sorted
-	published bool     // the claim is about files that users get already
+	groups     []group  // the largest first
+	unanswered []string // the operators that have not answered, sorted
+	published  bool     // the claim is about files that users get already
 }
 
 // group is the parties that built the same files.
@@ -32,14 +32,14 @@ func buildsOf(c policy.Case) builds {
 	operatorOf := map[string]string{}
 	for _, r := range c.Policy.Invited(suite, c.Request.Architecture) {
 		operatorOf[r.Key.Name()] = r.Operator
-		b.silent = withName(b.silent, r.Operator)
+		b.unanswered = withName(b.unanswered, r.Operator)
 	}
 	for _, vote := range slices.Concat(c.Votes, c.Late) {
 		operator, invited := operatorOf[vote.Rebuilder]
 		if !invited {
 			continue
 		}
-		b.silent = withoutName(b.silent, operator)
+		b.unanswered = withoutName(b.unanswered, operator)
 		if vote.Outcome == attest.Built {
 			b.addBuild(operator, vote.Set)
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// twoCauses are what makes one machine build something else from a reproducible source.
-const twoCauses = "either it has another toolchain, or it is compromised"
+// likelyCauses are what makes one machine build something else from a reproducible source.
+const likelyCauses = "either it has another toolchain, or it is compromised"
 
 // Of returns the diagnosis of a case, which is zero if no builds differ.
 func Of(c policy.Case) bus.Diagnosis {
@@ -31,7 +31,7 @@ func Of(c policy.Case) bus.Diagnosis {
 	case b.groups[0].size() > 1:
 		return bus.Diagnosis{Kind: bus.SplitBuilds, Text: b.describeSplit()}
 	case b.areTooFew():
-		return bus.Diagnosis{Kind: bus.TooFewBuilds, Text: b.describeTooFew(), Pending: len(b.silent) > 0}
+		return bus.Diagnosis{Kind: bus.TooFewBuilds, Text: b.describeTooFew(), Pending: len(b.unanswered) > 0}
 	}
 	return bus.Diagnosis{Kind: bus.NotReproducible, Text: b.describeAll()}
 }
@@ -65,7 +65,7 @@ func (b builds) areTooFew() bool {
 	if b.publisherIsAlone() {
 		rebuilds--
 	}
-	return rebuilds == 1 || 1+len(b.silent) > rebuilds-1
+	return rebuilds == 1 || 1+len(b.unanswered) > rebuilds-1
 }
 
 func (b builds) describePublisher() string {
@@ -78,7 +78,7 @@ func (b builds) describePublisher() string {
 	if b.published {
 		text += ". The machine that made the published files built something else: either the build depends on its date or toolchain, or it is compromised."
 	} else {
-		text += ". The publisher's machine built something else: " + twoCauses + "."
+		text += ". The publisher's machine built something else: " + likelyCauses + "."
 	}
 	if len(odd) > 0 {
 		text += " Other files also came from " + words.And(odd) + "."
@@ -90,7 +90,7 @@ func (b builds) describeOperator() string {
 	odd := operatorsOf(b.groups[1:])[0]
 	others := b.groups[0].without(odd).parties()
 	return fmt.Sprintf("The rebuilder of %s differs from all others, because %s built the same files. Its machine built something else: %s.",
-		odd, words.And(others), twoCauses)
+		odd, words.And(others), likelyCauses)
 }
 
 func (b builds) describeSplit() string {
@@ -109,8 +109,8 @@ func (b builds) describeTooFew() string {
 	if !b.published {
 		text += " The build may vary, or one of these machines has another toolchain or is compromised."
 	}
-	if len(b.silent) > 0 {
-		text += " There is no answer yet from " + words.And(b.silent) + "."
+	if len(b.unanswered) > 0 {
+		text += " There is no answer yet from " + words.And(b.unanswered) + "."
 	}
 	return text
 }

@@ -62,12 +62,12 @@ func shareSuite(p *policy.Policy, a, b *policy.Rebuilder) bool {
 	})
 }
 
-// DoublingAdvice says what ends the state that [Doubling] reports.
-const DoublingAdvice = "keep one of them, and run it on all these machines: docs/start/run-a-rebuilder.md, \"Further machines\""
+// DuplicatesAdvice says what ends the state that [DescribeDuplicates] reports.
+const DuplicatesAdvice = "keep one of them, and run it on all these machines: docs/start/run-a-rebuilder.md, \"Further machines\""
 
-// Doubling says which rebuilders of an operator build the same releases. It returns "" if none do.
+// DescribeDuplicates says which rebuilders of an operator build the same releases. It returns "" if none do.
 // A key that begins when another ends is no twin here, because no release accepts both.
-func Doubling(p *policy.Policy, operator string) string {
+func DescribeDuplicates(p *policy.Policy, operator string) string {
 	var names []string
 	for _, r := range Of(p, operator) {
 		validTogether := func(twin *policy.Rebuilder) bool {

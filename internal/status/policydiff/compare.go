@@ -31,7 +31,7 @@ type Change struct {
 // Compare returns every difference between two policies, the loosening ones first.
 func Compare(before, after *policy.Policy) []Change {
 	c := comparison{before: before, after: after}
-	return c.policies()
+	return c.comparePolicies()
 }
 
 // Summarize is [Compare] for a reader who is told both serials. It leaves out what changes with every
@@ -39,7 +39,7 @@ func Compare(before, after *policy.Policy) []Change {
 func Summarize(before, after *policy.Policy, now attest.Time) []Change {
 	c := comparison{before: before, after: after}
 	c.omit = func(e edit) bool { return e.isRoutine(now) }
-	changes := c.policies()
+	changes := c.comparePolicies()
 	if before.Expires != after.Expires {
 		changes = append(changes, Change{Text: fmt.Sprintf("expires changes from %v to %v", before.Expires, after.Expires)})
 	}
@@ -49,7 +49,7 @@ func Summarize(before, after *policy.Policy, now attest.Time) []Change {
 // CompareIndex is [Compare] for the rules of one index.
 func CompareIndex(before, after policy.Index) []Change {
 	var c comparison
-	c.members("", reflect.ValueOf(before), reflect.ValueOf(after))
+	c.compareMembers("", reflect.ValueOf(before), reflect.ValueOf(after))
 	return c.sorted()
 }
 
@@ -59,11 +59,11 @@ type comparison struct {
 	changes       []Change
 }
 
-// policies compares the two policies.
-func (c *comparison) policies() []Change {
-	c.members("", reflect.ValueOf(*c.before), reflect.ValueOf(*c.after))
-	c.operators()
-	c.approvals()
+// comparePolicies compares the two policies.
+func (c *comparison) comparePolicies() []Change {
+	c.compareMembers("", reflect.ValueOf(*c.before), reflect.ValueOf(*c.after))
+	c.compareOperators()
+	c.compareApprovals()
 	if was, is := c.before.Format(), c.after.Format(); was != is {
 		c.changes = append(c.changes, Change{Text: fmt.Sprintf("format changes from %d to %d, which all programs must support", was, is)})
 	}
@@ -87,42 +87,42 @@ func (c *comparison) add(place string, e edit, text string, details ...string) {
 	if c.omit != nil && c.omit(e) {
 		return
 	}
-	c.changes = append(c.changes, Change{Loosens: e.loosens(), Text: within(place, ": ", text), Details: details})
+	c.changes = append(c.changes, Change{Loosens: e.loosens(), Text: qualify(place, ": ", text), Details: details})
 }
 
-// members compares two structs.
-func (c *comparison) members(place string, before, after reflect.Value) {
+// compareMembers compares two structs.
+func (c *comparison) compareMembers(place string, before, after reflect.Value) {
 	for m := range membersOf(before.Type()) {
 		e := edit{member: m, before: m.of(before), after: m.of(after), earlier: c.before, later: c.after}
 		switch {
 		case isGroup(m.Type):
-			c.members(within(place, ", ", m.name()), e.before, e.after)
+			c.compareMembers(qualify(place, ", ", m.name()), e.before, e.after)
 		case m.Type.Kind() == reflect.Slice:
-			c.list(place, e)
+			c.compareList(place, e)
 		case text(e.before) != text(e.after):
-			c.add(place, e, e.fromTo(), c.request(after, m)...)
+			c.add(place, e, e.fromTo(), c.checksumsForKeyChange(after, m)...)
 		}
 	}
 }
 
-// list compares two lists. Items with the same name are the same item.
-func (c *comparison) list(place string, e edit) {
+// compareList compares two lists. Items with the same name are the same item.
+func (c *comparison) compareList(place string, e edit) {
 	before := names(e.before)
 	after := names(e.after)
 	gained := without(after, before)
 	lost := without(before, after)
 	if e.member.hasItems() {
-		c.items(place, e, before, after)
+		c.compareItems(place, e, before, after)
 	} else {
-		c.words(place, e, gained, lost)
+		c.compareValues(place, e, gained, lost)
 	}
 	if !slices.Equal(without(before, lost), without(after, gained)) {
-		c.add(place, e.as(reordered), fmt.Sprintf("%s now has the order %s", e.member.name(), strings.Join(after, ", ")))
+		c.add(place, e.withKind(reordered), fmt.Sprintf("%s now has the order %s", e.member.name(), strings.Join(after, ", ")))
 	}
 }
 
-// words notes what a list of plain values gains and loses.
-func (c *comparison) words(place string, e edit, gained, lost []string) {
+// compareValues notes what a list of plain values gains and loses.
+func (c *comparison) compareValues(place string, e edit, gained, lost []string) {
 	for _, step := range []struct {
 		kind  kind
 		verb  string
@@ -131,30 +131,30 @@ func (c *comparison) words(place string, e edit, gained, lost []string) {
 		switch {
 		case len(step.words) == 0:
 		case e.before.Len() == 0 || e.after.Len() == 0: // without a list a default applies
-			c.add(place, e.as(step.kind), e.fromTo())
+			c.add(place, e.withKind(step.kind), e.fromTo())
 		default:
-			c.add(place, e.as(step.kind), e.member.name()+" "+step.verb+" "+strings.Join(step.words, ", "))
+			c.add(place, e.withKind(step.kind), e.member.name()+" "+step.verb+" "+strings.Join(step.words, ", "))
 		}
 	}
 }
 
-// items compares lists of things that have a name, such as suites or admins' keys.
-func (c *comparison) items(place string, e edit, before, after []string) {
+// compareItems compares lists of things that have a name, such as suites or admins' keys.
+func (c *comparison) compareItems(place string, e edit, before, after []string) {
 	for i, name := range after {
 		label := e.member.item() + " " + name
 		is := e.after.Index(i)
 		j := slices.Index(before, name)
 		switch {
 		case j < 0:
-			c.add(place, e.as(added), label+" is new", append(describe(is), c.joins(is)...)...)
+			c.add(place, e.withKind(added), label+" is new", append(describe(is), c.joinChecksums(is)...)...)
 		case isGroup(is.Type()):
-			c.members(within(place, ", ", label), e.before.Index(j), is)
+			c.compareMembers(qualify(place, ", ", label), e.before.Index(j), is)
 		case text(e.before.Index(j)) != text(is):
 			c.add(place, e, fmt.Sprintf("%s changes from %s to %s", label, text(e.before.Index(j)), text(is)))
 		}
 	}
 	for _, name := range without(before, after) {
-		c.add(place, e.as(removed), e.member.item()+" "+name+" is removed")
+		c.add(place, e.withKind(removed), e.member.item()+" "+name+" is removed")
 	}
 }
 
@@ -223,16 +223,16 @@ func without(list, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return slices.Contains(others, s) })
 }
 
-func within(place, separator, text string) string {
+func qualify(place, separator, text string) string {
 	if place == "" {
 		return text
 	}
 	return place + separator + text
 }
 
-// approvals notes who can have something signed without a rebuild, wherever that changes. A rule
+// compareApprovals notes who can have something signed without a rebuild, wherever that changes. A rule
 // can stay as it is while the admins that it stands for, or the keys behind its names, do not.
-func (c *comparison) approvals() {
+func (c *comparison) compareApprovals() {
 	for i := range c.after.Suites {
 		s := &c.after.Suites[i]
 		for _, rule := range s.Approvals {

@@ -292,7 +292,7 @@ func TestAMemberWithoutARuleIsShownAsLoosening(t *testing.T) {
 		Same    *int           `json:"same"`
 	}
 	var c comparison
-	c.members("",
+	c.compareMembers("",
 		reflect.ValueOf(later{new(2), map[string]int{"a": 1}, []string{"a", "b"}, []gate{{true}, {true}}, new(1)}),
 		reflect.ValueOf(later{new(1), map[string]int{"a": 2}, []string{"a"}, []gate{{false}}, new(1)}))
 	want := []string{

@@ -55,8 +55,8 @@ const (
 	RoleWitness     = "witness"
 )
 
-// Asks returns the role that the request asks for.
-func (r JoinRequest) Asks() string {
+// RequestedRole returns the role that the request asks for.
+func (r JoinRequest) RequestedRole() string {
 	if r.Witness() {
 		return RoleWitness
 	}
@@ -68,7 +68,7 @@ func (r JoinRequest) Party() string { return cmp.Or(r.Name, r.Key.Name()) }
 
 // IsFurtherRebuilder reports whether the request is for a rebuilder that votes in another name than its own.
 func (r JoinRequest) IsFurtherRebuilder() bool {
-	return r.Asks() == RoleRebuilder && r.Operator != r.Party()
+	return r.RequestedRole() == RoleRebuilder && r.Operator != r.Party()
 }
 
 // InstallationOf returns the keys by which an installation is recognized. Its name would not do:
@@ -148,7 +148,7 @@ func ParseJoinRequest(data []byte) (JoinRequest, error) {
 		err = fmt.Errorf("schema %.40q, expected %s", r.Schema, requestSchema)
 	}
 	if err == nil && !r.fitsRole() {
-		err = fmt.Errorf("its fields do not match the role %.40q", r.Asks())
+		err = fmt.Errorf("its fields do not match the role %.40q", r.RequestedRole())
 	}
 	if err != nil {
 		return r, errors.Join(ErrNotRequest, err)
@@ -190,32 +190,32 @@ func checksum(data []byte) string {
 	return strings.Join(parts, " ")
 }
 
-// request is [comparison.joins] for a group whose member m changes, if that is its key.
-func (c *comparison) request(group reflect.Value, m member) []string {
+// checksumsForKeyChange is [comparison.joinChecksums] for a group whose member m changes, if that is its key.
+func (c *comparison) checksumsForKeyChange(group reflect.Value, m member) []string {
 	if m.Name != "Key" && m.id != "Monitor.NATS" {
 		return nil
 	}
-	return c.joins(group)
+	return c.joinChecksums(group)
 }
 
-// joins returns the checksum that reprosign join printed for a party, if v is
+// joinChecksums returns the checksum that reprosign join printed for a party, if v is
 // one. Only the first admin has the request, so it is put together again from the policy.
-func (c *comparison) joins(v reflect.Value) (lines []string) {
-	say := func(what string, request JoinRequest) {
+func (c *comparison) joinChecksums(v reflect.Value) (lines []string) {
+	addLine := func(label string, request JoinRequest) {
 		if checksum, err := request.Checksum(); err == nil { // what stands in a valid policy can be encoded
-			lines = append(lines, what+": checksum "+checksum)
+			lines = append(lines, label+": checksum "+checksum)
 		}
 	}
 	if w, ok := v.Interface().(policy.Witness); ok && w.URL != "" {
-		say("request of reprosign join --witness", JoinRequest{Key: w.Key, Operator: w.Operator, URL: w.URL})
+		addLine("request of reprosign join --witness", JoinRequest{Key: w.Key, Operator: w.Operator, URL: w.URL})
 	}
 	if r, ok := c.roleRequest(v.Interface()); ok {
-		say("request of reprosign join --role "+r.Role, r)
+		addLine("request of reprosign join --role "+r.Role, r)
 		if r.Role == RoleSigner && len(c.before.Signers) == 0 { // the policy does not say which one has created the keys
 			r.Certificates = slices.DeleteFunc(slices.Clone(c.after.Suites[0].Certificates), func(x policy.Certificate) bool {
 				return slices.Contains(c.before.Suites[0].Certificates, x)
 			})
-			say("or as the first signer, with the new certificates", r)
+			addLine("or as the first signer, with the new certificates", r)
 		}
 	}
 	r, ok := v.Interface().(policy.Rebuilder)
@@ -227,11 +227,11 @@ func (c *comparison) joins(v reflect.Value) (lines []string) {
 	}
 	admin := adminOf(c.after, r.Key.Name())
 	if admin != nil {
-		say("request of reprosign join --admin", with(admin))
+		addLine("request of reprosign join --admin", with(admin))
 	}
 	// If the admin's key is not new, the request may have had it or not.
 	if former := adminOf(c.before, r.Key.Name()); admin == nil || former != nil && former.String() == admin.String() {
-		say("request of reprosign join", with(nil))
+		addLine("request of reprosign join", with(nil))
 	}
 	return lines
 }

@@ -29,7 +29,7 @@ type edit struct {
 	earlier, later *policy.Policy
 }
 
-func (e edit) as(k kind) edit {
+func (e edit) withKind(k kind) edit {
 	e.kind = k
 	return e
 }
@@ -115,8 +115,8 @@ func (e edit) tagRuleLoosens() bool {
 	wasClosed := slices.ContainsFunc(e.earlier.Suites, func(s policy.Suite) bool {
 		return s.SignedTagsOnly && reflect.DeepEqual(s.Tags, e.before.Interface())
 	})
-	before := normal(names(e.before))
-	return wasClosed || slices.ContainsFunc(without(normal(names(e.after)), before), func(s string) bool { return covered(s, before) })
+	before := normalizeNames(names(e.before))
+	return wasClosed || slices.ContainsFunc(without(normalizeNames(names(e.after)), before), func(s string) bool { return covered(s, before) })
 }
 
 // covered reports whether patterns of source names admit all that another pattern admits.
@@ -127,7 +127,7 @@ func covered(pattern string, by []string) bool {
 	})
 }
 
-func normal(patterns []string) []string {
+func normalizeNames(patterns []string) []string {
 	for i, pattern := range patterns {
 		patterns[i] = policy.NormalName(pattern)
 	}

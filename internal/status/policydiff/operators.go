@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/fleet"
 )
 
-// operators notes who gets a vote, and which rebuilders begin to vote in the name of an operator who
+// compareOperators notes who gets a vote, and which rebuilders begin to vote in the name of an operator who
 // has one. Whoever writes a request chooses that name, so every admin must see the difference.
-func (c *comparison) operators() {
+func (c *comparison) compareOperators() {
 	for _, operator := range fleet.Operators(c.after) {
 		had := fleet.Of(c.before, operator)
 		has := fleet.Of(c.after, operator)

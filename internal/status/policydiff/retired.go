@@ -44,7 +44,7 @@ func (r JoinRequest) RetiredKeys(history []*policy.Version) []Retired {
 }
 
 func (r JoinRequest) keys() (keys keyList) {
-	keys.addParty(r.Asks(), r.Party(), r.Key, r.NATS)
+	keys.addParty(r.RequestedRole(), r.Party(), r.Key, r.NATS)
 	if r.Admin != nil {
 		keys.addSigning("admin", *r.Admin)
 	}
@@ -68,9 +68,9 @@ func retiredAmong(keys keyList, history []*policy.Version) (retired []Retired) {
 			continue
 		}
 		// A declaration also counts if the policies that had the key are not known.
-		r := Retired{Key: key.what, StolenIn: firstDeclaration(key.signing, history)}
+		r := Retired{Key: key.description, StolenIn: firstDeclaration(key.signing, history)}
 		if used {
-			r.Key = last.key.what
+			r.Key = last.key.description
 			r.RemovedBy = history[last.index+1].Serial
 		}
 		if (used || r.StolenIn != 0) && !slices.Contains(retired, r) {
@@ -95,9 +95,9 @@ func firstDeclaration(key attest.VerifierKey, history []*policy.Version) uint64 
 
 // listedKey is a key of any kind in a policy.
 type listedKey struct {
-	id      string             // the same under any name
-	what    string             // for people
-	signing attest.VerifierKey // zero for the kinds that no policy declares stolen
+	id          string             // the same under any name
+	description string             // for people
+	signing     attest.VerifierKey // zero for the kinds that no policy declares stolen
 }
 
 type keyList []listedKey
@@ -159,7 +159,7 @@ func (l *keyList) addSuite(s *policy.Suite) {
 func (l *keyList) addSigning(role string, keys ...attest.VerifierKey) {
 	for _, key := range keys {
 		if !key.IsZero() {
-			*l = append(*l, listedKey{id: key.Fingerprint().String(), what: "the key of " + role + " " + key.Name(), signing: key})
+			*l = append(*l, listedKey{id: key.Fingerprint().String(), description: "the key of " + role + " " + key.Name(), signing: key})
 		}
 	}
 }
@@ -167,12 +167,12 @@ func (l *keyList) addSigning(role string, keys ...attest.VerifierKey) {
 func (l *keyList) addParty(role, name string, key attest.VerifierKey, nkey string) {
 	l.addSigning(role, key)
 	if nkey != "" {
-		*l = append(*l, listedKey{id: nkey, what: "the bus key of " + role + " " + name})
+		*l = append(*l, listedKey{id: nkey, description: "the bus key of " + role + " " + name})
 	}
 }
 
 func (l *keyList) addFingerprints(kind, owner string, fingerprints ...string) {
 	for _, fingerprint := range fingerprints {
-		*l = append(*l, listedKey{id: fingerprint, what: fmt.Sprintf("the %s %s of %s", kind, fingerprint, owner)})
+		*l = append(*l, listedKey{id: fingerprint, description: fmt.Sprintf("the %s %s of %s", kind, fingerprint, owner)})
 	}
 }

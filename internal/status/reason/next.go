@@ -42,7 +42,7 @@ func (e Ended) NextStep() string {
 	case code.Kind == policy.ReasonNotAdmitted, code.Abandoned:
 		return "change the request, or have the admins change the policy, as the reason says; then submit it again"
 	case code.Kind == policy.ReasonSignerRefuses:
-		return "do what the reason says; if the source stays the same, then submit it with `--again`, or use " + e.retry()
+		return "do what the reason says; if the source stays the same, then submit it with `--again`, or use " + e.retryAdvice()
 	case code.WithdrawnFile != "":
 		return "build another file; or have the admins run `reprosign withdraw lift` with that file, and then submit it with `--again`"
 	case code.Unclaimed:
@@ -56,15 +56,15 @@ func (e Ended) NextStep() string {
 	case code.Cause == attest.CauseContradiction:
 		return "correct the name, version or architecture in the request or in the source, and submit that"
 	case code.Cause == attest.CauseLookalike:
-		return "change the built file as the report says: " + e.newVersion()
+		return "change the built file as the report says: " + e.newVersionAdvice()
 	case e.BuildFailed():
-		return e.whyFailed() + "; fix the source or the recipe, and submit that"
+		return e.buildFailureAdvice() + "; fix the source or the recipe, and submit that"
 	case found.RetryUseless:
 		return "the same request would end in the same way; change what the reason names, and submit that"
 	case isGone(firstClause(code.Download)):
 		return "the file is not at its URL; submit it again with a URL that has the file"
 	}
-	return "fix the cause; then its publisher can use " + e.retry()
+	return "fix the cause; then its publisher can use " + e.retryAdvice()
 }
 
 // BuildFailed reports whether the release ended because its build failed, and nobody could build it.
@@ -88,7 +88,7 @@ func NoDownloads(files []bus.DifferingFile) string {
 
 func built(b bus.BuildOf) bool { return b.Outcome == attest.Built }
 
-func (e Ended) retry() string {
+func (e Ended) retryAdvice() string {
 	if WasHeld(e.Reason) {
 		return "the same `reprosign submit` command, or run its CI job again"
 	}
@@ -98,14 +98,14 @@ func (e Ended) retry() string {
 	return fmt.Sprintf("`reprosign retry %v`", e.Release)
 }
 
-func (e Ended) newVersion() string {
+func (e Ended) newVersionAdvice() string {
 	if e.Git {
 		return "fix the source and tag a new version, which `reprosign build` checks in a checkout"
 	}
 	return "fix the source and submit a new version"
 }
 
-func (e Ended) whyFailed() string {
+func (e Ended) buildFailureAdvice() string {
 	if e.Git {
 		return "`reprosign build` shows in a checkout why it fails"
 	}

@@ -24,25 +24,25 @@ func (e Ended) afterDifference(code policy.ReasonCode, found *bus.Differences) s
 	case e.Diagnosis.Kind == bus.PublisherDiffers && !published:
 		return "find out where each difference comes from, which `reprosign explain FILE` lists for a claimed file; if " + suspectPublisher
 	case e.Diagnosis.Kind == bus.RebuilderDiffers && !found.RetryUseless:
-		return suspectRebuilder + "; then the publisher can use " + e.retry()
+		return suspectRebuilder + "; then the publisher can use " + e.retryAdvice()
 	case found.Advice != "":
 		return strings.TrimSuffix(found.Advice, ".")
 	case published:
-		return "the same request would give the same files again; submit the .buildinfo of the published file if another environment was used, or else " + e.newVersion()
+		return "the same request would give the same files again; submit the .buildinfo of the published file if another environment was used, or else " + e.newVersionAdvice()
 	case e.Diagnosis.Kind == bus.SplitBuilds:
 		return fmt.Sprintf("find out what the machines of each group have in common, which `reprosign explain %v` helps with; "+
-			"repair those machines and use %s, or %s", e.Release, e.retry(), e.newVersion())
+			"repair those machines and use %s, or %s", e.Release, e.retryAdvice(), e.newVersionAdvice())
 	case e.Diagnosis.Pending && !e.Withdrawn: // nobody builds a withdrawn release
 		return fmt.Sprintf("when another rebuilder has answered, `reprosign explain %v` says who differs and what to do", e.Release)
 	case onlyClaimDiffers:
-		return fmt.Sprintf("%s shows whether the build varies; if it does not, and %s", e.localBuild(), suspectPublisher)
+		return fmt.Sprintf("%s shows whether the build varies; if it does not, and %s", e.localBuildCommand(), suspectPublisher)
 	case found.RetryUseless:
-		return "the same request would differ again; " + e.newVersion()
+		return "the same request would differ again; " + e.newVersionAdvice()
 	}
-	return fmt.Sprintf("if the build varies, %s; if a rebuilder was at fault, have its operator fix that, then the publisher can use %s", e.newVersion(), e.retry())
+	return fmt.Sprintf("if the build varies, %s; if a rebuilder was at fault, have its operator fix that, then the publisher can use %s", e.newVersionAdvice(), e.retryAdvice())
 }
 
-func (e Ended) localBuild() string {
+func (e Ended) localBuildCommand() string {
 	if e.Git {
 		return "in a checkout, `reprosign build --compare FILE...`"
 	}

@@ -18,11 +18,11 @@ const MaxShort = 60
 
 // Short returns what matters most of a reason, as one line of at most [MaxShort] characters.
 func Short(text string, code policy.ReasonCode) string {
-	return cut(essence(text, OfRelease(text, code)), MaxShort)
+	return truncate(summarize(text, OfRelease(text, code)), MaxShort)
 }
 
-// cut returns at most n characters of a text. The last one is an ellipsis if some are missing.
-func cut(text string, n int) string {
+// truncate returns at most n characters of a text. The last one is an ellipsis if some are missing.
+func truncate(text string, n int) string {
 	if line := []rune(text); len(line) > n {
 		return strings.TrimRight(string(line[:n-1]), " ,:") + "…"
 	}
@@ -37,7 +37,7 @@ var shortForms = map[policy.ReasonKind]string{
 	policy.ReasonSuiteRefuses:     "the suite does not admit the built files",
 }
 
-func essence(text string, code policy.ReasonCode) string {
+func summarize(text string, code policy.ReasonCode) string {
 	head, _, _ := strings.Cut(text, "; ")
 	switch {
 	case shortForms[code.Kind] != "":
@@ -52,8 +52,8 @@ func essence(text string, code policy.ReasonCode) string {
 			return code.Detail + ": " + file
 		}
 		// What the server answered matters more than the end of a long name.
-		answer = cut(answer, MaxShort/2)
-		return cut(file, MaxShort-utf8.RuneCountInString(answer)-len(": ")) + ": " + answer
+		answer = truncate(answer, MaxShort/2)
+		return truncate(file, MaxShort-utf8.RuneCountInString(answer)-len(": ")) + ": " + answer
 	case firstClause(code.Detail) != "":
 		return firstClause(code.Detail)
 	case code.Failure == attest.BuildFailed:

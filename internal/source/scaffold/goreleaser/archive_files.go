@@ -109,7 +109,7 @@ func (t *translator) shellPattern(from string) string {
 	switch {
 	case from == "":
 	case strings.Contains(pattern, "**"), strings.Contains(pattern, "{"), !fs.ValidPath(pattern):
-		t.omitf("left out: the files %.100q of archives; add them in the command", t.show(from))
+		t.omitf("left out: the files %.100q of archives; add them in the command", t.toShellVariables(from))
 	case noFiles.MatchString(pattern) && !t.matches(pattern):
 		if t.hasHooks {
 			t.omitf("left out: %.100q, which matches nothing in the tree; if a hook makes it, add it in the command", pattern)
@@ -140,12 +140,12 @@ func (t *translator) mayExist(name string) bool {
 		found = t.matches(name)
 	}
 	switch {
-	case found, fixed != "." && t.prepare(fixed):
+	case found, fixed != "." && t.requirePreparationOf(fixed):
 		return true
 	case t.hasHooks:
-		t.notef("%.100q is not in the tree; if no hook makes it, make it in the command", t.show(name))
+		t.notef("%.100q is not in the tree; if no hook makes it, make it in the command", t.toShellVariables(name))
 		return true
 	}
-	t.omitf("left out: %.100q, which is not in the tree; make and add it in the command", t.show(name))
+	t.omitf("left out: %.100q, which is not in the tree; make and add it in the command", t.toShellVariables(name))
 	return false
 }

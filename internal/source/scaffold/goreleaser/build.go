@@ -196,7 +196,7 @@ func (s scope) linkerFlags(n *node) string {
 	var known []string
 	for _, flag := range linkerFlag.FindAllString(strings.Join(lines, " "), -1) {
 		if strings.Contains(flag, s.t.unknown()) {
-			s.t.omitf("left out: the linker flag %.200q, whose value is not in the tree", s.t.show(strings.ReplaceAll(flag, s.t.unknown(), "…")))
+			s.t.omitf("left out: the linker flag %.200q, whose value is not in the tree", s.t.toShellVariables(strings.ReplaceAll(flag, s.t.unknown(), "…")))
 		} else {
 			known = append(known, flag)
 		}

@@ -175,7 +175,7 @@ func (t *translator) noteOthers(n *node, section, known string) {
 // claim reports whether a file can be made under this name.
 func (t *translator) claim(name string) bool {
 	if t.made[name] || name == "" || name[0] == '.' || strings.Contains(name, "/") {
-		t.omitf("left out: a file named %.100q, because that name is already used or is not a valid file name", t.show(name))
+		t.omitf("left out: a file named %.100q, because that name is already used or is not a valid file name", t.toShellVariables(name))
 		return false
 	}
 	t.made[name] = true

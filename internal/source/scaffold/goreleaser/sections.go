@@ -76,7 +76,7 @@ func (t *translator) setChecksums(s scope) {
 		t.warnf("the checksums are named checksums.txt, because their name can depend only on the version")
 		name = "checksums.txt"
 	}
-	t.Checksums = t.show(name)
+	t.Checksums = t.toShellVariables(name)
 }
 
 func (t *translator) addSourceArchive(b *block, s scope) {

@@ -54,17 +54,17 @@ func (t *translator) substitute(text string, with func(v *variable, rest string)
 }
 
 var (
-	nameGoesOn   = regexp.MustCompile(`\A\w`)
-	plainWord    = regexp.MustCompile(`\A[\w./=:,+@-]+\z`)
-	assignment   = regexp.MustCompile(`\A[A-Za-z_]\w*=`)
-	doubleQuoted = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", `$`, `\$`)
+	startsWithWordChar = regexp.MustCompile(`\A\w`)
+	plainWord          = regexp.MustCompile(`\A[\w./=:,+@-]+\z`)
+	assignment         = regexp.MustCompile(`\A[A-Za-z_]\w*=`)
+	doubleQuoted       = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", `$`, `\$`)
 )
 
-// show writes placeholders as variables of the shell.
-func (t *translator) show(text string) string {
+// toShellVariables writes placeholders as variables of the shell.
+func (t *translator) toShellVariables(text string) string {
 	return t.substitute(text, func(v *variable, rest string) string {
 		v.used = true
-		if nameGoesOn.MatchString(rest) {
+		if startsWithWordChar.MatchString(rest) {
 			return "${" + v.name + "}"
 		}
 		return "$" + v.name
@@ -77,5 +77,5 @@ func (t *translator) quote(text string) string {
 		return text
 	}
 	name := assignment.FindString(text)
-	return name + `"` + t.show(doubleQuoted.Replace(text[len(name):])) + `"`
+	return name + `"` + t.toShellVariables(doubleQuoted.Replace(text[len(name):])) + `"`
 }

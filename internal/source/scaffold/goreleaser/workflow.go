@@ -56,8 +56,8 @@ func (t *translator) readPreparations(workflows []string) {
 	}
 }
 
-// prepare reports whether a step of the workflow names a file or its directory. The script then runs that step.
-func (t *translator) prepare(file string) bool {
+// requirePreparationOf reports whether a step of the workflow names a file or its directory. The script then runs that step.
+func (t *translator) requirePreparationOf(file string) bool {
 	dir := path.Dir(file)
 	names := func(script string) bool {
 		return strings.Contains(script, path.Base(file)) || dir != "." && slices.Contains(token.FindAllString(script, -1), dir)
