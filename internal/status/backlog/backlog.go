@@ -1,5 +1,8 @@
-// Package backlog has the rules of the queue of release requests: which request is opened next,
-// and when. It reads nothing itself. The coordinator's store gives it a [State].
+// Package backlog decides which queued release request is opened next, and when. It does no
+// I/O: the coordinator's store passes it a [State].
+//
+// Requests wait in lanes (see [Lane]), which take turns. A request is opened when its
+// publisher is below its quota and enough operators have room for another release.
 package backlog
 
 import (
@@ -20,19 +23,20 @@ const (
 	// UrgentPeriod is how long an urgent request counts against MaxUrgent.
 	UrgentPeriod = 24 * time.Hour
 
-	// Each slot of a rebuilder gets one open release for every timePerBuild of the suite's deadline,
-	// within these bounds. With fewer, a slot would wait for the coordinator after each build. With
-	// more, the next suite would wait long for its turn.
+	// Each slot of a rebuilder gets one open release for every timePerBuild of the suite's
+	// deadline, but at least leastPerSlot and at most mostPerSlot. With fewer, a slot would
+	// wait for the coordinator after each build. With more, the next suite would wait a
+	// long time for its turn.
 	timePerBuild = 12 * time.Hour
 	leastPerSlot = 2
 	mostPerSlot  = 4
 )
 
-// PausedReason is the reason of a queued request that a restore has paused. Released programs
-// compare the whole sentence, so it must stay as it is.
+// PausedReason is the reason shown for a queued request that a restore has paused. Released
+// programs compare the whole sentence, so it must not change.
 const PausedReason = "after the restore it waits until an admin runs reprosign restore --resume on the coordinator"
 
-// Lane holds the requests of one publisher for one suite and architecture.
+// Lane identifies the queued requests of one publisher for one suite and architecture.
 type Lane struct {
 	Suite, Architecture, Publisher string
 }
@@ -44,36 +48,37 @@ type Head struct {
 	Request attest.Digest
 }
 
-// Load counts the requests of a lane that have left the queue and still need builds. Releases that
-// are held, or that enough operators have answered, are not among them.
+// Load counts the requests of a lane that have left the queue and still need builds. It
+// excludes releases that are held, or for which enough operators have reported a result.
 type Load struct {
 	Lane
 
-	Started  int // they count against the quota
+	Started  int // requests that count against the publisher's quota
 	Starting int // how many of Started a coordinator is about to open
 }
 
-// Rebuilder is what the heartbeats say of a rebuilder, and how much work it has.
+// Rebuilder describes a rebuilder's capacity, according to its heartbeats, and its pending
+// work. An agent is one process of the rebuilder, and a slot runs one build at a time.
 type Rebuilder struct {
 	Name      string
-	Slots     int  // of its running agents
-	LastSlots int  // of its largest agent, running or not
+	Slots     int  // total slots of its running agents
+	LastSlots int  // slots of its largest agent, running or not
 	Scheduled bool // it has an agent that runs on a schedule, or that does not report slots
-	Owes      int  // open releases that it has not answered
+	Owes      int  // open releases for which it has not reported a result
 }
 
-// State is all that [State.Next] needs to know.
+// State is a snapshot of the queue and the rebuilders, from which [State.Next] chooses.
 type State struct {
 	Heads      []Head // in the order of their turns
 	Loads      []Load
-	Rebuilders []Rebuilder // those that have sent a heartbeat
+	Rebuilders []Rebuilder // the rebuilders that have sent a heartbeat
 }
 
-// Next returns the request that leaves the queue now, if there is one. That may be a request that
-// the policy no longer admits, so that the coordinator ends it.
+// Next returns the request that should leave the queue now, or false if all must wait. It
+// may return a request that policy v no longer admits, so that the coordinator can end it.
 func (s State) Next(v *policy.Version) (Head, bool) {
 	fleet := s.fleet(v)
-	var reserved []string // rebuilders that a lane waits for, whose turn has come
+	var reserved []string // full rebuilders that a lane with an earlier turn is waiting for
 	for _, head := range s.Heads {
 		suite, err := v.Suite(head.Suite)
 		if err != nil {
@@ -94,8 +99,10 @@ func (s State) Next(v *policy.Version) (Head, bool) {
 		if pacers.operatorsWithRoom(reserved) >= suite.Threshold {
 			return head, true
 		}
-		// A suite that needs more operators, or has a shorter deadline, would never find room beside
-		// the others. A lane that has releases of its own reserves nothing: they may be stuck.
+		// Reserve the full rebuilders for this lane. Otherwise a suite that needs more
+		// operators, or has a shorter deadline, would never find room beside the other
+		// suites. A lane that already has started releases reserves nothing, because they
+		// may be stuck.
 		if pacers.running && ofLane == 0 {
 			reserved = append(reserved, pacers.fullRebuilders()...)
 		}
@@ -124,6 +131,8 @@ func (s State) AtQuota(v *policy.Version) (publishers []string) {
 	return slices.Compact(publishers)
 }
 
+// started returns the number of started requests in lane, and in all lanes of its
+// publisher.
 func (s State) started(lane Lane) (ofLane, ofPublisher int) {
 	for _, l := range s.Loads {
 		if l.Publisher == lane.Publisher {
@@ -136,10 +145,11 @@ func (s State) started(lane Lane) (ofLane, ofPublisher int) {
 	return ofLane, ofPublisher
 }
 
-// fleet has the rebuilders that have sent a heartbeat, by name.
+// fleet holds the rebuilders that have sent a heartbeat, by name.
 type fleet map[string]Rebuilder
 
-// fleet adds to the work of each rebuilder the releases that are about to be opened.
+// fleet returns the rebuilders of s. Their Owes includes the releases that are about to be
+// opened and will invite them.
 func (s State) fleet(v *policy.Version) fleet {
 	f := fleet{}
 	for _, r := range s.Rebuilders {
@@ -160,7 +170,7 @@ func (s State) fleet(v *policy.Version) fleet {
 	return f
 }
 
-// availability says how soon a rebuilder can be expected to build.
+// availability classifies a rebuilder by how soon it can be expected to build.
 type availability int
 
 const (
@@ -175,14 +185,16 @@ type member struct {
 	hasRoom bool
 }
 
-// pacers has the rebuilders that set the pace of a suite, by operator.
+// pacers holds the rebuilders whose capacity determines how fast a suite's releases are
+// opened, grouped by operator.
 type pacers struct {
 	operators map[string][]member
-	running   bool // all of them run
+	running   bool // the running rebuilders alone reach the threshold
 }
 
-// pacersOf takes the running rebuilders. It adds the scheduled ones, and then those that are offline,
-// only if the threshold needs them.
+// pacersOf selects the pacers among the rebuilders that suite invites for architecture. It
+// starts with the running rebuilders. If their operators are fewer than the threshold, it
+// adds the scheduled rebuilders, and then, if necessary, the offline ones.
 func (f fleet) pacersOf(v *policy.Version, suite *policy.Suite, architecture string) pacers {
 	perSlot := min(max(int(suite.Deadline.Duration()/timePerBuild), leastPerSlot), mostPerSlot)
 	c := pacers{operators: map[string][]member{}}
@@ -201,8 +213,10 @@ func (f fleet) pacersOf(v *policy.Version, suite *policy.Suite, architecture str
 	return c
 }
 
-// room reports whether a rebuilder can take another release. Nobody knows how much a scheduled
-// rebuilder builds in one run, so only the quota limits its work.
+// room returns the availability of the named rebuilder, and whether it can accept another
+// release. A scheduled rebuilder always has room: how much it builds in one run is unknown,
+// so only the quota limits its work. A rebuilder that has sent no heartbeat counts as
+// scheduled.
 func (f fleet) room(name string, perSlot int) (status availability, hasRoom bool) {
 	r, seen := f[name]
 	switch {
@@ -214,16 +228,18 @@ func (f fleet) room(name string, perSlot int) (status availability, hasRoom bool
 	return offline, r.Owes < max(r.LastSlots, 1)*perSlot
 }
 
-// usableQuota is the part of a publisher's quota that releases for this crew may fill.
+// usableQuota returns how much of a publisher's quota may be filled by releases that these
+// rebuilders build.
 func (c pacers) usableQuota(quota int) int {
 	if c.running {
 		return quota
 	}
-	return quota - quota/10 // these releases may wait for a day, and the publisher's others need room
+	// These releases may wait for a day, so leave room for the publisher's other releases.
+	return quota - quota/10
 }
 
-// operatorsWithRoom counts the operators that can take another release. It is zero if the release would
-// give work to a reserved rebuilder.
+// operatorsWithRoom counts the operators that can accept another release. It returns zero
+// if any of the rebuilders is in reserved.
 func (c pacers) operatorsWithRoom(reserved []string) (n int) {
 	for _, members := range c.operators {
 		if slices.ContainsFunc(members, func(m member) bool { return slices.Contains(reserved, m.name) }) {
@@ -247,21 +263,22 @@ func (c pacers) fullRebuilders() (names []string) {
 	return names
 }
 
-// Request is a request that has no release: it waits, or it has ended without one.
+// Request is a request that has no release: it is still waiting, or it ended before it was
+// opened.
 type Request struct {
 	Digest                                          attest.Digest
 	Suite, Source, Version, Architecture, Publisher string
-	Part                                            string // any or all, if it builds only these packages of a Debian source
+	Part                                            string // "any" or "all" if it builds only that part of a Debian source
 	Stored                                          attest.Time
 
 	Waits, Withdrawn, Paused bool
-	Ended                    string // why it no longer waits
-	// Position counts from 1 among the Length queued requests for the architecture. It is zero
-	// once the request has left the queue.
+	Ended                    string // why the request no longer waits
+	// Position is the request's place, starting at 1, among the Length queued requests for
+	// the architecture. It is zero once the request has left the queue.
 	Position, Length int
 }
 
-// State is queued, withdrawn or expired.
+// State returns "queued", "withdrawn" or "expired".
 func (r Request) State() string {
 	switch {
 	case r.Withdrawn:
@@ -272,7 +289,7 @@ func (r Request) State() string {
 	return bus.StateQueued
 }
 
-// Reason says in one sentence what the request waits for, or why it has ended.
+// Reason returns a sentence that explains what the request is waiting for, or why it ended.
 func (r Request) Reason() string {
 	switch {
 	case r.Withdrawn:
@@ -288,7 +305,7 @@ func (r Request) Reason() string {
 		r.Position, r.Length, r.Architecture)
 }
 
-// Code is the code of [Request.Reason]. It is zero unless the request is paused.
+// Code returns the code for [Request.Reason]. It is zero unless the request is paused.
 func (r Request) Code() policy.ReasonCode {
 	if r.State() == bus.StateQueued && r.Paused {
 		return policy.ReasonCode{Kind: policy.ReasonPaused}
@@ -296,14 +313,16 @@ func (r Request) Code() policy.ReasonCode {
 	return policy.ReasonCode{}
 }
 
-// Filter selects requests that have no release. Empty fields select all.
+// Filter selects requests that have no release. An empty field does not restrict the
+// selection.
 type Filter struct {
 	Digest        attest.Digest // finds a request whether or not it has ended
-	Ended         bool          // the requests that have ended, newest first, and not those that wait
-	Prefix        string        // of the digest, in hexadecimal
+	Ended         bool          // selects ended requests, newest first, instead of waiting ones
+	Prefix        string        // prefix of the digest, in hexadecimal
 	Suite, Source string
 	Version       string
-	// After continues a list behind this request. If that has left the queue, so have those before it.
+	// After continues a listing after this request. If that request has left the queue, so
+	// have the requests before it.
 	After attest.Digest
 }
 

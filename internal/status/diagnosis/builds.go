@@ -9,16 +9,16 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-// builds are all builds of a release, in groups of equal builds.
+// builds holds the builds of a release, grouped by their results.
 type builds struct {
 	groups     []group  // the largest first
-	unanswered []string // the operators that have not answered, sorted
-	published  bool     // the claim is about files that users get already
+	unanswered []string // invited operators that have reported no result, sorted
+	published  bool     // the claim describes files that are already published
 }
 
-// group is the parties that built the same files.
+// group is a set of parties that built the same files.
 type group struct {
-	set       attest.Digest // zero if no operator built it
+	set       attest.Digest // digest of the artifact set; zero if no operator built it
 	operators []string      // sorted
 	publisher bool
 }
@@ -59,8 +59,10 @@ func (b *builds) addBuild(operator string, set attest.Digest) {
 	b.groups[i].operators = withName(b.groups[i].operators, operator)
 }
 
-// addClaim puts the publisher into the largest group that has the claimed files. If all groups have
-// them, the builds differ only in files that the publisher did not claim, so the claim takes no side.
+// addClaim adds the publisher to the largest group that built the claimed files, or to a
+// new group if there is none. b.groups must be sorted. If no group contradicts the claim,
+// the builds differ at most in files that the publisher did not claim, and the publisher is
+// left out.
 func (b *builds) addClaim(c policy.Case) {
 	confirms := func(g group) bool { return !contradictsClaim(c, g.set) }
 	contradicts := func(g group) bool { return contradictsClaim(c, g.set) }
@@ -79,7 +81,7 @@ func contradictsClaim(c policy.Case, set attest.Digest) bool {
 	switch {
 	case c.Claim == nil, c.Claim.Set == set:
 		return false
-	case c.Claim.Files == nil: // it is about all files
+	case c.Claim.Files == nil: // the claim covers all files
 		return true
 	}
 	return len(c.Claim.Contradicted(c.Lists[set])) > 0
@@ -92,7 +94,7 @@ func (b *builds) sort() {
 	})
 }
 
-// parties names everybody who has built.
+// parties returns the names of the parties in all groups.
 func (b builds) parties() []string {
 	claimed := slices.ContainsFunc(b.groups, func(g group) bool { return g.publisher })
 	return group{operators: operatorsOf(b.groups), publisher: claimed}.parties()
@@ -117,13 +119,14 @@ func (g group) parties() []string {
 	return g.operators
 }
 
-// without returns the group without an operator. An operator that reported two results is in two groups.
+// without returns a copy of g without operator. An operator that reported two results is in
+// two groups.
 func (g group) without(operator string) group {
 	g.operators = withoutName(slices.Clone(g.operators), operator)
 	return g
 }
 
-// withName adds a name to a sorted list, unless the list has it.
+// withName inserts name into the sorted list names, unless it is already there.
 func withName(names []string, name string) []string {
 	i, found := slices.BinarySearch(names, name)
 	if found {

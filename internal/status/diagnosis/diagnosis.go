@@ -1,8 +1,9 @@
-// Package diagnosis says who differs from whom when the builds of a release are not equal. The
-// coordinator stores the result, and every command, page and webhook repeats it.
+// Package diagnosis determines which parties disagree when the builds of a release are not
+// equal. The coordinator stores the result, and commands, pages and webhooks show the
+// stored text.
 //
-// The result depends only on which builds exist, and not on the order or the time of the votes. It
-// has no part in any decision.
+// The result depends only on which builds exist, not on the order or time of the votes. It
+// does not influence any decision.
 package diagnosis
 
 import (
@@ -15,10 +16,11 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// likelyCauses are what makes one machine build something else from a reproducible source.
+// likelyCauses lists the reasons why a single machine builds different files from a
+// reproducible source.
 const likelyCauses = "either it has another toolchain, or it is compromised"
 
-// Of returns the diagnosis of a case, which is zero if no builds differ.
+// Of returns the diagnosis of c. It returns the zero Diagnosis if no builds differ.
 func Of(c policy.Case) bus.Diagnosis {
 	b := buildsOf(c)
 	switch {
@@ -58,8 +60,9 @@ func (b builds) oneOperatorIsOutvoted() bool {
 	return b.groups[0].without(odd[0]).size() > 1
 }
 
-// areTooFew reports of builds that all differ whether they may still point at a machine. That is so if only
-// one rebuilder has built, or if the silent operators could still form a majority with one of the others.
+// areTooFew reports whether the builds, which must all differ from each other, are too few
+// to rule out a faulty machine. That is the case if there is only one rebuild, or if the
+// operators without a result could still form a majority with one of the existing rebuilds.
 func (b builds) areTooFew() bool {
 	rebuilds := len(b.groups)
 	if b.publisherIsAlone() {
@@ -71,7 +74,9 @@ func (b builds) areTooFew() bool {
 func (b builds) describePublisher() string {
 	text := "The rebuilders of " + words.And(b.groups[0].operators) + " built the same files"
 	odd := operatorsOf(b.groups[1:])
-	// Published files can be old, and rebuilders that build on the same day agree on a date too.
+	// Published files can be old, and rebuilders that build on the same day would embed the
+	// same date. So in that case their agreement does not prove that the source is
+	// reproducible.
 	if len(odd) == 0 && !b.published {
 		text += ", so the source is reproducible"
 	}
@@ -105,7 +110,8 @@ func (b builds) describeSplit() string {
 
 func (b builds) describeTooFew() string {
 	text := fmt.Sprintf("The builds of %s differ, and they are too few to tell which is wrong.", words.And(b.parties()))
-	// One rebuild that differs from an old package is an everyday result, and no ground for suspicion.
+	// It is common for a single rebuild to differ from an old package, and no reason for
+	// suspicion.
 	if !b.published {
 		text += " The build may vary, or one of these machines has another toolchain or is compromised."
 	}

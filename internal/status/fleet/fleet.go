@@ -1,8 +1,9 @@
-// Package fleet says which rebuilders of a policy belong to one operator.
+// Package fleet groups the rebuilders of a policy by operator.
 //
-// An operator should have one rebuilder for each architecture. Any number of machines can run that
-// rebuilder, and they share its key and its tasks. Two rebuilders for one architecture each build
-// everything, so they cancel their operator's vote whenever a source does not reproduce.
+// An operator should have one rebuilder for each architecture. Any number of machines can
+// run that rebuilder, and they share its key and its tasks. Two rebuilders for one
+// architecture each build everything, so they cancel their operator's vote whenever a
+// source does not reproduce.
 package fleet
 
 import (
@@ -25,7 +26,7 @@ func Operators(p *policy.Policy) []string {
 	return names
 }
 
-// Of returns the rebuilders of an operator, and none if the policy has no such operator.
+// Of returns the rebuilders of operator, or nil if p has no such operator.
 func Of(p *policy.Policy, operator string) []*policy.Rebuilder {
 	var all []*policy.Rebuilder
 	for i := range p.Rebuilders {
@@ -36,7 +37,8 @@ func Of(p *policy.Policy, operator string) []*policy.Rebuilder {
 	return all
 }
 
-// Describe names rebuilders for people, such as "gamma (amd64), gamma-arm64 (arm64)".
+// Describe returns a human-readable list of rebuilders, such as "gamma (amd64), gamma-arm64
+// (arm64)".
 func Describe(rebuilders ...*policy.Rebuilder) string {
 	parts := make([]string, len(rebuilders))
 	for i, r := range rebuilders {
@@ -45,7 +47,8 @@ func Describe(rebuilders ...*policy.Rebuilder) string {
 	return strings.Join(parts, ", ")
 }
 
-// Twins returns the other rebuilders of a rebuilder's operator that a release can invite together with it.
+// Twins returns the other rebuilders of r's operator that share an architecture and a suite
+// with r, so that a release can invite both.
 func Twins(p *policy.Policy, r *policy.Rebuilder) []*policy.Rebuilder {
 	return slices.DeleteFunc(Of(p, r.Operator), func(other *policy.Rebuilder) bool {
 		return other.Key.Name() == r.Key.Name() || !shareArchitecture(r, other) || !shareSuite(p, r, other)
@@ -62,11 +65,12 @@ func shareSuite(p *policy.Policy, a, b *policy.Rebuilder) bool {
 	})
 }
 
-// DuplicatesAdvice says what ends the state that [DescribeDuplicates] reports.
+// DuplicatesAdvice explains how to fix the problem that [DescribeDuplicates] reports.
 const DuplicatesAdvice = "keep one of them, and run it on all these machines: docs/start/run-a-rebuilder.md, \"Further machines\""
 
-// DescribeDuplicates says which rebuilders of an operator build the same releases. It returns "" if none do.
-// A key that begins when another ends is no twin here, because no release accepts both.
+// DescribeDuplicates returns a warning that names the rebuilders of operator that build the
+// same releases, or "" if there are none. It ignores [Twins] whose validity periods do not
+// overlap, because no release accepts both keys.
 func DescribeDuplicates(p *policy.Policy, operator string) string {
 	var names []string
 	for _, r := range Of(p, operator) {

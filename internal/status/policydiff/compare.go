@@ -1,8 +1,9 @@
-// Package policydiff says how two policies differ, for the admins who sign the later one. It
-// also has an operator's [JoinRequest], whose checksum they see among the differences.
+// Package policydiff describes the differences between two policies for the admins who sign
+// the later one. It also defines [JoinRequest], whose checksum is shown with the
+// differences.
 //
-// The members of a policy are found by reflection, so none can be left out. A change counts
-// as loosening unless a rule in this package says that it is not.
+// The members of a policy are found by reflection, so none can be missed. A change counts
+// as loosening unless a rule in this package classifies it otherwise.
 package policydiff
 
 import (
@@ -19,12 +20,14 @@ import (
 
 // Change is one difference between two policies.
 type Change struct {
-	// Loosens says that the later policy permits something, or trusts somebody, that the
+	// Loosens is set if the later policy permits something, or trusts somebody, that the
 	// earlier one did not.
 	Loosens bool `json:"loosens"`
-	// Text names the member as in YAML, such as "suite stable, index main: rule changes from all to report".
+	// Text describes the change with the member's YAML name, such as "suite stable, index
+	// main: rule changes from all to report".
 	Text string `json:"text"`
-	// Details are the members of something new, and checksums to compare with a key's holder.
+	// Details lists the members of a new item, and checksums that an admin should confirm
+	// with a key's holder.
 	Details []string `json:"details,omitzero"`
 }
 
@@ -34,8 +37,9 @@ func Compare(before, after *policy.Policy) []Change {
 	return c.comparePolicies()
 }
 
-// Summarize is [Compare] for a reader who is told both serials. It leaves out what changes with every
-// policy, if it changes in the usual way. The new date of expiry stays, and comes last.
+// Summarize is like [Compare], for output that already shows both serials. It omits the
+// routine changes that come with every policy. A changed expiry date is still reported, as
+// the last change.
 func Summarize(before, after *policy.Policy, now attest.Time) []Change {
 	c := comparison{before: before, after: after}
 	c.omit = func(e edit) bool { return e.isRoutine(now) }
@@ -53,13 +57,14 @@ func CompareIndex(before, after policy.Index) []Change {
 	return c.sorted()
 }
 
+// comparison collects the changes between two policies.
 type comparison struct {
 	before, after *policy.Policy
-	omit          func(edit) bool // may be nil
+	omit          func(edit) bool // selects edits to leave out; may be nil
 	changes       []Change
 }
 
-// comparePolicies compares the two policies.
+// comparePolicies returns the changes from c.before to c.after, the loosening ones first.
 func (c *comparison) comparePolicies() []Change {
 	c.compareMembers("", reflect.ValueOf(*c.before), reflect.ValueOf(*c.after))
 	c.compareOperators()
@@ -82,7 +87,8 @@ func (c *comparison) sorted() []Change {
 	return append(looser, others...)
 }
 
-// add notes one change of the thing at a place, such as "suite stable".
+// add records a change unless c.omit selects it. place locates the change in the policy,
+// such as "suite stable".
 func (c *comparison) add(place string, e edit, text string, details ...string) {
 	if c.omit != nil && c.omit(e) {
 		return
@@ -90,7 +96,7 @@ func (c *comparison) add(place string, e edit, text string, details ...string) {
 	c.changes = append(c.changes, Change{Loosens: e.loosens(), Text: qualify(place, ": ", text), Details: details})
 }
 
-// compareMembers compares two structs.
+// compareMembers records the differences between two structs of the same type, recursively.
 func (c *comparison) compareMembers(place string, before, after reflect.Value) {
 	for m := range membersOf(before.Type()) {
 		e := edit{member: m, before: m.of(before), after: m.of(after), earlier: c.before, later: c.after}
@@ -105,7 +111,8 @@ func (c *comparison) compareMembers(place string, before, after reflect.Value) {
 	}
 }
 
-// compareList compares two lists. Items with the same name are the same item.
+// compareList records the differences between the two lists of e, including a change of
+// order. Items are matched by name.
 func (c *comparison) compareList(place string, e edit) {
 	before := names(e.before)
 	after := names(e.after)
@@ -121,7 +128,7 @@ func (c *comparison) compareList(place string, e edit) {
 	}
 }
 
-// compareValues notes what a list of plain values gains and loses.
+// compareValues records the values that a list of plain values gains and loses.
 func (c *comparison) compareValues(place string, e edit, gained, lost []string) {
 	for _, step := range []struct {
 		kind  kind
@@ -138,7 +145,8 @@ func (c *comparison) compareValues(place string, e edit, gained, lost []string) 
 	}
 }
 
-// compareItems compares lists of things that have a name, such as suites or admins' keys.
+// compareItems records the added, changed and removed items of a list of structs, such as
+// suites or admins' keys. before and after hold the items' names.
 func (c *comparison) compareItems(place string, e edit, before, after []string) {
 	for i, name := range after {
 		label := e.member.item() + " " + name
@@ -158,7 +166,8 @@ func (c *comparison) compareItems(place string, e edit, before, after []string) 
 	}
 }
 
-// describe lists the members of something new that have a value.
+// describe returns lines that show the members of a new item, except those that the policy
+// omits.
 func describe(v reflect.Value) (lines []string) {
 	if !isGroup(v.Type()) {
 		return []string{text(v)}
@@ -180,7 +189,8 @@ func describe(v reflect.Value) (lines []string) {
 	return lines
 }
 
-// names returns what identifies each item of a list. No two are the same.
+// names returns a unique name for each item of list. A repeated name gets a number as a
+// suffix.
 func names(list reflect.Value) []string {
 	all := make([]string, list.Len())
 	seen := map[string]int{}
@@ -195,6 +205,8 @@ func names(list reflect.Value) []string {
 	return all
 }
 
+// nameOf returns the name of the item at index at of a list. An item without a name is
+// called by its position, starting at 1.
 func nameOf(item reflect.Value, at int) string {
 	switch v := item.Interface().(type) {
 	case attest.VerifierKey:
@@ -223,6 +235,7 @@ func without(list, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return slices.Contains(others, s) })
 }
 
+// qualify prefixes text with place and separator, unless place is empty.
 func qualify(place, separator, text string) string {
 	if place == "" {
 		return text
@@ -230,13 +243,14 @@ func qualify(place, separator, text string) string {
 	return place + separator + text
 }
 
-// compareApprovals notes who can have something signed without a rebuild, wherever that changes. A rule
-// can stay as it is while the admins that it stands for, or the keys behind its names, do not.
+// compareApprovals records changes in who can approve signing without a rebuild. It
+// compares the eligible keys, because they can change while the rule stays the same: the
+// rule may refer to all admins, or a name in it may get a new key.
 func (c *comparison) compareApprovals() {
 	for i := range c.after.Suites {
 		s := &c.after.Suites[i]
 		for _, rule := range s.Approvals {
-			is, _ := c.after.Eligible(s.Name, rule.Kind) // the policy has both
+			is, _ := c.after.Eligible(s.Name, rule.Kind) // cannot fail: the policy has this suite and rule
 			text := fmt.Sprintf("suite %s: a %s is signed without a rebuild when %s approve", s.Name, rule.Kind, quorum(is))
 			was, err := c.before.Eligible(s.Name, rule.Kind)
 			gained := slices.DeleteFunc(slices.Clone(is.Keys), func(k attest.VerifierKey) bool {

@@ -15,31 +15,36 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
-// JoinRequest is what an operator sends to the admins to be added to the policy. It holds public
-// keys only. [JoinRequest.Checksum] shows whether it was changed on the way.
+// JoinRequest is the message that an operator sends to the admins to be added to the
+// policy. It contains no private keys. Comparing [JoinRequest.Checksum] reveals whether it
+// was modified in transit.
 type JoinRequest struct {
 	// Admin is the operator's key for signing policies, if there is one.
 	Admin         *attest.VerifierKey `json:"admin,omitzero"`
 	Architectures []string            `json:"architectures,omitzero"`
-	// Certificates are those that the first signer has created, for the first suite and its index.
+	// Certificates are the certificates that the first signer has created for the first
+	// suite and its index.
 	Certificates []policy.Certificate `json:"certificates,omitzero"`
 	// HSM is the NetHSM to which the first signer has given its passphrases.
 	HSM RequestedHSM `json:"hsm,omitzero"`
-	// Installation is [InstallationOf] the policy in the invitation. Older requests lack it.
+	// Installation is the result of [InstallationOf] for the policy in the invitation.
+	// Older requests lack it.
 	Installation []string           `json:"installation,omitzero"`
-	Key          attest.VerifierKey `json:"key,omitzero"`  // of the party, with its name
-	Name         string             `json:"name,omitzero"` // of a monitor, which has no key
+	Key          attest.VerifierKey `json:"key,omitzero"`  // the party's key, which includes its name
+	Name         string             `json:"name,omitzero"` // set only for a monitor, which has no key
 	NATS         string             `json:"nats,omitzero"`
-	Operator     string             `json:"operator,omitzero"` // of a rebuilder or witness
-	// Role is empty for rebuilders and witnesses, whose requests released programs must read.
+	Operator     string             `json:"operator,omitzero"` // set only for a rebuilder or witness
+	// Role is empty for rebuilders and witnesses, because released programs must be able to
+	// read their requests.
 	Role   string `json:"role,omitzero"`
 	Schema string `json:"schema"`
-	// URL is where coordinators reach a witness, which has no admin, architectures or nkey.
+	// URL is the address at which coordinators reach a witness. A witness's request has no
+	// Admin, Architectures or NATS.
 	URL string `json:"url,omitzero"`
 }
 
-// RequestedHSM says how a signer reaches and recognizes its NetHSM. A relay in place of the device would
-// have seen all passphrases, so the admins confirm both values.
+// RequestedHSM specifies how a signer reaches and authenticates its NetHSM. A relay posing
+// as the device would have seen all passphrases, so the admins confirm both values.
 type RequestedHSM struct {
 	Trust string `json:"trust"`
 	URL   string `json:"url"`
@@ -55,7 +60,8 @@ const (
 	RoleWitness     = "witness"
 )
 
-// RequestedRole returns the role that the request asks for.
+// RequestedRole returns the role of the joining party. Unlike the field Role, it is never
+// empty.
 func (r JoinRequest) RequestedRole() string {
 	if r.Witness() {
 		return RoleWitness
@@ -63,16 +69,18 @@ func (r JoinRequest) RequestedRole() string {
 	return cmp.Or(r.Role, RoleRebuilder)
 }
 
-// Party returns the name that the request asks for.
+// Party returns the name of the joining party.
 func (r JoinRequest) Party() string { return cmp.Or(r.Name, r.Key.Name()) }
 
-// IsFurtherRebuilder reports whether the request is for a rebuilder that votes in another name than its own.
+// IsFurtherRebuilder reports whether the request is for a rebuilder whose name differs from
+// the operator for which it votes.
 func (r JoinRequest) IsFurtherRebuilder() bool {
 	return r.RequestedRole() == RoleRebuilder && r.Operator != r.Party()
 }
 
-// InstallationOf returns the keys by which an installation is recognized. Its name would not do:
-// a restore changes it, and a trial installation may have the same.
+// InstallationOf returns the keys that identify p's installation: the keys of the log and
+// of the coordinators. The installation's name is unsuitable, because a restore changes it
+// and a trial installation may have the same name.
 func InstallationOf(p *policy.Policy) []string {
 	keys := []string{p.Log.Key.String()}
 	for _, c := range p.Coordinators {
@@ -81,10 +89,10 @@ func InstallationOf(p *policy.Policy) []string {
 	return keys
 }
 
-// To returns the request for the installation that has a policy. It names that installation and
-// the HSM, unless the admins may have a program that refuses these members.
+// To returns a copy of r that is addressed to p's installation. It sets Installation and
+// keeps HSM, unless p's format is so old that the admins' program may reject those members.
 func (r JoinRequest) To(p *policy.Policy) JoinRequest {
-	const knowsInstallation, knowsHSM = 4, 5 // the formats of policies that came with the members
+	const knowsInstallation, knowsHSM = 4, 5 // the policy formats introduced with these members
 	if p.Format() < knowsHSM {
 		r.HSM = RequestedHSM{}
 	}
@@ -94,7 +102,8 @@ func (r JoinRequest) To(p *policy.Policy) JoinRequest {
 	return r
 }
 
-// IsFor reports whether the request names the installation that has a policy, or names none.
+// IsFor reports whether the request is addressed to p's installation, or to no particular
+// installation.
 func (r JoinRequest) IsFor(p *policy.Policy) bool {
 	return r.Installation == nil || slices.ContainsFunc(InstallationOf(p), func(key string) bool { return slices.Contains(r.Installation, key) })
 }
@@ -134,10 +143,12 @@ func (r JoinRequest) Encode() ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-// ErrNotRequest says that a file is no request to join.
+// ErrNotRequest is returned for data that is not a valid join request.
 var ErrNotRequest = errors.New("not a request to join; expected the file request.txt that reprosign join writes")
 
-// ParseJoinRequest reads a request. Whether its values can stand in a policy, the policy checks.
+// ParseJoinRequest decodes a request and checks that its members fit its role. Whether the
+// values are acceptable in a policy is left to the validation of the policy. Its errors
+// match [ErrNotRequest].
 func ParseJoinRequest(data []byte) (JoinRequest, error) {
 	var r JoinRequest
 	if err := jsonerror.CheckPasted(data); err != nil {
@@ -156,10 +167,11 @@ func ParseJoinRequest(data []byte) (JoinRequest, error) {
 	return r, nil
 }
 
-// Checksum returns 20 digits in groups, which two people can compare on the telephone. If the request
-// names an HSM, 20 more digits follow for the HSM.
+// Checksum returns 20 hexadecimal digits in groups of four, which two people can compare
+// over the telephone. If the request names an HSM, 20 more digits follow for the HSM.
 func (r JoinRequest) Checksum() (string, error) {
-	// Further admins compute the first digits from the policy, which keeps neither of these members.
+	// The other admins compute the first 20 digits from the policy, which stores neither of
+	// these members.
 	hsm := r.HSM
 	r.HSM = RequestedHSM{}
 	r.Installation = nil
@@ -177,7 +189,8 @@ func (r JoinRequest) Checksum() (string, error) {
 	return checksum(data) + " and " + checksum(device), nil
 }
 
-// KeyChecksum is like [JoinRequest.Checksum], for one public key as it stands in a policy.
+// KeyChecksum is like [JoinRequest.Checksum], for a single public key in the form that a
+// policy uses.
 func KeyChecksum(key string) string { return checksum([]byte(key)) }
 
 func checksum(data []byte) string {
@@ -190,7 +203,8 @@ func checksum(data []byte) string {
 	return strings.Join(parts, " ")
 }
 
-// checksumsForKeyChange is [comparison.joinChecksums] for a group whose member m changes, if that is its key.
+// checksumsForKeyChange returns [comparison.joinChecksums] for group if the changed member
+// m is its key, and nil otherwise.
 func (c *comparison) checksumsForKeyChange(group reflect.Value, m member) []string {
 	if m.Name != "Key" && m.id != "Monitor.NATS" {
 		return nil
@@ -198,11 +212,13 @@ func (c *comparison) checksumsForKeyChange(group reflect.Value, m member) []stri
 	return c.joinChecksums(group)
 }
 
-// joinChecksums returns the checksum that reprosign join printed for a party, if v is
-// one. Only the first admin has the request, so it is put together again from the policy.
+// joinChecksums returns lines with the checksum that reprosign join printed for the party
+// v, or nil if v is not a party. Only the first admin has the join request, so it is
+// reconstructed from the policy. If several requests could have led to v, there is a line
+// for each.
 func (c *comparison) joinChecksums(v reflect.Value) (lines []string) {
 	addLine := func(label string, request JoinRequest) {
-		if checksum, err := request.Checksum(); err == nil { // what stands in a valid policy can be encoded
+		if checksum, err := request.Checksum(); err == nil { // values from a valid policy can be encoded
 			lines = append(lines, label+": checksum "+checksum)
 		}
 	}
@@ -211,7 +227,8 @@ func (c *comparison) joinChecksums(v reflect.Value) (lines []string) {
 	}
 	if r, ok := c.roleRequest(v.Interface()); ok {
 		addLine("request of reprosign join --role "+r.Role, r)
-		if r.Role == RoleSigner && len(c.before.Signers) == 0 { // the policy does not say which one has created the keys
+		// The policy does not record which signer created the keys.
+		if r.Role == RoleSigner && len(c.before.Signers) == 0 {
 			r.Certificates = slices.DeleteFunc(slices.Clone(c.after.Suites[0].Certificates), func(x policy.Certificate) bool {
 				return slices.Contains(c.before.Suites[0].Certificates, x)
 			})
@@ -229,14 +246,15 @@ func (c *comparison) joinChecksums(v reflect.Value) (lines []string) {
 	if admin != nil {
 		addLine("request of reprosign join --admin", with(admin))
 	}
-	// If the admin's key is not new, the request may have had it or not.
+	// If the admin key is not new, the request may or may not have included it.
 	if former := adminOf(c.before, r.Key.Name()); admin == nil || former != nil && former.String() == admin.String() {
 		addLine("request of reprosign join", with(nil))
 	}
 	return lines
 }
 
-// roleRequest returns the request of a party other than a rebuilder or witness.
+// roleRequest reconstructs the join request of a monitor, publisher, signer or coordinator.
+// It returns false for any other value.
 func (c *comparison) roleRequest(party any) (JoinRequest, bool) {
 	switch p := party.(type) {
 	case policy.Monitor:

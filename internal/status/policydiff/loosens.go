@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// kind is what happens to a member.
+// kind classifies an edit.
 type kind int
 
 const (
@@ -38,13 +38,15 @@ func (e edit) fromTo() string {
 	return fmt.Sprintf("%s changes from %s to %s", e.member.name(), e.member.show(e.before), e.member.show(e.after))
 }
 
-// isRoutine reports whether the edit only makes the later policy the successor of the earlier one,
-// and renews it.
+// isRoutine reports whether the edit merely links the later policy to the earlier one or
+// renews it.
 func (e edit) isRoutine(now attest.Time) bool {
 	switch e.member.id {
 	case "Policy.Serial", "Policy.Expires":
 		return true
-	case "Policy.Previous": // Another digest means that the reader does not see the policies in between.
+	// A different digest means that there are policies in between, which the reader does
+	// not see.
+	case "Policy.Previous":
 		encoded, err := e.earlier.Encode()
 		return err == nil && e.later.Previous == attest.SHA256(encoded)
 	case "Policy.Issued":
@@ -55,8 +57,9 @@ func (e edit) isRoutine(now attest.Time) bool {
 	return false
 }
 
-// loosens reports whether the edit permits more than before. What is not named here does:
-// every new key, every other operator or origin, and every member of a later format.
+// loosens reports whether the edit permits more than before. A member without a case here
+// always counts as loosening. That covers replaced keys, changed operators or origins, and
+// members that a later format adds.
 func (e edit) loosens() bool {
 	switch e.member.id {
 	case "Policy.Serial", "Policy.Previous", "Policy.Issued", "Policy.Expires", // they change with every policy
@@ -70,13 +73,13 @@ func (e edit) loosens() bool {
 		return e.kind == added || e.after.Len() == 0
 	case "Publisher.Quota", "Suite.Deadline", "Suite.MaxDissent", "Suite.Retries", "Stolen.Since":
 		return e.after.Int() > e.before.Int()
-	case "Rebuilder.ValidUntil": // a key that was to last as long as the policy is renewed with it
+	case "Rebuilder.ValidUntil": // extending a key that lasted as long as the policy is a routine renewal
 		return e.after.Int() > e.before.Int() && attest.Time(e.before.Int()) < e.earlier.Expires
 	case "Suite.MaxCheckpointAge":
 		before := policy.Suite{MaxCheckpointAge: policy.Seconds(e.before.Int())}
 		after := policy.Suite{MaxCheckpointAge: policy.Seconds(e.after.Int())}
 		return after.CheckpointAge() > before.CheckpointAge()
-	case "Index.Validity": // without it an index need not end at all
+	case "Index.Validity": // without it an index need not expire
 		return !e.before.IsZero() && (e.after.IsZero() || e.after.Int() > e.before.Int())
 	case "Suite.MinIsolation":
 		return !attest.Isolation(e.after.String()).AtLeast(attest.Isolation(e.before.String()))
@@ -93,11 +96,13 @@ func (e edit) loosens() bool {
 		"Suite.Approvals", "Suite.Archives", "Suite.Backends", "Suite.Certificates", "Suite.Images", "Suite.Indexes", "Suite.Kinds", "Suite.Rebuilders", "TagRule.Keys",
 		"Suite.SecureBoot", "Index.Also", "Index.Publishers", "Index.Unchecked":
 		return e.kind == added || e.kind == replaced
-	case "Policy.Monitors": // a new one gets on the bus, and the alarms of a removed one are no longer shown
+	// A new monitor gets access to the bus, and the alarms of a removed monitor are no
+	// longer shown.
+	case "Policy.Monitors":
 		return e.kind != reordered
 	case "Policy.Stolen":
 		return e.kind == removed
-	case "Witnesses.Keys": // the first witnesses are a new condition, later ones a new way to meet it
+	case "Witnesses.Keys": // The first witnesses add a condition; later witnesses add a way to meet it.
 		return e.kind == added && e.before.Len() > 0
 	case "Suite.Recipes": // without a list all are allowed
 		return e.kind == added && e.before.Len() > 0 || e.after.Len() == 0
@@ -109,8 +114,9 @@ func (e edit) loosens() bool {
 	return true
 }
 
-// tagRuleLoosens reports whether a new tag rule is more than a new condition: it admits a source to a
-// suite of signed tags, or takes its sources from a wider rule.
+// tagRuleLoosens reports whether an added tag rule permits something, instead of only
+// adding a condition. It does so if it admits a source to a suite with SignedTagsOnly, or
+// overrides a broader rule for some of its sources.
 func (e edit) tagRuleLoosens() bool {
 	wasClosed := slices.ContainsFunc(e.earlier.Suites, func(s policy.Suite) bool {
 		return s.SignedTagsOnly && reflect.DeepEqual(s.Tags, e.before.Interface())
@@ -119,7 +125,8 @@ func (e edit) tagRuleLoosens() bool {
 	return wasClosed || slices.ContainsFunc(without(normalizeNames(names(e.after)), before), func(s string) bool { return covered(s, before) })
 }
 
-// covered reports whether patterns of source names admit all that another pattern admits.
+// covered reports whether one of the patterns in by matches every source name that pattern
+// matches.
 func covered(pattern string, by []string) bool {
 	return slices.ContainsFunc(by, func(old string) bool {
 		prefix, open := strings.CutSuffix(old, "*")
@@ -127,6 +134,7 @@ func covered(pattern string, by []string) bool {
 	})
 }
 
+// normalizeNames normalizes patterns in place and returns them.
 func normalizeNames(patterns []string) []string {
 	for i, pattern := range patterns {
 		patterns[i] = policy.NormalName(pattern)

@@ -57,7 +57,7 @@ func (m member) item() string {
 	return strings.TrimSuffix(m.name(), "s")
 }
 
-// hasItems reports whether the member lists things that have more than a name.
+// hasItems reports whether the member is a list of structs.
 func (m member) hasItems() bool {
 	return m.Type.Kind() == reflect.Slice && m.Type.Elem().Kind() == reflect.Struct
 }
@@ -67,7 +67,8 @@ func (m member) omitted(v reflect.Value) bool {
 	return v.IsZero() && strings.HasSuffix(m.Tag.Get("json"), ",omitzero")
 }
 
-// defaults say what applies without a member, where "none" would mislead.
+// defaults describes the value that applies when a member is absent, for the members where
+// "none" would mislead.
 var defaults = map[string]string{
 	"ApprovalRule.Approvers": "all admins",
 	"ApprovalRule.Threshold": "the admins' threshold",
@@ -76,7 +77,8 @@ var defaults = map[string]string{
 	"Suite.MaxCheckpointAge": fmt.Sprintf("the default of %v", policy.Seconds(policy.DefaultMaxCheckpointAge/time.Second)),
 }
 
-// show returns a value of the member for people.
+// show formats v, a value of the member, for display. For an absent value it describes the
+// default.
 func (m member) show(v reflect.Value) string {
 	if m.omitted(v) && v.Kind() != reflect.Bool || v.Kind() == reflect.Slice && v.Len() == 0 {
 		return cmp.Or(defaults[m.id], "none")
@@ -89,13 +91,14 @@ func isGroup(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && !t.Implements(reflect.TypeFor[fmt.Stringer]())
 }
 
-// text returns a value for people. Different values have different texts.
+// text formats v for display. Changes are detected by comparing the results, so different
+// values must give different texts.
 func text(v reflect.Value) string {
 	switch key := v.Interface().(type) {
 	case attest.VerifierKey:
 		return fmt.Sprintf("%s (checksum %s)", key.Name(), KeyChecksum(key.String()))
 	case policy.TagKey:
-		if key.OpenPGP != nil { // a renewal keeps fingerprint and user ids
+		if key.OpenPGP != nil { // a renewed key keeps its fingerprint and user ids
 			return fmt.Sprintf("%v, %d bytes with checksum %s", key, len(key.OpenPGP), KeyChecksum(string(key.OpenPGP)))
 		}
 	}

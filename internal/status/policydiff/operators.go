@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/fleet"
 )
 
-// compareOperators notes who gets a vote, and which rebuilders begin to vote in the name of an operator who
-// has one. Whoever writes a request chooses that name, so every admin must see the difference.
+// compareOperators records each new operator, who gets a vote, and each new rebuilder that
+// may cast the vote of an existing operator. The author of a join request chooses the
+// operator's name, so every admin must see which of the two cases applies.
 func (c *comparison) compareOperators() {
 	for _, operator := range fleet.Operators(c.after) {
 		had := fleet.Of(c.before, operator)

@@ -9,14 +9,14 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Retired is a key that an earlier policy has removed.
+// Retired is a key that an earlier policy has removed or declared stolen.
 type Retired struct {
-	Key       string // what it was in the last policy that had it, such as "the bus key of publisher ci"
-	RemovedBy uint64 // serial of the policy that followed
+	Key       string // the key's last role, such as "the bus key of publisher ci"
+	RemovedBy uint64 // serial of the policy that removed it, or 0 if unknown
 	StolenIn  uint64 // serial of the first policy that declares it stolen, or 0
 }
 
-// String says what became of the key.
+// String describes the key and the policy that retired it.
 func (r Retired) String() string {
 	if r.StolenIn != 0 {
 		return fmt.Sprintf("%s, which policy %d declared stolen", r.Key, r.StolenIn)
@@ -24,8 +24,8 @@ func (r Retired) String() string {
 	return fmt.Sprintf("%s, which policy %d removed", r.Key, r.RemovedBy)
 }
 
-// Returning returns the retired keys that the next policy brings back, in any role and under any
-// name. History are the policies before it, oldest first.
+// Returning returns the retired keys that next brings back, in any role and under any name.
+// history holds the policies before next, oldest first.
 func Returning(history []*policy.Version, next *policy.Policy) []Retired {
 	return retiredAmong(keysOf(next), history)
 }
@@ -35,10 +35,10 @@ func AddsKeys(before, next *policy.Policy) bool {
 	return !containsAll(keysOf(before), keysOf(next))
 }
 
-// IsIn reports whether a policy has all keys of the request already.
+// IsIn reports whether p already contains all keys of the request.
 func (r JoinRequest) IsIn(p *policy.Policy) bool { return containsAll(keysOf(p), r.keys()) }
 
-// RetiredKeys returns those keys of the request that the policies have retired, as [Returning] does.
+// RetiredKeys is like [Returning] for the keys of the request.
 func (r JoinRequest) RetiredKeys(history []*policy.Version) []Retired {
 	return retiredAmong(r.keys(), history)
 }
@@ -67,7 +67,8 @@ func retiredAmong(keys keyList, history []*policy.Version) (retired []Retired) {
 		if used && last.index == len(history)-1 {
 			continue
 		}
-		// A declaration also counts if the policies that had the key are not known.
+		// A key that was declared stolen is retired even if history lacks the policies that
+		// used it.
 		r := Retired{Key: key.description, StolenIn: firstDeclaration(key.signing, history)}
 		if used {
 			r.Key = last.key.description
@@ -95,9 +96,9 @@ func firstDeclaration(key attest.VerifierKey, history []*policy.Version) uint64 
 
 // listedKey is a key of any kind in a policy.
 type listedKey struct {
-	id          string             // the same under any name
-	description string             // for people
-	signing     attest.VerifierKey // zero for the kinds that no policy declares stolen
+	id          string             // identifies the key regardless of its name
+	description string             // for display
+	signing     attest.VerifierKey // zero for the kinds of key that cannot be declared stolen
 }
 
 type keyList []listedKey

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// OfError returns the code of a refusal, whether a peer has sent the refusal or it arose in this process.
+// OfError returns the code of err, which may be a peer's refusal or a local error.
 func OfError(err error) bus.Code {
 	answer, isAnswer := errors.AsType[*bus.Error](err)
 	switch {
@@ -28,8 +28,8 @@ func OfError(err error) bus.Code {
 	return bus.CodeOther
 }
 
-// OfRelease returns the code of a release's reason. If an earlier version has sent or stored the
-// reason, the sentence supplies what the code lacks.
+// OfRelease returns the code of a release's reason. If the reason comes from an earlier
+// version and code is empty or incomplete, the missing parts are parsed from text.
 func OfRelease(text string, code policy.ReasonCode) policy.ReasonCode {
 	if code.Kind == "" {
 		code = parseReason(text, code)

@@ -11,18 +11,19 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// AfterTheft is the next step for a release that rests on a stolen key, in the form of [Ended.NextStep].
+// AfterTheft is the next step for a release that relies on a stolen key. It has the format
+// of [Ended.NextStep].
 const AfterTheft = "do not use its files; have other keys confirm them with `reprosign submit --again`, or withdraw the release and remove its files from each repository"
 
-// Held is the reason with which reprosign submit withdraws a release that dissent holds. The log stores it,
-// and [WasHeld] recognizes it, so it must not change.
+// Held is the reason that reprosign submit gives when it withdraws a release that is held
+// because of dissent. The log stores it and [WasHeld] recognizes it, so it must not change.
 const Held = "submit ended it, because more operators differ than the suite allows"
 
 // WasHeld reports whether text is the reason of a release that was withdrawn with [Held].
 func WasHeld(text string) bool { return text == "withdrawn: "+Held }
 
-// Ended is a release that is in conflict or has expired, and that no attempt follows. It can also be a
-// release whose builds differ, and that was withdrawn before a decision.
+// Ended describes a release that is in conflict or has expired, with no further attempt. It
+// can also describe a release whose builds differ and that was withdrawn before a decision.
 type Ended struct {
 	Release     attest.Digest
 	Reason      string
@@ -33,8 +34,9 @@ type Ended struct {
 	Differences *bus.Differences // nil if they are not known
 }
 
-// NextStep says what helps. It names reprosign retry only where the same request can end
-// differently. Commands are between backquotes, and there is no final period.
+// NextStep returns advice on what to do next. It suggests reprosign retry only if the same
+// request could end differently. Commands are enclosed in backquotes, and there is no final
+// period.
 func (e Ended) NextStep() string {
 	code := OfRelease(e.Reason, e.Code)
 	found := cmp.Or(e.Differences, &bus.Differences{})
@@ -74,8 +76,8 @@ func (e Ended) BuildFailed() bool {
 		(e.Differences == nil || !slices.ContainsFunc(e.Differences.Builds, built))
 }
 
-// NoDownloads says why differing files have no links, if none of them is published or stored.
-// Otherwise it returns nothing.
+// NoDownloads returns an explanation of why files have no download links. It returns "" if
+// files is empty or any version of a file is published or stored.
 func NoDownloads(files []bus.DifferingFile) string {
 	public := func(f bus.DifferingFile) bool {
 		return slices.ContainsFunc(f.Versions, func(v bus.FileVersion) bool { return v.Published || v.Stored })

@@ -1,8 +1,10 @@
-// Package reason interprets why a release or an index is not signed. It gives the short form for
-// lists, and the next step for a release that ended unsigned.
+// Package reason interprets why a release or an index is not signed. It provides a short
+// form for lists, and the next step for a release that ended unsigned.
 //
-// It goes by the code beside a sentence. Only prose.go reads words, where no code came. Nothing
-// here has a part in the signer's decisions, and an unknown code gets general answers.
+// A reason consists of a sentence and a machine-readable code, and this package relies on
+// the code. Only prose.go parses the sentence, for reasons whose code is missing or
+// incomplete. An unknown code yields generic results. Nothing here influences the signer's
+// decisions.
 package reason
 
 import (
@@ -13,15 +15,15 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// MaxShort is the most characters that [Short] returns.
+// MaxShort is the maximum number of characters that [Short] returns.
 const MaxShort = 60
 
-// Short returns what matters most of a reason, as one line of at most [MaxShort] characters.
+// Short summarizes a reason in at most [MaxShort] characters.
 func Short(text string, code policy.ReasonCode) string {
 	return truncate(summarize(text, OfRelease(text, code)), MaxShort)
 }
 
-// truncate returns at most n characters of a text. The last one is an ellipsis if some are missing.
+// truncate shortens text to at most n characters. A shortened text ends with an ellipsis.
 func truncate(text string, n int) string {
 	if line := []rune(text); len(line) > n {
 		return strings.TrimRight(string(line[:n-1]), " ,:") + "…"
@@ -51,7 +53,7 @@ func summarize(text string, code policy.ReasonCode) string {
 		if !ok {
 			return code.Detail + ": " + file
 		}
-		// What the server answered matters more than the end of a long name.
+		// The server's response matters more than the end of a long file name.
 		answer = truncate(answer, MaxShort/2)
 		return truncate(file, MaxShort-utf8.RuneCountInString(answer)-len(": ")) + ": " + answer
 	case firstClause(code.Detail) != "":

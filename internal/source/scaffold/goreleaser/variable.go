@@ -7,11 +7,12 @@ import (
 	"strings"
 )
 
-// variable is one of the script. In a text, a character of Unicode's private use stands for it.
+// variable is a shell variable of the generated script. During translation, strings refer
+// to it by a placeholder: a single character from a Unicode private use area.
 type variable struct {
 	name       string
 	definition string // shell code, or "" if it is set elsewhere
-	// samples are values that it may have; see [scope.evaluate].
+	// samples are example values of the variable; see [scope.evaluate].
 	samples []string
 	used    bool
 }
@@ -20,7 +21,8 @@ const firstPlaceholder = '\U000F0000'
 
 func isPlaceholder(r rune) bool { return r >= firstPlaceholder }
 
-// placeholder returns the text that stands for a variable, which it adds if it is new.
+// placeholder returns the placeholder of the variable with the given name. It registers the
+// variable on first use.
 func (t *translator) placeholder(name, definition string, samples ...string) string {
 	at := slices.IndexFunc(t.variables, func(v *variable) bool { return v.name == name })
 	if at < 0 {
@@ -30,17 +32,20 @@ func (t *translator) placeholder(name, definition string, samples ...string) str
 	return string(firstPlaceholder + rune(at))
 }
 
-// unknown stands for a value that only the project's own release job has.
+// unknown returns the placeholder for a value that is available only in the project's own
+// release job.
 func (t *translator) unknown() string { return t.placeholder("unknown", "", "", "Some.value") }
 
-// out returns the path of a file of the release. scratch returns the path of any other file.
+// out returns the path of a release file in the output directory.
 func (t *translator) out(name string) string { return t.placeholder("out", "") + "/" + name }
 
+// scratch returns the path of an intermediate file in the work directory.
 func (t *translator) scratch(name string) string {
 	return path.Join(t.placeholder("work", ""), path.Clean("/"+name))
 }
 
-// substitute replaces each placeholder. with also gets the text behind it.
+// substitute replaces each placeholder in text with the result of with, which receives the
+// variable and the text after the placeholder.
 func (t *translator) substitute(text string, with func(v *variable, rest string) string) string {
 	var b strings.Builder
 	for i, r := range text {
@@ -60,7 +65,8 @@ var (
 	doubleQuoted       = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", `$`, `\$`)
 )
 
-// toShellVariables writes placeholders as variables of the shell.
+// toShellVariables replaces the placeholders in text with references to shell variables,
+// and marks those variables as used.
 func (t *translator) toShellVariables(text string) string {
 	return t.substitute(text, func(v *variable, rest string) string {
 		v.used = true
@@ -71,7 +77,8 @@ func (t *translator) toShellVariables(text string) string {
 	})
 }
 
-// quote returns text as one word of the shell, in which only placeholders are expanded.
+// quote returns text as a single shell word in which the shell expands only the
+// placeholders. A leading NAME= stays outside the quotes.
 func (t *translator) quote(text string) string {
 	if plainWord.MatchString(text) {
 		return text

@@ -9,10 +9,11 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 )
 
-// preparation is a script that a workflow of GitHub runs before goreleaser.
+// preparation is a script that a GitHub workflow runs before goreleaser.
 type preparation struct {
 	script string
-	// portable is set if it can run in a build, and needed if it names a file that the tree lacks.
+	// portable is set if the script can run in a build, outside GitHub Actions. needed is
+	// set if it mentions a file that the source tree lacks.
 	portable, needed bool
 }
 
@@ -22,7 +23,8 @@ var (
 	plainScript     = regexp.MustCompile(`\A[\w./ -]+\z`)
 )
 
-// stepsBeforeRelease returns the steps of the first job that releases with goreleaser, up to that call.
+// stepsBeforeRelease finds the first job that releases with goreleaser, and returns the
+// steps that precede that call.
 func (t *translator) stepsBeforeRelease(workflows []string) []*node {
 	for _, text := range workflows {
 		if !callsGoreleaser.MatchString(text) {
@@ -30,7 +32,7 @@ func (t *translator) stepsBeforeRelease(workflows []string) []*node {
 		}
 		workflow, err := yamlnode.Parse(text)
 		if err != nil {
-			continue // The package scaffold names such a workflow, and all steps that are not copied.
+			continue // Package scaffold reports such a workflow, and the steps that are not copied.
 		}
 		for _, job := range workflow.Get("jobs").Keys() {
 			steps := workflow.Get("jobs").Get(job).Get("steps").Items()
@@ -56,7 +58,8 @@ func (t *translator) readPreparations(workflows []string) {
 	}
 }
 
-// requirePreparationOf reports whether a step of the workflow names a file or its directory. The script then runs that step.
+// requirePreparationOf marks as needed each portable preparation that mentions file or its
+// directory, so that the generated script runs it. It reports whether there is any.
 func (t *translator) requirePreparationOf(file string) bool {
 	dir := path.Dir(file)
 	names := func(script string) bool {

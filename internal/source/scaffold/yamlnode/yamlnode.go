@@ -1,4 +1,5 @@
-// Package yamlnode reads the YAML of other tools, whose settings may be absent or have several forms.
+// Package yamlnode reads the YAML configuration of other tools, in which a setting may be
+// absent or have several forms.
 package yamlnode
 
 import (
@@ -12,11 +13,11 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/yamlguard"
 )
 
-// MaxTokens bounds the YAML of one file.
+// MaxTokens is the maximum number of YAML tokens in a file.
 const MaxTokens = 8192
 
-// Node is a value of YAML. An alias shares the node of its anchor. Nil is a setting that is absent,
-// and all methods accept it.
+// Node is a YAML value. An alias shares the Node of its anchor. A nil *Node represents an
+// absent setting, and all methods accept a nil receiver.
 type Node struct {
 	Line    int
 	Scalar  string
@@ -24,7 +25,8 @@ type Node struct {
 	Members map[string]*Node
 }
 
-// Get returns the first of the members that exists. Versions of goreleaser have renamed some.
+// Get returns the member for the first of keys that exists, or nil. It accepts several keys
+// because goreleaser has renamed some settings between versions.
 func (n *Node) Get(keys ...string) *Node {
 	for _, key := range keys {
 		if n != nil && n.Members[key] != nil {
@@ -50,7 +52,8 @@ func (n *Node) Keys() []string {
 	return slices.Sorted(maps.Keys(n.Members))
 }
 
-// Items takes a single value for a list of one, as goreleaser does.
+// Items returns the items of a list. Like goreleaser, it treats any other value as a list
+// with one item.
 func (n *Node) Items() []*Node {
 	switch {
 	case n == nil:
@@ -61,7 +64,7 @@ func (n *Node) Items() []*Node {
 	return []*Node{n}
 }
 
-// Texts returns the scalars of [Node.Items], or the defaults for a setting that is absent.
+// Texts returns the scalars of [Node.Items], or defaults if the setting is absent.
 func (n *Node) Texts(defaults ...string) []string {
 	if n == nil {
 		return defaults
@@ -73,7 +76,8 @@ func (n *Node) Texts(defaults ...string) []string {
 	return all
 }
 
-// Parse returns the first document, which must be a mapping or empty.
+// Parse returns the first YAML document in text, which must be a mapping. It returns a nil
+// Node if the document is empty.
 func Parse(text string) (*Node, error) {
 	file, err := yamlguard.Parse(text, yamlguard.Limits{Tokens: MaxTokens})
 	if err != nil {
@@ -90,6 +94,7 @@ func Parse(text string) (*Node, error) {
 	return n, err
 }
 
+// anchors maps the names of the anchors seen so far to their values.
 type anchors map[string]*Node
 
 func (a anchors) convert(from ast.Node) (*Node, error) {
@@ -100,7 +105,7 @@ func (a anchors) convert(from ast.Node) (*Node, error) {
 	switch from := from.(type) {
 	case *ast.AnchorNode:
 		value, err := a.convert(from.Value)
-		a[from.Name.GetToken().Value] = value // only now, so that no value contains itself
+		a[from.Name.GetToken().Value] = value // registered last, so that no value can contain itself
 		return value, err
 	case *ast.AliasNode:
 		name := from.Value.GetToken().Value
@@ -123,7 +128,7 @@ func (a anchors) convert(from ast.Node) (*Node, error) {
 			}
 		}
 		if n.List == nil {
-			return nil, nil // the default applies
+			return nil, nil // an empty list counts as absent
 		}
 	case *ast.LiteralNode:
 		n.Scalar = from.Value.Value
