@@ -38,7 +38,7 @@ func Run(ctx context.Context, s settings.BusHost) error {
 		return err
 	}
 	f := &follower{state: s.State, log: p.Log}
-	if f.trust, err = recall(s); err != nil {
+	if f.trust, err = loadTrustedPolicy(s); err != nil {
 		return err
 	}
 	if f.accounts, err = AccountsFor(s.NATS.Seed, s.ReloadSeed); err != nil {
@@ -96,9 +96,9 @@ func AccountsFor(followerSeed, reloaderSeed string) (bus.ServerOptions, error) {
 	return bus.ServerOptions{AccountsOnly: true, Follower: follower.Public(), Reloader: reloader.Public()}, err
 }
 
-// recall returns the pinned policy, or a later one that was verified before a restart. So a
+// loadTrustedPolicy returns the pinned policy, or a later one that was verified before a restart. So a
 // removed party stays out, also while no coordinator answers.
-func recall(s settings.BusHost) (*policy.Chain, error) {
+func loadTrustedPolicy(s settings.BusHost) (*policy.Chain, error) {
 	pinned, err := config.LoadPolicy(s.Policy)
 	if err != nil {
 		return nil, err

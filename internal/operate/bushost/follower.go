@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// pause lies between learning a policy and applying it, because a reload loses answers on
+	// pollInterval lies between learning a policy and applying it, because a reload loses answers on
 	// their way, such as the one to the admin who submitted it. It also paces the questions.
-	pause = 500 * time.Millisecond
-	// askTimeout bounds the wait for a coordinator.
-	askTimeout = 3 * time.Second
+	pollInterval = 500 * time.Millisecond
+	// requestTimeout bounds the wait for a coordinator.
+	requestTimeout = 3 * time.Second
 )
 
 type follower struct {
@@ -35,7 +35,7 @@ type follower struct {
 
 // run calls report in each round, with what keeps the server from following, or nil.
 func (f *follower) run(ctx context.Context, report func(fault error)) error {
-	if err := f.conn.AnswerHosts(f.next); err != nil {
+	if err := f.conn.AnswerHosts(f.policyAfter); err != nil {
 		return err
 	}
 	var refused, logged error
@@ -46,28 +46,28 @@ func (f *follower) run(ctx context.Context, report func(fault error)) error {
 		}
 		logged = fault
 		report(fault)
-		refused = f.learn(ctx)
-		if err := retry.Sleep(ctx, pause); err != nil {
+		refused = f.fetchPolicies(ctx)
+		if err := retry.Sleep(ctx, pollInterval); err != nil {
 			return err
 		}
 	}
 }
 
-func (f *follower) next(after uint64) *attest.Envelope {
+func (f *follower) policyAfter(after uint64) *attest.Envelope {
 	if newer := f.trust.Since(after); len(newer) > 0 {
 		return newer[0].Envelope
 	}
 	return nil
 }
 
-// learn asks for newer policies, and returns why it refused one. That nobody answers is no fault
+// fetchPolicies asks for newer policies, and returns why it refused one. That nobody answers is no fault
 // of this host. The other hosts are asked too, because the coordinator that answers here may be
 // the very one that the next policy removes.
-func (f *follower) learn(ctx context.Context) error {
-	asking, cancel := context.WithTimeout(ctx, askTimeout)
+func (f *follower) fetchPolicies(ctx context.Context) error {
+	requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var refused error
-	if reply, err := f.conn.Policies(asking, bus.PolicyRequest{After: f.trust.Newest().Serial}); err == nil {
+	if reply, err := f.conn.Policies(requestCtx, bus.PolicyRequest{After: f.trust.Newest().Serial}); err == nil {
 		refused = f.add(reply.Policies...)
 	}
 	if e, err := f.conn.AskHosts(ctx, f.trust.Newest().Serial); err == nil {

@@ -16,24 +16,24 @@ const agentsShown = 4
 func Brief(findings []health.Finding) []health.Finding {
 	var topics []health.Topic
 	var others []health.Finding
-	well := map[health.Topic][]health.Finding{}
+	healthy := map[health.Topic][]health.Finding{}
 	for _, f := range findings {
 		if f.Level != health.OK {
 			others = append(others, f)
 			continue
 		}
-		if well[f.Topic] == nil {
+		if healthy[f.Topic] == nil {
 			topics = append(topics, f.Topic)
 		}
-		well[f.Topic] = append(well[f.Topic], f)
+		healthy[f.Topic] = append(healthy[f.Topic], f)
 	}
 	var brief []health.Finding
 	for _, topic := range topics {
-		if topic == health.Agent && len(well[topic]) <= agentsShown {
-			brief = append(brief, well[topic]...)
+		if topic == health.Agent && len(healthy[topic]) <= agentsShown {
+			brief = append(brief, healthy[topic]...)
 			continue
 		}
-		brief = append(brief, summarize(well[topic]))
+		brief = append(brief, summarize(healthy[topic]))
 	}
 	slices.SortStableFunc(others, func(a, b health.Finding) int { return a.Level.Compare(b.Level) })
 	for i := 1; i < len(others); i++ {
@@ -45,21 +45,21 @@ func Brief(findings []health.Finding) []health.Finding {
 }
 
 // summarize joins findings of one topic that are all well. Of those that end, it shows the first.
-func summarize(well []health.Finding) health.Finding {
-	shown := well[0]
-	names := make([]string, len(well))
-	for i, f := range well {
+func summarize(healthy []health.Finding) health.Finding {
+	shown := healthy[0]
+	names := make([]string, len(healthy))
+	for i, f := range healthy {
 		names[i] = f.Name
 		if !f.Ends.IsZero() && (shown.Ends.IsZero() || f.Ends < shown.Ends) {
 			shown = f
 		}
 	}
 	switch {
-	case len(well) == 1:
+	case len(healthy) == 1:
 	case shown.Topic == health.Process:
 		shown.Text = "these processes run: " + strings.Join(names, ", ")
 	default:
-		shown.Text += fmt.Sprintf(" (and %d more ok)", len(well)-1)
+		shown.Text += fmt.Sprintf(" (and %d more ok)", len(healthy)-1)
 	}
 	return shown
 }

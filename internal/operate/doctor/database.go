@@ -17,11 +17,11 @@ func (in installation) explainDatabase(findings []health.Finding) []health.Findi
 		return findings
 	}
 	dir := setup.Data{Coordinator: p.coordinator.State}.Database()
-	lastWords := box.StartFailure(dir)
-	if lastWords == "" {
+	startFailure := box.StartFailure(dir)
+	if startFailure == "" {
 		return findings
 	}
-	f := health.PrivateDatabaseDown(lastWords)
+	f := health.PrivateDatabaseDown(startFailure)
 	f.Text = "the coordinator's private database does not start"
 	f.Advice = backup.DamagedDatabaseAdvice(in.Place, p.coordinator.State) +
 		"; if PostgreSQL names another cause, such as too little memory, fix that, and a running installation recovers by itself"

@@ -34,7 +34,7 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 	}
 	findings := in.examineModes(s)
 	if s.Kind() != setup.NetHSM {
-		return slices.Concat(findings, []health.Finding{uncounted(s.Kind())}, health.Attribute(examinePIN(ctx, s.State), health.RoleSigner, p.party))
+		return slices.Concat(findings, []health.Finding{uncountedFinding(s.Kind())}, health.Attribute(examinePIN(ctx, s.State), health.RoleSigner, p.party))
 	}
 	if !s.Administers() {
 		return findings
@@ -46,9 +46,9 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 	return slices.Concat(findings, []health.Finding{backup}, in.examineSealing(s), examineRotation(s.Place()), examineRestore(s.KeyState()))
 }
 
-// uncounted returns the note about a device that is no NetHSM. The settings do not say which keys of
+// uncountedFinding returns the note about a device that is no NetHSM. The settings do not say which keys of
 // gpg-agent are on a card.
-func uncounted(kind setup.Kind) health.Finding {
+func uncountedFinding(kind setup.Kind) health.Finding {
 	f := health.Uncounted
 	if kind == setup.GPGAgent {
 		f.Text = "gpg-agent counts signatures only for the signing key of an OpenPGP card; with any other key, no monitor can detect a signature that is made outside the signer"

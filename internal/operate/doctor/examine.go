@@ -77,20 +77,20 @@ func examineOne(ctx context.Context, o Options) ([]health.Finding, error) {
 	if len(in.parts) == 0 {
 		return nil, failure.Usagef("%s contains %w: it has no configuration file such as coordinator.toml or rebuilder.toml", o.Dir, setup.ErrNoInstallation)
 	}
-	return in.examine(ctx, o), nil
+	return in.examineAll(ctx, o), nil
 }
 
-func (in installation) examine(ctx context.Context, o Options) []health.Finding {
+func (in installation) examineAll(ctx context.Context, o Options) []health.Finding {
 	findings, answers := in.examineProcesses(ctx, o.Run)
 	var others []health.Finding
 	switch p, here := in.find(coordinator); {
 	case !here:
-		others = in.askOthers(ctx, o.Connect)
+		others = in.queryRemote(ctx, o.Connect)
 		in.allowForSchedule(findings, others)
-	case p.nats.URL != "" && stops(findings, health.RoleCoordinator):
+	case p.nats.URL != "" && isStopped(findings, health.RoleCoordinator):
 		// A separate bus may have other coordinators, and only they know whether signing goes on.
 		health.Tolerate(findings, health.RoleCoordinator)
-		others = in.askOthers(ctx, o.Connect)
+		others = in.queryRemote(ctx, o.Connect)
 	}
 	findings = in.explainDatabase(append(findings, others...))
 	if in.signerHasMoved(answers, findings) {
@@ -99,7 +99,7 @@ func (in installation) examine(ctx context.Context, o Options) []health.Finding 
 	now := time.Now()
 	findings = slices.Concat(in.examineDevice(ctx, now), in.examinePostgres(ctx, answers), findings, in.examineFiles(findings, now))
 	// A signer that does not get onto the bus cannot know whether there are others.
-	cutOff := len(others) > 0 && !reports(others, health.Coordinator)
+	cutOff := len(others) > 0 && !hasTopic(others, health.Coordinator)
 	if health.ReplicaWorks(findings, health.RoleSigner) || cutOff {
 		health.Tolerate(findings, health.RoleSigner)
 	}
@@ -129,8 +129,8 @@ func (in installation) examinePostgres(ctx context.Context, answers []answer) []
 	}}
 }
 
-// stops reports whether a process of a role cannot work.
-func stops(findings []health.Finding, role health.Role) bool {
+// isStopped reports whether a process of a role cannot work.
+func isStopped(findings []health.Finding, role health.Role) bool {
 	return slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Role == role && f.Level == health.Stopped })
 }
 
@@ -152,15 +152,15 @@ func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
 	if o.Connect == nil {
 		return nil, errNothingToExamine()
 	}
-	findings := askCoordinator(ctx, o.Connect)
+	findings := queryCoordinator(ctx, o.Connect)
 	if o.Trust != "" && !osfile.NameExists(o.Trust) {
 		findings = append(findings, health.Finding{
 			Level: health.Problem, Topic: health.Policy, Name: o.Trust, Text: "the trust file is missing", Detail: o.Trust, Advice: setup.NewTrustFileAdvice(o.Trust),
 		})
 	}
-	if o.Trust != "" && !reports(findings, health.Policy) {
+	if o.Trust != "" && !hasTopic(findings, health.Policy) {
 		if trust, err := config.LoadPolicy(o.Trust); err == nil { // it may be a file that only verify reads
-			findings = append(findings, perhapsOutdated(o.Trust, health.OfPolicy(&trust.Newest().Policy, time.Now()))...)
+			findings = append(findings, markPossiblyOutdated(o.Trust, health.OfPolicy(&trust.Newest().Policy, time.Now()))...)
 		}
 	}
 	return health.Merge(health.CompareRPMSignatures(findings)), nil
@@ -172,10 +172,10 @@ func (in installation) examineProcesses(ctx context.Context, run string) (findin
 	for _, p := range in.parts {
 		f := health.Finding{Topic: health.Process, Name: p.name}
 		switch {
-		case p.unreadable != nil:
+		case p.settingsErr != nil:
 			f.Level = health.Problem
 			f.Text = "the configuration of " + p.name + " cannot be read"
-			f.Detail = p.unreadable.Error()
+			f.Detail = p.settingsErr.Error()
 			f.Advice = "fix " + p.file
 		case p.rebuilder.Once.Every > 0:
 			f.Level = health.OK
@@ -189,7 +189,7 @@ func (in installation) examineProcesses(ctx context.Context, run string) (findin
 		}
 		findings = append(findings, f)
 	}
-	answers = askAll(ctx, services)
+	answers = queryAll(ctx, services)
 	if len(answers) > 0 && !slices.ContainsFunc(answers, answer.listens) {
 		return append(findings, in.notRunning(run)), answers
 	}
@@ -200,11 +200,11 @@ func (in installation) examineProcesses(ctx context.Context, run string) (findin
 	return findings, answers
 }
 
-// nothingRuns is the text of the finding that [installation.notRunning] returns.
-const nothingRuns = "no process of the installation runs on this machine"
+// noProcessText is the text of the finding that [installation.notRunning] returns.
+const noProcessText = "no process of the installation runs on this machine"
 
 func (in installation) notRunning(run string) health.Finding {
-	f := health.Finding{Level: health.Problem, Topic: health.Process, Text: nothingRuns}
+	f := health.Finding{Level: health.Problem, Topic: health.Process, Text: noProcessText}
 	var units []string
 	for _, p := range in.parts {
 		units = append(units, p.unit)
@@ -220,7 +220,7 @@ func (in installation) notRunning(run string) health.Finding {
 	return f
 }
 
-// reports says whether there is a finding about a topic.
-func reports(findings []health.Finding, topic health.Topic) bool {
+// hasTopic says whether there is a finding about a topic.
+func hasTopic(findings []health.Finding, topic health.Topic) bool {
 	return slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Topic == topic })
 }

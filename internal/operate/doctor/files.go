@@ -32,7 +32,7 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 	if p, here := in.find(monitor); here {
 		findings = append(findings, logwatch.Findings(p.monitor, now)...)
 	}
-	if !reports(known, health.BusCertificate) {
+	if !hasTopic(known, health.BusCertificate) {
 		findings = append(findings, in.examineBusCertificate(now)...)
 	}
 	newest, pinned, problems := in.newestPolicy()
@@ -40,10 +40,10 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 		return append(findings, problems...)
 	}
 	var dated []health.Finding
-	if !reports(known, health.Policy) {
+	if !hasTopic(known, health.Policy) {
 		dated = health.OfPolicy(newest, now)
 	}
-	if p, here := in.find(signer); here && !reports(known, health.Certificate) {
+	if p, here := in.find(signer); here && !hasTopic(known, health.Certificate) {
 		var held []keyhealth.Held
 		revocations := signingkey.Revocations(p.signer.Uses().OpenPGP, p.signer.KeyState())
 		for _, c := range p.signer.Certificates {
@@ -59,11 +59,11 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 	}
 	dated = append(dated, examineTagRules(newest, now)...)
 	if pinned != "" {
-		dated = perhapsOutdated(pinned, dated)
+		dated = markPossiblyOutdated(pinned, dated)
 	}
 	// The coordinator writes its copy of a new policy a moment after that policy has come into force.
 	current := pinned == "" && !health.ReportsOtherPolicy(known, newest)
-	return slices.Concat(findings, problems, dated, in.examineRebuilderKeys(newest), in.weaknesses(newest, current))
+	return slices.Concat(findings, problems, dated, in.examineRebuilderKeys(newest), in.examineWeaknesses(newest, current))
 }
 
 func (in installation) examineDisks() []health.Finding {
@@ -167,8 +167,8 @@ func examineTagRules(p *policy.Policy, now time.Time) (findings []health.Finding
 	return findings
 }
 
-// perhapsOutdated marks findings that follow from a pinned policy: a newer one may be in force.
-func perhapsOutdated(file string, findings []health.Finding) []health.Finding {
+// markPossiblyOutdated marks findings that follow from a pinned policy: a newer one may be in force.
+func markPossiblyOutdated(file string, findings []health.Finding) []health.Finding {
 	for i := range findings {
 		if f := &findings[i]; f.Level.AtLeast(health.Warning) {
 			f.Level = health.Warning
@@ -178,9 +178,9 @@ func perhapsOutdated(file string, findings []health.Finding) []health.Finding {
 	return findings
 }
 
-// weaknesses returns in one finding what init warned of and is still so. It judges the policy only
+// examineWeaknesses returns in one finding what init warned of and is still so. It judges the policy only
 // if that is current.
-func (in installation) weaknesses(p *policy.Policy, current bool) []health.Finding {
+func (in installation) examineWeaknesses(p *policy.Policy, current bool) []health.Finding {
 	var weak []string
 	if s, here := in.find(signer); here {
 		if s.signer.Softkey.Directory != "" || isSoftware(s.signer.NetHSM.URL) {

@@ -36,10 +36,10 @@ const (
 type part struct {
 	service
 
-	kind       string
-	file       string // of its settings
-	unit       string // if systemd runs it
-	unreadable error  // why there are no settings
+	kind        string
+	file        string // of its settings
+	unit        string // if systemd runs it
+	settingsErr error  // why there are no settings
 
 	// From its settings; empty if its kind has none such.
 	policy      string
@@ -125,7 +125,7 @@ func readInstallation(dir string) (installation, error) {
 			in.parts = append(in.parts, in.readPart(name, kind, instance))
 		case i >= 0:
 			p := in.readPart(name, kind, instance)
-			p.absent = !in.System() && !started[i].MayRun(dir)
+			p.notStarted = !in.System() && !started[i].MayRun(dir)
 			in.parts = append(in.parts, p)
 		}
 	}
@@ -134,8 +134,8 @@ func readInstallation(dir string) (installation, error) {
 
 func (in installation) readPart(name, kind, instance string) part {
 	p := part{service: service{name: name}, kind: kind, file: in.Public(name + ".toml")}
-	p.unreadable = p.readSettings()
-	p.start = "the output of `reprosign run` says why it does not start"
+	p.settingsErr = p.readSettings()
+	p.startAdvice = "the output of `reprosign run` says why it does not start"
 	if in.System() {
 		p.unit = "reprosign-" + kind
 		if in.Instance != "" {
@@ -143,14 +143,14 @@ func (in installation) readPart(name, kind, instance string) part {
 		} else if kind == rebuilder {
 			p.unit += "@" + cmp.Or(instance, "1")
 		}
-		p.start = fmt.Sprintf("run `systemctl start %s`; if it fails, `journalctl -n 50 -u %[1]s` says why", p.unit)
+		p.startAdvice = fmt.Sprintf("run `systemctl start %s`; if it fails, `journalctl -n 50 -u %[1]s` says why", p.unit)
 	}
 	return p
 }
 
 // find returns the first process of a kind whose settings can be read.
 func (in installation) find(kind string) (part, bool) {
-	i := slices.IndexFunc(in.parts, func(p part) bool { return p.kind == kind && p.unreadable == nil })
+	i := slices.IndexFunc(in.parts, func(p part) bool { return p.kind == kind && p.settingsErr == nil })
 	if i < 0 {
 		return part{}, false
 	}

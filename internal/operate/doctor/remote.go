@@ -18,52 +18,52 @@ import (
 // connector connects to the bus.
 type connector = func(context.Context) (*bus.Conn, error)
 
-// askOthers returns what the bus and a coordinator say. own connects with the person's settings, and may be nil.
-func (in installation) askOthers(ctx context.Context, own connector) []health.Finding {
+// queryRemote returns what the bus and a coordinator say. own connects with the person's settings, and may be nil.
+func (in installation) queryRemote(ctx context.Context, own connector) []health.Finding {
 	for _, kind := range []string{rebuilder, signer, monitor} {
 		p, here := in.find(kind)
 		if strings.HasPrefix(p.nats.Seed, "credential:") { // only its unit has these
 			p.nats.Seed = in.Private(kind, "nats.seed")
 		}
 		if here && p.nats.URL != "" && osfile.NameExists(p.nats.Seed) { // an encrypted credential has no such file
-			return in.askAs(ctx, p)
+			return in.queryCoordinatorAs(ctx, p)
 		}
 	}
 	if own == nil {
 		return nil
 	}
-	return askCoordinator(ctx, own)
+	return queryCoordinator(ctx, own)
 }
 
-// askAs connects as a process of this machine.
-func (in installation) askAs(ctx context.Context, p part) []health.Finding {
-	findings := askCoordinator(ctx, func(ctx context.Context) (*bus.Conn, error) {
+// queryCoordinatorAs connects as a process of this machine.
+func (in installation) queryCoordinatorAs(ctx context.Context, p part) []health.Finding {
+	findings := queryCoordinator(ctx, func(ctx context.Context) (*bus.Conn, error) {
 		return bus.Connect(ctx, bus.Config{
 			URL: p.nats.URL, CAFile: p.nats.CA, SeedFile: p.nats.Seed, Once: true, Identity: bus.Identity{Role: bus.Role(p.kind), Name: p.party},
 		})
 	})
-	if i := slices.Index(findings, unknownKeys(nil)); i >= 0 {
+	if i := slices.Index(findings, unknownKeysFinding(nil)); i >= 0 {
 		owner := setup.KeyOwner{Role: p.kind, Name: p.party, Dir: in.Public("")}
-		findings[i] = unknownKeys(owner.UnknownKeysAdvice()).About(health.Role(p.kind), p.party)
+		findings[i] = unknownKeysFinding(owner.UnknownKeysAdvice()).About(health.Role(p.kind), p.party)
 	}
 	return findings
 }
 
-// unknownKeys is the finding that the bus does not admit a party.
-func unknownKeys(advice []string) health.Finding {
+// unknownKeysFinding is the finding that the bus does not admit a party.
+func unknownKeysFinding(advice []string) health.Finding {
 	return health.Finding{
 		Level: health.Problem, Topic: health.OwnKey, Name: "bus", Advice: strings.Join(advice, "; "),
 		Text: "the bus does not know this party: its keys may have been replaced or removed, or it is not added yet",
 	}
 }
 
-// askCoordinator returns the findings of a coordinator on another machine.
-func askCoordinator(ctx context.Context, connect connector) []health.Finding {
+// queryCoordinator returns the findings of a coordinator on another machine.
+func queryCoordinator(ctx context.Context, connect connector) []health.Finding {
 	ctx, cancel := context.WithTimeout(ctx, program.CheckTime)
 	defer cancel()
 	conn, err := connect(ctx)
 	if errors.Is(err, bus.ErrNotAdded) {
-		return []health.Finding{unknownKeys(failure.Advice(err))}
+		return []health.Finding{unknownKeysFinding(failure.Advice(err))}
 	}
 	if missing, ok := errors.AsType[*config.MissingKeyError](err); ok {
 		return []health.Finding{{Level: health.Problem, Topic: health.OwnKey, Name: "bus", Text: "the key for the bus is missing", Detail: missing.Path, Advice: missing.Advice()}}

@@ -14,7 +14,7 @@ func (in installation) allowForSchedule(local, remote []health.Finding) {
 	if len(in.parts) != 1 || in.parts[0].kind != rebuilder {
 		return
 	}
-	i := slices.IndexFunc(local, func(f health.Finding) bool { return f.Text == nothingRuns })
+	i := slices.IndexFunc(local, func(f health.Finding) bool { return f.Text == noProcessText })
 	if i < 0 {
 		return
 	}

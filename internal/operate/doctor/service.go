@@ -14,11 +14,11 @@ import (
 
 // service is a process that serves health checks.
 type service struct {
-	name    string
-	party   string // its name in the policy, if known
-	address string // of its health checks
-	start   string // advice if it does not run
-	absent  bool   // it was not started, so an answer at its address would be another's
+	name        string
+	party       string // its name in the policy, if known
+	address     string // of its health checks
+	startAdvice string // advice if it does not run
+	notStarted  bool   // it was not started, so an answer at its address would be another's
 }
 
 // vital reports whether nothing is signed without the service.
@@ -40,15 +40,15 @@ type answer struct {
 }
 
 // listens reports whether the service may be what answered at the service's address.
-func (a answer) listens() bool { return !a.absent && !errors.Is(a.err, syscall.ECONNREFUSED) }
+func (a answer) listens() bool { return !a.notStarted && !errors.Is(a.err, syscall.ECONNREFUSED) }
 
-// askAll asks the services side by side.
-func askAll(ctx context.Context, services []service) []answer {
+// queryAll asks the services side by side.
+func queryAll(ctx context.Context, services []service) []answer {
 	answers := make([]answer, len(services))
 	var all sync.WaitGroup
 	for i, s := range services {
 		answers[i].service = s
-		if !s.absent {
+		if !s.notStarted {
 			all.Go(func() { answers[i].state, answers[i].err = observe.Ask(ctx, s.address) })
 		}
 	}
@@ -64,7 +64,7 @@ func (a answer) findings() []health.Finding {
 	}
 	explained := slices.ContainsFunc(a.state.Findings, func(f health.Finding) bool { return f.Level == health.Stopped && f.Topic != health.Process })
 	switch {
-	case a.absent:
+	case a.notStarted:
 		f.Text = "process " + a.name + " does not run"
 		f.Advice = "start it with `reprosign run`"
 	case errors.Is(a.err, observe.ErrNoState):
@@ -77,7 +77,7 @@ func (a answer) findings() []health.Finding {
 		f.Advice = "it is overloaded, suspended or hangs; if this continues, restart it"
 	case a.err != nil:
 		f.Text = "process " + a.name + " does not answer at " + a.address
-		f.Advice = a.start
+		f.Advice = a.startAdvice
 	case !a.state.Started, len(a.state.Failing) > 0 && !explained:
 		f.Text = "process " + a.name + " is not ready"
 		f.Party = "" // it may wait for another

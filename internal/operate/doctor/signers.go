@@ -24,7 +24,7 @@ func (in installation) signerHasMoved(answers []answer, findings []health.Findin
 	}
 	_, noKeys := os.Stat(in.Private(signer, ""))
 	_, noState := os.Stat(p.signer.State)
-	return loneSignerWorks(findings) || reports(findings, health.Signer) && errors.Is(noKeys, fs.ErrNotExist) && errors.Is(noState, fs.ErrNotExist)
+	return loneSignerWorks(findings) || hasTopic(findings, health.Signer) && errors.Is(noKeys, fs.ErrNotExist) && errors.Is(noState, fs.ErrNotExist)
 }
 
 // withoutSigner replaces the finding that the signer does not run here, and keeps its files from being examined.

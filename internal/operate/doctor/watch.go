@@ -31,7 +31,7 @@ func Watch(ctx context.Context, dir string, programs []process.Kept, ready func(
 	var services []service
 	for _, p := range programs {
 		if p.Health != "" {
-			services = append(services, service{name: p.Name, address: p.Health, start: "its log lines above say why it does not start"})
+			services = append(services, service{name: p.Name, address: p.Health, startAdvice: "its log lines above say why it does not start"})
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -40,12 +40,12 @@ func Watch(ctx context.Context, dir string, programs []process.Kept, ready func(
 		w := watcher{in: in, ready: ready, report: report}
 		pauses := retry.Pauses{First: firstPause, Longest: longestPause}
 		for {
-			answers := askAll(ctx, services)
+			answers := queryAll(ctx, services)
 			if ctx.Err() != nil {
 				return
 			}
-			w.take(answers, time.Now())
-			if !w.saidReady && !w.saidStopped {
+			w.update(answers, time.Now())
+			if !w.reportedReady && !w.reportedStopped {
 				pauses.Reset() // somebody waits for the first word
 			}
 			if pauses.Wait(ctx) != nil {
@@ -65,23 +65,23 @@ type watcher struct {
 	ready  func()
 	report func(health.Finding)
 
-	standing               map[subject]standing
-	saidReady, saidStopped bool // what was said last
+	active                         map[findingKey]findingState
+	reportedReady, reportedStopped bool // what was said last
 }
 
-// subject is what a finding is about. Its text may change while the fault stays.
-type subject struct {
+// findingKey is what a finding is about. Its text may change while the fault stays.
+type findingKey struct {
 	level health.Level
 	topic health.Topic
 	name  string
 }
 
-type standing struct {
+type findingState struct {
 	since    time.Time
 	reported bool
 }
 
-func (w *watcher) take(answers []answer, now time.Time) {
+func (w *watcher) update(answers []answer, now time.Time) {
 	ready := true
 	var findings []health.Finding
 	for _, a := range answers {
@@ -92,13 +92,13 @@ func (w *watcher) take(answers []answer, now time.Time) {
 		}
 		findings = append(findings, a.findings()...)
 	}
-	before := w.standing
-	w.standing = map[subject]standing{}
+	before := w.active
+	w.active = map[findingKey]findingState{}
 	for _, f := range health.Merge(w.in.explainDatabase(findings)) {
 		if !f.ForEverybody() && (f.Topic != health.Process || f.Level == health.OK) {
 			continue
 		}
-		about := subject{f.Level, f.Topic, f.Name}
+		about := findingKey{f.Level, f.Topic, f.Name}
 		grace := findingGrace
 		if f.Topic == health.Process {
 			grace = startGrace
@@ -111,15 +111,15 @@ func (w *watcher) take(answers []answer, now time.Time) {
 			s.reported = true
 			w.report(f)
 			if f.Level == health.Stopped || f.Topic == health.Process {
-				w.saidReady = false
-				w.saidStopped = true
+				w.reportedReady = false
+				w.reportedStopped = true
 			}
 		}
-		w.standing[about] = s
+		w.active[about] = s
 	}
-	if ready && !w.saidReady {
-		w.saidReady = true
-		w.saidStopped = false
+	if ready && !w.reportedReady {
+		w.reportedReady = true
+		w.reportedStopped = false
 		w.ready()
 	}
 }

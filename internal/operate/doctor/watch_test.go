@@ -42,7 +42,7 @@ func TestWatchSaysWhatLastsOnceAndReadyAfterEachRepair(t *testing.T) {
 		{0, with(), []string{"ready"}},
 	} {
 		said, now = nil, now.Add(step.after)
-		w.take([]answer{step.answer}, now)
+		w.update([]answer{step.answer}, now)
 		if !slices.Equal(said, step.want) {
 			t.Errorf("step %d: said %q, want %q", i, said, step.want)
 		}
@@ -56,7 +56,7 @@ func TestWatchWarnsOfARebuilderThatIsNotAddedYetAndSaysWhenItIsReady(t *testing.
 	waiting := answer{service: service{name: rebuilder}, state: observe.State{Failing: []string{"nats: rebuilder gamma " + bus.NotAddedYet}}}
 	added := answer{service: service{name: rebuilder}, state: observe.State{Started: true}}
 	for i, a := range []answer{waiting, waiting, waiting, added} {
-		w.take([]answer{a}, time.Unix(0, 0).Add(time.Duration(i)*startGrace))
+		w.update([]answer{a}, time.Unix(0, 0).Add(time.Duration(i)*startGrace))
 	}
 	if want := []string{"warning: the rebuilder waits until the admins have added it to the policy", "ready"}; !slices.Equal(said, want) {
 		t.Errorf("said %q, want %q", said, want)
@@ -65,7 +65,7 @@ func TestWatchWarnsOfARebuilderThatIsNotAddedYetAndSaysWhenItIsReady(t *testing.
 
 func TestAProcessThatHangsIsNotSaidNotToStart(t *testing.T) {
 	t.Parallel()
-	a := answer{service: service{name: rebuilder, start: "it does not start"}, err: context.DeadlineExceeded}
+	a := answer{service: service{name: rebuilder, startAdvice: "it does not start"}, err: context.DeadlineExceeded}
 	if f := a.findings()[0]; !strings.Contains(f.Advice, "hangs") {
 		t.Errorf("advice %q", f.Advice)
 	}

@@ -56,7 +56,7 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 		}
 		if old.Origin != "" && len(s.LastSeen) == 0 {
 			// If it cannot be compared now, the last one stays as it is.
-			if err := s.takeNewer(ctx, signed); failure.StatusOf(err) == failure.Unverified {
+			if err := s.advanceLast(ctx, signed); failure.StatusOf(err) == failure.Unverified {
 				return nil, err
 			}
 		}
@@ -70,10 +70,10 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 	}
 }
 
-// takeNewer makes a checkpoint under the old key the last one, unless it is older.
+// advanceLast makes a checkpoint under the old key the last one, unless it is older.
 // If it does not continue the last one, the old key has signed two histories, perhaps
 // because it was stolen. Then both checkpoints are written as proof.
-func (s *change) takeNewer(ctx context.Context, signed []byte) error {
+func (s *change) advanceLast(ctx context.Context, signed []byte) error {
 	was, err := openUnder(s.before, s.last)
 	if err != nil {
 		return err

@@ -29,12 +29,12 @@ type seenCheckpoint struct {
 
 const twoHistories = "the log's key has signed two histories: publish both checkpoints"
 
-// lastSeen reads the checkpoints of a policy's log that others have seen. It returns all of
+// readLastSeen reads the checkpoints of a policy's log that others have seen. It returns all of
 // them, and the largest that enough witnesses cosigned, with the signature lines of all who have
 // seen it. A larger one may have reached some witnesses and never have been published.
 //
 // The log's key must have signed each. The notes in more only add lines.
-func lastSeen(ctx context.Context, p *policy.Version, from []string, more ...[]byte) (note []byte, all []seenCheckpoint, err error) {
+func readLastSeen(ctx context.Context, p *policy.Version, from []string, more ...[]byte) (note []byte, all []seenCheckpoint, err error) {
 	notes := map[translog.Checkpoint][]byte{}
 	for _, where := range from {
 		signed, err := readSeen(ctx, p.Log.Origin, where)
@@ -50,11 +50,11 @@ func lastSeen(ctx context.Context, p *policy.Version, from []string, more ...[]b
 				twoHistories)
 		}
 		all = append(all, seenCheckpoint{c, where})
-		notes[c] = withLines(notes[c], signed)
+		notes[c] = mergeSignatures(notes[c], signed)
 	}
 	for _, signed := range more {
 		if c, err := translog.OpenCheckpoint(signed, p.Log.Key); err == nil && notes[c] != nil {
-			notes[c] = withLines(notes[c], signed)
+			notes[c] = mergeSignatures(notes[c], signed)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b seenCheckpoint) int { return cmp.Compare(b.Size, a.Size) })
@@ -68,8 +68,8 @@ func lastSeen(ctx context.Context, p *policy.Version, from []string, more ...[]b
 		"name more witnesses with --last, or a file with a published checkpoint from a mirror")
 }
 
-// dropped returns the checkpoints that a tree of a size does not continue.
-func dropped(ctx context.Context, tree monitor.Tree, size int64, seen []seenCheckpoint) (list []seenCheckpoint, err error) {
+// droppedCheckpoints returns the checkpoints that a tree of a size does not continue.
+func droppedCheckpoints(ctx context.Context, tree monitor.Tree, size int64, seen []seenCheckpoint) (list []seenCheckpoint, err error) {
 	for _, c := range seen {
 		var root tlog.Hash
 		if c.Size <= size {
@@ -104,13 +104,13 @@ func readSeen(ctx context.Context, origin, where string) ([]byte, error) {
 	return signed, err
 }
 
-// withLines adds the signature lines of same that a note with the same text lacks, which may be nil.
-func withLines(note, same []byte) []byte {
+// mergeSignatures adds the signature lines of same that a note with the same text lacks, which may be nil.
+func mergeSignatures(note, other []byte) []byte {
 	if note == nil {
-		return same
+		return other
 	}
 	end := []byte("\n\n") // of the text
-	for line := range bytes.Lines(same[bytes.LastIndex(same, end)+len(end):]) {
+	for line := range bytes.Lines(other[bytes.LastIndex(other, end)+len(end):]) {
 		if !bytes.Contains(note, append([]byte("\n"), line...)) {
 			note = append(note, line...)
 		}

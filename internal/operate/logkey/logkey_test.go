@@ -51,11 +51,11 @@ func TestTwoTreesOfOneSizeAreNoLastCheckpoint(t *testing.T) {
 			t.Fatal(err)
 		}
 		files = append(files, file)
-		if _, _, err := lastSeen(t.Context(), versionOf(t, w), []string{file, file}); err != nil {
+		if _, _, err := readLastSeen(t.Context(), versionOf(t, w), []string{file, file}); err != nil {
 			t.Errorf("the same twice: %v", err)
 		}
 	}
-	_, _, err := lastSeen(t.Context(), versionOf(t, w), files)
+	_, _, err := readLastSeen(t.Context(), versionOf(t, w), files)
 	if failure.StatusOf(err) != failure.Unverified || !strings.Contains(err.Error(), "the tree of 2 entries has root") {
 		t.Errorf("two histories: %v", err)
 	}
@@ -92,7 +92,7 @@ func TestNoLastCheckpointIsTakenThatDoesNotContinueTheOneBefore(t *testing.T) {
 			s := &change{site: siteOf(t, test.served), last: seen, before: versionOf(t, w)}
 			s.Dir = t.TempDir()
 			newest := test.served.File("checkpoint")
-			if err := s.takeNewer(t.Context(), newest); (failure.StatusOf(err) == failure.Unverified) == test.continues {
+			if err := s.advanceLast(t.Context(), newest); (failure.StatusOf(err) == failure.Unverified) == test.continues {
 				t.Fatalf("taking it: %v", err)
 			}
 			want, kept := newest, ""
@@ -228,7 +228,7 @@ func TestTheLastCheckpointIsTheLargestThatAQuorumCosigned(t *testing.T) {
 		"one other, and the log has it":   {[]string{ahead, shown(published, 1)}, published, true},
 		"one other, and the log lacks it": {[]string{ahead, shown(published, 1)}, nil, false},
 	} {
-		note, _, err := lastSeen(t.Context(), versionOf(t, w), test.from, test.own)
+		note, _, err := readLastSeen(t.Context(), versionOf(t, w), test.from, test.own)
 		if (err == nil) != test.found || test.found && string(note[:50]) != string(published[:50]) {
 			t.Errorf("%s: got %s, %v", name, note, err)
 		}

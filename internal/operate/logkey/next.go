@@ -28,7 +28,7 @@ func End(ctx context.Context, log monitor.Source, newest *policy.Version, key at
 
 func nextPolicy(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey, ends bool) (policy.Policy, error) {
 	s := newSite(log)
-	if err := s.inForce(ctx, newest); err != nil {
+	if err := s.checkInForce(ctx, newest); err != nil {
 		return policy.Policy{}, err
 	}
 	if _, err := s.checkpoint(ctx, newest); err != nil {

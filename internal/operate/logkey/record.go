@@ -59,7 +59,7 @@ func (s *change) compare(ctx context.Context, first []byte) (*record, error) {
 	if !r.Continues {
 		return r, nil
 	}
-	others, err := dropped(ctx, tree, r.First.Size, s.seen)
+	others, err := droppedCheckpoints(ctx, tree, r.First.Size, s.seen)
 	if err != nil {
 		return nil, err
 	}

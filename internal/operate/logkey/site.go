@@ -49,8 +49,8 @@ func (s site) get(ctx context.Context, path string, into any) error {
 	return nil
 }
 
-// inForce reports an error unless the dashboard says that p is the newest policy.
-func (s site) inForce(ctx context.Context, p *policy.Version) error {
+// checkInForce reports an error unless the dashboard says that p is the newest policy.
+func (s site) checkInForce(ctx context.Context, p *policy.Version) error {
 	var log struct {
 		Policy uint64 `json:"policy"`
 	}

@@ -46,7 +46,7 @@ func (s *change) submit(ctx, deadline context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := s.takeNewer(ctx, newest); err != nil {
+		if err := s.advanceLast(ctx, newest); err != nil {
 			return err
 		}
 	}
@@ -88,7 +88,7 @@ func (s *change) lastCheckpoint(ctx context.Context) ([]byte, error) {
 		return s.checkpoint(ctx, s.before)
 	}
 	own, _ := s.Checkpoint(ctx) // it may have the line of a witness that has gone on since
-	note, all, err := lastSeen(ctx, s.before, s.LastSeen, own)
+	note, all, err := readLastSeen(ctx, s.before, s.LastSeen, own)
 	s.seen = all
 	return note, err
 }
@@ -101,7 +101,7 @@ func (s *change) recall(ctx context.Context) error {
 	}
 	written, _ := os.ReadFile(filepath.Join(s.Dir, fileLast)) // it may have lines that the sources lack
 	var err error
-	s.last, s.seen, err = lastSeen(ctx, s.before, from, written)
+	s.last, s.seen, err = readLastSeen(ctx, s.before, from, written)
 	if errors.Is(err, fs.ErrNotExist) {
 		return failure.Advise(err,
 			"pass the same --dir as when the policy was submitted, or use --last to name a file or witness with the last checkpoint of the old key")
