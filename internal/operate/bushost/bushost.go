@@ -1,6 +1,7 @@
-// Package bushost keeps the accounts of a separate NATS server as the newest policy requires.
-// [Run] runs beside each server. It needs no privilege on its machine: it writes a file without
-// secrets, which the server includes, and asks for the reload over the bus.
+// Package bushost keeps the accounts of a separate NATS server in line with the newest
+// policy. [Run] runs beside each server. It needs no privilege on its machine: it writes a
+// file without secrets, which the server's configuration includes, and requests the reload
+// over the bus.
 package bushost
 
 import (
@@ -28,7 +29,8 @@ const (
 // Defaults returns the default settings.
 func Defaults() settings.BusHost { return settings.BusHost{Log: settings.DefaultLog} }
 
-// Run follows the policy until ctx ends.
+// Run writes the server's accounts, and then updates them for each new policy until ctx
+// ends.
 func Run(ctx context.Context, s settings.BusHost) error {
 	if s.Policy == "" || s.State == "" || s.ReloadSeed == "" || s.NATS.URL == "" || s.NATS.Seed == "" {
 		return &program.UsageError{Err: errors.New("the settings policy, state, reload_seed, nats.url and nats.seed are required; reprosign join --role bus writes them")}
@@ -67,7 +69,8 @@ func Run(ctx context.Context, s settings.BusHost) error {
 	})
 }
 
-// serverFindings returns what reports on this host's server and its certificate.
+// serverFindings returns a function that reports the health of this host's server and of
+// its certificate.
 func serverFindings(conn *bus.Conn) func(context.Context) []health.Finding {
 	recent := health.NewRecent(func(ctx context.Context) []health.Finding {
 		servers := conn.Servers(ctx)
@@ -79,14 +82,15 @@ func serverFindings(conn *bus.Conn) func(context.Context) []health.Finding {
 	})
 	return func(ctx context.Context) []health.Finding {
 		findings := recent.Findings(ctx)
-		if slices.Contains(findings, health.Checking) { // it would say that nothing can be signed
+		if slices.Contains(findings, health.Checking) { // Checking has the level Stopped, which would be misleading
 			return nil
 		}
 		return findings
 	}
 }
 
-// AccountsFor returns the options for [AccountsFile] of a host with these seed files.
+// AccountsFor returns the options from which [AccountsFile] is generated. They contain the
+// public keys of the seed files followerSeed and reloaderSeed.
 func AccountsFor(followerSeed, reloaderSeed string) (bus.ServerOptions, error) {
 	follower, err := bus.LoadSeed(followerSeed)
 	if err != nil {
@@ -96,8 +100,9 @@ func AccountsFor(followerSeed, reloaderSeed string) (bus.ServerOptions, error) {
 	return bus.ServerOptions{AccountsOnly: true, Follower: follower.Public(), Reloader: reloader.Public()}, err
 }
 
-// loadTrustedPolicy returns the pinned policy, or a later one that was verified before a restart. So a
-// removed party stays out, also while no coordinator answers.
+// loadTrustedPolicy returns the pinned policy, or the policy that an earlier run verified
+// and stored, if that is newer. A removed party thus stays locked out after a restart, even
+// while no coordinator is reachable.
 func loadTrustedPolicy(s settings.BusHost) (*policy.Chain, error) {
 	pinned, err := config.LoadPolicy(s.Policy)
 	if err != nil {

@@ -16,13 +16,15 @@ import (
 )
 
 const (
-	// pollInterval lies between learning a policy and applying it, because a reload loses answers on
-	// their way, such as the one to the admin who submitted it. It also paces the questions.
+	// pollInterval is the time between two rounds of polling. It also separates fetching a
+	// policy from applying it, because a reload drops replies in flight, such as the reply
+	// to the admin who submitted the policy.
 	pollInterval = 500 * time.Millisecond
 	// requestTimeout bounds the wait for a coordinator.
 	requestTimeout = 3 * time.Second
 )
 
+// follower polls for new policies and applies them to the NATS server on this host.
 type follower struct {
 	trust          *policy.Chain
 	state          string
@@ -30,10 +32,11 @@ type follower struct {
 	conn, reloader *bus.Conn
 	log            *slog.Logger
 
-	loaded *policy.Version // whose parties the server has; nil if that is not known
+	loaded *policy.Version // the policy whose parties the server admits; nil if unknown
 }
 
-// run calls report in each round, with what keeps the server from following, or nil.
+// run fetches and applies policies until ctx ends. In each round it calls report with the
+// error that keeps the server from following the newest policy, or with nil.
 func (f *follower) run(ctx context.Context, report func(fault error)) error {
 	if err := f.conn.AnswerHosts(f.policyAfter); err != nil {
 		return err
@@ -53,6 +56,8 @@ func (f *follower) run(ctx context.Context, report func(fault error)) error {
 	}
 }
 
+// policyAfter returns the first known policy whose serial is above after, or nil. It serves
+// the requests of other bus hosts.
 func (f *follower) policyAfter(after uint64) *attest.Envelope {
 	if newer := f.trust.Since(after); len(newer) > 0 {
 		return newer[0].Envelope
@@ -60,9 +65,11 @@ func (f *follower) policyAfter(after uint64) *attest.Envelope {
 	return nil
 }
 
-// fetchPolicies asks for newer policies, and returns why it refused one. That nobody answers is no fault
-// of this host. The other hosts are asked too, because the coordinator that answers here may be
-// the very one that the next policy removes.
+// fetchPolicies requests newer policies and adds them to f.trust. It returns an error if it
+// rejects a policy. A failed request is not an error, because it is no fault of this host.
+//
+// It queries the other bus hosts too, because the coordinator that replies here may be the
+// very coordinator that the next policy removes.
 func (f *follower) fetchPolicies(ctx context.Context) error {
 	requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -80,7 +87,7 @@ func (f *follower) add(policies ...*attest.Envelope) error {
 	for _, e := range policies {
 		err := f.trust.Add(e)
 		if errors.Is(err, policy.ErrUnreadable) {
-			return err // it says what to install
+			return err // the error already names what to install
 		}
 		if err != nil {
 			return fmt.Errorf("%w; if the admins confirm that policy, pin it on this host", err)
@@ -89,7 +96,8 @@ func (f *follower) add(policies ...*attest.Envelope) error {
 	return nil
 }
 
-// apply has the server admit the parties of the newest policy, and no others.
+// apply stores the newest policy and its accounts, unless that policy is already loaded. It
+// reloads the server if the parties have changed, or if the server's accounts are unknown.
 func (f *follower) apply(ctx context.Context) error {
 	newest := f.trust.Newest()
 	if newest == f.loaded {
@@ -109,7 +117,8 @@ func (f *follower) apply(ctx context.Context) error {
 	return nil
 }
 
-// store writes the policy first, so that a restart never brings back earlier accounts.
+// store writes v and its accounts to the state directory. It writes the policy first, so
+// that a restart never brings back earlier accounts.
 func (f *follower) store(v *policy.Version) error {
 	accounts, err := bus.ServerConfig(&v.Policy, f.accounts)
 	if err != nil {
@@ -119,7 +128,7 @@ func (f *follower) store(v *policy.Version) error {
 	if err != nil {
 		return err
 	}
-	const public = 0o644 // the server is another user
+	const public = 0o644 // the server runs as another user
 	if err := durable.Install(filepath.Join(f.state, policyFile), signed, public); err != nil {
 		return err
 	}

@@ -9,33 +9,35 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// Step says how the admins go on with a policy.
+// Step is what the admins have to do next with a countersigned policy.
 type Step int
 
 // The steps.
 const (
-	AsUsual       Step = iota // as the state of the result says, like after any other change
-	FinishRestore             // on the restored machine, with restore --in-place
-	SwitchLog                 // with log switch
+	AsUsual       Step = iota // follow Result.State, as after any other change
+	FinishRestore             // run restore --in-place on the restored machine
+	SwitchLog                 // run log switch
 )
 
 // Result is a countersigned policy with its next step.
 type Result struct {
 	policyedit.Result
 
-	// Proposal is what was carried out. Its Submit is nil if this admin cannot submit the policy.
+	// Proposal is the proposal as it was carried out. Its Submit is nil if this admin
+	// cannot submit the policy.
 	Proposal policyedit.Proposal
 	Next     Step
 }
 
-// Policy signs the policy in a file, and submits it if that is possible. The proposal must have the policy
-// in force. isOnline says that this policy comes from the coordinator, and not from a trust file.
+// Policy signs the policy in file, and submits it if that is possible. p.Current must be
+// the policy in force. isOnline is true if p.Current comes from the coordinator, and false
+// if it comes from a trust file.
 func Policy(ctx context.Context, file string, p policyedit.Proposal, isOnline bool) (Result, error) {
 	next, err := policyedit.Read(file)
 	if err != nil {
 		return Result{}, err
 	}
-	// No coordinator accepts a new key for its log from a submission.
+	// A policy that changes the log's key cannot be submitted in the ordinary way.
 	changesLog := next.Log.Key.Fingerprint() != p.Current.Log.Key.Fingerprint()
 	if changesLog || !isOnline {
 		p.Submit = nil
@@ -54,6 +56,8 @@ func Policy(ctx context.Context, file string, p policyedit.Proposal, isOnline bo
 	return r, nil
 }
 
+// completesRestore reports whether r is an unsubmitted policy that begins a restored log
+// and has enough signatures.
 func completesRestore(r policyedit.Result) bool {
 	if !setup.BeginsRestoredLog(r.Policy) || r.State == policyedit.Submitted {
 		return false

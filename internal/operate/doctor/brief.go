@@ -8,11 +8,13 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// agentsShown is up to how many agents that are well get a line each, with version, slots and disk.
+// agentsShown is the largest number of healthy agents that get a line each, with version,
+// slots and disk.
 const agentsShown = 4
 
-// Brief orders findings for a person, so that they fit on a screen: first one line for each topic
-// that is well, then the others, the worst last.
+// Brief condenses and orders findings so that they fit on a screen. It returns first one
+// summary for each topic's OK findings, and then the remaining findings with the most
+// severe last.
 func Brief(findings []health.Finding) []health.Finding {
 	var topics []health.Topic
 	var others []health.Finding
@@ -37,14 +39,15 @@ func Brief(findings []health.Finding) []health.Finding {
 	}
 	slices.SortStableFunc(others, func(a, b health.Finding) int { return a.Level.Compare(b.Level) })
 	for i := 1; i < len(others); i++ {
-		if others[i-1].Advice == others[i].Advice { // once, after the last of them
+		if others[i-1].Advice == others[i].Advice { // print repeated advice only after its last finding
 			others[i-1].Advice = ""
 		}
 	}
 	return append(brief, others...)
 }
 
-// summarize joins findings of one topic that are all well. Of those that end, it shows the first.
+// summarize merges the OK findings of one topic into one finding. If some of them have an
+// expiry time, it shows the finding that expires first.
 func summarize(healthy []health.Finding) health.Finding {
 	shown := healthy[0]
 	names := make([]string, len(healthy))

@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// explainDatabase puts one finding in place of all that only follow from a private database that does
-// not start. It returns the findings as they are if the last start has succeeded.
+// explainDatabase checks whether the last start of the coordinator's private database
+// failed. If so, it replaces the findings that merely follow from that failure with one
+// finding about the cause. Otherwise it returns findings unchanged.
 func (in installation) explainDatabase(findings []health.Finding) []health.Finding {
 	p, here := in.find(coordinator)
 	if !here || p.coordinator.State == "" || p.coordinator.Database.DSN != "" {
@@ -34,7 +35,8 @@ func (in installation) explainDatabase(findings []health.Finding) []health.Findi
 	return append(slices.DeleteFunc(findings, followsFromDatabase), f)
 }
 
-// followsFromDatabase reports whether a finding is to be expected while a coordinator has no database.
+// followsFromDatabase reports whether f is an expected consequence of a coordinator without
+// a database.
 func followsFromDatabase(f health.Finding) bool {
 	if !f.Level.AtLeast(health.Problem) {
 		return false

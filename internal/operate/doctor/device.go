@@ -18,18 +18,19 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// pinTimeout is how long a try of a PIN may take. During one, its mark says nothing.
+// pinTimeout bounds the wait for a PIN attempt in progress. During an attempt, the mark
+// file does not mean that the PIN was refused.
 const pinTimeout = 2 * time.Second
 
-// examineDevice reports what the files of this machine's signer say about its device. The device
-// is not asked: the signer does that.
+// examineDevice returns findings about the signing device, based on the files of this
+// machine's signer. It does not contact the device; the signer does that.
 func (in installation) examineDevice(ctx context.Context, now time.Time) []health.Finding {
 	p, here := in.find(signer)
 	if !here {
 		return nil
 	}
 	s, err := setup.ReadSigner(p.file)
-	if err != nil { // keys in files, or no device, which the signer reports
+	if err != nil { // keys in files, or no device; the signer reports both
 		return nil
 	}
 	findings := in.examineModes(s)
@@ -40,14 +41,15 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 		return findings
 	}
 	backup := health.Merge(examineHSMBackupContent(s), examineHSMBackupSize(s), []health.Finding{ExamineHSMBackup(s, now)})[0]
-	if isSoftware(s.NetHSM.URL) && backup.Level != health.OK { // reprosign backup has its keys
+	if isSoftware(s.NetHSM.URL) && backup.Level != health.OK { // reprosign backup includes its keys
 		backup.Level = health.Note
 	}
 	return slices.Concat(findings, []health.Finding{backup}, in.examineSealing(s), examineRotation(s.Place()), examineRestore(s.KeyState()))
 }
 
-// uncountedFinding returns the note about a device that is no NetHSM. The settings do not say which keys of
-// gpg-agent are on a card.
+// uncountedFinding returns the note that a device other than a NetHSM does not count its
+// signatures. The text for gpg-agent is more cautious, because the settings do not show
+// which of its keys are on a card.
 func uncountedFinding(kind setup.Kind) health.Finding {
 	f := health.Uncounted
 	if kind == setup.GPGAgent {
@@ -56,11 +58,12 @@ func uncountedFinding(kind setup.Kind) health.Finding {
 	return f
 }
 
-// isSoftware reports whether the address belongs to the software HSM that init installs.
+// isSoftware reports whether url belongs to the software HSM that init installs, which is
+// recognized by its use of plain HTTP.
 func isSoftware(url string) bool { return strings.HasPrefix(url, "http://") }
 
-// ExamineHSMBackup reports the age of the last backup of a signer's NetHSM. It warns also if there
-// is none: the device has the only copy of the keys.
+// ExamineHSMBackup reports the age of the last backup of a signer's NetHSM. A missing
+// backup is a warning too, because the device then has the only copy of the keys.
 func ExamineHSMBackup(s *setup.Signer, now time.Time) health.Finding {
 	f := health.Finding{Level: health.Warning, Topic: health.Backup, Name: "hsm", Advice: "run `reprosign hsm backup` every day (docs/operate/hsm-backup.md)"}
 	if s.Place().Dir == setup.SystemSettings {
@@ -97,7 +100,8 @@ func examineRotation(p setup.Place) []health.Finding {
 	}}
 }
 
-// examineHSMBackupContent reports a last backup that a restore would refuse, if this user may read it.
+// examineHSMBackupContent warns if a restore would refuse the last backup. It reports
+// nothing if this user may not read the backup.
 func examineHSMBackupContent(s *setup.Signer) []health.Finding {
 	last, err := s.HSMBackups().Newest()
 	if err != nil { // see ExamineHSMBackup
@@ -113,7 +117,8 @@ func examineHSMBackupContent(s *setup.Signer) []health.Finding {
 	}}
 }
 
-// examineHSMBackupSize repeats the warning of the last backup, which nobody sees if a timer made it.
+// examineHSMBackupSize warns if the last backup has shrunk. The backup command prints the
+// same warning, but nobody sees it if a timer ran the command.
 func examineHSMBackupSize(s *setup.Signer) []health.Finding {
 	shrunk := s.HSMBackups().Shrunk()
 	if shrunk == "" {
@@ -125,7 +130,8 @@ func examineHSMBackupSize(s *setup.Signer) []health.Finding {
 	}}
 }
 
-// examineSealing reports passphrases that one person can use alone.
+// examineSealing reports administrator passphrases that are stored in unsealed files, where
+// one person can use them alone.
 func (in installation) examineSealing(s *setup.Signer) []health.Finding {
 	var files []string
 	for _, file := range in.HSMAdminFiles() {
@@ -147,8 +153,8 @@ func (in installation) examineSealing(s *setup.Signer) []health.Finding {
 	return []health.Finding{f}
 }
 
-// examineModes reports passphrase files that others can read. Commands refuse them, but the signer
-// cannot see the file behind a credential.
+// examineModes reports passphrase files that other users can access. Commands refuse such
+// files, but the signer cannot see the mode of the file behind a systemd credential.
 func (in installation) examineModes(s *setup.Signer) []health.Finding {
 	const others = 0o077
 	var findings []health.Finding
@@ -163,8 +169,9 @@ func (in installation) examineModes(s *setup.Signer) []health.Finding {
 	return findings
 }
 
+// examineRestore warns of an unfinished restore of the HSM.
 func examineRestore(state signingkey.State) []health.Finding {
-	// Other users than root and the signer's cannot read the record.
+	// Only root and the signer's user can read the record.
 	if r, err := state.Restore(); err == nil && !r.Begun.IsZero() {
 		return []health.Finding{{
 			Level: health.Warning, Topic: health.Device, Name: "restore", Advice: "run `reprosign hsm restore` again",
@@ -174,7 +181,8 @@ func examineRestore(state signingkey.State) []health.Finding {
 	return nil
 }
 
-// examinePIN reports a PIN that the signer does not send again, also while the signer is down.
+// examinePIN reports that the signer withholds its PIN from the device. It reads the mark
+// file in the directory state, so it works even while the signer is down.
 func examinePIN(ctx context.Context, state string) []health.Finding {
 	if !osfile.NameExists(filepath.Join(state, pin.MarkFile)) {
 		return nil

@@ -1,6 +1,6 @@
-// Package doctor examines an installation from outside its processes. [Examine] does the work of
-// reprosign doctor, and [Watch] tells reprosign run whether the processes are ready.
+// Package doctor examines an installation from outside its processes. [Examine] implements
+// reprosign doctor, and [Watch] reports to reprosign run whether the processes are ready.
 //
-// Running processes report their own findings (package health). For those that do not answer,
-// the same rules are applied to the installation's files. Nothing is changed.
+// Running processes report their own findings (package health). For processes that do not
+// respond, doctor applies the same rules to the installation's files. It changes nothing.
 package doctor

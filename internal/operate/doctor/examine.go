@@ -20,24 +20,27 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// Options say what [Examine] looks at.
+// Options configure [Examine].
 type Options struct {
 	// Dir is the directory with the settings of this machine's processes; empty if it has none.
 	Dir string
-	// Further are the places of this machine's rebuilders for further installations.
+	// Further lists the places of the rebuilders that this machine runs for other
+	// installations.
 	Further []setup.Place
-	// Run is the command that starts them if they are not systemd's, as it is typed in a shell.
+	// Run is the shell command that starts the processes if systemd does not manage them.
+	// It is used in advice.
 	Run string
-	// Connect, if not nil, connects to the bus with the person's own settings. It is used if no
-	// process of this machine can ask or tell.
+	// Connect, if not nil, connects to the bus with the user's own settings. It is used if
+	// no process on this machine has bus credentials that doctor can use.
 	Connect func(context.Context) (*bus.Conn, error)
-	// Trust is the person's trust file, if there is one. It is read if there is no Dir and no
-	// coordinator answers.
+	// Trust is the path of the user's trust file, or empty. It is read if Dir is empty and
+	// no coordinator reports on the policy.
 	Trust string
 }
 
-// Examine returns what is well, wrong or ends soon, sorted by topic. It fails only if there is
-// nothing to examine.
+// Examine checks the installations that o names, and returns their findings: healthy parts,
+// faults and upcoming expiries. The findings of each installation are sorted by topic. It
+// returns an error if there is nothing to examine, or if o.Dir cannot be read.
 func Examine(ctx context.Context, o Options) ([]health.Finding, error) {
 	o.adoptProxy()
 	further := make([][]health.Finding, len(o.Further))
@@ -50,7 +53,8 @@ func Examine(ctx context.Context, o Options) ([]health.Finding, error) {
 	return append(findings, slices.Concat(further...)...), err
 }
 
-// examineFurther returns findings that name their installation.
+// examineFurther examines the rebuilder at place, and prefixes each finding with the name
+// of its instance.
 func examineFurther(ctx context.Context, place setup.Place) []health.Finding {
 	findings, err := examineOne(ctx, Options{Dir: place.Public("")})
 	if err != nil {
@@ -63,6 +67,8 @@ func examineFurther(ctx context.Context, place setup.Place) []health.Finding {
 	return findings
 }
 
+// examineOne examines the installation in o.Dir or, if that is empty, the user's own
+// connection and trust file.
 func examineOne(ctx context.Context, o Options) ([]health.Finding, error) {
 	if o.Dir == "" && o.Connect == nil && len(o.Further) > 0 {
 		return nil, nil
@@ -80,6 +86,8 @@ func examineOne(ctx context.Context, o Options) ([]health.Finding, error) {
 	return in.examineAll(ctx, o), nil
 }
 
+// examineAll collects the findings of the local processes, of a remote coordinator where
+// needed, and of the files, and merges them.
 func (in installation) examineAll(ctx context.Context, o Options) []health.Finding {
 	findings, answers := in.examineProcesses(ctx, o.Run)
 	var others []health.Finding
@@ -98,7 +106,7 @@ func (in installation) examineAll(ctx context.Context, o Options) []health.Findi
 	}
 	now := time.Now()
 	findings = slices.Concat(in.examineDevice(ctx, now), in.examinePostgres(ctx, answers), findings, in.examineFiles(findings, now))
-	// A signer that does not get onto the bus cannot know whether there are others.
+	// A signer that cannot connect to the bus cannot know whether other signers work.
 	cutOff := len(others) > 0 && !hasTopic(others, health.Coordinator)
 	if health.ReplicaWorks(findings, health.RoleSigner) || cutOff {
 		health.Tolerate(findings, health.RoleSigner)
@@ -106,8 +114,8 @@ func (in installation) examineAll(ctx context.Context, o Options) []health.Findi
 	return health.Merge(health.CompareRPMSignatures(findings))
 }
 
-// examinePostgres finds out whether a coordinator cannot start for lack of PostgreSQL's programs.
-// Such a coordinator exits at once, so it cannot be asked.
+// examinePostgres reports a coordinator that cannot start because PostgreSQL's programs are
+// missing. Such a coordinator exits at once, so it cannot report this itself.
 func (in installation) examinePostgres(ctx context.Context, answers []answer) []health.Finding {
 	p, here := in.find(coordinator)
 	started := slices.ContainsFunc(answers, func(a answer) bool { return a.name == p.name && a.state.Started })
@@ -129,13 +137,14 @@ func (in installation) examinePostgres(ctx context.Context, answers []answer) []
 	}}
 }
 
-// isStopped reports whether a process of a role cannot work.
+// isStopped reports whether findings contains a Stopped finding for role.
 func isStopped(findings []health.Finding, role health.Role) bool {
 	return slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Role == role && f.Level == health.Stopped })
 }
 
-// errNothingToExamine names the installations directly below the current directory, because operators
-// choose their own name for the directory in which they join.
+// errNothingToExamine returns the usage error for a call with neither an installation nor a
+// bus configuration. Its advice lists the installations directly below the current
+// directory, because operators choose their own name for the directory in which they join.
 func errNothingToExamine() error {
 	err := failure.Usagef("found neither an installation nor a configuration for the bus")
 	nearby, _ := filepath.Glob(filepath.Join("*", setup.ProcessesFile)) // The pattern is valid.
@@ -148,6 +157,8 @@ func errNothingToExamine() error {
 	return err
 }
 
+// examineClient examines a machine without an installation: it queries a coordinator and
+// checks the user's trust file.
 func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
 	if o.Connect == nil {
 		return nil, errNothingToExamine()
@@ -166,7 +177,8 @@ func examineClient(ctx context.Context, o Options) ([]health.Finding, error) {
 	return health.Merge(health.CompareRPMSignatures(findings)), nil
 }
 
-// examineProcesses asks each process for its findings.
+// examineProcesses queries the health checks of each process, and returns the findings and
+// the raw answers. run is the command that the advice names if no process runs.
 func (in installation) examineProcesses(ctx context.Context, run string) (findings []health.Finding, answers []answer) {
 	var services []service
 	for _, p := range in.parts {
@@ -193,7 +205,8 @@ func (in installation) examineProcesses(ctx context.Context, run string) (findin
 	if len(answers) > 0 && !slices.ContainsFunc(answers, answer.listens) {
 		return append(findings, in.notRunning(run)), answers
 	}
-	// The signer's own findings before the coordinator's, which has them without details.
+	// Iterate backward, so that the signer's own findings precede the coordinator's copies
+	// of them, which lack the details.
 	for _, a := range slices.Backward(answers) {
 		findings = append(findings, a.findings()...)
 	}
@@ -203,6 +216,8 @@ func (in installation) examineProcesses(ctx context.Context, run string) (findin
 // noProcessText is the text of the finding that [installation.notRunning] returns.
 const noProcessText = "no process of the installation runs on this machine"
 
+// notRunning returns the finding that no process runs, with advice on how to start them.
+// Its level is Stopped if the installation includes a coordinator or signer.
 func (in installation) notRunning(run string) health.Finding {
 	f := health.Finding{Level: health.Problem, Topic: health.Process, Text: noProcessText}
 	var units []string
@@ -220,7 +235,7 @@ func (in installation) notRunning(run string) health.Finding {
 	return f
 }
 
-// hasTopic says whether there is a finding about a topic.
+// hasTopic reports whether findings contains a finding about topic.
 func hasTopic(findings []health.Finding, topic health.Topic) bool {
 	return slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Topic == topic })
 }

@@ -24,8 +24,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/keyhealth"
 )
 
-// examineFiles reports what no process reports, and in place of those that do not answer. known
-// is what the others have said.
+// examineFiles returns the findings that can be derived from the installation's files.
+// known holds the findings of the processes. If it already covers the policy, the signing
+// certificates or the bus certificate, the corresponding check is skipped.
 func (in installation) examineFiles(known []health.Finding, now time.Time) []health.Finding {
 	findings := in.examineDisks()
 	findings = append(findings, in.examineState(now)...)
@@ -54,7 +55,7 @@ func (in installation) examineFiles(known []health.Finding, now time.Time) []hea
 			}
 		}
 		dated = append(dated, keyhealth.OfCertificates(newest, held, now)...)
-		// Only the signer can ask its device.
+		// Only the signer can query its device, so the device check always passes here.
 		dated = append(dated, keyhealth.OfSecureBoot(newest, p.signer.Uses().SecureBoot, func(string, signingkey.X509) error { return nil })...)
 	}
 	dated = append(dated, examineTagRules(newest, now)...)
@@ -85,8 +86,9 @@ func (in installation) examineDisks() []health.Finding {
 	return findings
 }
 
-// examineState reports on backups and restores. Other parties than coordinators and signers can
-// join again, and need no backup.
+// examineState reports on backups and restores, and on a dashboard that runs as the
+// coordinator's user. Only coordinators and signers need a backup, because other parties
+// can join again.
 func (in installation) examineState(now time.Time) (findings []health.Finding) {
 	_, coordinates := in.find(coordinator)
 	if _, signs := in.find(signer); coordinates || signs {
@@ -105,8 +107,8 @@ func (in installation) examineState(now time.Time) (findings []health.Finding) {
 	return findings
 }
 
-// examineBusCertificate reads the certificate that the processes trust the bus by. After init,
-// that is the bus's own.
+// examineBusCertificate checks the expiry of the CA certificate with which the processes
+// verify the bus. After init, that is the bus's own certificate.
 func (in installation) examineBusCertificate(now time.Time) []health.Finding {
 	for _, p := range in.parts {
 		if p.nats.CA == "" {
@@ -122,8 +124,10 @@ func (in installation) examineBusCertificate(now time.Time) []health.Finding {
 	return nil
 }
 
-// newestPolicy returns the policy that the coordinator had last. If that is not known, it returns
-// the newest pinned one, with its file. It also reports pinned policies that cannot be read.
+// newestPolicy returns the newest policy on this machine, or nil. It prefers the
+// coordinator's copy of the policy in force, unless a pinned policy is newer. pinned is the
+// policy's file if it is a pinned policy, and empty otherwise. problems reports the pinned
+// policies that cannot be read.
 func (in installation) newestPolicy() (newest *policy.Policy, pinned string, problems []health.Finding) {
 	for _, p := range in.parts {
 		if p.policy == "" {
@@ -149,7 +153,7 @@ func (in installation) newestPolicy() (newest *policy.Policy, pinned string, pro
 	return newest, pinned, problems
 }
 
-// examineTagRules reports tag keys that end, and rules that a publisher can bypass.
+// examineTagRules reports expiring tag keys, and tag rules that a publisher can bypass.
 func examineTagRules(p *policy.Policy, now time.Time) (findings []health.Finding) {
 	for _, text := range policyedit.EndingTagKeys(p, attest.At(now)) {
 		findings = append(findings, health.Finding{
@@ -167,7 +171,9 @@ func examineTagRules(p *policy.Policy, now time.Time) (findings []health.Finding
 	return findings
 }
 
-// markPossiblyOutdated marks findings that follow from a pinned policy: a newer one may be in force.
+// markPossiblyOutdated adjusts, in place, findings that were derived from the pinned policy
+// in file. A newer policy may be in force, so it lowers anything above a warning to a
+// warning, and names file in the detail of each warning.
 func markPossiblyOutdated(file string, findings []health.Finding) []health.Finding {
 	for i := range findings {
 		if f := &findings[i]; f.Level.AtLeast(health.Warning) {
@@ -178,8 +184,9 @@ func markPossiblyOutdated(file string, findings []health.Finding) []health.Findi
 	return findings
 }
 
-// examineWeaknesses returns in one finding what init warned of and is still so. It judges the policy only
-// if that is current.
+// examineWeaknesses returns one note that lists the weaknesses that init warned of and that
+// still exist, or nil. It checks p only if current is true, which means that p is the
+// policy in force.
 func (in installation) examineWeaknesses(p *policy.Policy, current bool) []health.Finding {
 	var weak []string
 	if s, here := in.find(signer); here {
@@ -202,13 +209,14 @@ func (in installation) examineWeaknesses(p *policy.Policy, current bool) []healt
 	return []health.Finding{{Level: health.Note, Topic: health.Security, Text: strings.Join(weak, "; ")}}
 }
 
-// oldBackup is the age from which the last backup is a warning. The timer makes one every day.
+// oldBackup is the age above which the last backup causes a warning. The timer makes a
+// backup every day.
 const oldBackup = 7 * 24 * time.Hour
 
 const backupTime = "2006-01-02 15:04 UTC"
 
-// examineBackup reports the age of the last backup. To have none is only a note: a new
-// installation has none, and others are backed up in other ways.
+// examineBackup reports the age of the last backup. A missing backup is only a note,
+// because a new installation has none, and some installations are backed up by other means.
 func (in installation) examineBackup(now time.Time) health.Finding {
 	f := health.Finding{Topic: health.Backup, Advice: "run `reprosign backup FILE --recipient age1…` every day (docs/operate/backup.md)"}
 	if in.System() {

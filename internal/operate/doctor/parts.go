@@ -37,11 +37,12 @@ type part struct {
 	service
 
 	kind        string
-	file        string // of its settings
-	unit        string // if systemd runs it
-	settingsErr error  // why there are no settings
+	file        string // path of its settings file
+	unit        string // its systemd unit; empty without systemd
+	settingsErr error  // the error from reading the settings file
 
-	// From its settings; empty if its kind has none such.
+	// These fields come from the settings file. Fields that do not apply to the kind are
+	// zero.
 	policy      string
 	nats        settings.Bus
 	monitor     settings.Monitor
@@ -50,7 +51,8 @@ type part struct {
 	rebuilder   settings.Rebuilder
 }
 
-// readSettings ignores unknown settings: the process may be of another version.
+// readSettings fills p from its settings file. It ignores unknown settings, because the
+// process may be of another version.
 func (p *part) readSettings() error {
 	data, err := userfile.ReadSaved(p.file, maxSettings)
 	if err != nil {
@@ -73,21 +75,23 @@ func (p *part) readSettings() error {
 	return err
 }
 
-// installation is what is installed in one place of this machine.
+// installation is the set of processes that are installed in one [setup.Place] on this
+// machine.
 type installation struct {
 	setup.Place
 
 	parts []part
 }
 
-// IsInstallation reports whether a directory has the settings of processes.
+// IsInstallation reports whether dir contains the settings of processes. It also returns
+// true if dir cannot be read.
 func IsInstallation(dir string) bool {
 	in, err := readInstallation(dir)
 	return err != nil || len(in.parts) > 0
 }
 
-// readInstallation finds the processes by their settings files. Without systemd it leaves out
-// those that reprosign run does not start.
+// readInstallation finds the processes in dir by their settings files. If dir has a
+// [setup.ProcessesFile], it leaves out the processes that this file does not list.
 func readInstallation(dir string) (installation, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

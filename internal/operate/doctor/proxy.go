@@ -6,8 +6,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// adoptProxy makes this process go out as the machine's services do. The first proxy counts,
-// because a process can have only one.
+// adoptProxy makes this process use the same proxy as the machine's services. The first
+// proxy found wins, because a process can have only one.
 func (o Options) adoptProxy() {
 	places := o.Further
 	if o.Dir != "" {
@@ -15,7 +15,7 @@ func (o Options) adoptProxy() {
 	}
 	for _, p := range places {
 		for _, role := range []bus.Role{bus.RoleRebuilder, bus.RoleMonitor} {
-			_ = proxy.Adopt(p.ProxyFile(string(role))) // who cannot read it is told so about the keys beside it
+			_ = proxy.Adopt(p.ProxyFile(string(role))) // a user who cannot read it gets an error about the keys beside it
 		}
 	}
 }

@@ -18,11 +18,13 @@ import (
 // connector connects to the bus.
 type connector = func(context.Context) (*bus.Conn, error)
 
-// queryRemote returns what the bus and a coordinator say. own connects with the person's settings, and may be nil.
+// queryRemote returns findings about the bus and a coordinator. It connects as a local
+// rebuilder, signer or monitor if it finds the seed file of one. Otherwise it uses own,
+// which connects with the user's settings, and returns nil if own is nil.
 func (in installation) queryRemote(ctx context.Context, own connector) []health.Finding {
 	for _, kind := range []string{rebuilder, signer, monitor} {
 		p, here := in.find(kind)
-		if strings.HasPrefix(p.nats.Seed, "credential:") { // only its unit has these
+		if strings.HasPrefix(p.nats.Seed, "credential:") { // only the systemd unit can read credentials
 			p.nats.Seed = in.Private(kind, "nats.seed")
 		}
 		if here && p.nats.URL != "" && osfile.NameExists(p.nats.Seed) { // an encrypted credential has no such file
@@ -35,7 +37,8 @@ func (in installation) queryRemote(ctx context.Context, own connector) []health.
 	return queryCoordinator(ctx, own)
 }
 
-// queryCoordinatorAs connects as a process of this machine.
+// queryCoordinatorAs is like [queryCoordinator], but connects with the identity of the
+// local process p.
 func (in installation) queryCoordinatorAs(ctx context.Context, p part) []health.Finding {
 	findings := queryCoordinator(ctx, func(ctx context.Context) (*bus.Conn, error) {
 		return bus.Connect(ctx, bus.Config{
@@ -49,7 +52,7 @@ func (in installation) queryCoordinatorAs(ctx context.Context, p part) []health.
 	return findings
 }
 
-// unknownKeysFinding is the finding that the bus does not admit a party.
+// unknownKeysFinding returns the finding that the bus does not admit a party.
 func unknownKeysFinding(advice []string) health.Finding {
 	return health.Finding{
 		Level: health.Problem, Topic: health.OwnKey, Name: "bus", Advice: strings.Join(advice, "; "),
@@ -57,7 +60,8 @@ func unknownKeysFinding(advice []string) health.Finding {
 	}
 }
 
-// queryCoordinator returns the findings of a coordinator on another machine.
+// queryCoordinator connects to the bus and returns a coordinator's findings. A failure to
+// connect or to get a reply is returned as a finding too.
 func queryCoordinator(ctx context.Context, connect connector) []health.Finding {
 	ctx, cancel := context.WithTimeout(ctx, program.CheckTime)
 	defer cancel()
@@ -75,7 +79,7 @@ func queryCoordinator(ctx context.Context, connect connector) []health.Finding {
 		}}
 	}
 	defer conn.Close()
-	if conn.Identity().Role == bus.RoleMonitor { // it may ask nothing
+	if conn.Identity().Role == bus.RoleMonitor { // a monitor may not send requests
 		return []health.Finding{{Level: health.OK, Topic: health.Bus, Text: "the bus answers"}}
 	}
 	h, err := conn.Health(ctx, bus.HealthRequest{})

@@ -17,14 +17,14 @@ type service struct {
 	name        string
 	party       string // its name in the policy, if known
 	address     string // of its health checks
-	startAdvice string // advice if it does not run
-	notStarted  bool   // it was not started, so an answer at its address would be another's
+	startAdvice string // advice for the case that it does not run
+	notStarted  bool   // if true, a reply at its address would come from another process
 }
 
-// vital reports whether nothing is signed without the service.
+// vital reports whether signing stops without the service.
 func (s service) vital() bool { return s.name == coordinator || s.name == signer }
 
-// role returns none for a process that is no party of its own.
+// role returns the role of the service, or "" for the dashboard, which is not a party.
 func (s service) role() health.Role {
 	if kind, _, _ := strings.Cut(s.name, "-"); kind != dashboard {
 		return health.Role(kind)
@@ -32,17 +32,19 @@ func (s service) role() health.Role {
 	return ""
 }
 
-// answer is what a service said, or why it did not.
+// answer is the result of querying the health checks of a service: its state, or an error.
 type answer struct {
 	service
 	state observe.State
 	err   error
 }
 
-// listens reports whether the service may be what answered at the service's address.
+// listens reports whether the service may be listening at its address: it may have been
+// started, and the connection was not refused.
 func (a answer) listens() bool { return !a.notStarted && !errors.Is(a.err, syscall.ECONNREFUSED) }
 
-// queryAll asks the services side by side.
+// queryAll queries the health checks of services concurrently, and returns the answers in
+// the same order. It sends no request to a service that was not started.
 func queryAll(ctx context.Context, services []service) []answer {
 	answers := make([]answer, len(services))
 	var all sync.WaitGroup
@@ -80,7 +82,7 @@ func (a answer) findings() []health.Finding {
 		f.Advice = a.startAdvice
 	case !a.state.Started, len(a.state.Failing) > 0 && !explained:
 		f.Text = "process " + a.name + " is not ready"
-		f.Party = "" // it may wait for another
+		f.Party = "" // it may be waiting for another party
 		f.Detail = strings.Join(a.state.Failing, "; ")
 		f.Advice = "its log says what it waits for; see docs/operate/troubleshooting.md"
 	default:

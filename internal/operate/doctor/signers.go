@@ -9,14 +9,17 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// loneSignerWorks reports whether the only signer has just answered a coordinator.
+// loneSignerWorks reports whether findings show a single signer, without replicas, that has
+// just replied to a coordinator.
 func loneSignerWorks(findings []health.Finding) bool {
 	replicas := slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Topic == health.Signer && f.Name != "" })
 	return !replicas && slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Topic == health.Signer && f.Level == health.OK })
 }
 
-// signerHasMoved reports whether this machine has only the settings of a signer that runs
-// elsewhere: it does not run here, and either answers nevertheless or has taken its keys along.
+// signerHasMoved reports whether this machine has only the leftover settings of a signer
+// that runs elsewhere. That is assumed if the signer does not run here, and either the only
+// signer works nevertheless, or a signer is reported on while the local keys and state are
+// gone.
 func (in installation) signerHasMoved(answers []answer, findings []health.Finding) bool {
 	p, here := in.find(signer)
 	if !here || !slices.ContainsFunc(answers, func(a answer) bool { return a.name == signer && !a.listens() }) {
@@ -27,7 +30,9 @@ func (in installation) signerHasMoved(answers []answer, findings []health.Findin
 	return loneSignerWorks(findings) || hasTopic(findings, health.Signer) && errors.Is(noKeys, fs.ErrNotExist) && errors.Is(noState, fs.ErrNotExist)
 }
 
-// withoutSigner replaces the finding that the signer does not run here, and keeps its files from being examined.
+// withoutSigner returns the installation without its signer, so that the signer's files are
+// not examined. It replaces the findings about the signer's process with a note that the
+// signer may have moved.
 func (in installation) withoutSigner(findings []health.Finding) (installation, []health.Finding) {
 	in.parts = slices.DeleteFunc(slices.Clone(in.parts), func(p part) bool { return p.kind == signer })
 	findings = slices.DeleteFunc(findings, func(f health.Finding) bool { return f.Topic == health.Process && f.Role == health.RoleSigner })

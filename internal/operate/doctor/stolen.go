@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// examineRebuilderKeys reports the rebuilders of this machine that still have a stolen key. Such a
-// rebuilder cannot say so itself, because the bus shuts it out before it reads the declaration.
+// examineRebuilderKeys reports the rebuilders on this machine that still use a key that
+// newest declares stolen. Such a rebuilder cannot report this itself, because the bus locks
+// it out before it reads the declaration.
 func (in installation) examineRebuilderKeys(newest *policy.Policy) []health.Finding {
 	if len(newest.Stolen) == 0 {
 		return nil

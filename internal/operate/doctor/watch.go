@@ -14,18 +14,21 @@ import (
 )
 
 const (
-	// The pauses between two looks grow from firstPause to longestPause.
+	// The pause between two polls grows from firstPause to longestPause.
 	firstPause   = 50 * time.Millisecond
 	longestPause = 2 * time.Second
-	// A finding is reported when it has lasted for findingGrace, and a process that is not ready
-	// for startGrace: a process needs some seconds on a busy machine.
+	// A finding is reported after it has lasted for findingGrace. A process that is not
+	// ready is reported after startGrace, because it needs some seconds to start on a busy
+	// machine.
 	findingGrace = 3 * time.Second
 	startGrace   = 20 * time.Second
 )
 
-// Watch follows the health checks of the programs of the installation in dir until stop is called. It calls ready when all have
-// become ready, and again after each repair. It calls report for what stops signing or ends soon,
-// once each time that it begins. Neither is called concurrently.
+// Watch polls the health checks of programs, which belong to the installation in dir, until
+// stop is called. It calls ready when all programs have become ready, and again after each
+// recovery. It calls report once for each occurrence of a fault that stops signing, of a
+// process that is not ready, or of an upcoming expiry. The callbacks are never called
+// concurrently.
 func Watch(ctx context.Context, dir string, programs []process.Kept, ready func(), report func(health.Finding)) (stop func()) {
 	in, _ := readInstallation(dir) // Without its settings, only the programs' own findings are reported.
 	var services []service
@@ -46,7 +49,7 @@ func Watch(ctx context.Context, dir string, programs []process.Kept, ready func(
 			}
 			w.update(answers, time.Now())
 			if !w.reportedReady && !w.reportedStopped {
-				pauses.Reset() // somebody waits for the first word
+				pauses.Reset() // poll quickly, because the user is waiting for the first result
 			}
 			if pauses.Wait(ctx) != nil {
 				return
@@ -59,28 +62,32 @@ func Watch(ctx context.Context, dir string, programs []process.Kept, ready func(
 	}
 }
 
-// watcher decides what [Watch] says.
+// watcher holds the state from which [Watch] decides when to call its callbacks.
 type watcher struct {
 	in     installation
 	ready  func()
 	report func(health.Finding)
 
 	active                         map[findingKey]findingState
-	reportedReady, reportedStopped bool // what was said last
+	reportedReady, reportedStopped bool // which of the two was reported last
 }
 
-// findingKey is what a finding is about. Its text may change while the fault stays.
+// findingKey identifies a finding across polls. It omits the text, which may change while
+// the fault persists.
 type findingKey struct {
 	level health.Level
 	topic health.Topic
 	name  string
 }
 
+// findingState records when a finding first appeared, and whether it has been reported.
 type findingState struct {
 	since    time.Time
 	reported bool
 }
 
+// update processes the answers of one poll and calls the callbacks. A new finding is
+// reported after its grace period, or at once if all processes are ready.
 func (w *watcher) update(answers []answer, now time.Time) {
 	ready := true
 	var findings []health.Finding
@@ -129,7 +136,8 @@ func (a answer) awaitsAdmission() bool {
 	return a.role() == health.RoleRebuilder && slices.ContainsFunc(a.state.Failing, func(check string) bool { return strings.Contains(check, bus.NotAddedYet) })
 }
 
-// awaitingAdmission is only a warning, because a new operator starts the rebuilder before the admins add it.
+// awaitingAdmission returns the finding for a rebuilder that the bus does not know. It is
+// only a warning, because a new operator starts the rebuilder before the admins add it.
 func awaitingAdmission(name string) health.Finding {
 	return health.Finding{
 		Level: health.Warning, Topic: health.Process, Name: name, Text: "the rebuilder waits until the admins have added it to the policy",

@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher/remote"
 )
 
-// maxAttempts limits how often [Upload] starts again because a job has changed the host.
+// maxAttempts limits the attempts of [Upload], which starts over if another job has changed
+// the host meanwhile.
 const maxAttempts = 3
 
 // Result describes what [Upload] has changed.
@@ -59,7 +60,8 @@ func uploadOnce(ctx context.Context, page *export.Page, address remote.Address, 
 	return Result{Summary: summary, HasOwnIndex: hasOwnIndex, Unpublished: unpublishedSuites(site.Dir, page.Newest())}, err
 }
 
-// unpublishedSuites returns the suites that were last published in dir under a policy that asks for less than newest.
+// unpublishedSuites returns the suites that were last published in dir under a policy that
+// is weaker than newest.
 func unpublishedSuites(dir string, newest *policy.Version) []string {
 	var names []string
 	for _, suite := range newest.Suites {

@@ -38,8 +38,9 @@ func (s *change) finish(ctx, deadline context.Context) error {
 	return nil
 }
 
-// awaitFirst returns the first checkpoint that is signed with the new key. Until
-// then the log may show newer ones under the old key.
+// awaitFirst polls the log until it serves a checkpoint that is valid under the next
+// policy, and returns that checkpoint. Until then the log may serve newer checkpoints under
+// the old key, which replace s.last unless LastSeen is set.
 func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 	for reported := false; ; reported = true {
 		signed, err := s.Checkpoint(ctx)
@@ -55,7 +56,7 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 			return nil, fmt.Errorf("waiting for the first checkpoint under policy %d: %w", s.next.Serial, ctx.Err())
 		}
 		if old.Origin != "" && len(s.LastSeen) == 0 {
-			// If it cannot be compared now, the last one stays as it is.
+			// Only a split history is fatal. After any other error, s.last stays unchanged.
 			if err := s.advanceLast(ctx, signed); failure.StatusOf(err) == failure.Unverified {
 				return nil, err
 			}
@@ -70,9 +71,10 @@ func (s *change) awaitFirst(ctx, deadline context.Context) ([]byte, error) {
 	}
 }
 
-// advanceLast makes a checkpoint under the old key the last one, unless it is older.
-// If it does not continue the last one, the old key has signed two histories, perhaps
-// because it was stolen. Then both checkpoints are written as proof.
+// advanceLast replaces s.last with signed, a checkpoint under the old key, unless signed is
+// smaller. If signed does not continue s.last, the old key has signed two histories,
+// perhaps because it was stolen. Then advanceLast writes both checkpoints to s.Dir as
+// proof, and returns an error with the status [failure.Unverified].
 func (s *change) advanceLast(ctx context.Context, signed []byte) error {
 	was, err := openUnder(s.before, s.last)
 	if err != nil {
@@ -97,7 +99,8 @@ func (s *change) advanceLast(ctx context.Context, signed []byte) error {
 		"stop, and publish %s and %s: together they prove it", filepath.Join(s.Dir, fileLast), filepath.Join(s.Dir, fileRival))
 }
 
-// reportLost names the releases that the change of the key has left unsigned, and that have no next attempt yet.
+// reportLost reports the releases that the change of the key has left unsigned, and that
+// have no next attempt yet.
 func (s *change) reportLost(ctx context.Context) {
 	chain, err := s.Chain(ctx, s.before.Envelope)
 	var left []release

@@ -20,7 +20,8 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// seenCheckpoint is a checkpoint that somebody has seen.
+// seenCheckpoint is a checkpoint with its source, which is a file or the address of a
+// witness.
 type seenCheckpoint struct {
 	translog.Checkpoint
 
@@ -29,11 +30,16 @@ type seenCheckpoint struct {
 
 const twoHistories = "the log's key has signed two histories: publish both checkpoints"
 
-// readLastSeen reads the checkpoints of a policy's log that others have seen. It returns all of
-// them, and the largest that enough witnesses cosigned, with the signature lines of all who have
-// seen it. A larger one may have reached some witnesses and never have been published.
+// readLastSeen reads a checkpoint of p's log from each source in from, which is a file or
+// the address of a witness. The log's key must have signed each of them. from must not be
+// empty.
 //
-// The log's key must have signed each. The notes in more only add lines.
+// note is the largest checkpoint that enough witnesses cosigned, with the signature lines
+// of all its sources merged. A larger checkpoint may have reached some witnesses without
+// ever being published. all contains every checkpoint that was read, largest first.
+//
+// The signed notes in more only contribute signature lines to checkpoints that were read
+// from a source.
 func readLastSeen(ctx context.Context, p *policy.Version, from []string, more ...[]byte) (note []byte, all []seenCheckpoint, err error) {
 	notes := map[translog.Checkpoint][]byte{}
 	for _, where := range from {
@@ -68,7 +74,8 @@ func readLastSeen(ctx context.Context, p *policy.Version, from []string, more ..
 		"name more witnesses with --last, or a file with a published checkpoint from a mirror")
 }
 
-// droppedCheckpoints returns the checkpoints that a tree of a size does not continue.
+// droppedCheckpoints returns the checkpoints in seen that are not a prefix of tree, which
+// has size entries.
 func droppedCheckpoints(ctx context.Context, tree monitor.Tree, size int64, seen []seenCheckpoint) (list []seenCheckpoint, err error) {
 	for _, c := range seen {
 		var root tlog.Hash
@@ -84,7 +91,8 @@ func droppedCheckpoints(ctx context.Context, tree monitor.Tree, size int64, seen
 	return list, nil
 }
 
-// readSeen reads a checkpoint from a file, or asks a witness for it.
+// readSeen reads a checkpoint from the file where. If where is a URL, it fetches the
+// checkpoint of origin from that witness instead.
 func readSeen(ctx context.Context, origin, where string) ([]byte, error) {
 	if !strings.Contains(where, "://") {
 		data, err := os.ReadFile(where)
@@ -104,12 +112,13 @@ func readSeen(ctx context.Context, origin, where string) ([]byte, error) {
 	return signed, err
 }
 
-// mergeSignatures adds the signature lines of same that a note with the same text lacks, which may be nil.
+// mergeSignatures appends to note the signature lines of other that it lacks. Both must be
+// signed notes with the same text. If note is nil, it returns other.
 func mergeSignatures(note, other []byte) []byte {
 	if note == nil {
 		return other
 	}
-	end := []byte("\n\n") // of the text
+	end := []byte("\n\n") // separates the text from the signatures
 	for line := range bytes.Lines(other[bytes.LastIndex(other, end)+len(end):]) {
 		if !bytes.Contains(note, append([]byte("\n"), line...)) {
 			note = append(note, line...)
@@ -118,8 +127,8 @@ func mergeSignatures(note, other []byte) []byte {
 	return note
 }
 
-// SeenBy asks the witness at an address for the last checkpoint of a policy's log that it has
-// cosigned. Only the log's signature is verified.
+// SeenBy fetches from the witness at address the last checkpoint of p's log that the
+// witness has cosigned. Only the log's signature is verified.
 func SeenBy(ctx context.Context, p *policy.Version, address string) (translog.Checkpoint, error) {
 	signed, err := readSeen(ctx, p.Log.Origin, address)
 	if err != nil {

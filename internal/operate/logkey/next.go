@@ -12,16 +12,17 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// Rotate returns the next policy, which renews the newest policy and gives the log another
-// key. The admins have to sign it. The key must be named by the log's origin.
+// Rotate returns the unsigned next policy, which renews newest and changes the log's key to
+// key. The name of key must be the log's origin.
 //
-// The log must be under the newest policy, and its checkpoint as that policy wants it.
+// newest must be in force, and the log's checkpoint must have the signatures that newest
+// requires.
 func Rotate(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey) (policy.Policy, error) {
 	return nextPolicy(ctx, log, newest, key, false)
 }
 
-// End is [Rotate] for a log that ends: the key is named by the origin of the next
-// log, which no log of these admins had before.
+// End is like [Rotate], but ends the log. The name of key is the origin of the next log,
+// and must differ from the origin of every earlier policy.
 func End(ctx context.Context, log monitor.Source, newest *policy.Version, key attest.VerifierKey) (policy.Policy, error) {
 	return nextPolicy(ctx, log, newest, key, true)
 }
@@ -41,9 +42,9 @@ func nextPolicy(ctx context.Context, log monitor.Source, newest *policy.Version,
 	return withKey(chain, key, ends, attest.At(time.Now()))
 }
 
-// withKey returns the newest policy with another key for the log. It refuses a key
-// or an origin that was in use before, which would else be found out only when all
-// admins have signed.
+// withKey returns a renewal of the newest policy in chain, with key as the log's key. ends
+// is true if the origin changes too. It rejects a key or an origin that was used before, a
+// mistake that would otherwise show only after all admins have signed.
 func withKey(chain *policy.Chain, key attest.VerifierKey, ends bool, now attest.Time) (policy.Policy, error) {
 	newest := chain.Newest()
 	p := newest.Policy

@@ -22,22 +22,25 @@ var readmeText string
 
 var readme = template.Must(template.New(fileReadme).Parse(readmeText))
 
-// record is what proves that a log went on under another key.
+// record is the proof that a log continued under another key. Last is the last checkpoint
+// under the old key, and First is the first checkpoint under the new key.
 type record struct {
 	Last, First translog.Checkpoint
 	// LastBy and FirstBy name the witnesses that cosigned them.
 	LastBy, FirstBy string
-	// Continues says that the tree of First begins with the tree of Last.
+	// Continues is true if the tree of Last is a prefix of the tree of First.
 	Continues bool
-	// Unconfirmed are later ones than Last that it does not continue, and that lack a quorum.
+	// Unconfirmed lists the checkpoints after Last that lack a quorum of witnesses, and
+	// that First does not continue.
 	Unconfirmed []translog.Checkpoint
 
 	proof []tlog.Hash
 	first []byte
 }
 
-// compare verifies the last and the first checkpoint, and proves that one tree
-// continues the other.
+// compare verifies the checkpoints s.last and first, and returns their record, with a
+// consistency proof if first continues s.last. If it does not, the record's Continues is
+// false, which is not an error here.
 func (s *change) compare(ctx context.Context, first []byte) (*record, error) {
 	r := &record{first: first}
 	var err error
@@ -75,7 +78,8 @@ func (s *change) compare(ctx context.Context, first []byte) (*record, error) {
 	return r, err
 }
 
-// openCosigned is [openUnder], and names the witnesses too.
+// openCosigned is like [openUnder], but also returns the names of the cosigning witnesses,
+// separated by commas.
 func openCosigned(p *policy.Version, signed []byte) (c translog.Checkpoint, by string, err error) {
 	if c, err = openUnder(p, signed); err != nil {
 		return c, "", err

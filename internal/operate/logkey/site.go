@@ -28,8 +28,9 @@ const (
 	logged = "logged"
 )
 
-// site is a log, and the dashboard that serves it. Only the log proves what it
-// says. What the dashboard says keeps operators from mistakes, and no more.
+// site is a log together with the dashboard that serves it. Only the log's data is
+// verified. The dashboard's responses are not, and serve only to protect operators from
+// mistakes.
 type site struct {
 	*monitor.Log
 
@@ -49,7 +50,7 @@ func (s site) get(ctx context.Context, path string, into any) error {
 	return nil
 }
 
-// checkInForce reports an error unless the dashboard says that p is the newest policy.
+// checkInForce returns an error unless the dashboard reports p as the newest policy.
 func (s site) checkInForce(ctx context.Context, p *policy.Version) error {
 	var log struct {
 		Policy uint64 `json:"policy"`
@@ -68,7 +69,8 @@ func (s site) checkInForce(ctx context.Context, p *policy.Version) error {
 	return nil
 }
 
-// checkpoint returns the newest checkpoint if it is as a policy wants it.
+// checkpoint fetches the newest signed checkpoint, and verifies it under p with
+// [openUnder].
 func (s site) checkpoint(ctx context.Context, p *policy.Version) ([]byte, error) {
 	signed, err := s.Checkpoint(ctx)
 	if err != nil {
@@ -80,8 +82,8 @@ func (s site) checkpoint(ctx context.Context, p *policy.Version) ([]byte, error)
 	return signed, nil
 }
 
-// openUnder opens a checkpoint. A policy's log must have signed it, and enough of
-// the policy's witnesses cosigned it.
+// openUnder parses the checkpoint signed. It verifies that p's log has signed it, and that
+// enough of p's witnesses, if p has any, have cosigned it.
 func openUnder(p *policy.Version, signed []byte) (translog.Checkpoint, error) {
 	c, err := translog.OpenCheckpoint(signed, p.Log.Key)
 	if err == nil && !p.Witnesses.IsZero() {
