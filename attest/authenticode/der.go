@@ -49,8 +49,8 @@ func tagged(n asn1.Tag, members ...[]byte) []byte {
 	return element(n.ContextSpecific().Constructed(), members...)
 }
 
-// content returns an element without its tag and length, or nil if it is damaged.
-func content(der cryptobyte.String) []byte {
+// contentOf returns an element without its tag and length, or nil if it is damaged.
+func contentOf(der cryptobyte.String) []byte {
 	var inside cryptobyte.String
 	if !der.ReadAnyASN1(&inside, nil) {
 		return nil
@@ -61,7 +61,7 @@ func content(der cryptobyte.String) []byte {
 // member descends into nested elements by their positions, from 0. It returns nil if one is missing.
 func member(der cryptobyte.String, path ...int) []byte {
 	for _, position := range path {
-		rest := cryptobyte.String(content(der))
+		rest := cryptobyte.String(contentOf(der))
 		for range position + 1 {
 			if !rest.ReadAnyASN1Element(&der, nil) {
 				return nil

@@ -59,9 +59,9 @@ func Open(der []byte) (*Signature, error) {
 	indirectData := member(signedData, 2, 1, 0)
 	certificate := member(signedData, 3, 0)
 	signerInfo := member(signedData, 4, 0)
-	value := content(member(signerInfo, 5))
+	value := contentOf(member(signerInfo, 5))
 	s := &Signature{Description: descriptionIn(member(signerInfo, 3))}
-	copy(s.Digest[:], content(member(indirectData, 1, 1)))
+	copy(s.Digest[:], contentOf(member(indirectData, 1, 1)))
 	var err error
 	s.Certificate, err = ParseCertificate(certificate)
 	if err != nil {
@@ -88,7 +88,7 @@ func checkDescription(text string) error {
 func descriptionIn(attributes []byte) string {
 	for i := range 3 {
 		if bytes.Equal(member(attributes, i, 0), oidOpusInfo) {
-			return string(content(member(attributes, i, 1, 0, 0, 0)))
+			return string(contentOf(member(attributes, i, 1, 0, 0, 0)))
 		}
 	}
 	return ""
@@ -119,7 +119,7 @@ func (s *Signature) indirectData() []byte {
 
 // attributes returns the set of authenticated attributes.
 func (s *Signature) attributes() []byte {
-	digest := sha256.Sum256(content(s.indirectData())) // PKCS #7 leaves out tag and length
+	digest := sha256.Sum256(contentOf(s.indirectData())) // PKCS #7 leaves out tag and length
 	programName := tagged(0, element(asn1.Tag(1).ContextSpecific(), []byte(s.Description)))
 	return set(
 		sequence(oidContentType, set(oidIndirectData)),
@@ -134,7 +134,7 @@ func (s *Signature) encode(value []byte) []byte {
 		version1,
 		s.Certificate.issuerAndSerial,
 		algorithmSHA256,
-		tagged(0, content(s.attributes())),
+		tagged(0, contentOf(s.attributes())),
 		algorithmRSA,
 		element(asn1.OCTET_STRING, value),
 	)

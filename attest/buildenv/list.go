@@ -143,7 +143,7 @@ func (l List) Check() error {
 		if left < 0 {
 			return malformed("packages of more than %d bytes together", int64(MaxBytes))
 		}
-		if i > 0 && l.Packages[i-1].order() >= p.order() {
+		if i > 0 && l.Packages[i-1].sortKey() >= p.sortKey() {
 			return malformed("package %s is not sorted by name and architecture, or listed twice", p)
 		}
 	}
@@ -185,8 +185,8 @@ func (p Package) check(l List, f format) error {
 	return nil
 }
 
-// order is what packages are sorted by. No name holds a space.
-func (p Package) order() string { return p.Name + " " + p.Architecture }
+// sortKey is what packages are sorted by. No name holds a space.
+func (p Package) sortKey() string { return p.Name + " " + p.Architecture }
 
 func checkWord(s string) error {
 	if s == "" || len(s) > attest.MaxText || strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c > '~' }) || strings.Contains(s, "/") {

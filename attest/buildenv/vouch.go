@@ -36,7 +36,7 @@ func (l List) Vouch(archives []policy.Archive, open func(File) (io.ReadCloser, e
 		wanted := map[string]Package{}
 		for _, p := range l.Packages {
 			if p.Index == i {
-				wanted[p.order()] = p
+				wanted[p.sortKey()] = p
 			}
 		}
 		at := slices.IndexFunc(archives, func(a policy.Archive) bool { return a.Name == x.Archive && a.Format == l.Format })
@@ -57,7 +57,7 @@ func (l List) Vouch(archives []policy.Archive, open func(File) (io.ReadCloser, e
 
 // vouchApt looks for the wanted packages in a signed index.
 func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map[string]Package, open func(File) (io.ReadCloser, error)) error {
-	message, err := read(x.Release, open)
+	message, err := readRelease(x.Release, open)
 	if err != nil {
 		return fmt.Errorf("InRelease: %w", err)
 	}
@@ -91,7 +91,7 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 		err = repoindex.ReadList(release.Files[named], file, func(e repoindex.Entry) error {
 			p, ok := wanted[e.Name+" "+e.Architecture]
 			if ok && e.Irregular == "" && p.Version == e.Version && p.SHA256 == e.SHA256 && p.Size == e.Size && p.Path == e.File {
-				found[p.order()] = true
+				found[p.sortKey()] = true
 			}
 			return nil
 		})
@@ -122,7 +122,7 @@ func (Index) vouchPacman(_ policy.Archive, keys openpgp.Keyring, packages map[st
 			err = unvouched("%w", err)
 		}
 		if err == nil {
-			err = p.isIn(open)
+			err = p.checkFileMetadata(open)
 		}
 		if err != nil {
 			return fmt.Errorf("package %s: %w", p, err)
@@ -131,9 +131,9 @@ func (Index) vouchPacman(_ policy.Archive, keys openpgp.Keyring, packages map[st
 	return nil
 }
 
-// isIn compares a package with what its file says. A signature says nothing of the name: an
+// checkFileMetadata compares a package with what its file says. A signature says nothing of the name: an
 // archive's key has signed old versions and other packages too.
-func (p Package) isIn(open func(File) (io.ReadCloser, error)) error {
+func (p Package) checkFileMetadata(open func(File) (io.ReadCloser, error)) error {
 	file, err := open(p.File)
 	if err != nil {
 		return err
@@ -163,8 +163,8 @@ func (c *closeAtEOF) Read(p []byte) (int, error) {
 // maxInRelease bounds a Release file with its signatures, in bytes.
 const maxInRelease = 2 * repoindex.MaxRelease
 
-// read reads a small file whole. Its signature is verified, so its digest need not be.
-func read(f File, open func(File) (io.ReadCloser, error)) ([]byte, error) {
+// readRelease reads a small file whole. Its signature is verified, so its digest need not be.
+func readRelease(f File, open func(File) (io.ReadCloser, error)) ([]byte, error) {
 	file, err := open(f)
 	if err != nil {
 		return nil, err

@@ -61,7 +61,7 @@ func (w *Walk) Truth(before string, b *bool) {
 	w.Text(strconv.FormatBool(*b))
 }
 
-var strict = base64.StdEncoding.Strict()
+var strictBase64 = base64.StdEncoding.Strict()
 
 // Base64 reads or writes bytes in standard base64 with padding.
 func (w *Walk) Base64(before string, b *[]byte) {
@@ -70,12 +70,12 @@ func (w *Walk) Base64(before string, b *[]byte) {
 	switch {
 	case w.err != nil:
 	case !w.reading:
-		w.data = strict.AppendEncode(w.data, *b)
+		w.data = strictBase64.AppendEncode(w.data, *b)
 	default:
 		text, _, _ := bytes.Cut(w.data, []byte(`"`))
-		decoded, err := strict.AppendDecode(nil, text)
+		decoded, err := strictBase64.AppendDecode(nil, text)
 		// Even the strict decoder skips line ends. Comparing the lengths finds them.
-		if err != nil || strict.EncodedLen(len(decoded)) != len(text) {
+		if err != nil || strictBase64.EncodedLen(len(decoded)) != len(text) {
 			w.failAt(0, "standard base64")
 			return
 		}

@@ -45,8 +45,8 @@ func (e *evaluation) findDecision(p *listed) (why string, hasOtherSHA512 bool) {
 
 const underscoreWithoutTag = "name or source has the character '_', which only the packages of a Git tag may have"
 
-// adviseOnCover says how a package gets covered. why is the result of [evaluation.findDecision].
-func (e *evaluation) adviseOnCover(p *listed, why string) string {
+// coverAdvice says how a package gets covered. why is the result of [evaluation.findDecision].
+func (e *evaluation) coverAdvice(p *listed, why string) string {
 	if p.irregular != "" || why == underscoreWithoutTag {
 		return "correct that in the package or in its entry"
 	}

@@ -96,17 +96,17 @@ type evaluation struct {
 // orExempt ends a refusal that an exemption would prevent.
 const orExempt = ", or ask the admins to exempt this file"
 
-// standing is what the log and the last signed index say about a package.
-type standing struct {
-	why        string // no decision covers it; "" if a decision does
-	advice     string // how it gets covered
-	kept       bool   // the last signed index lists it in the same way
-	uncompared bool   // it is covered, but nobody voted on its relations
-	outlasts   bool   // it is kept after the exemption by which it was listed
-	hint       string // ends a refusal
+// coverStatus is what the log and the last signed index say about a package.
+type coverStatus struct {
+	why               string // no decision covers it; "" if a decision does
+	advice            string // how it gets covered
+	kept              bool   // the last signed index lists it in the same way
+	uncompared        bool   // it is covered, but nobody voted on its relations
+	outlastsExemption bool   // it is kept after the exemption by which it was listed
+	hint              string // ends a refusal
 }
 
-func (s standing) isCovered() bool { return s.why == "" }
+func (s coverStatus) isCovered() bool { return s.why == "" }
 
 // judge counts or refuses a package. earlier is the same file in the last signed index, or nil.
 func (e *evaluation) judge(p, earlier *listed, r rank) {
@@ -125,7 +125,7 @@ func (e *evaluation) judge(p, earlier *listed, r rank) {
 		e.refuse(p, why)
 		return
 	}
-	if r.fallback != "" && !ofFile.lasts {
+	if r.fallback != "" && !ofFile.active {
 		e.refuse(p, r.fallback)
 		return
 	}
@@ -135,7 +135,7 @@ func (e *evaluation) judge(p, earlier *listed, r rank) {
 		return
 	}
 
-	s := standing{why: why, advice: e.adviseOnCover(p, why), kept: e.mayStay(p, earlier, ofFile)}
+	s := coverStatus{why: why, advice: e.coverAdvice(p, why), kept: e.mayStay(p, earlier, ofFile)}
 	if e.q.Index.Relations {
 		s = e.compareRelations(p, earlier, r, s)
 	}
@@ -144,16 +144,16 @@ func (e *evaluation) judge(p, earlier *listed, r rank) {
 		return
 	}
 	ofName, s := e.exemptionOfName(p, earlier, r, ofFile, s)
-	if ofFile.lasts || ofName.lasts {
+	if ofFile.active || ofName.active {
 		e.result.Counts.Exempt++
 		return
 	}
-	s = e.applyEnd(ofName, "the exemption of its name", p, earlier, s)
-	s = e.applyEnd(ofFile, "its exemption", p, earlier, s)
+	s = e.applyExemptionEnd(ofName, "the exemption of its name", p, earlier, s)
+	s = e.applyExemptionEnd(ofFile, "its exemption", p, earlier, s)
 	e.applyRule(p, s)
 }
 
-func (e *evaluation) countCovered(p *listed, s standing) {
+func (e *evaluation) countCovered(p *listed, s coverStatus) {
 	r := &e.result
 	r.Counts.Covered++
 	if !s.uncompared {
@@ -166,7 +166,7 @@ func (e *evaluation) countCovered(p *listed, s standing) {
 }
 
 // applyRule counts or refuses a package that is neither covered nor exempt.
-func (e *evaluation) applyRule(p *listed, s standing) {
+func (e *evaluation) applyRule(p *listed, s coverStatus) {
 	r := &e.result
 	if s.kept {
 		r.Counts.Kept++
@@ -185,14 +185,14 @@ func (e *evaluation) applyRule(p *listed, s standing) {
 }
 
 // isAllowedBy reports whether a rule allows a package that is neither covered nor exempt.
-func isAllowedBy(rule attest.IndexRule, s standing) bool {
+func isAllowedBy(rule attest.IndexRule, s coverStatus) bool {
 	switch rule {
 	case attest.IndexReport:
 		return true
 	case attest.IndexNew:
 		return s.kept
 	case attest.IndexAll:
-		return s.kept && s.outlasts
+		return s.kept && s.outlastsExemption
 	default:
 		return false
 	}

@@ -11,24 +11,24 @@ const howToKeep = "; after reprosign policy edit --keep-exempted on, which requi
 // exemption is what the admins have said about a file or a name, at the time of the decision. The zero
 // value says that they have said nothing.
 type exemption struct {
-	lasts, ended bool
-	until        attest.Time // zero if it is not known
-	stolen       bool        // see [translog.Exemption.RestsOnTheft]
+	active, ended bool
+	until         attest.Time // zero if it is not known
+	stolen        bool        // see [translog.Exemption.RestsOnTheft]
 }
 
 // exemptionByThief is an exemption that has ended because a stolen key signed it.
 var exemptionByThief = exemption{ended: true, stolen: true}
 
-func (x exemption) exists() bool { return x.lasts || x.ended }
+func (x exemption) exists() bool { return x.active || x.ended }
 
 func (e *evaluation) exemptionOfFile(p *listed) exemption {
 	var x exemption
-	x.lasts, x.ended = e.log.Exempt(p.sha256, e.q.At)
+	x.active, x.ended = e.log.Exempt(p.sha256, e.q.At)
 	if !x.exists() {
 		return x
 	}
 	newest, _ := e.log.Exemption(p.sha256)
-	if e.mayOweItsPlaceToThief(p, newest) {
+	if e.mayHaveEnteredByTheft(p, newest) {
 		return exemptionByThief
 	}
 	x.until = newest.Until
@@ -36,9 +36,9 @@ func (e *evaluation) exemptionOfFile(p *listed) exemption {
 	return x
 }
 
-// mayOweItsPlaceToThief reports whether a thief's exemption of a package's name may have let a file in,
+// mayHaveEnteredByTheft reports whether a thief's exemption of a package's name may have let a file in,
 // and the admins exempted the file itself before they knew of the theft.
-func (e *evaluation) mayOweItsPlaceToThief(p *listed, ofFile translog.Exemption) bool {
+func (e *evaluation) mayHaveEnteredByTheft(p *listed, ofFile translog.Exemption) bool {
 	ofName, _ := e.log.NameExemption(e.q.Suite, p.called.name())
 	if !ofName.RestsOnTheft() || ofFile.Entry > ofName.DeclaredEntry {
 		return false
@@ -49,8 +49,8 @@ func (e *evaluation) mayOweItsPlaceToThief(p *listed, ofFile translog.Exemption)
 // ranOut reports whether the exemption has reached an end that honest admins gave it.
 func (x exemption) ranOut() bool { return x.ended && !x.until.IsZero() && !x.stolen }
 
-// mustGo reports whether the end of an exemption takes away what the exemption allowed.
-func (e *evaluation) mustGo(x exemption) bool {
+// mustLeave reports whether the end of an exemption takes away what the exemption allowed.
+func (e *evaluation) mustLeave(x exemption) bool {
 	isKept := e.q.Index.KeepExempted && x.ranOut()
 	return x.ended && !isKept
 }
@@ -58,12 +58,12 @@ func (e *evaluation) mustGo(x exemption) bool {
 // mayStay reports whether the last signed index lists a package in the same way, and the end of its
 // exemption has not taken that place away.
 func (e *evaluation) mayStay(p, earlier *listed, x exemption) bool {
-	return p.isAs(earlier) && !e.mustGo(x)
+	return p.isAs(earlier) && !e.mustLeave(x)
 }
 
-// applyEnd completes the standing of an uncovered package whose exemption may have ended. what names
+// applyExemptionEnd completes the standing of an uncovered package whose exemption may have ended. what names
 // the exemption in a refusal.
-func (e *evaluation) applyEnd(x exemption, what string, p, earlier *listed, s standing) standing {
+func (e *evaluation) applyExemptionEnd(x exemption, what string, p, earlier *listed, s coverStatus) coverStatus {
 	if !x.ended {
 		return s
 	}
@@ -71,15 +71,15 @@ func (e *evaluation) applyEnd(x exemption, what string, p, earlier *listed, s st
 	if x.stolen {
 		s.why += " because a stolen key exempted the file or its name"
 	}
-	s.kept = s.kept && !e.mustGo(x)
-	s.outlasts = s.outlasts || e.wasListedBy(x, p)
-	s.hint = e.hintAtKeeping(x, p, earlier)
+	s.kept = s.kept && !e.mustLeave(x)
+	s.outlastsExemption = s.outlastsExemption || e.enteredByExemption(x, p)
+	s.hint = e.keepExemptedHint(x, p, earlier)
 	return s
 }
 
-// wasListedBy reports whether a file that the last signed index lists owes its place to an exemption
+// enteredByExemption reports whether a file that the last signed index lists owes its place to an exemption
 // that has run out. The rule all keeps no other file without a decision.
-func (e *evaluation) wasListedBy(x exemption, p *listed) bool {
+func (e *evaluation) enteredByExemption(x exemption, p *listed) bool {
 	if !x.ranOut() {
 		return false
 	}
@@ -91,9 +91,9 @@ func (e *evaluation) wasListedBy(x exemption, p *listed) bool {
 	return !e.hasStoppedDecision(p)
 }
 
-// hintAtKeeping returns the end of a refusal for a listed file whose exemption has run out, if the
+// keepExemptedHint returns the end of a refusal for a listed file whose exemption has run out, if the
 // policy does not keep such files.
-func (e *evaluation) hintAtKeeping(x exemption, p, earlier *listed) string {
+func (e *evaluation) keepExemptedHint(x exemption, p, earlier *listed) string {
 	if e.q.Index.KeepExempted {
 		return ""
 	}

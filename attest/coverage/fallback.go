@@ -15,7 +15,7 @@ import (
 func (f floors) rankFallbacks(name string, signed, now offers, ranks map[*listed]rank) {
 	// A withdrawn file must be able to leave, even if only files for another architecture remain.
 	f.dropsLastOffer = true
-	pf := f.of(name, signed, now)
+	pf := f.forPackage(name, signed, now)
 	for _, at := range now.places() {
 		chosen := f.newestOf(now[at])
 		for _, former := range pf.findFormerArchitectures(at) {

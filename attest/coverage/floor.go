@@ -82,8 +82,8 @@ type packageFloors struct {
 	last        map[place]*listed // the newest files of the last signed index, including withdrawn files
 	// The last signed index offered these versions: in each place, in any place, and in the places
 	// that the package has left since.
-	offered        map[place]*listed
-	anywhere, lost newestByArchitecture
+	offered           map[place]*listed
+	anywhere, vacated newestByArchitecture
 
 	hasDropped     bool // an admin has withdrawn a file of the last signed index
 	hasUnconfirmed bool // the last signed index offers a file whose version only its exemption has let pass
@@ -91,8 +91,8 @@ type packageFloors struct {
 	past map[string]past // by architecture, see [packageFloors.pastOf]
 }
 
-// of compares the offers of a package in the last signed index with its offers now.
-func (f *floors) of(name string, signed, now offers) *packageFloors {
+// forPackage compares the offers of a package in the last signed index with its offers now.
+func (f *floors) forPackage(name string, signed, now offers) *packageFloors {
 	pf := &packageFloors{floors: f, name: name, signed: signed, now: now, last: map[place]*listed{}, offered: map[place]*listed{}, past: map[string]past{}}
 	for _, at := range signed.places() {
 		pf.last[at] = f.newestOf(signed[at])
@@ -106,7 +106,7 @@ func (f *floors) of(name string, signed, now offers) *packageFloors {
 		pf.offered[at] = newest
 		pf.anywhere.add(f.evaluation, newest)
 		if now[at] == nil {
-			pf.lost.add(f.evaluation, newest)
+			pf.vacated.add(f.evaluation, newest)
 		}
 	}
 	return pf
@@ -129,16 +129,16 @@ func (f *floors) isUnconfirmed(p *listed) bool {
 	return f.exemptionOfFile(p).exists() && !f.isDecidedAsListed(p)
 }
 
-// at returns the floor for a file in a place.
-func (pf *packageFloors) at(at place, p *listed) floor {
+// floorAt returns the floor for a file in a place.
+func (pf *packageFloors) floorAt(at place, p *listed) floor {
 	// The clients of a place may also have read a place that the package has left. If the package is
 	// new here, they may have read any other place.
 	offered, wasOffered := pf.offered[at]
-	others := pf.lost
+	others := pf.vacated
 	if !wasOffered {
 		others = pf.anywhere
 	}
-	offered = pf.newer(offered, others.seenBy(pf.evaluation, at.architecture))
+	offered = pf.newer(offered, others.newestFor(pf.evaluation, at.architecture))
 
 	f := floor{inDoubt: pf.inDoubt[pf.name], last: pf.newer(offered, pf.last[at])}
 	if offered != nil {
@@ -162,7 +162,7 @@ func (pf *packageFloors) needsPast(at place, offered, p *listed) bool {
 		return true
 	}
 	// Some of these clients were offered nothing, so the package may have been removed for them.
-	if pf.anywhere.of[at.architecture] == nil && pf.anywhere.of[every] == nil {
+	if pf.anywhere.byArchitecture[at.architecture] == nil && pf.anywhere.byArchitecture[every] == nil {
 		return true
 	}
 	// An exempt file keeps its own place, but vouches for no other file.
@@ -195,23 +195,23 @@ func (pf *packageFloors) mayBeNewlyChosen(at place, p *listed) bool {
 
 // newestByArchitecture holds the newest of some files for each architecture. The zero value has no files.
 type newestByArchitecture struct {
-	of      map[string]*listed
-	overall *listed
+	byArchitecture map[string]*listed
+	overall        *listed
 }
 
 func (n *newestByArchitecture) add(e *evaluation, p *listed) {
-	if n.of == nil {
-		n.of = map[string]*listed{}
+	if n.byArchitecture == nil {
+		n.byArchitecture = map[string]*listed{}
 	}
 	architecture := p.called.architecture()
-	n.of[architecture] = e.newer(n.of[architecture], p)
+	n.byArchitecture[architecture] = e.newer(n.byArchitecture[architecture], p)
 	n.overall = e.newer(n.overall, p)
 }
 
-// seenBy returns the newest file that shares clients with a package for an architecture, or nil.
-func (n *newestByArchitecture) seenBy(e *evaluation, architecture string) *listed {
+// newestFor returns the newest file that shares clients with a package for an architecture, or nil.
+func (n *newestByArchitecture) newestFor(e *evaluation, architecture string) *listed {
 	if architecture == every {
 		return n.overall
 	}
-	return e.newer(n.of[architecture], n.of[every])
+	return e.newer(n.byArchitecture[architecture], n.byArchitecture[every])
 }

@@ -20,7 +20,7 @@ func (e *evaluation) recordDepartures(before, now *Listing) {
 		}
 	}
 	for pkg := range now.keys {
-		if _, asked := isListed[pkg]; asked {
+		if _, wanted := isListed[pkg]; wanted {
 			isListed[pkg] = true
 		}
 	}

@@ -9,12 +9,12 @@ import (
 
 // exemptionOfName returns the exemption that an uncovered file has by the name of its package. If an
 // exemption of the name does not apply to the file, the standing that it returns says why.
-func (e *evaluation) exemptionOfName(p, earlier *listed, r rank, ofFile exemption, s standing) (exemption, standing) {
+func (e *evaluation) exemptionOfName(p, earlier *listed, r rank, ofFile exemption, s coverStatus) (exemption, coverStatus) {
 	newest, known := e.log.NameExemption(e.q.Suite, p.called.name())
 	if !known {
 		return exemption{}, s
 	}
-	x := exemption{lasts: e.q.At < newest.Until, ended: e.q.At >= newest.Until, until: newest.Until, stolen: newest.RestsOnTheft()}
+	x := exemption{active: e.q.At < newest.Until, ended: e.q.At >= newest.Until, until: newest.Until, stolen: newest.RestsOnTheft()}
 	// If a thief has exempted the file or the name, only an exemption of the very bytes can keep the file.
 	if ofFile.stolen || x.stolen && ofFile.exists() {
 		return exemption{}, s
@@ -31,7 +31,7 @@ func (e *evaluation) exemptionOfName(p, earlier *listed, r rank, ofFile exemptio
 	if obstacle == "" {
 		return x, s
 	}
-	if x.lasts {
+	if x.active {
 		s.why += ", and the exemption of its name does not apply, because " + obstacle
 	}
 	return exemption{}, s

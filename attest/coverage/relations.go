@@ -10,7 +10,7 @@ import (
 const OtherRelations = "its relations in the index differ from those in the package"
 
 // compareRelations completes the standing of a package in an index that compares relations.
-func (e *evaluation) compareRelations(p, earlier *listed, r rank, s standing) standing {
+func (e *evaluation) compareRelations(p, earlier *listed, r rank, s coverStatus) coverStatus {
 	changed := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
 	if !s.isCovered() {
 		if s.kept && changed {
@@ -24,14 +24,14 @@ func (e *evaluation) compareRelations(p, earlier *listed, r rank, s standing) st
 	case voted == p.relations:
 		return s
 	case !voted.IsZero():
-		return standing{why: OtherRelations, advice: "write its entry from the package, without overrides"}
+		return coverStatus{why: OtherRelations, advice: "write its entry from the package, without overrides"}
 	case !excused:
-		return standing{why: "its release has no vote on its relations, which the policy required", advice: howToVote(p), kept: s.kept && !changed}
+		return coverStatus{why: "its release has no vote on its relations, which the policy required", advice: howToVote(p), kept: s.kept && !changed}
 	case changed:
-		return standing{why: "its relations were not voted on, and differ from those in the last signed index", advice: "restore its entry, or " + howToVote(p)}
+		return coverStatus{why: "its relations were not voted on, and differ from those in the last signed index", advice: "restore its entry, or " + howToVote(p)}
 	case earlier == nil && !r.isPermitted && (e.wasRemoved(p) || e.wasReplaced(p)):
 		// Otherwise a publisher could change the relations in two steps: remove the file, and list it again.
-		return standing{why: "its relations were not voted on, and the last signed index no longer has them", advice: howToVote(p)}
+		return coverStatus{why: "its relations were not voted on, and the last signed index no longer has them", advice: howToVote(p)}
 	}
 	s.uncompared = true
 	return s

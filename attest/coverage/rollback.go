@@ -13,13 +13,13 @@ func (e *evaluation) refusalOfVersion(p, earlier *listed, r rank, x exemption) s
 		e.rememberFloor(r.displaces)
 		return ""
 	}
-	if x.lasts {
+	if x.active {
 		return e.refusalOfRollback(p, earlier, r)
 	}
 	x = e.reasonToStay(p, x)
 	if e.returnsWithoutReason(p, earlier, r, x) {
 		return "it was listed before and another version replaced it, so it cannot return; publish the old content as a new version" +
-			orExempt + e.hintAtKeeping(x, p, earlier)
+			orExempt + e.keepExemptedHint(x, p, earlier)
 	}
 	return r.downgrade
 }
@@ -35,7 +35,7 @@ func (e *evaluation) returnsWithoutReason(p, earlier *listed, r rank, x exemptio
 	if !r.isChosen && e.isDecidedAsListed(p) {
 		return false
 	}
-	if e.mustGo(x) {
+	if e.mustLeave(x) {
 		return true
 	}
 	// The file may return as the last version that clients got, or as an upgrade.
@@ -84,12 +84,12 @@ func (e *evaluation) findOtherName(p, earlier *listed) string {
 // displaces. That is a file in another list, or for all architectures, whose version lies between
 // them. chosen are the newest files of the package. The result is nil if there is no such file.
 func (e *evaluation) findUncovered(p *listed, r rank, chosen []*listed) *listed {
-	if !e.exemptionOfFile(p).lasts {
+	if !e.exemptionOfFile(p).active {
 		return nil
 	}
 	floor := e.newestOf(r.displaces).called.version()
 	for _, other := range chosen {
-		if !shareClients(other.called.architecture(), p.called.architecture()) || e.exemptionOfFile(other).lasts {
+		if !shareClients(other.called.architecture(), p.called.architecture()) || e.exemptionOfFile(other).active {
 			continue
 		}
 		version := other.called.version()

@@ -39,7 +39,7 @@ func (e *evaluation) compareVersions(now *Listing) map[*listed]rank {
 	signed := e.q.MayStay.offersOf(names)
 	ranks := map[*listed]rank{}
 	for name, offered := range now.offersOf(names) {
-		e.rankPackage(offered, floors.of(name, signed[name], offered), ranks)
+		e.rankPackage(offered, floors.forPackage(name, signed[name], offered), ranks)
 		if e.q.RefuseFallbacks && e.format.ArchitectureFamily != nil {
 			floors.rankFallbacks(name, signed[name], offered, ranks)
 		}
@@ -55,7 +55,7 @@ func (e *evaluation) findNamesToCheck(now *Listing, inDoubt map[string]bool) map
 		names[name] = true
 	}
 	for _, p := range now.packages {
-		if e.mustGo(e.exemptionOfFile(p)) {
+		if e.mustLeave(e.exemptionOfFile(p)) {
 			names[p.called.name()] = true
 		}
 	}
@@ -68,7 +68,7 @@ func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks ma
 	for _, at := range offered.places() {
 		newest := e.newestOf(offered[at])
 		for _, p := range offered[at] {
-			floor := floors.at(at, p)
+			floor := floors.floorAt(at, p)
 			r := ranks[p]
 			r.isPermitted = floors.mayGoBackTo(p)
 			if f, isBelow := e.findHigher(floor, p); isBelow {
