@@ -20,9 +20,9 @@ type tileCache struct {
 	tiles map[tileKey][]byte
 }
 
-// through returns a reader of the tiles of the published tree of a size. It
+// reader returns a reader of the tiles of the published tree of a size. It
 // reads those anew that are not kept as wide as they are asked for.
-func (c *tileCache) through(size int64, read func([]tlog.Tile) ([][]byte, error)) func([]tlog.Tile) ([][]byte, error) {
+func (c *tileCache) reader(size int64, read func([]tlog.Tile) ([][]byte, error)) func([]tlog.Tile) ([][]byte, error) {
 	return func(want []tlog.Tile) ([][]byte, error) {
 		out := make([][]byte, len(want))
 		var missing []tlog.Tile
@@ -49,13 +49,13 @@ func (c *tileCache) through(size int64, read func([]tlog.Tile) ([][]byte, error)
 			covered := size>>(translog.TileHeight*t.L) - t.N<<translog.TileHeight // full subtrees alone
 			published := data[i][:min(int64(len(data[i])), covered*tlog.HashSize)]
 			out[at[i]] = published
-			c.keep(tileKey{t.L, t.N}, published)
+			c.put(tileKey{t.L, t.N}, published)
 		}
 		return out, nil
 	}
 }
 
-func (c *tileCache) keep(k tileKey, data []byte) {
+func (c *tileCache) put(k tileKey, data []byte) {
 	if c.tiles == nil {
 		c.tiles = make(map[tileKey][]byte, cachedTiles)
 	}
@@ -63,8 +63,8 @@ func (c *tileCache) keep(k tileKey, data []byte) {
 		return // another reader came later and saw more
 	}
 	if _, known := c.tiles[k]; !known && len(c.tiles) >= cachedTiles {
-		for any := range c.tiles { // whichever comes first; the few that matter come back at once
-			delete(c.tiles, any)
+		for victim := range c.tiles { // whichever comes first; the few that matter come back at once
+			delete(c.tiles, victim)
 			break
 		}
 	}

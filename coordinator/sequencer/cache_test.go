@@ -21,7 +21,7 @@ func TestTilesThatAreKeptAreNotReadAgain(t *testing.T) {
 	away := errors.New("database away")
 	var fault error
 	read := func(size int64, want []tlog.Tile) ([][]byte, error) {
-		return c.through(size, func(want []tlog.Tile) ([][]byte, error) {
+		return c.reader(size, func(want []tlog.Tile) ([][]byte, error) {
 			asked = append(asked, want...)
 			var out [][]byte
 			for _, t := range want {

@@ -51,7 +51,7 @@ func (s *Sequencer) examineLog(err error) health.Finding {
 		f = health.Forked("the database does not continue what was signed")
 		f.Detail = err.Error()
 	case errors.As(err, &lacks):
-		f.Text, f.Advice = "the log is "+lacks.what, waitAdvice(s.lastRule, lacks.removable)
+		f.Text, f.Advice = "the log is "+lacks.message, waitAdvice(s.lastRule, lacks.removable)
 	default:
 		// Another coordinator may be able to.
 		f.Topic = health.Coordinator
@@ -85,7 +85,7 @@ func waitAdvice(r rule, removable []string) string {
 // the log if the others are too few to cosign, or to vouch for its size at the next start.
 func (s *Sequencer) examineWitnesses() []health.Finding {
 	r := s.lastRule
-	all := s.of(r)
+	all := s.witnessesOf(r)
 	reachable := 0
 	for _, w := range all {
 		if w.url != "" {
@@ -117,7 +117,7 @@ func (w *witness) finding() health.Finding {
 		f.Text, f.Advice = "witness "+name+" "+c.why, "either the witness is wrong or the database is an old copy; ask its operator"
 	case errors.Is(w.fault, errUnknownLog):
 		f.Text, f.Advice = "witness "+name+" did not cosign: "+w.fault.Error(), unknownLogAdvice
-	case errors.As(w.fault, new(*limitedError)):
+	case errors.As(w.fault, new(*rateLimitError)):
 		f.Text = "witness " + name + " " + w.fault.Error()
 		f.Advice = "it is asked again then; if this repeats, raise `reprosign policy edit --checkpoint-interval`, or ask its operator for a higher limit"
 	case w.fault != nil:

@@ -33,7 +33,7 @@ func (f *fork) Unwrap() error { return coordinator.ErrForked }
 // database: behind the same address may now be an older copy of it. So many
 // must know of nothing larger that one of them was in every quorum there was.
 func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
-	if s.checked || !r.witnessed() {
+	if s.sizeConfirmed || !r.witnessed() {
 		return nil
 	}
 	if err := s.recentFailure(r); err != nil {
@@ -45,23 +45,23 @@ func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 	}
 	const what = "waiting for witnesses to confirm the size of the log before anything is signed"
 	needed := witnesscount.ToVouch(len(r.set.Keys), r.set.Quorum)
-	_, err = s.round(ctx, r, what, needed, func(ctx context.Context, w *witness) answer {
-		return answer{err: s.vouches(ctx, w, empty)}
+	_, err = s.round(ctx, r, what, needed, func(ctx context.Context, w *witness) exchangeResult {
+		return exchangeResult{err: s.checkWitnessSize(ctx, w, empty)}
 	})
-	s.checked = err == nil
+	s.sizeConfirmed = err == nil
 	return err
 }
 
-// vouches asks one witness, and only then reads how large the log is: what
+// checkWitnessSize asks one witness, and only then reads how large the log is: what
 // another replica published meanwhile is in the database.
-func (s *Sequencer) vouches(ctx context.Context, w *witness, empty []byte) error {
+func (s *Sequencer) checkWitnessSize(ctx context.Context, w *witness, empty []byte) error {
 	size, err := w.size(ctx, empty)
 	if err != nil {
 		return err
 	}
 	tree, _, err := s.store.Committed(ctx)
 	if err != nil {
-		return ownError{err}
+		return localError{err}
 	}
 	if size > tree.Size {
 		return &contradiction{size: size, why: fmt.Sprintf("says that it cosigned size %d, the database has %d", size, tree.Size)}
@@ -69,11 +69,11 @@ func (s *Sequencer) vouches(ctx context.Context, w *witness, empty []byte) error
 	return nil
 }
 
-// undisputed looks at the witnesses that contradict us. One of them alone may
+// checkUndisputed looks at the witnesses that contradict us. One of them alone may
 // lie, and must not stop the log by it; it is proof if it shows a checkpoint
 // with our signature that does not fit, and reason enough if without the
 // witnesses that contradict there is no quorum.
-func (s *Sequencer) undisputed(ctx context.Context, r rule, all []*witness) error {
+func (s *Sequencer) checkUndisputed(ctx context.Context, r rule, all []*witness) error {
 	// Read before the database: an answer that comes in between may be about what
 	// another replica committed after our look.
 	contradictions := make([]*contradiction, len(all))
@@ -93,7 +93,7 @@ func (s *Sequencer) undisputed(ctx context.Context, r rule, all []*witness) erro
 		}
 		disputing++
 		last = &fork{why: "witness " + w.key.Name() + " " + c.why}
-		if err := s.disproved(ctx, r.key.VerifierKey, "witness "+w.key.Name(), c.note); err != nil {
+		if err := s.checkContinues(ctx, r.key.VerifierKey, "witness "+w.key.Name(), c.note); err != nil {
 			return err
 		}
 	}
@@ -103,9 +103,9 @@ func (s *Sequencer) undisputed(ctx context.Context, r rule, all []*witness) erro
 	return nil
 }
 
-// disproved returns an error if what somebody shows is a checkpoint that this
+// checkContinues returns an error if what somebody shows is a checkpoint that this
 // log signed and that the database does not continue.
-func (s *Sequencer) disproved(ctx context.Context, key attest.VerifierKey, who string, note []byte) error {
+func (s *Sequencer) checkContinues(ctx context.Context, key attest.VerifierKey, who string, note []byte) error {
 	c, err := translog.OpenCheckpoint(note, key)
 	if err != nil {
 		return nil //nolint:nilerr // it shows nothing, or nothing that this log signed
@@ -142,7 +142,7 @@ func (s *Sequencer) Compare(ctx context.Context, who string, note []byte) error 
 	if s.trust == nil {
 		return nil
 	}
-	err := s.disproved(ctx, s.trust.Newest().Log.Key, who, note)
+	err := s.checkContinues(ctx, s.trust.Newest().Log.Key, who, note)
 	f, forked := errors.AsType[*fork](err)
 	if !forked {
 		return err
@@ -155,31 +155,31 @@ func (s *Sequencer) Compare(ctx context.Context, who string, note []byte) error 
 	return store.KeepDisproof(ctx, who, note)
 }
 
-// recallDisproof repeats, once, the comparison that failed before this process started.
-func (s *Sequencer) recallDisproof(ctx context.Context) error {
+// loadDisproof repeats, once, the comparison that failed before this process started.
+func (s *Sequencer) loadDisproof(ctx context.Context) error {
 	store, ok := s.store.(optional.DisproofStore)
-	if !ok || s.recalled {
+	if !ok || s.disproofLoaded {
 		return nil
 	}
 	who, note, err := store.Disproof(ctx)
 	if err == nil {
 		err = s.Compare(ctx, who, note)
 	}
-	s.recalled = err == nil
+	s.disproofLoaded = err == nil
 	return err
 }
 
 // recheckDisproof repeats the comparison that failed: the newest database may have been connected
 // since, or the next log begun.
 func (s *Sequencer) recheckDisproof(ctx context.Context, r rule) error {
-	if err := s.recallDisproof(ctx); err != nil {
+	if err := s.loadDisproof(ctx); err != nil {
 		return err
 	}
 	d := s.disproof.Load()
 	if d == nil {
 		return nil
 	}
-	if err := s.disproved(ctx, r.key.VerifierKey, d.who, d.note); err != nil {
+	if err := s.checkContinues(ctx, r.key.VerifierKey, d.who, d.note); err != nil {
 		return err
 	}
 	s.disproof.Store(nil)

@@ -16,36 +16,38 @@ type metrics struct {
 	*metric.Set
 
 	size, last, forked     prometheus.Gauge
-	asked                  *prometheus.CounterVec
+	exchanges              *prometheus.CounterVec
 	up, cosigned, disputes *prometheus.GaugeVec
 }
 
 func newMetrics() *metrics {
 	set := &metric.Set{Subsystem: "log"}
 	return &metrics{
-		Set:      set,
-		size:     set.Gauge("published_size", "Entries under the newest checkpoint that this process published."),
-		last:     set.Gauge("published_seconds", "When this process published it, Unix time. Alarm when old while entries wait."),
-		forked:   set.Gauge("forked", "1 while the database does not continue what was signed: nothing is signed. Alarm on 1."),
-		asked:    set.CounterVec("witness_exchanges_total", "Exchanges with witnesses, by how they ended: ok or failed.", "witness", "result"),
-		up:       set.GaugeVec("witness_up", "1 if the last exchange with a witness succeeded. Alarm when too few are left for the quorum.", "witness"),
-		cosigned: set.GaugeVec("witness_cosigned_seconds", "When a witness cosigned last, Unix time.", "witness"),
-		disputes: set.GaugeVec("witness_disputes", "1 if a witness says that it cosigned another history. Alarm on 1.", "witness"),
+		Set:       set,
+		size:      set.Gauge("published_size", "Entries under the newest checkpoint that this process published."),
+		last:      set.Gauge("published_seconds", "When this process published it, Unix time. Alarm when old while entries wait."),
+		forked:    set.Gauge("forked", "1 while the database does not continue what was signed: nothing is signed. Alarm on 1."),
+		exchanges: set.CounterVec("witness_exchanges_total", "Exchanges with witnesses, by how they ended: ok or failed.", "witness", "result"),
+		up:        set.GaugeVec("witness_up", "1 if the last exchange with a witness succeeded. Alarm when too few are left for the quorum.", "witness"),
+		cosigned:  set.GaugeVec("witness_cosigned_seconds", "When a witness cosigned last, Unix time.", "witness"),
+		disputes:  set.GaugeVec("witness_disputes", "1 if a witness says that it cosigned another history. Alarm on 1.", "witness"),
 	}
 }
 
 // Collectors returns the sequencer's metrics.
 func (s *Sequencer) Collectors() []prometheus.Collector { return s.metrics.Collectors() }
 
-func (m *metrics) drained(err error) { m.forked.Set(truth(errors.Is(err, coordinator.ErrForked))) }
+func (m *metrics) recordDrain(err error) {
+	m.forked.Set(gaugeValue(errors.Is(err, coordinator.ErrForked)))
+}
 
-func (m *metrics) published(tree coordinator.Tree) {
+func (m *metrics) recordPublished(tree coordinator.Tree) {
 	m.size.Set(float64(tree.Size))
 	m.last.Set(float64(time.Now().Unix()))
 }
 
-// answered notes how an exchange ended; one that we broke off says nothing.
-func (m *metrics) answered(ctx context.Context, w *witness, err error) {
+// recordExchange notes how an exchange ended; one that we broke off says nothing.
+func (m *metrics) recordExchange(ctx context.Context, w *witness, err error) {
 	name := w.key.Name()
 	if err != nil && errors.Is(context.Cause(ctx), context.Canceled) {
 		return
@@ -55,17 +57,17 @@ func (m *metrics) answered(ctx context.Context, w *witness, err error) {
 		result = "failed"
 	}
 	var c *contradiction
-	m.asked.WithLabelValues(name, result).Inc()
-	m.up.WithLabelValues(name).Set(truth(err == nil))
-	m.disputes.WithLabelValues(name).Set(truth(errors.As(err, &c)))
+	m.exchanges.WithLabelValues(name, result).Inc()
+	m.up.WithLabelValues(name).Set(gaugeValue(err == nil))
+	m.disputes.WithLabelValues(name).Set(gaugeValue(errors.As(err, &c)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.last.IsZero() {
-		m.cosigned.WithLabelValues(name).Set(float64(w.last))
+	if !w.cosignedAt.IsZero() {
+		m.cosigned.WithLabelValues(name).Set(float64(w.cosignedAt))
 	}
 }
 
-func truth(b bool) float64 {
+func gaugeValue(b bool) float64 {
 	if b {
 		return 1
 	}

@@ -31,15 +31,15 @@ func (e *earlyError) Error() string {
 	return fmt.Sprintf("waiting for the next checkpoint: the policy allows one every %v", e.interval)
 }
 
-// limitedError says that a witness wants no requests for a while.
-type limitedError struct{ until time.Time }
+// rateLimitError says that a witness wants no requests for a while.
+type rateLimitError struct{ until time.Time }
 
-func (e *limitedError) Error() string {
+func (e *rateLimitError) Error() string {
 	return "limits requests until " + e.until.UTC().Format("15:04:05 MST")
 }
 
-// limitOf returns the [limitedError] that an answer means, or nil.
-func limitOf(resp *http.Response) error {
+// checkRateLimit returns the [rateLimitError] that an answer means, or nil.
+func checkRateLimit(resp *http.Response) error {
 	pause := min(httpclient.RetryAfter(resp), maxRetryAfter)
 	if resp.StatusCode == http.StatusTooManyRequests && pause == 0 {
 		pause = longBackOff
@@ -47,12 +47,12 @@ func limitOf(resp *http.Response) error {
 	if pause == 0 {
 		return nil
 	}
-	return &limitedError{time.Now().Add(pause)}
+	return &rateLimitError{time.Now().Add(pause)}
 }
 
-// shareLimit tells the other replicas if an exchange has ended with a [limitedError].
+// shareLimit tells the other replicas if an exchange has ended with a [rateLimitError].
 func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
-	limit, limited := errors.AsType[*limitedError](result)
+	limit, limited := errors.AsType[*rateLimitError](result)
 	store, shared := s.store.(optional.PaceStore)
 	if !limited || !shared {
 		return
@@ -62,8 +62,8 @@ func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
 	}
 }
 
-// willing returns how many witnesses have not asked any replica for a pause.
-func (s *Sequencer) willing(ctx context.Context, all []*witness) (int, error) {
+// applySharedPauses returns how many witnesses have not asked any replica for a pause.
+func (s *Sequencer) applySharedPauses(ctx context.Context, all []*witness) (int, error) {
 	store, shared := s.store.(optional.PaceStore)
 	if !shared {
 		return len(all), nil
@@ -72,7 +72,7 @@ func (s *Sequencer) willing(ctx context.Context, all []*witness) (int, error) {
 	n := 0
 	for _, w := range all {
 		if left, paused := pauses[w.key.String()]; paused {
-			w.limit(time.Now().Add(left))
+			w.pauseUntil(time.Now().Add(left))
 		} else {
 			n++
 		}
@@ -82,7 +82,7 @@ func (s *Sequencer) willing(ctx context.Context, all []*witness) (int, error) {
 
 // recentFailure returns why the last round failed, while it is too early to try again.
 func (s *Sequencer) recentFailure(r rule) error {
-	if r.interval > 0 && time.Since(s.asked) < r.interval+headStart {
+	if r.interval > 0 && time.Since(s.lastRoundEnd) < r.interval+headStart {
 		return s.failure
 	}
 	return nil
@@ -109,8 +109,8 @@ func (s *Sequencer) takeTurn(ctx context.Context, r rule) error {
 	if err != nil && !errors.Is(err, coordinator.ErrNotFound) {
 		return err
 	}
-	for _, w := range s.of(r) {
-		w.assume(last.Size)
+	for _, w := range s.witnessesOf(r) {
+		w.assumeCosigned(last.Size)
 	}
 	return nil
 }

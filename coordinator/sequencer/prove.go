@@ -66,7 +66,7 @@ func (s *Sequencer) Prove(ctx context.Context, index, size int64) ([]tlog.Hash, 
 	if index < 0 || index >= size {
 		return nil, fmt.Errorf("entry %d in the log of size %d: %w", index, size, coordinator.ErrNotFound)
 	}
-	hashes, err := tlog.ProveRecord(size, index, newTileHashes(s.proofs.through(size, s.tiles(ctx))))
+	hashes, err := tlog.ProveRecord(size, index, newTileHashes(s.proofs.reader(size, s.tiles(ctx))))
 	if err != nil {
 		return nil, fmt.Errorf("proving entry %d in the log of size %d: %w", index, size, err)
 	}

@@ -16,38 +16,38 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// courtesy is how long others are waited for once the quorum is there. What
+// gracePeriod is how long others are waited for once the quorum is there. What
 // comes later is kept out of the checkpoint, not out of our memory.
-const courtesy = 50 * time.Millisecond
+const gracePeriod = 50 * time.Millisecond
 
 // missingError says which witnesses a checkpoint waits for. It is an error that
 // passes by itself.
 type missingError struct {
-	what string
+	message string
 	// removable names the failing witnesses whose removal from the policy would end the wait.
 	removable []string
 }
 
-func (e *missingError) Error() string { return e.what }
+func (e *missingError) Error() string { return e.message }
 
-// ownError ends an exchange without a fault of the witness.
-type ownError struct{ error }
+// localError ends an exchange without a fault of the witness.
+type localError struct{ error }
 
-func (e ownError) Unwrap() error { return e.error }
+func (e localError) Unwrap() error { return e.error }
 
 // errOvertaken says that another replica had a larger tree cosigned first.
 var errOvertaken = errors.New("another coordinator was ahead")
 
-// answer is how an exchange with a witness ended.
-type answer struct {
+// exchangeResult is how an exchange with a witness ended.
+type exchangeResult struct {
 	from *witness
 	line []byte
 	err  error
 }
 
-// of returns the witnesses of a rule, in the order of its keys, with what is
+// witnessesOf returns the witnesses of a rule, in the order of its keys, with what is
 // known of them from earlier rules.
-func (s *Sequencer) of(r rule) []*witness {
+func (s *Sequencer) witnessesOf(r rule) []*witness {
 	out := make([]*witness, len(r.set.Keys))
 	for i, k := range r.set.Keys {
 		w := s.witnesses[k.String()]
@@ -63,27 +63,27 @@ func (s *Sequencer) of(r rule) []*witness {
 	return out
 }
 
-// ask starts an exchange with every witness that may be asked now, side by
+// startExchanges starts an exchange with every witness that may be asked now, side by
 // side, and returns how many there are and where they answer. Each ends by its
 // own time-out; nobody has to wait for it.
-func (s *Sequencer) ask(ctx context.Context, origin string, all []*witness, exchange func(context.Context, *witness) answer) (<-chan answer, int) {
-	answers := make(chan answer, len(all))
+func (s *Sequencer) startExchanges(ctx context.Context, origin string, all []*witness, exchange func(context.Context, *witness) exchangeResult) (<-chan exchangeResult, int) {
+	answers := make(chan exchangeResult, len(all))
 	asked := 0
 	for _, w := range all {
 		if !w.queue(time.Now()) {
 			continue
 		}
 		asked++
-		s.asking.Go(func() {
+		s.inFlight.Go(func() {
 			if err := w.begin(ctx); err != nil {
-				answers <- answer{from: w, err: err}
+				answers <- exchangeResult{from: w, err: err}
 				return
 			}
 			ctx, cancel := context.WithTimeout(ctx, s.timeout)
 			defer cancel()
 			a := exchange(ctx, w)
 			a.from = w
-			if errors.As(a.err, new(ownError)) {
+			if errors.As(a.err, new(localError)) {
 				w.end(time.Now(), nil)
 				s.log.DebugContext(ctx, "witness did not cosign", slog.String("witness", w.key.Name()), slog.Any("reason", a.err))
 				answers <- a
@@ -91,11 +91,11 @@ func (s *Sequencer) ask(ctx context.Context, origin string, all []*witness, exch
 			}
 			var c *contradiction
 			if errors.As(a.err, &c) {
-				c.note = w.shown(ctx, origin)
+				c.note = w.fetchCheckpoint(ctx, origin)
 			}
 			w.end(time.Now(), a.err)
 			s.shareLimit(ctx, w, a.err)
-			s.metrics.answered(ctx, w, a.err)
+			s.metrics.recordExchange(ctx, w, a.err)
 			if a.err != nil {
 				s.log.WarnContext(ctx, "witness did not cosign", slog.String("witness", w.key.Name()), slog.Any("reason", a.err))
 			}
@@ -106,32 +106,32 @@ func (s *Sequencer) ask(ctx context.Context, origin string, all []*witness, exch
 }
 
 // collect takes answers until as many witnesses as needed have answered well,
-// and a little longer if others are under way. It returns their lines, or the [ownError] for which
+// and a little longer if others are under way. It returns their lines, or the [localError] for which
 // they are too few.
-func collect(ctx context.Context, answers <-chan answer, pending, enough int) (map[*witness][]byte, error) {
+func collect(ctx context.Context, answers <-chan exchangeResult, pending, enough int) (map[*witness][]byte, error) {
 	lines := map[*witness][]byte{}
-	var up <-chan time.Time
-	var own ownError
+	var graceOver <-chan time.Time
+	var local localError
 	for ; pending > 0; pending-- {
 		select {
 		case a := <-answers:
 			if a.err == nil {
 				lines[a.from] = a.line
 			}
-			errors.As(a.err, &own)
-		case <-up:
+			errors.As(a.err, &local)
+		case <-graceOver:
 			return lines, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		if len(lines) >= enough && up == nil {
-			timer := time.NewTimer(courtesy)
+		if len(lines) >= enough && graceOver == nil {
+			timer := time.NewTimer(gracePeriod)
 			defer timer.Stop()
-			up = timer.C
+			graceOver = timer.C
 		}
 	}
 	if len(lines) < enough {
-		return lines, own.error
+		return lines, local.error
 	}
 	return lines, nil
 }
@@ -139,25 +139,25 @@ func collect(ctx context.Context, answers <-chan answer, pending, enough int) (m
 // round asks the witnesses, unless that is in vain because too many of them limit requests. It
 // returns the lines of at least needed witnesses. If they are too few, the error is a
 // [missingError] that begins with what.
-func (s *Sequencer) round(ctx context.Context, r rule, what string, needed int, exchange func(context.Context, *witness) answer) (map[*witness][]byte, error) {
-	all := s.of(r)
-	willing, err := s.willing(ctx, all)
+func (s *Sequencer) round(ctx context.Context, r rule, what string, needed int, exchange func(context.Context, *witness) exchangeResult) (map[*witness][]byte, error) {
+	all := s.witnessesOf(r)
+	unpaused, err := s.applySharedPauses(ctx, all)
 	if err != nil {
 		return nil, err
 	}
 	var lines map[*witness][]byte
-	if willing >= needed {
-		answers, asked := s.ask(ctx, r.key.Name(), all, exchange)
+	if unpaused >= needed {
+		answers, asked := s.startExchanges(ctx, r.key.Name(), all, exchange)
 		if lines, err = collect(ctx, answers, asked, needed); err != nil {
 			return nil, err
 		}
 	}
-	err = s.undisputed(ctx, r, all)
+	err = s.checkUndisputed(ctx, r, all)
 	if err == nil && len(lines) < needed {
-		err = lacking(what, needed, all, lines)
+		err = newMissingError(what, needed, all, lines)
 	}
 	s.failure = err
-	s.asked = time.Now()
+	s.lastRoundEnd = time.Now()
 	return lines, err
 }
 
@@ -169,45 +169,45 @@ func (s *Sequencer) collectCosignatures(ctx context.Context, r rule, tree coordi
 	}
 	// From here on somebody else has the signature, published or not.
 	s.signed = tree
-	lines, err := s.round(ctx, r, "waiting for cosignatures", r.set.Quorum, s.cosigning(r, tree, signed))
+	lines, err := s.round(ctx, r, "waiting for cosignatures", r.set.Quorum, s.cosignExchange(r, tree, signed))
 	if err != nil {
 		return nil, 0, err
 	}
 	note := signed
-	for _, w := range s.of(r) {
+	for _, w := range s.witnessesOf(r) {
 		note = append(note[:len(note):len(note)], lines[w]...)
 	}
 	at, _, err := r.set.Time(note)
 	return note, at, err
 }
 
-// cosigning returns the exchange that has a signed checkpoint cosigned.
-func (s *Sequencer) cosigning(r rule, tree coordinator.Tree, signed []byte) func(context.Context, *witness) answer {
+// cosignExchange returns the exchange that has a signed checkpoint cosigned.
+func (s *Sequencer) cosignExchange(r rule, tree coordinator.Tree, signed []byte) func(context.Context, *witness) exchangeResult {
 	c := translog.Checkpoint{Origin: r.key.Name(), Size: tree.Size, Root: tree.Root}
-	return func(ctx context.Context, w *witness) answer {
+	return func(ctx context.Context, w *witness) exchangeResult {
 		line, err := w.cosign(ctx, c, signed, s.consistency)
 		if ahead, ok := errors.AsType[*contradiction](err); ok && ahead.size > 0 {
 			if newest, _, err := s.store.Committed(ctx); err == nil && ahead.size <= newest.Size {
-				return answer{err: ownError{errOvertaken}}
+				return exchangeResult{err: localError{errOvertaken}}
 			}
 		}
-		return answer{line: line, err: err}
+		return exchangeResult{line: line, err: err}
 	}
 }
 
-// recheck finds out whether witnesses that failed work again, while this replica has nothing to
+// probeFailedWitnesses finds out whether witnesses that failed work again, while this replica has nothing to
 // have cosigned. It does not wait for answers.
-func (s *Sequencer) recheck(ctx context.Context, r rule, tree coordinator.Tree) error {
-	failed := slices.DeleteFunc(s.of(r), func(w *witness) bool { return !w.failing() })
+func (s *Sequencer) probeFailedWitnesses(ctx context.Context, r rule, tree coordinator.Tree) error {
+	failed := slices.DeleteFunc(s.witnessesOf(r), func(w *witness) bool { return !w.failing() })
 	if len(failed) == 0 || r.interval > 0 { // the next checkpoint will show it
 		return nil
 	}
-	if _, err := s.willing(ctx, failed); err != nil {
+	if _, err := s.applySharedPauses(ctx, failed); err != nil {
 		return err
 	}
 	signed, err := translog.Checkpoint{Origin: r.key.Name(), Size: tree.Size, Root: tree.Root}.Sign(r.key)
 	if err == nil {
-		s.ask(ctx, r.key.Name(), failed, s.cosigning(r, tree, signed))
+		s.startExchanges(ctx, r.key.Name(), failed, s.cosignExchange(r, tree, signed))
 	}
 	return err
 }
@@ -233,7 +233,7 @@ func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) er
 	}
 	_, otherKey := translog.OpenCheckpoint(note, r.key.VerifierKey)
 	if at, _, err := r.set.Time(note); err == nil && otherKey == nil && time.Since(at.Time()) < stale/renewals {
-		return s.recheck(ctx, r, tree)
+		return s.probeFailedWitnesses(ctx, r, tree)
 	}
 	if err := s.checkSizeWithWitnesses(ctx, r); err != nil {
 		return err
@@ -249,18 +249,18 @@ func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) er
 	return s.store.Renew(ctx, tree.Size, note, at)
 }
 
-// lacking says who is missing, in the words that the releases' pages show.
-func lacking(what string, want int, all []*witness, there map[*witness][]byte) error {
-	var said strings.Builder
-	fmt.Fprintf(&said, "%s: %d of %d witnesses", what, len(there), want)
+// newMissingError says who is missing, in the words that the releases' pages show.
+func newMissingError(what string, want int, all []*witness, lines map[*witness][]byte) error {
+	var text strings.Builder
+	fmt.Fprintf(&text, "%s: %d of %d witnesses", what, len(lines), want)
 	missing := slices.DeleteFunc(slices.Clone(all), func(w *witness) bool {
-		_, answered := there[w]
+		_, answered := lines[w]
 		return answered
 	})
 	for _, w := range missing {
-		fmt.Fprintf(&said, ", %s %s", w.key.Name(), w.trouble())
+		fmt.Fprintf(&text, ", %s %s", w.key.Name(), w.describeFault())
 	}
-	return &missingError{what: said.String(), removable: removable(missing)}
+	return &missingError{message: text.String(), removable: removable(missing)}
 }
 
 // removable returns the names of the missing witnesses that have failed. It returns nil if one of

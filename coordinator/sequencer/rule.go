@@ -51,7 +51,7 @@ func (s *Sequencer) rule(ctx context.Context) (rule, error) {
 		if err := checkKey(key); err != nil {
 			return rule{}, err
 		}
-		s.key, s.checked = key, false // its witnesses may know more than we do
+		s.key, s.sizeConfirmed = key, false // its witnesses may know more than we do
 	}
 	r := rule{key: s.key, set: translog.WitnessesOf(newest.Witnesses), urls: map[string]string{}, interval: newest.CheckpointInterval.Duration()}
 	for _, w := range newest.Witnesses.Keys {
@@ -91,8 +91,8 @@ func (s *Sequencer) openStored(ctx context.Context, note []byte) (translog.Check
 	return translog.Checkpoint{}, unknown
 }
 
-// seen returns what judges the decisions that a cosigned checkpoint is the first to cover.
-func (s *Sequencer) seen(note []byte, at attest.Time) coordinator.Seen {
+// newSeen returns what judges the decisions that a cosigned checkpoint is the first to cover.
+func (s *Sequencer) newSeen(note []byte, at attest.Time) coordinator.Seen {
 	// The signatures of the checkpoint are verified once for each policy, not for each decision.
 	verified := map[attest.Digest]bool{}
 	cosigned := func(v *policy.Version) bool {

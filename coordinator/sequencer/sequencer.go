@@ -88,23 +88,23 @@ type Sequencer struct {
 	log       *slog.Logger
 	metrics   *metrics
 	rounds    observe.Rounds
-	asking    sync.WaitGroup // exchanges with witnesses
+	inFlight  sync.WaitGroup // exchanges with witnesses
 	proofs    tileCache
 	delay     atomic.Value                     // string, see Delay
 	forked    atomic.Bool                      // see Halted
 	findings  atomic.Pointer[[]health.Finding] // of the last round
 	disproof  atomic.Pointer[disproof]         // see Compare
 
-	mu        sync.Mutex // held while the sequencer reads the committed tree, signs it, and stores the checkpoint
-	key       attest.SigningKey
-	lastRule  rule
-	signed    coordinator.Tree
-	loaded    bool                // signed is the last tree that any replica has signed
-	checked   bool                // the witnesses have confirmed that they know no larger tree than the database's
-	recalled  bool                // the sequencer has checked for a stored disproof
-	witnesses map[string]*witness // by verifier key
-	asked     time.Time           // when the last round of requests to the witnesses ended
-	failure   error               // why that round failed; cleared when any replica has published
+	mu             sync.Mutex // held while the sequencer reads the committed tree, signs it, and stores the checkpoint
+	key            attest.SigningKey
+	lastRule       rule
+	signed         coordinator.Tree
+	loaded         bool                // signed is the last tree that any replica has signed
+	sizeConfirmed  bool                // the witnesses have confirmed that they know no larger tree than the database's
+	disproofLoaded bool                // the sequencer has checked for a stored disproof
+	witnesses      map[string]*witness // by verifier key
+	lastRoundEnd   time.Time           // when the last round of requests to the witnesses ended
+	failure        error               // why that round failed; cleared when any replica has published
 }
 
 // New returns a sequencer for a log that has no policy and no witnesses.
@@ -169,7 +169,7 @@ func (s *Sequencer) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("listening for log entries: %w", err)
 	}
-	defer s.asking.Wait()
+	defer s.inFlight.Wait()
 	defer s.http.CloseIdleConnections()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -236,7 +236,7 @@ func (s *Sequencer) Drain(ctx context.Context) error {
 		if errors.Is(err, errOvertaken) {
 			continue
 		}
-		s.metrics.drained(err)
+		s.metrics.recordDrain(err)
 		s.updateFindings(err)
 		if err != nil {
 			return err
@@ -312,7 +312,7 @@ func (s *Sequencer) publish(ctx context.Context) error {
 	}
 	// The next connection may reach an older copy of the database, so the witnesses must confirm the size
 	// again.
-	s.checked = false
+	s.sizeConfirmed = false
 	return err
 }
 
@@ -360,13 +360,13 @@ func (s *Sequencer) publishLocked(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		err = s.store.PublishSeen(ctx, tree, note, s.seen(note, at))
+		err = s.store.PublishSeen(ctx, tree, note, s.newSeen(note, at))
 	}
 	if err != nil {
 		return err
 	}
 	s.signed = tree
-	s.metrics.published(tree)
+	s.metrics.recordPublished(tree)
 	s.log.DebugContext(ctx, "checkpoint published", slog.Int64("size", tree.Size))
 	return nil
 }

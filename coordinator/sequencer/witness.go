@@ -32,9 +32,9 @@ const (
 	// ahead would make every decision too late, one far behind none.
 	clockTolerance = 5 * time.Minute
 
-	// exchanges bounds the requests of one exchange: the second follows a 409,
+	// maxRequests bounds the requests of one exchange: the second follows a 409,
 	// the third a 409 because another replica was in between.
-	exchanges = 3
+	maxRequests = 3
 )
 
 // Endpoint is where a witness of the policy can be reached.
@@ -60,14 +60,14 @@ type witness struct {
 	http *http.Client
 	turn chan struct{} // of one: whose exchange is under way
 
-	mu     sync.Mutex
-	queued bool // an exchange waits for its turn
-	busy   bool // an exchange is under way
-	old    int64
-	last   attest.Time // of its last cosignature
-	pauses retry.Pauses
-	again  time.Time // when it may be asked again
-	fault  error     // why it did not cosign the last time; nil if it did
+	mu           sync.Mutex
+	queued       bool // an exchange waits for its turn
+	busy         bool // an exchange is under way
+	cosignedSize int64
+	cosignedAt   attest.Time // of its last cosignature
+	pauses       retry.Pauses
+	retryAt      time.Time // when it may be asked again
+	fault        error     // why it did not cosign the last time; nil if it did
 }
 
 // queue reports whether the witness may be asked now, and if so takes the place
@@ -75,7 +75,7 @@ type witness struct {
 func (w *witness) queue(now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.queued || w.url == "" || now.Before(w.again) {
+	if w.queued || w.url == "" || now.Before(w.retryAt) {
 		return false
 	}
 	w.queued = true
@@ -97,7 +97,7 @@ func (w *witness) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if time.Now().Before(w.again) {
+	if time.Now().Before(w.retryAt) {
 		<-w.turn
 		return w.fault
 	}
@@ -113,39 +113,39 @@ func (w *witness) end(now time.Time, err error) {
 	w.busy, w.fault = false, err
 	if err == nil {
 		w.pauses.Reset()
-		w.again = time.Time{}
+		w.retryAt = time.Time{}
 		return
 	}
-	w.again = now.Add(w.pauses.Next())
-	if limit, ok := errors.AsType[*limitedError](err); ok {
-		w.again = limit.until
+	w.retryAt = now.Add(w.pauses.Next())
+	if limit, ok := errors.AsType[*rateLimitError](err); ok {
+		w.retryAt = limit.until
 	}
 }
 
-// limit notes that the witness has asked a replica for a pause.
-func (w *witness) limit(until time.Time) {
+// pauseUntil notes that the witness has asked a replica for a pause.
+func (w *witness) pauseUntil(until time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if until.Sub(w.again) > time.Second { // otherwise it is the pause that is known here
-		w.again = until
-		w.fault = &limitedError{until}
+	if until.Sub(w.retryAt) > time.Second { // otherwise it is the pause that is known here
+		w.retryAt = until
+		w.fault = &rateLimitError{until}
 	}
 }
 
-// assume takes a witness that has cosigned for us to know the newest published size too.
-func (w *witness) assume(published int64) {
+// assumeCosigned takes a witness that has cosigned for us to know the newest published size too.
+func (w *witness) assumeCosigned(published int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.fault == nil && w.old > 0 {
-		w.old = max(w.old, published)
+	if w.fault == nil && w.cosignedSize > 0 {
+		w.cosignedSize = max(w.cosignedSize, published)
 	}
 }
 
-// knows notes the size that the witness says it has cosigned.
-func (w *witness) knows(size int64) {
+// setCosignedSize notes the size that the witness says it has cosigned.
+func (w *witness) setCosignedSize(size int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.old = size
+	w.cosignedSize = size
 }
 
 // failing reports whether the last exchange has failed, and no other has begun.
@@ -171,8 +171,8 @@ func (w *witness) contradicts() *contradiction {
 	return c
 }
 
-// trouble says in a few words why the witness did not cosign.
-func (w *witness) trouble() string {
+// describeFault says in a few words why the witness did not cosign.
+func (w *witness) describeFault() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
@@ -193,15 +193,15 @@ type prover func(ctx context.Context, size, old int64) ([]tlog.Hash, error)
 // that is elsewhere than we thought says where (409) and is asked from there.
 func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []byte, prove prover) ([]byte, error) {
 	w.mu.Lock()
-	old := w.old
+	old := w.cosignedSize
 	w.mu.Unlock()
 	if old > c.Size { // a newer checkpoint was cosigned meanwhile; ask for this one as one that knows nothing
 		old = 0
 	}
-	for range exchanges {
+	for range maxRequests {
 		proof, err := prove(ctx, c.Size, old)
 		if err != nil {
-			return nil, ownError{err}
+			return nil, localError{err}
 		}
 		status, body, err := w.post(ctx, translog.AddCheckpoint{Old: old, Proof: proof, Checkpoint: signed})
 		if err != nil {
@@ -222,11 +222,11 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []by
 				return nil, fmt.Errorf("answers 409 with the size that it was sent")
 			}
 			old = size
-			w.knows(size) // the next request may be over its limit
+			w.setCosignedSize(size) // the next request may be over its limit
 		case http.StatusUnprocessableEntity:
 			return nil, &contradiction{size: -1, why: "says that our log does not continue what it cosigned"}
 		default:
-			return nil, refusal(status)
+			return nil, statusError(status)
 		}
 	}
 	return nil, errors.New("reports another size at every request")
@@ -235,7 +235,7 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []by
 // errUnknownLog is what the status 404 means in the protocol, and 403 for the log's key.
 var errUnknownLog = errors.New("it does not know this log")
 
-func refusal(status int) error {
+func statusError(status int) error {
 	if status == http.StatusNotFound || status == http.StatusForbidden {
 		return fmt.Errorf("refuses with status %d: %w", status, errUnknownLog)
 	}
@@ -253,7 +253,7 @@ func (w *witness) accept(c translog.Checkpoint, signed, body []byte) ([]byte, er
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.old, w.last = c.Size, cosignature.At
+	w.cosignedSize, w.cosignedAt = c.Size, cosignature.At
 	return line, nil
 }
 
@@ -273,15 +273,15 @@ func (w *witness) size(ctx context.Context, empty []byte) (int64, error) {
 			return 0, err
 		}
 	default:
-		return 0, refusal(status)
+		return 0, statusError(status)
 	}
-	w.knows(size)
+	w.setCosignedSize(size)
 	return size, nil
 }
 
-// shown returns the last checkpoint that the witness shows to monitors, or nil:
+// fetchCheckpoint returns the last checkpoint that the witness shows to monitors, or nil:
 // not every witness does.
-func (w *witness) shown(ctx context.Context, origin string) []byte {
+func (w *witness) fetchCheckpoint(ctx context.Context, origin string) []byte {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, w.url+"/"+attest.SHA256([]byte(origin)).String()+"/checkpoint", nil)
 	if err != nil {
 		return nil
@@ -308,7 +308,7 @@ func (w *witness) do(req *http.Request, limit int64) (int, []byte, error) {
 		return 0, nil, unreachable(err)
 	}
 	defer resp.Body.Close()
-	if err := limitOf(resp); err != nil {
+	if err := checkRateLimit(resp); err != nil {
 		return 0, nil, err
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))

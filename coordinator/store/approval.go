@@ -46,7 +46,7 @@ func (w *Writer) RequestApproved(ctx context.Context, e *attest.Envelope, a atte
 		if err := tx.QueryRow(ctx, `SELECT clock_timestamp()`).Scan(&now); err != nil {
 			return err
 		}
-		if err := maySign(ctx, tx, a, attest.At(now)); err != nil {
+		if err := checkSignable(ctx, tx, a, attest.At(now)); err != nil {
 			return err
 		}
 		b := &pgx.Batch{}
@@ -68,9 +68,9 @@ func (w *Writer) RequestApproved(ctx context.Context, e *attest.Envelope, a atte
 	})
 }
 
-// maySign refuses what is withdrawn, and a tag whose name another text holds at a time. The signer
+// checkSignable refuses what is withdrawn, and a tag whose name another text holds at a time. The signer
 // checks both too, but does not know what is still on its way into the published log.
-func maySign(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at attest.Time) error {
+func checkSignable(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at attest.Time) error {
 	var author, reason string
 	switch err := tx.QueryRow(ctx, `SELECT author, reason FROM covered_files WHERE sha256 = $1 AND role = 'admin' ORDER BY stored_at LIMIT 1`,
 		a.SHA256[:]).Scan(&author, &reason); {
@@ -79,12 +79,12 @@ func maySign(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at attest
 	case !errors.Is(err, pgx.ErrNoRows):
 		return err
 	case a.Kind == attest.ApprovedTag:
-		return tagIsFree(ctx, tx, a, at)
+		return checkTagFree(ctx, tx, a, at)
 	}
 	return nil
 }
 
-func tagIsFree(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at attest.Time) error {
+func checkTagFree(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at attest.Time) error {
 	rows, err := tx.Query(ctx, `
 		SELECT a.digest, a.source, a.ends_at, p.state = 'signed'
 		  FROM signing_approvals a JOIN approval_progress p ON p.approval = a.digest

@@ -58,7 +58,7 @@ func (w *Writer) DecideApproved(ctx context.Context, j coordinator.ApprovedJob, 
 		if err := approvalLease(j).end(ctx, tx); err != nil {
 			return err
 		}
-		if err := maySign(ctx, tx, d.Decision.Approved(), d.Decision.Decided); err != nil {
+		if err := checkSignable(ctx, tx, d.Decision.Approved(), d.Decision.Decided); err != nil {
 			return err
 		}
 		if err := logApprovedDecision(ctx, tx, d); err != nil {
@@ -95,15 +95,15 @@ func logApprovedDecision(ctx context.Context, tx pgx.Tx, d coordinator.ApprovedD
 
 // RetryApproved has the signer asked again at a time; with anew for another decision.
 // An empty reason keeps the last one.
-func (w *Writer) RetryApproved(ctx context.Context, j coordinator.ApprovedJob, reason string, again time.Time, anew bool) error {
+func (w *Writer) RetryApproved(ctx context.Context, j coordinator.ApprovedJob, reason string, retryAt time.Time, redecide bool) error {
 	id := j.Envelope.Digest()
 	return w.mark(ctx, "ending the lease of approval "+id.Short(), func(tx pgx.Tx) error {
-		if err := approvalLease(j).extend(ctx, tx, again); err != nil {
+		if err := approvalLease(j).extend(ctx, tx, retryAt); err != nil {
 			return err
 		}
 		if _, err := tx.Exec(ctx, `
 			UPDATE approval_progress SET reason = CASE WHEN $3 THEN reason ELSE $2 END, decision = CASE WHEN NOT $4 THEN decision END
-			 WHERE approval = $1`, id[:], attest.CleanReason(reason), reason == "", anew); err != nil {
+			 WHERE approval = $1`, id[:], attest.CleanReason(reason), reason == "", redecide); err != nil {
 			return err
 		}
 		return notify(ctx, tx, coordinator.TopicApproval) // who waits is told the reason
@@ -149,7 +149,7 @@ func (w *Writer) FinishApproved(ctx context.Context, approval attest.Digest, s c
 		if err := logApprovedSignature(ctx, tx, s); err != nil {
 			return err
 		}
-		return giveSignature(ctx, tx, approval, s.Decision)
+		return assignSignature(ctx, tx, approval, s.Decision)
 	})
 }
 
@@ -189,13 +189,13 @@ func (w *Writer) ShareApproved(ctx context.Context, approval, decision attest.Di
 		if err := lockApprovals(ctx, tx); err != nil {
 			return err
 		}
-		return giveSignature(ctx, tx, approval, decision)
+		return assignSignature(ctx, tx, approval, decision)
 	})
 }
 
-// giveSignature gives the signature on a decision to an approval of the same bytes, and to the
+// assignSignature gives the signature on a decision to an approval of the same bytes, and to the
 // one that was decided.
-func giveSignature(ctx context.Context, tx pgx.Tx, approval, decision attest.Digest) error {
+func assignSignature(ctx context.Context, tx pgx.Tx, approval, decision attest.Digest) error {
 	var decided attest.Digest
 	if err := tx.QueryRow(ctx, `
 		SELECT d.approval FROM approved_signatures s
