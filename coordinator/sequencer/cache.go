@@ -8,20 +8,23 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// cachedTiles bounds what a cache holds: 2 MiB of full tiles.
+// cachedTiles is the capacity of a tileCache. A full tile has 8 KiB, so the cache holds at
+// most 2 MiB.
 const cachedTiles = 256
 
-// tileCache keeps tiles that were read lately, as most proofs are made of the
-// same few. Of a tile only that part is kept which a published tree covers: no
-// copy of the database may ever show another. Whoever gets a proof verifies it,
-// and the tree that is signed is never taken from here. The zero value is empty.
+// tileCache caches tiles for inclusion proofs, most of which need the same few tiles. It
+// keeps only the part of a tile that a published tree covers, because that part must be the
+// same in every copy of the database. The recipient of a proof verifies it, and the
+// sequencer does not use the cache for a tree that it signs. The zero value is an empty
+// cache.
 type tileCache struct {
 	mu    sync.Mutex
 	tiles map[tileKey][]byte
 }
 
-// reader returns a reader of the tiles of the published tree of a size. It
-// reads those anew that are not kept as wide as they are asked for.
+// reader returns a function that reads tiles of the published tree of the given size. The
+// function serves tiles from the cache, and calls read for tiles that are missing or
+// narrower than requested.
 func (c *tileCache) reader(size int64, read func([]tlog.Tile) ([][]byte, error)) func([]tlog.Tile) ([][]byte, error) {
 	return func(want []tlog.Tile) ([][]byte, error) {
 		out := make([][]byte, len(want))
@@ -46,7 +49,9 @@ func (c *tileCache) reader(size int64, read func([]tlog.Tile) ([][]byte, error))
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for i, t := range missing {
-			covered := size>>(translog.TileHeight*t.L) - t.N<<translog.TileHeight // full subtrees alone
+			// covered is the number of hashes, from the start of this tile, whose subtrees
+			// are complete in the published tree.
+			covered := size>>(translog.TileHeight*t.L) - t.N<<translog.TileHeight
 			published := data[i][:min(int64(len(data[i])), covered*tlog.HashSize)]
 			out[at[i]] = published
 			c.put(tileKey{t.L, t.N}, published)
@@ -55,15 +60,17 @@ func (c *tileCache) reader(size int64, read func([]tlog.Tile) ([][]byte, error))
 	}
 }
 
+// put caches data for the tile k, unless the cached tile is at least as wide. The caller
+// holds c.mu.
 func (c *tileCache) put(k tileKey, data []byte) {
 	if c.tiles == nil {
 		c.tiles = make(map[tileKey][]byte, cachedTiles)
 	}
 	if len(data) <= len(c.tiles[k]) {
-		return // another reader came later and saw more
+		return // the cached tile is at least as wide
 	}
 	if _, known := c.tiles[k]; !known && len(c.tiles) >= cachedTiles {
-		for victim := range c.tiles { // whichever comes first; the few that matter come back at once
+		for victim := range c.tiles { // Evict an arbitrary tile. A frequently used tile is soon cached again.
 			delete(c.tiles, victim)
 			break
 		}

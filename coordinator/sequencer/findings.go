@@ -17,8 +17,8 @@ const unknownLogAdvice = "send its operator the newest policy, to run `reprosign
 	"for a public witness, apply with the log's key; " +
 	"if a restore has ended this log, this installation is an old copy: stop it"
 
-// Findings reports on the log and its witnesses, as of the last round. It does not wait. The
-// caller must not change the result.
+// Findings returns the health of the log and its witnesses as of the last round. It does
+// not block. The caller must not change the result.
 func (s *Sequencer) Findings() []health.Finding {
 	findings := []health.Finding{health.Checking}
 	if last := s.findings.Load(); last != nil {
@@ -30,7 +30,7 @@ func (s *Sequencer) Findings() []health.Finding {
 	return findings
 }
 
-// updateFindings notes how a round ended.
+// updateFindings stores the health findings for a round that ended with err.
 func (s *Sequencer) updateFindings(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -38,6 +38,8 @@ func (s *Sequencer) updateFindings(err error) {
 	s.findings.Store(&findings)
 }
 
+// examineLog returns the finding about the log for a round that ended with err. The caller
+// holds s.mu.
 func (s *Sequencer) examineLog(err error) health.Finding {
 	if f, ok := errors.AsType[*fork](err); ok {
 		return health.Forked(f.why)
@@ -53,7 +55,8 @@ func (s *Sequencer) examineLog(err error) health.Finding {
 	case errors.As(err, &lacks):
 		f.Text, f.Advice = "the log is "+lacks.message, waitAdvice(s.lastRule, lacks.removable)
 	default:
-		// Another coordinator may be able to.
+		// The finding is about this coordinator, because another one may be able to write
+		// the log.
 		f.Topic = health.Coordinator
 		f.Name = "log"
 		f.Role = health.RoleCoordinator
@@ -63,8 +66,9 @@ func (s *Sequencer) examineLog(err error) health.Finding {
 	return f
 }
 
-// waitAdvice says how a wait for witnesses ends. The command that removes the witnesses named in
-// removable needs no --witness-quorum: all others answer, and policy edit lowers a quorum that is too high.
+// waitAdvice tells the operator how to end a wait for witnesses. The suggested command
+// removes the witnesses in removable. It needs no --witness-quorum, because the other
+// witnesses respond and policy edit lowers a quorum that is too high.
 func waitAdvice(r rule, removable []string) string {
 	advice := "start or repair these witnesses; signing then continues by itself"
 	if len(removable) == 0 {
@@ -81,8 +85,9 @@ func waitAdvice(r rule, removable []string) string {
 	return advice
 }
 
-// examineWitnesses reports on the witnesses of the last round. Those without an address stop
-// the log if the others are too few to cosign, or to vouch for its size at the next start.
+// examineWitnesses returns a finding for each witness of the last round. A witness without
+// an address is reported as stopping the log if too few witnesses have an address to
+// cosign, or to confirm the log's size at the next start. The caller holds s.mu.
 func (s *Sequencer) examineWitnesses() []health.Finding {
 	r := s.lastRule
 	all := s.witnessesOf(r)

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// fork says how it is known that the database does not continue what was signed. It wraps
-// [coordinator.ErrForked].
+// fork is the error for a database that does not continue what the log has signed. It
+// describes the evidence, and wraps [coordinator.ErrForked].
 type fork struct {
 	why  string
 	note []byte // the checkpoint that proves it, if there is one
@@ -28,10 +28,13 @@ func (f *fork) Error() string {
 
 func (f *fork) Unwrap() error { return coordinator.ErrForked }
 
-// checkSizeWithWitnesses asks the witnesses how large the log was that they cosigned, before
-// this process signs for the first time, and again after every fault of the
-// database: behind the same address may now be an older copy of it. So many
-// must know of nothing larger that one of them was in every quorum there was.
+// checkSizeWithWitnesses checks that the witnesses have not cosigned a larger tree than the
+// database has. The check runs before this process first signs. It runs again after a
+// change of the log key and after a database error, because the same address may then lead
+// to an older copy of the database.
+//
+// So many witnesses must confirm the size that every earlier quorum includes at least one
+// of them.
 func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 	if s.sizeConfirmed || !r.witnessed() {
 		return nil
@@ -52,8 +55,10 @@ func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 	return err
 }
 
-// checkWitnessSize asks one witness, and only then reads how large the log is: what
-// another replica published meanwhile is in the database.
+// checkWitnessSize returns a [contradiction] if w has cosigned a larger tree than the
+// database has. empty is the signed checkpoint of the empty tree. The database is read
+// after w has responded, so that it includes any tree that another replica has published
+// meanwhile.
 func (s *Sequencer) checkWitnessSize(ctx context.Context, w *witness, empty []byte) error {
 	size, err := w.size(ctx, empty)
 	if err != nil {
@@ -69,13 +74,13 @@ func (s *Sequencer) checkWitnessSize(ctx context.Context, w *witness, empty []by
 	return nil
 }
 
-// checkUndisputed looks at the witnesses that contradict us. One of them alone may
-// lie, and must not stop the log by it; it is proof if it shows a checkpoint
-// with our signature that does not fit, and reason enough if without the
-// witnesses that contradict there is no quorum.
+// checkUndisputed returns a [fork] if the witnesses' contradictions show that the log has
+// forked. A witness may lie, so its claim does not stop the log while a quorum remains
+// without the contradicting witnesses. But a single witness suffices if it presents a
+// checkpoint that the log has signed and that the database does not continue.
 func (s *Sequencer) checkUndisputed(ctx context.Context, r rule, all []*witness) error {
-	// Read before the database: an answer that comes in between may be about what
-	// another replica committed after our look.
+	// Collect the contradictions before reading the database. A response that arrives later
+	// may refer to a tree that another replica committed after the read.
 	contradictions := make([]*contradiction, len(all))
 	for i, w := range all {
 		contradictions[i] = w.contradicts()
@@ -88,7 +93,7 @@ func (s *Sequencer) checkUndisputed(ctx context.Context, r rule, all []*witness)
 	var last error
 	for i, w := range all {
 		c := contradictions[i]
-		if c == nil || c.size >= 0 && c.size <= tree.Size { // another replica was ahead of us
+		if c == nil || c.size >= 0 && c.size <= tree.Size { // no contradiction, or another replica was ahead
 			continue
 		}
 		disputing++
@@ -103,14 +108,16 @@ func (s *Sequencer) checkUndisputed(ctx context.Context, r rule, all []*witness)
 	return nil
 }
 
-// checkContinues returns an error if what somebody shows is a checkpoint that this
-// log signed and that the database does not continue.
+// checkContinues returns a [fork] if note is a checkpoint signed by key that the database
+// does not continue. It ignores any other note. who names the source of the note in the
+// error.
 func (s *Sequencer) checkContinues(ctx context.Context, key attest.VerifierKey, who string, note []byte) error {
 	c, err := translog.OpenCheckpoint(note, key)
 	if err != nil {
 		return nil //nolint:nilerr // it shows nothing, or nothing that this log signed
 	}
-	// Read now: a tree is committed before any replica signs it.
+	// Read the tree only now. A tree is committed before any replica signs it, so an
+	// up-to-date database has the note's tree.
 	tree, _, err := s.store.Committed(ctx)
 	if err != nil {
 		return err
@@ -133,11 +140,14 @@ type disproof struct {
 	*fork
 }
 
-// Compare compares the database with a checkpoint that somebody has seen; who names that party in
-// messages. If the checkpoint has the signature of the log's present key and the database does
-// not continue it, the log is forked, and nothing is signed until that changes. Any other note
-// is ignored, so the party need not be trusted. An error says that the database is unavailable. If
-// it wraps [coordinator.ErrForked], the log is forked, and the store cannot remember that over a restart.
+// Compare checks the database against note, a checkpoint that another party has seen; who
+// names that party in messages. If note is signed with the log's current key and the
+// database does not continue it, the log is forked. Compare then stores note as a disproof,
+// and the sequencer signs nothing while the contradiction lasts. Any other note is ignored,
+// so the party need not be trusted.
+//
+// An error that wraps [coordinator.ErrForked] means that the log is forked and the store
+// cannot keep the disproof across a restart. Other errors come from the database.
 func (s *Sequencer) Compare(ctx context.Context, who string, note []byte) error {
 	if s.trust == nil {
 		return nil
@@ -155,7 +165,8 @@ func (s *Sequencer) Compare(ctx context.Context, who string, note []byte) error 
 	return store.KeepDisproof(ctx, who, note)
 }
 
-// loadDisproof repeats, once, the comparison that failed before this process started.
+// loadDisproof loads the disproof that was stored before this process started, if any, and
+// compares it with the database. After one success it does nothing.
 func (s *Sequencer) loadDisproof(ctx context.Context) error {
 	store, ok := s.store.(optional.DisproofStore)
 	if !ok || s.disproofLoaded {
@@ -169,8 +180,9 @@ func (s *Sequencer) loadDisproof(ctx context.Context) error {
 	return err
 }
 
-// recheckDisproof repeats the comparison that failed: the newest database may have been connected
-// since, or the next log begun.
+// recheckDisproof returns a [fork] if the known disproof still contradicts the database,
+// and otherwise drops the disproof. The contradiction ends when an operator connects the
+// newest copy of the database, or when the next log begins.
 func (s *Sequencer) recheckDisproof(ctx context.Context, r rule) error {
 	if err := s.loadDisproof(ctx); err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics are what an operator of the log alarms on.
+// metrics holds the sequencer's Prometheus metrics.
 type metrics struct {
 	*metric.Set
 
@@ -46,7 +46,8 @@ func (m *metrics) recordPublished(tree coordinator.Tree) {
 	m.last.Set(float64(time.Now().Unix()))
 }
 
-// recordExchange notes how an exchange ended; one that we broke off says nothing.
+// recordExchange records the result of an exchange with w. It ignores an exchange that
+// failed because ctx was canceled.
 func (m *metrics) recordExchange(ctx context.Context, w *witness, err error) {
 	name := w.key.Name()
 	if err != nil && errors.Is(context.Cause(ctx), context.Canceled) {

@@ -15,30 +15,33 @@ import (
 )
 
 const (
-	// maxRetryAfter bounds the pause that a witness can ask for, so that one wrong answer does not
-	// stop the log for good.
+	// maxRetryAfter limits the pause that a witness can request, so that one wrong response
+	// cannot stop the log indefinitely.
 	maxRetryAfter = time.Hour
 
-	// headStart is how much longer than the interval a replica waits after its round has failed.
-	// Another one, which may reach the witnesses, then gets the next round.
+	// headStart is how long a replica waits, in addition to the checkpoint interval, after
+	// its round has failed. This leaves the next round to another replica, which may be
+	// able to reach the witnesses.
 	headStart = time.Second
 )
 
-// earlyError says that the policy's interval between checkpoints has not passed. It is no fault.
+// earlyError reports that the policy's interval between checkpoints has not passed; wait is
+// the remaining time. It is not a failure.
 type earlyError struct{ interval, wait time.Duration }
 
 func (e *earlyError) Error() string {
 	return fmt.Sprintf("waiting for the next checkpoint: the policy allows one every %v", e.interval)
 }
 
-// rateLimitError says that a witness wants no requests for a while.
+// rateLimitError reports that a witness wants no requests before the time until.
 type rateLimitError struct{ until time.Time }
 
 func (e *rateLimitError) Error() string {
 	return "limits requests until " + e.until.UTC().Format("15:04:05 MST")
 }
 
-// checkRateLimit returns the [rateLimitError] that an answer means, or nil.
+// checkRateLimit returns a [rateLimitError] if resp asks for a pause, with the status 429
+// or with a Retry-After header.
 func checkRateLimit(resp *http.Response) error {
 	pause := min(httpclient.RetryAfter(resp), maxRetryAfter)
 	if resp.StatusCode == http.StatusTooManyRequests && pause == 0 {
@@ -50,7 +53,7 @@ func checkRateLimit(resp *http.Response) error {
 	return &rateLimitError{time.Now().Add(pause)}
 }
 
-// shareLimit tells the other replicas if an exchange has ended with a [rateLimitError].
+// shareLimit stores w's pause for the other replicas if result is a [rateLimitError].
 func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
 	limit, limited := errors.AsType[*rateLimitError](result)
 	store, shared := s.store.(optional.PaceStore)
@@ -62,7 +65,8 @@ func (s *Sequencer) shareLimit(ctx context.Context, w *witness, result error) {
 	}
 }
 
-// applySharedPauses returns how many witnesses have not asked any replica for a pause.
+// applySharedPauses applies to the witnesses in all the rate limits that any replica has
+// stored. It returns the number of witnesses that are not paused.
 func (s *Sequencer) applySharedPauses(ctx context.Context, all []*witness) (int, error) {
 	store, shared := s.store.(optional.PaceStore)
 	if !shared {
@@ -80,7 +84,8 @@ func (s *Sequencer) applySharedPauses(ctx context.Context, all []*witness) (int,
 	return n, err
 }
 
-// recentFailure returns why the last round failed, while it is too early to try again.
+// recentFailure returns the error of the last round if it is too early to retry, and
+// otherwise nil.
 func (s *Sequencer) recentFailure(r rule) error {
 	if r.interval > 0 && time.Since(s.lastRoundEnd) < r.interval+headStart {
 		return s.failure
@@ -88,7 +93,10 @@ func (s *Sequencer) recentFailure(r rule) error {
 	return nil
 }
 
-// takeTurn returns nil if this replica may have a checkpoint cosigned now.
+// takeTurn returns nil if this replica may request cosignatures now. If the policy has a
+// checkpoint interval, the replicas share one round for each interval, and takeTurn claims
+// that round in the store. If it is too early, takeTurn returns the last round's error, or
+// else an [earlyError].
 func (s *Sequencer) takeTurn(ctx context.Context, r rule) error {
 	if err := s.recentFailure(r); err != nil || r.interval == 0 {
 		return err
@@ -104,7 +112,8 @@ func (s *Sequencer) takeTurn(ctx context.Context, r rule) error {
 	if wait > 0 {
 		return cmp.Or[error](s.failure, &earlyError{r.interval, wait})
 	}
-	// Another replica may have had the last turn. Learning its size from a witness costs a request.
+	// Another replica may have run the last round. Assume that the witnesses cosigned its
+	// checkpoint, which saves a request to learn their size.
 	last, _, err := s.store.Checkpoint(ctx)
 	if err != nil && !errors.Is(err, coordinator.ErrNotFound) {
 		return err

@@ -12,12 +12,15 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Proof proves the entry at index for those who trust a policy, under the
-// smallest published checkpoint that they accept: signed by its log's key and
-// cosigned by its witnesses. It has the earliest time. An entry from before
-// the policy's log key or witnesses is proven under the newest checkpoint. A
-// policy of nil accepts any checkpoint. The error wraps coordinator.ErrNotFound
-// if no checkpoint covers the entry yet.
+// Proof returns an inclusion proof for the entry at index that a verifier with the policy
+// under accepts: the checkpoint is signed with that policy's log key and cosigned by its
+// witnesses. If under is nil, any checkpoint will do.
+//
+// Proof prefers the smallest published checkpoint that covers the entry, because it has the
+// earliest time. If the policy does not accept that checkpoint, for example because the
+// entry is older than the policy's log key or witnesses, Proof uses the newest checkpoint.
+// The error wraps [coordinator.ErrNotFound] if no acceptable checkpoint covers the entry
+// yet.
 func (s *Sequencer) Proof(ctx context.Context, index int64, under *policy.Version) (translog.Proof, error) {
 	tree, note, err := s.covering(ctx, index, under)
 	if err != nil {
@@ -30,6 +33,7 @@ func (s *Sequencer) Proof(ctx context.Context, index int64, under *policy.Versio
 	return translog.Proof{Index: index, Hashes: hashes, Checkpoint: note}, nil
 }
 
+// covering returns the tree and the signed checkpoint that [Sequencer.Proof] uses.
 func (s *Sequencer) covering(ctx context.Context, index int64, under *policy.Version) (coordinator.Tree, []byte, error) {
 	seen := under != nil && !under.Witnesses.IsZero()
 	tree, note, err := s.store.Covering(ctx, index, seen)
@@ -48,7 +52,8 @@ func (s *Sequencer) covering(ctx context.Context, index int64, under *policy.Ver
 	return tree, note, nil
 }
 
-// accepted reports whether those who trust a policy accept a checkpoint.
+// accepted reports whether the checkpoint note has the log signature and the cosignatures
+// that the policy under requires.
 func accepted(note []byte, under *policy.Version) bool {
 	if _, err := translog.OpenCheckpoint(note, under.Log.Key); err != nil {
 		return false
@@ -60,8 +65,8 @@ func accepted(note []byte, under *policy.Version) bool {
 	return err == nil
 }
 
-// Prove returns the inclusion proof of the entry at index in the tree of a
-// size that was published, the sibling hashes from leaf to root.
+// Prove returns the inclusion proof of the entry at index in the tree of the given size:
+// the sibling hashes from the leaf to the root. That tree must have been published.
 func (s *Sequencer) Prove(ctx context.Context, index, size int64) ([]tlog.Hash, error) {
 	if index < 0 || index >= size {
 		return nil, fmt.Errorf("entry %d in the log of size %d: %w", index, size, coordinator.ErrNotFound)
@@ -73,7 +78,8 @@ func (s *Sequencer) Prove(ctx context.Context, index, size int64) ([]tlog.Hash, 
 	return hashes, nil
 }
 
-// consistency proves that the tree of a size continues the tree of an older size.
+// consistency returns the proof that the tree of the given size extends the tree of size
+// old.
 func (s *Sequencer) consistency(ctx context.Context, size, old int64) ([]tlog.Hash, error) {
 	if old == 0 || old == size {
 		return nil, nil
@@ -87,7 +93,7 @@ func (s *Sequencer) consistency(ctx context.Context, size, old int64) ([]tlog.Ha
 
 func (s *Sequencer) hashes(ctx context.Context) *tileHashes { return newTileHashes(s.tiles(ctx)) }
 
-// tiles reads stored tiles.
+// tiles returns a function that reads tiles from the store, without the cache.
 func (s *Sequencer) tiles(ctx context.Context) func([]tlog.Tile) ([][]byte, error) {
 	return func(tiles []tlog.Tile) ([][]byte, error) { return s.store.Tiles(ctx, tiles) }
 }

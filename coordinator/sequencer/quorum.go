@@ -16,12 +16,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// gracePeriod is how long others are waited for once the quorum is there. What
-// comes later is kept out of the checkpoint, not out of our memory.
+// gracePeriod is how long a round waits for the other witnesses once it has enough
+// responses. A later cosignature is left out of the checkpoint, but still updates the state
+// of its witness.
 const gracePeriod = 50 * time.Millisecond
 
-// missingError says which witnesses a checkpoint waits for. It is an error that
-// passes by itself.
+// missingError reports that too few witnesses have responded, and names the missing ones.
+// The condition is temporary.
 type missingError struct {
 	message string
 	// removable names the failing witnesses whose removal from the policy would end the wait.
@@ -30,23 +31,26 @@ type missingError struct {
 
 func (e *missingError) Error() string { return e.message }
 
-// localError ends an exchange without a fault of the witness.
+// localError wraps an error that ended an exchange but is not the witness's fault, such as
+// a database error.
 type localError struct{ error }
 
 func (e localError) Unwrap() error { return e.error }
 
-// errOvertaken says that another replica had a larger tree cosigned first.
+// errOvertaken reports that a witness has already cosigned a larger tree for another
+// replica.
 var errOvertaken = errors.New("another coordinator was ahead")
 
-// exchangeResult is how an exchange with a witness ended.
+// exchangeResult is the outcome of an exchange with a witness. line is the cosignature
+// line, if the exchange returned one.
 type exchangeResult struct {
 	from *witness
 	line []byte
 	err  error
 }
 
-// witnessesOf returns the witnesses of a rule, in the order of its keys, with what is
-// known of them from earlier rules.
+// witnessesOf returns the witnesses of r in the order of its keys. A witness keeps its
+// state from earlier rules unless its URL has changed. The caller holds s.mu.
 func (s *Sequencer) witnessesOf(r rule) []*witness {
 	out := make([]*witness, len(r.set.Keys))
 	for i, k := range r.set.Keys {
@@ -63,9 +67,10 @@ func (s *Sequencer) witnessesOf(r rule) []*witness {
 	return out
 }
 
-// startExchanges starts an exchange with every witness that may be asked now, side by
-// side, and returns how many there are and where they answer. Each ends by its
-// own time-out; nobody has to wait for it.
+// startExchanges runs exchange concurrently with each witness in all that may be contacted
+// now. It returns a channel for the results, and the number of exchanges that it started.
+// Each exchange has its own timeout and the channel is buffered, so the caller need not
+// wait for the results.
 func (s *Sequencer) startExchanges(ctx context.Context, origin string, all []*witness, exchange func(context.Context, *witness) exchangeResult) (<-chan exchangeResult, int) {
 	answers := make(chan exchangeResult, len(all))
 	asked := 0
@@ -105,9 +110,10 @@ func (s *Sequencer) startExchanges(ctx context.Context, origin string, all []*wi
 	return answers, asked
 }
 
-// collect takes answers until as many witnesses as needed have answered well,
-// and a little longer if others are under way. It returns their lines, or the [localError] for which
-// they are too few.
+// collect receives up to pending results from answers, and returns the lines of the
+// successful exchanges. Once enough exchanges have succeeded, it waits at most gracePeriod
+// for the rest. If too few succeed, it returns the cause of the last [localError], or a nil
+// error if there was none.
 func collect(ctx context.Context, answers <-chan exchangeResult, pending, enough int) (map[*witness][]byte, error) {
 	lines := map[*witness][]byte{}
 	var graceOver <-chan time.Time
@@ -136,9 +142,10 @@ func collect(ctx context.Context, answers <-chan exchangeResult, pending, enough
 	return lines, nil
 }
 
-// round asks the witnesses, unless that is in vain because too many of them limit requests. It
-// returns the lines of at least needed witnesses. If they are too few, the error is a
-// [missingError] that begins with what.
+// round runs exchange with the witnesses of r, and returns the lines of at least needed
+// witnesses. It sends no request if too many witnesses are rate-limited for the round to
+// succeed. If too few exchanges succeed, the error is a [missingError] whose text begins
+// with what. If the witnesses show that the log has forked, the error is a [fork].
 func (s *Sequencer) round(ctx context.Context, r rule, what string, needed int, exchange func(context.Context, *witness) exchangeResult) (map[*witness][]byte, error) {
 	all := s.witnessesOf(r)
 	unpaused, err := s.applySharedPauses(ctx, all)
@@ -161,13 +168,15 @@ func (s *Sequencer) round(ctx context.Context, r rule, what string, needed int, 
 	return lines, err
 }
 
-// collectCosignatures has a signed checkpoint cosigned by a quorum of the witnesses and
-// returns it with their lines, and when the quorum had cosigned.
+// collectCosignatures obtains a quorum of cosignatures for signed, the checkpoint of tree.
+// It returns the checkpoint with the cosignature lines appended, and the time at which the
+// quorum had cosigned.
 func (s *Sequencer) collectCosignatures(ctx context.Context, r rule, tree coordinator.Tree, signed []byte) ([]byte, attest.Time, error) {
 	if err := s.takeTurn(ctx, r); err != nil {
 		return nil, 0, err
 	}
-	// From here on somebody else has the signature, published or not.
+	// The signature leaves this process now, so the tree counts as signed even if it is
+	// never published.
 	s.signed = tree
 	lines, err := s.round(ctx, r, "waiting for cosignatures", r.set.Quorum, s.cosignExchange(r, tree, signed))
 	if err != nil {
@@ -181,7 +190,9 @@ func (s *Sequencer) collectCosignatures(ctx context.Context, r rule, tree coordi
 	return note, at, err
 }
 
-// cosignExchange returns the exchange that has a signed checkpoint cosigned.
+// cosignExchange returns an exchange that requests a cosignature for signed, the checkpoint
+// of tree. If the witness has cosigned a larger size that the database has reached too, the
+// exchange fails with errOvertaken instead of a contradiction.
 func (s *Sequencer) cosignExchange(r rule, tree coordinator.Tree, signed []byte) func(context.Context, *witness) exchangeResult {
 	c := translog.Checkpoint{Origin: r.key.Name(), Size: tree.Size, Root: tree.Root}
 	return func(ctx context.Context, w *witness) exchangeResult {
@@ -195,11 +206,12 @@ func (s *Sequencer) cosignExchange(r rule, tree coordinator.Tree, signed []byte)
 	}
 }
 
-// probeFailedWitnesses finds out whether witnesses that failed work again, while this replica has nothing to
-// have cosigned. It does not wait for answers.
+// probeFailedWitnesses sends the checkpoint of tree to the witnesses whose last exchange
+// failed, so that an idle replica detects their recovery. It does not wait for the
+// responses.
 func (s *Sequencer) probeFailedWitnesses(ctx context.Context, r rule, tree coordinator.Tree) error {
 	failed := slices.DeleteFunc(s.witnessesOf(r), func(w *witness) bool { return !w.failing() })
-	if len(failed) == 0 || r.interval > 0 { // the next checkpoint will show it
+	if len(failed) == 0 || r.interval > 0 { // with an interval, the next checkpoint serves as the probe
 		return nil
 	}
 	if _, err := s.applySharedPauses(ctx, failed); err != nil {
@@ -212,13 +224,14 @@ func (s *Sequencer) probeFailedWitnesses(ctx context.Context, r rule, tree coord
 	return err
 }
 
-// renewals is how often the newest checkpoint is cosigned again within the time
-// after which a signer finds it stale.
+// renewals is how many times the newest checkpoint is cosigned again within the maximum age
+// that signers accept.
 const renewals = 3
 
-// renew has the newest checkpoint cosigned again when its cosignatures grow old,
-// or when a newer policy wants others, or another log key: another replica may
-// have published the entry of that policy before it knew.
+// renew obtains new cosignatures for the newest checkpoint if its cosignatures are getting
+// old, or if the current policy requires other witnesses or another log key. The latter
+// happens if another replica published the policy's log entry before it had loaded that
+// policy.
 func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) error {
 	if !r.witnessed() {
 		return nil
@@ -249,7 +262,8 @@ func (s *Sequencer) renew(ctx context.Context, r rule, tree coordinator.Tree) er
 	return s.store.Renew(ctx, tree.Size, note, at)
 }
 
-// newMissingError says who is missing, in the words that the releases' pages show.
+// newMissingError returns a [missingError] that lists each witness without an entry in
+// lines, with the reason. The text appears on the pages of releases.
 func newMissingError(what string, want int, all []*witness, lines map[*witness][]byte) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s: %d of %d witnesses", what, len(lines), want)

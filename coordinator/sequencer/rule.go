@@ -12,20 +12,21 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// rule is what the newest policy says of the log: who signs checkpoints, and
-// who must have cosigned them before anybody sees them.
+// rule holds the newest policy's settings for the log: the key that signs checkpoints, and
+// the witnesses that must cosign a checkpoint before it is published.
 type rule struct {
 	key      attest.SigningKey
 	set      translog.Witnesses
-	urls     map[string]string // of the witnesses, by name; empty if one has no address
-	interval time.Duration     // least time between two checkpoints that they are asked to cosign
+	urls     map[string]string // witness URLs by name; "" for a witness without an address
+	interval time.Duration     // minimum time between two requests for cosignatures
 }
 
 func (r rule) witnessed() bool { return r.set.Quorum > 0 }
 
-// rule returns what is in force. It reads the policies anew: the entry of a
-// policy that brings another log key must not come under a checkpoint of the
-// key before.
+// rule returns the rule of the newest policy, and switches to that policy's log key if
+// necessary. It first loads new policies from the store, because the entry of a policy that
+// changes the log key must not be published under a checkpoint of the old key. The caller
+// holds s.mu.
 func (s *Sequencer) rule(ctx context.Context) (rule, error) {
 	if s.trust == nil {
 		return rule{key: s.key}, nil
@@ -51,7 +52,7 @@ func (s *Sequencer) rule(ctx context.Context) (rule, error) {
 		if err := checkKey(key); err != nil {
 			return rule{}, err
 		}
-		s.key, s.sizeConfirmed = key, false // its witnesses may know more than we do
+		s.key, s.sizeConfirmed = key, false // its witnesses may know a larger tree
 	}
 	r := rule{key: s.key, set: translog.WitnessesOf(newest.Witnesses), urls: map[string]string{}, interval: newest.CheckpointInterval.Duration()}
 	for _, w := range newest.Witnesses.Keys {
@@ -60,9 +61,11 @@ func (s *Sequencer) rule(ctx context.Context) (rule, error) {
 	return r, nil
 }
 
-// openStored opens a stored checkpoint, which may be of an earlier policy's
-// key. The policy that is pinned here may be newer than that; for what the
-// database itself has signed, the policies that it holds will do.
+// openStored verifies and parses a checkpoint from the database. The checkpoint may be
+// signed with the log key of an earlier policy, even one that is older than the pinned
+// policy. So openStored also accepts the keys of the policies in the database, which is
+// sufficient for a checkpoint from the same database. If no key fits, the error wraps
+// [coordinator.ErrForked].
 func (s *Sequencer) openStored(ctx context.Context, note []byte) (translog.Checkpoint, error) {
 	c, err := translog.OpenCheckpoint(note, s.key.VerifierKey)
 	unknown := fmt.Errorf("%w: newest checkpoint: %w", coordinator.ErrForked, err)
@@ -91,7 +94,9 @@ func (s *Sequencer) openStored(ctx context.Context, note []byte) (translog.Check
 	return translog.Checkpoint{}, unknown
 }
 
-// newSeen returns what judges the decisions that a cosigned checkpoint is the first to cover.
+// newSeen returns the [coordinator.Seen] for the checkpoint note, which a quorum had
+// cosigned at the time at. The store uses it to confirm the decisions that this checkpoint
+// is the first to cover.
 func (s *Sequencer) newSeen(note []byte, at attest.Time) coordinator.Seen {
 	// The signatures of the checkpoint are verified once for each policy, not for each decision.
 	verified := map[attest.Digest]bool{}
@@ -104,18 +109,21 @@ func (s *Sequencer) newSeen(note []byte, at attest.Time) coordinator.Seen {
 	}}
 }
 
-// confirm judges a decision by the witnesses' time.
+// confirm checks the decision d against the witnesses' time. cosigned reports whether the
+// checkpoint satisfies a policy. An error that wraps [policy.ErrTooLate] makes the release
+// expire.
 func (s *Sequencer) confirm(c coordinator.Case, d attest.Decision, seen policy.Seen, cosigned func(*policy.Version) bool) error {
 	version, known := s.trust.ByDigest(c.Opening.Policy)
 	if !known {
-		// Older than the one pinned here: the next attempt is under a newer one.
+		// The policy is older than the pinned policy. The next attempt uses a newer one.
 		return fmt.Errorf("%w: policy %d of the release is no longer known", policy.ErrTooLate, c.Opening.PolicySerial)
 	}
 	if version.Witnesses.IsZero() {
 		return nil
 	}
 	if !cosigned(version) {
-		// The signer would refuse it for ever. The next attempt is under the new policy.
+		// The signer would never accept this decision. The next attempt uses the new
+		// policy.
 		return fmt.Errorf("%w: the witnesses or the log key of policy %d were replaced before the decision was cosigned", policy.ErrTooLate, version.Serial)
 	}
 	c.Policy = version

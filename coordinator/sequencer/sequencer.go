@@ -48,7 +48,7 @@ const (
 	idleTimeout = 5 * time.Minute
 )
 
-// Store is what the sequencer needs of the database.
+// Store is the part of the database that the sequencer uses.
 type Store interface {
 	coordinator.LogStore
 	// Listen notifies the sequencer when entries are waiting, and once after each connection or reconnection.
@@ -57,7 +57,7 @@ type Store interface {
 	Policies(ctx context.Context, after uint64) ([]*attest.Envelope, error)
 }
 
-// Config is what a sequencer needs.
+// Config holds the dependencies and settings of a sequencer.
 type Config struct {
 	Store Store
 	// Key is the log's key. It must be an Ed25519 key, and its name is the log's origin.
@@ -88,7 +88,7 @@ type Sequencer struct {
 	log       *slog.Logger
 	metrics   *metrics
 	rounds    observe.Rounds
-	inFlight  sync.WaitGroup // exchanges with witnesses
+	inFlight  sync.WaitGroup // running exchanges with witnesses
 	proofs    tileCache
 	delay     atomic.Value                     // string, see Delay
 	forked    atomic.Bool                      // see Halted
@@ -112,7 +112,8 @@ func New(store Store, key attest.SigningKey, logger *slog.Logger) (*Sequencer, e
 	return Open(Config{Store: store, Key: key, Log: logger})
 }
 
-// Open returns a sequencer.
+// Open returns a sequencer for c. It fails if the log key or a witness's endpoint is
+// invalid.
 func Open(c Config) (*Sequencer, error) {
 	if err := checkKey(c.Key); err != nil {
 		return nil, err

@@ -9,9 +9,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// grow appends leaves to a tree (coordinator.Grow): it computes every hash that
-// they complete and every tile that these hashes are in. Tiles that do not add
-// up to the old root are not built upon.
+// grow implements [coordinator.Grow]. It appends leaves to the tree old, and returns the
+// new tree and the tiles that have changed. It fails with [coordinator.ErrForked] if the
+// stored tiles do not hash to old's root.
 func grow(old coordinator.Tree, leaves []tlog.Hash, read func([]tlog.Tile) ([][]byte, error)) (coordinator.Tree, []coordinator.Tile, error) {
 	hashes := newTileHashes(read)
 	root, err := tlog.TreeHash(old.Size, hashes)
@@ -47,8 +47,8 @@ func grow(old coordinator.Tree, leaves []tlog.Hash, read func([]tlog.Tile) ([][]
 	return tree, tiles, nil
 }
 
-// tileHashes gives the hashes of a tree by their stored-hash index: fresh ones
-// first, the others from tiles, each of which it reads once.
+// tileHashes is a [tlog.HashReader] over stored tiles and over fresh, the hashes that are
+// not stored yet. It keeps the tiles that it has read.
 type tileHashes struct {
 	fresh map[int64]tlog.Hash
 	tiles map[tileKey][]byte

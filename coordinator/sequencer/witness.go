@@ -23,55 +23,63 @@ const (
 	// DefaultTimeout bounds one exchange with a witness, all its requests together.
 	DefaultTimeout = 5 * time.Second
 
-	// firstBackOff and longBackOff bound how long a witness is left alone that
-	// did not cosign.
+	// firstBackOff and longBackOff are the first and the longest pause after a failed
+	// exchange with a witness.
 	firstBackOff = 250 * time.Millisecond
 	longBackOff  = 15 * time.Second
 
-	// clockTolerance is how far a witness's time may be from ours. A time far
-	// ahead would make every decision too late, one far behind none.
+	// clockTolerance is the largest accepted difference between a witness's clock and ours.
+	// With a clock far ahead, every decision would seem too late; with a clock far behind,
+	// no decision would.
 	clockTolerance = 5 * time.Minute
 
-	// maxRequests bounds the requests of one exchange: the second follows a 409,
-	// the third a 409 because another replica was in between.
+	// maxRequests limits the requests for one cosignature. The second request follows a 409
+	// Conflict, and the third follows another 409 if a different replica reached the
+	// witness in between.
 	maxRequests = 3
 )
 
-// Endpoint is where a witness of the policy can be reached.
+// Endpoint is the address of one of the policy's witnesses.
 type Endpoint struct {
-	Name string // of its key in the policy
+	Name string // name of the witness's key in the policy
 	URL  string // submission prefix, to which /add-checkpoint is appended
 }
 
-// contradiction says that a witness knows another history, or claims to.
+// contradiction is the error for a witness that claims to have cosigned a history that ours
+// does not continue.
 type contradiction struct {
-	size int64 // of what it cosigned; -1 if it did not say
+	size int64 // tree size that the witness cosigned; -1 if unknown
 	why  string
-	note []byte // what it shows for it, unverified; nil if nothing
+	note []byte // the witness's checkpoint, unverified; nil if it serves none
 }
 
 func (c *contradiction) Error() string { return c.why }
 
-// witness is one witness as this process knows it. What it cosigned last is
-// remembered so that one request is enough; the witness itself knows best.
+// witness is a client for one witness, which speaks the C2SP tlog-witness protocol. A
+// request must state the tree size that the witness cosigned last, so the client caches
+// that size. If the cached size is wrong, the witness responds with 409 Conflict and the
+// correct size.
+//
+// An exchange consists of the requests for one cosignature or size. At most one exchange
+// runs at a time and one more may wait: callers use queue, begin and end, in that order.
 type witness struct {
 	key  attest.VerifierKey
 	url  string
 	http *http.Client
-	turn chan struct{} // of one: whose exchange is under way
+	turn chan struct{} // semaphore of capacity 1, held by the running exchange
 
 	mu           sync.Mutex
 	queued       bool // an exchange waits for its turn
 	busy         bool // an exchange is under way
 	cosignedSize int64
-	cosignedAt   attest.Time // of its last cosignature
+	cosignedAt   attest.Time // time of the last cosignature
 	pauses       retry.Pauses
-	retryAt      time.Time // when it may be asked again
-	fault        error     // why it did not cosign the last time; nil if it did
+	retryAt      time.Time // earliest time for the next exchange
+	fault        error     // error of the last exchange; nil if it succeeded
 }
 
-// queue reports whether the witness may be asked now, and if so takes the place
-// behind the exchange that may be under way. There is one such place.
+// queue reserves the single place for a waiting exchange, and reports whether it succeeded.
+// It fails if the place is taken, or if the witness has no address or is in a backoff.
 func (w *witness) queue(now time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -82,8 +90,8 @@ func (w *witness) queue(now time.Time) bool {
 	return true
 }
 
-// begin waits for the exchange before, if one is under way. If that failed, the
-// witness is left alone and its error returned.
+// begin waits until no other exchange is running, and starts the queued one. If a backoff
+// has begun meanwhile, it returns the error that caused the backoff instead.
 func (w *witness) begin(ctx context.Context) error {
 	var err error
 	select {
@@ -105,7 +113,7 @@ func (w *witness) begin(ctx context.Context) error {
 	return nil
 }
 
-// end notes how an exchange ended.
+// end finishes the running exchange and records its result err. An error starts a backoff.
 func (w *witness) end(now time.Time, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -122,17 +130,18 @@ func (w *witness) end(now time.Time, err error) {
 	}
 }
 
-// pauseUntil notes that the witness has asked a replica for a pause.
+// pauseUntil records a rate limit that a replica has stored for the witness.
 func (w *witness) pauseUntil(until time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if until.Sub(w.retryAt) > time.Second { // otherwise it is the pause that is known here
+	if until.Sub(w.retryAt) > time.Second { // otherwise this pause is already recorded
 		w.retryAt = until
 		w.fault = &rateLimitError{until}
 	}
 }
 
-// assumeCosigned takes a witness that has cosigned for us to know the newest published size too.
+// assumeCosigned raises the cached size to published, the size of the newest published
+// checkpoint. It does nothing if the last exchange failed or the cached size is zero.
 func (w *witness) assumeCosigned(published int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -141,7 +150,7 @@ func (w *witness) assumeCosigned(published int64) {
 	}
 }
 
-// setCosignedSize notes the size that the witness says it has cosigned.
+// setCosignedSize caches the tree size that the witness has reported.
 func (w *witness) setCosignedSize(size int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -171,7 +180,7 @@ func (w *witness) contradicts() *contradiction {
 	return c
 }
 
-// describeFault says in a few words why the witness did not cosign.
+// describeFault returns a short phrase that explains why the witness did not cosign.
 func (w *witness) describeFault() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -186,16 +195,20 @@ func (w *witness) describeFault() string {
 	return w.fault.Error()
 }
 
-// prover proves that one size of the log continues an older one.
+// prover returns the consistency proof from the tree of size old to the tree of the given
+// size.
 type prover func(ctx context.Context, size, old int64) ([]tlog.Hash, error)
 
-// cosign has the witness cosign a checkpoint and returns its line. A witness
-// that is elsewhere than we thought says where (409) and is asked from there.
+// cosign requests a cosignature for the checkpoint c, whose signed note is signed, and
+// returns the cosignature line. If the witness responds with 409 Conflict and the size that
+// it cosigned last, cosign retries with a proof from that size.
 func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []byte, prove prover) ([]byte, error) {
 	w.mu.Lock()
 	old := w.cosignedSize
 	w.mu.Unlock()
-	if old > c.Size { // a newer checkpoint was cosigned meanwhile; ask for this one as one that knows nothing
+	// A larger checkpoint was cosigned meanwhile, so there is no proof from the cached
+	// size. Start from zero.
+	if old > c.Size {
 		old = 0
 	}
 	for range maxRequests {
@@ -222,7 +235,7 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []by
 				return nil, fmt.Errorf("answers 409 with the size that it was sent")
 			}
 			old = size
-			w.setCosignedSize(size) // the next request may be over its limit
+			w.setCosignedSize(size) // cache it now: the next request may be rate-limited
 		case http.StatusUnprocessableEntity:
 			return nil, &contradiction{size: -1, why: "says that our log does not continue what it cosigned"}
 		default:
@@ -232,7 +245,8 @@ func (w *witness) cosign(ctx context.Context, c translog.Checkpoint, signed []by
 	return nil, errors.New("reports another size at every request")
 }
 
-// errUnknownLog is what the status 404 means in the protocol, and 403 for the log's key.
+// errUnknownLog stands for the status 404 (the witness does not know the log) or 403 (it
+// does not know the log's key).
 var errUnknownLog = errors.New("it does not know this log")
 
 func statusError(status int) error {
@@ -242,7 +256,8 @@ func statusError(status int) error {
 	return fmt.Errorf("refuses with status %d", status)
 }
 
-// accept checks a cosignature and remembers what it covers.
+// accept verifies the cosignature in the response body and its timestamp, records the
+// cosigned size, and returns the cosignature line.
 func (w *witness) accept(c translog.Checkpoint, signed, body []byte) ([]byte, error) {
 	line, cosignature, err := translog.FindCosignature(signed, body, w.key)
 	if err != nil {
@@ -257,9 +272,9 @@ func (w *witness) accept(c translog.Checkpoint, signed, body []byte) ([]byte, er
 	return line, nil
 }
 
-// size asks the witness for the size of what it cosigned last. It shows the
-// empty tree, signed, which every history continues: nothing is given away by
-// it, whatever the database holds.
+// size returns the tree size that the witness cosigned last. To learn it, size submits
+// empty, the signed checkpoint of the empty tree. Every history continues the empty tree,
+// so this signature is safe even if the database is an old copy.
 func (w *witness) size(ctx context.Context, empty []byte) (int64, error) {
 	status, body, err := w.post(ctx, translog.AddCheckpoint{Checkpoint: empty})
 	if err != nil {
@@ -279,8 +294,9 @@ func (w *witness) size(ctx context.Context, empty []byte) (int64, error) {
 	return size, nil
 }
 
-// fetchCheckpoint returns the last checkpoint that the witness shows to monitors, or nil:
-// not every witness does.
+// fetchCheckpoint returns the newest checkpoint that the witness serves to monitors for the
+// log origin, without verifying it. It returns nil on any failure, because not every
+// witness serves checkpoints.
 func (w *witness) fetchCheckpoint(ctx context.Context, origin string) []byte {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, w.url+"/"+attest.SHA256([]byte(origin)).String()+"/checkpoint", nil)
 	if err != nil {
@@ -301,7 +317,8 @@ func (w *witness) post(ctx context.Context, r translog.AddCheckpoint) (int, []by
 	return w.do(req, translog.MaxCosignatures)
 }
 
-// do sends a request and reads at most limit bytes of the answer.
+// do sends req, and returns the response's status and body. It fails if the body has more
+// than limit bytes, or if the witness requests a pause.
 func (w *witness) do(req *http.Request, limit int64) (int, []byte, error) {
 	resp, err := w.http.Do(req)
 	if err != nil {
@@ -321,7 +338,8 @@ func (w *witness) do(req *http.Request, limit int64) (int, []byte, error) {
 	return resp.StatusCode, body, nil
 }
 
-// unreachable keeps addresses and the like out of what everybody may read.
+// unreachable replaces a network error with a generic one. The text becomes public, so it
+// must not contain addresses.
 func unreachable(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return errors.New("did not answer in time")
@@ -329,7 +347,8 @@ func unreachable(err error) error {
 	return errors.New("unreachable")
 }
 
-// parseSize reads the body of a 409 in its one spelling.
+// parseSize parses the body of a 409 response: a tree size in canonical decimal form,
+// followed by a newline.
 func parseSize(body []byte) (int64, error) {
 	text, ok := strings.CutSuffix(string(body), "\n")
 	size, err := strconv.ParseInt(text, 10, 64)

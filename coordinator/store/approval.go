@@ -15,23 +15,31 @@ import (
 
 var _ coordinator.ApprovedStore = (*Writer)(nil)
 
-// Reasons of an approval that waits.
+// Status texts of a waiting approval.
 const (
 	awaitsDecision = "waiting for the signer's decision"
 	awaitsLog      = "decided, waiting for the log"
 )
 
-// withdrawnBecause is the reason of a withdrawn approval, for a query that has withdrawn_approvals as w.
+// withdrawnBecause is an SQL expression for the status text of a withdrawn approval. The
+// query must join withdrawn_approvals as w. The value is NULL if the approval is not
+// withdrawn.
 const withdrawnBecause = `'withdrawn by admin ' || w.author || ': ' || w.reason`
 
-// lockApprovals puts the transaction in one order with all others that begin, decide or sign an
-// approval. There are few, and they compete for names of tags and for signatures.
+// lockApprovals takes an advisory lock that serializes the transactions that store, decide
+// or sign an approval. They compete for tag names and signatures, and are rare enough to
+// share one lock.
 func lockApprovals(ctx context.Context, tx pgx.Tx) error {
 	_, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('approvals', 0))`)
 	return err
 }
 
-// RequestApproved stores a verified approval, unless it is withdrawn or its tag's name is held.
+// RequestApproved stores the verified approval a, whose envelope is e, and queues it for
+// the signer. state is the hash state of the approved bytes. An approval that was refused
+// earlier is queued again.
+//
+// It returns a [bus.KindDenied] error if an admin has withdrawn the bytes, or if an
+// approval of other content holds the tag's name.
 func (w *Writer) RequestApproved(ctx context.Context, e *attest.Envelope, a attest.SigningApproval, state attest.State) error {
 	encoded, err := e.Encode()
 	if err != nil {
@@ -54,9 +62,12 @@ func (w *Writer) RequestApproved(ctx context.Context, e *attest.Envelope, a atte
 			INSERT INTO signing_approvals (digest, kind, suite, name, source, tag_text, size, sha256, sha512, reason, approved_at, ends_at)
 			VALUES ($1::bytea, $2, $3, $4, $5, $6, $7, $8::bytea, $9::bytea, $10, $11, $12) ON CONFLICT DO NOTHING`,
 			id[:], string(a.Kind), a.Suite, a.Name, a.Source, a.Text, a.Size, a.SHA256[:], a.SHA512[:], a.Reason, a.At.Time(), a.Until.Time())
+		// Restart the approval if it was refused.
 		exec(b, `
 			UPDATE approval_progress SET state = 'waiting', reason = $2, decision = NULL, attempts = 0, waits_since = now(), claimable_at = now()
 			 WHERE approval = $1 AND state = 'refused'`, id[:], awaitsDecision)
+		// If the approval is already waiting, replace its envelope: the new one may have
+		// other signatures.
 		exec(b, `
 			INSERT INTO approval_progress AS p (approval, envelope, hash_state, reason) VALUES ($1::bytea, $2, $3, $4)
 			ON CONFLICT (approval) DO UPDATE SET envelope = excluded.envelope, hash_state = excluded.hash_state WHERE p.state = 'waiting'`,
@@ -68,8 +79,9 @@ func (w *Writer) RequestApproved(ctx context.Context, e *attest.Envelope, a atte
 	})
 }
 
-// checkSignable refuses what is withdrawn, and a tag whose name another text holds at a time. The signer
-// checks both too, but does not know what is still on its way into the published log.
+// checkSignable returns a [bus.KindDenied] error if an admin has withdrawn the bytes of a,
+// or if a is for a tag whose name is taken at the time at. The signer checks both too, but
+// it cannot see entries that are not published yet.
 func checkSignable(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at attest.Time) error {
 	var author, reason string
 	switch err := tx.QueryRow(ctx, `SELECT author, reason FROM covered_files WHERE sha256 = $1 AND role = 'admin' ORDER BY stored_at LIMIT 1`,
@@ -84,6 +96,9 @@ func checkSignable(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at 
 	return nil
 }
 
+// checkTagFree returns a [bus.KindDenied] error if an approval of other content holds the
+// name of a's tag in the same suite and source. An approval that is not withdrawn holds the
+// name if it is signed, or if it is decided and ends after the time at.
 func checkTagFree(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at attest.Time) error {
 	rows, err := tx.Query(ctx, `
 		SELECT a.digest, a.source, a.ends_at, p.state = 'signed'
@@ -113,7 +128,8 @@ func checkTagFree(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at a
 	return err
 }
 
-// ApprovedStatus returns what is known of an approval.
+// ApprovedStatus returns the status of an approval. A withdrawn approval is reported as
+// refused.
 func (w *Writer) ApprovedStatus(ctx context.Context, approval attest.Digest) (*bus.ApprovedStatus, error) {
 	s := &bus.ApprovedStatus{Approval: approval}
 	err := w.confirmed(ctx, "reading approval "+approval.Short(), func(tx pgx.Tx) (bool, error) {
@@ -140,7 +156,8 @@ func (w *Writer) ApprovedEvidence(ctx context.Context, approval attest.Digest) (
 	return bundle, wrap("reading the evidence of approval "+approval.Short(), err)
 }
 
-// ApprovedDecision returns a decision about an approval that is in the log; ErrNotFound if none is.
+// ApprovedDecision returns a decision about an approval, and its index in the log. It
+// returns [coordinator.ErrNotFound] if the decision is not in the log.
 func (w *Writer) ApprovedDecision(ctx context.Context, decision attest.Digest) (e *attest.Envelope, logIndex int64, err error) {
 	err = w.pool.QueryRow(ctx, `
 		SELECT b.envelope, i.index FROM approved_decisions d

@@ -12,7 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ClaimApproved leases approvals for the signer, those first that have been due longest.
+// ClaimApproved leases up to limit approvals for the duration lease, starting with those
+// that have been due longest. An approval is ready for the signer if it has no decision, or
+// if a published checkpoint covers its decision.
 func (w *Writer) ClaimApproved(ctx context.Context, limit int, lease time.Duration) ([]coordinator.ApprovedJob, error) {
 	var jobs []coordinator.ApprovedJob
 	err := w.confirmed(ctx, "leasing approvals", func(tx pgx.Tx) (bool, error) {
@@ -41,7 +43,9 @@ func (w *Writer) ClaimApproved(ctx context.Context, limit int, lease time.Durati
 	return jobs, nil
 }
 
-// DecideApproved stores a decision with its log entry. ErrSuperseded if its policy has ended.
+// DecideApproved stores the decision d with its log entry, and ends the job's lease. It
+// returns [coordinator.ErrSuperseded] if the decision's policy was replaced or has expired,
+// and [coordinator.ErrFenced] if the lease was lost.
 func (w *Writer) DecideApproved(ctx context.Context, j coordinator.ApprovedJob, d coordinator.ApprovedDecision) error {
 	id, decision := j.Envelope.Digest(), d.Envelope.Digest()
 	return w.tx(ctx, "storing the decision about approval "+id.Short(), func(tx pgx.Tx) error {
@@ -72,8 +76,9 @@ func (w *Writer) DecideApproved(ctx context.Context, j coordinator.ApprovedJob, 
 	})
 }
 
-// logApprovedDecision logs a decision once. A signer that is asked twice in one second makes the
-// same statement, and monitors alarm if it is in the log twice.
+// logApprovedDecision stores d and appends it to the log, unless it is already stored. Two
+// requests to the signer within one second yield the same statement, and monitors raise an
+// alarm if it is logged twice.
 func logApprovedDecision(ctx context.Context, tx pgx.Tx, d coordinator.ApprovedDecision) error {
 	decision := d.Envelope.Digest()
 	body := translog.BodyDigest(d.Envelope)
@@ -93,8 +98,9 @@ func logApprovedDecision(ctx context.Context, tx pgx.Tx, d coordinator.ApprovedD
 	return err
 }
 
-// RetryApproved has the signer asked again at a time; with anew for another decision.
-// An empty reason keeps the last one.
+// RetryApproved schedules the job's next attempt at retryAt. If redecide is true, it
+// discards the job's decision, so that the signer decides again. An empty reason keeps the
+// stored reason.
 func (w *Writer) RetryApproved(ctx context.Context, j coordinator.ApprovedJob, reason string, retryAt time.Time, redecide bool) error {
 	id := j.Envelope.Digest()
 	return w.mark(ctx, "ending the lease of approval "+id.Short(), func(tx pgx.Tx) error {
@@ -106,12 +112,13 @@ func (w *Writer) RetryApproved(ctx context.Context, j coordinator.ApprovedJob, r
 			 WHERE approval = $1`, id[:], attest.CleanReason(reason), reason == "", redecide); err != nil {
 			return err
 		}
-		return notify(ctx, tx, coordinator.TopicApproval) // who waits is told the reason
+		return notify(ctx, tx, coordinator.TopicApproval) // lets waiting clients see the reason
 	})
 }
 
-// RefuseApproved ends an approval that will not be signed. If it was delivered with other
-// signatures since it was leased, the refusal is not about those, and it begins again.
+// RefuseApproved marks the job's approval as refused. If the approval was submitted with
+// other signatures after it was leased, the refusal does not apply to the new envelope, and
+// the approval waits for a new decision instead.
 func (w *Writer) RefuseApproved(ctx context.Context, j coordinator.ApprovedJob, reason string) error {
 	judged, err := j.Envelope.Encode()
 	if err != nil {
@@ -136,11 +143,12 @@ func (w *Writer) RefuseApproved(ctx context.Context, j coordinator.ApprovedJob, 
 	})
 }
 
-// FinishApproved stores a signature with what comes with it, whoever has the lease, unless its
-// file is withdrawn. Storing it again changes nothing.
+// FinishApproved stores the signature s with its evidence and log entry, and marks the
+// approval as signed. It requires no lease, and is idempotent. It returns a
+// [bus.KindDenied] error if the file was withdrawn before the signature was stored.
 func (w *Writer) FinishApproved(ctx context.Context, approval attest.Digest, s coordinator.SignedApproved) error {
 	return w.tx(ctx, "storing the signature of approval "+approval.Short(), func(tx pgx.Tx) error {
-		if _, err := holdPolicy(ctx, tx); err != nil { // withdrawals of files wait for it too
+		if _, err := holdPolicy(ctx, tx); err != nil { // this lock also excludes withdrawals of files
 			return err
 		}
 		if err := lockApprovals(ctx, tx); err != nil {
@@ -153,7 +161,8 @@ func (w *Writer) FinishApproved(ctx context.Context, approval attest.Digest, s c
 	})
 }
 
-// logApprovedSignature stores a signature and logs the statement about it, once.
+// logApprovedSignature stores the signature s and appends its statement to the log, unless
+// the decision already has a signature.
 func logApprovedSignature(ctx context.Context, tx pgx.Tx, s coordinator.SignedApproved) error {
 	var sha512 []byte
 	var certificate string
@@ -182,8 +191,9 @@ func logApprovedSignature(ctx context.Context, tx pgx.Tx, s coordinator.SignedAp
 	return send(ctx, tx, b)
 }
 
-// ShareApproved gives an approval the signature on a decision about the same bytes; ErrNotFound
-// if none is stored.
+// ShareApproved marks approval as signed with the existing signature of decision, which
+// must be about the same bytes. It returns [coordinator.ErrNotFound] if there is no such
+// signature.
 func (w *Writer) ShareApproved(ctx context.Context, approval, decision attest.Digest) error {
 	return w.tx(ctx, "giving an earlier signature to approval "+approval.Short(), func(tx pgx.Tx) error {
 		if err := lockApprovals(ctx, tx); err != nil {
@@ -193,8 +203,9 @@ func (w *Writer) ShareApproved(ctx context.Context, approval, decision attest.Di
 	})
 }
 
-// assignSignature gives the signature on a decision to an approval of the same bytes, and to the
-// one that was decided.
+// assignSignature marks two approvals as signed under decision: approval, and the approval
+// that decision is about. They may be the same. It returns [pgx.ErrNoRows] unless decision
+// has a signature over the bytes of approval.
 func assignSignature(ctx context.Context, tx pgx.Tx, approval, decision attest.Digest) error {
 	var decided attest.Digest
 	if err := tx.QueryRow(ctx, `

@@ -2,8 +2,9 @@ package store
 
 import "context"
 
-// ReplaceCertificate stores a certificate unless the stored one differs from old, which is nil if
-// there is none. It does not verify it.
+// ReplaceCertificate is a compare-and-swap: it stores next under fingerprint if the stored
+// certificate equals old, or if none is stored. Otherwise it does nothing and returns nil.
+// It does not verify next.
 func (w *Writer) ReplaceCertificate(ctx context.Context, fingerprint string, old, next []byte) error {
 	_, err := w.pool.Exec(ctx, `
 		INSERT INTO certificates AS c (fingerprint, certificate) VALUES ($1, $3)

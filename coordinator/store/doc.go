@@ -1,39 +1,41 @@
-// Package store keeps the coordinator's state in PostgreSQL. It holds all queries of the coordinator
-// and the dashboard. Package migrations has the schema.
+// Package store keeps the coordinator's state in PostgreSQL. It holds all queries of the
+// coordinator and the dashboard. Package migrations has the schema.
 //
-// # Two types for two rights
+// # Writer and Reader
 //
-// A [Writer] is for the coordinator ([coordinator.Store] and [coordinator.LogStore]),
-// a [Reader] for the dashboard. Each sets its group role when it connects, so that a
-// login with more rights has no more than these: the writer may add signed statements
-// and never change or delete one; the reader sees the views of the schema
-// public_face.
+// A [Writer] serves the coordinator, and implements [coordinator.Store] and
+// [coordinator.LogStore]. A [Reader] serves the dashboard. Each switches to its own
+// database role when it connects, so a more privileged login gains nothing. The writer's
+// role may insert signed statements, but not change or delete them. The reader's role sees
+// the views of the schema public_face.
 //
 // Call [Migrate] first, as the owner of the database, then [OpenWriter] or [OpenReader].
 //
-// # How writes are made safe
+// # Concurrency
 //
-// A transaction that changes a release locks the release's row first. The locking
-// query may return that row and columns that never change, and nothing else: a
-// count in it, or before it, would miss votes that commit meanwhile, and a quorum
-// would never be recorded (docs/design/invariants.md, 6). Rows are locked in the order of
-// their ids. Work is leased with a number, the fence, that has to come back with every
-// result. Notifications (LISTEN/NOTIFY) only let work start sooner; what is due is
-// read from the rows.
+// A transaction that changes a release first locks the release's row. The locking query may
+// return only that row and columns that never change. Votes must be counted in a later
+// query: a count in or before the locking query would miss votes that commit while it
+// waits, and the quorum would never be recorded (docs/design/invariants.md, 6). Rows are
+// locked in the order of their ids.
+//
+// Workers lease their work. Each lease has a fencing token, the fence, which the worker
+// must present with its result. Notifications (LISTEN/NOTIFY) only wake workers sooner; the
+// rows determine which work is due.
 //
 // # Failover
 //
-// With a synchronous standby, nothing is signed or acknowledged before the standby has it. That a
-// row is visible does not prove this. So a Writer also waits for the standby when it finds that
-// something is stored already, and when it reads what leads to a signature or a receipt.
+// With a synchronous standby, nothing is signed or acknowledged before the standby has it.
+// A row can be visible before it is replicated. So a Writer also waits for the standby when
+// it finds that data is already stored, and when it reads data that leads to a signature or
+// a receipt.
 //
 // # Errors
 //
-// A lost connection, a server that does not answer in time or shuts down, and a
-// conflict between transactions all come out as [coordinator.ErrUnavailable]:
-// nothing was stored, or it is not known whether it was, and the call may be
-// repeated. New connections go to whichever server of the connection string then
-// answers, a writer's to one that can be written to.
+// A lost connection, a timeout, a server shutdown and a conflict between transactions are
+// all reported as [coordinator.ErrUnavailable]. The call may or may not have taken effect,
+// and it can be repeated. New connections go to a server of the connection string that
+// responds; a Writer requires a writable server.
 //
-// No error holds a part of the connection string but the servers' addresses.
+// Errors contain no part of the connection string except the servers' addresses.
 package store
