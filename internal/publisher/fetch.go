@@ -56,7 +56,7 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, 
 	if err != nil {
 		return nil, err
 	}
-	missing, err := out.missing()
+	missing, err := out.missingArtifacts()
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, 
 func (c *Client) download(ctx context.Context, deadline time.Time, out *outDir, missing []attest.Artifact) error {
 	pauses := retry.Pauses{First: 20 * time.Millisecond, Longest: 500 * time.Millisecond}
 	var uploaded int64
-	for advanced := time.Now(); len(missing) > 0; {
+	for lastProgress := time.Now(); len(missing) > 0; {
 		d, err := c.requestArtifacts(ctx, out, missing)
 		if err != nil {
 			return err
@@ -103,18 +103,18 @@ func (c *Client) download(ctx context.Context, deadline time.Time, out *outDir, 
 		}
 		switch {
 		case len(missing) < before:
-			advanced = time.Now()
+			lastProgress = time.Now()
 			uploaded = 0
 			pauses.Reset()
 			continue
 		case d.Uploaded >= uploaded+bus.MaxPiece && d.Uploaded <= sizeOf(missing): // so no answer can postpone the deadline for ever
-			advanced = time.Now()
+			lastProgress = time.Now()
 			uploaded = d.Uploaded
 			fallthrough
-		case len(d.Asked) == 0 && time.Since(advanced) < bus.PieceTimeout:
+		case len(d.Asked) == 0 && time.Since(lastProgress) < bus.PieceTimeout:
 			c.Progress.Transfer("a rebuilder uploads the files", uploaded, sizeOf(missing))
-		case time.Since(advanced) > offerTimeout:
-			if err := c.stalled(out, d, deadline); err != nil {
+		case time.Since(lastProgress) > offerTimeout:
+			if err := c.reportStall(out, d, deadline); err != nil {
 				return err
 			}
 		}
@@ -125,8 +125,8 @@ func (c *Client) download(ctx context.Context, deadline time.Time, out *outDir, 
 	return nil
 }
 
-// stalled tells why nothing arrives. After the deadline that is an error.
-func (c *Client) stalled(out *outDir, d bus.Delivery, deadline time.Time) error {
+// reportStall tells why nothing arrives. After the deadline that is an error.
+func (c *Client) reportStall(out *outDir, d bus.Delivery, deadline time.Time) error {
 	reason := "the upload of the files is making no progress"
 	if len(d.Asked) > 0 {
 		reason = fmt.Sprintf("no process of %s uploads the files; the processes that built them are stopped, have lost them, or are too old", strings.Join(d.Asked, ", "))
@@ -214,7 +214,7 @@ func (o *outDir) copyFrom(ctx context.Context, a attest.Artifact, local []string
 		}
 		err = o.putArtifact(a, o.progress.Reading(ctx, "copying "+path, a.Size, io.LimitReader(f, a.Size)))
 		_ = f.Close() // it was only read
-		if !errors.Is(err, errOtherContent) {
+		if !errors.Is(err, errContentMismatch) {
 			return err == nil, err
 		}
 	}
@@ -233,7 +233,7 @@ type progressReader struct {
 	ctx        context.Context //nolint:containedctx // an io.Reader knows no contexts
 	from       io.Reader
 	progress   Progress
-	what       string
+	label      string
 	done, size int64
 }
 
@@ -247,7 +247,7 @@ func (r *progressReader) Read(b []byte) (int, error) {
 	before := r.done
 	r.done += int64(n)
 	if n > 0 && (before == 0 || before/step != r.done/step) {
-		r.progress.Transfer(r.what, r.done, r.size)
+		r.progress.Transfer(r.label, r.done, r.size)
 	}
 	return n, err
 }

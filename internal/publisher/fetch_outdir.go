@@ -27,7 +27,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-var errOtherContent = errors.New("the content is not what was decided")
+var errContentMismatch = errors.New("the content is not what was decided")
 
 // outDir writes one verified release into a directory, which other releases and other processes
 // may share: each artifact, its signatures, and the evidence.
@@ -35,7 +35,7 @@ type outDir struct {
 	path      string
 	report    *evidence.Report
 	artifacts attest.Artifacts
-	beside    []export.File   // the signatures, and last the evidence
+	sidecars  []export.File   // the signatures, and last the evidence
 	attached  map[string]bool // the artifacts that are there with their signatures in them
 	progress  Progress
 	temporary bool // the user cannot put files into the directory
@@ -48,14 +48,14 @@ func openOutDir(to WaitOptions, report *evidence.Report, data []byte, preferred 
 		return nil, err
 	}
 	o := &outDir{path: to.OutDir, report: report, artifacts: bundle.Artifacts.Files(), attached: map[string]bool{}, progress: progress}
-	if o.beside, err = signatureFiles(bundle, preferred, to.BinarySignatures); err != nil {
+	if o.sidecars, err = signatureFiles(bundle, preferred, to.BinarySignatures); err != nil {
 		return nil, err
 	}
 	evidenceFiles, err := evidenceFilesOf(bundle)
 	if err != nil {
 		return nil, err
 	}
-	o.beside = append(o.beside, evidenceFiles...)
+	o.sidecars = append(o.sidecars, evidenceFiles...)
 	const dirMode = 0o755
 	if err := os.MkdirAll(o.path, dirMode); err != nil {
 		return nil, fmt.Errorf("creating the directory: %w", err)
@@ -108,9 +108,9 @@ func signatureFiles(b *evidence.Bundle, preferred []string, binary bool) ([]expo
 	return files, nil
 }
 
-// missing returns the artifacts that the directory does not have. It fails if another file is in
+// missingArtifacts returns the artifacts that the directory does not have. It fails if another file is in
 // the place of anything that is to be written, so that this is known before a long download.
-func (o *outDir) missing() (missing []attest.Artifact, err error) {
+func (o *outDir) missingArtifacts() (missing []attest.Artifact, err error) {
 	for _, a := range o.artifacts {
 		there, err := o.hasArtifact(a)
 		if err != nil {
@@ -120,8 +120,8 @@ func (o *outDir) missing() (missing []attest.Artifact, err error) {
 			missing = append(missing, a)
 		}
 	}
-	for _, f := range o.beside {
-		if _, _, err := o.compare(f); err != nil {
+	for _, f := range o.sidecars {
+		if _, _, err := o.compareSidecar(f); err != nil {
 			return nil, err
 		}
 	}
@@ -139,7 +139,7 @@ func (o *outDir) hasArtifact(a attest.Artifact) (bool, error) {
 	}
 	defer f.Close()
 	o.progress.Activityf("checking %s", path)
-	if err := o.check(a, f, path); errors.Is(err, errOtherContent) {
+	if err := o.checkArtifact(a, f, path); errors.Is(err, errContentMismatch) {
 		return true, o.keepAttached(a, f)
 	} else if err != nil {
 		return false, err
@@ -159,17 +159,17 @@ func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
 	}
 	o.attached[a.Name] = true
 	name := outputname.Short(a.Name)
-	o.beside = slices.DeleteFunc(o.beside, func(f export.File) bool { return f.Name == name+".asc" || f.Name == name+".sig" })
+	o.sidecars = slices.DeleteFunc(o.sidecars, func(f export.File) bool { return f.Name == name+".asc" || f.Name == name+".sig" })
 	return nil
 }
 
-// check compares an artifact with the decision and its signatures. When from has been read, its
+// checkArtifact compares an artifact with the decision and its signatures. When from has been read, its
 // content is in the file at path.
-func (o *outDir) check(a attest.Artifact, from io.Reader, path string) error {
+func (o *outDir) checkArtifact(a attest.Artifact, from io.Reader, path string) error {
 	_, err := o.report.CheckFile(a.Name, from)
 	if errors.Is(err, evidence.ErrNotVerified) {
 		if digest, _ := userfile.Digest(path); digest != a.SHA256 { // else a signature is wrong
-			return errOtherContent
+			return errContentMismatch
 		}
 	}
 	return err
@@ -191,9 +191,9 @@ func fileExistsError(path string) error {
 	return failure.Advise(fmt.Errorf("%s exists, is not the file of this release, and is not replaced", path), "remove it, or choose another directory with --out")
 }
 
-// compare reports whether a signature file or the evidence is there, and whether it is outdated.
+// compareSidecar reports whether a signature file or the evidence is there, and whether it is outdated.
 // Only what an earlier download may have written counts as outdated; other content is an error.
-func (o *outDir) compare(f export.File) (there, outdated bool, err error) {
+func (o *outDir) compareSidecar(f export.File) (there, outdated bool, err error) {
 	path := filepath.Join(o.path, f.Name)
 	if there, err := isFile(path); err != nil || !there {
 		return false, false, err
@@ -204,14 +204,14 @@ func (o *outDir) compare(f export.File) (there, outdated bool, err error) {
 		return false, false, err
 	case bytes.Equal(old, f.Data) || bytes.Equal(withoutProof(old), f.Data):
 		return true, false, nil
-	case namesDecisions(old) || isEvidenceOf(old, o.report.Release):
+	case hasOnlyDecisionSignatures(old) || isEvidenceOf(old, o.report.Release):
 		return true, true, nil
 	}
 	return false, false, fileExistsError(path)
 }
 
-// namesDecisions reports whether a file has only signatures that were made on decisions.
-func namesDecisions(data []byte) bool {
+// hasOnlyDecisionSignatures reports whether a file has only signatures that were made on decisions.
+func hasOnlyDecisionSignatures(data []byte) bool {
 	data, err := openpgp.ReadSignature(data)
 	if err != nil {
 		return false
@@ -225,14 +225,14 @@ func isEvidenceOf(data []byte, release attest.Digest) bool {
 	return err == nil && b.Opening.Digest() == release
 }
 
-// putArtifact stores an artifact, unless its content is another: [errOtherContent].
+// putArtifact stores an artifact, unless its content is another: [errContentMismatch].
 func (o *outDir) putArtifact(a attest.Artifact, from io.Reader) error {
 	mode := fs.FileMode(userfile.Mode)
 	if a.Kind == packaging.Executable {
 		mode = 0o755
 	}
-	return o.put(outputname.Short(a.Name), mode, func(f *os.File) error {
-		if err := o.check(a, io.TeeReader(from, f), f.Name()); err != nil {
+	return o.writeFile(outputname.Short(a.Name), mode, func(f *os.File) error {
+		if err := o.checkArtifact(a, io.TeeReader(from, f), f.Name()); err != nil {
 			return err
 		}
 		_, err := o.hasArtifact(a) // another command may have written it meanwhile
@@ -242,10 +242,10 @@ func (o *outDir) putArtifact(a attest.Artifact, from io.Reader) error {
 
 // finish writes the signatures and the evidence, and returns the paths of the artifacts.
 func (o *outDir) finish() (paths []string, err error) {
-	for _, f := range o.beside {
-		there, outdated, err := o.compare(f)
+	for _, f := range o.sidecars {
+		there, outdated, err := o.compareSidecar(f)
 		if err == nil && (!there || outdated) {
-			err = o.put(f.Name, userfile.Mode, func(to *os.File) error { _, err := to.Write(f.Data); return err })
+			err = o.writeFile(f.Name, userfile.Mode, func(to *os.File) error { _, err := to.Write(f.Data); return err })
 		}
 		if err != nil {
 			return nil, err
@@ -266,12 +266,12 @@ func (o *outDir) finish() (paths []string, err error) {
 
 // isSignedByPublish reports whether a file is an rpm package of a suite with an index for such packages.
 func (o *outDir) isSignedByPublish(a attest.Artifact) bool {
-	indexes := targetsOf(&o.report.Policy.Policy, policy.IndexRPM).filter(IndexName{Suite: o.report.Request.Suite}.allows)
+	indexes := targetsOf(&o.report.Policy.Policy, policy.IndexRPM).filter(IndexName{Suite: o.report.Request.Suite}.matches)
 	return filepath.Ext(a.Name) == ".rpm" && len(indexes) > 0
 }
 
-// put gives a file its name when fill has succeeded and the content is on the disk.
-func (o *outDir) put(name string, mode fs.FileMode, fill func(*os.File) error) error {
+// writeFile gives a file its name when fill has succeeded and the content is on the disk.
+func (o *outDir) writeFile(name string, mode fs.FileMode, fill func(*os.File) error) error {
 	err := durable.File{Path: filepath.Join(o.path, name), Fill: fill, Mode: mode}.Write()
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return failure.Advise(err, "make room on the disk of %s, and run the command again: it keeps the complete files", o.path)

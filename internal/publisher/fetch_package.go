@@ -32,7 +32,7 @@ func (c *Client) FetchPackage(ctx context.Context, deadline time.Time, t IndexTa
 	if err != nil {
 		return "", AdviseRetry(err)
 	}
-	why := "it was never rebuilt, or its release is not signed or is withdrawn"
+	reason := "it was never rebuilt, or its release is not signed or is withdrawn"
 	for _, d := range decisions {
 		if d.Evidence != bus.EvidenceReady {
 			continue
@@ -41,9 +41,9 @@ func (c *Client) FetchPackage(ctx context.Context, deadline time.Time, t IndexTa
 		if !isUndeliverable(err) {
 			return path, AdviseRetry(err)
 		}
-		why = whyUndeliverable(err)
+		reason = whyUndeliverable(err)
 	}
-	return "", failure.Mark(errors.New(why), ErrNoCopy)
+	return "", failure.Mark(errors.New(reason), ErrNoCopy)
 }
 
 // whyUndeliverable returns the reason in an error, without its status and its advice, which are for reprosign fetch.
@@ -102,7 +102,7 @@ func (c *Client) fetchFromRelease(ctx context.Context, deadline time.Time, relea
 		return "", err
 	}
 	name := outputname.Short(out.artifacts[i].Name)
-	for _, f := range out.beside {
+	for _, f := range out.sidecars {
 		if f.Name != name+".sig" {
 			continue
 		}

@@ -62,7 +62,7 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	if err := c.admitGit(ctx, *q, suite, g, s); err != nil {
 		return Submitted{}, err
 	}
-	if err := c.complete(&r, s); err != nil {
+	if err := c.addInputsAndClaim(&r, s); err != nil {
 		return Submitted{}, err
 	}
 	warnings, err := c.checkClaimed(ctx, *q, s.Claim)
@@ -116,14 +116,14 @@ func (c *Client) gitSuite(name string) (*policy.Suite, error) {
 	default:
 		return suite, nil
 	}
-	var others []string
+	var gitSuites []string
 	for _, s := range c.Policy.Suites {
 		if slices.Contains(s.Backends, attest.GitBackend) {
-			others = append(others, s.Name)
+			gitSuites = append(gitSuites, s.Name)
 		}
 	}
-	if len(others) > 0 {
-		err = failure.Advise(err, "name a suite that builds from Git: --suite %s", words.Or(others))
+	if len(gitSuites) > 0 {
+		err = failure.Advise(err, "name a suite that builds from Git: --suite %s", words.Or(gitSuites))
 	}
 	return nil, err
 }
@@ -135,16 +135,16 @@ func (c *Client) gitOptions(s Source, suite *policy.Suite) recipe.GitOptions {
 		q.Architecture = project.Architecture(&c.Policy.Policy, suite, packaging.Architecture(runtime.GOARCH))
 	}
 	return recipe.GitOptions{
-		Fetch: gitsource.Options{Commit: s.Commit, Progress: waitingLines(c.Progress)},
+		Fetch: gitsource.Options{Commit: s.Commit, Progress: waitingWriter(c.Progress)},
 		Plan:  project.Options{Source: q.Source, Version: q.Version, Architecture: q.Architecture, Rules: s.Rules, Fetch: fetch.Client{Waiting: c.Progress.Wait}},
 	}
 }
 
-// waitingLines reports each line that is written to it as a reason to wait.
-type waitingLines Progress
+// waitingWriter reports each line that is written to it as a reason to wait.
+type waitingWriter Progress
 
 // Write implements [io.Writer].
-func (w waitingLines) Write(text []byte) (int, error) {
+func (w waitingWriter) Write(text []byte) (int, error) {
 	for line := range strings.Lines(string(text)) {
 		Progress(w).Wait(strings.TrimSpace(line))
 	}
@@ -186,12 +186,12 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 			}
 			if slices.ContainsFunc(keys, func(k policy.TagKey) bool { return suite.MaySignApproved(k.Fingerprint()) == nil }) {
 				return failure.Advise(err, "the tag must be signed by %s; to have a new tag approved, run: reprosign approve --tag NAME --commit COMMIT --suite %s",
-					anyOf(keys), suite.Name)
+					describeTagKeys(keys), suite.Name)
 			}
 			err = failure.Advise(err, "the admins add another key with: reprosign policy edit --suite %s --tag-key SOURCE=FILE --key KEY", suite.Name)
 			// Without the commit, Git would move the tag to whatever is checked out.
 			return failure.Advise(err, "check that the commit is yours; then sign the tag with %s and replace it: "+
-				"git tag --sign --force --message %[2]s %[2]s %[3]s && git push --force origin tag %[2]s", anyOf(keys), words.Shell(source.Tag), source.Commit)
+				"git tag --sign --force --message %[2]s %[2]s %[3]s && git push --force origin tag %[2]s", describeTagKeys(keys), words.Shell(source.Tag), source.Commit)
 		}
 		c.Progress.Notef("the tag is signed by %v", key)
 		chosen := project.Choices{Source: q.Source, Version: q.Version, Tag: source.Tag, Subdirectory: source.Subdirectory, OnHosts: s.NoEnvironment && g.Image == ""}
@@ -220,7 +220,7 @@ func (c *Client) checkChoices(ctx context.Context, suite *policy.Suite, g *recip
 	return err
 }
 
-func anyOf(keys []policy.TagKey) string {
+func describeTagKeys(keys []policy.TagKey) string {
 	names := make([]string, len(keys))
 	for i, k := range keys {
 		names[i] = k.String()

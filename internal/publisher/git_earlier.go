@@ -19,9 +19,9 @@ import (
 
 // earlierRelease is a release of the same source or commit that was requested before.
 type earlierRelease struct {
-	status  *bus.ReleaseStatus
-	request attest.Request
-	sealed  *attest.Envelope // the request
+	status   *bus.ReleaseStatus
+	request  attest.Request
+	envelope *attest.Envelope // the request
 }
 
 func (e earlierRelease) hasPackages() bool {
@@ -35,7 +35,7 @@ func (e earlierRelease) mayProceed(key attest.SigningKey) bool {
 }
 
 func (e earlierRelease) isSignedWith(key attest.SigningKey) bool {
-	return len(e.sealed.SignedBy([]attest.VerifierKey{key.VerifierKey})) > 0
+	return len(e.envelope.SignedBy([]attest.VerifierKey{key.VerifierKey})) > 0
 }
 
 // continueGit returns the release that stands for a request already, or nil.
@@ -69,21 +69,21 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	given := r.Statement.Inputs
 	tries := inputsOfTries(given, len(all)+len(outdated)+1)
 	decided := func(e earlierRelease) bool { return bus.Reached(e.status.State, "agreed") }
-	alike := func(e earlierRelease) bool {
+	isEquivalent := func(e earlierRelease) bool {
 		// Other inputs ask for another release.
 		otherInputs := !given.IsZero() && !slices.Contains(tries, e.request.Inputs)
 		return e.request.Publisher == c.Name && e.request.Claim == claim && e.hasPackages() == withPackages && !otherInputs
 	}
-	for _, stands := range []func(earlierRelease) bool{
+	for _, isReusable := range []func(earlierRelease) bool{
 		func(e earlierRelease) bool { return decided(e) && (r.Claim == nil || e.request.Claim == claim) },
 		func(e earlierRelease) bool { return e.status.State == "signed" }, // with another claim, which resume compares
-		func(e earlierRelease) bool { return e.mayProceed(c.Key) && alike(e) },
+		func(e earlierRelease) bool { return e.mayProceed(c.Key) && isEquivalent(e) },
 		// A job that is restarted must not undo a withdrawal, unless the job has made it.
 		func(e earlierRelease) bool {
-			return e.status.State == "withdrawn" && (alike(e) && !reason.WasHeld(e.status.Reason) || e.status.LogIndex != nil)
+			return e.status.State == "withdrawn" && (isEquivalent(e) && !reason.WasHeld(e.status.Reason) || e.status.LogIndex != nil)
 		},
 	} {
-		if at := slices.IndexFunc(all, stands); at >= 0 {
+		if at := slices.IndexFunc(all, isReusable); at >= 0 {
 			c.warnOfChangedTag(all[at].request, r.Statement)
 			return c.resume(ctx, all[at], r.Claim)
 		}
@@ -128,7 +128,7 @@ func commitPackOf(q attest.Request) attest.Digest {
 func (c *Client) resume(ctx context.Context, e earlierRelease, claim *attest.Claim) (*Submitted, error) {
 	s := e.status
 	if claim != nil && e.request.Claim != claim.Digest() && s.State == "signed" {
-		if err := c.confirm(ctx, s, claim); err != nil {
+		if err := c.checkClaimMatches(ctx, s, claim); err != nil {
 			return nil, err
 		}
 	}
@@ -138,7 +138,7 @@ func (c *Client) resume(ctx context.Context, e earlierRelease, claim *attest.Cla
 	}
 	c.hintAtNewCertificates(s)
 	if c.Urgent && !s.Final && e.request.Publisher == c.Name {
-		if _, err := c.send(ctx, bus.SubmitRequest{Request: e.sealed}); err != nil {
+		if _, err := c.send(ctx, bus.SubmitRequest{Request: e.envelope}); err != nil {
 			return nil, submitFailed(err)
 		}
 	}
@@ -174,7 +174,7 @@ func (c *Client) earlierInState(ctx context.Context, q attest.Request, state str
 			if err != nil {
 				return nil, err
 			}
-			e := earlierRelease{status: o.status, sealed: o.request}
+			e := earlierRelease{status: o.status, envelope: o.request}
 			if e.request, err = attest.ParseRequest(o.request.Payload); err != nil {
 				return nil, err
 			}
@@ -196,8 +196,8 @@ func sameCommit(a, b attest.Request) bool {
 	return ok && x.Commit == y.Commit && a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version && x.Subdirectory == y.Subdirectory
 }
 
-// confirm compares a claim with the verified evidence of a release that was signed without it.
-func (c *Client) confirm(ctx context.Context, s *bus.ReleaseStatus, claim *attest.Claim) error {
+// checkClaimMatches compares a claim with the verified evidence of a release that was signed without it.
+func (c *Client) checkClaimMatches(ctx context.Context, s *bus.ReleaseStatus, claim *attest.Claim) error {
 	report, _, err := c.verifyRelease(ctx, query.Submitted(s.Release, s.Request), s)
 	if err != nil {
 		return err

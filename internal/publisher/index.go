@@ -65,7 +65,7 @@ func ReadIndex(path string) (*Index, error) {
 	x.digests = sync.OnceValues(x.readDigests)
 	x.entries = sync.OnceValues(x.readEntries)
 	x.pathOf = func(file string) string { return filepath.Join(x.Root, filepath.FromSlash(file)) }
-	if x.Root, err = x.usualRoot(); err != nil {
+	if x.Root, err = x.defaultRoot(); err != nil {
 		return nil, err
 	}
 	return x, x.findLists()
@@ -76,7 +76,7 @@ func (x *Index) findLists() error {
 	known := map[bus.RepositoryFile]string{} // paths
 	for _, f := range x.parsed.Lists {
 		content := bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}
-		path, err := x.find(f, known[content])
+		path, err := x.findList(f, known[content])
 		if err != nil {
 			return err
 		}
@@ -92,14 +92,14 @@ func (x *Index) findLists() error {
 	return nil
 }
 
-// find returns the path of a file that the Release file names, "" if it is not there
+// findList returns the path of a file that the Release file names, "" if it is not there
 // or holds nothing. While reprepro has an index signed, its new lists end in .new.
 // checked is empty, or the path of a file with the right content. A link to that file is not read again.
-func (x *Index) find(f repoindex.File, checked string) (string, error) {
+func (x *Index) findList(f repoindex.File, checked string) (string, error) {
 	if f.Size == 0 {
 		return "", nil
 	}
-	other := ""
+	mismatch := ""
 	for _, ending := range []string{".new", ""} {
 		path := filepath.Join(filepath.Dir(x.path), filepath.FromSlash(f.Name)) + ending
 		if sameFile(checked, path) {
@@ -113,11 +113,11 @@ func (x *Index) find(f repoindex.File, checked string) (string, error) {
 		case same:
 			return path, nil
 		default:
-			other = path
+			mismatch = path
 		}
 	}
-	if other != "" {
-		return "", failure.Advise(fmt.Errorf("%s does not match its checksum in %s", other, x.path), "write the Release file again, after the lists")
+	if mismatch != "" {
+		return "", failure.Advise(fmt.Errorf("%s does not match its checksum in %s", mismatch, x.path), "write the Release file again, after the lists")
 	}
 	return "", nil
 }
@@ -155,9 +155,9 @@ func (x *Index) readDigests() ([]attest.Digest, error) {
 	return digests, err
 }
 
-// read reads the packages as the signer does. It cannot be interrupted, so an error is always one
+// readListing reads the packages as the signer does. It cannot be interrupted, so an error is always one
 // of the index.
-func (x *Index) read() (listing *coverage.Listing, err error) {
+func (x *Index) readListing() (listing *coverage.Listing, err error) {
 	if x.listing == nil {
 		x.listing, err = new(coverage.Listing).ReadNext(context.Background(), &policy.Index{Format: x.format.Name}, x.parsed.Content, x.open)
 	}
@@ -177,8 +177,8 @@ func (x *Index) open(f repoindex.File) (io.ReadCloser, error) {
 }
 
 // request returns what a publisher asks to have the file signed as an index.
-func (x *Index) request(publisher string, as IndexName) attest.IndexRequest {
-	return attest.IndexRequest{Publisher: publisher, Suite: as.Suite, Index: as.Index, File: attest.IndexFile{
+func (x *Index) request(publisher string, name IndexName) attest.IndexRequest {
+	return attest.IndexRequest{Publisher: publisher, Suite: name.Suite, Index: name.Index, File: attest.IndexFile{
 		SHA256: x.files[0].SHA256, SHA512: sha512.Sum512(x.parsed.Content), Size: x.files[0].Size,
 	}}
 }

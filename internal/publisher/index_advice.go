@@ -24,16 +24,16 @@ func targetsOf(p *policy.Policy, format policy.IndexFormat) indexTargets {
 	return all.filter(func(t IndexTarget) bool { return format == "" || t.Index.Format == format })
 }
 
-// counts reports whether the decisions of a suite cover packages in the index.
-func (t IndexTarget) counts(suite string) bool {
+// countsSuite reports whether the decisions of a suite cover packages in the index.
+func (t IndexTarget) countsSuite(suite string) bool {
 	return t.Suite.Name == suite || slices.Contains(t.Index.Also, suite)
 }
 
 // publishingAdvice says how the packages of a suite get into a repository without a second release.
 func publishingAdvice(p *policy.Policy, suite string, format policy.IndexFormat) string {
-	counting := targetsOf(p, format).filter(func(t IndexTarget) bool { return t.counts(suite) })
+	counting := targetsOf(p, format).filter(func(t IndexTarget) bool { return t.countsSuite(suite) })
 	if len(counting) > 0 {
-		return fmt.Sprintf("publish the packages of suite %s with %s", suite, counting.flags())
+		return fmt.Sprintf("publish the packages of suite %s with %s", suite, counting.describeFlags())
 	}
 	command := []string{fmt.Sprintf("reprosign index add %s --repository %[1]s --suite %s --rule all", format, suite)}
 	for _, publisher := range p.Publishers {
@@ -49,14 +49,14 @@ func (c *Client) missingIndexAdvice(format policy.IndexFormat, n IndexName) stri
 	all := targetsOf(&c.Policy.Policy, format)
 	// Another index would refuse the packages of a suite that it does not count.
 	_, err := c.Policy.Suite(n.Suite)
-	if err == nil && format != "" && !slices.ContainsFunc(all, func(t IndexTarget) bool { return t.counts(n.Suite) }) {
+	if err == nil && format != "" && !slices.ContainsFunc(all, func(t IndexTarget) bool { return t.countsSuite(n.Suite) }) {
 		return publishingAdvice(&c.Policy.Policy, n.Suite, format)
 	}
 	var advice []string
-	if own := all.filter(c.mayRequest); len(own) > 0 {
-		advice = append(advice, c.Name+" may request "+own.flags())
+	if requestable := all.filter(c.mayRequest); len(requestable) > 0 {
+		advice = append(advice, c.Name+" may request "+requestable.describeFlags())
 	}
-	for _, t := range all.filter(n.allows) {
+	for _, t := range all.filter(n.matches) {
 		if !c.mayRequest(t) {
 			advice = append(advice, fmt.Sprintf("the admins can allow %v: reprosign index add %s --repository %s --suite %s --publisher %s",
 				t.Name(), t.Index.Name, t.Index.Format, t.Suite.Name, c.Name))
@@ -70,15 +70,15 @@ func (c *Client) missingIndexAdvice(format policy.IndexFormat, n IndexName) stri
 
 // otherSuiteAdvice is for a package that was decided in a suite that the index does not count.
 func otherSuiteAdvice(p *policy.Policy, t IndexTarget, decidedIn *policy.Suite) string {
-	if !takesSourcesOf(t.Suite, decidedIn) {
+	if !canBuildSourcesOf(t.Suite, decidedIn) {
 		return publishingAdvice(p, decidedIn.Name, t.Index.Format)
 	}
 	return fmt.Sprintf("submit its source with --suite %s, or ask the admins to give the index `also: [%s]` (docs/guides/repositories.md#promote-a-package)",
 		t.Suite.Name, decidedIn.Name)
 }
 
-// takesSourcesOf reports whether a suite has a back-end for the sources of another suite.
-func takesSourcesOf(s, other *policy.Suite) bool {
+// canBuildSourcesOf reports whether a suite has a back-end for the sources of another suite.
+func canBuildSourcesOf(s, other *policy.Suite) bool {
 	if slices.Contains(other.Backends, attest.GitBackend) {
 		return slices.Contains(s.Backends, attest.GitBackend)
 	}
@@ -94,7 +94,7 @@ func ExplainUncounted(p *policy.Policy, suite, file string) string {
 		}
 		var names []string
 		for _, t := range targetsOf(p, format.Name) {
-			if !t.counts(suite) {
+			if !t.countsSuite(suite) {
 				names = append(names, t.Name().String())
 			}
 		}

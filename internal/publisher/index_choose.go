@@ -38,12 +38,12 @@ func (n IndexName) Flags() []string {
 // String names the index for people.
 func (n IndexName) String() string { return fmt.Sprintf("index %s of suite %s", n.Index, n.Suite) }
 
-// allows reports whether an index has those parts of the name that are not empty.
-func (n IndexName) allows(t IndexTarget) bool {
+// matches reports whether an index has those parts of the name that are not empty.
+func (n IndexName) matches(t IndexTarget) bool {
 	return IndexName{cmp.Or(n.Suite, t.Suite.Name), cmp.Or(n.Index, t.Index.Name)} == t.Name()
 }
 
-func nameOf(r attest.IndexRequest) IndexName { return IndexName{r.Suite, r.Index} }
+func indexNameOf(r attest.IndexRequest) IndexName { return IndexName{r.Suite, r.Index} }
 
 // IndexTarget is an index of the policy.
 type IndexTarget struct {
@@ -70,8 +70,8 @@ func (ts indexTargets) prefer(fits func(IndexTarget) bool) indexTargets {
 	return ts
 }
 
-// flags says how a person names one of them.
-func (ts indexTargets) flags() string {
+// describeFlags says how a person names one of them.
+func (ts indexTargets) describeFlags() string {
 	var all []string
 	for _, t := range ts {
 		all = append(all, "--suite "+t.Suite.Name+" --index "+t.Index.Name)
@@ -79,8 +79,8 @@ func (ts indexTargets) flags() string {
 	return strings.Join(all, ", or ")
 }
 
-// expected says which file the policy expects for each of them.
-func (ts indexTargets) expected() string {
+// describeExpected says which file the policy expects for each of them.
+func (ts indexTargets) describeExpected() string {
 	var all []string
 	for _, t := range ts {
 		text := t.Name().String() + " is"
@@ -95,19 +95,19 @@ func (ts indexTargets) expected() string {
 	return strings.Join(all, ", ")
 }
 
-// one returns the only index, of at least one, that a file or directory may be.
-func (ts indexTargets) one(what string) (IndexTarget, error) {
+// single returns the only index, of at least one, that a file or directory may be.
+func (ts indexTargets) single(what string) (IndexTarget, error) {
 	if len(ts) > 1 {
-		return IndexTarget{}, failure.Advise(failure.Usagef("%s could be any of %d indexes", what, len(ts)), "choose one: %s", ts.flags())
+		return IndexTarget{}, failure.Advise(failure.Usagef("%s could be any of %d indexes", what, len(ts)), "choose one: %s", ts.describeFlags())
 	}
 	return ts[0], nil
 }
 
 func (c *Client) mayRequest(t IndexTarget) bool { return slices.Contains(t.Index.Publishers, c.Name) }
 
-// allowed returns the indexes that the publisher may request and that a name allows: at least
+// allowedIndexes returns the indexes that the publisher may request and that a name allows: at least
 // one. An empty format allows any.
-func (c *Client) allowed(format policy.IndexFormat, n IndexName) (indexTargets, error) {
+func (c *Client) allowedIndexes(format policy.IndexFormat, n IndexName) (indexTargets, error) {
 	if key, err := c.Policy.PublisherKey(c.Name); err != nil || key.Fingerprint() != c.Key.Fingerprint() {
 		return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no publisher %s with this key", c.Policy.Serial, c.Name), "check the settings name and key")
 	}
@@ -121,7 +121,7 @@ func (c *Client) allowed(format policy.IndexFormat, n IndexName) (indexTargets, 
 		}
 		return indexTargets{{s, x}}, nil
 	}
-	all := targetsOf(&c.Policy.Policy, format).filter(c.mayRequest).filter(n.allows)
+	all := targetsOf(&c.Policy.Policy, format).filter(c.mayRequest).filter(n.matches)
 	if len(all) > 0 {
 		return all, nil
 	}
@@ -139,12 +139,12 @@ func (c *Client) allowed(format policy.IndexFormat, n IndexName) (indexTargets, 
 // the one that the file itself names, or else the one that the evidence beside it is about. Errors
 // do not name the path, because hooks pass the path of a temporary copy.
 func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
-	all, err := c.allowed(x.format.Name, n)
+	all, err := c.allowedIndexes(x.format.Name, n)
 	if err != nil {
 		return IndexTarget{}, err
 	}
 	if x.format.SignerReadsPackages {
-		return all.prefer(x.wasSignedAs()).one("repomd.xml")
+		return all.prefer(x.wasSignedAs()).single("repomd.xml")
 	}
 	if x.format.Unnamed {
 		return chooseForDatabase(x, all, n.Index != "")
@@ -155,28 +155,28 @@ func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 func chooseForRelease(x *Index, all indexTargets) (IndexTarget, error) {
 	codename := x.parsed.Codename
 	suite := x.parsed.Suite
-	calls := x.parsed.IsCalled
-	found := all.filter(func(t IndexTarget) bool { return calls(t.Index.PublishedAs) }).
+	isCalled := x.parsed.IsCalled
+	found := all.filter(func(t IndexTarget) bool { return isCalled(t.Index.PublishedAs) }).
 		prefer(func(t IndexTarget) bool { return t.Index.PublishedAs == codename })
 	if len(found) == 0 {
 		// One whose names do not fit may be tried: the signer refuses a Release file that has
 		// another name than the one before it.
 		found = all.filter(func(t IndexTarget) bool { return t.Index.PublishedAs == "" }).
-			prefer(func(t IndexTarget) bool { return calls(t.Suite.Name) }).
-			prefer(func(t IndexTarget) bool { return calls(t.Index.Name) }).
+			prefer(func(t IndexTarget) bool { return isCalled(t.Suite.Name) }).
+			prefer(func(t IndexTarget) bool { return isCalled(t.Index.Name) }).
 			prefer(func(t IndexTarget) bool { return t.Suite.Name == codename || t.Index.Name == codename })
 	}
 	if len(found) == 0 {
-		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "the Release file is for %q, but %s", cmp.Or(codename, suite), all.expected()),
+		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "the Release file is for %q, but %s", cmp.Or(codename, suite), all.describeExpected()),
 			ownIndexAdvice, "distribution")
 	}
-	return found.prefer(x.wasSignedAs()).one(fmt.Sprintf("the Release file of %q", cmp.Or(codename, suite)))
+	return found.prefer(x.wasSignedAs()).single(fmt.Sprintf("the Release file of %q", cmp.Or(codename, suite)))
 }
 
 // chooseForDatabase does not guess, because the signer cannot see the name of a database. named
 // says that a person gave the name of the index.
 func chooseForDatabase(x *Index, all indexTargets, named bool) (IndexTarget, error) {
-	listing, err := x.database()
+	listing, err := x.readDatabase()
 	if err != nil {
 		return IndexTarget{}, err
 	}
@@ -186,21 +186,21 @@ func chooseForDatabase(x *Index, all indexTargets, named bool) (IndexTarget, err
 		want := t.Index.Architecture
 		return cmp.Or(t.Index.PublishedAs, name) == name && !slices.ContainsFunc(architectures, func(a string) bool { return a != cmp.Or(want, a) })
 	})
-	what := strings.Join(append([]string{"database " + name}, architectures...), " for ")
+	description := strings.Join(append([]string{"database " + name}, architectures...), " for ")
 	if len(possible) == 0 {
-		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "this is %s, but %s", what, all.expected()), ownIndexAdvice, "database")
+		return IndexTarget{}, failure.Advise(failure.Newf(failure.Denied, "this is %s, but %s", description, all.describeExpected()), ownIndexAdvice, "database")
 	}
-	before := x.wasSignedAs()
+	wasSignedAs := x.wasSignedAs()
 	found := possible.filter(func(t IndexTarget) bool { return named || cmp.Or(t.Index.PublishedAs, t.Index.Name) == name })
 	if len(found) == 0 {
-		found = possible.filter(before)
+		found = possible.filter(wasSignedAs)
 	}
 	if len(found) == 0 {
-		return IndexTarget{}, failure.Advise(failure.Usagef("this is %s, and no index of the policy has this name", what),
-			"if it is one of these, choose it: %s; otherwise "+ownIndexAdvice, possible.flags(), "database")
+		return IndexTarget{}, failure.Advise(failure.Usagef("this is %s, and no index of the policy has this name", description),
+			"if it is one of these, choose it: %s; otherwise "+ownIndexAdvice, possible.describeFlags(), "database")
 	}
 	return found.prefer(func(t IndexTarget) bool { return slices.Contains(architectures, t.Index.Architecture) }).
-		prefer(before).prefer(func(t IndexTarget) bool { return t.Index.PublishedAs != "" }).one(what)
+		prefer(wasSignedAs).prefer(func(t IndexTarget) bool { return t.Index.PublishedAs != "" }).single(description)
 }
 
 // wasSignedAs returns a test for the index that the evidence beside the file is about.
@@ -219,7 +219,7 @@ func (x *Index) wasSignedAs() func(IndexTarget) bool {
 	var names []IndexName
 	for _, place := range places {
 		if _, request, err := readEvidence(place); err == nil {
-			names = append(names, nameOf(request))
+			names = append(names, indexNameOf(request))
 		}
 	}
 	return func(t IndexTarget) bool { return slices.Contains(names, t.Name()) }

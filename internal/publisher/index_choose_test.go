@@ -48,8 +48,8 @@ func clientWith(w *evidencetest.World, format policy.IndexFormat, indexes string
 	return &Client{Name: w.Publisher.Name(), Key: w.Publisher, Policy: p}
 }
 
-// chosen returns the index of a file as suite/name, or the error with its advice.
-func chosen(t *testing.T, c *Client, path string, n IndexName) string {
+// describeChoice returns the index of a file as suite/name, or the error with its advice.
+func describeChoice(t *testing.T, c *Client, path string, n IndexName) string {
 	t.Helper()
 	x, err := ReadIndex(path)
 	testkit.Check(t, err)
@@ -88,13 +88,13 @@ func TestAReleaseFileIsTiedToItsIndexByItsNames(t *testing.T) {
 		{"a/main/sid", IndexName{}, `: the Release file is for "trixie", but index main of suite a is published as "sid"; each distribution`},
 		{"a/main/sid", IndexName{}, "a new key, unless --import-key FILE --shared"},
 	} {
-		if got := chosen(t, clientWith(w, policy.IndexApt, c.indexes), path, c.name); !strings.Contains(got, c.want) {
+		if got := describeChoice(t, clientWith(w, policy.IndexApt, c.indexes), path, c.name); !strings.Contains(got, c.want) {
 			t.Errorf("%s with %+v: %s, want %s", c.indexes, c.name, got, c.want)
 		}
 	}
 	stranger := clientWith(w, policy.IndexApt, "a/main")
 	stranger.Key = evidencetest.Ed25519Key(t, "stranger", stranger.Name)
-	if got := chosen(t, stranger, path, IndexName{}); !strings.Contains(got, "with this key") {
+	if got := describeChoice(t, stranger, path, IndexName{}); !strings.Contains(got, "with this key") {
 		t.Errorf("with another key: %s", got)
 	}
 }
@@ -131,7 +131,7 @@ func TestADatabaseIsTiedToItsIndexByNameAndArchitecture(t *testing.T) {
 		if c.evidence != "" {
 			write(t, filepath.Join(dir, c.evidence), signedAsMain)
 		}
-		if got := chosen(t, clientWith(w, policy.IndexPacman, c.indexes), filepath.Join(dir, c.file), c.name); !strings.Contains(got, c.want) {
+		if got := describeChoice(t, clientWith(w, policy.IndexPacman, c.indexes), filepath.Join(dir, c.file), c.name); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}
@@ -145,7 +145,7 @@ func TestTheScriptOfEarlierVersionsCanMakeItsOwnLink(t *testing.T) {
 		testkit.Check(t, os.Symlink("core.db.tar", strings.TrimSuffix(path, ".tar")))
 		x, err := ReadIndex(path)
 		testkit.Check(t, err)
-		if got := x.paths(packagesKind); len(got) != want {
+		if got := x.aliasPaths(packagesKind); len(got) != want {
 			t.Errorf("in %s, signatures are written for %q", dir, got)
 		}
 	}

@@ -29,9 +29,9 @@ func splitName(path, kind string) (dir, name, ending string) {
 	return dir, base, ""
 }
 
-// database is [Index.read] for a database that the user has named.
-func (x *Index) database() (*coverage.Listing, error) {
-	listing, err := x.read()
+// readDatabase is [Index.readListing] for a database that the user has named.
+func (x *Index) readDatabase() (*coverage.Listing, error) {
+	listing, err := x.readListing()
 	if err != nil {
 		return nil, refusedf("%s cannot be signed: %w", x.path, err)
 	}
@@ -45,12 +45,12 @@ type filesDatabase struct {
 	unreadable error
 }
 
-// filesBeside returns the files database that belongs to a database, nil if there is none.
-func (x *Index) filesBeside() (*filesDatabase, error) {
+// readFilesDatabase returns the files database that belongs to a database, nil if there is none.
+func (x *Index) readFilesDatabase() (*filesDatabase, error) {
 	if !x.format.FilesDatabase {
 		return nil, nil
 	}
-	listing, err := x.database()
+	listing, err := x.readDatabase()
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (x *Index) filesBeside() (*filesDatabase, error) {
 		err = fmt.Errorf("%s is not a database", f.path)
 	}
 	if err == nil {
-		_, err = index.database()
+		_, err = index.readDatabase()
 	}
 	f.unreadable = err
 	if err != nil {
@@ -81,22 +81,22 @@ func (x *Index) filesBeside() (*filesDatabase, error) {
 	return f, nil
 }
 
-// paths returns all paths under which an index is stored in its directory. pacman asks for
+// aliasPaths returns all paths under which an index is stored in its directory. pacman asks for
 // NAME.db.sig, and repo-add writes NAME.db.tar.gz, with NAME.db as a link to it or a copy.
-func (x *Index) paths(kind string) []string {
+func (x *Index) aliasPaths(kind string) []string {
 	if !x.format.FilesDatabase {
 		return []string{x.path}
 	}
 	dir, name, _ := splitName(x.path, kind)
-	var others []string
+	var candidates []string
 	if kind != packagesKind || !inCopyOfOldHook(x.path) {
-		others = append(others, dir+name+kind)
+		candidates = append(candidates, dir+name+kind)
 	}
 	if target, err := os.Readlink(x.path); err == nil && target == filepath.Base(target) {
-		others = append(others, dir+target)
+		candidates = append(candidates, dir+target)
 	}
 	paths := []string{x.path}
-	for _, other := range others {
+	for _, other := range candidates {
 		if same, err := fileMatches(other, x.stored); err == nil && same && !slices.Contains(paths, other) {
 			paths = append(paths, other)
 		}

@@ -137,8 +137,8 @@ func (c *Client) VerifySigned(ctx context.Context, x *SignedIndex) (attest.Index
 		_, report, err = verifyIndex(data, c.Trust, "the index file", bytes.NewReader(x.content))
 		return err
 	})
-	if err == nil && nameOf(report.Request) != x.name {
-		err = unverified("the evidence is about %v", nameOf(report.Request))
+	if err == nil && indexNameOf(report.Request) != x.name {
+		err = unverified("the evidence is about %v", indexNameOf(report.Request))
 	}
 	if err != nil {
 		return attest.IndexDecision{}, fmt.Errorf("verifying the last signed %v: %w", x.name, err)
@@ -146,8 +146,8 @@ func (c *Client) VerifySigned(ctx context.Context, x *SignedIndex) (attest.Index
 	return report.Decision, nil
 }
 
-// withdrawn returns the withdrawals that keep some of these packages out of an index, by the SHA-256 of the file.
-func (c *Client) withdrawn(ctx context.Context, n IndexName, packages []repoindex.Entry) (map[attest.Digest]repoevidence.Withdrawn, error) {
+// findWithdrawals returns the withdrawals that keep some of these packages out of an index, by the SHA-256 of the file.
+func (c *Client) findWithdrawals(ctx context.Context, n IndexName, packages []repoindex.Entry) (map[attest.Digest]repoevidence.Withdrawn, error) {
 	files := make([]attest.Digest, len(packages))
 	for i, e := range packages {
 		files[i] = e.SHA256

@@ -14,9 +14,9 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 	if !q.index.format.SignerReadsPackages {
 		return nil, nil
 	}
-	suite, rules, err := q.Policy.AdmitIndex(q.Name, q.as.Suite, q.as.Index)
+	suite, rules, err := q.Policy.AdmitIndex(q.Name, q.indexName.Suite, q.indexName.Index)
 	if err != nil {
-		return nil, refusedf("%v is refused: %w", q.as, err)
+		return nil, refusedf("%v is refused: %w", q.indexName, err)
 	}
 	signed, err := q.lastSignedRPMs(ctx, IndexTarget{suite, rules})
 	if err != nil {
@@ -28,7 +28,7 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 	}
 	entries, err := q.index.entries()
 	if err != nil {
-		return nil, refusedf("%v is refused: %w", q.as, err)
+		return nil, refusedf("%v is refused: %w", q.indexName, err)
 	}
 	var packages []File
 	var paths []string
@@ -39,7 +39,7 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 		}
 	}
 	if len(packages)+len(q.index.files) > bus.MaxRepositoryFiles {
-		err := refusedf("%v is refused: it has %d packages that the last signed index lacks, and the signer cannot read so many at once", q.as, len(packages))
+		err := refusedf("%v is refused: it has %d packages that the last signed index lacks, and the signer cannot read so many at once", q.indexName, len(packages))
 		return nil, failure.Advise(err, "pass the packages to reprosign publish for a new directory, which adds them in several rounds")
 	}
 	if q.publication == nil {

@@ -25,7 +25,7 @@ func (q *indexRequest) checkReadable(ctx context.Context) error {
 	}
 	found, err := q.index.findFaults()
 	if err != nil {
-		if _, malformed := q.index.read(); malformed != nil {
+		if _, malformed := q.index.readListing(); malformed != nil {
 			return nil //nolint:nilerr // The signer refuses this index, and says why.
 		}
 		return fmt.Errorf("%s: %w", q.index.path, err)
@@ -71,11 +71,11 @@ func (q *indexRequest) selectNew(ctx context.Context, found []readable.Finding) 
 // findSignedFaults returns the faults of the last signed index. It does not verify that index: a coordinator
 // that lies can only turn the refusal of the publisher's own mistake into a warning.
 func (q *indexRequest) findSignedFaults(ctx context.Context) ([]readable.Finding, error) {
-	last, err := q.lastStatus(ctx, q.as)
+	last, err := q.lastStatus(ctx, q.indexName)
 	if err != nil || last == nil {
 		return nil, err
 	}
-	signed := &SignedIndex{name: q.as, request: last.Request}
+	signed := &SignedIndex{name: q.indexName, request: last.Request}
 	var report readable.Report
 	err = q.downloadIndexFile(ctx, signed)
 	if err == nil {
@@ -85,7 +85,7 @@ func (q *indexRequest) findSignedFaults(ctx context.Context) ([]readable.Finding
 		return nil, ErrIndexUnavailable
 	}
 	if err != nil {
-		return nil, AdviseRetry(fmt.Errorf("downloading the last signed %v: %w", q.as, err))
+		return nil, AdviseRetry(fmt.Errorf("downloading the last signed %v: %w", q.indexName, err))
 	}
 	return report.Findings, nil
 }
@@ -99,25 +99,25 @@ func (q *indexRequest) refuseUnreadable(found []readable.Finding) error {
 	for i, f := range found {
 		sentences[i] = describeFinding(f)
 	}
-	err := refusedf("%v is refused: %s", q.as, firstOf(sentences))
+	err := refusedf("%v is refused: %s", q.indexName, abbreviateList(sentences))
 	return failure.Advise(err, "fix the package's metadata, build it again, and put the new file in its place")
 }
 
 func (q *indexRequest) warnOfUnreadable(found []readable.Finding) error {
 	shown := found[:min(len(found), maxExplained)]
-	var namesakes []repoindex.Entry
+	var sameName []repoindex.Entry
 	err := q.index.Packages(func(e repoindex.Entry) error {
 		if slices.ContainsFunc(shown, func(f readable.Finding) bool { return f.Name == e.Name }) {
-			namesakes = append(namesakes, e)
+			sameName = append(sameName, e)
 		}
 		return nil
 	})
 	if err != nil {
-		return refusedf("%v is refused: %w", q.as, err)
+		return refusedf("%v is refused: %w", q.indexName, err)
 	}
 	for _, f := range shown {
 		step := q.describeRemoval(f)
-		if q.index.hidesLowerVersion(f, namesakes) {
+		if q.index.hidesLowerVersion(f, sameName) {
 			step = fmt.Sprintf("an admin runs `%s`", q.rollbackCommand(f.Name+"="+f.Version))
 		}
 		q.Progress.Warnf("%s. It is listed already; to take it out, %s", describeFinding(f), words.Plain(step))

@@ -34,8 +34,8 @@ func (c *Client) signersOf(n IndexName, format *indexformat.Format) []string {
 	return all
 }
 
-// outdated returns why the index of some evidence must be signed again, or "".
-func (c *Client) outdated(bundle *evidence.IndexBundle, n IndexName, format *indexformat.Format) string {
+// whyOutdated returns why the index of some evidence must be signed again, or "".
+func (c *Client) whyOutdated(bundle *evidence.IndexBundle, n IndexName, format *indexformat.Format) string {
 	var signers []string
 	for _, data := range bundle.Certificates() {
 		certificate, err := openpgp.ParseCertificate(data)
@@ -67,11 +67,11 @@ func (q *indexRequest) warnOfMissingSigners(r *evidence.IndexReport) {
 	if r.Policy.Digest != q.Policy.Digest {
 		return
 	}
-	for _, fingerprint := range q.signersOf(q.as, q.index.format) {
+	for _, fingerprint := range q.signersOf(q.indexName, q.index.format) {
 		if !slices.Contains(r.Fingerprints(), fingerprint) {
 			q.Progress.Warnf("%v is not signed by certificate %s, so clients that trust only this certificate refuse it. The certificate has expired "+
 				"(reprosign-signer key extend), is revoked (reprosign doctor says how to replace it), or is missing in the signer's settings; "+
-				"fix that, and run this command again", q.as, fingerprint)
+				"fix that, and run this command again", q.indexName, fingerprint)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func (c *Client) isLost(ctx context.Context, path string) (IndexName, bool) {
 		return IndexName{}, false
 	}
 	_, err = c.Conn.IndexStatus(ctx, bundle.Request.Digest(), 0)
-	return nameOf(request), bus.KindOf(err) == bus.KindNotFound
+	return indexNameOf(request), bus.KindOf(err) == bus.KindNotFound
 }
 
 // earlierEvidence returns the evidence of an earlier signature on the file, nil if there is none. The
@@ -110,35 +110,35 @@ func (q *indexRequest) earlierEvidence(ctx context.Context, status *bus.IndexSta
 		return bundle, nil
 	}
 	bundle, request, err := readEvidence(q.index.format.EvidencePath(q.index.path))
-	if err != nil || request.File.SHA256 != q.index.files[0].SHA256 || nameOf(request) != q.as {
+	if err != nil || request.File.SHA256 != q.index.files[0].SHA256 || indexNameOf(request) != q.indexName {
 		return nil, nil //nolint:nilerr // There is no evidence, or it belongs to another file.
 	}
 	return bundle, nil
 }
 
-// neverSigned is the reason to renew a file that keeps a decision on which nothing is signed any more.
-const neverSigned = "the policy changed between its decision and its signature"
+// reasonNeverSigned is the reason to renew a file that keeps a decision on which nothing is signed any more.
+const reasonNeverSigned = "the policy changed between its decision and its signature"
 
-// needsRenewal returns why the file must be replaced to get a current signature, or "".
-func (q *indexRequest) needsRenewal(ctx context.Context) (string, error) {
+// renewalReason returns why the file must be replaced to get a current signature, or "".
+func (q *indexRequest) renewalReason(ctx context.Context) (string, error) {
 	status, err := q.status(ctx)
 	if err != nil {
 		return "", err
 	}
 	if status != nil && status.State == bus.IndexRefused && status.LogIndex != nil && reason.OfError(refusalOf(status)) == bus.CodeLaterDate {
-		return neverSigned, nil
+		return reasonNeverSigned, nil
 	}
 	bundle, err := q.earlierEvidence(ctx, status)
 	if err != nil || bundle == nil {
 		return "", err
 	}
-	return q.outdated(bundle, q.as, q.index.format), nil
+	return q.whyOutdated(bundle, q.indexName, q.index.format), nil
 }
 
-// upToDate returns the request itself or, if the file needs renewal, the request for the file that
+// renewIfNeeded returns the request itself or, if the file needs renewal, the request for the file that
 // replaces it.
-func (q *indexRequest) upToDate(ctx context.Context) (*indexRequest, error) {
-	why, err := q.needsRenewal(ctx)
+func (q *indexRequest) renewIfNeeded(ctx context.Context) (*indexRequest, error) {
+	why, err := q.renewalReason(ctx)
 	if err != nil || why == "" {
 		return q, err
 	}
@@ -155,7 +155,7 @@ func (q *indexRequest) upToDate(ctx context.Context) (*indexRequest, error) {
 // checkRenewable refuses to go on with next if others were signed after the file that it replaces:
 // an old index must not come back with other bytes.
 func (q *indexRequest) checkRenewable(ctx context.Context, next *indexRequest) error {
-	if next.index.renewedBecause == neverSigned {
+	if next.index.renewedBecause == reasonNeverSigned {
 		return nil
 	}
 	status, err := next.status(ctx)
@@ -176,7 +176,7 @@ func (x *Index) renewedFiles(paths []string) ([]durable.File, error) {
 	}
 	var files []durable.File
 	for _, path := range paths {
-		f, err := replacing(path, x.parsed.Content)
+		f, err := replacementFile(path, x.parsed.Content)
 		if err != nil {
 			return nil, err
 		}
@@ -187,8 +187,8 @@ func (x *Index) renewedFiles(paths []string) ([]durable.File, error) {
 	return files, nil
 }
 
-// replacing returns the file that a path leads to, with its mode and other content.
-func replacing(path string, data []byte) (f durable.File, err error) {
+// replacementFile returns the file that a path leads to, with its mode and other content.
+func replacementFile(path string, data []byte) (f durable.File, err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return f, err
 	}

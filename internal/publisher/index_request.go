@@ -23,13 +23,13 @@ type indexRequest struct {
 	*Client
 
 	index      *Index
-	as         IndexName
+	indexName  IndexName
 	digest     attest.Digest       // by which its status is asked for
 	submission bus.IndexSubmission // without its files
 
-	base        *base               // what the index continues; nil if it may follow any index
-	served      *evidencedir.Writer // gets the evidence; nil if the index is only checked
-	publication *Publication        // nil if another program has written the index
+	base           *base               // what the index continues; nil if it may follow any index
+	evidenceWriter *evidencedir.Writer // gets the evidence; nil if the index is only checked
+	publication    *Publication        // nil if another program has written the index
 }
 
 func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) {
@@ -37,16 +37,16 @@ func (c *Client) newIndexRequest(x *Index, as IndexName) (*indexRequest, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &indexRequest{Client: c, index: x, as: as, digest: sealed.Digest(), submission: bus.IndexSubmission{Request: sealed}}, nil
+	return &indexRequest{Client: c, index: x, indexName: as, digest: sealed.Digest(), submission: bus.IndexSubmission{Request: sealed}}, nil
 }
 
 // forFile returns the request for another file of the same index and repository.
 func (q *indexRequest) forFile(x *Index) (*indexRequest, error) {
-	next, err := q.newIndexRequest(x, q.as)
+	next, err := q.newIndexRequest(x, q.indexName)
 	if err != nil {
 		return nil, err
 	}
-	next.served = q.served
+	next.evidenceWriter = q.evidenceWriter
 	next.publication = q.publication
 	return next, nil
 }
@@ -86,7 +86,7 @@ func (q *indexRequest) send(ctx context.Context, call func(context.Context, stri
 	err = q.withFiles(ctx, files, func() ([]attest.Digest, error) {
 		reply, err = call(ctx, q.Name, submission)
 		if IsRefusal(err) {
-			return nil, refusedf("%v is refused: %w", q.as, err)
+			return nil, refusedf("%v is refused: %w", q.indexName, err)
 		}
 		return reply.Missing, err
 	})
@@ -104,13 +104,13 @@ func (q *indexRequest) check(ctx context.Context) (*verdict.Verdict, error) {
 		return nil, errors.New("the coordinator answered without a verdict")
 	}
 	if v.Refused > 0 {
-		return v, q.listsRefused(v)
+		return v, q.refusedPackagesError(v)
 	}
 	return v, nil
 }
 
-func (q *indexRequest) listsRefused(v *verdict.Verdict) error {
-	err := refusedf("%v is refused: %s must not be listed", q.as, words.Count(v.Refused, "package"))
+func (q *indexRequest) refusedPackagesError(v *verdict.Verdict) error {
+	err := refusedf("%v is refused: %s must not be listed", q.indexName, words.Count(v.Refused, "package"))
 	if packages := q.findPackagesToRollBack(v); len(packages) > 0 {
 		return q.adviseRollback(err, packages)
 	}
@@ -184,11 +184,11 @@ func (q *indexRequest) await(ctx context.Context) (*bus.IndexStatus, error) {
 	case status.State == bus.IndexSigned:
 		return status, nil
 	case status.State == bus.IndexWaiting:
-		return nil, Pendingf("%v: %s", q.as, status.Reason)
+		return nil, Pendingf("%v: %s", q.indexName, status.Reason)
 	case refusesPackages(status):
-		return status, q.listsRefused(verdict.Parse(status.Verdict))
+		return status, q.refusedPackagesError(verdict.Parse(status.Verdict))
 	}
-	return status, refusedf("%v is refused: %w", q.as, refusalOf(status))
+	return status, refusedf("%v is refused: %w", q.indexName, refusalOf(status))
 }
 
 // resume is decide for a request that may have been made before. It takes a signature that is

@@ -26,7 +26,7 @@ const statementDelay = 6 * time.Minute
 // index that was published in dir, which may be empty. It returns more than one index only if they are the
 // indexes of one suite for different clients, which can share a directory.
 func (c *Client) FindIndexes(n IndexName, dir string) ([]IndexTarget, error) {
-	all, err := c.allowed("", n)
+	all, err := c.allowedIndexes("", n)
 	if err != nil {
 		return nil, err
 	}
@@ -37,8 +37,8 @@ func (c *Client) FindIndexes(n IndexName, dir string) ([]IndexTarget, error) {
 	if err := found.requireSuite("the repository"); err != nil {
 		return nil, err
 	}
-	only, err := found.one("the repository")
-	return []IndexTarget{only}, err
+	target, err := found.single("the repository")
+	return []IndexTarget{target}, err
 }
 
 // requireSuite returns an error that advises --suite if [indexTargets.suitesOfPairs] finds several suites. what
@@ -227,7 +227,7 @@ func (q *indexRequest) rollbackCommand(packages ...string) string {
 	if q.publication != nil {
 		command = slices.Concat(command, q.publication.Name.Flags(), []string{"--dir", q.publication.Dir})
 	} else {
-		command = append(command, q.as.Flags()...)
+		command = append(command, q.indexName.Flags()...)
 	}
 	return q.Invocation.Here(command...)
 }

@@ -41,7 +41,7 @@ func (q *indexRequest) result(ctx context.Context, v *verdict.Verdict) *IndexRes
 	}
 	_, older := q.findRefusedEntries(v)
 	return &IndexResult{
-		IndexName: q.as, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v,
+		IndexName: q.indexName, SHA256: q.index.files[0].SHA256, Request: q.digest, Verdict: v,
 		ToRollBack: q.findPackagesToRollBack(v), older: older,
 	}
 }
@@ -66,7 +66,7 @@ func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*Inde
 
 // preview is [Client.CheckIndex] for a request.
 func (q *indexRequest) preview(ctx context.Context) (*IndexResult, error) {
-	files, err := q.index.filesBeside()
+	files, err := q.index.readFilesDatabase()
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (q *indexRequest) preview(ctx context.Context) (*IndexResult, error) {
 //
 // SignIndex can be called again for the same files, wherever it was interrupted.
 func (c *Client) SignIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
-	return c.serving(ctx, x.Root, t.Suite.Name, func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
+	return c.withEvidenceWriter(ctx, x.Root, t.Suite.Name, func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
 		q, result, err := c.requestFor(ctx, served, x, t)
 		if err != nil {
 			return result, err
@@ -112,7 +112,7 @@ func (c *Client) CheckAndSignIndex(ctx context.Context, x *Index, t IndexTarget)
 	if webfile.IsPrivate(x.path) {
 		c.Progress.Warnf("other users cannot read %s; if a web server must, run chmod a+rX on the index and the packages, and write them with umask 022", x.path)
 	}
-	return c.serving(ctx, x.Root, t.Suite.Name, func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
+	return c.withEvidenceWriter(ctx, x.Root, t.Suite.Name, func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
 		return c.checkAndSign(ctx, served, x, t)
 	})
 }
@@ -144,9 +144,9 @@ func (c *Client) requestFor(ctx context.Context, served *evidencedir.Writer, x *
 	if err != nil {
 		return nil, nil, err
 	}
-	q.served = served
+	q.evidenceWriter = served
 	c.warnIfLost(ctx, x.format.EvidencePath(x.path))
-	next, err := q.upToDate(ctx)
+	next, err := q.renewIfNeeded(ctx)
 	if err == nil && next != q {
 		err = q.checkRenewable(ctx, next)
 	}
@@ -158,21 +158,21 @@ func (c *Client) requestFor(ctx context.Context, served *evidencedir.Writer, x *
 
 // signOrFind has the index signed, or finds the signature that it has.
 func (q *indexRequest) signOrFind(ctx context.Context) (*IndexResult, error) {
-	return q.sign(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
+	return q.signAndWrite(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
 		status, err := q.decide(ctx, q.AwaitPackages)
 		if status == nil && errors.Is(err, ErrRefused) && files != nil && files.index != nil {
-			return q.beforeItsFiles(ctx, files.index, err)
+			return q.checkOnlyFilesFollowed(ctx, files.index, err)
 		}
 		return status, err
 	})
 }
 
-// sign does all that comes before and after the decision about the index itself.
-func (q *indexRequest) sign(ctx context.Context, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
+// signAndWrite does all that comes before and after the decision about the index itself.
+func (q *indexRequest) signAndWrite(ctx context.Context, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
 	if err := q.index.checkName(); err != nil {
 		return nil, err
 	}
-	files, err := q.index.filesBeside()
+	files, err := q.index.readFilesDatabase()
 	if err != nil {
 		return nil, err
 	}
@@ -190,18 +190,18 @@ func (q *indexRequest) sign(ctx context.Context, decide func(*filesDatabase) (*b
 	if err != nil {
 		return result, err
 	}
-	result.Written, err = q.write(ctx, packagesKind)
+	result.Written, err = q.writeSignatures(ctx, packagesKind)
 	if err != nil || files == nil {
 		return result, err
 	}
-	written, err := q.signFiles(ctx, files)
+	written, err := q.signFilesDatabase(ctx, files)
 	result.Written = append(result.Written, written...)
 	return result, err
 }
 
-// beforeItsFiles returns the status of a database that the coordinators refuse as old, if only
+// checkOnlyFilesFollowed returns the status of a database that the coordinators refuse as old, if only
 // its own files database was signed after it. Otherwise it returns the refusal.
-func (q *indexRequest) beforeItsFiles(ctx context.Context, files *Index, refused error) (*bus.IndexStatus, error) {
+func (q *indexRequest) checkOnlyFilesFollowed(ctx context.Context, files *Index, refused error) (*bus.IndexStatus, error) {
 	next, err := q.filesRequest(ctx, files)
 	if err != nil {
 		return nil, err
@@ -227,11 +227,11 @@ func (q *indexRequest) filesRequest(ctx context.Context, files *Index) (*indexRe
 	if err != nil {
 		return nil, err
 	}
-	return next.upToDate(ctx)
+	return next.renewIfNeeded(ctx)
 }
 
-// signFiles has the files database signed after the database of the request.
-func (q *indexRequest) signFiles(ctx context.Context, files *filesDatabase) ([]string, error) {
+// signFilesDatabase has the files database signed after the database of the request.
+func (q *indexRequest) signFilesDatabase(ctx context.Context, files *filesDatabase) ([]string, error) {
 	refused := files.unreadable
 	if files.index != nil {
 		next, err := q.filesRequest(ctx, files.index)
@@ -241,7 +241,7 @@ func (q *indexRequest) signFiles(ctx context.Context, files *filesDatabase) ([]s
 		// A signature from an earlier time is as good: the packages are the same.
 		_, refused = next.resume(ctx)
 		if refused == nil {
-			return next.write(ctx, filesKind)
+			return next.writeSignatures(ctx, filesKind)
 		}
 		if !errors.Is(refused, ErrRefused) {
 			return nil, refused

@@ -29,10 +29,10 @@ func (x *Index) checkName() error {
 	return nil
 }
 
-// write downloads the evidence of the signed index, verifies it here, and writes the signatures
+// writeSignatures downloads the evidence of the signed index, verifies it here, and writes the signatures
 // and the evidence beside the index, and the index itself if it was renewed. It returns the names
 // of the signatures and the evidence. kind is for databases.
-func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error) {
+func (q *indexRequest) writeSignatures(ctx context.Context, kind string) ([]string, error) {
 	x := q.index
 	data, err := q.Conn.IndexEvidence(ctx, q.digest)
 	if err != nil {
@@ -47,13 +47,13 @@ func (q *indexRequest) write(ctx context.Context, kind string) ([]string, error)
 	if err != nil {
 		return nil, err
 	}
-	paths := x.paths(kind)
+	paths := x.aliasPaths(kind)
 	files, err := x.signatureFiles(bundle, paths)
 	if err != nil {
 		return nil, err
 	}
 	if kind == packagesKind { // nothing is installed from a files database
-		if err := q.serve(ctx, data); err != nil {
+		if err := q.serveEvidence(ctx, data); err != nil {
 			return nil, err
 		}
 	}
@@ -104,7 +104,7 @@ func (q *indexRequest) verify(data []byte) (*evidence.IndexBundle, *evidence.Ind
 	if err != nil {
 		return nil, nil, err
 	}
-	if about := nameOf(report.Request); about != q.as {
+	if about := indexNameOf(report.Request); about != q.indexName {
 		return nil, nil, fmt.Errorf("%w: the evidence is about %v", evidence.ErrNotVerified, about)
 	}
 	sameKind := func(s evidence.IndexSignature, kind attest.SignatureKind) bool { return s.Kind == kind }

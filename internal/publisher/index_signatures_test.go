@@ -23,7 +23,7 @@ func TestEvidenceForAnotherFormatGivesNoSignatures(t *testing.T) {
 	testkit.Check(t, err)
 	for _, format := range indexformat.All() {
 		q := &indexRequest{
-			Client: &Client{Trust: evidence.Trust{Policy: w.Envelope}}, as: nameOf(signed.Request),
+			Client: &Client{Trust: evidence.Trust{Policy: w.Envelope}}, indexName: indexNameOf(signed.Request),
 			index: &Index{path: "Release", format: format, parsed: &indexfile.Index{Content: signed.Content}},
 		}
 		var want error
@@ -43,7 +43,7 @@ func TestAFilesDatabaseOfAnotherFormatIsUnreadable(t *testing.T) {
 	write(t, filepath.Join(dir, "core.files"), []byte("Suite: stable\nDate: Fri, 02 Jan 2026 03:04:05 UTC\n"))
 	x, err := ReadIndex(filepath.Join(dir, "core.db"))
 	testkit.Check(t, err)
-	if files, err := x.filesBeside(); err != nil || files.index != nil || !strings.Contains(fmt.Sprint(files.unreadable), "not a database") {
+	if files, err := x.readFilesDatabase(); err != nil || files.index != nil || !strings.Contains(fmt.Sprint(files.unreadable), "not a database") {
 		t.Errorf("got %+v, %v", files, err)
 	}
 }

@@ -33,7 +33,7 @@ func (q *indexRequest) explainUndecided(ctx context.Context, problems verdict.Pr
 		}
 		return nil
 	})
-	suite, index, err := q.Policy.AdmitIndex(q.Name, q.as.Suite, q.as.Index)
+	suite, index, err := q.Policy.AdmitIndex(q.Name, q.indexName.Suite, q.indexName.Index)
 	if err != nil || len(undecided) == 0 {
 		return
 	}
@@ -51,8 +51,8 @@ func (q *indexRequest) explainOtherNames(ctx context.Context, target IndexTarget
 		return
 	}
 	for _, d := range decisions[:min(len(decisions), maxExplained)] {
-		p, asked := undecided[d.File]
-		if !asked || d.Evidence != bus.EvidenceReady {
+		p, isUndecided := undecided[d.File]
+		if !isUndecided || d.Evidence != bus.EvidenceReady {
 			continue
 		}
 		decided := q.findDecidedName(ctx, d)
@@ -86,7 +86,7 @@ func (c *Client) findDecidedName(ctx context.Context, d bus.FileDecision) string
 // explainOtherSuites rewrites the problems of the files that were decided in a suite that does not count for target.
 func (q *indexRequest) explainOtherSuites(ctx context.Context, target IndexTarget, undecided undecidedFiles) {
 	for _, suite := range q.Policy.Suites {
-		if target.counts(suite.Name) || len(undecided) == 0 {
+		if target.countsSuite(suite.Name) || len(undecided) == 0 {
 			continue
 		}
 		decisions, err := q.Conn.FileDecisions(ctx, []string{suite.Name}, undecided.digests())
@@ -94,7 +94,7 @@ func (q *indexRequest) explainOtherSuites(ctx context.Context, target IndexTarge
 			return
 		}
 		for _, d := range decisions {
-			if p, asked := undecided[d.File]; asked {
+			if p, isUndecided := undecided[d.File]; isUndecided {
 				p.Why = fmt.Sprintf("it was decided in suite %s, which does not count for this index", suite.Name)
 				p.Advice = otherSuiteAdvice(&q.Policy.Policy, target, &suite)
 				delete(undecided, d.File)

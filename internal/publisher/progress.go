@@ -68,8 +68,8 @@ func (p Progress) withoutRepeats() Progress {
 	}
 }
 
-// replacing returns a Progress that names a remote wherever a text names its temporary copy.
-func (p Progress) replacing(copyDir, remote string) Progress {
+// withRemoteName returns a Progress that names a remote wherever a text names its temporary copy.
+func (p Progress) withRemoteName(copyDir, remote string) Progress {
 	if p == nil {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (p Progress) Count(what string, done, all int) {
 
 // Reading returns a reader that sends a [Transfer] from time to time, and ends with the context.
 func (p Progress) Reading(ctx context.Context, what string, size int64, from io.Reader) io.Reader {
-	return &progressReader{ctx: ctx, from: from, progress: p, what: what, size: size}
+	return &progressReader{ctx: ctx, from: from, progress: p, label: what, size: size}
 }
 
 // Idle ends the last [Activity].

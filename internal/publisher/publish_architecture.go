@@ -19,10 +19,10 @@ func (run *publishRun) checkOneArchitecture(listed []repoindex.Entry) error {
 	byPackage := run.architecturesByPackage(listed)
 	served := slices.Compact(slices.Sorted(maps.Values(byPackage)))
 	if run.target.Index.Architecture != "" {
-		served = []string{run.machinesOf(run.target.Index.Architecture)}
+		served = []string{run.clientArchitecture(run.target.Index.Architecture)}
 	}
 	for _, file := range run.given {
-		architecture := run.machinesOf(file.Architecture)
+		architecture := run.clientArchitecture(file.Architecture)
 		if architecture == run.format.AnyArchitecture {
 			continue
 		}
@@ -43,8 +43,8 @@ func (run *publishRun) checkOneArchitecture(listed []repoindex.Entry) error {
 	return nil
 }
 
-// machinesOf corrects a misspelled architecture, which has its own warning and needs no index of its own.
-func (run *publishRun) machinesOf(architecture string) string {
+// clientArchitecture corrects a misspelled architecture, which has its own warning and needs no index of its own.
+func (run *publishRun) clientArchitecture(architecture string) string {
 	return repository.ClientsArchitecture(run.format.Name, architecture)
 }
 
@@ -53,7 +53,7 @@ func (run *publishRun) architecturesByPackage(listed []repoindex.Entry) map[stri
 	byPackage := map[string]string{}
 	for _, e := range listed {
 		isRemoved := slices.ContainsFunc(run.request.Remove, func(file string) bool { return filepath.Base(file) == e.File })
-		architecture := run.machinesOf(e.Architecture)
+		architecture := run.clientArchitecture(e.Architecture)
 		if !isRemoved && architecture != run.format.AnyArchitecture {
 			byPackage[e.Name] = architecture
 		}
@@ -84,7 +84,7 @@ func (run *publishRun) adviseOwnIndex(architecture string) string {
 func (run *publishRun) adviseOwnDirectory(architecture, index string) string {
 	args := []string{"publish", "OTHER_DIR"}
 	for _, file := range run.given {
-		if own := run.machinesOf(file.Architecture); own == architecture || own == run.format.AnyArchitecture {
+		if own := run.clientArchitecture(file.Architecture); own == architecture || own == run.format.AnyArchitecture {
 			args = append(args, file.Path)
 		}
 	}

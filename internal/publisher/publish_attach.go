@@ -29,8 +29,8 @@ import (
 // scratchDirectory holds the signed copies of rpm packages until the repository has taken them.
 type scratchDirectory struct{ path string }
 
-// newFolder returns an empty directory, so that each copy can have its decided name.
-func (s *scratchDirectory) newFolder() (dir string, err error) {
+// newSubdirectory returns an empty directory, so that each copy can have its decided name.
+func (s *scratchDirectory) newSubdirectory() (dir string, err error) {
 	if s.path == "" {
 		s.path, err = os.MkdirTemp("", "reprosign-publish-")
 		if err != nil {
@@ -46,8 +46,8 @@ func (s *scratchDirectory) remove() {
 	}
 }
 
-// attachment is the state of [publishRun.attachSignatures].
-type attachment struct {
+// attacher is the state of [publishRun.attachSignatures].
+type attacher struct {
 	*publishRun
 
 	scratch *scratchDirectory
@@ -67,7 +67,7 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 	if err != nil {
 		return err
 	}
-	a := &attachment{publishRun: run, scratch: scratch, current: artifactCertificates(&run.Policy.Policy), listed: map[attest.Digest]repoindex.Entry{}}
+	a := &attacher{publishRun: run, scratch: scratch, current: artifactCertificates(&run.Policy.Policy), listed: map[attest.Digest]repoindex.Entry{}}
 	for _, e := range last {
 		a.listed[e.SHA256] = e
 	}
@@ -87,10 +87,10 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 	}
 	if len(a.signedByOthers) > 0 {
 		run.Progress.Hintf("another program has signed %s; unless you have imported that key, put it into rpm-keys.asc in the directory of "+
-			"reprosign trust export, and export again (docs/guides/rpm.md#bring-along-your-packages)", firstOf(a.signedByOthers))
+			"reprosign trust export, and export again (docs/guides/rpm.md#bring-along-your-packages)", abbreviateList(a.signedByOthers))
 	}
 	if len(a.signedRetired) > 0 {
-		run.Progress.Warnf("%s: %v; to get a signature of the current key, submit the source again", firstOf(a.signedRetired), errRetired)
+		run.Progress.Warnf("%s: %v; to get a signature of the current key, submit the source again", abbreviateList(a.signedRetired), errRetired)
 	}
 	if len(a.signedLong) > 0 {
 		run.warnOfLongSignatures(ctx, a.signedLong)
@@ -99,7 +99,7 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 }
 
 // prepare returns the path of the file that the repository takes for a given package.
-func (a *attachment) prepare(ctx context.Context, given string) (string, error) {
+func (a *attacher) prepare(ctx context.Context, given string) (string, error) {
 	scanned, err := scanRPM(given)
 	if err != nil {
 		return "", err
@@ -136,7 +136,7 @@ func (a *attachment) prepare(ctx context.Context, given string) (string, error) 
 	if chosen.Certificate == scanned.Path.Certificate && chosen.fileName == filepath.Base(given) {
 		return given, nil
 	}
-	dir, err := a.scratch.newFolder()
+	dir, err := a.scratch.newSubdirectory()
 	if err != nil {
 		return "", err
 	}
@@ -160,7 +160,7 @@ func scanRPM(file string) (*rpmfile.Scanned, error) {
 
 // findListed returns the file with which the last signed index lists a package, unless the package could get
 // the signature of a newer key. So a job that names all its packages each time downloads no evidence.
-func (a *attachment) findListed(given string, scanned *rpmfile.Scanned) (string, bool) {
+func (a *attacher) findListed(given string, scanned *rpmfile.Scanned) (string, bool) {
 	e, isListed := a.listed[scanned.Path.Built]
 	if !isListed {
 		return "", false
@@ -180,7 +180,7 @@ func (a *attachment) findListed(given string, scanned *rpmfile.Scanned) (string,
 // findStored returns the repository's file of a package with a signature by the same key as chosen, or "".
 // A release that a restore has lost gets other signatures when it is submitted again, but its path in the
 // repository must keep its bytes. The signer verifies the file's signature.
-func (a *attachment) findStored(ctx context.Context, at rpmname.Path, chosen headerSignature) (string, error) {
+func (a *attacher) findStored(ctx context.Context, at rpmname.Path, chosen headerSignature) (string, error) {
 	at.Certificate = chosen.Certificate
 	at.FileName = chosen.fileName
 	if _, isListed := a.listed[at.Built]; isListed {
@@ -205,7 +205,7 @@ type headerSignature struct {
 }
 
 // choose prefers the key that all clients have, which is the first in the policy.
-func (a *attachment) choose(signatures []headerSignature) headerSignature {
+func (a *attacher) choose(signatures []headerSignature) headerSignature {
 	for _, fingerprint := range a.current {
 		if i := slices.IndexFunc(signatures, func(s headerSignature) bool { return s.Certificate == fingerprint }); i >= 0 {
 			return signatures[i]
@@ -216,7 +216,7 @@ func (a *attachment) choose(signatures []headerSignature) headerSignature {
 }
 
 // awaitSignatures waits while the release of an unsigned package is still being signed.
-func (a *attachment) awaitSignatures(ctx context.Context, file string, scanned *rpmfile.Scanned) (found []headerSignature, err error) {
+func (a *attacher) awaitSignatures(ctx context.Context, file string, scanned *rpmfile.Scanned) (found []headerSignature, err error) {
 	err = a.poll(ctx, func() (reason string, err error) {
 		var isWaiting bool
 		found, isWaiting, err = a.findSignatures(ctx, file, scanned.Path.Built)
@@ -332,7 +332,7 @@ func writeSigned(file string, signature headerSignature, dir string) (string, er
 }
 
 // explainUnsigned says why a package cannot get a signature. Clients would refuse to install it.
-func (a *attachment) explainUnsigned(ctx context.Context, file string, built attest.Digest) error {
+func (a *attacher) explainUnsigned(ctx context.Context, file string, built attest.Digest) error {
 	const refusal = "dnf and zypper install only signed packages, and %s; nothing was published"
 	isWithdrawn, err := a.isWithdrawn(ctx, built)
 	if err != nil {
@@ -363,7 +363,7 @@ func (a *attachment) explainUnsigned(ctx context.Context, file string, built att
 }
 
 // isWithdrawn reports whether a file was withdrawn, alone or with its release.
-func (a *attachment) isWithdrawn(ctx context.Context, built attest.Digest) (bool, error) {
+func (a *attacher) isWithdrawn(ctx context.Context, built attest.Digest) (bool, error) {
 	reply, err := a.Conn.Status(ctx, bus.StatusRequest{Artifact: built})
 	switch {
 	case bus.KindOf(err) == bus.KindConflict:
@@ -378,7 +378,7 @@ func (a *attachment) isWithdrawn(ctx context.Context, built attest.Digest) (bool
 
 // adviseHeaderSignature says how a release gets signatures over its rpm headers. Its evidence shows only the
 // policy of that time, and the admins have usually enabled these signatures since, together with the index.
-func (a *attachment) adviseHeaderSignature(report *evidence.Report) string {
+func (a *attacher) adviseHeaderSignature(report *evidence.Report) string {
 	suite, err := a.Policy.Suite(report.Request.Suite)
 	isEnabledNow := err == nil && suite.RPMHeaders
 	if isEnabledNow && !derive.Allowed(report, attest.DeriveRPMHeader) {

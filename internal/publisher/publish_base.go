@@ -22,8 +22,8 @@ var ErrStale = errors.New("does not have the last signed index")
 type base struct {
 	*publishRun
 
-	as   IndexName
-	path string // no file is there in a new repository
+	indexName IndexName
+	path      string // no file is there in a new repository
 
 	// accepted is the last signed index that the publication may replace. It is nil before the
 	// first check, and with an older coordinator.
@@ -35,7 +35,7 @@ type base struct {
 }
 
 func (run *publishRun) newBase(path string) *base {
-	return &base{publishRun: run, as: run.target.Name(), path: path}
+	return &base{publishRun: run, indexName: run.target.Name(), path: path}
 }
 
 // begin makes the first check of a run, and reports whether the run supersedes the last signed index.
@@ -51,9 +51,9 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 		return supersedes, err
 	}
 	if neverSigned := b.accepted != nil && b.accepted.Request.IsZero(); neverSigned {
-		b.Progress.Notef("starting a new repository in %s, for %v", b.request.Dir, b.as)
+		b.Progress.Notef("starting a new repository in %s, for %v", b.request.Dir, b.indexName)
 	} else {
-		b.Progress.Warnf("starting a new repository in %s; the signer tracks one repository per index, so this supersedes any earlier repository for %v", b.request.Dir, b.as)
+		b.Progress.Warnf("starting a new repository in %s; the signer tracks one repository per index, so this supersedes any earlier repository for %v", b.request.Dir, b.indexName)
 	}
 	return supersedes, nil
 }
@@ -61,7 +61,7 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 // listAhead begins to read which files clients get before the next index, as far as they are known. The
 // directory's index counts for more than the last signed index, which may never have been uploaded.
 // Call await before the directory's index is replaced.
-func (b *base) listAhead(m *move) (await func() []repoindex.Entry) {
+func (b *base) listAhead(m *migration) (await func() []repoindex.Entry) {
 	path := b.path
 	last := b.lastIfUnknownToDirectory()
 	if b.signedRPMs != nil { // Its entries have been read already.
@@ -96,7 +96,7 @@ func (b *base) lastIfUnknownToDirectory() *SignedIndex {
 // for the index that this check finds, and for none that is signed afterwards. check reports whether
 // supersede was needed.
 func (b *base) check(ctx context.Context, supersede bool) (superseded bool, err error) {
-	last, err := b.lastStatus(ctx, b.as)
+	last, err := b.lastStatus(ctx, b.indexName)
 	if errors.Is(err, ErrIndexUnavailable) {
 		return false, nil
 	}
@@ -124,16 +124,16 @@ func (b *base) checkContinues(ctx context.Context, last *bus.IndexStatus) error 
 	if !osfile.Exists(b.path) {
 		return b.checkKeepsAll(ctx, last)
 	}
-	err := b.checkHas(ctx, last)
+	err := b.checkHasLast(ctx, last)
 	if errors.Is(err, ErrStale) && !errors.Is(err, ErrWrongPlace) {
 		return b.explainOutdated(ctx, err, last)
 	}
 	return err
 }
 
-// checkHas refuses the base unless it is the last signed index, or is known to have all its changes.
-func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
-	continued := b.stalef("another run has updated %v, and this run would undo its changes", b.as)
+// checkHasLast refuses the base unless it is the last signed index, or is known to have all its changes.
+func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
+	errUndoes := b.stalef("another run has updated %v, and this run would undo its changes", b.indexName)
 	x, err := ReadIndex(b.path)
 	if err != nil {
 		// The error is not wrapped, because its advice is for those who write an index themselves.
@@ -145,7 +145,7 @@ func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 	}
 	request, decided, ok := b.signedAs(x)
 	if !ok {
-		return b.checkUnknown(ctx, x, b.stalef("it has another version of %v, whose evidence is missing or damaged, so this run may undo the changes of another run", b.as))
+		return b.checkUnknown(ctx, x, b.stalef("it has another version of %v, whose evidence is missing or damaged, so this run may undo the changes of another run", b.indexName))
 	}
 	status, err := b.Conn.IndexStatus(ctx, request, 0)
 	if err != nil && bus.KindOf(err) != bus.KindNotFound {
@@ -155,14 +155,14 @@ func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 		return b.checkUnknown(ctx, x, nil) // a restore has lost the base, and no run has published since
 	}
 	if status.State != bus.IndexSigned {
-		return b.checkUnknown(ctx, x, continued)
+		return b.checkUnknown(ctx, x, errUndoes)
 	}
 	if !x.format.FilesDatabase || files != nil {
-		return continued
+		return errUndoes
 	}
 	// The last signed file may be the files database that this copy lacks. The signer judges the
 	// packages of a signed database only if nothing else has followed it.
-	q, err := b.newIndexRequest(x, b.as)
+	q, err := b.newIndexRequest(x, b.indexName)
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (b *base) checkHas(ctx context.Context, last *bus.IndexStatus) error {
 	case verdict != nil:
 		return nil
 	case errors.Is(err, ErrRefused):
-		return continued
+		return errUndoes
 	}
 	return err
 }
@@ -193,19 +193,19 @@ func (b *base) stalef(format string, args ...any) error {
 // listSamePackages reports whether a database agrees with its files database. A database that was cut
 // off can be readable, and list fewer packages.
 func listSamePackages(database, files *Index) bool {
-	own, err := database.read()
+	own, err := database.readListing()
 	if err != nil {
 		return false
 	}
-	other, err := files.read()
+	other, err := files.readListing()
 	return err == nil && own.SamePackages(other)
 }
 
 // signedAs returns the request for an index and the time of its decision, if the evidence beside the
 // file is about this file and this index of the policy.
 func (b *base) signedAs(x *Index) (request attest.Digest, decided attest.Time, ok bool) {
-	bundle, asked, err := readEvidence(x.format.EvidencePath(x.path))
-	if err != nil || nameOf(asked) != b.as || asked.File.SHA256 != x.stored.SHA256 {
+	bundle, signedRequest, err := readEvidence(x.format.EvidencePath(x.path))
+	if err != nil || indexNameOf(signedRequest) != b.indexName || signedRequest.File.SHA256 != x.stored.SHA256 {
 		return request, 0, false
 	}
 	decision, err := attest.ParseIndexDecision(bundle.Decision.Envelope.Payload)
@@ -242,14 +242,14 @@ func (q *indexRequest) submit(ctx context.Context) error {
 		}
 		// The wait below misses the deadline if each request that is ahead has ended by the time it asks.
 		if hasWaited && !time.Now().Before(q.Deadline) {
-			return Pendingf("other runs keep requesting %v first", q.as)
+			return Pendingf("other runs keep requesting %v first", q.indexName)
 		}
 		err = q.poll(ctx, func() (string, error) {
 			ahead, err := q.Conn.IndexStatus(ctx, reply.Ahead, 1)
 			if err != nil || ahead.State != bus.IndexWaiting {
 				return "", AdviseRetry(err)
 			}
-			return fmt.Sprintf("another run has requested %v first: %s", q.as, ahead.Reason), nil
+			return fmt.Sprintf("another run has requested %v first: %s", q.indexName, ahead.Reason), nil
 		})
 		if err != nil {
 			return err

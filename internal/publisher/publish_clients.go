@@ -15,7 +15,7 @@ import (
 )
 
 // checkClients compares the next Release file with the file that existing clients have.
-func (b *base) checkClients(ctx context.Context, nextPath string, m *move) error {
+func (b *base) checkClients(ctx context.Context, nextPath string, m *migration) error {
 	if b.format.Name != policy.IndexApt {
 		return nil
 	}
@@ -39,7 +39,7 @@ func (b *base) checkClients(ctx context.Context, nextPath string, m *move) error
 	return b.confirmReleaseInfo(ctx, before, next)
 }
 
-func (m *move) checkLosses(next *repoindex.Release) error {
+func (m *migration) checkLosses(next *repoindex.Release) error {
 	losses, err := m.losses(next)
 	if err != nil {
 		return err

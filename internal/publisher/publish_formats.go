@@ -30,7 +30,7 @@ func (c *Client) chooseTargets(p Publication) ([]IndexTarget, error) {
 		return nil, err
 	}
 	// A restore names the index that is to join the index which the directory has already.
-	if named := targetsOf(&c.Policy.Policy, "").filter(p.Name.allows); p.Name.Index != "" && len(named) == 1 {
+	if named := targetsOf(&c.Policy.Policy, "").filter(p.Name.matches); p.Name.Index != "" && len(named) == 1 {
 		if format := named[0].Index.Format; len(p.Add)+len(p.Remove) == 0 && indexformat.CanShareDirectory(formats[0], format) {
 			formats = []policy.IndexFormat{format}
 		}
@@ -42,7 +42,7 @@ func (c *Client) chooseTargets(p Publication) ([]IndexTarget, error) {
 	for _, format := range formats {
 		t, err := c.chooseTarget(p, format)
 		if err != nil && len(formats) > 1 {
-			candidates := targetsOf(&c.Policy.Policy, "").filter(p.Name.allows).filter(c.mayRequest)
+			candidates := targetsOf(&c.Policy.Policy, "").filter(p.Name.matches).filter(c.mayRequest)
 			if ambiguous := candidates.requireSuite(p.place()); ambiguous != nil {
 				return nil, ambiguous
 			}
@@ -57,11 +57,11 @@ func (c *Client) chooseTargets(p Publication) ([]IndexTarget, error) {
 
 // chooseTarget returns the index of a format. If the format is empty, the policy must allow only one index.
 func (c *Client) chooseTarget(p Publication, format policy.IndexFormat) (IndexTarget, error) {
-	all, err := c.allowed(format, p.Name)
+	all, err := c.allowedIndexes(format, p.Name)
 	if err != nil {
 		return IndexTarget{}, err
 	}
-	return all.prefer(func(t IndexTarget) bool { return t.isIn(p.Dir) }).one(p.place())
+	return all.prefer(func(t IndexTarget) bool { return t.isIn(p.Dir) }).single(p.place())
 }
 
 // newRuns returns a run for each of the indexes of one repository.
@@ -116,7 +116,7 @@ func packagesFor(format *indexformat.Format, files []string) []string {
 func (c *Client) keepFormatsWithIndex(p Publication, formats []policy.IndexFormat) []policy.IndexFormat {
 	var kept, lacking []policy.IndexFormat
 	for _, name := range formats {
-		if len(targetsOf(&c.Policy.Policy, name).filter(p.Name.allows)) > 0 {
+		if len(targetsOf(&c.Policy.Policy, name).filter(p.Name.matches)) > 0 {
 			kept = append(kept, name)
 		} else {
 			lacking = append(lacking, name)
@@ -199,7 +199,7 @@ func (run *publishRun) prepareFiles(ctx context.Context, scratch *scratchDirecto
 	if err != nil {
 		return err
 	}
-	return run.fetchNamesakes(ctx)
+	return run.fetchSamePaths(ctx)
 }
 
 func checkPackages(files []string) error {
@@ -225,14 +225,14 @@ func (run *publishRun) joinOtherIndexes(ctx context.Context, runs []*publishRun)
 		for _, found := range repository.Find(run.request.Dir, other.format.Name) {
 			if ownerOf(found, other.format) == other.target.Name() && other != run {
 				run.request.Restore = false
-				run.keepAsIn(found.Current)
+				run.copyKeepFrom(found.Current)
 			}
 		}
 	}
 	return nil
 }
 
-func (run *publishRun) keepAsIn(index string) {
+func (run *publishRun) copyKeepFrom(index string) {
 	content, _ := os.ReadFile(index) // The run for that index reports its faults.
 	fields, _ := repository.ParseFields(content)
 	if keep, err := repository.ParseKeep(fields.Get(indexrecord.KeepField)); err == nil && run.request.Keep == "" {

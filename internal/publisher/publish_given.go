@@ -73,7 +73,7 @@ func (run *publishRun) warnOfDistributions(start *startingPoint) {
 
 // checkDependencies refuses an rpm with a misspelled dependency, and warns of a doubtful dependency. A file that
 // is listed already or that returns in a rollback is accepted as it is, because a refusal would hold back a fix.
-func (a *attachment) checkDependencies(scanned *rpmfile.Scanned) error {
+func (a *attacher) checkDependencies(scanned *rpmfile.Scanned) error {
 	if _, isListed := a.listed[scanned.Path.Built]; isListed || a.request.IsRollback {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 func (c *Client) warnOfLongSignatures(ctx context.Context, names []string) {
 	h, _ := c.Conn.Health(ctx, bus.HealthRequest{}) // Without a response, the advice covers both cases.
 	c.Progress.Warnf("%s, cannot install %s, because the signature is too long for them; %s",
-		health.OldRPM, firstOf(names), words.Plain(adviseOnLongSignatures(h.Findings)))
+		health.OldRPM, abbreviateList(names), words.Plain(adviseOnLongSignatures(h.Findings)))
 }
 
 // adviseOnLongSignatures returns the next step, which depends on whether the signers have switched.

@@ -20,17 +20,17 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/issuer"
 )
 
-const keepYourTool = "keep your tool, and let its hook sign (docs/guides/move-a-repository.md)"
+const keepToolAdvice = "keep your tool, and let its hook sign (docs/guides/move-a-repository.md)"
 
-// move is the part of a run that replaces another tool's index for apt.
-type move struct {
+// migration is the part of a run that replaces another tool's index for apt.
+type migration struct {
 	run *publishRun
 	old *repository.Predecessor
 }
 
-// findMove returns nil unless the directory has another tool's index under the run's name. Nobody must replace
-// that index by accident, so findMove refuses a run that does not name the component, as the advised command does.
-func (run *publishRun) findMove(ctx context.Context) (*move, error) {
+// findMigration returns nil unless the directory has another tool's index under the run's name. Nobody must replace
+// that index by accident, so findMigration refuses a run that does not name the component, as the advised command does.
+func (run *publishRun) findMigration(ctx context.Context) (*migration, error) {
 	old, err := run.repo.Predecessor()
 	if err != nil || old == nil {
 		return nil, err
@@ -47,9 +47,9 @@ func (run *publishRun) findMove(ctx context.Context) (*move, error) {
 	}
 	if !old.HasOneComponent() {
 		err := fmt.Errorf("%w, and publish cannot keep its components %.200q apart", foreign, strings.Join(old.Components, " "))
-		return nil, failure.Advise(err, keepYourTool)
+		return nil, failure.Advise(err, keepToolAdvice)
 	}
-	m := &move{run, old}
+	m := &migration{run, old}
 	if !deb822.Paragraph(run.request.fields).Has(repository.ComponentsField) && !run.request.Restore {
 		return nil, m.advise(foreign)
 	}
@@ -69,7 +69,7 @@ func (run *publishRun) warnOfUnseenIndex(b *base) {
 }
 
 // advise adds to a refusal the command that does what the person has asked for, and keeps all that publish can keep.
-func (m *move) advise(refusal error) error {
+func (m *migration) advise(refusal error) error {
 	p := m.run.request
 	p.Fields = nil
 	for _, f := range m.old.Fields {
@@ -84,7 +84,7 @@ func (m *move) advise(refusal error) error {
 	for _, e := range lacking {
 		p.Add = append(p.Add, filepath.Join(p.Dir, e.File))
 	}
-	refusal = failure.Advise(refusal, "or %s", keepYourTool)
+	refusal = failure.Advise(refusal, "or %s", keepToolAdvice)
 	command := m.run.publishCommand(p)
 	if command == m.run.publishCommand(m.run.request) {
 		return refusal // The person has followed this advice already.
@@ -93,7 +93,7 @@ func (m *move) advise(refusal error) error {
 }
 
 // keep returns the value for --keep. Unless the person has chosen one, older versions stay if the old index has any.
-func (m *move) keep() string {
+func (m *migration) keep() string {
 	versions := map[string]string{}
 	for _, e := range m.old.Packages {
 		if version, seen := versions[e.Name]; seen && version != e.Version {
@@ -105,7 +105,7 @@ func (m *move) keep() string {
 }
 
 // leftOut returns the packages of the old index that the run neither adds nor replaces.
-func (m *move) leftOut() ([]repoindex.Entry, error) {
+func (m *migration) leftOut() ([]repoindex.Entry, error) {
 	p := m.run.request
 	if p.Restore { // The move was signed already, and only its upload has failed.
 		return nil, nil
@@ -118,7 +118,7 @@ func (m *move) leftOut() ([]repoindex.Entry, error) {
 }
 
 // losses says in what ways the next index would fail the clients of the old index.
-func (m *move) losses(next *repoindex.Release) ([]string, error) {
+func (m *migration) losses(next *repoindex.Release) ([]string, error) {
 	losses := slices.Concat(lostEntries(m.old.Release, next), m.lostArchitectures(next), m.lostKeys())
 	for _, change := range releaseInfoChanges(m.old.Release, next) {
 		losses = append(losses, "apt update fails, and says that the repository "+change)
@@ -128,13 +128,13 @@ func (m *move) losses(next *repoindex.Release) ([]string, error) {
 	}
 	lacking, err := m.leftOut()
 	if len(lacking) > 0 {
-		losses = append(losses, "clients can no longer install "+namesOf(lacking))
+		losses = append(losses, "clients can no longer install "+summarizePackages(lacking))
 	}
 	return losses, err
 }
 
 // lostArchitectures finds the rare architectures whose machines have got only packages for all architectures.
-func (m *move) lostArchitectures(next *repoindex.Release) (losses []string) {
+func (m *migration) lostArchitectures(next *repoindex.Release) (losses []string) {
 	if !slices.ContainsFunc(m.old.Packages, func(e repoindex.Entry) bool { return e.Architecture == packaging.Independent }) {
 		return nil
 	}
@@ -147,7 +147,7 @@ func (m *move) lostArchitectures(next *repoindex.Release) (losses []string) {
 }
 
 // lostKeys compares the policy's keys with the keys that clients are known to accept.
-func (m *move) lostKeys() (losses []string) {
+func (m *migration) lostKeys() (losses []string) {
 	signers := signersIn(m.old.Dir)
 	hasSigned := func(c policy.Certificate) bool { return slices.Contains(signers, issuer.KeyIDOf(c.Fingerprint)) }
 	isAllowed := func(c policy.Certificate) bool {

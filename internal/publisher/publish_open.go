@@ -75,7 +75,7 @@ func ownerOf(found repository.Found, format *indexformat.Format) IndexName {
 	if err != nil {
 		_, request, _ = readEvidence(format.EvidencePath(found.Current))
 	}
-	return nameOf(request)
+	return indexNameOf(request)
 }
 
 // isIn reports whether a directory has a repository that was signed as this index.
@@ -179,18 +179,18 @@ func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Reposito
 	if err != nil {
 		return nil, err
 	}
-	asked, err := attest.ParseIndexRequest(kept.Note)
+	request, err := attest.ParseIndexRequest(kept.Note)
 	if err != nil {
 		return nil, fmt.Errorf("reading the request for %s: %w", kept.Path, err)
 	}
 	// The pending index has none of this run's changes, so they must not count when its base is checked.
-	earlier := &publishRun{Client: run.Client, request: Publication{Dir: run.request.Dir}, target: run.target, format: run.format, served: run.served}
-	q, err := earlier.newRequest(x, nameOf(asked))
+	earlier := &publishRun{Client: run.Client, request: Publication{Dir: run.request.Dir}, target: run.target, format: run.format, evidenceWriter: run.evidenceWriter}
+	q, err := earlier.newRequest(x, indexNameOf(request))
 	if err != nil {
 		return nil, err
 	}
 	q.digest = attest.SHA256(kept.Note) // another publisher may have made it
-	q.base = &base{publishRun: earlier, as: q.as, path: r.Base()}
+	q.base = &base{publishRun: earlier, indexName: q.indexName, path: r.Base()}
 	before, _ := readEntries(r.Base()) // A new repository has no index.
 	awaitDifference := run.compareAhead(before, x)
 	result, err := q.finish(ctx, r, func(*filesDatabase) (*bus.IndexStatus, error) { return q.resume(ctx) })

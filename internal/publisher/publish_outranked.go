@@ -33,5 +33,5 @@ func (run *publishRun) warnOfOutranked(files, chosen []string) {
 	if len(files) == 1 {
 		format = "clients stay on %s, which %s sorts above the version of %s; if they are to get that file, build it with a higher version, or see reprosign rollback"
 	}
-	run.Progress.Warnf(format, firstOf(slices.Compact(chosen)), run.format.Name, firstOf(files))
+	run.Progress.Warnf(format, abbreviateList(slices.Compact(chosen)), run.format.Name, abbreviateList(files))
 }

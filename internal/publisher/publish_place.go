@@ -61,5 +61,5 @@ func (b *base) checkSameRepository(ctx context.Context, listed []repoindex.Entry
 	if slices.ContainsFunc(listed, func(e repoindex.Entry) bool { return isSigned[e.Name] }) {
 		return nil
 	}
-	return b.wrongPlacef("it has another repository, which lists %s, while %v lists %s", namesOf(listed), b.as, namesOf(last.Packages))
+	return b.wrongPlacef("it has another repository, which lists %s, while %v lists %s", summarizePackages(listed), b.indexName, summarizePackages(last.Packages))
 }

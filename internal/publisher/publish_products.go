@@ -45,8 +45,8 @@ func (c *Client) findGaps(ctx context.Context, suiteName string, isChanged map[s
 		return nil, err
 	}
 	listed := map[policy.IndexFormat][]indexhealth.Package{}
-	isConcerned := map[string]bool{}
-	for _, t := range targetsOf(&c.Policy.Policy, "").filter(IndexName{Suite: suiteName}.allows).filter(c.mayRequest) {
+	isAffected := map[string]bool{}
+	for _, t := range targetsOf(&c.Policy.Policy, "").filter(IndexName{Suite: suiteName}.matches).filter(c.mayRequest) {
 		if !indexhealth.HasProducts(suite, t.Index.Format) {
 			continue
 		}
@@ -57,12 +57,12 @@ func (c *Client) findGaps(ctx context.Context, suiteName string, isChanged map[s
 		listed[t.Index.Format] = append(listed[t.Index.Format], packages...)
 		for _, p := range packages {
 			if isChanged[p.Name] {
-				isConcerned[p.Product(suite)] = true
+				isAffected[p.Product(suite)] = true
 			}
 		}
 	}
 	gaps := indexhealth.FindGaps(suite, listed)
-	return slices.DeleteFunc(gaps, func(gap indexhealth.Gap) bool { return !isConcerned[gap.Product] }), nil
+	return slices.DeleteFunc(gaps, func(gap indexhealth.Gap) bool { return !isAffected[gap.Product] }), nil
 }
 
 // lastSignedPackages returns the packages of the last signed version of an index, or nil if none was signed.

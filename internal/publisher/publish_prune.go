@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// firstOf joins the first names of a list, and counts the others.
-func firstOf(names []string) string {
+// abbreviateList joins the first names of a list, and counts the others.
+func abbreviateList(names []string) string {
 	const named = 20
 	if len(names) <= named {
 		return strings.Join(names, ", ")
@@ -29,7 +29,7 @@ func firstOf(names []string) string {
 func (run *publishRun) makeRoomAndPublish(ctx context.Context) (*IndexResult, error) {
 	// This error matters only on a full disk. Otherwise the run prunes again at its end, and says what fails.
 	notPruned := run.makeRoom(ctx)
-	result, err := run.serving(ctx, run.request.Dir, run.target.Suite.Name, run.publish)
+	result, err := run.withEvidenceWriter(ctx, run.request.Dir, run.target.Suite.Name, run.publish)
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return result, err
 	}
@@ -77,12 +77,12 @@ func (run *publishRun) makeRoom(ctx context.Context) (err error) {
 		return err
 	}
 	deleted, err := room.Delete(due, last.Packages, p.Add)
-	run.noteDeleted(deleted)
+	run.reportDeleted(deleted)
 	return err
 }
 
-// noteDeleted names the pruned files in one note. It leaves out the directories of an rpm, which are digests.
-func (run *publishRun) noteDeleted(files []string) {
+// reportDeleted names the pruned files in one note. It leaves out the directories of an rpm, which are digests.
+func (run *publishRun) reportDeleted(files []string) {
 	var names []string
 	for _, file := range files {
 		if at, err := rpmname.ParsePath(file); err == nil {
@@ -91,7 +91,7 @@ func (run *publishRun) noteDeleted(files []string) {
 		names = append(names, words.Plain(file))
 	}
 	if len(names) > 0 {
-		run.Progress.Notef("deleted %s, which no index lists", firstOf(names))
+		run.Progress.Notef("deleted %s, which no index lists", abbreviateList(names))
 	}
 }
 
@@ -105,7 +105,7 @@ func (run *publishRun) prune() error {
 		return failure.Advise(fmt.Errorf("the index is published, but no file was pruned: %w", err), "fix that, and run this command again")
 	}
 	deleted, waiting, err := run.repo.Prune(listed, time.Now(), *run.request.Prune)
-	run.noteDeleted(deleted)
+	run.reportDeleted(deleted)
 	// A run that adds packages usually leaves such files, so only a run for pruning explains them.
 	if waiting > 0 && len(deleted) == 0 && len(run.request.Add) == 0 {
 		run.Progress.Notef("kept %s for clients with an older index; a later run with --prune deletes files that have been out of the index for long enough", words.Count(waiting, "unlisted file"))

@@ -21,9 +21,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// restorePatience is how long a restore waits for rebuilders after the last file has arrived. A
+// restoreTimeout is how long a restore waits for rebuilders after the last file has arrived. A
 // rebuilder that is gone must not keep the user from learning which files are missing.
-const restorePatience = 30 * time.Second
+const restoreTimeout = 30 * time.Second
 
 // adviseRepair adds the command that ends an error about a damaged index.
 func (run *publishRun) adviseRepair(err error) error {
@@ -51,7 +51,7 @@ func (b *base) findRestorePoint(ctx context.Context) error {
 		return err
 	}
 	if b.last != nil && b.last.request != b.request.reviewed {
-		return failure.Advise(b.stalef("another run has updated %v during this restore", b.as), "repeat this command")
+		return failure.Advise(b.stalef("another run has updated %v during this restore", b.indexName), "repeat this command")
 	}
 	return nil
 }
@@ -59,13 +59,13 @@ func (b *base) findRestorePoint(ctx context.Context) error {
 // fetchRestorePoint sets b.accepted. Unless the directory has the last signed index intact, it also
 // downloads that index into b.last, and verifies it.
 func (b *base) fetchRestorePoint(ctx context.Context) error {
-	last, err := b.lastStatus(ctx, b.as)
+	last, err := b.lastStatus(ctx, b.indexName)
 	if err != nil {
 		return adviseUpgrade(err)
 	}
 	hasIndex := osfile.Exists(b.path)
 	if last == nil && !hasIndex {
-		return failure.Advise(failure.Usagef("%v was never signed, so there is nothing to restore", b.as), "to start the repository, leave out --restore")
+		return failure.Advise(failure.Usagef("%v was never signed, so there is nothing to restore", b.indexName), "to start the repository, leave out --restore")
 	}
 	if last == nil {
 		b.accepted = &bus.IndexBase{}
@@ -73,7 +73,7 @@ func (b *base) fetchRestorePoint(ctx context.Context) error {
 	}
 	b.accepted = &bus.IndexBase{Request: last.Request}
 	if hasIndex {
-		err := b.checkHas(ctx, last)
+		err := b.checkHasLast(ctx, last)
 		if err == nil {
 			return nil
 		}
@@ -84,13 +84,13 @@ func (b *base) fetchRestorePoint(ctx context.Context) error {
 	}
 	decision, err := b.VerifySigned(ctx, b.last)
 	if err != nil {
-		return b.adviseUnrestorable(err, withoutRestore)
+		return b.adviseUnrestorable(err, withoutRestoreAdvice)
 	}
 	return b.checkNotNewerThan(decision)
 }
 
-// withoutRestore is the way on if the last signed index cannot be restored.
-const withoutRestore = "publish from a current copy of the repository, such as the web server's copy, or publish all your packages into an empty directory"
+// withoutRestoreAdvice is the way on if the last signed index cannot be restored.
+const withoutRestoreAdvice = "publish from a current copy of the repository, such as the web server's copy, or publish all your packages into an empty directory"
 
 // adviseUnrestorable adds the next step to an error about the last signed index. withoutIndex is the step for a
 // directory that has no index to continue.
@@ -108,7 +108,7 @@ func adviseUpgrade(err error) error {
 	if !errors.Is(err, ErrIndexUnavailable) {
 		return err
 	}
-	return failure.Advise(err, "have the coordinators upgraded, and repeat this command; or %s", withoutRestore)
+	return failure.Advise(err, "have the coordinators upgraded, and repeat this command; or %s", withoutRestoreAdvice)
 }
 
 // checkNotNewerThan refuses to take the directory back to an earlier index, which a coordinator might
@@ -135,18 +135,18 @@ func (b *base) resetToLast(ctx context.Context, r *repository.Repository) error 
 	if b.last != nil {
 		err := r.Adopt(b.last.content, b.listOpener(ctx, b.last))
 		if errors.Is(err, repository.ErrOtherTool) {
-			return b.adviseUnrestorable(refusedf("the last signed %v cannot be restored: %w; it lists %s", b.as, err, cmp.Or(namesOf(b.last.Packages), "no package")),
+			return b.adviseUnrestorable(refusedf("the last signed %v cannot be restored: %w; it lists %s", b.indexName, err, cmp.Or(summarizePackages(b.last.Packages), "no package")),
 				"restore the repository with that tool, for which reprosign fetch downloads rebuilt packages; or publish all your packages into an empty directory")
 		}
 		if err != nil {
-			return AdviseRetry(fmt.Errorf("reading the last signed %v: %w", b.as, err))
+			return AdviseRetry(fmt.Errorf("reading the last signed %v: %w", b.indexName, err))
 		}
 	}
 	packages, err := r.Packages()
 	if err != nil {
 		return err
 	}
-	withdrawn, err := b.withdrawn(ctx, b.as, packages)
+	withdrawn, err := b.findWithdrawals(ctx, b.indexName, packages)
 	if err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func (run *publishRun) restoreFiles(ctx context.Context) error {
 		if run.repo.Has(e) {
 			continue
 		}
-		err := run.restoreFile(ctx, e, copies[e.Size], lastArrival.Add(restorePatience))
+		err := run.restoreFile(ctx, e, copies[e.Size], lastArrival.Add(restoreTimeout))
 		switch {
 		case errors.Is(err, ErrNoCopy):
 			run.Progress.Warnf("%s %s is missing: %v (%s, SHA-256 %v)", e.Name, e.Version, err, e.File, e.SHA256)
@@ -261,7 +261,7 @@ func (run *publishRun) missingFilesError(missing []string) error {
 	without.Remove = slices.Concat(p.Remove, missing)
 	withCopy := p
 	withCopy.copies = slices.Concat(p.copies, []string{"COPY"})
-	err := refusedf("the server does not have %s of the repository, so nothing was signed: %s", words.Count(len(missing), "file"), firstOf(missing))
+	err := refusedf("the server does not have %s of the repository, so nothing was signed: %s", words.Count(len(missing), "file"), abbreviateList(missing))
 	err = failure.Advise(err, "or leave these packages out, so that clients cannot install them any more: %s", run.restoreCommand(without))
 	return failure.Advise(err, "if you have the files, for example in the web server's copy, name them or their directory in place of COPY: %s", run.restoreCommand(withCopy))
 }

@@ -126,7 +126,7 @@ func (run *publishRun) reviewRestore(ctx context.Context) (*restoreReview, error
 	if err := r.inspectAdded(); err != nil {
 		return nil, err
 	}
-	r.withdrawn, err = run.withdrawn(ctx, run.target.Name(), slices.Concat(r.served.packages, onlyIn(r.signed.packages, r.served.packages)))
+	r.withdrawn, err = run.findWithdrawals(ctx, run.target.Name(), slices.Concat(r.served.packages, onlyIn(r.signed.packages, r.served.packages)))
 	return r, err
 }
 
@@ -257,5 +257,5 @@ func describeEntries(entries []repoindex.Entry) string {
 		texts[i] = words.Plain(fmt.Sprintf("%.80s %.80s (%.20s)", e.Name, e.Version, e.Architecture))
 	}
 	slices.Sort(texts)
-	return firstOf(slices.Compact(texts))
+	return abbreviateList(slices.Compact(texts))
 }

@@ -49,17 +49,17 @@ type publishRun struct {
 	cache    repository.Cache
 
 	// These are set by [publishRun.publish].
-	served  *evidencedir.Writer
-	repo    *repository.Repository
-	resumed *IndexResult // of an interrupted run that this run has finished; usually nil
-	given   []repository.PackageFile
-	changes []offer.Update // nil until the run has published an index
+	evidenceWriter *evidencedir.Writer
+	repo           *repository.Repository
+	resumed        *IndexResult // of an interrupted run that this run has finished; usually nil
+	given          []repository.PackageFile
+	changes        []offer.Update // nil until the run has published an index
 }
 
 // startingPoint is what each attempt of a run begins with. A refusal makes the repository forget all changes.
 type startingPoint struct {
 	base        *base
-	move        *move // usually nil
+	migration   *migration // usually nil
 	supersedes  bool
 	fields      []deb822.Field
 	awaitListed func() []repoindex.Entry // see [base.listAhead]
@@ -92,7 +92,7 @@ func (run *publishRun) publish(ctx context.Context, served *evidencedir.Writer) 
 
 // withRepository opens the repository, finds the starting point, and calls work.
 func (run *publishRun) withRepository(ctx context.Context, served *evidencedir.Writer, work func(context.Context, *startingPoint) (*IndexResult, error)) (_ *IndexResult, err error) {
-	run.served = served
+	run.evidenceWriter = served
 	run.repo, run.resumed, err = run.open(ctx)
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (run *publishRun) withRepository(ctx context.Context, served *evidencedir.W
 }
 
 func (run *publishRun) findStartingPoint(ctx context.Context) (*startingPoint, error) {
-	m, err := run.findMove(ctx)
+	m, err := run.findMigration(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (run *publishRun) findStartingPoint(ctx context.Context) (*startingPoint, e
 		run.warnOfUnseenIndex(continued)
 	}
 	fields := append(continued.inheritedFields(ctx), run.request.fields...)
-	return &startingPoint{base: continued, move: m, supersedes: supersedes, fields: fields, awaitListed: continued.listAhead(m)}, nil
+	return &startingPoint{base: continued, migration: m, supersedes: supersedes, fields: fields, awaitListed: continued.listAhead(m)}, nil
 }
 
 // attemptUntilDateFits repeats an attempt whose date the signer refuses. It needs no pause, because
@@ -188,7 +188,7 @@ func (run *publishRun) writeNext(ctx context.Context, start *startingPoint, isFi
 		return nil, err
 	}
 	if isFirst {
-		if err := start.base.checkClients(ctx, path, start.move); err != nil {
+		if err := start.base.checkClients(ctx, path, start.migration); err != nil {
 			return nil, err
 		}
 	}
@@ -220,8 +220,8 @@ func (run *publishRun) resetTo(ctx context.Context, start *startingPoint) error 
 	} else if last := start.base.last; last != nil {
 		run.repo.FollowDateOf(last.content)
 	}
-	if start.move != nil {
-		run.repo.Succeed(start.move.old, time.Now())
+	if start.migration != nil {
+		run.repo.Succeed(start.migration.old, time.Now())
 	}
 	for _, f := range start.fields {
 		run.repo.SetField(f)
@@ -297,7 +297,7 @@ func (run *publishRun) newRequest(x *Index, as IndexName) (*indexRequest, error)
 	if err != nil {
 		return nil, err
 	}
-	q.served = run.served
+	q.evidenceWriter = run.evidenceWriter
 	q.publication = &run.request
 	return q, nil
 }
@@ -318,7 +318,7 @@ func (run *publishRun) newReadableRequest(ctx context.Context, x *Index) (*index
 	var uploading sync.WaitGroup
 	defer uploading.Wait()
 	uploading.Go(func() { q.uploadAhead(ctx) })
-	if _, err := x.read(); err != nil {
+	if _, err := x.readListing(); err != nil {
 		cancel()
 		return nil, refuseUnreadableIndex(err)
 	}
@@ -342,7 +342,7 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 		r.Prepare()
 	})
 	decided := false
-	result, err := q.sign(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
+	result, err := q.signAndWrite(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
 		status, err := decide(files)
 		decided = status != nil && (status.LogIndex != nil || !refusesPackages(status))
 		return status, err

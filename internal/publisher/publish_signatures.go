@@ -102,7 +102,7 @@ func (c *Client) updateSignature(ctx context.Context, e repoindex.Entry, named [
 	if bytes.Equal(best, data) {
 		return failed
 	}
-	f, err := replacing(path, best)
+	f, err := replacementFile(path, best)
 	if err == nil {
 		err = durable.ReplaceAll(f)
 	}

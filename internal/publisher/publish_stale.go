@@ -30,7 +30,7 @@ func (b *base) checkKeepsAll(ctx context.Context, last *bus.IndexStatus) error {
 	if err != nil || len(dropped) == 0 {
 		return err
 	}
-	withdrawn, err := b.withdrawn(ctx, b.as, dropped)
+	withdrawn, err := b.findWithdrawals(ctx, b.indexName, dropped)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (b *base) checkKeepsAll(ctx context.Context, last *bus.IndexStatus) error {
 	if len(dropped) == 0 {
 		return nil
 	}
-	return b.wrongPlacef("%s, and a new repository would take %s out of %v: %s", b.whatIsThere(), words.Count(len(dropped), "package"), b.as, namesOf(dropped))
+	return b.wrongPlacef("%s, and a new repository would take %s out of %v: %s", b.describeMissing(), words.Count(len(dropped), "package"), b.indexName, summarizePackages(dropped))
 }
 
 // checkKeepsCount is [base.checkKeepsAll] for a coordinator that says only how many packages the index lists.
@@ -50,10 +50,10 @@ func (b *base) checkKeepsCount(last *bus.IndexStatus) error {
 		return nil
 	}
 	return b.wrongPlacef("%s, and this run would replace the %s of %v with %d; %v",
-		b.whatIsThere(), words.Count(last.Verdict.Packages, "package"), b.as, len(b.request.Add), ErrIndexUnavailable)
+		b.describeMissing(), words.Count(last.Verdict.Packages, "package"), b.indexName, len(b.request.Add), ErrIndexUnavailable)
 }
 
-func (b *base) whatIsThere() string {
+func (b *base) describeMissing() string {
 	if !osfile.Exists(b.request.Dir) {
 		return "there is no such directory"
 	}
@@ -66,7 +66,7 @@ func (b *base) explainOutdated(ctx context.Context, refusal error, last *bus.Ind
 		own := ReadListed(b.path)
 		lacking := slices.DeleteFunc(slices.Clone(b.last.Packages), func(e repoindex.Entry) bool { return own[attest.KeyOf(e.SHA256)] != "" })
 		if len(lacking) > 0 {
-			refusal = fmt.Errorf("%w; this copy lacks %s", refusal, namesOf(lacking))
+			refusal = fmt.Errorf("%w; this copy lacks %s", refusal, summarizePackages(lacking))
 		}
 	}
 	refusal = failure.Advise(refusal, "to undo the changes of the last signed index on purpose, pass --supersede")
@@ -80,12 +80,12 @@ func (b *base) downloadLast(ctx context.Context, last *bus.IndexStatus) (err err
 	return err
 }
 
-// namesOf returns the names and versions of the first packages, and counts the others.
-func namesOf(packages []repoindex.Entry) string {
+// summarizePackages returns the names and versions of the first packages, and counts the others.
+func summarizePackages(packages []repoindex.Entry) string {
 	names := make([]string, len(packages))
 	for i, e := range packages {
 		names[i] = e.Name + " " + e.Version
 	}
 	slices.Sort(names)
-	return firstOf(slices.Compact(names))
+	return abbreviateList(slices.Compact(names))
 }

@@ -60,7 +60,7 @@ func (run *publishRun) warnOfMissingFiles() {
 	}
 	run.Progress.Warnf("the index lists %s that %s does not contain, or contains with a different size: %s. Clients cannot install such a file; "+
 		"get it back from the server with `%s`, or take it out with --remove",
-		words.Count(len(missing), "file"), p.place(), firstOf(missing), run.restoreCommand(Publication{Dir: p.Dir, Remote: p.Remote, Name: p.Name}))
+		words.Count(len(missing), "file"), p.place(), abbreviateList(missing), run.restoreCommand(Publication{Dir: p.Dir, Remote: p.Remote, Name: p.Name}))
 }
 
 // changeListing adds and removes the packages that the publication names.
@@ -112,7 +112,7 @@ func (run *publishRun) dropOldVersions(tooOld []string) error {
 	}
 	// These files need no second warning that clients stay on a higher version.
 	run.given = slices.DeleteFunc(run.given, func(f repository.PackageFile) bool { return slices.Contains(passedOver, filepath.Base(f.Path)) })
-	err := failure.Usagef("the index keeps the newest %s of each package, so it does not list %s", words.Count(run.repo.VersionsKept(), "version"), firstOf(passedOver))
+	err := failure.Usagef("the index keeps the newest %s of each package, so it does not list %s", words.Count(run.repo.VersionsKept(), "version"), abbreviateList(passedOver))
 	if len(passedOver) < len(run.request.Add) || run.request.isLaterRound || run.request.site.isRemote() {
 		run.Progress.Warnf("%v", err)
 		return nil
@@ -156,14 +156,14 @@ func (run *publishRun) needsSignature(path string) bool {
 		}
 		// After an interrupted upload, a copy can have the evidence of another index.
 		same, err := fileMatches(path, bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size})
-		if err != nil || !same || nameOf(request) != run.target.Name() {
+		if err != nil || !same || indexNameOf(request) != run.target.Name() {
 			return true
 		}
 		// After two uploads at the same time, a bucket can have the signature of another index.
 		if run.request.site.isRemote() && !hasSignaturesOf(bundle, path) {
 			return true
 		}
-		return run.outdated(bundle, run.target.Name(), run.format) != ""
+		return run.whyOutdated(bundle, run.target.Name(), run.format) != ""
 	})
 }
 

@@ -18,12 +18,12 @@ import (
 // index whenever the remote does not serve that index.
 func (b *base) beginFromServed() (supersedes bool, err error) {
 	c := b.continuation
-	b.accepted = &bus.IndexBase{Request: b.request.site.lastSigned[b.as]}
+	b.accepted = &bus.IndexBase{Request: b.request.site.lastSigned[b.indexName]}
 	b.last = c.unserved
 	switch {
 	case c.isServed:
 	case c.unserved == nil:
-		b.Progress.Notef("starting a new repository in %s, for %v", b.request.place(), b.as)
+		b.Progress.Notef("starting a new repository in %s, for %v", b.request.place(), b.indexName)
 	case !b.request.Supersede:
 		err = b.checkNothingIsLost()
 	}
@@ -44,7 +44,7 @@ func (b *base) checkNothingIsLost() error {
 	}
 	var lost []string
 	if len(dropped) > 0 {
-		lost = append(lost, namesOf(dropped))
+		lost = append(lost, summarizePackages(dropped))
 	}
 	for _, f := range signed {
 		if f.Name != indexrecord.KeepField && deb822.Paragraph(b.request.fields).Get(f.Name) != f.Value {
@@ -53,12 +53,12 @@ func (b *base) checkNothingIsLost() error {
 	}
 	if lost == nil && len(c.carried) == 0 {
 		b.Progress.Warnf("starting a new repository in %s, although %v was signed before; check REMOTE or --remote; "+
-			"if the host has lost your repository, upload the installation page again, and publish the packages that clients still need", b.request.place(), b.as)
+			"if the host has lost your repository, upload the installation page again, and publish the packages that clients still need", b.request.place(), b.indexName)
 	}
 	if lost == nil {
 		return nil
 	}
-	return b.wrongPlacef("%v is missing there, and with a new index clients would lose %s", b.as, words.And(lost))
+	return b.wrongPlacef("%v is missing there, and with a new index clients would lose %s", b.indexName, words.And(lost))
 }
 
 // continueServed takes the withdrawn files out of the next index, and lists the carried files.
@@ -69,7 +69,7 @@ func (run *publishRun) continueServed() error {
 		if !isWithdrawn {
 			continue
 		}
-		if !run.takesBack(e) {
+		if !run.rollsBack(e) {
 			run.Progress.Warnf("%s leaves the repository, because %s has withdrawn it: %s", path.Base(e.File), withdrawal.By, withdrawal.Reason)
 		}
 		if err := run.repo.Remove(run.repo.Path(e.File)); err != nil {
@@ -77,7 +77,7 @@ func (run *publishRun) continueServed() error {
 		}
 	}
 	for _, e := range c.carried {
-		if run.takesBack(e) {
+		if run.rollsBack(e) {
 			continue // It would push out the version that is to stay.
 		}
 		isListed, err := run.repo.CarryOver(e.File, run.renewsSignature(e))
@@ -92,13 +92,13 @@ func (run *publishRun) continueServed() error {
 	}
 	if len(c.ignored) > 0 && !run.request.IsRollback {
 		run.Progress.Warnf("ignoring %s of the last signed %v, because %s does not have %s; if no job of yours has failed, the publisher's secret may be stolen (docs/operate/stolen-key.md#a-thiefs-index)",
-			words.Count(len(c.ignored), "file"), run.target.Name(), run.request.place(), firstOf(baseNamesOf(c.ignored)))
+			words.Count(len(c.ignored), "file"), run.target.Name(), run.request.place(), abbreviateList(baseNamesOf(c.ignored)))
 	}
 	return nil
 }
 
-// takesBack reports whether the run is a rollback whose plan takes e out of the index.
-func (run *publishRun) takesBack(e repoindex.Entry) bool {
+// rollsBack reports whether the run is a rollback whose plan takes e out of the index.
+func (run *publishRun) rollsBack(e repoindex.Entry) bool {
 	return run.request.IsRollback && slices.Contains(run.request.Remove, path.Base(e.File))
 }
 

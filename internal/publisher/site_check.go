@@ -57,7 +57,7 @@ func (s *Site) checkRuns(ctx context.Context, runs []*publishRun, scratch *scrat
 		return err
 	}
 	for _, run := range prepared {
-		result, err := run.rehearse(ctx)
+		result, err := run.dryRun(ctx)
 		switch {
 		case err == nil:
 			passed = append(passed, run)
@@ -79,8 +79,8 @@ func concernsOneIndex(err error) bool {
 	return errors.Is(err, ErrRefused) || errors.Is(err, evidence.ErrNotVerified)
 }
 
-// rehearse does the run's first round up to the signer's verdict, and leaves the index as it is.
-func (run *publishRun) rehearse(ctx context.Context) (*IndexResult, error) {
+// dryRun does the run's first round up to the signer's verdict, and leaves the index as it is.
+func (run *publishRun) dryRun(ctx context.Context) (*IndexResult, error) {
 	rounds, err := run.splitIntoRounds()
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (run *publishRun) rehearse(ctx context.Context) (*IndexResult, error) {
 	preview := func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
 		return round.withRepository(ctx, served, round.previewUntilFinal)
 	}
-	result, err := round.servingWith(ctx, run.newEvidenceWriter(run.request.Dir), run.target.Suite.Name, preview)
+	result, err := round.refreshAndSign(ctx, run.newEvidenceWriter(run.request.Dir), run.target.Suite.Name, preview)
 	if err != nil {
 		round.warnOfContradicted(ctx, round.request.Add, result)
 	}

@@ -75,7 +75,7 @@ func (run *publishRun) findContinuation(ctx context.Context) error {
 		return nil
 	}
 	if run.continuation.isServed {
-		err := run.newBase(served).checkHas(ctx, last)
+		err := run.newBase(served).checkHasLast(ctx, last)
 		if !errors.Is(err, ErrStale) {
 			return err
 		}
@@ -136,7 +136,7 @@ func (run *publishRun) findCarried(ctx context.Context) error {
 	isServed := filesOfEntries(c.served)
 	isSigned := filesOfEntries(c.unserved.Packages)
 	candidates := slices.DeleteFunc(run.target.poolFilesIn(run.request.Dir), func(file string) bool { return isServed[file] || !isSigned[file] })
-	held, err := run.readHeld(ctx, candidates)
+	held, err := run.readRemotePackages(ctx, candidates)
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (run *publishRun) carryRestOfReleases(ctx context.Context, others []repoind
 		_, isBuilt := built[path.Base(file)]
 		return isListed[file] || !isBuilt
 	})
-	held, err := run.readHeld(ctx, candidates)
+	held, err := run.readRemotePackages(ctx, candidates)
 	if err != nil {
 		return err
 	}
@@ -211,9 +211,9 @@ func (run *publishRun) findFilesBuiltWith(ctx context.Context, entries []repoind
 	return built, nil
 }
 
-// readHeld downloads some files of the remote, and returns their entries by path. It leaves out a file
+// readRemotePackages downloads some files of the remote, and returns their entries by path. It leaves out a file
 // that is no package, or that the repository would store under another path.
-func (run *publishRun) readHeld(ctx context.Context, files []string) (map[string]repoindex.Entry, error) {
+func (run *publishRun) readRemotePackages(ctx context.Context, files []string) (map[string]repoindex.Entry, error) {
 	if err := run.request.site.fetch(ctx, files); err != nil {
 		return nil, err
 	}

@@ -29,13 +29,13 @@ func (c *Client) OnRemote(ctx context.Context, address string, change func(*Site
 	if err != nil {
 		return err
 	}
-	private, err := os.MkdirTemp("", "reprosign-site-")
+	tempDir, err := os.MkdirTemp("", "reprosign-site-")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(private) }() // The remote has everything that matters.
-	dir := filepath.Join(private, "copy")
-	client := c.withProgress(c.Progress.withoutRepeats().replacing(dir, parsed.String()))
+	defer func() { _ = os.RemoveAll(tempDir) }() // The remote has everything that matters.
+	dir := filepath.Join(tempDir, "copy")
+	client := c.withProgress(c.Progress.withoutRepeats().withRemoteName(dir, parsed.String()))
 	pauses := retry.Pauses{First: time.Second / 2, Longest: 30 * time.Second}
 	for start := 1; ; start++ {
 		s := &Site{Dir: dir, Remote: parsed.String(), client: client, address: parsed, isRepeat: start > 1}
@@ -76,7 +76,7 @@ func (s *Site) withCopy(ctx context.Context, change func(*Site) error) (err erro
 // readLastSigned sets s.lastSigned. Only the download tells which indexes the remote has, so it asks
 // about every index that the publisher may request.
 func (s *Site) readLastSigned(ctx context.Context) error {
-	targets, err := s.client.allowed("", IndexName{})
+	targets, err := s.client.allowedIndexes("", IndexName{})
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (s *Site) checkDelivered(ctx context.Context, runs []*publishRun) error {
 		found, _ := run.target.findIn(s.Dir) // The run has just published this index.
 		last, err := run.lastStatus(ctx, run.target.Name())
 		if err == nil && last != nil {
-			err = run.newBase(found.Current).checkHas(ctx, last)
+			err = run.newBase(found.Current).checkHasLast(ctx, last)
 		}
 		if errors.Is(err, ErrStale) {
 			return errOvertaken(run.target.Name())

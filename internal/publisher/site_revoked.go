@@ -34,7 +34,7 @@ func (run *publishRun) checkNotRevoked(ctx context.Context, x *Index) error {
 	if err != nil || len(refused) == 0 {
 		return AdviseRetry(err)
 	}
-	err = refusedf("%v is refused: the key that has signed %s is revoked: %s", run.target.Name(), words.Count(len(refused), "package"), firstOf(refused))
+	err = refusedf("%v is refused: the key that has signed %s is revoked: %s", run.target.Name(), words.Count(len(refused), "package"), abbreviateList(refused))
 	return failure.Advise(err, "submit their sources again, and publish the files again to give them the signature of the current key, or remove them (docs/guides/rpm.md#after-a-theft)")
 }
 

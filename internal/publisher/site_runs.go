@@ -101,9 +101,9 @@ func chooseKeep(runs []*publishRun) {
 	}
 }
 
-// fetchNamesakes downloads the remote's files that have the paths which the run's packages will get. The
+// fetchSamePaths downloads the remote's files that have the paths which the run's packages will get. The
 // repository compares these files, because a path stands for the same bytes for ever.
-func (run *publishRun) fetchNamesakes(ctx context.Context) error {
+func (run *publishRun) fetchSamePaths(ctx context.Context) error {
 	site := run.request.site
 	if !site.isRemote() {
 		return nil

@@ -20,7 +20,7 @@ func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
 		if c.unserved != nil {
 			known = append(known, c.unserved.Packages...)
 		}
-		c.withdrawn, err = run.withdrawn(ctx, run.target.Name(), known)
+		c.withdrawn, err = run.findWithdrawals(ctx, run.target.Name(), known)
 		if err != nil {
 			return err
 		}
@@ -52,9 +52,9 @@ func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
 //
 // A rollback withdraws the release first, and then one file after the other. If it dies in between, the
 // next job would otherwise take the release away from dnf but not from apt.
-func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, namesakes map[attest.Digest]repoevidence.Withdrawn) error {
+func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, sameName map[attest.Digest]repoevidence.Withdrawn) error {
 	c := run.continuation
-	if len(namesakes) == 0 || c.isWithdrawn(e) {
+	if len(sameName) == 0 || c.isWithdrawn(e) {
 		return nil
 	}
 	suites := append([]string{run.target.Suite.Name}, run.target.Index.Also...)
@@ -67,7 +67,7 @@ func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, 
 		return err
 	}
 	for _, a := range reply.Release.Artifacts {
-		if withdrawal, found := namesakes[a.SHA256]; found {
+		if withdrawal, found := sameName[a.SHA256]; found {
 			c.withdrawn[e.SHA256] = withdrawal
 		}
 	}
@@ -78,7 +78,7 @@ func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, 
 func (run *publishRun) missesWithdrawal(ctx context.Context) bool {
 	c := run.continuation
 	kept := slices.DeleteFunc(slices.Concat(c.served, c.carried), c.isWithdrawn)
-	withdrawn, _ := run.withdrawn(ctx, run.target.Name(), kept) // Without an answer, the signer's refusal stands.
+	withdrawn, _ := run.findWithdrawals(ctx, run.target.Name(), kept) // Without an answer, the signer's refusal stands.
 	return len(withdrawn) > 0
 }
 

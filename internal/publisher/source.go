@@ -145,15 +145,15 @@ func (c *Client) localRequest(s Source) (Request, error) {
 	if err != nil {
 		return r, failure.New(failure.Usage, err)
 	}
-	if err := c.complete(&r, s); err != nil {
+	if err := c.addInputsAndClaim(&r, s); err != nil {
 		return r, err
 	}
 	r.Files, err = sourcesBeside(s.Name, r.Statement.Recipe, s.Archives.Cache)
 	return r, err
 }
 
-// complete adds the inputs and the claim of a source to its request, and checks the result.
-func (c *Client) complete(r *Request, s Source) (err error) {
+// addInputsAndClaim adds the inputs and the claim of a source to its request, and checks the result.
+func (c *Client) addInputsAndClaim(r *Request, s Source) (err error) {
 	if s.Inputs != "" {
 		if r.Statement.Inputs, err = userfile.Digest(s.Inputs); err != nil {
 			return err

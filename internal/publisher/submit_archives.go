@@ -173,7 +173,7 @@ func (c *Client) addEnvironment(ctx context.Context, s Source, r *Request) error
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}
 	to := &r.Statement.Recipe
-	r.Files = append(localSources(to), uploadsOf(e.Files)...)
+	r.Files = append(extractLocalSources(to), uploadsOf(e.Files)...)
 	to.Sources = slices.Concat(to.Sources, []attest.Source{e.Source()})
 	archive.SortSources(to.Sources)
 	return nil
@@ -187,10 +187,10 @@ func uploadsOf(files []archive.File) []File {
 	return uploads
 }
 
-// localSources returns the sources of a recipe that only this machine has, to be uploaded with
+// extractLocalSources returns the sources of a recipe that only this machine has, to be uploaded with
 // the request, and removes their file URLs, which other machines cannot read. If they are
 // too large together, it returns none and leaves the recipe as it is.
-func localSources(r *attest.Recipe) []File {
+func extractLocalSources(r *attest.Recipe) []File {
 	var files []File
 	sources := slices.Clone(r.Sources)
 	left := int64(maxLocalSources)

@@ -28,14 +28,14 @@ func TestOnlySmallLocalSourcesAreUploaded(t *testing.T) {
 
 	recipe := attest.Recipe{Sources: []attest.Source{local, empty, remote}}
 	want := []File{{RepositoryFile: bus.RepositoryFile{SHA256: local.SHA256, Size: 1}, Path: filepath.Join(dir, "a")}}
-	if diff := cmp.Diff(want, localSources(&recipe), cmp.AllowUnexported(File{})); diff != "" {
+	if diff := cmp.Diff(want, extractLocalSources(&recipe), cmp.AllowUnexported(File{})); diff != "" {
 		t.Errorf("sent (-want +got):\n%s", diff)
 	}
 	if s := recipe.Sources; s[0].URLs != nil || s[1].URLs != nil || s[2].URLs == nil {
 		t.Errorf("sources after that: %+v", s)
 	}
 	recipe = attest.Recipe{Sources: []attest.Source{local, large}}
-	if got := localSources(&recipe); got != nil || recipe.Sources[0].URLs == nil {
+	if got := extractLocalSources(&recipe); got != nil || recipe.Sources[0].URLs == nil {
 		t.Errorf("of sources that are too large together %v is sent", got)
 	}
 }

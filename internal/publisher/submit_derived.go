@@ -18,7 +18,7 @@ func (c *Client) addDerivations(r *Request) (err error) {
 		q.Recipe = derive.Wanted(&c.Policy.Policy, *q).Apply(q.Recipe)
 	}
 	asked, _ := derive.Asked(q.Recipe) // CheckRecipe refuses a malformed list
-	gains := func(a attest.Artifact) bool { return mayGain(a.Kind, asked) }
+	gains := func(a attest.Artifact) bool { return mayGainDerived(a.Kind, asked) }
 	if len(r.claimedSet.Files()) < len(r.claimedSet) || !slices.ContainsFunc(r.claimedSet, gains) {
 		return nil
 	}
@@ -83,10 +83,10 @@ func (c *Client) lacksDerived(q attest.Request, s *bus.ReleaseStatus) bool {
 	if len(s.Artifacts) == 0 { // not known yet
 		return !missing.Empty()
 	}
-	return slices.ContainsFunc(s.Artifacts, func(a bus.ArtifactStatus) bool { return mayGain(a.Kind, missing) })
+	return slices.ContainsFunc(s.Artifacts, func(a bus.ArtifactStatus) bool { return mayGainDerived(a.Kind, missing) })
 }
 
-func mayGain(kind string, rules derive.Rules) bool {
+func mayGainDerived(kind string, rules derive.Rules) bool {
 	_, ok := rules.For(kind)
 	return ok
 }

@@ -206,7 +206,7 @@ func (c *Client) againGit(ctx context.Context, r *Request, withPackages bool, al
 	if !wasSigned || !alike(newest) || !sameParameters(newest.request.Recipe, r.Statement.Recipe) {
 		return nil, nil
 	}
-	statement, err := openedRelease{newest.status, newest.sealed}.again(c.Key)
+	statement, err := openedRelease{newest.status, newest.envelope}.again(c.Key)
 	if err != nil {
 		return nil, nil //nolint:nilerr // the publisher had another key then
 	}
