@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -107,7 +108,7 @@ func (g *Guide) Said() string {
 var (
 	block      = regexp.MustCompile("(?ms)^```sh (\\w+)\n(?:# On [^\n]*\n)?(.*?)^```$")
 	foreground = regexp.MustCompile(`(?m)^(reprosign run|nats-server) .*\n\z`)
-	exported   = regexp.MustCompile(`(?m)^export (.*)$`)
+	exported   = regexp.MustCompile(`(?m)^export (\w+)=`)
 )
 
 const ctrlC = "# Ctrl-C in reprosign run\n"
@@ -130,10 +131,20 @@ func readPage(t *testing.T, page string) string {
 	return next.Split(heading[2], 2)[0]
 }
 
-// Follow runs the blocks of a page, or of its section "page.md#anchor", in their order. Before is
-// called with each. It returns how many commands there were, and what they printed.
+// Follow runs the blocks of a page, or of its section "page.md#anchor", in order, and calls before
+// ahead of each block. It returns the number of commands and their output.
+//
+// All blocks for one machine run in one shell, so a cd affects the following blocks as it does
+// for a reader. The next call of Follow continues in the same directory, and exported variables
+// are added to the machine's Env. A block's last command starts in the background if it is
+// reprosign run or nats-server, for which a reader uses a further terminal.
 func (g *Guide) Follow(t *testing.T, page string, before func(m *Machine, text string)) (commands int, printed string) {
 	t.Helper()
+	defer func() {
+		for _, m := range g.Machines {
+			m.closeTerminal()
+		}
+	}()
 	for _, b := range block.FindAllStringSubmatch(readPage(t, page), -1) {
 		name, text := b[1], b[2]
 		machines := g.Each(name)
@@ -185,12 +196,12 @@ func (g *Guide) runBlock(t *testing.T, m *Machine, text string, before func(m *M
 		}
 	}
 	before(m, text)
-	printed := m.Run(t, strings.TrimSuffix(text, stays))
-	if variable := exported.FindStringSubmatch(text); variable != nil { // each block has a shell of its own
-		m.Env = append(m.Env, m.Run(t, "printf %s "+variable[1]))
+	printed := m.runInTerminal(t, strings.TrimSuffix(text, stays))
+	for _, variable := range exported.FindAllStringSubmatch(text, -1) {
+		m.keepVariable(t, variable[1])
 	}
 	if stays != "" {
-		m.Start(t, strings.TrimSuffix(stays, "\n"))
+		m.Start(t, "env --chdir="+words.ShellQuote(m.workDir)+" "+strings.TrimSuffix(stays, "\n"))
 	}
 	return printed
 }

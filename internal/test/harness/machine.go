@@ -30,6 +30,9 @@ type Machine struct {
 	HasArchiveKeys bool
 
 	host *host // nil unless [NewHosts] made it
+
+	terminal *terminal // open only during [Guide.Follow]
+	workDir  string    // where the last block of a guide ended; empty before the first block
 }
 
 // Command prepares a script for a shell on the machine.
@@ -44,16 +47,15 @@ if [ -d /run/user ]; then mount -t tmpfs -o ro none /run/user; fi
 %[3]s
 cd
 `, m.Guide.Dir, m.Name, m.Mounts)
-	// No test may contact Debian's services. A later flag in the script can still name others.
-	connected := strings.ReplaceAll(script, "reprosign init", "reprosign init --snapshots none")
-	c := exec.Command("unshare", "-m", "sh", "-ec", mounts+connected)
+	script = m.withoutSnapshots(script)
+	c := exec.Command("unshare", "-m", "sh", "-ec", mounts+script)
 	inherited := os.Environ() // it may name a proxy
 	switch {
 	case m.host != nil:
 		c = exec.Command("nsenter", "--all", "--target="+m.host.init, "sh", "-ec", "cd\n"+script)
 		inherited = nil
 	case m.HasArchiveKeys:
-		c = exec.Command("ip", "netns", "exec", m.Namespace, "unshare", "-m", "sh", "-ec", mounts+connected)
+		c = exec.Command("ip", "netns", "exec", m.Namespace, "unshare", "-m", "sh", "-ec", mounts+script)
 		inherited = nil
 	case m.Namespace != "":
 		// Without the keys of Debian's archives, which nobody here could reach, builds use what is installed.
@@ -64,6 +66,16 @@ cd
 	c.Env = slices.Concat(inherited, []string{"PATH=" + m.Guide.Dir + "/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/home", "LC_ALL=C.UTF-8"}, m.Env)
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return c
+}
+
+// withoutSnapshots adds --snapshots none to each reprosign init in script if m can reach the
+// internet, because no test may contact Debian's services. A later flag in script still applies.
+func (m *Machine) withoutSnapshots(script string) string {
+	isIsolated := m.host != nil || m.Namespace != "" && !m.HasArchiveKeys
+	if isIsolated {
+		return script
+	}
+	return strings.ReplaceAll(script, "reprosign init", "reprosign init --snapshots none")
 }
 
 // Run runs a script to its end and returns what it printed.
