@@ -177,7 +177,7 @@ func TestOnlyTheApprovedFilePasses(t *testing.T) {
 
 	r := approvedReport(t, x)
 	expectRefusal(t, "its signature", r.CheckDetached(openpgp.Armor(x.Signature)), "")
-	expectRefusal(t, "another signature", r.CheckDetached(tag.Signature), "not the one in the evidence")
+	expectRefusal(t, "another signature", r.CheckDetached(tag.Signature), "differs from the signature in the evidence")
 }
 
 func TestOnlyTheApprovedTagPasses(t *testing.T) {

@@ -125,7 +125,7 @@ func (v *approvedVerifier) certificate() (string, error) {
 		return "", fmt.Errorf("the decision names certificate %s, not %s", r.Decision.Certificate, c.Fingerprint())
 	}
 	r.certificate = c
-	return fmt.Sprintf("%s, which the policy names for what is approved in suite %s", c.Fingerprint(), r.Approval.Suite), nil
+	return fmt.Sprintf("%s, which the policy names as the key for approvals in suite %s", c.Fingerprint(), r.Approval.Suite), nil
 }
 
 // signature checks what the signature says. Whether it is over a file is for

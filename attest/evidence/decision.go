@@ -53,7 +53,7 @@ func (v *verifier) checkPolicyInForce() (string, error) {
 	if err := v.c.Policy.InForce(v.decided.Decided); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("policy %d was in force when it was decided", v.c.Policy.Serial), nil
+	return fmt.Sprintf("policy %d was in force at the time of the decision", v.c.Policy.Serial), nil
 }
 
 // checkAgreement judges the case again, as the signer did. That the decision says
@@ -79,7 +79,7 @@ func (v *verifier) checkVerdict() (string, error) {
 	blind := "the votes were blind, as far as this evidence shows"
 	switch {
 	case !d.Blind:
-		blind = "the votes were not blind: the artifacts were public before"
+		blind = "the votes were not blind: the artifacts were public before the rebuilders voted"
 	case len(v.bundle.Earlier) > 0: // the following steps refuse an earlier decision that is not about a file of this release
 		blind = "the votes were not blind for the files that an earlier decision names"
 	}

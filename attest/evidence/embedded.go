@@ -14,7 +14,7 @@ import (
 
 // ErrNotDerived says that the rebuilders voted on no value of some kind for a file, so that the
 // release has no signature that goes into it.
-var ErrNotDerived = errors.New("the rebuilders voted on no such value")
+var ErrNotDerived = errors.New("the rebuilders did not vote on this derived value")
 
 // Embedded is what the evidence says about the signatures that go into a file: an EFI program or
 // an rpm package.
@@ -96,7 +96,7 @@ func (v *verifier) openAuthenticode(s Signature, a attest.Artifact) (signature, 
 	}
 	d := v.named(a, func(d *decided) bool { return parsed.Description == Reference(d.origin, d.digest) })
 	if d == nil {
-		return signature{}, fmt.Errorf("its description names no decision in this bundle about the artifact; it says %q", parsed.Description)
+		return signature{}, fmt.Errorf("the signature's description names no decision in this bundle about the artifact; the description is %q", parsed.Description)
 	}
 	return signature{Signature: s, holder: parsed.Certificate.Subject(), created: d.Decided, reused: d != &v.decided}, nil
 }

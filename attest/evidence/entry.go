@@ -38,10 +38,10 @@ func (p *path) inForceAt(decided, seen attest.Time) (string, error) {
 		return "", err
 	}
 	if p.witnesses.IsZero() {
-		return fmt.Sprintf("policy %d was in force when it was decided, by the signer's clock alone", p.own.Serial), nil
+		return fmt.Sprintf("policy %d was in force at the time of the decision, according to the signer's clock; no witness confirms that time", p.own.Serial), nil
 	}
 	if err := p.own.InForce(seen); err != nil {
 		return "", fmt.Errorf("when the witnesses saw the decision: %w", err)
 	}
-	return fmt.Sprintf("policy %d was in force when it was decided, and when the witnesses saw that", p.own.Serial), nil
+	return fmt.Sprintf("policy %d was in force at the time of the decision, and when the witnesses saw the decision", p.own.Serial), nil
 }

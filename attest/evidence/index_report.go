@@ -154,7 +154,7 @@ func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, e
 		return nil, notVerified("file", err)
 	}
 	if inside != nil && !bytes.Equal(inside, r.cleartext) {
-		return nil, notVerified("file", fmt.Errorf("the signature in %q is not the one in the evidence", name))
+		return nil, notVerified("file", fmt.Errorf("the signature in %q differs from the signature in the evidence", name))
 	}
 	decided := r.Decision.File
 	found := attest.IndexFile{SHA256: sha256.Sum256(content), SHA512: sha512.Sum512(content), Size: int64(len(content))}

@@ -129,7 +129,7 @@ func TestIndexFilesAreTheDecidedOnesOrRefused(t *testing.T) {
 		{"InRelease", "", inRelease(x.Content, own)},
 		{"another Release", "the decision has", other},
 		{"another InRelease", "the decision has", inRelease(other, own)},
-		{"an InRelease with another signature", "is not the one in the evidence", inRelease(x.Content, later.Signatures[0].Signature)},
+		{"an InRelease with another signature", "differs from the signature in the evidence", inRelease(x.Content, later.Signatures[0].Signature)},
 		{"an InRelease with something behind it", "not verified", append(inRelease(x.Content, own), '\n')},
 		{"an empty file", "has 0 bytes", nil},
 	} {

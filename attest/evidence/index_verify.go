@@ -87,7 +87,7 @@ func (v *indexVerifier) request() (string, error) {
 		return "", err
 	}
 	v.report.Request, v.report.unchecked = r, v.rules.Unchecked
-	return fmt.Sprintf("publisher %s asked for index %s of suite %s, as the policy allows", r.Publisher, r.Index, r.Suite), nil
+	return fmt.Sprintf("publisher %s requested index %s of suite %s, as the policy allows", r.Publisher, r.Index, r.Suite), nil
 }
 
 // decision verifies who decided, about what, and that the log holds it.
@@ -105,11 +105,11 @@ func (v *indexVerifier) decision() (string, error) {
 	}
 	switch {
 	case d.Request != v.bundle.Request.Digest():
-		return "", errors.New("it is about another request")
+		return "", errors.New("the decision names another request")
 	case d.Suite != r.Request.Suite || d.Index != r.Request.Index || d.File != r.Request.File:
-		return "", errors.New("it is about another index, or other bytes, than its request")
+		return "", errors.New("the decision names another index, or other bytes, than the request")
 	case d.PolicySerial != p.Serial:
-		return "", fmt.Errorf("it says policy %d, but its digest belongs to policy %d", d.PolicySerial, p.Serial)
+		return "", fmt.Errorf("the decision names policy %d, but has the digest of policy %d", d.PolicySerial, p.Serial)
 	}
 	r.Decision = d
 	r.LogIndex = e.index

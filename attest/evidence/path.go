@@ -105,11 +105,11 @@ func (p *path) follow(policies []*attest.Envelope, claimed under) (*policy.Versi
 	p.mark()
 	switch {
 	case p.own == p.pinned:
-		return p.own, fmt.Sprintf("the pinned policy is the %s's own", claimed.what), nil
+		return p.own, fmt.Sprintf("the %s is under the pinned policy", claimed.what), nil
 	case p.ended():
-		return p.own, fmt.Sprintf("leads back from policy %d to policy %d, each naming the digest of the one before", p.pinned.Serial, p.own.Serial), nil
+		return p.own, fmt.Sprintf("leads back from policy %d to policy %d, and each policy names the digest of its predecessor", p.pinned.Serial, p.own.Serial), nil
 	}
-	return p.own, fmt.Sprintf("leads from policy %d to policy %d, each step signed by the admins before and after it", p.pinned.Serial, p.own.Serial), nil
+	return p.own, fmt.Sprintf("leads from policy %d to policy %d, and each new policy is signed by its own admins and by the admins of its predecessor", p.pinned.Serial, p.own.Serial), nil
 }
 
 // forwards checks the form and the order of the policies, and adds those from the pinned one on

@@ -18,7 +18,7 @@ var (
 	// ErrNeedsProof says that evidence is from under an earlier policy than the pinned one,
 	// and lacks a [Proof] that the pinned log key and witnesses signed. The evidence may be
 	// genuine: a new proof tells. Such an error wraps [policy.ErrStale] too.
-	ErrNeedsProof = errors.New("proof is required that it was decided before its policy ended")
+	ErrNeedsProof = errors.New("a proof is required that the decision was logged before its policy ended")
 	// ErrEnded says that a decision was logged after its policy had ended.
 	ErrEnded = errors.New("decided under a policy that had ended")
 )
@@ -98,7 +98,7 @@ func (e staleError) Unwrap() []error { return []error{e.error, policy.ErrStale} 
 // from counting without that.
 func (p *path) proven(f requiredEntries, why error) (string, error) {
 	if p.proof == nil {
-		return "", needsProof("it was decided under policy %d, and by the pinned policy %d %v", p.own.Serial, p.pinned.Serial, why)
+		return "", needsProof("it was decided under policy %d, and under the pinned policy %d %v", p.own.Serial, p.pinned.Serial, why)
 	}
 	for _, in := range p.proof.Inclusions {
 		decision, end, err := in.parse()
@@ -169,5 +169,5 @@ func (p *path) leafOf(next *policy.Version) ([]byte, error) {
 		}
 		return translog.Leaf(e, key)
 	}
-	return nil, fmt.Errorf("the record in the proof is not one that a coordinator of policies %d to %d signed", p.own.Serial, p.pinned.Serial)
+	return nil, fmt.Errorf("the record in the proof is not signed by a coordinator of policies %d to %d", p.own.Serial, p.pinned.Serial)
 }

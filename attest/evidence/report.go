@@ -134,8 +134,8 @@ func (r *Report) notBlind() []string {
 }
 
 // filesAndIndexes is the caveat about a certificate that signs both.
-const filesAndIndexes = "one key for files and indexes: clients cannot tell by the key what a signature is for, " +
-	"and would accept a signed file as an index if the rebuilders voted for one that reads as such"
+const filesAndIndexes = "one key for files and indexes: clients cannot tell from the key whether a signature is for a file or for an index, " +
+	"and would accept a signed file as an index if the rebuilders voted for a file that has the format of an index"
 
 // shared returns the caveats about certificates that have other uses too.
 func (r *Report) shared() (c []string) {
@@ -209,7 +209,7 @@ func NamedByPublisher(backend string, artifacts attest.Artifacts) string {
 	case silent < 0, backend == "debian", backend == "golang":
 		return ""
 	case backend != attest.GitBackend:
-		return fmt.Sprintf("named by the publisher: only the request says of which source and version %s is, the file itself does not", artifacts[silent].Name)
+		return fmt.Sprintf("named by the publisher: %s does not state its source and version, so only the request names them", artifacts[silent].Name)
 	case slices.ContainsFunc(artifacts, describesItself):
 		return ""
 	}

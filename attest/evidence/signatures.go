@@ -53,7 +53,7 @@ func (v *verifier) openCertificates() (string, error) {
 func (v *verifier) openSignatures() (string, error) {
 	reused := 0
 	if len(v.bundle.Signatures) == 0 && len(v.bundle.Certificates)+len(v.bundle.Earlier) == 0 {
-		return "none: this evidence shows what was decided, and vouches for no file", nil
+		return "none: this evidence contains a decision, but no signature of a file", nil
 	}
 	for _, s := range v.bundle.Signatures {
 		opened, err := v.openSignature(s)
@@ -77,7 +77,7 @@ func (v *verifier) openSignatures() (string, error) {
 	}
 	detail := fmt.Sprintf("%d; each names a decision in this evidence", len(v.bundle.Signatures))
 	if reused > 0 {
-		detail += fmt.Sprintf(", %d of them an earlier one about the same bytes", reused)
+		detail += fmt.Sprintf(", and %d of them name an earlier decision about the same bytes", reused)
 	}
 	return detail, nil
 }
@@ -105,7 +105,7 @@ func (v *verifier) openSignature(s Signature) (signature, error) {
 	by.used = true
 	d := v.named(a, func(d *decided) bool { return d.isNamedBy(parsed, a) })
 	if d == nil {
-		return signature{}, fmt.Errorf("its time and notations name no decision in this bundle about the artifact; it says %v, created %v",
+		return signature{}, fmt.Errorf("the signature's time and notations name no decision in this bundle about the artifact; it has the notations %v, and was created at %v",
 			parsed.Notations, attest.At(parsed.Created))
 	}
 	return signature{Signature: s, certificate: by.Certificate, holder: by.UserIDs()[0], created: d.Decided, reused: d != &v.decided}, nil
@@ -143,7 +143,7 @@ func signatureSays(s *openpgp.Signature, by *openpgp.Certificate, decided attest
 		return fmt.Errorf("%w: it is by %s", openpgp.ErrOtherKey, s.IssuerFingerprint)
 	}
 	if attest.At(s.Created) != decided || !slices.Equal(s.Notations, notations) {
-		return fmt.Errorf("its time and notations do not name this decision; it says %v, created %v", s.Notations, attest.At(s.Created))
+		return fmt.Errorf("the signature's time and notations do not name this decision; it has the notations %v, and was created at %v", s.Notations, attest.At(s.Created))
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func checkDetached(signature, packets []byte, by string) error {
 		}
 	}
 	if packets == nil || !bytes.Equal(signature, packets) {
-		return notVerified("detached signature", fmt.Errorf("it is not the one in the evidence, by %s", by))
+		return notVerified("detached signature", fmt.Errorf("it differs from the signature in the evidence, which is by %s", by))
 	}
 	return nil
 }

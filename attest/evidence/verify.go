@@ -152,7 +152,7 @@ func (v *verifier) checkRequest() (string, error) {
 	v.c.Request = r
 	v.c.RequestDigest = v.bundle.Request.Digest()
 	v.report.Request = r
-	return fmt.Sprintf("publisher %s asked for %s %s (%s) in suite %s, as the policy allows", r.Publisher, r.Source, r.Version, r.Architecture, r.Suite), nil
+	return fmt.Sprintf("publisher %s requested %s %s (%s) in suite %s, as the policy allows", r.Publisher, r.Source, r.Version, r.Architecture, r.Suite), nil
 }
 
 // checkOpening checks that a coordinator signed the opening, and that the opening names the request.
@@ -162,7 +162,7 @@ func (v *verifier) checkOpening() (string, error) {
 		return "", err
 	}
 	if o.Request != v.c.RequestDigest {
-		return "", errors.New("it opens another request")
+		return "", errors.New("the opening names another request")
 	}
 	v.c.Opening = o
 	v.c.Release = v.bundle.Opening.Digest()
@@ -203,20 +203,20 @@ func (v *verifier) checkClaim() (string, error) {
 	salted, claim := v.c.Request.Claim, v.bundle.Claim
 	switch {
 	case salted.IsZero() && claim == nil:
-		return "none was made", nil
+		return "the publisher made no claim", nil
 	case salted.IsZero():
-		return "", errors.New("the request makes none, the bundle has one")
+		return "", errors.New("the bundle contains a claim, but the request has no digest of a claim")
 	case claim == nil:
-		return "", errors.New("the request makes one, the bundle does not open it")
+		return "", errors.New("the request has the digest of a claim, but the bundle lacks the claim")
 	case !claim.Matches(salted):
-		return "", errors.New("it is not the one that the request hides")
+		return "", errors.New("the publisher's claim does not match its digest in the request")
 	}
 	v.c.Claim = claim
 	v.report.claim = claim
 	if claim.Files != nil {
-		return fmt.Sprintf("it is the one that the request hides, about %d of the files", len(*claim.Files)), nil
+		return fmt.Sprintf("the publisher's claim matches its digest in the request, and covers %d of the files", len(*claim.Files)), nil
 	}
-	return "it is the one that the request hides, about all files", nil
+	return "the publisher's claim matches its digest in the request, and covers all files", nil
 }
 
 // checkVotes checks that a rebuilder of the policy signed each vote, and that the vote is about this release.

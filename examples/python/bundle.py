@@ -11,7 +11,7 @@ from policy import Policy, Witnesses
 
 
 MAX_HISTORY = 4096
-UPDATE = "proof is required that it was decided before its policy ended: `reprosign evidence update` adds it"
+UPDATE = "a proof is required that the decision was logged before its policy ended: `reprosign evidence update` adds it"
 
 
 class Trust(NamedTuple):
@@ -54,8 +54,8 @@ def check_proof(value: JSON) -> None:
     need(Envelope(value["record"], "proof: record").type == STATEMENT, "proof: record: payload type")
 
 
-FILES_AND_INDEXES = ("one key for files and indexes: clients cannot tell by the key what a signature is for, "
-                     "and would accept a signed file as an index if the rebuilders voted for one that reads as such")
+FILES_AND_INDEXES = ("one key for files and indexes: clients cannot tell from the key whether a signature is for a file or for an index, "
+                     "and would accept a signed file as an index if the rebuilders voted for a file that has the format of an index")
 
 
 class Bundle:

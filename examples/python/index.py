@@ -40,7 +40,7 @@ class IndexEvidence(Decided):
         envelope.signed_by(p.party("publisher", request["publisher"]))
         self.rules, self.certificates = p.admit_index(request)
         self.format = index_format(self.rules["format"])
-        self.step("request", "{publisher} asked for index {index} of {suite}".format(**request))
+        self.step("request", "{publisher} requested index {index} of {suite}".format(**request))
 
         self.decision = Decision(self.b["decision"], p, p.log, self.witnesses, read_index_decision)
         d = self.decision.value
@@ -144,7 +144,7 @@ class IndexEvidence(Decided):
         text = file
         if "cleartext" in self.format.signatures and file.startswith(b"-----BEGIN PGP SIGNED MESSAGE-----"):
             text, packet = read_cleartext(file)
-            need(packet == self.cleartext, f"the signature in {file_name} is not the one in the evidence")
+            need(packet == self.cleartext, f"the signature in {file_name} differs from the signature in the evidence")
         need((len(text), sha256(text), hashlib.sha512(text).hexdigest()) == self.decision.value["file"], f"{file_name} is not the index that was decided")
         for kind, signature in self.signatures:
             signature.verify(signed_text(text) if kind == "cleartext" else text)

@@ -70,7 +70,7 @@ class Evidence(Decided):
         operators = {r["operator"] for r in p.invited(self.suite, self.request["architecture"])}
         need(len(operators) >= self.suite["threshold"], "too few operators rebuild the architecture")
         self.request_digest = envelope.digest
-        self.step("request", "{publisher} asked for {source} {version} ({architecture}) in {suite}".format(**self.request))
+        self.step("request", "{publisher} requested {source} {version} ({architecture}) in {suite}".format(**self.request))
 
         self.opening = read_opening(self.opening_envelope)
         key = p.party("coordinator", self.opening["coordinator"])
@@ -89,11 +89,11 @@ class Evidence(Decided):
         if self.claim is not None:
             shape(self.claim, "claim", ["salt", "set"], ["files"])
             both = string(self.claim["salt"], "[0-9a-f]{64}", "claim") + string(self.claim["set"], "[0-9a-f]{64}", "claim")
-            need(sha256(bytes.fromhex(both)) == self.request["claim"], "the claim is not the one that the request hides")
+            need(sha256(bytes.fromhex(both)) == self.request["claim"], "the claim does not match its digest in the request")
             if "files" in self.claim:
                 need(self.claim["salt"].startswith(b"partial:".hex()), "the publisher claims all files, the bundle names some")
                 need(read_artifacts(self.claim["files"]) == self.claim["set"], "the claimed files are not the claimed set")
-        self.step("claim", "opened" if self.claim else "none was made")
+        self.step("claim", "opened" if self.claim else "the publisher made no claim")
 
         self.votes: list[Object] = []
         for value in b["votes"]:

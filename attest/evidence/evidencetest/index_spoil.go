@@ -94,7 +94,7 @@ func IndexSpoils() []IndexSpoil {
 			d.Request = attest.Digest{1}
 		})},
 		{Name: "decision about other bytes", Step: "decision in the log", Why: "other bytes", Before: decided(func(d *attest.IndexDecision) { d.File.SHA512[0] ^= 1 })},
-		{Name: "decision with another serial", Step: "decision in the log", Why: "says policy 2", Before: decided(func(d *attest.IndexDecision) { d.PolicySerial = 2 })},
+		{Name: "decision with another serial", Step: "decision in the log", Why: "names policy 2", Before: decided(func(d *attest.IndexDecision) { d.PolicySerial = 2 })},
 		{Name: "decision in another log", Step: "decision in the log", Why: "checkpoint", After: func(tb testing.TB, x *Index, b *evidence.IndexBundle) {
 			log := otherLog(tb)
 			log.Append(tb, x.SealedDecision, x.Signer.VerifierKey)

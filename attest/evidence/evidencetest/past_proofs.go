@@ -69,7 +69,7 @@ func damagedProofs(tb testing.TB) (all []Aged) {
 		damage    func(*evidence.Proof)
 	}{
 		{"two checkpoints", "two checkpoints", func(proof *evidence.Proof) { proof.Inclusions[0].End = early.Inclusions[0].End }},
-		{"a record by nobody's key", "not one that a coordinator", end(foreign)},
+		{"a record by nobody's key", "not signed by a coordinator", end(foreign)},
 		{"a record of another kind", "not the record of policy 2", end(withdrawal)},
 		{"the place of another entry as the end", "record of policy 2: verifying inclusion", func(proof *evidence.Proof) {
 			proof.Inclusions[0].End = string(p.Log.Prove(tb, foreign).MarshalTLogProof())

@@ -83,14 +83,14 @@ func spoiledStatements() []Spoil {
 			d.Set, d.Artifacts = set, attest.AgreedOf(b.Artifacts)
 			redecide(tb, r, b, r.World.Signer, d)
 		}},
-		{Name: "claim not opened", Step: "claim", Why: "does not open it", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) { b.Claim = nil }},
-		{Name: "other claim salt", Step: "claim", Why: "not the one", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
+		{Name: "claim not opened", Step: "claim", Why: "lacks the claim", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) { b.Claim = nil }},
+		{Name: "other claim salt", Step: "claim", Why: "does not match its digest", Spoil: func(_ testing.TB, _ *Release, b *evidence.Bundle) {
 			b.Claim = &attest.Claim{Salt: attest.Digest{1}, Set: b.Claim.Set}
 		}},
-		{Name: "claim about all files said to be about some", Step: "claim", Why: "not the one", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+		{Name: "claim about all files said to be about some", Step: "claim", Why: "does not match its digest", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 			b.Claim = &attest.Claim{Files: &r.Artifacts, Salt: b.Claim.Salt, Set: b.Claim.Set}
 		}},
-		{Name: "other files said to be claimed", World: Options{Artifacts: 3, Claimed: 2}, Step: "claim", Why: "not the one", Spoil: func(_ testing.TB, r *Release, b *evidence.Bundle) {
+		{Name: "other files said to be claimed", World: Options{Artifacts: 3, Claimed: 2}, Step: "claim", Why: "does not match its digest", Spoil: func(_ testing.TB, r *Release, b *evidence.Bundle) {
 			files := r.Artifacts[1:]
 			b.Claim = &attest.Claim{Files: &files, Salt: b.Claim.Salt, Set: b.Claim.Set}
 		}},

@@ -17,7 +17,7 @@ func spoiledSuccessions() []Spoil {
 		// The keys of a policy that was replaced may have been stolen. See [Ageds] for more.
 		{
 			Name: "release from before the log had another origin, without a proof", World: seen, Sound: succeeded(endLog), Trust: newest,
-			Step: "ended policy", Why: "decided under policy 1, and by the pinned policy 2", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
+			Step: "ended policy", Why: "decided under policy 1, and under the pinned policy 2", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				parts := r.Parts()
 				parts.Policies = b.Policies[:1]
 				*b = *build(tb, parts)

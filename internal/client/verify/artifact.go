@@ -137,7 +137,7 @@ func hasSignature(b *evidence.Bundle, artifact string, signature []byte) error {
 			signers = append(signers, s.Certificate)
 		}
 	}
-	return fmt.Errorf("%w: detached signature: it is not the one in the evidence, by %s", evidence.ErrNotVerified, strings.Join(signers, ", "))
+	return fmt.Errorf("%w: detached signature: it differs from the signature in the evidence, which is by %s", evidence.ErrNotVerified, strings.Join(signers, ", "))
 }
 
 // renamedFrom returns the right name of a file that fails only because of its name, or "".

@@ -69,7 +69,7 @@ func adviseOnFile(err error) error {
 }
 
 // adviceOnUnexpected is for a file with valid evidence that is not the [Expected] one.
-const adviceOnUnexpected = "the evidence is valid, but it is not for what you asked for; check where you got the file"
+const adviceOnUnexpected = "the evidence is valid, but it does not meet the requirements that you passed; check where you got the file"
 
 // adviseOnce adds advice to an error that has none.
 func adviseOnce(err error, advice string) error {

@@ -92,6 +92,6 @@ func (r *Result) checkDetached(path string, compare func(signature []byte) error
 	if err := compare(data); err != nil {
 		return err
 	}
-	r.stepf("detached signature", "%s is the one in the evidence", filepath.Base(path))
+	r.stepf("detached signature", "%s equals the signature in the evidence", filepath.Base(path))
 	return nil
 }
