@@ -95,7 +95,7 @@ func examineRotation(p setup.Place) []health.Finding {
 	}
 	return []health.Finding{{
 		Level: health.Problem, Topic: health.Security,
-		Text:   "a rotation of the HSM's passphrases is unfinished, so the old shares still open them",
+		Text:   "a rotation of the HSM's passphrases is unfinished, so the old shares can still decrypt the passphrases",
 		Advice: "run `reprosign hsm rotate` again, with the same shares (docs/operate/hsm.md)",
 	}}
 }
@@ -148,7 +148,7 @@ func (in installation) examineSealing(s *setup.Signer) []health.Finding {
 		return nil
 	case sealed:
 		f.Level = health.Warning
-		f.Advice = "they should be only in the sealed file; `reprosign hsm setup` finishes an interrupted change"
+		f.Advice = "the passphrases should be only in the sealed file; `reprosign hsm setup` finishes an interrupted change"
 	}
 	return []health.Finding{f}
 }

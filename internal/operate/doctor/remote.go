@@ -87,7 +87,7 @@ func queryCoordinator(ctx context.Context, connect connector) []health.Finding {
 	switch {
 	case bus.KindOf(err) == bus.KindInvalid:
 		f.Level = health.Note
-		f.Text = "the coordinator is an older version, which reports nothing"
+		f.Text = "the coordinator is an older version, which does not report its health"
 	case err != nil:
 		f.Level = health.Stopped
 		f.Text = "no coordinator answers"

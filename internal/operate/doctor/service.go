@@ -73,7 +73,7 @@ func (a answer) findings() []health.Finding {
 		f.Level = health.Problem
 		f.Text = "process " + a.name + " cannot be examined"
 		f.Detail = a.err.Error()
-		f.Advice = "restart it if it was upgraded; otherwise see who listens at " + a.address
+		f.Advice = "restart it if it was upgraded; otherwise check which program listens at " + a.address
 	case errors.Is(a.err, context.DeadlineExceeded):
 		f.Text = "process " + a.name + " does not answer at " + a.address
 		f.Advice = "it is overloaded, suspended or hangs; if this continues, restart it"
@@ -84,7 +84,7 @@ func (a answer) findings() []health.Finding {
 		f.Text = "process " + a.name + " is not ready"
 		f.Party = "" // it may be waiting for another party
 		f.Detail = strings.Join(a.state.Failing, "; ")
-		f.Advice = "its log says what it waits for; see docs/operate/troubleshooting.md"
+		f.Advice = "its log shows why it is not ready; see docs/operate/troubleshooting.md"
 	default:
 		f.Level = health.OK
 		f.Text = "process " + a.name + " runs"
