@@ -183,7 +183,7 @@ func (a *app) printGit(g *evidence.Git) {
 	}
 	a.Printf("  commit    %s", g.Commit)
 	if g.ChosenBy == evidence.ChosenByPublisher {
-		a.Printf("            the publisher chose it; the policy names no keys for the tags of this source")
+		a.Printf("            the publisher chose this commit; the policy names no keys for the tags of this source")
 	}
 	if g.Subdirectory != "" {
 		a.Printf("  directory %s", g.Subdirectory)

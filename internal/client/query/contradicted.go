@@ -23,7 +23,7 @@ func findContradicting(ctx context.Context, conn *bus.Conn, file attest.Digest) 
 func WarnIfContradicted(ctx context.Context, conn *bus.Conn, file attest.Digest, name string, warn func(format string, args ...any)) error {
 	status, err := findContradicting(ctx, conn, file)
 	if err != nil {
-		return fmt.Errorf("asking whether rebuilders have contradicted %s: %w", name, err)
+		return fmt.Errorf("checking whether rebuilders have contradicted %s: %w", name, err)
 	}
 	if status == nil {
 		return nil

@@ -40,7 +40,7 @@ func (x *Explanation) findFileExemption(ctx context.Context, conn *bus.Conn, t T
 	}
 	e := x.addExemption("", period.Until)
 	if e.Ended {
-		x.notef("The exemption of this file ended at %v. Only an index with keep_exempted keeps a file that depends on it.", e.Until)
+		x.notef("The exemption of this file ended at %v. Only an index with keep_exempted can still list the file.", e.Until)
 	} else {
 		x.notef("The admins have exempted this file until %v.", e.Until)
 	}

@@ -95,7 +95,7 @@ func (t Target) identifyDocument(ctx context.Context, s Searcher) (Target, error
 	case known:
 		return t, nil
 	case len(items) == 0:
-		return t, failure.Advise(fmt.Errorf("%s is %s, and names nothing that the server knows", t.Given, d.what),
+		return t, failure.Advise(fmt.Errorf("%s is %s, but the server knows no such release, index or approval", t.Given, d.what),
 			"name the signed file itself, or an id; to withdraw the bytes of %s, name %v with --only-file", t.Given, t.Digest)
 	}
 	return t.oneOf(items)

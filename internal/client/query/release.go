@@ -150,8 +150,8 @@ func (d *Release) Advice() string {
 	case d.Release == d.Request && d.State == "expired":
 		return "submit it again when the policy allows it"
 	case d.State == "held":
-		return fmt.Sprintf("operators disagree more than the policy allows; so that no rebuilder can copy a result, who differs stays secret until the release has ended; "+
-			"to end it now, run `reprosign withdraw %v --only-release --reason dissent --as publisher`; then `reprosign explain %[1]v` says who differs", d.Release)
+		return fmt.Sprintf("operators disagree more than the policy allows; their results stay secret until the release has ended, so that no rebuilder can copy a result; "+
+			"to end it now, run `reprosign withdraw %v --only-release --reason dissent --as publisher`; then `reprosign explain %[1]v` shows which operators differ", d.Release)
 	case d.isWithdrawnWithDifferences():
 		return reason.Ended{Release: d.Release, Reason: d.Reason, Withdrawn: true, Diagnosis: d.Diagnosis, Git: d.Git != nil, Differences: d.Differences}.NextStep()
 	case d.State == "withdrawn":

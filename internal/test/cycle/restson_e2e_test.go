@@ -137,7 +137,7 @@ func TestE2EEveryIdAndFileWithdrawsWhatItIsAbout(t *testing.T) {
 	a.submitApproved(t, a.signedBy(t, disguised, state, 0, 1))
 	for arg, want := range map[string]string{
 		savedEncoded(t, foreign.Bundle(t).Encode):      "the coordinator has no release",
-		saved(t, foreign.Authenticode(t, 0).Signature): "is a signature, and names nothing",
+		saved(t, foreign.Authenticode(t, 0).Signature): "is a signature, but the server knows no such",
 		saved(t, data[:len(data)-9]):                   "unreadable evidence",
 		saved(t, data):                                 "is also itself a file",
 		report.ID.String()[:search.MinDigits]:          "too short",
