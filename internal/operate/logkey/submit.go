@@ -23,15 +23,15 @@ func (s *change) submit(ctx, deadline context.Context) error {
 		return err
 	}
 	defer conn.Close()
-	submitted, err := s.submitted(ctx, conn)
+	submitted, err := s.isSubmitted(ctx, conn)
 	if err != nil {
 		return err
 	}
 	done := fmt.Sprintf("policy %d is submitted", s.next.Serial)
 	if submitted {
-		s.soFar = done
+		s.progress = done
 		s.report(Done, "policy %d is in force already", s.next.Serial)
-		return s.recall(ctx)
+		return s.recoverLast(ctx)
 	}
 	s.report(Done, "%s", policyedit.DescribeSubmission(s.next, conn.Identity().Name))
 	if s.last, err = s.lastCheckpoint(ctx); err != nil {
@@ -54,18 +54,18 @@ func (s *change) submit(ctx, deadline context.Context) error {
 	if err := s.write(file{fileLast, s.last}); err != nil {
 		return err
 	}
-	s.soFar = fmt.Sprintf("policy %d was sent, and may be in force", s.next.Serial)
+	s.progress = fmt.Sprintf("policy %d was sent, and may be in force", s.next.Serial)
 	if _, err := conn.SubmitPolicy(ctx, conn.Identity().Name, s.next.Envelope); err != nil {
 		return failure.Advise(err, "run the command again to find out whether policy %d was accepted", s.next.Serial)
 	}
-	s.soFar = done
+	s.progress = done
 	s.report(Done, "policy %d is accepted", s.next.Serial)
 	return nil
 }
 
-// submitted reports whether the next policy is in force. It is an error if another
+// isSubmitted reports whether the next policy is in force. It is an error if another
 // one is that is newer than the policy before.
-func (s *change) submitted(ctx context.Context, conn *bus.Conn) (bool, error) {
+func (s *change) isSubmitted(ctx context.Context, conn *bus.Conn) (bool, error) {
 	reply, err := conn.Policies(ctx, bus.PolicyRequest{After: s.before.Serial})
 	if err != nil || len(reply.Policies) == 0 {
 		return false, err
@@ -93,8 +93,8 @@ func (s *change) lastCheckpoint(ctx context.Context) ([]byte, error) {
 	return note, err
 }
 
-// recall finds the last checkpoint that an interrupted call has written.
-func (s *change) recall(ctx context.Context) error {
+// recoverLast finds the last checkpoint that an interrupted call has written.
+func (s *change) recoverLast(ctx context.Context) error {
 	from := s.LastSeen
 	if len(from) == 0 {
 		from = []string{filepath.Join(s.Dir, fileLast)}

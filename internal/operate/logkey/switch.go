@@ -87,11 +87,11 @@ const (
 // change. If it is interrupted, or ends with [failure.Timeout], the same call continues where
 // it stopped.
 func Switch(ctx context.Context, log monitor.Source, c Change) error {
-	s, err := begin(log, c)
+	s, err := newChange(log, c)
 	if err != nil {
 		return err
 	}
-	s.report(Done, "policy %d follows policy %d, and %s", s.next.Serial, s.before.Serial, s.what())
+	s.report(Done, "policy %d follows policy %d, and %s", s.next.Serial, s.before.Serial, s.describe())
 	deadline, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	if err := s.submit(ctx, deadline); err != nil || c.DryRun {
@@ -108,12 +108,12 @@ type change struct {
 	before, next *policy.Version
 	last         []byte           // the newest checkpoint under the policy before
 	seen         []seenCheckpoint // all checkpoints that LastSeen named
-	soFar        string           // for a person whose time is over
+	progress     string           // for a person whose time is over
 }
 
-// begin checks what can be checked without the log and the bus.
-func begin(log monitor.Source, c Change) (*change, error) {
-	s := &change{Change: c, site: newSite(log), before: c.Policies.Oldest(), next: c.Policies.Newest(), soFar: "nothing was submitted"}
+// newChange checks what can be checked without the log and the bus.
+func newChange(log monitor.Source, c Change) (*change, error) {
+	s := &change{Change: c, site: newSite(log), before: c.Policies.Oldest(), next: c.Policies.Newest(), progress: "nothing was submitted"}
 	if s.next.Log.Key.Fingerprint() == s.before.Log.Key.Fingerprint() {
 		return nil, failure.Usagef("policy %d %w", s.next.Serial, ErrSameKey)
 	}
@@ -129,7 +129,7 @@ func begin(log monitor.Source, c Change) (*change, error) {
 // ends reports whether the next log has another origin.
 func (s *change) ends() bool { return s.next.Log.Origin != s.before.Log.Origin }
 
-func (s *change) what() string {
+func (s *change) describe() string {
 	if s.ends() {
 		return fmt.Sprintf("ends the log %s and opens %s", s.before.Log.Origin, s.next.Log.Key)
 	}
@@ -158,5 +158,5 @@ func (s *change) pause(deadline context.Context, waiting error) error {
 		status = failure.Unavailable
 	}
 	return failure.Advise(failure.Newf(status, "timeout after %v: %w", s.Timeout, waiting),
-		"%s; run the command again to continue", s.soFar)
+		"%s; run the command again to continue", s.progress)
 }

@@ -30,7 +30,7 @@ import (
 )
 
 // textArgument describes the first argument of a command, which is a text if it is a file.
-type textArgument struct{ what, advice string }
+type textArgument struct{ expected, advice string }
 
 var (
 	policyArgument   = textArgument{"a policy", "name a policy or a trust file, such as trust.json"}
@@ -71,7 +71,7 @@ func (c Command) CheckFirstArgument() error {
 	if !ok || len(c.Args) == 0 || !isBinary(c.Args[0]) {
 		return nil
 	}
-	return failure.Advise(failure.Usagef("%s is a package or another binary file, not %s", c.Args[0], want.what), "%s", want.advice)
+	return failure.Advise(failure.Usagef("%s is a package or another binary file, not %s", c.Args[0], want.expected), "%s", want.advice)
 }
 
 // explainTextArgument says which file is expected in place of a directory or another kind of text.
@@ -82,14 +82,14 @@ func (c Command) explainTextArgument(err error) error {
 	}
 	file := c.Args[0]
 	otherText := want == policyArgument && strings.HasSuffix(file, ".toml") ||
-		want == evidenceArgument && errors.Is(err, verify.ErrNotBundle) && !strings.HasSuffix(file, evidenceEnding)
+		want == evidenceArgument && errors.Is(err, verify.ErrNotBundle) && !strings.HasSuffix(file, evidenceSuffix)
 	if !isDir(file) && !otherText {
 		return nil
 	}
 	return failure.Advise(err, "%s", want.advice)
 }
 
-const evidenceEnding = ".evidence.json"
+const evidenceSuffix = ".evidence.json"
 
 // explainMissingFile says where a file of the command line was looked for.
 func (c Command) explainMissingFile(err error) error {
@@ -114,7 +114,7 @@ func (c Command) explainKey(err error) error {
 	case c.Key == "":
 		return nil
 	case errors.Is(err, config.ErrExposed) && startsWith(c.Key, "-----BEGIN PGP PUBLIC KEY"):
-		err = replace(err, "%s is an OpenPGP certificate, not your key", c.Key)
+		err = replaceMessage(err, "%s is an OpenPGP certificate, not your key", c.Key)
 		return failure.Advise(err, "pass --key with the .pem file that reprosign init, join or keygen created for you")
 	case reason.OfError(err) == bus.CodeWrongKey:
 		return failure.Advise(err, "%s is not this publisher's key in the policy, and the admins may have replaced it; "+
@@ -133,7 +133,7 @@ func (c Command) explainRequest(err error) error {
 			continue
 		}
 		if role := setup.InvitedRole(file); role != "" {
-			return failure.Advise(replace(err, "%s is an invitation, not a request to join", file), "%s; pass that file", joinAdvice(file, role))
+			return failure.Advise(replaceMessage(err, "%s is an invitation, not a request to join", file), "%s; pass that file", joinAdvice(file, role))
 		}
 	}
 	return nil
@@ -152,7 +152,7 @@ func (c Command) explainDamagedDocument(err error) error {
 		return nil
 	}
 	if _, damage := admin.Recognize(c.Args[0]); errors.Is(damage, jsonerror.ErrDamaged) {
-		return replace(err, "%v", damage)
+		return replaceMessage(err, "%v", damage)
 	}
 	return nil
 }
@@ -166,11 +166,11 @@ func (c Command) explainDocument(err error) error {
 	}
 	file := c.Args[0]
 	if request, ok := readRequest(file); ok {
-		return failure.Advise(replace(err, "%s is the request of %s to join", file, words.Plain(request.Party())),
+		return failure.Advise(replaceMessage(err, "%s is the request of %s to join", file, words.Plain(request.Party())),
 			"to add this party to the policy, run `reprosign policy edit --add %s --key KEY`", words.Shell(file))
 	}
 	if role := setup.InvitedRole(file); role != "" {
-		return failure.Advise(replace(err, "%s is an invitation", file), "%s; pass that file to reprosign policy edit --add", joinAdvice(file, role))
+		return failure.Advise(replaceMessage(err, "%s is an invitation", file), "%s; pass that file to reprosign policy edit --add", joinAdvice(file, role))
 	}
 	kind, unknown := admin.Recognize(file)
 	recognized := unknown == nil
@@ -178,9 +178,9 @@ func (c Command) explainDocument(err error) error {
 	case !recognized:
 		return nil
 	case signs && kind != admin.ApprovalDocument:
-		err = replace(err, "%s is for the admins to sign, but it is not an approval of a file or a tag", file)
+		err = replaceMessage(err, "%s is for the admins to sign, but it is not an approval of a file or a tag", file)
 	case readsPolicy && kind != admin.PolicyDocument:
-		err = replace(err, "%s is for the admins or approvers to sign, but it is not a policy", file)
+		err = replaceMessage(err, "%s is for the admins or approvers to sign, but it is not a policy", file)
 	default:
 		return nil
 	}
@@ -219,10 +219,10 @@ func (c Command) explainVerify(err error) error {
 	case c.Path != "reprosign verify":
 		return nil
 	case len(c.Args) == 1 && isDir(c.Args[0]) && errors.Is(err, verify.ErrNoEvidence):
-		err = replace(err, "%s is a directory", c.Args[0])
+		err = replaceMessage(err, "%s is a directory", c.Args[0])
 		return failure.Advise(err, "to verify all its files, run: reprosign verify --dir %s", words.Shell(c.Args[0]))
-	case len(c.Args) == 2 && strings.HasSuffix(c.Args[0], evidenceEnding) && errors.Is(err, verify.ErrNotBundle):
-		err = replace(err, "nothing was verified: the file comes first, and then its evidence")
+	case len(c.Args) == 2 && strings.HasSuffix(c.Args[0], evidenceSuffix) && errors.Is(err, verify.ErrNotBundle):
+		err = replaceMessage(err, "nothing was verified: the file comes first, and then its evidence")
 		return failure.Advise(err, "run: reprosign verify %s %s", words.Shell(c.Args[1]), words.Shell(c.Args[0]))
 	}
 	return nil
@@ -237,7 +237,7 @@ func (c Command) explainRestore(err error) error {
 	if !isRegular(file) || startsWith(file, "age-encryption.org/") || startsWith(file, "-----BEGIN AGE") {
 		return nil
 	}
-	return failure.Advise(replace(err, "%s is not a backup", file), "name the file that reprosign backup wrote")
+	return failure.Advise(replaceMessage(err, "%s is not a backup", file), "name the file that reprosign backup wrote")
 }
 
 func isRegular(file string) bool {

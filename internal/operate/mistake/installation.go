@@ -21,8 +21,8 @@ const (
 )
 
 // NoConfiguration is the error of a command that lacks a setting because no file was found.
-func NoConfiguration(lack, flags string) error {
-	err := failure.Usagef("no configuration found, so there is %s", lack)
+func NoConfiguration(missing, flags string) error {
+	err := failure.Usagef("no configuration found, so there is %s", missing)
 	err = failure.Advise(err, "without a configuration file, pass %s", flags)
 	for _, dir := range []string{usualDir, "."} {
 		path, absErr := filepath.Abs(filepath.Join(dir, configName))
@@ -104,7 +104,7 @@ func (c Command) explainDirectory(err error) error {
 	}
 	for _, dir := range []string{filepath.Dir(given), filepath.Join(given, usualDir), usualDir} {
 		if isRegular(filepath.Join(dir, setup.ProcessesFile)) {
-			err = replace(err, "%s contains no installation", given)
+			err = replaceMessage(err, "%s contains no installation", given)
 			return failure.Advise(err, "there is an installation nearby; run: %s %s", c.Path, words.Shell(dir))
 		}
 	}

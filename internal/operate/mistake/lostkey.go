@@ -93,7 +93,7 @@ func rightKeyAdvice(file string) string {
 
 // withAdvice returns the text and the status of an error, with other advice in this order.
 func withAdvice(err error, advice []string) error {
-	err = replace(err, "%v", err)
+	err = replaceMessage(err, "%v", err)
 	for _, line := range slices.Backward(advice) {
 		err = failure.Advise(err, "%s", line)
 	}

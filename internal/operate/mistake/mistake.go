@@ -51,8 +51,8 @@ func (c Command) Explain(err error) error {
 	return err
 }
 
-// replace returns another error with the status of an error whose text would mislead.
-func replace(err error, format string, args ...any) error {
+// replaceMessage returns another error with the status of an error whose text would mislead.
+func replaceMessage(err error, format string, args ...any) error {
 	return failure.Newf(failure.StatusOf(err), format, args...)
 }
 

@@ -25,7 +25,7 @@ func (c Command) explainSourceDirectory(err error) error {
 		dir = c.Args[0]
 	}
 	if dsc := dscOfUnpacked(dir); dsc != "" {
-		return adviseDSC(replace(err, "%q is an unpacked Debian source package, but %s takes its .dsc", dir, c.Path), dir, dsc)
+		return adviseDSC(replaceMessage(err, "%q is an unpacked Debian source package, but %s takes its .dsc", dir, c.Path), dir, dsc)
 	}
 	sources, _ := filepath.Glob(filepath.Join(dir, "*.dsc")) // a name that is no pattern matches nothing
 	if len(sources) > 0 {
@@ -43,7 +43,7 @@ func (c Command) explainBuiltFile(err error) error {
 	if c.Path != "reprosign build" || c.Flags["compare"] != "[]" || len(c.Args) == 0 || !isBinary(c.Args[0]) {
 		return nil
 	}
-	return failure.Advise(replace(err, "%s is a package or another binary file, not a source", c.Args[0]),
+	return failure.Advise(replaceMessage(err, "%s is a package or another binary file, not a source", c.Args[0]),
 		"name the .dsc or the Git checkout that it was built from, and add --compare %s", words.Shell(c.Args[0]))
 }
 

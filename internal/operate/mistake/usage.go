@@ -49,7 +49,7 @@ func (c Command) explainGuess(err error) error {
 	typed := strings.TrimPrefix(c.Path+" "+c.Args[0], "reprosign ")
 	for _, guess := range Guesses() {
 		if slices.Contains(guess.Typed, typed) {
-			err = replace(err, "unknown command %q for %q", c.Args[0], c.Path)
+			err = replaceMessage(err, "unknown command %q for %q", c.Args[0], c.Path)
 			return failure.Advise(err, "to %s, run `reprosign %s`", guess.Task, guess.Command)
 		}
 	}

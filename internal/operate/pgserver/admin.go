@@ -71,7 +71,7 @@ func ReadAddress(dsn string) (Address, []byte, error) {
 
 func adminOf(v map[string]string) (Admin, error) {
 	if v["host"] == "" || v["user"] == "" {
-		return Admin{}, errForm
+		return Admin{}, errSyntax
 	}
 	a := Admin{
 		Address: Address{Host: v["host"], Port: cmp.Or(v["port"], "5432"), SSLMode: cmp.Or(v["sslmode"], "verify-full")},
@@ -97,6 +97,6 @@ func (a *Admin) readCA() (err error) {
 	return err
 }
 
-func (a Admin) actingAs(role string) string {
+func (a Admin) dsnActingAs(role string) string {
 	return a.Address.dsn(database, a.user, a.caFile) + writable + keyword("options", "-c role="+role)
 }

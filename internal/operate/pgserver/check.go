@@ -17,40 +17,40 @@ const oldestMajor = 15
 // ErrOccupied says that a server has roles or tables that this installation did not create.
 var ErrOccupied = errors.New("the PostgreSQL server holds another installation")
 
-// survey is what a server has.
-type survey struct {
+// serverState is what a server has.
+type serverState struct {
 	major     int
 	mayCreate bool     // the admin may create roles and databases
 	roles     []string // of those that the scripts create
-	mark      string   // of the installation that has created them
+	marker    string   // of the installation that has created them
 	usable    bool     // the database, if there is one, is the admin's and has our encoding
 }
 
-func (a Admin) survey(ctx context.Context) (s survey, err error) {
+func (a Admin) inspect(ctx context.Context) (s serverState, err error) {
 	roles := []string{owner, CoordinatorLogin, DashboardLogin, "reprosign_coordinator", "reprosign_dashboard"}
-	err = a.at(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+	err = a.loginTo(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `
 			SELECT current_setting('server_version_num')::int / 10000, r.rolsuper OR r.rolcreaterole AND r.rolcreatedb,
 			       ARRAY(SELECT rolname::text FROM pg_roles WHERE rolname = ANY ($1) ORDER BY 1),
 			       COALESCE(shobj_description(to_regrole($2), 'pg_authid'), ''),
 			       COALESCE(pg_has_role(d.datdba, 'USAGE') AND pg_encoding_to_char(d.encoding) = 'UTF8', true)
 			  FROM pg_roles r LEFT JOIN pg_database d ON d.datname = $3
-			 WHERE r.rolname = current_user`, roles, owner, database).Scan(&s.major, &s.mayCreate, &s.roles, &s.mark, &s.usable)
+			 WHERE r.rolname = current_user`, roles, owner, database).Scan(&s.major, &s.mayCreate, &s.roles, &s.marker, &s.usable)
 	})
 	return s, err
 }
 
 // Check reports why [Admin.Create] would refuse. It changes nothing. The error may be [ErrOccupied].
 func (a Admin) Check(ctx context.Context, p Passwords) error {
-	if err := a.at(a.firstDatabase).try(ctx); err != nil {
+	if err := a.loginTo(a.firstDatabase).checkAllServers(ctx); err != nil {
 		return err
 	}
 	_, err := a.check(ctx, p)
 	return err
 }
 
-func (a Admin) check(ctx context.Context, p Passwords) (survey, error) {
-	s, err := a.survey(ctx)
+func (a Admin) check(ctx context.Context, p Passwords) (serverState, error) {
+	s, err := a.inspect(ctx)
 	switch {
 	case err != nil:
 		return s, err
@@ -58,7 +58,7 @@ func (a Admin) check(ctx context.Context, p Passwords) (survey, error) {
 		return s, fmt.Errorf("the server runs PostgreSQL %d; reprosign requires %d or newer", s.major, oldestMajor)
 	case !s.mayCreate:
 		return s, failure.Advise(fmt.Errorf("user %s may not create roles and databases", a.user), "name a superuser, or a user with CREATEROLE and CREATEDB")
-	case s.mark == p.mark():
+	case s.marker == p.marker():
 		return s, nil
 	case len(s.roles) > 0:
 		return s, failure.Advise(fmt.Errorf("%w: it has the roles %s", ErrOccupied, strings.Join(s.roles, ", ")),
@@ -75,7 +75,7 @@ func (a Admin) check(ctx context.Context, p Passwords) (survey, error) {
 
 // HasTables reports whether the database exists and has any table.
 func (a Admin) HasTables(ctx context.Context) (found bool, err error) {
-	err = a.at(database).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+	err = a.loginTo(database).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_stat_user_tables)`).Scan(&found)
 	})
 	if codeOf(err) == codeNoDatabase {
@@ -93,7 +93,7 @@ type Risks struct {
 
 // Risks asks the server that accepts writes.
 func (a Admin) Risks(ctx context.Context) (r Risks, err error) {
-	err = a.at(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+	err = a.loginTo(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `SELECT current_setting('fsync') = 'off', current_setting('synchronous_standby_names') = ''`).Scan(&r.NoFsync, &r.NoStandby)
 	})
 	return r, err

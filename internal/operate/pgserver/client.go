@@ -16,9 +16,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// clientPatience is how many seconds a program waits for each host. It is long, because a daily
+// clientConnectTimeout is how many seconds a program waits for each host. It is long, because a daily
 // backup does not try again.
-const clientPatience = "20"
+const clientConnectTimeout = "20"
 
 // Client runs PostgreSQL's own programs, such as pg_dump, with one login.
 type Client struct {
@@ -52,7 +52,7 @@ func NewClient(dsn string) (Client, error) {
 func parseURL(dsn string) (map[string]string, error) {
 	u, err := url.Parse(dsn)
 	if err != nil {
-		return nil, errForm // the cause quotes the password
+		return nil, errSyntax // the cause quotes the password
 	}
 	var hosts, ports []string
 	for server := range strings.SplitSeq(u.Host, ",") {
@@ -69,7 +69,7 @@ func parseURL(dsn string) (map[string]string, error) {
 }
 
 // Owner returns a client that acts as the owner of the tables.
-func (a Admin) Owner() Client { return Client{a.actingAs(owner), a.password} }
+func (a Admin) Owner() Client { return Client{a.dsnActingAs(owner), a.password} }
 
 // Coordinator returns a client with the coordinator's login on the admin's server.
 func (a Admin) Coordinator(p Passwords) Client {
@@ -78,7 +78,7 @@ func (a Admin) Coordinator(p Passwords) Client {
 
 // Run runs a program, and adds the connection to its arguments.
 func (c Client) Run(ctx context.Context, in io.Reader, out io.Writer, program string, args ...string) error {
-	dsn := c.dsn + keyword("connect_timeout", clientPatience)
+	dsn := c.dsn + keyword("connect_timeout", clientConnectTimeout)
 	if c.password != "" {
 		file, err := passfileInMemory(c.password)
 		if err != nil {
@@ -87,14 +87,14 @@ func (c Client) Run(ctx context.Context, in io.Reader, out io.Writer, program st
 		defer file.Close()
 		dsn += keyword("passfile", file.Name())
 	}
-	var said bytes.Buffer
+	var stderr bytes.Buffer
 	tool := process.Tool{
 		Program: program, Args: slices.Concat(args, []string{"--no-password", "--dbname", dsn}),
 		Env:     []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C", "PGCLIENTENCODING=UTF8", "PGTZ=UTC"},
-		Streams: process.Streams{Stdin: in, Stdout: out, Stderr: &said},
+		Streams: process.Streams{Stdin: in, Stdout: out, Stderr: &stderr},
 	}
 	if err := tool.Run(ctx); err != nil {
-		return fmt.Errorf("%w: %s", err, bytes.TrimSpace(said.Bytes()))
+		return fmt.Errorf("%w: %s", err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	return nil
 }

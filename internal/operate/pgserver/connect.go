@@ -35,16 +35,16 @@ type login struct {
 	database, user, password string
 }
 
-func (a Admin) at(db string) login { return login{a.Address, a.CA, db, a.user, a.password} }
+func (a Admin) loginTo(db string) login { return login{a.Address, a.CA, db, a.user, a.password} }
 
 // session works with the server that accepts writes.
 func (l login) session(ctx context.Context, work func(context.Context, *pgx.Conn) error) error {
 	return l.connect(ctx, writable, work)
 }
 
-// try logs in to every server, so that a mistake does not wait for a failover to show. It skips
+// checkAllServers logs in to every server, so that a mistake does not wait for a failover to show. It skips
 // those that are down.
-func (l login) try(ctx context.Context) error {
+func (l login) checkAllServers(ctx context.Context) error {
 	for _, s := range l.servers() {
 		l.Address = s
 		err := l.connect(ctx, "", ping)

@@ -18,7 +18,7 @@ func (a Admin) Create(ctx context.Context, p Passwords) error {
 	if err != nil {
 		return err
 	}
-	return a.at(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+	return a.loginTo(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		if len(s.roles) == 0 {
 			if err := pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return createRoles(ctx, tx.Conn(), p) }); err != nil {
 				return fmt.Errorf("creating the roles: %w", err)
@@ -45,9 +45,9 @@ func claimRoles(ctx context.Context, conn *pgx.Conn, p Passwords) error {
 	var script strings.Builder
 	script.WriteString(postgresql.Roles)
 	// An admin who is no superuser needs the grant to act as the owner.
-	fmt.Fprintf(&script, "GRANT %[1]s TO CURRENT_USER; COMMENT ON ROLE %[1]s IS '%[2]s';", owner, p.mark())
+	fmt.Fprintf(&script, "GRANT %[1]s TO CURRENT_USER; COMMENT ON ROLE %[1]s IS '%[2]s';", owner, p.marker())
 	for user, password := range p.byLogin() {
-		v, err := verifier(password)
+		v, err := scramVerifier(password)
 		if err != nil {
 			return err
 		}

@@ -64,7 +64,7 @@ func (m managed) testCreate(t *testing.T) {
 	ctx := t.Context()
 	ours := NewPasswords()
 	testkit.Check(t, m.admin.Create(ctx, ours))
-	testkit.Check(t, store.Migrate(ctx, m.admin.actingAs(owner)+" password=right"))
+	testkit.Check(t, store.Migrate(ctx, m.admin.dsnActingAs(owner)+" password=right"))
 	if got := m.query(t, database, "SELECT DISTINCT tableowner FROM pg_tables WHERE schemaname = 'reprosign'"); got != owner {
 		t.Errorf("the tables belong to %q", got)
 	}

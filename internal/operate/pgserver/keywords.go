@@ -14,7 +14,7 @@ var (
 	bareForm   = regexp.MustCompile(`^[\w.,:/-]+$`)
 )
 
-var errForm = errors.New("expected a connection string of the form host=HOST,… user=USER password='…' sslrootcert=FILE")
+var errSyntax = errors.New("expected a connection string of the form host=HOST,… user=USER password='…' sslrootcert=FILE")
 
 // parseKeywords reads a connection string. The caller limits its size.
 func parseKeywords(text string) (map[string]string, error) {
@@ -22,7 +22,7 @@ func parseKeywords(text string) (map[string]string, error) {
 	for text != "" {
 		m := pairForm.FindStringSubmatch(text)
 		if m == nil {
-			return nil, errForm
+			return nil, errSyntax
 		}
 		values[m[1]] = escapeForm.ReplaceAllString(m[2]+m[3], "$1")
 		text = text[len(m[0]):]

@@ -21,13 +21,13 @@ func (a Admin) Migrate(ctx context.Context, log io.Writer) error {
 	// New tables must belong to whoever has the others. In a database that was set up by hand,
 	// that can be anybody.
 	var role string
-	err = a.at(database).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+	err = a.loginTo(database).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `SELECT COALESCE((SELECT pg_get_userbyid(nspowner) FROM pg_namespace WHERE nspname = 'reprosign'), $1)`, owner).Scan(&role)
 	})
 	if err != nil {
 		return err
 	}
-	dsn := strings.NewReader(a.actingAs(role) + keyword("password", a.password))
+	dsn := strings.NewReader(a.dsnActingAs(role) + keyword("password", a.password))
 	if err := process.Run(ctx, process.Streams{Stdin: dsn, Stderr: log}, program, "migrate", "--owner", "/dev/stdin"); err != nil {
 		return fmt.Errorf("migrating the database: %w", err)
 	}

@@ -28,9 +28,9 @@ func (p Passwords) byLogin() map[string]string {
 	return map[string]string{CoordinatorLogin: p.Coordinator, DashboardLogin: p.Dashboard}
 }
 
-// mark is the comment by which an installation recognizes its roles. Its name would not do: a
+// marker is the comment by which an installation recognizes its roles. Its name would not do: a
 // second init with the same name has other keys. Every login can read the comment.
-func (p Passwords) mark() string {
+func (p Passwords) marker() string {
 	return fmt.Sprintf("reprosign installation %.8x", mac([]byte(p.Coordinator), p.Dashboard))
 }
 
@@ -59,9 +59,9 @@ func ReadPassword(file, login string) (string, error) {
 	return "", fmt.Errorf("%s has no password for %s", file, login)
 }
 
-// verifier returns a password as the server stores it (RFC 5803). Like psql's \password, we send
+// scramVerifier returns a password as the server stores it (RFC 5803). Like psql's \password, we send
 // only that, because servers may log statements.
-func verifier(password string) (string, error) {
+func scramVerifier(password string) (string, error) {
 	const iterations = 4096 // PostgreSQL's default
 	salt := []byte(rand.Text())
 	salted, err := pbkdf2.Key(sha256.New, password, salt, iterations, sha256.Size)

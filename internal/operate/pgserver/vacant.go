@@ -22,7 +22,7 @@ func (a Admin) CheckVacant(ctx context.Context) (major int, err error) {
 		return 0, err
 	}
 	var granted, connected bool
-	err = a.at(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+	err = a.loginTo(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `
 			SELECT current_setting('server_version_num')::int / 10000,
 			       EXISTS (SELECT FROM pg_shdepend WHERE dbid <> 0 AND refobjid = to_regrole('reprosign_coordinator')),
@@ -45,10 +45,10 @@ func (a Admin) TakeOver(ctx context.Context, p Passwords) error {
 	if _, err := a.CheckVacant(ctx); err != nil {
 		return err
 	}
-	if s, err := a.survey(ctx); err != nil || len(s.roles) == 0 {
+	if s, err := a.inspect(ctx); err != nil || len(s.roles) == 0 {
 		return err
 	}
-	return a.at(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+	return a.loginTo(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return claimRoles(ctx, tx.Conn(), p) })
 	})
 }
