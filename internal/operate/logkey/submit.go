@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 )
 
-// submit submits the next policy as soon as no release is lost by it, unless that
-// was done before. When it returns, the last checkpoint under the old key is known.
+// submit waits until no release would be lost, and submits the next policy unless it is
+// already in force. After a successful return, s.last is the last checkpoint under the old
+// key. A dry run stops before the submission.
 func (s *change) submit(ctx, deadline context.Context) error {
 	conn, err := s.Connect(ctx)
 	if err != nil {
@@ -40,7 +41,7 @@ func (s *change) submit(ctx, deadline context.Context) error {
 	if err := s.awaitSigned(ctx, deadline); err != nil || s.DryRun {
 		return err
 	}
-	// The log may have grown while signatures were waited for.
+	// The log may have grown during the wait for signatures.
 	if len(s.LastSeen) == 0 {
 		newest, err := s.lastCheckpoint(ctx)
 		if err != nil {
@@ -50,7 +51,8 @@ func (s *change) submit(ctx, deadline context.Context) error {
 			return err
 		}
 	}
-	// On disk before the policy is sent: afterwards the log may not show it any more.
+	// Store the checkpoint before sending the policy, because afterwards the log may no
+	// longer serve it.
 	if err := s.write(file{fileLast, s.last}); err != nil {
 		return err
 	}
@@ -63,8 +65,8 @@ func (s *change) submit(ctx, deadline context.Context) error {
 	return nil
 }
 
-// isSubmitted reports whether the next policy is in force. It is an error if another
-// one is that is newer than the policy before.
+// isSubmitted reports whether s.next is in force. It returns an error if a different policy
+// has superseded s.before.
 func (s *change) isSubmitted(ctx context.Context, conn *bus.Conn) (bool, error) {
 	reply, err := conn.Policies(ctx, bus.PolicyRequest{After: s.before.Serial})
 	if err != nil || len(reply.Policies) == 0 {
@@ -82,24 +84,27 @@ func (s *change) isSubmitted(ctx context.Context, conn *bus.Conn) (bool, error) 
 		"start again from that policy, with log rotate or log end")
 }
 
-// lastCheckpoint returns the newest checkpoint under the policy before.
+// lastCheckpoint returns the newest checkpoint under s.before. It reads it from the log or,
+// if LastSeen is set, from those sources, and then also sets s.seen.
 func (s *change) lastCheckpoint(ctx context.Context) ([]byte, error) {
 	if len(s.LastSeen) == 0 {
 		return s.checkpoint(ctx, s.before)
 	}
-	own, _ := s.Checkpoint(ctx) // it may have the line of a witness that has gone on since
+	own, _ := s.Checkpoint(ctx) // may carry the signature of a witness that has moved on since
 	note, all, err := readLastSeen(ctx, s.before, s.LastSeen, own)
 	s.seen = all
 	return note, err
 }
 
-// recoverLast finds the last checkpoint that an interrupted call has written.
+// recoverLast sets s.last and s.seen when the next policy is already in force. It reads the
+// sources in LastSeen or, without any, the checkpoint that an interrupted call wrote to
+// s.Dir.
 func (s *change) recoverLast(ctx context.Context) error {
 	from := s.LastSeen
 	if len(from) == 0 {
 		from = []string{filepath.Join(s.Dir, fileLast)}
 	}
-	written, _ := os.ReadFile(filepath.Join(s.Dir, fileLast)) // it may have lines that the sources lack
+	written, _ := os.ReadFile(filepath.Join(s.Dir, fileLast)) // may carry signatures that the sources lack
 	var err error
 	s.last, s.seen, err = readLastSeen(ctx, s.before, from, written)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -109,7 +114,9 @@ func (s *change) recoverLast(ctx context.Context) error {
 	return err
 }
 
-// awaitSigned returns when no release would be lost by a change of the key.
+// awaitSigned returns nil when no release would be lost by a change of the key. While there
+// are such releases, it polls if Wait is set, and fails otherwise. With AtOnce it returns
+// without checking.
 func (s *change) awaitSigned(ctx, deadline context.Context) error {
 	if s.AtOnce {
 		s.report(Lost, "releases that are agreed or logged must be built again")
@@ -148,11 +155,12 @@ func (s *change) awaitSigned(ctx, deadline context.Context) error {
 	}
 }
 
-// ChangedBy reports whether a policy gives the log another key than the policy in
-// force. Then only [Switch] may submit it: decided releases could be lost.
+// ChangedBy reports whether next has a different log key than the policy in force. Such a
+// policy must be submitted only by [Switch], because decided releases could be lost.
 func ChangedBy(ctx context.Context, conn *bus.Conn, next policy.Policy) (bool, error) {
 	var known []*attest.Envelope
-	// The policy before has the serial before, unless serials were skipped.
+	// The policy in force usually has the serial next.Serial-1. If serials were skipped,
+	// request all policies.
 	for _, after := range []uint64{max(next.Serial, 2) - 2, 0} {
 		reply, err := conn.Policies(ctx, bus.PolicyRequest{After: after})
 		if err != nil {

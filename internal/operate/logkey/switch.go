@@ -18,35 +18,35 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// ErrSameKey says that the next policy does not change the log's key.
+// ErrSameKey is returned by [Switch] if the next policy does not change the log's key.
 var ErrSameKey = errors.New("does not change the log's key")
 
-// Change is what [Switch] needs to know.
+// Change holds the parameters of [Switch].
 type Change struct {
-	// Policies begins with the policy in force and ends with the one that gives the
-	// log another key.
+	// Policies begins with the policy in force and ends with the policy that changes the
+	// log's key.
 	Policies *policy.Chain
 	// Connect connects to the bus as a publisher. Switch closes the connection.
 	Connect func(context.Context) (*bus.Conn, error)
-	// Dir is the directory for the record. It is made if it is not there.
+	// Dir is the directory for the record. It is created if it does not exist.
 	Dir string
-	// LastSeen are files with the last checkpoint under the old key, and addresses of
-	// witnesses to ask for it. It is for logs whose database was lost: the others are
-	// asked themselves.
+	// LastSeen lists files that contain the last checkpoint under the old key, and
+	// addresses of witnesses to fetch it from. It is needed if the log's database was lost.
+	// If it is empty, the checkpoint is fetched from the log itself.
 	LastSeen []string
-	// Wait waits until all decided releases are signed. Without it, Switch returns an
-	// error if one is not. AtOnce does not ask, and gives these releases up.
+	// Wait makes Switch wait until all decided releases are signed. Without it, an unsigned
+	// release is an error. AtOnce skips the check, and abandons these releases.
 	Wait, AtOnce bool
 	// DryRun stops before the policy is submitted, and writes nothing.
 	DryRun bool
-	// Timeout bounds the waiting. With 0, Switch looks once.
+	// Timeout bounds the total wait. If it is 0, Switch checks each condition once.
 	Timeout time.Duration
-	// Report receives what happens meanwhile. It may be nil.
+	// Report receives progress messages. It may be nil.
 	Report func(Kind, string)
 }
 
-// ReadPolicies reads the files of two signed policies for [Change].Policies. The second must
-// follow the first.
+// ReadPolicies reads the signed policies in the files inForce and next, and returns them as
+// a chain for [Change].Policies. The second policy must follow the first.
 func ReadPolicies(inForce, next string) (*policy.Chain, error) {
 	first, err := policyedit.ReadSigned(inForce, "--policy")
 	if err != nil {
@@ -70,14 +70,14 @@ type Kind int
 const (
 	Done    Kind = iota // a step is done
 	Lost                // a release is not signed yet, or never will be
-	Todo                // somebody has something to do
-	Waiting             // what is waited for; each such message replaces the one before
+	Todo                // an operator has to act
+	Waiting             // the current wait; each such message replaces the previous one
 )
 
 // Files of the record. README is written last: without it, the change is not complete.
 const (
 	fileLast         = "last-checkpoint"
-	fileRival        = "rival-checkpoint" // contradicts the last one; then there is no record
+	fileRival        = "rival-checkpoint" // a checkpoint that contradicts fileLast; no record is written then
 	fileFirst        = "first-checkpoint"
 	fileContinuation = "continuation"
 	fileReadme       = "README"
@@ -100,18 +100,19 @@ func Switch(ctx context.Context, log monitor.Source, c Change) error {
 	return s.finish(ctx, deadline)
 }
 
-// change is a [Change] while it happens.
+// change is the state of a running [Switch].
 type change struct {
 	Change
 	site
 
 	before, next *policy.Version
-	last         []byte           // the newest checkpoint under the policy before
-	seen         []seenCheckpoint // all checkpoints that LastSeen named
-	progress     string           // for a person whose time is over
+	last         []byte           // the newest checkpoint under before
+	seen         []seenCheckpoint // all checkpoints read by readLastSeen
+	progress     string           // how far the change has come, for the timeout message
 }
 
-// newChange checks what can be checked without the log and the bus.
+// newChange returns the state for c, after the checks that need neither the log nor the
+// bus.
 func newChange(log monitor.Source, c Change) (*change, error) {
 	s := &change{Change: c, site: newSite(log), before: c.Policies.Oldest(), next: c.Policies.Newest(), progress: "nothing was submitted"}
 	if s.next.Log.Key.Fingerprint() == s.before.Log.Key.Fingerprint() {
@@ -142,9 +143,9 @@ func (s *change) report(kind Kind, format string, args ...any) {
 	}
 }
 
-// pause waits a little before the next look. When the time is over it returns an
-// error, which says what was waited for. The deadline ends nothing but these pauses:
-// a question that was asked gets its answer.
+// pause sleeps between two polls. If deadline ends first, it returns an error that wraps
+// waiting, which describes the condition being waited for. The deadline interrupts only
+// these pauses, never a request in flight.
 func (s *change) pause(deadline context.Context, waiting error) error {
 	const between = 3 * time.Second
 	if retry.Sleep(deadline, between) == nil {

@@ -1,6 +1,7 @@
 package mistake
 
-// This file has what goes wrong when a party's directory is stored as a secret and unpacked in a CI job.
+// This file explains the errors that occur when a party's directory is stored as a secret
+// and unpacked in a CI job.
 
 import (
 	"errors"
@@ -14,7 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
-// explainEmptyConfig recognizes an empty configuration file, which is the cause of any missing setting.
+// explainEmptyConfig recognizes a usage error, such as a missing setting, that an empty
+// configuration file has caused.
 func (c Command) explainEmptyConfig(err error) error {
 	if failure.StatusOf(err) != failure.Usage || !isRegular(c.Config) || len(readStart(c.Config, 1)) > 0 {
 		return nil
@@ -22,17 +24,18 @@ func (c Command) explainEmptyConfig(err error) error {
 	return failure.Advise(err, "the configuration file %s is empty; put its content back, and in CI check that the job gets the secret that has it", c.Config)
 }
 
-// explainMissingTrust says where a new trust file comes from.
+// explainMissingTrust recognizes a missing trust file, and advises how to get a new one.
 func (c Command) explainMissingTrust(err error) error {
 	missing, ok := errors.AsType[*fs.PathError](err)
-	// A relative name was typed, and is more likely wrong than lost.
+	// A relative path was typed by the user, so it is more likely mistyped than lost.
 	if !ok || !errors.Is(missing, fs.ErrNotExist) || missing.Path != c.Trust || !filepath.IsAbs(c.Trust) {
 		return nil
 	}
 	return failure.Advise(err, "the trust file is missing; %s", setup.NewTrustFileAdvice(c.Trust))
 }
 
-// explainExposedKeys gives one command for all keys, because the error names only the first key.
+// explainExposedKeys recognizes that other users can access several keys. It advises one
+// command that fixes all of them, because the error names only the first key.
 func (c Command) explainExposedKeys(err error) error {
 	if c.Config == "" || !errors.Is(err, config.ErrExposed) {
 		return nil

@@ -29,14 +29,15 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// textArgument describes the first argument of a command, which is a text if it is a file.
+// textArgument describes the first argument of a command that does not accept a binary file
+// there: the expected kind of argument, and the advice for a wrong one.
 type textArgument struct{ expected, advice string }
 
 var (
 	policyArgument   = textArgument{"a policy", "name a policy or a trust file, such as trust.json"}
 	evidenceArgument = textArgument{"evidence", "name the file's evidence, which ends in .evidence.json; reprosign verify FILE checks the file itself"}
 
-	// textArguments has the commands to which people give a package by mistake.
+	// textArguments lists the commands to which users pass a package by mistake.
 	textArguments = map[string]textArgument{
 		"reprosign submit": {"a source", "submit the .dsc, Git tag or recipe that it was built from, and name your build with --claim FILE"},
 		"reprosign sign": {
@@ -53,11 +54,13 @@ var (
 	}
 )
 
-// CommandsWithTextArgument returns the commands that expect a text as their first argument.
+// CommandsWithTextArgument returns the commands whose first argument must not be a binary
+// file.
 func CommandsWithTextArgument() []string { return slices.Collect(maps.Keys(textArguments)) }
 
-// CheckFirstArgument refuses a package in place of a repository or a text, before the command
-// complains about something else.
+// CheckFirstArgument returns a usage error for a file or a Git branch in place of a
+// repository's directory, and for a binary file in place of a text file. Call it before the
+// command runs, which would fail with a less helpful error.
 func (c Command) CheckFirstArgument() error {
 	if err := c.checkBranchAsDirectory(); err != nil {
 		return err
@@ -74,7 +77,8 @@ func (c Command) CheckFirstArgument() error {
 	return failure.Advise(failure.Usagef("%s is a package or another binary file, not %s", c.Args[0], want.expected), "%s", want.advice)
 }
 
-// explainTextArgument says which file is expected in place of a directory or another kind of text.
+// explainTextArgument names the expected file if a command that reads a policy or evidence
+// was given a directory or another kind of text file.
 func (c Command) explainTextArgument(err error) error {
 	want := textArguments[c.Path]
 	if want != policyArgument && want != evidenceArgument || len(c.Args) == 0 || len(failure.Advice(err)) > 0 {
@@ -91,13 +95,15 @@ func (c Command) explainTextArgument(err error) error {
 
 const evidenceSuffix = ".evidence.json"
 
-// explainMissingFile says where a file of the command line was looked for.
+// explainMissingFile recognizes a relative path that does not exist, and names the
+// directory to which it is relative.
 func (c Command) explainMissingFile(err error) error {
 	missing, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !errors.Is(missing, fs.ErrNotExist) || filepath.IsAbs(missing.Path) {
 		return nil
 	}
-	// An argument without an ending may be a mistyped release or package, which has its own advice.
+	// An argument without an extension may be a mistyped release or package, which has its
+	// own advice.
 	if filepath.Ext(missing.Path) == "" {
 		return nil
 	}
@@ -123,7 +129,7 @@ func (c Command) explainKey(err error) error {
 	return nil
 }
 
-// explainRequest recognizes an invitation in place of the request that answers it.
+// explainRequest recognizes an invitation that was passed in place of a request to join.
 func (c Command) explainRequest(err error) error {
 	if !errors.Is(err, policydiff.ErrNotRequest) {
 		return nil
@@ -144,8 +150,9 @@ func joinAdvice(invitation, role string) string {
 		words.Shell(filepath.Base(invitation)), role)
 }
 
-// explainDamagedDocument recognizes a damaged proposal that a command has taken for the subject of a new
-// proposal. Such a command asks for the flags that only the first admin passes.
+// explainDamagedDocument recognizes a damaged proposal file. Some commands accept either a
+// proposal to sign or the subject of a new proposal. They mistake a damaged proposal for a
+// subject, and then demand the flags that only the first admin passes.
 func (c Command) explainDamagedDocument(err error) error {
 	takesEither := slices.Contains([]string{"reprosign approve", "reprosign index exempt", "reprosign withdraw lift"}, c.Path)
 	if !takesEither || c.Flags["reason"] != "" || len(c.Args) == 0 {
@@ -195,7 +202,8 @@ func readRequest(file string) (request policydiff.JoinRequest, ok bool) {
 	return request, err == nil
 }
 
-// explainPublish recognizes what is given in place of a package.
+// explainPublish recognizes a directory, a wrong name or another file that was passed to
+// publish in place of a package.
 func (c Command) explainPublish(err error) error {
 	given, ok := errors.AsType[*publisher.NotPackageError](err)
 	switch {
@@ -228,7 +236,8 @@ func (c Command) explainVerify(err error) error {
 	return nil
 }
 
-// explainRestore recognizes a file that is no backup, before its user looks for a key to it.
+// explainRestore recognizes a file that is not a backup, so that the user does not search
+// for a key to decrypt it.
 func (c Command) explainRestore(err error) error {
 	if c.Path != "reprosign restore" || len(c.Args) == 0 || !errors.Is(err, backup.ErrNoIdentity) {
 		return nil
@@ -256,10 +265,11 @@ func isDir(file string) bool {
 	return err == nil && info.IsDir()
 }
 
-// binaryProbe is the number of bytes at the start of a file in which isBinary looks for a zero.
+// binaryProbe is the number of bytes at the start of a file that isBinary searches for a
+// NUL byte.
 const binaryProbe = 4096
 
-// isBinary reports whether a regular file is no text.
+// isBinary reports whether file is a regular file with binary content.
 func isBinary(file string) bool {
 	start := savedtext.Decode(readStart(file, binaryProbe))
 	return bytes.IndexByte(start, 0) >= 0
@@ -267,7 +277,8 @@ func isBinary(file string) bool {
 
 func startsWith(file, text string) bool { return string(readStart(file, len(text))) == text }
 
-// readStart returns at most n bytes of a regular file, and nothing of any other.
+// readStart returns up to the first n bytes of file. It returns nil if file is not a
+// regular file or cannot be opened.
 func readStart(file string, n int) []byte {
 	if !isRegular(file) {
 		return nil

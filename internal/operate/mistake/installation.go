@@ -20,7 +20,9 @@ const (
 	usualDir = "reprosign"
 )
 
-// NoConfiguration is the error of a command that lacks a setting because no file was found.
+// NoConfiguration returns the usage error for a command that lacks a setting because no
+// configuration file was found. missing completes the sentence "there is …", and flags
+// names the flags that can replace the file.
 func NoConfiguration(missing, flags string) error {
 	err := failure.Usagef("no configuration found, so there is %s", missing)
 	err = failure.Advise(err, "without a configuration file, pass %s", flags)
@@ -33,8 +35,9 @@ func NoConfiguration(missing, flags string) error {
 	return failure.Advise(err, "set %s to the config.toml of your installation, or put that file at ~/.config/reprosign/config.toml", config.FileVariable)
 }
 
-// CreatesConfig reports whether the command is about to create the configuration file that was
-// named. Without --dir, it may create the file systemConfig.
+// CreatesConfig reports whether the command is about to create the file c.Config, which
+// does not exist yet. systemConfig is the system-wide configuration file, which the command
+// may create if it has no --dir.
 func (c Command) CreatesConfig(systemConfig string) bool {
 	installs := slices.Contains([]string{"reprosign init", "reprosign join", "reprosign restore"}, c.Path)
 	if !installs || osfile.NameExists(c.Config) {
@@ -47,7 +50,8 @@ func (c Command) CreatesConfig(systemConfig string) bool {
 	return slices.ContainsFunc(created, func(file string) bool { return samePath(file, c.Config) })
 }
 
-// samePath compares the names of files that need not exist.
+// samePath reports whether two paths are equal once they are made absolute. The files need
+// not exist.
 func samePath(first, second string) bool {
 	first, firstErr := filepath.Abs(first)
 	second, secondErr := filepath.Abs(second)
@@ -62,7 +66,8 @@ func StoppedInstallation(configFile string) string {
 		return ""
 	}
 	processes, err := setup.ReadProcesses(dir)
-	// The soft HSM has neither health checks nor a settings file, so MayRun cannot tell.
+	// The software HSM has neither health checks nor a settings file, so MayRun cannot
+	// detect whether it runs.
 	mayRun := func(p setup.Process) bool { return p.Health != "" && p.MayRun(dir) }
 	if err != nil || slices.ContainsFunc(processes, mayRun) {
 		return ""
@@ -111,7 +116,7 @@ func (c Command) explainDirectory(err error) error {
 	return failure.Advise(err, "name the directory that you passed to reprosign init or reprosign join as --dir")
 }
 
-// explainPermission adds a next step to a file that this user may not open.
+// explainPermission adds advice to a permission error that has none.
 func (c Command) explainPermission(err error) error {
 	denied, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !errors.Is(denied, fs.ErrPermission) || len(failure.Advice(err)) > 0 {
@@ -121,7 +126,7 @@ func (c Command) explainPermission(err error) error {
 		"this shows the owners: namei -l %s", words.Shell(denied.Path))
 }
 
-// explainReadOnly adds a next step to a file that cannot be written because of its mount.
+// explainReadOnly adds advice to the error of a write to a read-only file system.
 func (c Command) explainReadOnly(err error) error {
 	denied, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !errors.Is(denied, syscall.EROFS) || len(failure.Advice(err)) > 0 {

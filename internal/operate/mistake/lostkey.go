@@ -21,13 +21,15 @@ import (
 
 const lostKeyPage = "docs/operate/lost-key.md"
 
-// These precede the advice for a lost key, which would bring the key back to the server.
+// These precede the advice for a lost key. Following that advice would put a key that was
+// removed on purpose back on the server.
 const (
 	movedKeyAdvice   = "if you have moved the admin key to another computer, run this command on that computer"
 	deletedKeyAdvice = "if you have deleted this key on purpose, run this command on a machine that has a publisher key, such as CI or your own computer"
 )
 
-// explainMissingKey says how to get a key back whose file does not exist, or how to replace it.
+// explainMissingKey recognizes a missing key file, and advises how to recover or replace
+// the key.
 func (c Command) explainMissingKey(err error) error {
 	missing, ok := errors.AsType[*config.MissingKeyError](err)
 	if !ok {
@@ -55,7 +57,8 @@ func (c Command) explainMissingKey(err error) error {
 	return withAdvice(err, advice)
 }
 
-// explainForeignAdminKey names the right key if it is here. Otherwise that key was moved, or it is lost.
+// explainForeignAdminKey recognizes a key that belongs to no admin. It names the right key
+// if that is on this machine, and otherwise gives the advice for a moved or lost key.
 func (c Command) explainForeignAdminKey(err error) error {
 	if !errors.Is(err, policyedit.ErrNotAdmin) {
 		return nil
@@ -70,8 +73,9 @@ func (c Command) explainForeignAdminKey(err error) error {
 	return withAdvice(err, slices.Concat([]string{movedKeyAdvice}, advice, c.lostAdminKeyAdvice(c.adminOf(""))))
 }
 
-// unusedAdminKey returns the file beside the settings that has the key of one of the policy's admins.
-// It returns "" if there is no such file, or if the command line names that file already.
+// unusedAdminKey returns the key file that belongs to the configuration, if it contains the
+// key of one of the policy's admins. It returns "" if there is no such file, or if the
+// command line already names that file.
 func (c Command) unusedAdminKey() string {
 	p := c.policy()
 	if p == nil || c.Config == "" {
@@ -91,7 +95,8 @@ func rightKeyAdvice(file string) string {
 	return "your admin key is on this machine; pass --key " + words.Shell(file)
 }
 
-// withAdvice returns the text and the status of an error, with other advice in this order.
+// withAdvice returns an error with the text and status of err, whose advice is replaced by
+// advice, in that order.
 func withAdvice(err error, advice []string) error {
 	err = replaceMessage(err, "%v", err)
 	for _, line := range slices.Backward(advice) {
@@ -100,6 +105,8 @@ func withAdvice(err error, advice []string) error {
 	return err
 }
 
+// expectsAdminKey reports whether file is meant to contain an admin's key, judging by its
+// directory or by the command.
 func (c Command) expectsAdminKey(file string) bool {
 	if filepath.Base(filepath.Dir(file)) == "admin" {
 		return true
@@ -137,7 +144,8 @@ func (c Command) adminOf(file string) string {
 	return ""
 }
 
-// lostAdminKeyAdvice returns the ways out for an admin, whose name may be empty.
+// lostAdminKeyAdvice returns the advice for an admin who has lost a key. admin is the
+// admin's name, or empty if unknown.
 func (c Command) lostAdminKeyAdvice(admin string) []string {
 	name := cmp.Or(admin, "NAME")
 	var advice []string
@@ -151,13 +159,15 @@ func (c Command) lostAdminKeyAdvice(admin string) []string {
 	return append(advice, replacementAdvice(p, name))
 }
 
-// backupAdvice returns the command that takes one key of this machine out of its backup.
+// backupAdvice returns advice with the command that extracts the key in file from this
+// machine's backup.
 func (c Command) backupAdvice(file string) string {
 	return "if the key is lost, a backup has it, unless it was moved away earlier; with your age identity, this takes out only the key: `" +
 		backup.ExtractCommand(c.place(), file) + "`"
 }
 
-// replacementAdvice says how an admin gets a new key under a policy.
+// replacementAdvice returns advice on how to replace the key of admin, which depends on
+// whether the other admins of p can still sign a policy.
 func replacementAdvice(p *policy.Policy, admin string) string {
 	keygen := fmt.Sprintf("`reprosign keygen --role admin --name %s --out %s`", words.Shell(admin), words.Shell(admin+"-new.pem"))
 	if len(p.Admins.Keys) == p.Admins.Threshold {

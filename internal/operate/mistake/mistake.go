@@ -1,5 +1,5 @@
-// Package mistake turns the ordinary mistakes of a command line into messages that name the cause
-// and the next step. It decides nothing: a command that works is not affected.
+// Package mistake turns common command-line mistakes into messages that name the cause and
+// the next step. It does not affect a command that works.
 package mistake
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// Command is what a person typed.
+// Command describes the command line that the user typed, and the context in which it ran.
 type Command struct {
 	Path  string // such as "reprosign policy show"
 	Args  []string
@@ -26,11 +26,12 @@ type Command struct {
 	Line  []string          // all words after the name of the program, in their order
 
 	Config, Trust, Key string         // the files that flags or settings name; each may be empty
-	Downloaded         *policy.Policy // the coordinator's newest policy, if the command has asked for it
+	Downloaded         *policy.Policy // the coordinator's newest policy, if the command has fetched it
 	Owner              setup.KeyOwner // the party that the settings name
 }
 
-// explanations each return nil unless they recognize the mistake. The first match counts.
+// explanations are tried in order by [Command.Explain]. Each returns an improved error if
+// it recognizes the mistake, and nil otherwise. The first match wins.
 var explanations = []func(Command, error) error{
 	Command.explainGuess, Command.explainDirFlag, Command.explainBucketAsDirectory,
 	Command.explainSuite, Command.explainArchitecture, Command.explainPermission,
@@ -41,7 +42,8 @@ var explanations = []func(Command, error) error{
 	Command.explainMissingFile, Command.explainDamagedDocument, Command.explainDocument, Command.explainTextArgument,
 }
 
-// Explain improves the error of a command, and keeps its exit status.
+// Explain returns err with a better message or with advice if it recognizes the mistake,
+// and err unchanged otherwise. The exit status stays the same.
 func (c Command) Explain(err error) error {
 	for _, explain := range explanations {
 		if explained := explain(c, err); explained != nil {
@@ -51,7 +53,8 @@ func (c Command) Explain(err error) error {
 	return err
 }
 
-// replaceMessage returns another error with the status of an error whose text would mislead.
+// replaceMessage returns a new error with the given message and the exit status of err. Use
+// it when the text of err would mislead.
 func replaceMessage(err error, format string, args ...any) error {
 	return failure.Newf(failure.StatusOf(err), format, args...)
 }
@@ -70,7 +73,8 @@ func (c Command) explainSuite(err error) error {
 	return failure.Advise(err, "policy %d has these suites: %s", serial, strings.Join(suites, ", "))
 }
 
-// explainArchitecture names the architectures if no rebuilder has the value of --arch.
+// explainArchitecture lists the policy's architectures if no rebuilder supports the value
+// of --arch.
 func (c Command) explainArchitecture(err error) error {
 	if c.Flags["arch"] == "" || reason.OfError(err) != bus.CodeTooFewOperators {
 		return nil
@@ -103,7 +107,8 @@ func (c Command) Suites() (serial uint64, suites []string) {
 	return p.Serial, suites
 }
 
-// policy returns nil if the command knows no policy.
+// policy returns the downloaded policy, or else the unverified policy in the file of
+// --policy or in the trust file. It returns nil if none is available.
 func (c Command) policy() *policy.Policy {
 	if c.Downloaded != nil {
 		return c.Downloaded

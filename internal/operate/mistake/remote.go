@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// bucketAddress matches the beginning of a path of rclone. It is also a valid name for a directory.
+// bucketAddress matches the beginning of an rclone remote path. Such a path is also a valid
+// directory name.
 var bucketAddress = regexp.MustCompile(`^[\w.-]+:`)
 
 // missingDirectory returns the directory of the repository that the command names, if it does not exist.
@@ -28,8 +29,9 @@ func (c Command) missingDirectory() string {
 	return dir
 }
 
-// checkBranchAsDirectory refuses the address of a branch in place of a directory. The command would
-// create such a directory, and have an index signed there that nobody serves.
+// checkBranchAsDirectory rejects the address of a Git branch in place of a directory. The
+// command would otherwise create such a directory, and request a signature for an index
+// that nobody serves.
 func (c Command) checkBranchAsDirectory() error {
 	dir := c.missingDirectory()
 	if !strings.HasPrefix(dir, "git+") || !strings.Contains(dir, "#") {
@@ -38,7 +40,8 @@ func (c Command) checkBranchAsDirectory() error {
 	return failure.Advise(failure.Usagef("the address of a Git branch is no directory"), "pass that address with --remote")
 }
 
-// explainBucketAsDirectory is for a command that has failed with a directory whose name fits a bucket.
+// explainBucketAsDirectory suggests --remote if the repository's directory does not exist
+// and its name looks like the address of a bucket.
 func (c Command) explainBucketAsDirectory(err error) error {
 	dir := c.missingDirectory()
 	if !bucketAddress.MatchString(dir) {

@@ -39,7 +39,7 @@ func (c Command) explainSourceDirectory(err error) error {
 
 // explainBuiltFile recognizes a package that build was given in place of its source.
 func (c Command) explainBuiltFile(err error) error {
-	// With --compare, further packages may stand among the arguments.
+	// With --compare, the arguments may include further packages.
 	if c.Path != "reprosign build" || c.Flags["compare"] != "[]" || len(c.Args) == 0 || !isBinary(c.Args[0]) {
 		return nil
 	}
@@ -47,7 +47,8 @@ func (c Command) explainBuiltFile(err error) error {
 		"name the .dsc or the Git checkout that it was built from, and add --compare %s", words.Shell(c.Args[0]))
 }
 
-// adviseDSC says how to get from an unpacked source package to its .dsc.
+// adviseDSC adds advice to err on how to build the file dsc from the unpacked source
+// package in dir.
 func adviseDSC(err error, dir, dsc string) error {
 	pack := "dpkg-source --build ."
 	if filepath.Clean(dir) != "." {

@@ -12,9 +12,9 @@ import (
 
 // Guess is a task for which people type commands that do not exist.
 type Guess struct {
-	Typed   []string // these commands, without the name of the program
+	Typed   []string // the commands that people try, without the name of the program
 	Task    string
-	Command string // what does the task, without the name of the program
+	Command string // the real command, without the name of the program
 }
 
 // Guesses returns the everyday tasks whose commands have another name than people expect. For most

@@ -1,9 +1,10 @@
 // Package owntrust keeps an admin's own trust file current.
 //
-// A verifier follows later policies by itself, but it takes the mark insecure, the witnesses and the
-// stolen keys from the policy in its trust file. Only a person may replace that policy. An admin who
-// has reviewed a policy has made that decision already, so the file advances as soon as that policy
-// is accepted. The review is recorded beside the file, because another admin may submit the policy later.
+// A verifier follows later policies by itself, but it takes the insecure flag, the
+// witnesses and the stolen keys from the policy in its trust file. So only a person may
+// decide to replace that policy. An admin who has reviewed a policy has already made that
+// decision, so the file advances as soon as the coordinator accepts the policy. The review
+// is recorded beside the file, because another admin may submit the policy later.
 package owntrust
 
 import (
@@ -36,7 +37,7 @@ type review struct {
 	Digest attest.Digest `json:"digest"`
 }
 
-// File is a trust file that may advance.
+// File is a trust file that can be advanced to a newer policy.
 type File struct {
 	Path string
 	// Pinned is the policy that the file had when it was opened.
@@ -71,8 +72,9 @@ func HasReview(path string) bool {
 
 func reviewPath(trustFile string) string { return filepath.Join(filepath.Dir(trustFile), reviewFile) }
 
-// RecordReview records that the admin has reviewed the signed policy e, which has the given serial.
-// The caller must have shown all that e permits beyond f.Pinned. It replaces an earlier record.
+// RecordReview records that the admin has reviewed the signed policy e, which has the given
+// serial. It replaces an earlier record. The caller must have shown the admin everything
+// that e permits beyond f.Pinned.
 func (f *File) RecordReview(serial uint64, e *attest.Envelope) error {
 	data, err := json.Marshal(review{Serial: serial, Digest: e.Digest()})
 	if err != nil {
@@ -81,11 +83,13 @@ func (f *File) RecordReview(serial uint64, e *attest.Envelope) error {
 	return durable.Replace(reviewPath(f.Path), append(data, '\n'), 0o644)
 }
 
-// Advance moves the file to the reviewed policy if that policy is among policies, and returns it.
-// policies are those that the coordinator has accepted, oldest first, and need not be trustworthy. If Advance
-// returns no policy, the file is unchanged.
+// Advance updates the file to the reviewed policy if that policy is among policies, and
+// returns it. policies are the policies that the coordinator has accepted, oldest first.
+// They need not be trusted, because Advance verifies them. If it returns no policy, the
+// file is unchanged.
 //
-// The record of the review is deleted as soon as any policy with its serial is accepted.
+// The record of the review is deleted as soon as any policy with its serial, or a higher
+// serial, is accepted.
 func (f *File) Advance(policies []*attest.Envelope) (*policy.Version, error) {
 	reviewed, err := f.readReview()
 	if errors.Is(err, os.ErrNotExist) {

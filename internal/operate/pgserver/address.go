@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 )
 
-// Names in the scripts of deploy/postgresql.
+// The names of the roles and the database, as in the scripts of deploy/postgresql.
 const (
 	CoordinatorLogin = "reprosign_coordinator_login"
 	DashboardLogin   = "reprosign_dashboard_login"
@@ -24,19 +24,20 @@ const (
 // noTLS is the sslmode for a server on this machine.
 const noTLS = "disable"
 
-// Address says where a server and its standbys are. It contains no secret. Its fields have the same
-// meaning as in a connection string.
+// Address locates a server and its standbys. It contains no secret. Its fields have the
+// same meaning as in a connection string.
 type Address struct {
 	Host    string `json:"host" toml:"host"` // separated by commas
-	Port    string `json:"port" toml:"port"` // one, or one for each host
+	Port    string `json:"port" toml:"port"` // a single port, or one for each host
 	SSLMode string `json:"sslmode" toml:"sslmode"`
 }
 
 // hostForm matches a host name, an IP address, and the directory of a socket.
 var hostForm = regexp.MustCompile(`^([\w.:-]+|/[ -~]*)$`)
 
-// Check says why the address cannot be used. It quotes nothing: in a mistyped connection string,
-// any part may be the password.
+// Check returns an error if the address is invalid, or if its sslmode does not verify a
+// remote server. The error quotes no part of the address, because in a mistyped connection
+// string any part may be the password.
 func (a Address) Check() error {
 	if n := strings.Count(a.Port, ","); n != 0 && n != strings.Count(a.Host, ",") {
 		return errors.New("specify a single port, or one port for each host")
@@ -75,8 +76,8 @@ func (a Address) servers() []Address {
 	return list
 }
 
-// DSN returns the connection string of a login. It chooses the server that accepts writes, because
-// a standby that was cut off would show old data.
+// DSN returns the connection string for login. It selects the server that accepts writes,
+// because a disconnected standby would serve stale data.
 func (a Address) DSN(login, caFile, passfile string) string {
 	return a.dsn(database, login, caFile) + writable + keyword("passfile", passfile)
 }

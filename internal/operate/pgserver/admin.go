@@ -18,12 +18,13 @@ type Admin struct {
 	CA      []byte // PEM; empty without TLS
 
 	user, password string
-	firstDatabase  string // to connect to while ours does not exist
+	firstDatabase  string // used for connections that must work before our database exists
 	caFile         string
 }
 
-// adminKeywords are all that an admin's connection string may have. The processes would not get
-// others, and then connect in another way than the admin expects. The last two are ignored.
+// adminKeywords are the keywords allowed in an admin's connection string. Other keywords
+// would not be passed on to the processes, which would then connect differently than the
+// admin expects. The last two are accepted but ignored.
 var adminKeywords = []string{"host", "port", "dbname", "user", "password", "sslmode", "sslrootcert", "connect_timeout", "target_session_attrs"}
 
 // ReadAdmin reads a secret file with a connection string, of at most [config.MaxSecret] bytes.
@@ -55,8 +56,8 @@ func parseAdmin(text string) (Admin, error) {
 	return adminOf(v)
 }
 
-// ReadAddress returns the servers that the connection string of a process names, and their
-// certificate authority.
+// ReadAddress returns the address in dsn, the connection string of a process, and reads the
+// CA certificates that dsn names. They are in PEM, and nil without TLS.
 func ReadAddress(dsn string) (Address, []byte, error) {
 	v, err := parseKeywords(dsn)
 	if err != nil {
@@ -97,6 +98,8 @@ func (a *Admin) readCA() (err error) {
 	return err
 }
 
+// dsnActingAs returns a connection string, without the password, that logs in as the admin
+// and then assumes role.
 func (a Admin) dsnActingAs(role string) string {
 	return a.Address.dsn(database, a.user, a.caFile) + writable + keyword("options", "-c role="+role)
 }

@@ -14,16 +14,17 @@ import (
 // oldestMajor is the oldest version of PostgreSQL on which the migrations run.
 const oldestMajor = 15
 
-// ErrOccupied says that a server has roles or tables that this installation did not create.
+// ErrOccupied means that a server has roles or tables that this installation did not
+// create.
 var ErrOccupied = errors.New("the PostgreSQL server holds another installation")
 
-// serverState is what a server has.
+// serverState describes a server as [Admin.inspect] finds it.
 type serverState struct {
 	major     int
 	mayCreate bool     // the admin may create roles and databases
-	roles     []string // of those that the scripts create
-	marker    string   // of the installation that has created them
-	usable    bool     // the database, if there is one, is the admin's and has our encoding
+	roles     []string // the installation's roles that already exist
+	marker    string   // the comment on the owner role; see Passwords.marker
+	usable    bool     // the database is absent, or belongs to the admin and is in UTF8
 }
 
 func (a Admin) inspect(ctx context.Context) (s serverState, err error) {
@@ -40,7 +41,9 @@ func (a Admin) inspect(ctx context.Context) (s serverState, err error) {
 	return s, err
 }
 
-// Check reports why [Admin.Create] would refuse. It changes nothing. The error may be [ErrOccupied].
+// Check returns the error with which [Admin.Create] would refuse the server, which may wrap
+// [ErrOccupied]. It also tests the admin's login on each reachable host. It changes
+// nothing.
 func (a Admin) Check(ctx context.Context, p Passwords) error {
 	if err := a.loginTo(a.firstDatabase).checkAllServers(ctx); err != nil {
 		return err
@@ -84,14 +87,14 @@ func (a Admin) HasTables(ctx context.Context) (found bool, err error) {
 	return found, err
 }
 
-// Risks are the settings with which a server can lose commits. Coordinators cannot override them,
-// as they do with synchronous_commit.
+// Risks lists the server settings that can lose commits. Unlike synchronous_commit, a
+// coordinator cannot override them.
 type Risks struct {
 	NoFsync   bool // a crash of the machine can lose commits
-	NoStandby bool // a failover can, because no standby is synchronous
+	NoStandby bool // a failover can lose commits, because no standby is synchronous
 }
 
-// Risks asks the server that accepts writes.
+// Risks reads the risky settings from the server that accepts writes.
 func (a Admin) Risks(ctx context.Context) (r Risks, err error) {
 	err = a.loginTo(a.firstDatabase).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `SELECT current_setting('fsync') = 'off', current_setting('synchronous_standby_names') = ''`).Scan(&r.NoFsync, &r.NoStandby)

@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// clientConnectTimeout is how many seconds a program waits for each host. It is long, because a daily
-// backup does not try again.
+// clientConnectTimeout is the connect_timeout, in seconds for each host, of the programs
+// that a [Client] runs. It is long, because a daily backup does not retry.
 const clientConnectTimeout = "20"
 
 // Client runs PostgreSQL's own programs, such as pg_dump, with one login.
@@ -26,7 +26,8 @@ type Client struct {
 	password string
 }
 
-// NewClient returns a client with the connection string of a process, in either form.
+// NewClient returns a client for dsn, the connection string of a process, in keyword or URL
+// form.
 func NewClient(dsn string) (Client, error) {
 	parse := parseKeywords
 	if strings.HasPrefix(dsn, "postgres://") || strings.HasPrefix(dsn, "postgresql://") {
@@ -35,8 +36,10 @@ func NewClient(dsn string) (Client, error) {
 	values, err := parse(dsn)
 	c := Client{password: values["password"]}
 	if c.password == "" && values["passfile"] != "" {
-		// The processes use one password for all hosts, and libpq would want a line for each. A login
-		// by certificate has none; otherwise the program says what is wrong with the file.
+		// Read the password here, because the processes use one password for all hosts,
+		// whereas libpq would need a line for each host. The error is ignored: a login by
+		// certificate has no password, and otherwise the program reports what is wrong with
+		// the file.
 		c.password, _ = ReadPassword(values["passfile"], values["user"])
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -52,7 +55,7 @@ func NewClient(dsn string) (Client, error) {
 func parseURL(dsn string) (map[string]string, error) {
 	u, err := url.Parse(dsn)
 	if err != nil {
-		return nil, errSyntax // the cause quotes the password
+		return nil, errSyntax // the original error would quote the password
 	}
 	var hosts, ports []string
 	for server := range strings.SplitSeq(u.Host, ",") {
@@ -76,7 +79,8 @@ func (a Admin) Coordinator(p Passwords) Client {
 	return Client{a.Address.dsn(database, CoordinatorLogin, a.caFile) + writable, p.Coordinator}
 }
 
-// Run runs a program, and adds the connection to its arguments.
+// Run runs program with args, followed by the connection options. The password is passed in
+// an in-memory passfile. If the program fails, the error includes its standard error.
 func (c Client) Run(ctx context.Context, in io.Reader, out io.Writer, program string, args ...string) error {
 	dsn := c.dsn + keyword("connect_timeout", clientConnectTimeout)
 	if c.password != "" {
@@ -99,7 +103,8 @@ func (c Client) Run(ctx context.Context, in io.Reader, out io.Writer, program st
 	return nil
 }
 
-// passfileInMemory returns a file that children inherit, and open by its name.
+// passfileInMemory returns a memfd that contains a passfile with password. Child processes
+// inherit the descriptor, and open it by the file's name, which is in /proc/self/fd.
 func passfileInMemory(password string) (*os.File, error) {
 	fd, err := unix.MemfdCreate("pgpass", 0)
 	if err != nil {

@@ -27,7 +27,7 @@ const (
 	codeStarting      = "57P03"
 )
 
-// login is all that a connection needs.
+// login holds the parameters of a connection.
 type login struct {
 	Address
 
@@ -37,13 +37,14 @@ type login struct {
 
 func (a Admin) loginTo(db string) login { return login{a.Address, a.CA, db, a.user, a.password} }
 
-// session works with the server that accepts writes.
+// session connects to the server that accepts writes, calls work, and closes the
+// connection. It is bounded by sessionTimeout.
 func (l login) session(ctx context.Context, work func(context.Context, *pgx.Conn) error) error {
 	return l.connect(ctx, writable, work)
 }
 
-// checkAllServers logs in to every server, so that a mistake does not wait for a failover to show. It skips
-// those that are down.
+// checkAllServers logs in to each server separately, so that a misconfigured standby is
+// found before a failover. It skips servers that are unreachable or still starting.
 func (l login) checkAllServers(ctx context.Context) error {
 	for _, s := range l.servers() {
 		l.Address = s
@@ -87,7 +88,7 @@ func (l login) config(keywords string) (*pgx.ConnConfig, error) {
 	}
 	config.Password = l.password
 	config.ConnectTimeout = connectTimeout
-	// The authority of an invitation is in no file yet.
+	// Set the CA from memory, because the CA of an invitation is not in a file yet.
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(l.ca)
 	for _, server := range append([]*pgconn.FallbackConfig{{TLSConfig: config.TLSConfig}}, config.Fallbacks...) {
@@ -118,6 +119,7 @@ func (l login) explain(err error) error {
 	return failure.Advise(err, "check that %s is right, and that one server there accepts writes", l.Host)
 }
 
+// codeOf returns the SQLSTATE code of err, or "" if it has none.
 func codeOf(err error) string {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return refused.Code
@@ -125,7 +127,8 @@ func codeOf(err error) string {
 	return ""
 }
 
-// CheckLogins reports whether the processes of this machine can connect. The authority is in PEM.
+// CheckLogins returns an error unless the coordinator's and the dashboard's logins can
+// connect from this machine with the passwords p. ca is the CA certificate in PEM.
 func (a Address) CheckLogins(ctx context.Context, ca []byte, p Passwords) error {
 	if err := a.Check(); err != nil {
 		return err

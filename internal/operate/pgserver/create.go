@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/deploy/postgresql"
 )
 
-// Create creates the roles and an empty database. Store the passwords first: only with the same
-// ones can it be called again. It never changes the password of a role that exists.
+// Create creates the roles and an empty database. Store p before calling it, because it can
+// be repeated only with the same passwords. It never changes the password of an existing
+// role.
 func (a Admin) Create(ctx context.Context, p Passwords) error {
 	s, err := a.check(ctx, p)
 	if err != nil {
@@ -33,14 +34,15 @@ func (a Admin) Create(ctx context.Context, p Passwords) error {
 }
 
 func createRoles(ctx context.Context, conn *pgx.Conn, p Passwords) error {
-	// This fails if another installation has come since the check.
+	// This fails if another installation has created the role since the check.
 	if _, err := conn.Exec(ctx, "CREATE ROLE "+owner+" NOLOGIN"); err != nil {
 		return err
 	}
 	return claimRoles(ctx, conn, p)
 }
 
-// claimRoles creates the missing roles, and gives them the passwords and their mark.
+// claimRoles creates the missing roles, sets the passwords of the logins to p, and puts the
+// installation's marker on the owner role.
 func claimRoles(ctx context.Context, conn *pgx.Conn, p Passwords) error {
 	var script strings.Builder
 	script.WriteString(postgresql.Roles)
@@ -56,7 +58,7 @@ func claimRoles(ctx context.Context, conn *pgx.Conn, p Passwords) error {
 	return runScript(ctx, conn, script.String())
 }
 
-// What our scripts use of psql's language.
+// These patterns parse the subset of psql's language that our scripts use.
 var (
 	ignoredLine = regexp.MustCompile(`(?m)^(--|\\set ).*`)
 	statement   = regexp.MustCompile(`([^;\\]+)(;|\\gexec)`)
@@ -65,7 +67,7 @@ var (
 // runScript runs a script as psql does.
 func runScript(ctx context.Context, conn *pgx.Conn, script string) error {
 	for _, m := range statement.FindAllStringSubmatch(ignoredLine.ReplaceAllString(script, ""), -1) {
-		rows, _ := conn.Query(ctx, m[1], pgx.QueryExecModeExec) // the rows have the error
+		rows, _ := conn.Query(ctx, m[1], pgx.QueryExecModeExec) // CollectRows returns the error
 		generated, err := pgx.CollectRows(rows, pgx.RowTo[string])
 		if err != nil {
 			return err

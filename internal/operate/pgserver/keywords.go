@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// The keyword form of libpq's connection strings. pgx reads it too, but keeps neither sslmode nor
-// the name of the file with the certificate authority.
+// These patterns parse the keyword form of libpq's connection strings. pgx parses it too,
+// but keeps neither sslmode nor the name of the CA file.
 var (
 	pairForm   = regexp.MustCompile(`(?s)^\s*([a-z_]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s'\\]|\\.)+))(?:\s+|$)`)
 	escapeForm = regexp.MustCompile(`(?s)\\(.)`)
@@ -30,7 +30,8 @@ func parseKeywords(text string) (map[string]string, error) {
 	return values, nil
 }
 
-// keyword returns a pair to append to a connection string.
+// keyword returns name=value, quoted if necessary and with a leading space, for appending
+// to a connection string.
 func keyword(name, value string) string {
 	if !bareForm.MatchString(value) {
 		value = "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(value) + "'"

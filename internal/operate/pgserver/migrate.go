@@ -11,15 +11,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 )
 
-// Migrate creates the tables, or brings them to the version of the installed coordinator, which has
-// the migrations. What that program waits for, or why it fails, goes to log.
+// Migrate creates or upgrades the tables by running the installed reprosign-coordinator,
+// which contains the migrations. That program's standard error goes to log.
 func (a Admin) Migrate(ctx context.Context, log io.Writer) error {
 	program, err := process.Beside("reprosign-coordinator")
 	if err != nil {
 		return err
 	}
-	// New tables must belong to whoever has the others. In a database that was set up by hand,
-	// that can be anybody.
+	// New tables must have the same owner as the existing schema. In a database that was
+	// set up by hand, that can be any role.
 	var role string
 	err = a.loginTo(database).session(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `SELECT COALESCE((SELECT pg_get_userbyid(nspowner) FROM pg_namespace WHERE nspname = 'reprosign'), $1)`, owner).Scan(&role)

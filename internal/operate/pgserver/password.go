@@ -28,8 +28,9 @@ func (p Passwords) byLogin() map[string]string {
 	return map[string]string{CoordinatorLogin: p.Coordinator, DashboardLogin: p.Dashboard}
 }
 
-// marker is the comment by which an installation recognizes its roles. Its name would not do: a
-// second init with the same name has other keys. Every login can read the comment.
+// marker returns the role comment by which an installation recognizes its own roles. It is
+// derived from the passwords, because the installation's name would not do: a second init
+// with the same name has other keys. Every login can read the comment.
 func (p Passwords) marker() string {
 	return fmt.Sprintf("reprosign installation %.8x", mac([]byte(p.Coordinator), p.Dashboard))
 }
@@ -59,8 +60,9 @@ func ReadPassword(file, login string) (string, error) {
 	return "", fmt.Errorf("%s has no password for %s", file, login)
 }
 
-// scramVerifier returns a password as the server stores it (RFC 5803). Like psql's \password, we send
-// only that, because servers may log statements.
+// scramVerifier returns the SCRAM-SHA-256 verifier of password, as the server stores it
+// (RFC 5803). Like psql's \password, we send only the verifier, because servers may log
+// statements.
 func scramVerifier(password string) (string, error) {
 	const iterations = 4096 // PostgreSQL's default
 	salt := []byte(rand.Text())

@@ -10,9 +10,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// CheckVacant reports why [Admin.TakeOver] would refuse, and returns the server's major version. It
-// changes nothing. Unlike [Admin.Check] it accepts roles that have no table in any database, as they
-// remain of a lost one. The error may be [ErrOccupied].
+// CheckVacant returns the server's major version, or the error with which [Admin.TakeOver]
+// would refuse the server, which may wrap [ErrOccupied]. It changes nothing. Unlike
+// [Admin.Check], it accepts existing roles that have no tables in any database, as are left
+// behind when a database is lost.
 func (a Admin) CheckVacant(ctx context.Context) (major int, err error) {
 	if err := a.Check(ctx, Passwords{}); err != nil && !errors.Is(err, ErrOccupied) {
 		return 0, err
@@ -39,8 +40,9 @@ func (a Admin) CheckVacant(ctx context.Context) (major int, err error) {
 	return major, nil
 }
 
-// TakeOver gives the roles of a vacant server new passwords, if it has them. [Admin.Create] then
-// accepts these, and no earlier process can log in.
+// TakeOver sets the passwords of the existing roles on a vacant server to p. [Admin.Create]
+// then accepts p, and no process of the earlier installation can log in. It changes nothing
+// if the server has none of the roles.
 func (a Admin) TakeOver(ctx context.Context, p Passwords) error {
 	if _, err := a.CheckVacant(ctx); err != nil {
 		return err
