@@ -209,7 +209,7 @@ func NamedByPublisher(backend string, artifacts attest.Artifacts) string {
 	case silent < 0, backend == "debian", backend == "golang":
 		return ""
 	case backend != attest.GitBackend:
-		return fmt.Sprintf("named by the publisher: %s does not state its source and version, so only the request names them", artifacts[silent].Name)
+		return fmt.Sprintf("named by the publisher: only the request says of which source and version %s is, the file itself does not", artifacts[silent].Name)
 	case slices.ContainsFunc(artifacts, describesItself):
 		return ""
 	}
