@@ -132,7 +132,7 @@ func checkTagFree(ctx context.Context, tx pgx.Tx, a attest.SigningApproval, at a
 // refused.
 func (w *Writer) ApprovedStatus(ctx context.Context, approval attest.Digest) (*bus.ApprovedStatus, error) {
 	s := &bus.ApprovedStatus{Approval: approval}
-	err := w.confirmed(ctx, "reading approval "+approval.Short(), func(tx pgx.Tx) (bool, error) {
+	err := w.txConfirmed(ctx, "reading approval "+approval.Short(), func(tx pgx.Tx) (bool, error) {
 		err := tx.QueryRow(ctx, `
 			SELECT CASE WHEN w.approval IS NULL THEN p.state ELSE 'refused' END, COALESCE(`+withdrawnBecause+`, p.reason),
 			       i.index, NULLIF(d.approval, p.approval)

@@ -17,7 +17,7 @@ import (
 // if a published checkpoint covers its decision.
 func (w *Writer) ClaimApproved(ctx context.Context, limit int, lease time.Duration) ([]coordinator.ApprovedJob, error) {
 	var jobs []coordinator.ApprovedJob
-	err := w.confirmed(ctx, "leasing approvals", func(tx pgx.Tx) (bool, error) {
+	err := w.txConfirmed(ctx, "leasing approvals", func(tx pgx.Tx) (bool, error) {
 		rows, err := tx.Query(ctx, `
 			WITH u AS MATERIALIZED (
 			       SELECT k.approval FROM approval_progress k
@@ -103,7 +103,7 @@ func logApprovedDecision(ctx context.Context, tx pgx.Tx, d coordinator.ApprovedD
 // stored reason.
 func (w *Writer) RetryApproved(ctx context.Context, j coordinator.ApprovedJob, reason string, retryAt time.Time, redecide bool) error {
 	id := j.Envelope.Digest()
-	return w.mark(ctx, "ending the lease of approval "+id.Short(), func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "ending the lease of approval "+id.Short(), func(tx pgx.Tx) error {
 		if err := approvalLease(j).extend(ctx, tx, retryAt); err != nil {
 			return err
 		}

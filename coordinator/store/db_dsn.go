@@ -9,14 +9,14 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// errSettings says what a connection string looks like. No part of one that is not
+// errInvalidDSN says what a connection string looks like. No part of one that is not
 // understood is ever shown: where in it the password is cannot be known.
-var errSettings = errors.New("the connection string of the database is invalid; it must have the form `host=HOST dbname=NAME user=USER …` " +
+var errInvalidDSN = errors.New("the connection string of the database is invalid; it must have the form `host=HOST dbname=NAME user=USER …` " +
 	"or `postgres://USER@HOST/NAME?…`, and is not shown here, as it may hold a password")
 
-// mistakes are what pgx finds wrong, by words of its own that no part of the
+// dsnMistakes are what pgx finds wrong, by words of its own that no part of the
 // connection string is in, and what to do.
-var mistakes = []struct{ words, advice string }{
+var dsnMistakes = []struct{ fragment, advice string }{
 	{": failed to parse as URL", "write special characters of names and passwords as %XX"},
 	{": failed to parse as keyword/value", "put values with spaces, and empty ones, into single quotes"},
 	{": could not match", "specify a single port, or one port for each host"},
@@ -26,27 +26,27 @@ var mistakes = []struct{ words, advice string }{
 	{": unknown target_session_attrs", "target_session_attrs is any, read-write, read-only, primary, standby or prefer-standby"},
 }
 
-// parse reads a connection string.
-func parse(dsn string) (*pgxpool.Config, error) {
+// parseDSN reads a connection string.
+func parseDSN(dsn string) (*pgxpool.Config, error) {
 	if rest, ok := strings.CutPrefix(strings.Replace(dsn, "postgresql://", "postgres://", 1), "postgres://"); ok {
 		// What comes after an @ or / in a password would be taken for a host or a
 		// database, and be looked up or named to others.
 		rest, _, _ = strings.Cut(rest, "?")
 		if i := strings.IndexAny(rest, "@/"); i >= 0 && strings.Contains(rest[i+1:], "@") {
-			return nil, fmt.Errorf("%w: write @ and / in names and passwords as %%40 and %%2F", errSettings)
+			return nil, fmt.Errorf("%w: write @ and / in names and passwords as %%40 and %%2F", errInvalidDSN)
 		}
 	}
 	config, err := pgxpool.ParseConfig(dsn)
 	if err == nil {
 		return config, nil
 	}
-	said := err.Error()
-	for _, m := range mistakes {
-		if strings.Contains(said, m.words) {
-			return nil, fmt.Errorf("%w: %s", errSettings, m.advice)
+	message := err.Error()
+	for _, m := range dsnMistakes {
+		if strings.Contains(message, m.fragment) {
+			return nil, fmt.Errorf("%w: %s", errInvalidDSN, m.advice)
 		}
 	}
-	return nil, errSettings
+	return nil, errInvalidDSN
 }
 
 // sessionError is a connection that works and could not be set up.
@@ -68,19 +68,19 @@ func (e connectError) Error() string {
 	if joined, ok := errs[0].(interface{ Unwrap() []error }); ok {
 		errs = joined.Unwrap()
 	}
-	said := make([]string, len(errs))
+	messages := make([]string, len(errs))
 	for i, err := range errs {
-		said[i] = err.Error()
+		messages[i] = err.Error()
 		if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
-			address, _, _ := strings.Cut(said[i], ": ")
-			said[i] = address + ": " + refusal(refused.Code)
+			address, _, _ := strings.Cut(messages[i], ": ")
+			messages[i] = address + ": " + describeRefusal(refused.Code)
 		}
 	}
-	return "connecting: " + strings.Join(said, "; ")
+	return "connecting: " + strings.Join(messages, "; ")
 }
 
-// refusal says why a server does not admit a login.
-func refusal(code string) string {
+// describeRefusal says why a server does not admit a login.
+func describeRefusal(code string) string {
 	why, ok := map[string]string{
 		"28P01":               "the password is wrong or missing",
 		"28000":               "pg_hba.conf does not allow the login from this host, or there is no such login",

@@ -53,13 +53,13 @@ func classify(err error) error {
 	if errors.Is(err, pgx.ErrNoRows) {
 		return fmt.Errorf("%w: %w", coordinator.ErrNotFound, err)
 	}
-	if unavailable(err) {
+	if isUnavailable(err) {
 		return fmt.Errorf("%w: %w", coordinator.ErrUnavailable, err)
 	}
 	return err
 }
 
-func unavailable(err error) bool {
+func isUnavailable(err error) bool {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		switch refused.Code {
 		case codeSerialization, codeDeadlock, codeReadOnly, codeIdleTransaction, codeLockNotAvailable, codeQueryCanceled:
@@ -78,15 +78,15 @@ func unavailable(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || pgconn.SafeToRetry(err)
 }
 
-// again reports whether a transaction only lost against another one, so that
+// isConflict reports whether a transaction only lost against another one, so that
 // it can be repeated at once.
-func again(err error) bool {
+func isConflict(err error) bool {
 	refused, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && (refused.Code == codeSerialization || refused.Code == codeDeadlock)
 }
 
-// violates reports whether err says that the named constraint refused a row.
-func violates(err error, constraint string) bool {
+// isUniqueViolation reports whether err says that the named constraint refused a row.
+func isUniqueViolation(err error, constraint string) bool {
 	refused, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && refused.Code == codeUniqueViolation && refused.ConstraintName == constraint
 }

@@ -43,14 +43,14 @@ func (w *Writer) Listen(ctx context.Context) (<-chan coordinator.Topic, error) {
 	}()
 	go func() {
 		defer close(out)
-		merge(heard, out)
+		coalesce(heard, out)
 	}()
 	return out, nil
 }
 
-// merge passes topics on in the order they were first heard, each at most once
+// coalesce passes topics on in the order they were first heard, each at most once
 // until it is taken.
-func merge(heard <-chan coordinator.Topic, out chan<- coordinator.Topic) {
+func coalesce(heard <-chan coordinator.Topic, out chan<- coordinator.Topic) {
 	var queue []coordinator.Topic
 	queued := map[coordinator.Topic]bool{}
 	for {
@@ -89,12 +89,12 @@ func (w *Writer) listenAlways(ctx context.Context, heard chan<- coordinator.Topi
 	}
 }
 
-// writable fails on a read-only replica. It finds and locks nothing.
-const writable = `SELECT FROM log_state WHERE false FOR UPDATE`
+// checkWritableSQL fails on a read-only replica. It finds and locks nothing.
+const checkWritableSQL = `SELECT FROM log_state WHERE false FOR UPDATE`
 
 // listenOnce listens until the connection breaks.
 func (w *Writer) listenOnce(ctx context.Context, heard chan<- coordinator.Topic, connected func()) error {
-	return classify(listen(ctx, w.pool, w.timeouts, writable, func() {
+	return classify(listen(ctx, w.pool, w.timeouts, checkWritableSQL, func() {
 		connected()
 		for _, t := range topics {
 			heard <- t
@@ -121,7 +121,7 @@ func listen(ctx context.Context, pool *pgxpool.Pool, p timeouts, pingSQL string,
 	}
 	connected()
 	for {
-		quiet, cancel := context.WithTimeout(ctx, p.quiet)
+		quiet, cancel := context.WithTimeout(ctx, p.listenIdle)
 		n, err := conn.WaitForNotification(quiet)
 		cancel()
 		switch {
@@ -130,8 +130,8 @@ func listen(ctx context.Context, pool *pgxpool.Pool, p timeouts, pingSQL string,
 		case ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded):
 			return err
 		default:
-			asking, cancel := context.WithTimeout(ctx, p.connect)
-			_, err := conn.Exec(asking, pingSQL)
+			pingCtx, cancel := context.WithTimeout(ctx, p.connect)
+			_, err := conn.Exec(pingCtx, pingSQL)
 			cancel()
 			if err != nil {
 				return err
@@ -141,10 +141,10 @@ func listen(ctx context.Context, pool *pgxpool.Pool, p timeouts, pingSQL string,
 }
 
 const (
-	// lookEvery is how late a change is noticed that nobody notified of.
-	lookEvery = time.Second
-	// listenAgain is the time between two attempts to listen.
-	listenAgain = time.Minute
+	// changePollInterval is how late a change is noticed that nobody notified of.
+	changePollInterval = time.Second
+	// listenRetryInterval is the time between two attempts to listen.
+	listenRetryInterval = time.Minute
 )
 
 // Changes tells, until ctx ends, that something may have changed that is public.
@@ -153,25 +153,25 @@ const (
 // second it asks the database, too, whether any transaction ended.
 func (r *Reader) Changes(ctx context.Context) <-chan struct{} {
 	changes := make(chan struct{}, 1)
-	tell := func() {
+	signal := func() {
 		select {
 		case changes <- struct{}{}:
 		default: // it waits to be told already
 		}
 	}
-	go every(ctx, listenAgain, func() { r.listen(ctx, tell) })
-	go r.compare(ctx, tell)
+	go every(ctx, listenRetryInterval, func() { r.listen(ctx, signal) })
+	go r.pollSnapshot(ctx, signal)
 	return changes
 }
 
-// compare asks whether any transaction ended since it last asked.
-func (r *Reader) compare(ctx context.Context, tell func()) {
+// pollSnapshot asks whether any transaction ended since it last asked.
+func (r *Reader) pollSnapshot(ctx context.Context, signal func()) {
 	var last string
-	every(ctx, lookEvery, func() {
+	every(ctx, changePollInterval, func() {
 		var now string
 		if r.pool.QueryRow(ctx, `SELECT pg_current_snapshot()::text`).Scan(&now) == nil && now != last {
 			last = now
-			tell()
+			signal()
 		}
 	})
 }
@@ -186,10 +186,10 @@ func every(ctx context.Context, pause time.Duration, do func()) {
 
 // listen passes notifications on until its connection breaks. That needs no right
 // to any table. As with those that read, a connection is not kept for long.
-func (r *Reader) listen(ctx context.Context, tell func()) {
+func (r *Reader) listen(ctx context.Context, signal func()) {
 	for again := true; again; {
-		life, cancel := context.WithTimeout(ctx, r.timeouts.life)
-		_ = listen(life, r.pool, r.timeouts, `SELECT`, tell, func(string) { tell() }) // compare finds what is missed
+		life, cancel := context.WithTimeout(ctx, r.timeouts.lifetime)
+		_ = listen(life, r.pool, r.timeouts, `SELECT`, signal, func(string) { signal() }) // compare finds what is missed
 		again = ctx.Err() == nil && life.Err() != nil
 		cancel()
 	}

@@ -39,7 +39,7 @@ func Migrate(ctx context.Context, dsn string) error {
 // session that is silent for too long, which happens on an overloaded machine while goose parses
 // the files. goose keeps the parsed files, and each step is one transaction, so it is safe to repeat.
 func isInterruptedStep(err error) bool {
-	return again(err) || errors.Is(err, driver.ErrBadConn)
+	return isConflict(err) || errors.Is(err, driver.ErrBadConn)
 }
 
 // AdmitReader makes a login that may read the public views and nothing else,
@@ -84,7 +84,7 @@ func withMigrations(ctx context.Context, dsn string, p timeouts, run func(*goose
 	}()
 	// Two replicas may both find it missing; the second then only waited in vain.
 	_, err = db.ExecContext(ctx, `CREATE SCHEMA IF NOT EXISTS `+schema)
-	if err != nil && !violates(err, "pg_namespace_nspname_index") {
+	if err != nil && !isUniqueViolation(err, "pg_namespace_nspname_index") {
 		return wrap("migrating the database: creating its schema", err)
 	}
 	locker, err := lock.NewPostgresSessionLocker()

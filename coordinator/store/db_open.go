@@ -37,17 +37,17 @@ const (
 // How long is waited for a server.
 var (
 	writerTimeouts = timeouts{
-		connect: 5 * time.Second, statement: time.Minute, quiet: 10 * time.Second, life: time.Hour,
-		silent: 3 * time.Second, abandoned: 8 * time.Second,
+		connect: 5 * time.Second, statement: time.Minute, listenIdle: 10 * time.Second, lifetime: time.Hour,
+		probe: 3 * time.Second, idleTx: 8 * time.Second,
 	}
 	// Pages must not show for long what a server knows that the connection string
 	// would not choose any more, as it is a replica by now, or read-only.
 	readerTimeouts = timeouts{
-		connect: 5 * time.Second, statement: 10 * time.Second, quiet: 10 * time.Second, life: time.Minute,
-		silent: 3 * time.Second, abandoned: 30 * time.Second,
+		connect: 5 * time.Second, statement: 10 * time.Second, listenIdle: 10 * time.Second, lifetime: time.Minute,
+		probe: 3 * time.Second, idleTx: 30 * time.Second,
 	}
 	// A migration may write a table anew.
-	ownerTimeouts = timeouts{connect: 5 * time.Second, statement: time.Hour, life: time.Hour, abandoned: 30 * time.Second}
+	ownerTimeouts = timeouts{connect: 5 * time.Second, statement: time.Hour, lifetime: time.Hour, idleTx: 30 * time.Second}
 )
 
 // Writer is the coordinator's read-write store. It is safe for concurrent use.
@@ -56,9 +56,9 @@ type Writer struct {
 	watch *watch
 	log   *slog.Logger
 
-	timeouts timeouts
-	diskFull atomic.Int64 // when a transaction last failed for that reason, Unix time
-	marks    *sync.Map    // by the digest of a policy, whether it is insecure
+	timeouts         timeouts
+	diskFull         atomic.Int64 // when a transaction last failed for that reason, Unix time
+	insecureByPolicy *sync.Map    // by the digest of a policy, whether it is insecure
 }
 
 var (
@@ -77,12 +77,12 @@ func openWriter(ctx context.Context, dsn string, logger *slog.Logger, p timeouts
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	pool, watch, err := openWatched(ctx, dsn, settings{
 		role: writerRole, searchPath: schema, name: "reprosign-coordinator",
-		connections: writerConnections, timeouts: p, byKey: true,
+		connections: writerConnections, timeouts: p, forceIndexScans: true,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{pool: pool, watch: watch, log: logger, timeouts: p, marks: new(sync.Map)}, nil
+	return &Writer{pool: pool, watch: watch, log: logger, timeouts: p, insecureByPolicy: new(sync.Map)}, nil
 }
 
 // Close ends all connections. It waits for those in use.
@@ -107,28 +107,28 @@ type settings struct {
 	connections            int32
 	timeouts               timeouts
 	dial                   pgconn.DialFunc // nil means [dial]
-	reads                  bool            // and never writes: any server will do
-	// byKey: every query finds its rows by an index. Until the first ANALYZE the
+	readOnly               bool            // and never writes: any server will do
+	// forceIndexScans: every query finds its rows by an index. Until the first ANALYZE the
 	// planner takes a table that has just been filled for a small one, or an array
 	// of keys for most of a table, and reads it whole, for every batch again. Nor
 	// by a bitmap: that visits every row that has left a queue since the last
 	// vacuum, each time anew, where an index scan marks them as gone.
-	byKey bool
+	forceIndexScans bool
 }
 
 func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
-	config, err := parse(dsn)
+	config, err := parseDSN(dsn)
 	if err != nil {
 		return nil, err
 	}
 	config.MaxConns = s.connections
-	config.MaxConnLifetime = s.timeouts.life
-	config.MaxConnLifetimeJitter = s.timeouts.life / 10
+	config.MaxConnLifetime = s.timeouts.lifetime
+	config.MaxConnLifetimeJitter = s.timeouts.lifetime / 10
 	config.PingTimeout = s.timeouts.connect
-	limits := &limits{answer: s.timeouts.answer()}
+	tracer := &timeoutTracer{timeout: s.timeouts.call()}
 	conn := config.ConnConfig
-	conn.Tracer = limits
-	conn.OnNotice = noteCancelledWait
+	conn.Tracer = tracer
+	conn.OnNotice = recordCancelledWait
 	conn.DialFunc = dial
 	if s.dial != nil {
 		conn.DialFunc = s.dial
@@ -143,13 +143,13 @@ func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
 		}
 		return nil
 	}
-	if !s.reads {
+	if !s.readOnly {
 		// Of several servers the one that can be written to, even when that changes.
 		conn.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 		usable := conn.OnPgError
 		conn.OnPgError = func(c *pgconn.PgConn, err *pgconn.PgError) bool {
 			if err.Code == codeReadOnly {
-				limits.leave()
+				tracer.resetPool()
 				return false
 			}
 			return usable(c, err)
@@ -159,7 +159,7 @@ func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the database: %w", err)
 	}
-	limits.pool.Store(pool)
+	tracer.pool.Store(pool)
 	return pool, nil
 }
 
@@ -169,7 +169,7 @@ func (s *settings) session() string {
 		// Pinned, so that nobody who may create objects elsewhere can put one before ours.
 		{"search_path", s.searchPath + ", pg_temp"},
 		{"application_name", s.name},
-		{"client_min_messages", "warning"}, // see noteCancelledWait
+		{"client_min_messages", "warning"}, // see recordCancelledWait
 		{"timezone", "UTC"},
 		// Transactions take a lock and then read what its last holder has written. At a stricter level,
 		// they would read a snapshot from before they got the lock.
@@ -179,15 +179,15 @@ func (s *settings) session() string {
 		{"client_encoding", "UTF8"},
 		{"standard_conforming_strings", "on"},
 		{"statement_timeout", fmt.Sprint(s.timeouts.statement.Milliseconds())},
-		{"idle_in_transaction_session_timeout", fmt.Sprint(s.timeouts.abandoned.Milliseconds())},
+		{"idle_in_transaction_session_timeout", fmt.Sprint(s.timeouts.idleTx.Milliseconds())},
 		// Else the sessions of a machine that is gone take up connections for two hours.
-		{"tcp_keepalives_idle", fmt.Sprint((gone / 3).Seconds())},
-		{"tcp_keepalives_interval", fmt.Sprint((gone / 3).Seconds())},
-		{"tcp_user_timeout", fmt.Sprint(gone.Milliseconds())},
+		{"tcp_keepalives_idle", fmt.Sprint((deadPeerTimeout / 3).Seconds())},
+		{"tcp_keepalives_interval", fmt.Sprint((deadPeerTimeout / 3).Seconds())},
+		{"tcp_user_timeout", fmt.Sprint(deadPeerTimeout.Milliseconds())},
 	}
 	if s.role == "" {
 		// Between two migrations: then another process may have the lock.
-		set = append(set, [2]string{"idle_session_timeout", fmt.Sprint(s.timeouts.abandoned.Milliseconds())})
+		set = append(set, [2]string{"idle_session_timeout", fmt.Sprint(s.timeouts.idleTx.Milliseconds())})
 	} else {
 		set = append(
 			set,
@@ -199,7 +199,7 @@ func (s *settings) session() string {
 			[2]string{"jit", "off"},
 		)
 	}
-	if s.byKey {
+	if s.forceIndexScans {
 		for _, way := range []string{"enable_seqscan", "enable_hashjoin", "enable_mergejoin", "enable_bitmapscan"} {
 			set = append(set, [2]string{way, "off"})
 		}

@@ -40,7 +40,7 @@ func (w *Writer) CheckSchema(ctx context.Context) error {
 	} else if err != nil {
 		return wrap("reading the version of the database's schema", err)
 	} else if version >= needed {
-		_, err := w.pool.Exec(ctx, writable)
+		_, err := w.pool.Exec(ctx, checkWritableSQL)
 		return wrap("checking whether the database is writable", err)
 	} else {
 		found = fmt.Sprintf("at version %d", version)
@@ -75,12 +75,12 @@ func checkSessions(ctx context.Context, pool *pgxpool.Pool) error {
 	}
 	defer other.Release()
 	// Not prepared: where sessions are shared that may fail first, without saying why.
-	mark, found := rand.Text(), ""
-	if _, err := one.Exec(ctx, `SELECT set_config('reprosign.session', $1, false)`, pgx.QueryExecModeSimpleProtocol, mark); err != nil {
+	token, found := rand.Text(), ""
+	if _, err := one.Exec(ctx, `SELECT set_config('reprosign.session', $1, false)`, pgx.QueryExecModeSimpleProtocol, token); err != nil {
 		return err
 	}
 	err = other.QueryRow(ctx, `SELECT COALESCE(current_setting('reprosign.session', true), '')`, pgx.QueryExecModeSimpleProtocol).Scan(&found)
-	if err == nil && found == mark {
+	if err == nil && found == token {
 		err = errSharedSession
 	}
 	return err

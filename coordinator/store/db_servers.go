@@ -7,49 +7,49 @@ import (
 	"sync"
 )
 
-var errLeft = errors.New("left for another server")
+var errRetired = errors.New("left for another server")
 
 // servers connects to the servers of a connection string, except those that were left. pgx tries
 // them in their order, so without this every connection would first wait for a dead one.
 type servers struct {
-	mu  sync.Mutex
-	use map[string]use // by address
+	mu      sync.Mutex
+	periods map[string]usePeriod // by address
 }
 
-// use is the time for which a server is used. Its connections end with it.
-type use struct {
+// usePeriod is the time for which a server is used. Its connections end with it.
+type usePeriod struct {
 	ctx context.Context
 	end context.CancelFunc
 }
 
-// of returns the use of a server; with again, a new one if it was left.
-func (s *servers) of(address string, again bool) use {
+// periodOf returns the use of a server; with again, a new one if it was left.
+func (s *servers) periodOf(address string, revive bool) usePeriod {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	u, known := s.use[address]
-	if !known || again && u.ctx.Err() != nil {
+	u, known := s.periods[address]
+	if !known || revive && u.ctx.Err() != nil {
 		u.ctx, u.end = context.WithCancel(context.Background()) //nolint:gosec // G118: it has no parent to leak in
-		s.use[address] = u
+		s.periods[address] = u
 	}
 	return u
 }
 
-func (s *servers) isLeft(address string) bool { return s.of(address, false).ctx.Err() != nil }
+func (s *servers) isRetired(address string) bool { return s.periodOf(address, false).ctx.Err() != nil }
 
 // choose uses one server, and leaves others. Calls that wait for those fail at once.
 func (s *servers) choose(address string, others []string) {
-	s.of(address, true)
+	s.periodOf(address, true)
 	for _, other := range others {
 		if other != address {
-			s.of(other, false).end()
+			s.periodOf(other, false).end()
 		}
 	}
 }
 
 func (s *servers) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	used := s.of(address, false).ctx
+	used := s.periodOf(address, false).ctx
 	if used.Err() != nil {
-		return nil, errLeft
+		return nil, errRetired
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -57,7 +57,7 @@ func (s *servers) dial(ctx context.Context, network, address string) (net.Conn, 
 	conn, err := dial(ctx, network, address)
 	switch {
 	case err != nil && used.Err() != nil:
-		return nil, errLeft // the caller has not cancelled
+		return nil, errRetired // the caller has not cancelled
 	case err != nil:
 		return nil, err
 	}
@@ -68,11 +68,11 @@ func (s *servers) dial(ctx context.Context, network, address string) (net.Conn, 
 type usedConn struct {
 	net.Conn
 
-	forget func() bool
+	stopWatching func() bool
 }
 
 // Close implements [net.Conn].
 func (c usedConn) Close() error {
-	c.forget()
+	c.stopWatching()
 	return c.Conn.Close()
 }

@@ -12,7 +12,7 @@ import (
 
 // safeCommit is the value of synchronous_commit with which neither a crash nor a failover loses a
 // commit, whatever the server's default is. Only remote_apply is stronger than on, so it stays.
-// Setting NULL returns the default, even after [Writer.mark] has set another value.
+// Setting NULL returns the default, even after [Writer.txAsync] has set another value.
 const safeCommit = `CASE set_config('synchronous_commit', NULL, true) WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END`
 
 // awaitStandby makes the commit of its transaction wait for the disk, and for the synchronous
@@ -27,11 +27,11 @@ const awaitStandby = `
 
 var errNotReplicated = fmt.Errorf("%w: the synchronous standby has not confirmed the commit; check pg_stat_replication", coordinator.ErrUnavailable)
 
-// confirmed is [Writer.mark] for a result that somebody signs on, or is told of. If do has found
+// txConfirmed is [Writer.txAsync] for a result that somebody signs on, or is told of. If do has found
 // one, confirmed returns only when no failover can lose it. Reading and waiting are one
 // transaction, because the next one may be at another server.
-func (w *Writer) confirmed(ctx context.Context, what string, do func(pgx.Tx) (found bool, err error)) error {
-	return w.mark(ctx, what, func(tx pgx.Tx) error {
+func (w *Writer) txConfirmed(ctx context.Context, what string, do func(pgx.Tx) (found bool, err error)) error {
+	return w.txAsync(ctx, what, func(tx pgx.Tx) error {
 		found, err := do(tx)
 		if err == nil && found {
 			_, err = tx.Exec(ctx, awaitStandby)
@@ -40,10 +40,10 @@ func (w *Writer) confirmed(ctx context.Context, what string, do func(pgx.Tx) (fo
 	})
 }
 
-// confirmedRows is [Writer.confirmed] for the rows of one statement.
+// confirmedRows is [Writer.txConfirmed] for the rows of one statement.
 func confirmedRows[T any](ctx context.Context, w *Writer, what string, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
 	var all []T
-	err := w.confirmed(ctx, what, func(tx pgx.Tx) (bool, error) {
+	err := w.txConfirmed(ctx, what, func(tx pgx.Tx) (bool, error) {
 		rows, err := tx.Query(ctx, sql, args...)
 		all, err = collect(rows, err, scan)
 		return len(all) > 0, err
@@ -54,12 +54,12 @@ func confirmedRows[T any](ctx context.Context, w *Writer, what string, scan pgx.
 	return all, nil
 }
 
-// waitCancelled is set in the custom data of a connection by [noteCancelledWait].
+// waitCancelled is set in the custom data of a connection by [recordCancelledWait].
 const waitCancelled = "wait for the standby cancelled"
 
-// noteCancelledWait notes the only sign that a commit has stopped waiting for the standby:
+// recordCancelledWait notes the only sign that a commit has stopped waiting for the standby:
 // PostgreSQL reports success, with a warning. Its text is translated, and it has no code of its own.
-func noteCancelledWait(c *pgconn.PgConn, n *pgconn.Notice) {
+func recordCancelledWait(c *pgconn.PgConn, n *pgconn.Notice) {
 	if n.SeverityUnlocalized == "WARNING" && n.File == "syncrep.c" {
 		c.CustomData()[waitCancelled] = true
 	}

@@ -28,31 +28,31 @@ const asOf = `now()`
 // do must not keep anything of an earlier try. The synchronous standbys then have all that do has
 // read, even if it has written nothing.
 func (w *Writer) tx(ctx context.Context, what string, do func(pgx.Tx) error) error {
-	return w.begin(ctx, what, pgx.TxOptions{BeginQuery: "BEGIN; " + awaitStandby}, do)
+	return w.txWithRetries(ctx, what, pgx.TxOptions{BeginQuery: "BEGIN; " + awaitStandby}, do)
 }
 
-// mark is tx for what can be worked out again after a crash of the database:
+// txAsync is tx for what can be worked out again after a crash of the database:
 // leases, verdicts that are not decisions, notes of what was published. It does
 // not wait for the disk. Whatever is stored on the strength of it waits, and
 // takes these earlier commits to the disk with it.
-func (w *Writer) mark(ctx context.Context, what string, do func(pgx.Tx) error) error {
-	return w.begin(ctx, what, pgx.TxOptions{BeginQuery: "BEGIN; SET LOCAL synchronous_commit TO off"}, do)
+func (w *Writer) txAsync(ctx context.Context, what string, do func(pgx.Tx) error) error {
+	return w.txWithRetries(ctx, what, pgx.TxOptions{BeginQuery: "BEGIN; SET LOCAL synchronous_commit TO off"}, do)
 }
 
-func (w *Writer) begin(ctx context.Context, what string, o pgx.TxOptions, do func(pgx.Tx) error) error {
+func (w *Writer) txWithRetries(ctx context.Context, what string, o pgx.TxOptions, do func(pgx.Tx) error) error {
 	var err error
 	for range txTries {
-		err = w.try(ctx, o, do)
-		if !again(err) {
+		err = w.txOnce(ctx, o, do)
+		if !isConflict(err) {
 			break
 		}
 	}
-	w.noteFullDisk(err)
+	w.recordFullDisk(err)
 	return wrap(what, err)
 }
 
-// try runs a transaction once.
-func (w *Writer) try(ctx context.Context, o pgx.TxOptions, do func(pgx.Tx) error) error {
+// txOnce runs a transaction once.
+func (w *Writer) txOnce(ctx context.Context, o pgx.TxOptions, do func(pgx.Tx) error) error {
 	conn, err := w.pool.Acquire(ctx)
 	if err != nil {
 		return err

@@ -36,14 +36,14 @@ type watch struct {
 
 // openWatched is [open] for a process that outlasts a failover.
 func openWatched(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, *watch, error) {
-	w := &watch{settings: s, servers: servers{use: map[string]use{}}}
+	w := &watch{settings: s, servers: servers{periods: map[string]usePeriod{}}}
 	s.dial = w.servers.dial
 	pool, err := open(ctx, dsn, s)
 	if err != nil {
 		return nil, nil, err
 	}
 	w.config = &pool.Config().ConnConfig.Config
-	w.config.ConnectTimeout = s.timeouts.silent
+	w.config.ConnectTimeout = s.timeouts.probe
 	w.failure.Store(new(error))
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var running sync.WaitGroup
@@ -65,9 +65,9 @@ func (w *watch) follow(ctx context.Context) {
 		return
 	}
 	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }() // waits for no answer
-	if w.settings.reads {
+	if w.settings.readOnly {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, w.settings.timeouts.life)
+		ctx, cancel = context.WithTimeout(ctx, w.settings.timeouts.lifetime)
 		defer cancel()
 	}
 	for retry.Sleep(ctx, pingPause) == nil && w.ping(ctx, conn) == nil {
@@ -77,12 +77,12 @@ func (w *watch) follow(ctx context.Context) {
 // search connects to a server. Readers keep to the order of the connection string. Writers return
 // to a server that they have left only if no other works: an old primary may wake up and not know.
 func (w *watch) search(ctx context.Context) (*pgconn.PgConn, error) {
-	if w.settings.reads {
+	if w.settings.readOnly {
 		return w.connect(ctx, func(string) bool { return false })
 	}
-	conn, err := w.connect(ctx, w.servers.isLeft)
-	if errors.Is(err, errLeft) {
-		if conn, err := w.connect(ctx, func(address string) bool { return !w.servers.isLeft(address) }); err == nil {
+	conn, err := w.connect(ctx, w.servers.isRetired)
+	if errors.Is(err, errRetired) {
+		if conn, err := w.connect(ctx, func(address string) bool { return !w.servers.isRetired(address) }); err == nil {
 			return conn, nil
 		}
 	}
@@ -98,7 +98,7 @@ func (w *watch) connect(ctx context.Context, skip func(address string) bool) (*p
 	config := w.config.Copy()
 	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		if ctx.Value(searching{}) == nil || skip(address) {
-			return nil, errLeft
+			return nil, errRetired
 		}
 		tried = append(tried, address)
 		return dial(ctx, network, address)
@@ -123,12 +123,12 @@ const endAbandoned = `
 
 // ping asks whether the server is there, and can still be written to if that matters.
 func (w *watch) ping(ctx context.Context, conn *pgconn.PgConn) error {
-	ctx, cancel := context.WithTimeout(ctx, w.settings.timeouts.silent)
+	ctx, cancel := context.WithTimeout(ctx, w.settings.timeouts.probe)
 	defer cancel()
-	if w.settings.reads {
+	if w.settings.readOnly {
 		return conn.Ping(ctx)
 	}
 	// A site may forbid this. If the server is silent, the next call fails too.
-	_ = conn.Exec(ctx, fmt.Sprintf(endAbandoned, w.settings.name, w.settings.timeouts.abandoned.Milliseconds())).Close()
+	_ = conn.Exec(ctx, fmt.Sprintf(endAbandoned, w.settings.name, w.settings.timeouts.idleTx.Milliseconds())).Close()
 	return w.config.ValidateConnect(ctx, conn)
 }

@@ -20,8 +20,8 @@ func Unmigrate(ctx context.Context, dsn string, version int64) error {
 // hasty waits for a server no longer than a test can. With less time to connect, it would pass
 // over a healthy server on a busy machine.
 var hasty = timeouts{
-	connect: 2 * time.Second, statement: time.Second, quiet: 20 * time.Millisecond, life: time.Second,
-	silent: 2 * time.Second, abandoned: 30 * time.Second,
+	connect: 2 * time.Second, statement: time.Second, listenIdle: 20 * time.Millisecond, lifetime: time.Second,
+	probe: 2 * time.Second, idleTx: 30 * time.Second,
 }
 
 // OpenHastyWriter, OpenHastyReader and MigrateHastily wait for a server no longer than a test can.
@@ -52,20 +52,20 @@ var Dial = dial
 
 // CheckSettings reports whether a connection string is understood, and connects to nobody.
 func CheckSettings(dsn string) error {
-	_, err := parse(dsn)
+	_, err := parseDSN(dsn)
 	return err
 }
 
 // The two ways of Changes, each alone.
 var (
 	Listen  = (*Reader).listen
-	Compare = (*Reader).compare
+	Compare = (*Reader).pollSnapshot
 )
 
 // OpenWatchfulWriter soon notices a silent server or coordinator. No other time limit ends within a test.
 func OpenWatchfulWriter(ctx context.Context, dsn string) (*Writer, error) {
 	return openWriter(ctx, dsn, nil, timeouts{
-		connect: time.Hour, statement: time.Hour, quiet: time.Hour, life: time.Hour, silent: hasty.silent, abandoned: time.Second,
+		connect: time.Hour, statement: time.Hour, listenIdle: time.Hour, lifetime: time.Hour, probe: hasty.probe, idleTx: time.Second,
 	})
 }
 

@@ -20,7 +20,7 @@ func (w *Writer) PublishFindings(ctx context.Context, findings []health.Finding)
 		return wrap(doing, err)
 	}
 	// It must not wait for a standby whose absence it reports.
-	return w.mark(ctx, doing, func(tx pgx.Tx) error {
+	return w.txAsync(ctx, doing, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `UPDATE findings SET list = $1 WHERE list <> $1`, data)
 		return err
 	})
@@ -38,7 +38,7 @@ func (r *Reader) Findings(ctx context.Context) ([]health.Finding, error) {
 	return findings, wrap(doing, err)
 }
 
-func (w *Writer) noteFullDisk(err error) {
+func (w *Writer) recordFullDisk(err error) {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok && refused.Code == codeDiskFull {
 		w.diskFull.Store(time.Now().Unix())
 	}

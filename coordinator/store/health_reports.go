@@ -22,7 +22,7 @@ func (w *Writer) NoteReport(ctx context.Context, r health.Report) error {
 	if err != nil {
 		return wrap(what, err)
 	}
-	return w.mark(ctx, what, func(tx pgx.Tx) error {
+	return w.txAsync(ctx, what, func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
 		exec(b, `
 			INSERT INTO health_reports (role, name, instance, host, findings) VALUES ($1, $2, $3, $4, $5)

@@ -129,7 +129,7 @@ func replaceIndexSignature(ctx context.Context, tx pgx.Tx, request attest.Digest
 // ClaimIndexes leases requests for the signer: of each index the one that has waited longest.
 func (w *Writer) ClaimIndexes(ctx context.Context, limit int, lease time.Duration) ([]coordinator.IndexJob, error) {
 	var jobs []coordinator.IndexJob
-	err := w.confirmed(ctx, "leasing requested indexes", func(tx pgx.Tx) (bool, error) {
+	err := w.txConfirmed(ctx, "leasing requested indexes", func(tx pgx.Tx) (bool, error) {
 		rows, err := tx.Query(ctx, `
 			WITH u AS MATERIALIZED (
 			       SELECT k.request FROM index_progress k
@@ -220,10 +220,10 @@ func (w *Writer) FinishIndex(ctx context.Context, j coordinator.IndexJob, s coor
 	return w.tx(ctx, "storing the signatures of the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
 		if err := indexLease(j).end(ctx, tx); err != nil {
 			var stored bool
-			again := tx.QueryRow(ctx, `
+			queryErr := tx.QueryRow(ctx, `
 				SELECT EXISTS (SELECT FROM index_signed WHERE decision = $1 AND signatures = $2::bytea[])`, decision[:], s.Signatures).Scan(&stored)
-			if again != nil || stored {
-				return again
+			if queryErr != nil || stored {
+				return queryErr
 			}
 			return err
 		}
@@ -277,15 +277,15 @@ func logSigner(ctx context.Context, tx pgx.Tx, b *pgx.Batch, s *coordinator.Sign
 
 // RetryIndex has the signer asked again at a time; with anew for another decision.
 // An empty reason keeps the last one.
-func (w *Writer) RetryIndex(ctx context.Context, j coordinator.IndexJob, reason string, again time.Time, anew bool) error {
-	return w.mark(ctx, "ending the lease of the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
-		if err := indexLease(j).extend(ctx, tx, again); err != nil {
+func (w *Writer) RetryIndex(ctx context.Context, j coordinator.IndexJob, reason string, retryAt time.Time, redecide bool) error {
+	return w.txAsync(ctx, "ending the lease of the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
+		if err := indexLease(j).extend(ctx, tx, retryAt); err != nil {
 			return err
 		}
 		_, err := tx.Exec(ctx, `
 			UPDATE index_progress SET reason = CASE WHEN $3 THEN reason ELSE $2 END,
 			       decision = CASE WHEN NOT $4 THEN decision END, overtaken = overtaken + $4::integer
-			 WHERE request = $1`, j.Request[:], attest.CleanReason(reason), reason == "", anew)
+			 WHERE request = $1`, j.Request[:], attest.CleanReason(reason), reason == "", redecide)
 		if err != nil {
 			return err
 		}
@@ -318,7 +318,7 @@ func (w *Writer) Index(ctx context.Context, request attest.Digest) (*bus.IndexSt
 	s := &bus.IndexStatus{Request: request}
 	var kinds []string
 	var first, second indexSigner
-	err := w.confirmed(ctx, "reading the index of request "+request.Short(), func(tx pgx.Tx) (bool, error) {
+	err := w.txConfirmed(ctx, "reading the index of request "+request.Short(), func(tx pgx.Tx) (bool, error) {
 		err := tx.QueryRow(ctx, `
 			SELECT q.publisher, q.suite, q.index, q.sha256, p.state,
 			       COALESCE((SELECT 'waiting for an earlier request for this index, which is ' || first.reason FROM index_progress first

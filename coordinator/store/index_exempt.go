@@ -50,7 +50,7 @@ func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval,
 // ended. It is nil if there is none.
 func (w *Writer) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error) {
 	var period *attest.Period
-	err := w.confirmed(ctx, "looking for an exemption", func(tx pgx.Tx) (found bool, err error) {
+	err := w.txConfirmed(ctx, "looking for an exemption", func(tx pgx.Tx) (found bool, err error) {
 		period, err = exemptionOf(ctx, tx, file)
 		return period != nil, err
 	})

@@ -23,7 +23,7 @@ var _ coordinator.IndexStore = (*Writer)(nil)
 func (w *Writer) StorePiece(ctx context.Context, publisher string, p bus.Piece) (wrong bool, err error) {
 	file := []any{p.File.SHA256[:], p.File.Size}
 	var whole bool
-	err = w.mark(ctx, "storing a piece of file "+p.File.SHA256.Short(), func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "storing a piece of file "+p.File.SHA256.Short(), func(tx pgx.Tx) error {
 		err := tx.QueryRow(ctx, `SELECT whole FROM index_files WHERE sha256 = $1 AND size = $2 FOR KEY SHARE`, file...).Scan(&whole)
 		if errors.Is(err, pgx.ErrNoRows) {
 			err = beginFile(ctx, tx, publisher, p.File)
@@ -71,7 +71,7 @@ func beginFile(ctx context.Context, tx pgx.Tx, publisher string, f bus.Repositor
 // compare reads a file of which all pieces are there, piece by piece, and removes it
 // if it has another digest than it was brought under.
 func (w *Writer) compare(ctx context.Context, f bus.RepositoryFile) (wrong bool, err error) {
-	err = w.mark(ctx, "comparing file "+f.SHA256.Short()+" with its digest", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "comparing file "+f.SHA256.Short()+" with its digest", func(tx pgx.Tx) error {
 		wrong = false
 		var whole bool
 		err := tx.QueryRow(ctx, `SELECT whole FROM index_files WHERE sha256 = $1 AND size = $2 FOR NO KEY UPDATE`, f.SHA256[:], f.Size).Scan(&whole)
@@ -116,7 +116,7 @@ func (w *Writer) Piece(ctx context.Context, p bus.PieceOf) ([]byte, error) {
 // MissingFiles returns the digests of the given files that are not completely stored.
 func (w *Writer) MissingFiles(ctx context.Context, files []bus.RepositoryFile) ([]attest.Digest, error) {
 	var missing []attest.Digest
-	err := w.mark(ctx, "looking for files", func(tx pgx.Tx) (err error) {
+	err := w.txAsync(ctx, "looking for files", func(tx pgx.Tx) (err error) {
 		missing, err = missingFiles(ctx, tx, files)
 		return err
 	})
@@ -174,7 +174,7 @@ func markNamed(b *pgx.Batch, digests [][]byte, sizes []int64) {
 // ReleaseIndexFiles has a request name only the files that are still needed. [Writer.DropFiles] removes the others.
 func (w *Writer) ReleaseIndexFiles(ctx context.Context, request attest.Digest, needed []bus.RepositoryFile) error {
 	digests, _ := fileColumns(needed)
-	return w.mark(ctx, "releasing the packages of a signed index", func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "releasing the packages of a signed index", func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `DELETE FROM index_request_files WHERE request = $1 AND sha256 <> ALL($2::bytea[])`, request[:], digests)
 		return err
 	})
@@ -186,7 +186,7 @@ func (w *Writer) DropFiles(ctx context.Context) error {
 	const unneeded = `
 		       NOT EXISTS (SELECT FROM index_request_files n WHERE n.sha256 = f.sha256 AND n.size = f.size OFFSET 0)
 		   AND NOT EXISTS (SELECT FROM request_files n WHERE n.sha256 = f.sha256 AND n.size = f.size OFFSET 0)`
-	return w.mark(ctx, "removing unused files", func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "removing unused files", func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `
 			DELETE FROM request_files n USING request_progress p
 			 WHERE n.until <= `+asOf+` AND p.request = n.request AND NOT p.open`); err != nil {

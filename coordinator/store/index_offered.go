@@ -25,7 +25,7 @@ func (w *Writer) OfferedIndexes(ctx context.Context) ([]standing.Index, error) {
 // NoteOffered replaces what an index is known to list. suites are those whose decisions count for
 // the index. It does nothing if the index is no longer the last signed version.
 func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []string, files []standing.OfferedFile) error {
-	return w.mark(ctx, fmt.Sprintf("noting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
+	return w.txAsync(ctx, fmt.Sprintf("noting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
 		if err := lockOffered(ctx, tx, x.Suite); err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []str
 
 // ForgetOffered removes what an index is known to list.
 func (w *Writer) ForgetOffered(ctx context.Context, x standing.Index) error {
-	return w.mark(ctx, fmt.Sprintf("forgetting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
+	return w.txAsync(ctx, fmt.Sprintf("forgetting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
 		if err := lockOffered(ctx, tx, x.Suite); err != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ func (w *Writer) UnrecordedIndex(ctx context.Context, name bus.IndexName) (decis
 // If the record has missed a signed version, it begins anew. Nobody knows what that version offered, so
 // the older spans would mislead a rollback.
 func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error {
-	return w.mark(ctx, "recording the index of decision "+decision.Short(), func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "recording the index of decision "+decision.Short(), func(tx pgx.Tx) error {
 		step, err := lockRecord(ctx, tx, decision)
 		if err != nil || step.from >= step.to {
 			return err

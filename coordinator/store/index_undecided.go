@@ -34,7 +34,7 @@ func (w *Writer) NoteListedFiles(ctx context.Context, decision attest.Digest, su
 		names[i] = files[i].Name
 		packages[i] = files[i].Package
 	}
-	return w.mark(ctx, "noting the files of the index of decision "+decision.Short(), func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "noting the files of the index of decision "+decision.Short(), func(tx pgx.Tx) error {
 		var suite, index string
 		var leaf, afterLeaf int64
 		err := tx.QueryRow(ctx, `SELECT suite, index, leaf FROM index_decisions WHERE digest = $1`, decision[:]).Scan(&suite, &index, &leaf)

@@ -102,7 +102,7 @@ func writeTree(ctx context.Context, tx pgx.Tx, old, tree coordinator.Tree, ids [
 
 // Committed returns a tree that no failover can lose, and whether a checkpoint of its size is stored.
 func (w *Writer) Committed(ctx context.Context) (tree coordinator.Tree, published bool, err error) {
-	err = w.confirmed(ctx, "reading the log's state", func(tx pgx.Tx) (bool, error) {
+	err = w.txConfirmed(ctx, "reading the log's state", func(tx pgx.Tx) (bool, error) {
 		err := tx.QueryRow(ctx, `
 			SELECT s.size, s.root, EXISTS (SELECT FROM log_checkpoints c WHERE c.size = s.size) FROM log_state s WHERE s.id = 1`).
 			Scan(&tree.Size, digest{(*attest.Digest)(&tree.Root)}, &published)

@@ -22,7 +22,7 @@ func (w *Writer) ClaimAnchors(ctx context.Context, limit int, lease time.Duratio
 		return nil, err
 	}
 	var claimed []coordinator.Unanchored
-	err := w.mark(ctx, "leasing decisions to anchor", func(tx pgx.Tx) error {
+	err := w.txAsync(ctx, "leasing decisions to anchor", func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, `
 			WITH u AS MATERIALIZED (
 			       SELECT release FROM anchors WHERE bundle IS NULL AND claimable_at <= `+asOf+`
@@ -48,7 +48,7 @@ func (w *Writer) ClaimAnchors(ctx context.Context, limit int, lease time.Duratio
 // were withdrawn before, or too late by the witnesses' time.
 func (w *Writer) findUnanchored(ctx context.Context) error {
 	for more := true; more; {
-		err := w.mark(ctx, "scanning the log for decisions", func(tx pgx.Tx) error {
+		err := w.txAsync(ctx, "scanning the log for decisions", func(tx pgx.Tx) error {
 			var from, published int64
 			// The row is locked before the published size is read, by a statement
 			// of its own: a replica that waited must not move the mark back.

@@ -162,7 +162,7 @@ func openLogged(ctx context.Context, tx pgx.Tx, ids []attest.Digest) error {
 // Await shows a reason at every decided release that is not logged yet.
 // Releases that somebody else has locked are left out.
 func (w *Writer) Await(ctx context.Context, reason string) error {
-	return w.mark(ctx, "storing why decisions are waiting", func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "storing why decisions are waiting", func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `
 			UPDATE releases SET reason = $1
 			 WHERE id IN (SELECT r.id

@@ -33,7 +33,7 @@ func OpenReader(ctx context.Context, dsn string) (*Reader, error) {
 func openReader(ctx context.Context, dsn string, p timeouts) (*Reader, error) {
 	pool, watch, err := openWatched(ctx, dsn, settings{
 		role: readerRole, searchPath: publicSchema, name: "reprosign-reader",
-		connections: readerConnections, timeouts: p, reads: true,
+		connections: readerConnections, timeouts: p, readOnly: true,
 	})
 	if err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ const caughtUpAfter = time.Minute
 // NoteWork implements coordinator.ExplainStore. An agent is forgotten a day after it was seen or
 // expected last, unless it is the last one of its rebuilder.
 func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Working) error {
-	return w.mark(ctx, "storing the heartbeat of "+rebuilder, func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "storing the heartbeat of "+rebuilder, func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
 		exec(b, `
 			INSERT INTO agents (rebuilder, agent, releases) VALUES ($1, $2, $3)

@@ -17,7 +17,7 @@ import (
 // Catalogue implements coordinator.CatalogueStore. One replica does it at a time, so that
 // there is one newest file of each package.
 func (w *Writer) Catalogue(ctx context.Context, limit int, describe func(coordinator.Disclosed) ([]coordinator.Package, []coordinator.DifferingFile)) (n int, err error) {
-	err = w.mark(ctx, "indexing the files of releases by name", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "indexing the files of releases by name", func(tx pgx.Tx) error {
 		n = 0
 		var mine bool
 		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.packages'))`).Scan(&mine); err != nil || !mine {
@@ -212,7 +212,7 @@ func noteChanges(b *pgx.Batch, releases []attest.Digest) {
 // TidyLists implements coordinator.CatalogueStore. The newest change stays, so that its
 // number never falls.
 func (w *Writer) TidyLists(ctx context.Context, keep time.Duration) error {
-	return w.mark(ctx, "adding up the counts of releases", func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "adding up the counts of releases", func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
 		// In the order of the key, so that two replicas do not wait for each other.
 		exec(b, `

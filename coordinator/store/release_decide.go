@@ -17,7 +17,7 @@ import (
 // them. It takes the releases that have waited longest. No other worker gets a release until its lease ends.
 func (w *Writer) ClaimUndecided(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Undecided, error) {
 	var out []coordinator.Undecided
-	err := w.confirmed(ctx, "leasing undecided releases", func(tx pgx.Tx) (bool, error) {
+	err := w.txConfirmed(ctx, "leasing undecided releases", func(tx pgx.Tx) (bool, error) {
 		out = nil
 		rows, err := tx.Query(ctx, `
 			WITH u AS MATERIALIZED (
@@ -300,7 +300,7 @@ func (w *Writer) Postpone(ctx context.Context, release attest.Digest, fence int6
 	if reason != "" {
 		reason = attest.CleanReason(reason)
 	}
-	return w.mark(ctx, "moving the end of the lease of release "+release.Short(), func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "moving the end of the lease of release "+release.Short(), func(tx pgx.Tx) error {
 		return fenced(tx.QueryRow(ctx, `
 			UPDATE releases SET reason = COALESCE(NULLIF($3, ''), reason), claimable_at = $4
 			 WHERE id = $1 AND fence = $2 AND claimable_at IS NOT NULL RETURNING id`,
@@ -310,7 +310,7 @@ func (w *Writer) Postpone(ctx context.Context, release attest.Digest, fence int6
 
 // Expire ends a leased release without a decision. It returns ErrFenced if the lease is already lost.
 func (w *Writer) Expire(ctx context.Context, release attest.Digest, fence int64, reason string, kind policy.ReasonKind, retry bool) error {
-	return w.mark(ctx, "ending the lease of release "+release.Short(), func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "ending the lease of release "+release.Short(), func(tx pgx.Tx) error {
 		var superseded bool
 		if err := tx.QueryRow(ctx, `
 			SELECT `+isSuperseded+`

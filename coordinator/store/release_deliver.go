@@ -23,7 +23,7 @@ const (
 
 // RequestArtifacts implements [coordinator.DeliveryStore].
 func (w *Writer) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (d coordinator.DeliveryState, err error) {
-	err = w.mark(ctx, "requesting the artifacts of release "+q.Release.Short(), func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "requesting the artifacts of release "+q.Release.Short(), func(tx pgx.Tx) error {
 		d = coordinator.DeliveryState{}
 		err := tx.QueryRow(ctx, `
 			SELECT r.state,
@@ -133,7 +133,7 @@ func (w *Writer) DropCopies(ctx context.Context, limit int64) error {
 		return wrap(what, err)
 	}
 	for _, id := range unneeded { // one at a time, because each can have gigabytes
-		if err := w.mark(ctx, what, func(tx pgx.Tx) error {
+		if err := w.txAsync(ctx, what, func(tx pgx.Tx) error {
 			_, err := tx.Exec(ctx, `DELETE FROM delivery_copies WHERE id = $1`, id)
 			return err
 		}); err != nil {

@@ -24,7 +24,7 @@ const nameTaken = "enough operators agree; waiting because another undecided rel
 // locked are left out: they are either judged there already or get a vote that
 // makes them due again. Those that close wait for ClaimUndecided.
 func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordinator.Case, attest.Time) coordinator.Transition) (n int, err error) {
-	err = w.mark(ctx, "evaluating releases", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "evaluating releases", func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, `
 			SELECT id FROM releases WHERE due_at <= `+asOf+`
 			 ORDER BY due_at LIMIT $1 FOR NO KEY UPDATE SKIP LOCKED`, limit)

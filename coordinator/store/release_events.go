@@ -25,7 +25,7 @@ func scanEvent(row pgx.CollectableRow) (coordinator.Event, error) {
 
 // EventsPublished takes the events that are out from the outbox.
 func (w *Writer) EventsPublished(ctx context.Context, sequences []int64) error {
-	return w.mark(ctx, "marking events as published", func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "marking events as published", func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `DELETE FROM events WHERE sequence = ANY($1)`, sequences)
 		return err
 	})

@@ -48,7 +48,7 @@ func (w *Writer) Unexplained(ctx context.Context, releases []attest.Digest) ([]c
 
 // WantFiles notes which files are wanted.
 func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRelease, total int64) error {
-	return w.mark(ctx, "storing which files to request for release "+x.Release.Short(), func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "storing which files to request for release "+x.Release.Short(), func(tx pgx.Tx) error {
 		// The row also keeps others from listing the files of this release at the same time.
 		noted, err := tx.Exec(ctx, `
 			INSERT INTO explained_releases AS x (release, statements, all_kinds) SELECT release, $2, true FROM embargoes WHERE release = $1 AND over
@@ -199,7 +199,7 @@ func (w *Writer) AllWantedFrom(ctx context.Context, rebuilder string, releases [
 // the policy may name a new one. To be asked again does not extend the hour of the one who is asked.
 func (w *Writer) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest, kinds ...string) ([]bus.BuildFile, error) {
 	var wanted []bus.BuildFile
-	err := w.mark(ctx, "looking for files to request", func(tx pgx.Tx) error {
+	err := w.txAsync(ctx, "looking for files to request", func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, `
 			WITH missing AS MATERIALIZED (
 			     SELECT f.id FROM build_files f JOIN embargoes e ON e.release = f.release AND e.over
@@ -222,7 +222,7 @@ func (w *Writer) wantedFrom(ctx context.Context, rebuilder string, releases []at
 // NoteMissingFile stores why a rebuilder cannot upload a file that it was asked for.
 func (w *Writer) NoteMissingFile(ctx context.Context, rebuilder string, m bus.MissingFile) error {
 	f := m.File
-	return w.mark(ctx, fmt.Sprintf("storing why a file of release %s is missing", f.Release.Short()), func(tx pgx.Tx) error {
+	return w.txAsync(ctx, fmt.Sprintf("storing why a file of release %s is missing", f.Release.Short()), func(tx pgx.Tx) error {
 		var id int64
 		return tx.QueryRow(ctx, `
 			UPDATE build_files SET bringer = NULL, asked_at = now(), failed_by = failed_by || $5::text, problem = $6
@@ -235,7 +235,7 @@ func (w *Writer) NoteMissingFile(ctx context.Context, rebuilder string, m bus.Mi
 // waits for the disk: what a crash loses is asked for again.
 func (w *Writer) StoreBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error) {
 	f := p.File
-	err = w.mark(ctx, fmt.Sprintf("storing a piece of a %s of release %s", f.Kind, f.Release.Short()), func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, fmt.Sprintf("storing a piece of a %s of release %s", f.Kind, f.Release.Short()), func(tx pgx.Tx) error {
 		wrong = false
 		var id, size int64
 		var whole bool
@@ -316,7 +316,7 @@ func storeCause(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) error
 // ClaimComparison leases the comparison that has waited longest. A comparison is handed out
 // three times at most.
 func (w *Writer) ClaimComparison(ctx context.Context, rebuilder string, lease time.Duration) (*bus.Comparison, error) {
-	err := w.mark(ctx, "storing that a rebuilder makes comparisons", func(tx pgx.Tx) error {
+	err := w.txAsync(ctx, "storing that a rebuilder makes comparisons", func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `UPDATE comparers SET asked_at = now() WHERE asked_at < now() - interval '30 seconds'`)
 		return err
 	})
@@ -324,7 +324,7 @@ func (w *Writer) ClaimComparison(ctx context.Context, rebuilder string, lease ti
 		return nil, err
 	}
 	c := &bus.Comparison{}
-	err = w.mark(ctx, "looking for a comparison to make", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "looking for a comparison to make", func(tx pgx.Tx) error {
 		return tx.QueryRow(ctx, `
 			WITH next AS MATERIALIZED (
 			     SELECT c.release, c.number, a.name, a.sha256 AS first, a.size AS first_size, b.sha256 AS second, b.size AS second_size
@@ -345,7 +345,7 @@ func (w *Writer) ClaimComparison(ctx context.Context, rebuilder string, lease ti
 // FinishComparison notes how a comparison ended, and that its text is wanted.
 func (w *Writer) FinishComparison(ctx context.Context, rebuilder string, r bus.ComparisonResult) error {
 	f := r.TextFile()
-	return w.mark(ctx, fmt.Sprintf("finishing comparison %d of release %s", r.Number, r.Release.Short()), func(tx pgx.Tx) error {
+	return w.txAsync(ctx, fmt.Sprintf("finishing comparison %d of release %s", r.Number, r.Release.Short()), func(tx pgx.Tx) error {
 		var number int
 		err := tx.QueryRow(ctx, `
 			SELECT number FROM comparisons WHERE release = $1 AND number = $2 AND made_by = $3 AND tries = $4 AND claimable_at IS NOT NULL FOR UPDATE`,

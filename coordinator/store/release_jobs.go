@@ -41,7 +41,7 @@ const jobIsReady = `EXISTS (SELECT FROM ready_jobs r WHERE r.release = k.release
 // at a time, and of equal bytes the earliest decision's.
 func (w *Writer) ClaimJobs(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Job, error) {
 	var jobs []coordinator.Job
-	err := w.confirmed(ctx, "leasing signing jobs", func(tx pgx.Tx) (bool, error) {
+	err := w.txConfirmed(ctx, "leasing signing jobs", func(tx pgx.Tx) (bool, error) {
 		jobs = nil
 		rows, err := tx.Query(ctx, `
 			SELECT k.release, k.certificate FROM signing_jobs k
@@ -128,7 +128,7 @@ func scanJob(row pgx.CollectableRow) (coordinator.Job, error) {
 // RetryJob moves the end of a lease, and notes why there are no signatures yet,
 // unless reason is empty. ErrFenced if the lease was lost before.
 func (w *Writer) RetryJob(ctx context.Context, j coordinator.Job, reason string, again time.Time) error {
-	return w.mark(ctx, "ending the lease of a signing job of release "+j.Release.Short(), func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "ending the lease of a signing job of release "+j.Release.Short(), func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `SELECT FROM releases WHERE id = $1 FOR NO KEY UPDATE`, j.Release[:]); err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ const publishedRate = `
 // rankPublished updates the published versions of the packages of up to limit releases, and returns
 // how many releases there were. One replica does it at a time; the others return 0.
 func (w *Writer) rankPublished(ctx context.Context, limit int) (n int, err error) {
-	err = w.mark(ctx, "finding the published versions of packages", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "finding the published versions of packages", func(tx pgx.Tx) error {
 		n = 0
 		var mine bool
 		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.published'))`).Scan(&mine); err != nil || !mine {

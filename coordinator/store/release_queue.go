@@ -25,7 +25,7 @@ const (
 // submitted as urgent becomes urgent. The error is a denial of the bus if the publisher has too
 // many queued or urgent requests.
 func (w *Writer) Enqueue(ctx context.Context, s coordinator.Submission, quota int, urgent bool) (newest *coordinator.Release, queued bool, err error) {
-	err = w.mark(ctx, "storing release request", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "storing release request", func(tx pgx.Tx) error {
 		stored, err := storeRequest(ctx, tx, s, quota)
 		if err != nil {
 			return err
@@ -124,7 +124,7 @@ func (w *Writer) IsQueued(ctx context.Context, request attest.Digest) (queued bo
 //
 // Coordinators choose one after the other, and each counts what the others have taken.
 func (w *Writer) Dequeue(ctx context.Context, fresh time.Duration, choose func(backlog.State) (backlog.Head, bool)) (taken *coordinator.Submission, err error) {
-	err = w.mark(ctx, "taking a request out of the queue", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "taking a request out of the queue", func(tx pgx.Tx) error {
 		taken = nil
 		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended('the queue', 0))`); err != nil {
 			return err
@@ -159,7 +159,7 @@ func (w *Writer) Dequeue(ctx context.Context, fresh time.Duration, choose func(b
 
 // Backlog returns what decides which request leaves the queue next.
 func (w *Writer) Backlog(ctx context.Context) (state backlog.State, err error) {
-	err = w.mark(ctx, "reading what the queue waits for", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "reading what the queue waits for", func(tx pgx.Tx) error {
 		state, err = readBacklog(ctx, tx)
 		return err
 	})

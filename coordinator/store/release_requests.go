@@ -20,7 +20,7 @@ import (
 // other only a moment: the opening that follows takes it to the disk, and before
 // that nobody was told anything.
 func (w *Writer) Submit(ctx context.Context, s coordinator.Submission, quota int) (newest *coordinator.Release, created bool, err error) {
-	err = w.mark(ctx, "storing release request", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "storing release request", func(tx pgx.Tx) error {
 		stored, err := storeRequest(ctx, tx, s, quota)
 		newest, created = stored.newest, stored.created
 		// The publisher would upload missing files in vain.

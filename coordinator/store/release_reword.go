@@ -16,7 +16,7 @@ import (
 // explanation is the judge's; else something other than votes ended it, and the
 // reason that was given then stays.
 func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.Case, attest.Time) coordinator.Transition) (n int, err error) {
-	err = w.mark(ctx, "updating explanations after late statements", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "updating explanations after late statements", func(tx pgx.Tx) error {
 		type settled struct {
 			id     attest.Digest
 			state  coordinator.State

@@ -178,7 +178,7 @@ func queueCertificate(b *pgx.Batch, fingerprint string, certificate []byte) {
 // Parts returns the parts of a decided release's evidence that its job does not already contain.
 func (w *Writer) Parts(ctx context.Context, release attest.Digest) (*coordinator.Parts, error) {
 	p := &coordinator.Parts{Certificates: map[string][]byte{}}
-	err := w.mark(ctx, "reading the evidence of release "+release.Short(), func(tx pgx.Tx) error {
+	err := w.txAsync(ctx, "reading the evidence of release "+release.Short(), func(tx pgx.Tx) error {
 		var claim storedClaim
 		var decision attest.Decision
 		if err := tx.QueryRow(ctx, `

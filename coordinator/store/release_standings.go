@@ -39,7 +39,7 @@ func (w *Writer) Rank(ctx context.Context, limit int) (n int, err error) {
 
 // rankNewest is the part of [Writer.Rank] that updates the standings.
 func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
-	err = w.mark(ctx, "finding the newest versions of packages", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "finding the newest versions of packages", func(tx pgx.Tx) error {
 		n = 0
 		var mine bool
 		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.standings'))`).Scan(&mine); err != nil || !mine {
@@ -259,7 +259,7 @@ func queueStanding(b *pgx.Batch, p *ranked) *pgx.QueuedQuery {
 
 // insecure reports whether a stored policy is marked as insecure. It reads each policy once.
 func (w *Writer) insecure(ctx context.Context, q querier, d attest.Digest) (bool, error) {
-	if marked, known := w.marks.Load(d); known {
+	if marked, known := w.insecureByPolicy.Load(d); known {
 		return marked == true, nil
 	}
 	rows, err := q.Query(ctx, `SELECT envelope FROM policies WHERE digest = $1`, d[:])
@@ -272,7 +272,7 @@ func (w *Writer) insecure(ctx context.Context, q querier, d attest.Digest) (bool
 	}
 	marked, err := standing.Insecure(e)
 	if err == nil {
-		w.marks.Store(d, marked)
+		w.insecureByPolicy.Store(d, marked)
 	}
 	return marked, err
 }

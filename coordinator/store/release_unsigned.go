@@ -28,7 +28,7 @@ func (w *Writer) ClaimUnsigned(ctx context.Context, after time.Duration, limit i
 		}
 	}
 	var claimed []coordinator.Unsigned
-	err := w.mark(ctx, "leasing decisions without evidence", func(tx pgx.Tx) error {
+	err := w.txAsync(ctx, "leasing decisions without evidence", func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, `
 			WITH u AS MATERIALIZED (
 			       SELECT release FROM evidence_wanted WHERE claimable_at <= `+asOf+`
@@ -65,7 +65,7 @@ func (w *Writer) findUnsigned(ctx context.Context, after time.Duration) (more bo
 		return false, wrap(what, err)
 	}
 	to := min(from+unsignedScan, ripe)
-	err = w.mark(ctx, what, func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, what, func(tx pgx.Tx) error {
 		more = false
 		err := tx.QueryRow(ctx, `SELECT FROM evidence_progress WHERE id = 1 AND next = $1 FOR UPDATE SKIP LOCKED`, from).Scan()
 		if errors.Is(err, pgx.ErrNoRows) {

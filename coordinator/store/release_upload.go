@@ -28,7 +28,7 @@ const (
 
 // NextUpload implements [coordinator.DeliveryStore].
 func (w *Writer) NextUpload(ctx context.Context, o coordinator.Offered) (next *bus.ArtifactPiece, err error) {
-	err = w.mark(ctx, "choosing an artifact of release "+o.Release.Short()+" to upload", func(tx pgx.Tx) error {
+	err = w.txAsync(ctx, "choosing an artifact of release "+o.Release.Short()+" to upload", func(tx pgx.Tx) error {
 		next = nil
 		b := &pgx.Batch{}
 		// The first lock makes the quota exact. With the second, only one rebuilder is asked for a file.
@@ -137,7 +137,7 @@ func beginCopy(ctx context.Context, tx pgx.Tx, o coordinator.Offered, a attest.A
 // disk, because an agent may end after it. What a crash loses before that is asked for again.
 func (w *Writer) StoreArtifactPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error) {
 	f, last := p.File, p.Number == p.File.File.Pieces()-1
-	transaction := w.mark
+	transaction := w.txAsync
 	if last {
 		transaction = w.tx
 	}

@@ -64,7 +64,7 @@ func (w *Writer) Complain(ctx context.Context, c coordinator.Complaint, entry co
 		}
 		return notify(ctx, tx, coordinator.TopicOutbox)
 	})
-	if violates(err, "complaints_pkey") { // another replica was first
+	if isUniqueViolation(err, "complaints_pkey") { // another replica was first
 		created, err = false, nil
 	}
 	if err != nil {

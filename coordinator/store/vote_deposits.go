@@ -74,7 +74,7 @@ func statedBy(ctx context.Context, q querier, rebuilder string, release attest.D
 // NoteSchedule notes that a scheduled agent runs now, and how long it is until its next run.
 // It also removes the deposits that have stayed long enough.
 func (w *Writer) NoteSchedule(ctx context.Context, rebuilder string, next time.Duration) error {
-	return w.mark(ctx, "storing the schedule of "+rebuilder, func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "storing the schedule of "+rebuilder, func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
 		exec(b, `
 			INSERT INTO agents (rebuilder, agent, releases, next_at) VALUES ($1, $2, '{}', now() + $3::interval)

@@ -54,7 +54,7 @@ func (w *Writer) LogEquivocation(ctx context.Context, e coordinator.Equivocation
 		}
 		return notify(ctx, tx, coordinator.TopicOutbox)
 	})
-	if violates(err, "logged_equivocations_pkey") {
+	if isUniqueViolation(err, "logged_equivocations_pkey") {
 		return coordinator.ErrExists
 	}
 	return err

@@ -40,7 +40,7 @@ func (w *Writer) Reject(ctx context.Context, rejected []coordinator.Rejected) er
 func (w *Writer) Statements(ctx context.Context, rebuilder string, digests []attest.Digest) (map[attest.Digest]coordinator.Disposition, []*attest.Envelope, error) {
 	stored := map[attest.Digest]coordinator.Disposition{}
 	var rejections []*attest.Envelope
-	err := w.confirmed(ctx, "reading the status of statements", func(tx pgx.Tx) (bool, error) {
+	err := w.txConfirmed(ctx, "reading the status of statements", func(tx pgx.Tx) (bool, error) {
 		clear(stored)
 		rows, err := tx.Query(ctx, `SELECT digest, disposition FROM statements WHERE digest = ANY($1) AND rebuilder = $2`, column(digests), rebuilder)
 		if err != nil {

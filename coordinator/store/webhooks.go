@@ -34,7 +34,7 @@ func (w *Writer) KeepWebhook(ctx context.Context, receiver string, suites []stri
 
 // ClaimNotices leases a receiver and returns what it is to get now.
 func (w *Writer) ClaimNotices(ctx context.Context, receiver string, limit int, lease time.Duration) (notices []coordinator.Notice, failures int, wait time.Duration, err error) {
-	err = w.confirmed(ctx, "leasing a receiver of webhooks", func(tx pgx.Tx) (bool, error) {
+	err = w.txConfirmed(ctx, "leasing a receiver of webhooks", func(tx pgx.Tx) (bool, error) {
 		notices, wait = nil, 0
 		err := tx.QueryRow(ctx, `
 			SELECT GREATEST(w.claimable_at, n.due_at) - now()
@@ -117,7 +117,7 @@ func (w *Writer) Delivered(ctx context.Context, receiver string, d coordinator.D
 	for sequence, pause := range d.Aside {
 		aside, pauses = append(aside, sequence), append(pauses, pause)
 	}
-	return w.mark(ctx, "ending the lease of a receiver of webhooks", func(tx pgx.Tx) error {
+	return w.txAsync(ctx, "ending the lease of a receiver of webhooks", func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
 		exec(b, `UPDATE webhooks SET claimable_at = clock_timestamp() + $2, failures = $3 WHERE id = $1`, receiver, d.Pause, d.Failures)
 		exec(b, `DELETE FROM webhook_notices WHERE sequence = ANY ($1)`, d.Taken)
