@@ -24,15 +24,15 @@ func absenceWarnings(p *policy.Policy) []string {
 	own := cmp.Or(p.Log.Operator, OperatorOf(p.Log.Origin))
 	var warnings []string
 	for i := range p.Suites {
-		warnings = append(warnings, absentOperators(p, &p.Suites[i], own)...)
+		warnings = append(warnings, absentOperatorWarnings(p, &p.Suites[i], own)...)
 	}
-	return append(warnings, absentWitnesses(p.Witnesses, own)...)
+	return append(warnings, absentWitnessWarnings(p.Witnesses, own)...)
 }
 
-// shares counts how many votes or cosignatures each organization contributes.
-type shares map[string]int
+// contributions counts how many votes or cosignatures each organization contributes.
+type contributions map[string]int
 
-func (s shares) total() int {
+func (s contributions) total() int {
 	total := 0
 	for _, n := range s {
 		total += n
@@ -41,14 +41,14 @@ func (s shares) total() int {
 }
 
 // indispensable returns the sorted organizations, except own, without which the total is less than needed.
-func (s shares) indispensable(needed int, own string) []string {
+func (s contributions) indispensable(needed int, own string) []string {
 	spare := s.total() - needed
 	names := slices.Sorted(maps.Keys(s))
 	return slices.DeleteFunc(names, func(name string) bool { return name == own || s[name] <= spare })
 }
 
-// absentOperators returns a warning for each architecture for which suite has no operator to spare.
-func absentOperators(p *policy.Policy, suite *policy.Suite, own string) (warnings []string) {
+// absentOperatorWarnings returns a warning for each architecture for which suite has no operator to spare.
+func absentOperatorWarnings(p *policy.Policy, suite *policy.Suite, own string) (warnings []string) {
 	remedy := "add another operator"
 	if lower := suite.Threshold - 1; lower >= majority(p.Operators(suite)) {
 		remedy += fmt.Sprintf(", or pass --threshold %d", lower)
@@ -65,10 +65,10 @@ func absentOperators(p *policy.Policy, suite *policy.Suite, own string) (warning
 	return warnings
 }
 
-// absentWitnesses returns a warning if the log cannot do without the witnesses of one organization.
+// absentWitnessWarnings returns a warning if the log cannot do without the witnesses of one organization.
 // A coordinator that starts needs more witnesses than the quorum, unless that is a majority.
-func absentWitnesses(w policy.Witnesses, own string) []string {
-	cosignatures := shares{}
+func absentWitnessWarnings(w policy.Witnesses, own string) []string {
+	cosignatures := contributions{}
 	for _, k := range w.Keys {
 		cosignatures[k.Operator]++
 	}

@@ -20,10 +20,10 @@ func approvalWarnings(p *policy.Policy) (warnings []string) {
 		if e := eligible(p, s, rule); len(e.Keys) == e.Threshold && e.Threshold > 1 && (rule.Approvers != nil || rule.Threshold != 0) {
 			add("suite %s requires all %d approvers of %ss: if one is unavailable, no %[3]s is approved", s.Name, e.Threshold, rule.Kind)
 		}
-		for other, way := range approvalRules(p) {
-			if bypasses(p, other, way, s, rule) {
+		for other, otherRule := range approvalRules(p) {
+			if bypasses(p, other, otherRule, s, rule) {
 				add("the approvers of %ss for suite %s can obtain a signature that gpg and git accept for a %s of suite %s, whose rule is stricter; "+
-					"give both the same rule, or use suites with keys of their own", way.Kind, other.Name, rule.Kind, s.Name)
+					"give both the same rule, or use suites with keys of their own", otherRule.Kind, other.Name, rule.Kind, s.Name)
 			}
 		}
 	}
@@ -38,19 +38,19 @@ func approvalWarnings(p *policy.Policy) (warnings []string) {
 // bypasses reports whether the approvers of one rule can obtain a signature by the key of another
 // rule that they do not satisfy. The signer sees only the hash state of a file, so a file may be
 // the text of a tag. Those who can change the policy need no such way.
-func bypasses(p *policy.Policy, from *policy.Suite, way *policy.ApprovalRule, to *policy.Suite, rule *policy.ApprovalRule) bool {
+func bypasses(p *policy.Policy, from *policy.Suite, fromRule *policy.ApprovalRule, to *policy.Suite, toRule *policy.ApprovalRule) bool {
 	sameKey := slices.ContainsFunc(from.ApprovedCertificates(), func(c policy.Certificate) bool { return to.MaySignApproved(c.Fingerprint) == nil })
-	if !sameKey || way.Kind != rule.Kind && way.Kind != attest.ApprovedFile {
+	if !sameKey || fromRule.Kind != toRule.Kind && fromRule.Kind != attest.ApprovedFile {
 		return false
 	}
-	group := eligible(p, from, way)
-	return !satisfies(group, eligible(p, to, rule)) && !satisfies(group, p.Admins)
+	group := eligible(p, from, fromRule)
+	return !satisfies(group, eligible(p, to, toRule)) && !satisfies(group, p.Admins)
 }
 
 // satisfies reports whether every quorum of one group is a quorum of the other.
 func satisfies(group, other policy.Admins) bool {
-	strangers := slices.DeleteFunc(slices.Clone(group.Keys), func(k attest.VerifierKey) bool { return indexOf(other.Keys, k.Name()) >= 0 })
-	return group.Threshold-len(strangers) >= other.Threshold
+	outsiders := slices.DeleteFunc(slices.Clone(group.Keys), func(k attest.VerifierKey) bool { return indexOf(other.Keys, k.Name()) >= 0 })
+	return group.Threshold-len(outsiders) >= other.Threshold
 }
 
 // changedUses returns a warning for each certificate that gets or loses the use approved and stays in the policy.

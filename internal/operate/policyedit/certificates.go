@@ -64,7 +64,7 @@ func RemoveCertificate(p *policy.Policy, old string, canSign func(fingerprint st
 
 // checkSuccessor reports why no other certificate of a suite can take over a use.
 func checkSuccessor(s *policy.Suite, old policy.Certificate, canSign func(string) error) error {
-	what := signedWith(old, "the") + " of suite " + s.Name
+	what := describeUse(old, "the") + " of suite " + s.Name
 	err := failure.Advise(failure.Usagef("--remove-certificate: %s is the only certificate for %s", old.Fingerprint, what),
 		"first add its successor: --add-certificate NEW.asc --beside %s", old.Fingerprint)
 	for _, c := range s.Certificates {
@@ -84,14 +84,14 @@ func unknownCertificate(p *policy.Policy, flag, fingerprint string) error {
 	err := failure.Usagef("%s: the policy has no certificate %s", flag, fingerprint)
 	for _, s := range p.Suites {
 		for _, c := range s.Certificates {
-			err = failure.Advise(err, "suite %s has %s for %s", s.Name, c.Fingerprint, signedWith(c, "its"))
+			err = failure.Advise(err, "suite %s has %s for %s", s.Name, c.Fingerprint, describeUse(c, "its"))
 		}
 	}
 	return err
 }
 
-// signedWith names what a certificate signs in its suite, such as "the files".
-func signedWith(c policy.Certificate, article string) string {
+// describeUse names what a certificate signs in its suite, such as "the files".
+func describeUse(c policy.Certificate, article string) string {
 	switch c.Use {
 	case policy.UseIndex:
 		return "index " + c.Index

@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
-// renewal is how long before a policy expires its admins are reminded.
-const renewal = 30 * 24 * time.Hour
+// renewalNotice is how long before a policy expires its admins are reminded.
+const renewalNotice = 30 * 24 * time.Hour
 
 // Checked is what [Check] has found out about a policy.
 type Checked struct {
@@ -45,7 +45,7 @@ func Check(file, previous string, backends []string, now attest.Time) (Checked, 
 	if err != nil {
 		return Checked{}, err
 	}
-	c := Checked{Draft: d, Tally: Count(d.Admins, d.Envelope), Warnings: warnings(d.Policy, now), Unusable: unusable(d.Policy, backends)}
+	c := Checked{Draft: d, Tally: Count(d.Admins, d.Envelope), Warnings: warnings(d.Policy, now), Unusable: checkWords(d.Policy, backends)}
 	if c.Unusable != nil && d.Envelope == nil {
 		return c, failure.Advise(fmt.Errorf("%s: %w", file, c.Unusable), "no release could ever match this; fix it before the admins sign")
 	}
@@ -68,8 +68,8 @@ var kinds = []string{
 	packaging.Deb, packaging.Executable, packaging.File, packaging.Pacman, packaging.RPM, packaging.Sdist, packaging.SourceRPM, packaging.Wheel,
 }
 
-// unusable reports the words in a policy that no rebuilder can report.
-func unusable(p policy.Policy, backends []string) error {
+// checkWords reports the words in a policy that no rebuilder can report.
+func checkWords(p policy.Policy, backends []string) error {
 	var all []error
 	for i := range p.Rebuilders {
 		r := &p.Rebuilders[i]
@@ -116,7 +116,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 	switch {
 	case now >= p.Expires:
 		add("the policy has expired; nothing is signed under it until reprosign policy edit --renew creates the next one")
-	case now.Add(renewal) >= p.Expires:
+	case now.Add(renewalNotice) >= p.Expires:
 		add("the policy expires in %d days; sign the next one before then, with reprosign policy edit --renew", (p.Expires-now)/(24*60*60))
 	case now < p.Issued:
 		add("the policy is not in force before %v", p.Issued)
@@ -125,7 +125,7 @@ func warnings(p policy.Policy, now attest.Time) []string {
 	if len(p.Admins.Keys) == p.Admins.Threshold {
 		add("all admins must sign: if one key is lost, the policy cannot be renewed")
 	}
-	w = append(w, endingKeys(p)...)
+	w = append(w, expiringKeyWarnings(p)...)
 	w = append(w, doublingWarnings(&p)...)
 	w = append(w, tagWarnings(&p, now)...)
 	w = append(w, approvalWarnings(&p)...)
@@ -135,9 +135,9 @@ func warnings(p policy.Policy, now attest.Time) []string {
 
 // ChangeWarnings returns what may surprise the admins who sign the later of two policies.
 func ChangeWarnings(before, after policy.Policy) []string {
-	all := slices.Concat(endingKeys(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
+	all := slices.Concat(expiringKeyWarnings(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
 	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after), doublingWarnings(&after))
-	all = slices.Concat(all, shortArchitectures(&before, &after), ignoredNames(&before, &after), unconfirmedIndexes(&before, &after))
+	all = slices.Concat(all, shortArchitectures(&before, &after), exemptNamesWarnings(&before, &after), unconfirmedIndexes(&before, &after))
 	all = append(all, newAbsenceWarnings(&before, &after)...)
 	if reflect.DeepEqual(before.Witnesses, after.Witnesses) {
 		return all
@@ -161,11 +161,11 @@ func raisedThresholds(before, after *policy.Policy) (warnings []string) {
 	return warnings
 }
 
-// ignoredNames returns a warning for each index that stops obeying exemptions by name.
-func ignoredNames(before, after *policy.Policy) (warnings []string) {
+// exemptNamesWarnings returns a warning for each index that stops obeying exemptions by name.
+func exemptNamesWarnings(before, after *policy.Policy) (warnings []string) {
 	for _, suite := range after.Suites {
 		for _, x := range suite.Indexes {
-			if x.ExemptNames || !obeysNames(before, suite.Name, x.Name) {
+			if x.ExemptNames || !hasExemptNames(before, suite.Name, x.Name) {
 				continue
 			}
 			effect := "machines with reprosign-verify will refuse the packages that are exempt only by name"
@@ -179,8 +179,8 @@ func ignoredNames(before, after *policy.Policy) (warnings []string) {
 	return warnings
 }
 
-// obeysNames reports whether the policy has an index, and that index has exempt_names.
-func obeysNames(p *policy.Policy, suite, index string) bool {
+// hasExemptNames reports whether the policy has an index, and that index has exempt_names.
+func hasExemptNames(p *policy.Policy, suite, index string) bool {
 	s, err := p.Suite(suite)
 	if err != nil {
 		return false
@@ -213,8 +213,8 @@ func witnessWarnings(p policy.Policy) []string {
 	return nil
 }
 
-// endingKeys returns a warning for each rebuilder whose key expires before the policy.
-func endingKeys(p policy.Policy) (warnings []string) {
+// expiringKeyWarnings returns a warning for each rebuilder whose key expires before the policy.
+func expiringKeyWarnings(p policy.Policy) (warnings []string) {
 	for i := range p.Rebuilders {
 		if r := &p.Rebuilders[i]; r.ValidUntil < p.Expires {
 			warnings = append(warnings, fmt.Sprintf("the key of rebuilder %s expires at %v, before the policy does", r.Key.Name(), r.ValidUntil))

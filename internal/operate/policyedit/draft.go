@@ -115,14 +115,14 @@ func (d Draft) readPrevious(path string) (*Draft, error) {
 	if before.Envelope == nil {
 		return nil, failure.Usagef("--previous must be a signed policy, not YAML")
 	}
-	if err := d.follows(before.Serial, before.Envelope.Digest()); err != nil {
+	if err := d.checkFollows(before.Serial, before.Envelope.Digest()); err != nil {
 		return nil, err
 	}
 	return &before, nil
 }
 
-// follows reports why d cannot come after the policy with this serial and digest.
-func (d Draft) follows(serial uint64, digest attest.Digest) error {
+// checkFollows reports why d cannot come after the policy with this serial and digest.
+func (d Draft) checkFollows(serial uint64, digest attest.Digest) error {
 	if d.Serial <= serial {
 		return fmt.Errorf("policy %d cannot follow policy %d: serials must increase", d.Serial, serial)
 	}

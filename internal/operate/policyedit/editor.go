@@ -42,13 +42,13 @@ func (e Editor) Edit(ctx context.Context, p *policy.Policy) error {
 	if err != nil {
 		return fmt.Errorf("writing the policy for the editor: %w", err)
 	}
-	if *p, err = e.untilValid(ctx, f.Name()); err != nil {
+	if *p, err = e.editUntilValid(ctx, f.Name()); err != nil {
 		return failure.Advise(err, "what you typed is in %s", f.Name())
 	}
 	return os.Remove(f.Name())
 }
 
-func (e Editor) untilValid(ctx context.Context, file string) (policy.Policy, error) {
+func (e Editor) editUntilValid(ctx context.Context, file string) (policy.Policy, error) {
 	for {
 		if err := process.Run(ctx, e.Streams, "sh", "-c", e.Command+` "$1"`, "editor", file); err != nil {
 			return policy.Policy{}, err

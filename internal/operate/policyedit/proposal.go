@@ -101,14 +101,14 @@ func (p Proposal) Edit(ctx context.Context, change Change) (Result, error) {
 // Apply proposes a change that has the same effect each time. If an earlier call has written a
 // policy with exactly this change, that one is continued, and its signatures stay.
 func (p Proposal) Apply(ctx context.Context, change Change) (Result, error) {
-	p.Out = p.out(p.Current.Serial + 1)
-	if begun, ok := p.begun(p.Out, change); ok {
+	p.Out = p.outFile(p.Current.Serial + 1)
+	if begun, ok := p.readPending(p.Out, change); ok {
 		return p.complete(ctx, begun)
 	}
-	if begun, ok := p.begun(yamlFile(p.Out), change); ok && len(p.Keys) == 0 && !p.DryRun {
+	if begun, ok := p.readPending(yamlFile(p.Out), change); ok && len(p.Keys) == 0 && !p.DryRun {
 		return Result{Draft: begun, State: Unsigned, File: yamlFile(p.Out), Out: p.Out, Unchanged: true}, nil
 	}
-	next, err := p.valid(attest.At(time.Now()), change)
+	next, err := p.validSuccessor(attest.At(time.Now()), change)
 	if err != nil {
 		return Result{}, err
 	}
@@ -117,7 +117,7 @@ func (p Proposal) Apply(ctx context.Context, change Change) (Result, error) {
 
 // Try reports why [Proposal.Apply] would refuse a change. It writes nothing.
 func (p Proposal) Try(change Change) error {
-	_, err := p.valid(attest.At(time.Now()), change)
+	_, err := p.validSuccessor(attest.At(time.Now()), change)
 	return err
 }
 
@@ -134,7 +134,7 @@ func (p Proposal) Continue(ctx context.Context, file string) (Result, error) {
 		err := fmt.Errorf("%s has policy %d, but another policy is in force already, with the serial %d", file, next.Serial, p.Current.Serial)
 		return Result{}, AdviseOvertaken(err, file)
 	}
-	if err := next.follows(p.Current.Serial, p.Current.Digest); err != nil {
+	if err := next.checkFollows(p.Current.Serial, p.Current.Digest); err != nil {
 		return Result{}, err
 	}
 	p.Out = cmp.Or(p.Out, file)
@@ -157,7 +157,7 @@ func (p Proposal) current() Draft {
 	return Draft{Policy: p.Current.Policy, Envelope: p.Current.Envelope}
 }
 
-func (p Proposal) out(serial uint64) string {
+func (p Proposal) outFile(serial uint64) string {
 	return cmp.Or(p.Out, fmt.Sprintf("policy-%d.json", serial))
 }
 
@@ -202,7 +202,7 @@ func (p Proposal) successor(at attest.Time, change Change) (policy.Policy, error
 	return next, checkProgress(&p.Current.Policy, &next)
 }
 
-func (p Proposal) valid(at attest.Time, change Change) (policy.Policy, error) {
+func (p Proposal) validSuccessor(at attest.Time, change Change) (policy.Policy, error) {
 	next, err := p.successor(at, change)
 	if err != nil {
 		return next, err
@@ -213,13 +213,13 @@ func (p Proposal) valid(at attest.Time, change Change) (policy.Policy, error) {
 	return next, nil
 }
 
-// begun returns the policy in a file if it has exactly this change.
-func (p Proposal) begun(file string, change Change) (Draft, bool) {
+// readPending returns the policy in a file if it has exactly this change.
+func (p Proposal) readPending(file string, change Change) (Draft, bool) {
 	begun, err := Read(file)
 	if err != nil {
 		return begun, false
 	}
-	expected, err := p.valid(begun.Issued, change)
+	expected, err := p.validSuccessor(begun.Issued, change)
 	if err != nil {
 		return begun, false
 	}
@@ -231,7 +231,7 @@ func (p Proposal) begun(file string, change Change) (Draft, bool) {
 
 // begin completes a new policy, unless its file exists.
 func (p Proposal) begin(ctx context.Context, next policy.Policy) (Result, error) {
-	p.Out = p.out(next.Serial)
+	p.Out = p.outFile(next.Serial)
 	if _, err := os.Lstat(p.Out); err == nil {
 		return Result{}, failure.Advise(fmt.Errorf("%s exists already and is not replaced", p.Out),
 			"if it belongs to another change or installation, name a new file with --out FILE; to sign it, use reprosign policy edit %s", p.Out)

@@ -122,8 +122,8 @@ func architecturesOf(p *policy.Policy) []string {
 
 // votesFor returns the operators that may vote on a release of suite for architecture. Each has one
 // vote, however many rebuilders it runs.
-func votesFor(p *policy.Policy, suite *policy.Suite, architecture string) shares {
-	votes := shares{}
+func votesFor(p *policy.Policy, suite *policy.Suite, architecture string) contributions {
+	votes := contributions{}
 	for _, r := range p.Invited(suite, architecture) {
 		votes[r.Operator] = 1
 	}

@@ -29,7 +29,7 @@ func tagKeyFault(key policy.TagKey, now attest.Time) string {
 	switch at := attest.At(end); {
 	case err != nil:
 		return fmt.Sprintf("verifies no tag: %v", err)
-	case end.IsZero() || at > now.Add(renewal):
+	case end.IsZero() || at > now.Add(renewalNotice):
 		return ""
 	case at > now:
 		return fmt.Sprintf("expires at %v", at)
