@@ -12,21 +12,22 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// PublishFindings replaces the findings that the dashboard shows. It writes only if they differ.
+// PublishFindings replaces the health findings that the dashboard shows. It writes only if
+// they have changed.
 func (w *Writer) PublishFindings(ctx context.Context, findings []health.Finding) error {
 	const doing = "storing findings"
 	data, err := json.Marshal(findings)
 	if err != nil {
 		return wrap(doing, err)
 	}
-	// It must not wait for a standby whose absence it reports.
+	// Commit asynchronously: the findings may report that the standby is down.
 	return w.txAsync(ctx, doing, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `UPDATE findings SET list = $1 WHERE list <> $1`, data)
 		return err
 	})
 }
 
-// Findings returns what [Writer.PublishFindings] stored last.
+// Findings returns the findings that [Writer.PublishFindings] stored last.
 func (r *Reader) Findings(ctx context.Context) ([]health.Finding, error) {
 	const doing = "reading findings"
 	data, err := r.bytes(ctx, doing, `SELECT list FROM findings`)

@@ -10,12 +10,15 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// maxInstances bounds the processes of one party whose reports are kept.
+// maxInstances limits the number of processes whose reports are kept for one party.
 const maxInstances = 16
 
-// NoteReport stores what a process says of itself. It forgets another process of the same name that
-// fell silent before this one first reported, and so was moved, or before the newest policy, by
-// which the admins retire it.
+// NoteReport stores a process's health report. It also deletes the report of another,
+// silent process with the same role and name in two cases:
+//
+//   - That process last reported before this one first did, so this one has replaced it.
+//   - That process last reported before the newest policy was stored, which is how admins
+//     retire a process.
 func (w *Writer) NoteReport(ctx context.Context, r health.Report) error {
 	what := "storing the report of " + r.Name
 	findings, err := json.Marshal(r.Findings)
@@ -32,7 +35,7 @@ func (w *Writer) NoteReport(ctx context.Context, r health.Report) error {
 			 WHERE (own.role, own.name, own.instance) = ($1, $2, $3) AND (other.role, other.name) = ($1, $2)
 			   AND other.seen_at < now() - $4::interval
 			   AND other.seen_at < GREATEST(own.first_at, (SELECT stored_at FROM policies ORDER BY serial DESC LIMIT 1))`,
-			r.Role, r.Name, r.ID, health.SilentAfter-2*health.ReportPause) // before it counts as missing
+			r.Role, r.Name, r.ID, health.SilentAfter-2*health.ReportPause) // delete it before it counts as missing
 		exec(b, `
 			DELETE FROM health_reports WHERE role = $1 AND name = $2
 			   AND instance IN (SELECT instance FROM health_reports WHERE role = $1 AND name = $2 ORDER BY seen_at DESC OFFSET $3)`, r.Role, r.Name, maxInstances)
@@ -40,8 +43,8 @@ func (w *Writer) NoteReport(ctx context.Context, r health.Report) error {
 	})
 }
 
-// Reports returns the last report of each process. The heartbeat of a running rebuilder counts as
-// one, if it is sent as often.
+// Reports returns the last health report of each process. The heartbeat of a running
+// rebuilder counts as a report if the rebuilder sends heartbeats as often as reports.
 func (w *Writer) Reports(ctx context.Context) ([]health.Report, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT role, name, instance, host, findings, now() - seen_at FROM health_reports

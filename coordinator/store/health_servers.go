@@ -12,17 +12,19 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// Servers examines each server of the connection string, with a new connection.
+// Servers probes each server of the connection string on a new connection, and returns its
+// health.
 func (w *Writer) Servers(ctx context.Context) []health.Server {
 	return health.Probe(ctx, eachServer(w.pool.Config().ConnConfig), probeServer)
 }
 
-// eachServer splits the settings of a connection into those for one server each.
+// eachServer splits a configuration with several hosts into one configuration for each
+// server.
 func eachServer(all *pgx.ConnConfig) []*pgx.ConnConfig {
 	var each []*pgx.ConnConfig
 	first := &pgconn.FallbackConfig{Host: all.Host, Port: all.Port, TLSConfig: all.TLSConfig}
 	for _, way := range append([]*pgconn.FallbackConfig{first}, all.Fallbacks...) {
-		// With sslmode=prefer there are two ways to each server.
+		// With sslmode=prefer, each server appears twice: with and without TLS.
 		if i := slices.IndexFunc(each, func(c *pgx.ConnConfig) bool { return c.Host == way.Host && c.Port == way.Port }); i >= 0 {
 			each[i].Fallbacks = append(each[i].Fallbacks, way)
 			continue
@@ -33,7 +35,7 @@ func eachServer(all *pgx.ConnConfig) []*pgx.ConnConfig {
 		c.TLSConfig = way.TLSConfig
 		c.Fallbacks = nil
 		c.ValidateConnect = nil
-		c.DialFunc = dial // The pool's dial function avoids a server that the pool has left.
+		c.DialFunc = dial // The pool's dial function rejects retired servers.
 		// These would close the connections of the pool.
 		c.Tracer = nil
 		c.OnPgError = nil
@@ -62,7 +64,8 @@ func probeServer(ctx context.Context, config *pgx.ConnConfig) health.Server {
 	if !s.Primary || !hasStandby {
 		return s
 	}
-	// This role may not read pg_stat_replication, which also lists a frozen standby for a minute.
+	// Test the standby with a commit. This role may not read pg_stat_replication, and that
+	// view still lists a frozen standby for a minute.
 	_, err = conn.Exec(ctx, awaitStandby)
 	_, cancelled := conn.PgConn().CustomData()[waitCancelled]
 	s.Unconfirmed = cancelled || pgconn.Timeout(err)

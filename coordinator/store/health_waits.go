@@ -9,9 +9,13 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// Waits describes what has waited longer than a time, for each step of a release, an index or an
-// approval. It leaves out the queue and builds, which may take long, and what [Writer.Unsignable] reports.
+// Waits returns a summary for each processing step in which releases, indexes or approvals
+// have waited for at least the duration longer: their number, and the one that has waited
+// longest. It omits the queue and builds, which may take long, and the releases that
+// [Writer.Unsignable] reports.
 func (w *Writer) Waits(ctx context.Context, longer time.Duration) ([]health.Wait, error) {
+	// The CTE lists every waiting item with its step. The main query keeps the oldest item
+	// of each step, and looks up the name and reason if that item is a release.
 	rows, err := w.pool.Query(ctx, `
 		WITH waiting (kind, step, since, release, name, reason) AS (
 			SELECT 'release', 'its next attempt', GREATEST(q.stored_at, p.next_at,

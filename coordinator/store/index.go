@@ -14,28 +14,37 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// RequestIndex stores a request, unless files are missing, which it returns.
+// RequestIndex stores a request to sign an index, and queues it for the signer. If any of
+// its files are not completely uploaded, it returns their digests and does not queue the
+// request. A request that was refused earlier is queued again.
+//
+// It returns [coordinator.ErrTooLate] if the request was signed and a later version has
+// been signed since, and [coordinator.ErrQuota] if too many requests wait for the index.
 func (w *Writer) RequestIndex(ctx context.Context, n coordinator.NewIndex) (missing []attest.Digest, err error) {
 	missing, _, err = w.requestIndex(ctx, n, nil)
 	return missing, err
 }
 
-// ContinueIndex is [Writer.RequestIndex], unless another request waits or another one than last was
-// signed last. It then stores nothing, and returns that request as ahead.
+// ContinueIndex is like [Writer.RequestIndex], but requires n to follow directly on the
+// request last. If another request for the index is waiting, or the last signed request is
+// not last, it does not queue n and returns that other request as ahead.
 func (w *Writer) ContinueIndex(ctx context.Context, n coordinator.NewIndex, last attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error) {
 	return w.requestIndex(ctx, n, &last)
 }
 
-// LastSignedIndex returns the request of the last signed version of an index, or zero.
+// LastSignedIndex returns the request of the last signed version of an index, or zero if
+// there is none.
 func (w *Writer) LastSignedIndex(ctx context.Context, suite, index string) (request attest.Digest, err error) {
-	// Of the signed versions, only the last one keeps its files for the signer.
+	// The column reads is true while the signer may need a request's files. Among signed
+	// versions, that holds only for the last.
 	err = w.pool.QueryRow(ctx, `SELECT (SELECT request FROM index_progress WHERE suite = $1 AND index = $2 AND reads AND state = 'signed' LIMIT 1)`,
 		suite, index).Scan(digest{&request})
 	return request, wrap(fmt.Sprintf("reading the last signed index %s of %s", index, suite), err)
 }
 
-// requestAhead returns a request for the index that waits, or that was signed in place of last; else zero.
-// It uses one statement, so that it cannot miss a request that is being signed at this moment.
+// requestAhead returns a request for q's index that is waiting, or that is the last signed
+// version and differs from last. It returns zero if there is none. It uses one statement,
+// so that it cannot miss a request that is being signed concurrently.
 func requestAhead(ctx context.Context, tx pgx.Tx, q attest.IndexRequest, last attest.Digest) (ahead attest.Digest, err error) {
 	err = tx.QueryRow(ctx, `
 		SELECT (SELECT request FROM index_progress
@@ -44,6 +53,8 @@ func requestAhead(ctx context.Context, tx pgx.Tx, q attest.IndexRequest, last at
 	return ahead, err
 }
 
+// requestIndex implements [Writer.RequestIndex] if last is nil, and otherwise
+// [Writer.ContinueIndex].
 func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, last *attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error) {
 	encoded, err := n.Envelope.Encode()
 	if err != nil {
@@ -53,11 +64,13 @@ func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, last 
 	err = w.tx(ctx, fmt.Sprintf("storing the request for index %s of %s", q.Index, q.Suite), func(tx pgx.Tx) error {
 		missing = nil
 		ahead = attest.Digest{}
+		// Serialize the requests for this index, so that the checks below hold until the
+		// commit.
 		if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "requests for "+q.Suite+" "+q.Index); err != nil {
 			return err
 		}
 		var state string
-		var replaced bool // the signer reads an index until a later one is signed
+		var replaced bool // signed, and a later version was signed since
 		err := tx.QueryRow(ctx, `SELECT state, state = 'signed' AND NOT reads FROM index_progress WHERE request = $1 FOR NO KEY UPDATE`, n.Digest[:]).
 			Scan(&state, &replaced)
 		if replaced {
@@ -92,6 +105,8 @@ func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, last 
 		if waiting >= coordinator.MaxWaitingIndexes {
 			return coordinator.ErrQuota
 		}
+		// Store the request, or restart a refused one, and reference its files so that they
+		// are kept.
 		digests, sizes := fileColumns(n.Files)
 		b := &pgx.Batch{}
 		exec(b, `
@@ -117,8 +132,10 @@ func (w *Writer) requestIndex(ctx context.Context, n coordinator.NewIndex, last 
 	return missing, ahead, nil
 }
 
-// replaceIndexSignature is [replaceSignature] for an index. A decided request keeps its signature, because the
-// evidence needs the one that the decision's policy accepts. The caller has locked the request's progress.
+// replaceIndexSignature replaces the stored envelope of an index request, as
+// [replaceSignature] does for a release. A decided request keeps its envelope, because the
+// evidence needs the signature that the decision's policy accepts. The caller must have
+// locked the request's row in index_progress.
 func replaceIndexSignature(ctx context.Context, tx pgx.Tx, request attest.Digest, envelope []byte) error {
 	_, err := tx.Exec(ctx, `
 		UPDATE index_requests SET envelope = $2
@@ -126,7 +143,9 @@ func replaceIndexSignature(ctx context.Context, tx pgx.Tx, request attest.Digest
 	return err
 }
 
-// ClaimIndexes leases requests for the signer: of each index the one that has waited longest.
+// ClaimIndexes leases up to limit index requests for the duration lease. For each index,
+// only the request that has waited longest is eligible. A decided request becomes eligible
+// once a published checkpoint covers its decision, and its job then includes that decision.
 func (w *Writer) ClaimIndexes(ctx context.Context, limit int, lease time.Duration) ([]coordinator.IndexJob, error) {
 	var jobs []coordinator.IndexJob
 	err := w.txConfirmed(ctx, "leasing requested indexes", func(tx pgx.Tx) (bool, error) {
@@ -172,8 +191,9 @@ func (w *Writer) ClaimIndexes(ctx context.Context, limit int, lease time.Duratio
 	return jobs, nil
 }
 
-// DecideIndex stores a decision with its log entry. ErrTooLate if it does not follow on
-// the newest one about the index, ErrSuperseded if its policy has ended.
+// DecideIndex stores the decision d with its log entry, and ends the job's lease. It
+// returns [coordinator.ErrTooLate] if d's predecessor is not the newest decision about the
+// index, and [coordinator.ErrSuperseded] if d's policy was replaced or has expired.
 func (w *Writer) DecideIndex(ctx context.Context, j coordinator.IndexJob, d coordinator.IndexDecision) error {
 	return w.tx(ctx, "storing the decision about the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
 		held, err := holdPolicy(ctx, tx)
@@ -213,12 +233,14 @@ func (w *Writer) DecideIndex(ctx context.Context, j coordinator.IndexJob, d coor
 	})
 }
 
-// FinishIndex stores the signatures on an index, with what comes with them. Storing
-// them again after an uncertain answer changes nothing.
+// FinishIndex stores the signatures of an index with their evidence and log entries, and
+// marks the request as signed. Repeating the call with the same signatures succeeds and
+// changes nothing, so a caller can retry after an ambiguous error.
 func (w *Writer) FinishIndex(ctx context.Context, j coordinator.IndexJob, s coordinator.SignedIndex) error {
 	decision := j.Decision.Digest()
 	return w.tx(ctx, "storing the signatures of the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
 		if err := indexLease(j).end(ctx, tx); err != nil {
+			// An earlier call may have ended the lease and stored these signatures.
 			var stored bool
 			queryErr := tx.QueryRow(ctx, `
 				SELECT EXISTS (SELECT FROM index_signed WHERE decision = $1 AND signatures = $2::bytea[])`, decision[:], s.Signatures).Scan(&stored)
@@ -241,7 +263,8 @@ func (w *Writer) FinishIndex(ctx context.Context, j coordinator.IndexJob, s coor
 			VALUES ($1::bytea, $2, $3, $4, $5, $6, $7, $8, $9)`,
 			decision[:], s.Kinds, s.Evidence, first.certificate, first.signatures, first.leaf, second.certificate, second.signatures, second.leaf)
 		exec(b, `UPDATE index_progress SET state = 'signed', reason = 'signed', claimable_at = NULL WHERE request = $1`, j.Request[:])
-		// The signer reads this index before it decides about the next one, and no older one.
+		// The signer needs only this version to decide about the next one, so release the
+		// files of older versions.
 		exec(b, `
 			WITH older AS (UPDATE index_progress p SET reads = false FROM index_progress signed
 			                WHERE signed.request = $1 AND p.suite = signed.suite AND p.index = signed.index
@@ -254,15 +277,16 @@ func (w *Writer) FinishIndex(ctx context.Context, j coordinator.IndexJob, s coor
 	})
 }
 
-// indexSigner holds the columns of index_signed that each certificate has. Zero means NULL.
+// indexSigner holds the columns of index_signed for one of the two certificates. Nil fields
+// are NULL.
 type indexSigner struct {
 	certificate *string
 	signatures  [][]byte
 	leaf        *int64
 }
 
-// logSigner logs the statement about the signatures of one certificate, and keeps the certificate.
-// s may be nil.
+// logSigner appends the statement about one certificate's signatures to the log, and adds
+// the storing of that certificate to b. If s is nil, it returns a zero indexSigner.
 func logSigner(ctx context.Context, tx pgx.Tx, b *pgx.Batch, s *coordinator.SignedIndex) (indexSigner, error) {
 	if s == nil {
 		return indexSigner{}, nil
@@ -275,8 +299,9 @@ func logSigner(ctx context.Context, tx pgx.Tx, b *pgx.Batch, s *coordinator.Sign
 	return indexSigner{&s.Fingerprint, s.Signatures, &leaf}, nil
 }
 
-// RetryIndex has the signer asked again at a time; with anew for another decision.
-// An empty reason keeps the last one.
+// RetryIndex schedules the job's next attempt at retryAt. If redecide is true, it discards
+// the job's decision, so that the signer decides again. An empty reason keeps the stored
+// reason.
 func (w *Writer) RetryIndex(ctx context.Context, j coordinator.IndexJob, reason string, retryAt time.Time, redecide bool) error {
 	return w.txAsync(ctx, "ending the lease of the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
 		if err := indexLease(j).extend(ctx, tx, retryAt); err != nil {
@@ -289,12 +314,13 @@ func (w *Writer) RetryIndex(ctx context.Context, j coordinator.IndexJob, reason 
 		if err != nil {
 			return err
 		}
-		return notify(ctx, tx, coordinator.TopicIndex) // who waits is told the reason
+		return notify(ctx, tx, coordinator.TopicIndex) // lets waiting clients see the reason
 	})
 }
 
-// EndIndex ends a request that will not be signed. What was decided stays readable:
-// the next index follows on it.
+// EndIndex marks the job's request as refused, with reason and code. A nil verdict keeps
+// the stored verdict. If the request has a decision, its files are kept, because the next
+// decision about the index builds on it.
 func (w *Writer) EndIndex(ctx context.Context, j coordinator.IndexJob, reason string, code bus.Code, verdict *bus.IndexVerdict) error {
 	return w.tx(ctx, "refusing the index of request "+j.Request.Short(), func(tx pgx.Tx) error {
 		if err := indexLease(j).end(ctx, tx); err != nil {
@@ -313,7 +339,7 @@ func (w *Writer) EndIndex(ctx context.Context, j coordinator.IndexJob, reason st
 	})
 }
 
-// Index returns what is known of a request for an index.
+// Index returns the status of an index request, with its signatures if it is signed.
 func (w *Writer) Index(ctx context.Context, request attest.Digest) (*bus.IndexStatus, error) {
 	s := &bus.IndexStatus{Request: request}
 	var kinds []string

@@ -10,8 +10,10 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Exempt stores that the admins exempted files from the rules of indexes, with the log
-// entry of their approval. ErrNewerApproval if it would not set the end for each of its files.
+// Exempt stores the admins' approval a, which exempts files from the rules of indexes, and
+// its log entry. d is the approval's digest, and policy is the serial of the policy that
+// verified it. Exempt returns [coordinator.ErrNewerApproval] if a stored approval takes
+// precedence for any of the files, and [coordinator.ErrExists] if a is already stored.
 func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "exempting files by approval "+d.Short(), func(tx pgx.Tx) error {
 		if err := underNewest(ctx, tx, policy); err != nil {
@@ -46,8 +48,8 @@ func (w *Writer) Exempt(ctx context.Context, d attest.Digest, a attest.Approval,
 	})
 }
 
-// Exemption returns the times of the approval that counts for a file, even if it has
-// ended. It is nil if there is none.
+// Exemption returns the period of the exemption that takes precedence for file, even if it
+// has ended. It returns nil if the file has no exemption.
 func (w *Writer) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error) {
 	var period *attest.Period
 	err := w.txConfirmed(ctx, "looking for an exemption", func(tx pgx.Tx) (found bool, err error) {

@@ -13,8 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ExemptNames stores that the admins exempted packages by name, with the log entry of their approval.
-// It returns ErrNewerApproval if the approval would not set the end for each of its names.
+// ExemptNames stores the admins' approval x, which exempts packages by name, and its log
+// entry. d is the approval's digest, and policy is the serial of the policy that verified
+// it. ExemptNames returns [coordinator.ErrNewerApproval] if a stored approval takes
+// precedence for any of the names, and [coordinator.ErrExists] if x is already stored.
 func (w *Writer) ExemptNames(ctx context.Context, d attest.Digest, x attest.NameExemption, policy uint64, entry coordinator.Entry) error {
 	return w.tx(ctx, "exempting packages by approval "+d.Short(), func(tx pgx.Tx) error {
 		if err := underNewest(ctx, tx, policy); err != nil {
@@ -45,7 +47,8 @@ func (w *Writer) ExemptNames(ctx context.Context, d attest.Digest, x attest.Name
 	})
 }
 
-// checkNotSuperseded compares an exemption with the newest one that has any of its names.
+// checkNotSuperseded returns [coordinator.ErrNewerApproval] if a stored exemption of any of
+// x's packages takes precedence over x.
 func checkNotSuperseded(ctx context.Context, tx pgx.Tx, x attest.NameExemption) error {
 	var name string
 	var newest attest.Period
@@ -76,12 +79,14 @@ func (w *Writer) ExemptIn(ctx context.Context, name string) ([]bus.ExemptIn, err
 	return found, wrap("looking for exemptions by name", err)
 }
 
-// NameExemptions lists the packages that are exempt by name now, by approval and by when it ends.
+// NameExemptions returns the current exemptions by name, grouped by approval and ordered by
+// their end.
 func (r *Reader) NameExemptions(ctx context.Context) ([]coordinator.NameExemption, error) {
 	return r.RecentNameExemptions(ctx, 0)
 }
 
-// RecentNameExemptions is [Reader.NameExemptions] with those that have ended within some time.
+// RecentNameExemptions is like [Reader.NameExemptions], but includes exemptions that ended
+// less than the duration within ago.
 func (r *Reader) RecentNameExemptions(ctx context.Context, within time.Duration) ([]coordinator.NameExemption, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, array_agg(name ORDER BY name COLLATE "C"), reason, ends_at, log_index FROM exempt_names
