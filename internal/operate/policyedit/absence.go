@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/witnesscount"
 )
 
-// newAbsenceWarnings returns the [absenceWarnings] of after that before does not have, so that the
-// admins read each of them once, and not at every renewal.
+// newAbsenceWarnings returns the [absenceWarnings] that apply to after but not to before,
+// so that the admins read each warning once, and not at every renewal.
 func newAbsenceWarnings(before, after *policy.Policy) []string {
 	known := absenceWarnings(before)
 	return slices.DeleteFunc(absenceWarnings(after), func(w string) bool { return slices.Contains(known, w) })
@@ -40,7 +40,8 @@ func (s contributions) total() int {
 	return total
 }
 
-// indispensable returns the sorted organizations, except own, without which the total is less than needed.
+// indispensable returns, sorted, each organization other than own without which the total
+// falls below needed.
 func (s contributions) indispensable(needed int, own string) []string {
 	spare := s.total() - needed
 	names := slices.Sorted(maps.Keys(s))
@@ -65,8 +66,9 @@ func absentOperatorWarnings(p *policy.Policy, suite *policy.Suite, own string) (
 	return warnings
 }
 
-// absentWitnessWarnings returns a warning if the log cannot do without the witnesses of one organization.
-// A coordinator that starts needs more witnesses than the quorum, unless that is a majority.
+// absentWitnessWarnings returns a warning if the log depends on the witnesses of a single
+// organization other than own. It also considers a restart: a starting coordinator needs
+// more witnesses than the quorum, unless the quorum is a majority.
 func absentWitnessWarnings(w policy.Witnesses, own string) []string {
 	cosignatures := contributions{}
 	for _, k := range w.Keys {
@@ -82,7 +84,8 @@ func absentWitnessWarnings(w policy.Witnesses, own string) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	// Of all quorums, the least majority lets a coordinator start with the fewest witnesses.
+	// A simple majority is the quorum that lets a coordinator start with the fewest
+	// witnesses.
 	best := majority(len(w.Keys))
 	remedy := fmt.Sprintf("pass --witness-quorum %d", best)
 	if len(cosignatures.indispensable(best, own)) > 0 {

@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// AddApproved gives a suite its first certificate for what is approved. It adds no rule.
+// AddApproved gives suite its first certificate for approved files and tags. It adds no
+// approval rule.
 func AddApproved(p *policy.Policy, suite string, key Signing) error {
 	s, err := p.Suite(suite)
 	if err != nil {
@@ -31,8 +32,9 @@ func AddApproved(p *policy.Policy, suite string, key Signing) error {
 	return nil
 }
 
-// NewApprovalRule returns a rule. Without names it is for all admins. If the threshold is 0, more
-// than half of those who are named must approve, or as many admins as must sign a policy.
+// NewApprovalRule returns a rule that lets threshold of the people in names approve. If
+// names is empty, the rule applies to all admins. A threshold of 0 means a majority of
+// names or, without names, as many admins as must sign a policy.
 func NewApprovalRule(kind attest.ApprovedKind, names []string, threshold int) policy.ApprovalRule {
 	if len(names) == 0 {
 		return policy.ApprovalRule{Kind: kind, Threshold: threshold}
@@ -40,7 +42,7 @@ func NewApprovalRule(kind attest.ApprovedKind, names []string, threshold int) po
 	return policy.ApprovalRule{Approvers: slices.Clone(names), Kind: kind, Threshold: cmp.Or(threshold, majority(len(names)))}
 }
 
-// SetApprovalRule adds a rule to a suite, or replaces the one of its kind.
+// SetApprovalRule adds rule to suite, or replaces the suite's rule of the same kind.
 func SetApprovalRule(p *policy.Policy, suite string, rule policy.ApprovalRule) error {
 	s, err := p.Suite(suite)
 	if err != nil {
@@ -62,7 +64,7 @@ func SetApprovalRule(p *policy.Policy, suite string, rule policy.ApprovalRule) e
 
 // Approvals is a change of one suite's rules for approvals.
 type Approvals struct {
-	Suite  string   // may be empty if only one suite has a certificate for what is approved
+	Suite  string   // may be empty if only one suite has a certificate for approvals
 	Set    []string // KIND, or KIND=[THRESHOLD:][NAME,NAME…]
 	Remove []string // kinds
 }
@@ -70,8 +72,8 @@ type Approvals struct {
 // IsZero reports whether nothing is to be changed.
 func (a Approvals) IsZero() bool { return len(a.Set)+len(a.Remove) == 0 }
 
-// Apply is a [Change] that runs after the changes to admins and approvers. It fails if these
-// changes have left a rule of any suite with too few approvers.
+// Apply is a [Change]. Run it after the changes to admins and approvers: even if a is zero,
+// it fails if those changes have left a rule of any suite with too few approvers.
 func (a Approvals) Apply(p *policy.Policy) error {
 	if !a.IsZero() {
 		if err := a.change(p); err != nil {
@@ -135,7 +137,8 @@ func parseApprovalRule(arg string) (rule policy.ApprovalRule, ok bool) {
 	return NewApprovalRule(kind, names, threshold), true
 }
 
-// approvingSuite returns the suite with a name, or the only one that can sign what is approved.
+// approvingSuite returns the named suite, which must have a certificate for approved files
+// and tags. If name is empty, it returns the only such suite.
 func approvingSuite(p *policy.Policy, name string) (*policy.Suite, error) {
 	var names []string
 	for i := range p.Suites {
@@ -176,7 +179,8 @@ func approvalRules(p *policy.Policy) iter.Seq2[*policy.Suite, *policy.ApprovalRu
 	}
 }
 
+// eligible returns the keys that may approve under rule, and how many of them must.
 func eligible(p *policy.Policy, s *policy.Suite, rule *policy.ApprovalRule) policy.Admins {
-	e, _ := p.Eligible(s.Name, rule.Kind) // the policy has both
+	e, _ := p.Eligible(s.Name, rule.Kind) // cannot fail: s and rule come from p
 	return e
 }

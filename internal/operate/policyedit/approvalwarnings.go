@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// approvalWarnings returns what may surprise about approvers and their rules.
+// approvalWarnings returns warnings about the approvers and approval rules of p.
 func approvalWarnings(p *policy.Policy) (warnings []string) {
 	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	named := map[string]bool{}
@@ -35,9 +35,11 @@ func approvalWarnings(p *policy.Policy) (warnings []string) {
 	return warnings
 }
 
-// bypasses reports whether the approvers of one rule can obtain a signature by the key of another
-// rule that they do not satisfy. The signer sees only the hash state of a file, so a file may be
-// the text of a tag. Those who can change the policy need no such way.
+// bypasses reports whether the approvers of fromRule can obtain a signature by the key of
+// toRule without satisfying toRule. A rule for files can bypass a rule for tags, because
+// the signer sees only the hash state of a file, and the file may be the text of a tag. It
+// returns false if the approvers form a quorum of admins, who could change the policy
+// anyway.
 func bypasses(p *policy.Policy, from *policy.Suite, fromRule *policy.ApprovalRule, to *policy.Suite, toRule *policy.ApprovalRule) bool {
 	sameKey := slices.ContainsFunc(from.ApprovedCertificates(), func(c policy.Certificate) bool { return to.MaySignApproved(c.Fingerprint) == nil })
 	if !sameKey || fromRule.Kind != toRule.Kind && fromRule.Kind != attest.ApprovedFile {
@@ -47,7 +49,7 @@ func bypasses(p *policy.Policy, from *policy.Suite, fromRule *policy.ApprovalRul
 	return !satisfies(group, eligible(p, to, toRule)) && !satisfies(group, p.Admins)
 }
 
-// satisfies reports whether every quorum of one group is a quorum of the other.
+// satisfies reports whether every quorum of group is also a quorum of other.
 func satisfies(group, other policy.Admins) bool {
 	outsiders := slices.DeleteFunc(slices.Clone(group.Keys), func(k attest.VerifierKey) bool { return indexOf(other.Keys, k.Name()) >= 0 })
 	return group.Threshold-len(outsiders) >= other.Threshold

@@ -41,13 +41,14 @@ func readKeyFile(file string) (attest.VerifierKey, error) {
 		return attest.VerifierKey{}, err
 	}
 	key, err := attest.ParseVerifierKey(strings.TrimSpace(string(data)))
-	if err != nil { // its text may quote a private key
+	if err != nil { // the error's text may quote a private key
 		return key, failure.Usagef("%s does not contain an approver's public key, which is one line of the form NAME+ID+KEY", file)
 	}
 	return key, nil
 }
 
-// AddApprover adds a key to the approvers, unless an approver or an admin has it under its name.
+// AddApprover adds key to the approvers. It does nothing if an approver or admin already
+// has the same name and key, and fails if the name is taken by a different key.
 func AddApprover(p *policy.Policy, key attest.VerifierKey) error {
 	name := key.Name()
 	switch {
@@ -64,7 +65,7 @@ func AddApprover(p *policy.Policy, key attest.VerifierKey) error {
 	return nil
 }
 
-// people returns the keys of all whom a rule for approvals can name.
+// people returns the keys of the admins and approvers, whom an approval rule can name.
 func people(p *policy.Policy) []attest.VerifierKey { return slices.Concat(p.Admins.Keys, p.Approvers) }
 
 func addApprover(p *policy.Policy, arg string) error {
@@ -109,8 +110,8 @@ func noApprover(p *policy.Policy, flag, name string) error {
 	return failure.Usagef("%s: the policy has no approver %q; it has %s", flag, name, words.Names(p.Approvers))
 }
 
-// removeFromRules takes a name out of all rules for approvals. It lowers no threshold, and a
-// list that becomes empty stays a list: without one, all admins could approve.
+// removeFromRules removes name from all approval rules. It lowers no threshold. A list that
+// becomes empty stays non-nil, because a nil list would let all admins approve.
 func removeFromRules(p *policy.Policy, name string) {
 	for _, rule := range approvalRules(p) {
 		rule.Approvers = slices.DeleteFunc(rule.Approvers, func(other string) bool { return other == name })

@@ -6,8 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// useArchives replaces the apt archives of a suite. An archive comes after those that it is used
-// with. No archive of the policy changes, since other suites may build with it.
+// useArchives replaces the apt archives of s with archives, in which each archive must come
+// after the archives that its With names. It changes no existing archive of p, since other
+// suites may build with it.
 func useArchives(p *policy.Policy, s *policy.Suite, archives []policy.Archive) {
 	var names []string
 	for _, a := range p.SuiteArchives(s) {
@@ -27,16 +28,18 @@ func useArchives(p *policy.Policy, s *policy.Suite, archives []policy.Archive) {
 	s.Archives = names
 }
 
-// addArchive returns the name under which the policy has an archive, and adds it if necessary.
+// addArchive adds a to p unless p has an equivalent archive, and returns the archive's name
+// in p.
 func addArchive(p *policy.Policy, a policy.Archive) string {
 	for _, old := range p.Archives {
-		// Other repositories name their releases after Debian's, so the keys decide.
+		// Compare the keys too, because other repositories name their releases after
+		// Debian's.
 		sameKey := slices.ContainsFunc(a.Keys, func(key string) bool { return slices.Contains(old.Keys, key) })
 		if sameKey && old.Release == a.Release && slices.Contains(old.Components, a.Components[0]) {
 			return old.Name
 		}
 		if a.Snapshots == "" && slices.Equal(old.URLs, a.URLs) {
-			a.Snapshots = old.Snapshots // they have all releases of a mirror
+			a.Snapshots = old.Snapshots // snapshots cover all releases of a mirror
 		}
 	}
 	if _, err := p.Archive(a.Name); err == nil {

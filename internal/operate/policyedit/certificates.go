@@ -7,8 +7,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// AddCertificate gives a certificate all uses of an old one. Both are fingerprints of signing keys.
-// The new one is listed after the old one, because the first is the one that all clients have.
+// AddCertificate gives the certificate added all uses of the certificate old. Both are
+// fingerprints of signing keys. The new certificate is listed after the old one, because
+// the first in the list is the certificate that all clients have.
 func AddCertificate(p *policy.Policy, added, old string) error {
 	n := Uses(p, old)
 	if n == 0 {
@@ -33,15 +34,15 @@ func AddCertificate(p *policy.Policy, added, old string) error {
 	return nil
 }
 
-// Uses returns how many entries of a policy have a fingerprint.
+// Uses returns the number of certificate entries in p that have fingerprint.
 func Uses(p *policy.Policy, fingerprint string) int {
 	suites, indexes := p.Uses(fingerprint)
 	return suites + indexes + p.ApprovedUses(fingerprint)
 }
 
-// RemoveCertificate takes all uses from the certificate with this fingerprint. For each use
-// another certificate must remain, for which canSign returns nil. A suite without rules for
-// approvals needs none for what is approved.
+// RemoveCertificate removes the certificate with the fingerprint old from all suites. For
+// each of its uses, another certificate must remain for which canSign returns nil. A suite
+// without approval rules needs no certificate for approved files and tags.
 func RemoveCertificate(p *policy.Policy, old string, canSign func(fingerprint string) error) error {
 	if Uses(p, old) == 0 {
 		return unknownCertificate(p, "--remove-certificate", old)
@@ -62,7 +63,8 @@ func RemoveCertificate(p *policy.Policy, old string, canSign func(fingerprint st
 	return nil
 }
 
-// checkSuccessor reports why no other certificate of a suite can take over a use.
+// checkSuccessor returns an error unless s has another certificate with the same use as
+// old, for which canSign returns nil.
 func checkSuccessor(s *policy.Suite, old policy.Certificate, canSign func(string) error) error {
 	what := describeUse(old, "the") + " of suite " + s.Name
 	err := failure.Advise(failure.Usagef("--remove-certificate: %s is the only certificate for %s", old.Fingerprint, what),
@@ -102,7 +104,8 @@ func describeUse(c policy.Certificate, article string) string {
 	}
 }
 
-// IndexKeysDiffer reports whether an index of both policies has other certificates in the later one.
+// IndexKeysDiffer reports whether an index of before has different certificates in after.
+// It ignores suites that after lacks.
 func IndexKeysDiffer(before, after policy.Policy) bool {
 	return slices.ContainsFunc(before.Suites, func(was policy.Suite) bool {
 		is, err := after.Suite(was.Name)

@@ -16,19 +16,19 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
-// renewalNotice is how long before a policy expires its admins are reminded.
+// renewalNotice is how long before a policy expires its admins are reminded to renew it.
 const renewalNotice = 30 * 24 * time.Hour
 
-// Checked is what [Check] has found out about a policy.
+// Checked is the result of [Check].
 type Checked struct {
 	Draft
 
 	Before   *Draft    // the previous policy, if one was named and the draft can follow it
-	Tally    Tally     // of the draft's own admins
-	Warnings []string  // about what is valid but may surprise
+	Tally    Tally     // the signatures of the draft's own admins
+	Warnings []string  // settings that are valid but may be unintended
 	Keys     KeyReview // empty without Before; its warnings are among Warnings
 
-	Unusable    error // words that nothing can match, in a policy that is signed already
+	Unusable    error // values that no release can match, in a policy that is already signed
 	BadPrevious error // why the previous policy cannot be used
 	Unverified  error // why the signatures are not enough; nil for YAML
 }
@@ -36,10 +36,12 @@ type Checked struct {
 // Err returns why the policy cannot come into force.
 func (c Checked) Err() error { return errors.Join(c.BadPrevious, c.Unverified) }
 
-// Check checks the policy in a file, and that it follows the one in the file previous unless that
-// is empty. It fails if the policy cannot be read, or if it is YAML and has words that nothing can
-// match. Signed policies are not refused for such words, so that they stay readable. Backends
-// are the names of all back-ends.
+// Check checks the policy in file and, unless previous is empty, that it follows the policy
+// in the file previous. backends lists the names of all known back-ends.
+//
+// It returns an error if the policy cannot be read, or if it is YAML and contains values
+// that no release can match, such as an unknown back-end. A signed policy is not rejected
+// for such values, so that it stays readable. Other problems are reported in the result.
 func Check(file, previous string, backends []string, now attest.Time) (Checked, error) {
 	d, err := Read(file)
 	if err != nil {
@@ -63,12 +65,13 @@ func Check(file, previous string, backends []string, now attest.Time) (Checked, 
 	return c, nil
 }
 
-// kinds are all that [packaging.KindOf] returns.
+// kinds lists the values that [packaging.KindOf] can return.
 var kinds = []string{
 	packaging.Deb, packaging.Executable, packaging.File, packaging.Pacman, packaging.RPM, packaging.Sdist, packaging.SourceRPM, packaging.Wheel,
 }
 
-// checkWords reports the words in a policy that no rebuilder can report.
+// checkWords returns an error for the architectures, back-ends and kinds in p that no
+// rebuilder can ever report.
 func checkWords(p policy.Policy, backends []string) error {
 	var all []error
 	for i := range p.Rebuilders {
@@ -107,6 +110,7 @@ func quotedWords(s string) string {
 	return strings.Join(words, ", ")
 }
 
+// warnings returns warnings about the settings in p that are valid but may be unintended.
 func warnings(p policy.Policy, now attest.Time) []string {
 	var w []string
 	add := func(format string, args ...any) { w = append(w, fmt.Sprintf(format, args...)) }
@@ -133,7 +137,8 @@ func warnings(p policy.Policy, now attest.Time) []string {
 	return append(w, absenceWarnings(&p)...)
 }
 
-// ChangeWarnings returns what may surprise the admins who sign the later of two policies.
+// ChangeWarnings returns the warnings for the admins who are about to sign after as the
+// successor of before.
 func ChangeWarnings(before, after policy.Policy) []string {
 	all := slices.Concat(expiringKeyWarnings(after), tagWarnings(&after, after.Issued), approvalWarnings(&after), changedUses(&before, &after))
 	all = slices.Concat(all, secureBootWarnings(&after), secureBootChanges(&before, &after), raisedThresholds(&before, &after), doublingWarnings(&after))
@@ -161,7 +166,8 @@ func raisedThresholds(before, after *policy.Policy) (warnings []string) {
 	return warnings
 }
 
-// exemptNamesWarnings returns a warning for each index that stops obeying exemptions by name.
+// exemptNamesWarnings returns a warning for each index that stops honoring exemptions by
+// name.
 func exemptNamesWarnings(before, after *policy.Policy) (warnings []string) {
 	for _, suite := range after.Suites {
 		for _, x := range suite.Indexes {
@@ -179,7 +185,7 @@ func exemptNamesWarnings(before, after *policy.Policy) (warnings []string) {
 	return warnings
 }
 
-// hasExemptNames reports whether the policy has an index, and that index has exempt_names.
+// hasExemptNames reports whether the named index exists in p and has exempt_names set.
 func hasExemptNames(p *policy.Policy, suite, index string) bool {
 	s, err := p.Suite(suite)
 	if err != nil {
@@ -189,7 +195,7 @@ func hasExemptNames(p *policy.Policy, suite, index string) bool {
 	return err == nil && x.ExemptNames
 }
 
-// isListed reports whether an index takes the packages of a suite.
+// isListed reports whether any index may list the packages of suite.
 func isListed(p *policy.Policy, suite string) bool {
 	for _, s := range p.Suites {
 		for _, x := range s.Indexes {
@@ -201,7 +207,8 @@ func isListed(p *policy.Policy, suite string) bool {
 	return false
 }
 
-// witnessWarnings returns what is weak about a policy's witnesses.
+// witnessWarnings returns a warning if p has too few independent witnesses for its verdicts
+// to count as witnessed.
 func witnessWarnings(p policy.Policy) []string {
 	switch {
 	case p.Witnesses.IsZero():

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Confirmation says whether suites sign only confirmed builds.
+// Confirmation is a change of whether suites sign only confirmed builds.
 type Confirmation struct {
 	Required *bool  // nil changes nothing
 	Suite    string // empty for all suites

@@ -28,6 +28,8 @@ func DismissedSigners(before, after policy.Policy) (names []string) {
 	return names
 }
 
+// parties returns the name and the NATS public key of each party that may connect to the
+// bus.
 func parties(p policy.Policy) (all [][2]string) {
 	for _, c := range p.Coordinators {
 		all = append(all, [2]string{c.Key.Name(), c.NATS})
@@ -47,15 +49,15 @@ func parties(p policy.Policy) (all [][2]string) {
 	return all
 }
 
-// Newest returns the newest policy that the coordinator has. It verifies each step from the
-// pinned policy to that one.
+// Newest returns the coordinator's newest policy. It verifies the chain from pinned to that
+// policy.
 func Newest(ctx context.Context, conn *bus.Conn, pinned *attest.Envelope) (*policy.Version, error) {
 	chain, err := policy.Pin(pinned)
 	if err != nil {
 		return nil, err
 	}
 	serial := chain.Newest().Serial
-	reply, err := conn.Policies(ctx, bus.PolicyRequest{After: serial - 1}) // with its own, which shows another chain
+	reply, err := conn.Policies(ctx, bus.PolicyRequest{After: serial - 1}) // include the pinned serial, to detect a different chain
 	if err != nil {
 		return nil, err
 	}

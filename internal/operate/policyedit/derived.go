@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Derived switches on or off what rebuilders vote on besides the files, and what indexes may list. Nil changes nothing.
+// Derived is a change of the derived values that rebuilders vote on, and of how indexes
+// treat exemptions. A nil field changes nothing.
 type Derived struct {
 	Relations    *bool // of each index that Suite and Index match; an empty name matches all
 	KeepExempted *bool // of the same indexes
@@ -21,7 +22,7 @@ type Derived struct {
 // IsZero reports whether nothing is to be changed.
 func (d Derived) IsZero() bool { return !d.ChangesIndexes() && d.RPMHeaders == nil }
 
-// ChangesIndexes reports whether a member of indexes is to be changed.
+// ChangesIndexes reports whether d changes a setting of indexes.
 func (d Derived) ChangesIndexes() bool {
 	return d.Relations != nil || d.KeepExempted != nil || d.ExemptNames != nil
 }
@@ -45,7 +46,7 @@ func (d Derived) changeIndexes(p *policy.Policy) error {
 	if found {
 		return nil
 	}
-	_, _, err := findIndex(p, d.Suite, d.Index) // for its advice
+	_, _, err := findIndex(p, d.Suite, d.Index) // called only for its error and advice
 	return err
 }
 

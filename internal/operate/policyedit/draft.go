@@ -1,8 +1,9 @@
-// Package policyedit has the rules by which admins write, change and sign policies.
+// Package policyedit implements how admins write, change and sign policies.
 //
-// A policy on its way is a [Draft]: YAML at first, then an envelope that collects signatures.
-// [Template] writes the first one. A [Proposal] creates each later one from the policy in force
-// and a [Change], signs it, and submits it when enough admins have signed.
+// A policy that is not yet in force is a [Draft]: YAML at first, then an envelope that
+// collects signatures. [Template] writes the first policy. A [Proposal] creates each later
+// policy from the policy in force and a [Change], signs it, and submits it when enough
+// admins have signed.
 package policyedit
 
 import (
@@ -28,8 +29,9 @@ type Draft struct {
 	History  []*attest.Envelope // the policies before it, oldest first, if the file is a trust file
 }
 
-// Read reads a policy in either form, whose signatures it does not verify, or the newest policy
-// of a trust file.
+// Read reads the policy in the file at path, which is YAML, an envelope or a trust file.
+// For a trust file it returns the newest policy. It does not verify the policy's
+// signatures.
 func Read(path string) (Draft, error) {
 	data, err := userfile.ReadText(path, evidence.MaxTrust)
 	if err != nil {
@@ -66,7 +68,8 @@ func parse(data []byte) (Draft, error) {
 	return Draft{p, t.Policy, t.History}, err
 }
 
-// parseYAML reads a draft. A signed policy whose beginning is damaged also comes here.
+// parseYAML parses an unsigned draft. A signed policy whose beginning is damaged also ends
+// up here, so the error may describe that damage instead.
 func parseYAML(data []byte) (Draft, error) {
 	p, err := policy.ParseYAML(data)
 	if err != nil && !bytes.Contains(data, []byte("admins:")) {
@@ -77,15 +80,16 @@ func parseYAML(data []byte) (Draft, error) {
 	return Draft{Policy: p}, savedtext.ExplainSpaces(err, data)
 }
 
-// ReadSigned reads a policy that enough of its own admins have signed. Flag is the flag that
-// named the file, for errors.
+// ReadSigned reads the policy at path, and verifies that enough of its own admins have
+// signed it. flag is the command-line flag that named the file, for error messages.
 func ReadSigned(path, flag string) (*policy.Version, error) {
 	var p Proposal
 	err := p.ReadCurrent(path, flag)
 	return p.Current, err
 }
 
-// ReadCurrent is [ReadSigned] for the policy in force. A trust file also has the earlier ones.
+// ReadCurrent is like [ReadSigned], but stores the policy in p.Current. If the file is a
+// trust file, it stores the earlier policies in p.Earlier.
 func (p *Proposal) ReadCurrent(path, flag string) error {
 	d, err := Read(path)
 	if err != nil {
@@ -121,7 +125,8 @@ func (d Draft) readPrevious(path string) (*Draft, error) {
 	return &before, nil
 }
 
-// checkFollows reports why d cannot come after the policy with this serial and digest.
+// checkFollows returns an error if d cannot come after the policy with this serial and
+// digest.
 func (d Draft) checkFollows(serial uint64, digest attest.Digest) error {
 	if d.Serial <= serial {
 		return fmt.Errorf("policy %d cannot follow policy %d: serials must increase", d.Serial, serial)

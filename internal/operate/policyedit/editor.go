@@ -19,13 +19,14 @@ const editorHeader = `# The next policy. Serial, previous, issued and expires ar
 type Editor struct {
 	Command string // as in $EDITOR; it may include options
 	Streams process.Streams
-	// Retry gets the reason why the text is not a valid policy, and reports whether to open it
-	// again. If it is nil, the editor opens once.
+	// Retry is called with the reason why the text is not a valid policy, and reports
+	// whether to reopen the editor. If it is nil, the editor opens once.
 	Retry func(error) bool
 }
 
-// Edit replaces a policy by the valid one that the person saves. After an error the text stays in
-// a temporary file, which the advice names.
+// Edit opens p as YAML in the editor, and replaces p with the valid policy that the user
+// saves. If editing fails, the text stays in a temporary file, which the error's advice
+// names.
 func (e Editor) Edit(ctx context.Context, p *policy.Policy) error {
 	if e.Command == "" {
 		return failure.Advise(failure.Usagef("nothing to change: no flag names a change, and $EDITOR is not set"), "set EDITOR, or see reprosign policy edit --help")

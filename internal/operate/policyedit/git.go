@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// ForGit returns the rules of a suite, changed so that it releases from Git tags only. The
-// commands of projects build all kinds of files.
+// ForGit returns a copy of the suite like that releases from Git tags only. It allows all
+// kinds of files, because a project's build commands can produce any kind.
 func ForGit(like policy.Suite) policy.Suite {
 	like.Backends = []string{attest.GitBackend}
 	like.Recipes = nil
@@ -26,8 +26,8 @@ func ForGit(like policy.Suite) policy.Suite {
 
 // TagKeyFile is a file with public keys that are to sign the tags of some sources.
 type TagKeyFile struct {
-	// Source is a name or a pattern. If it is empty, a key that the suite has already stays
-	// with its sources, and a new one is for all sources.
+	// Source is the name of a source, or a pattern. If it is empty, a key that the suite
+	// already has keeps its sources, and a new key applies to all sources.
 	Source string
 	Keys   []policy.TagKey
 }
@@ -65,7 +65,7 @@ type Git struct {
 	RemoveTagRules []string // sources, as the rules name them
 	Images         []string
 	RemoveImages   []string
-	SignedTagsOnly *bool // nil leaves it as it is
+	SignedTagsOnly *bool // nil changes nothing
 	// Archives are the archives of a Debian release. They replace the suite's apt archives.
 	Archives []policy.Archive
 }
@@ -76,10 +76,12 @@ func (g Git) IsZero() bool {
 		len(slices.Concat(g.RemoveTagKeys, g.RemoveTagRules, g.Images, g.RemoveImages)) == 0
 }
 
-// Apply is a [Change]. A key replaces each key with its fingerprint in the whole policy, so
-// that a renewal or a revocation counts everywhere. A key that signs files or indexes is
-// refused: the format allows it, but it gets into a file of tag keys only by mistake. One that
-// signs what is approved is accepted, because it signs tags.
+// Apply is a [Change]. A tag key replaces every key with the same fingerprint in the whole
+// policy, so that a renewal or a revocation takes effect everywhere.
+//
+// Apply rejects a key that signs files or indexes. The policy format allows it, but such a
+// key ends up in a file of tag keys only by mistake. A key for approved files and tags is
+// accepted, because it signs tags.
 func (g Git) Apply(p *policy.Policy) error {
 	if g.IsZero() {
 		return nil
@@ -128,7 +130,8 @@ func (g Git) Apply(p *policy.Policy) error {
 	return nil
 }
 
-// gitSuite returns the suite with a name, or the only one that releases from Git.
+// gitSuite returns the named suite, which must have the Git back-end. If name is empty, it
+// returns the only such suite.
 func gitSuite(p *policy.Policy, name string) (*policy.Suite, error) {
 	var names []string
 	for i := range p.Suites {
@@ -240,7 +243,8 @@ func removeImage(s *policy.Suite, image string) error {
 	return nil
 }
 
-// without is [slices.DeleteFunc] for a list that a policy leaves out if it is empty.
+// without is like [slices.DeleteFunc], but returns nil instead of an empty list, because a
+// policy omits empty lists.
 func without[T any](list []T, remove func(T) bool) []T {
 	list = slices.DeleteFunc(list, remove)
 	if len(list) == 0 {

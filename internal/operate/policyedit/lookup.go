@@ -8,20 +8,23 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Lookup says how an admin finds the policy in force, with which a proposal compares its changes.
+// Lookup holds the parameters of [Proposal.AskCoordinator], which fetches the policy in
+// force.
 type Lookup struct {
 	Connect func(context.Context) (*bus.Conn, error)
 	// Newest returns the newest policy that follows from the admin's trust file.
 	Newest func(context.Context, *bus.Conn) (*policy.Version, error)
 
-	Party     bus.Identity // as which the admin connects
+	Party     bus.Identity // the identity with which the admin connects
 	TrustFile string
 
-	IsContinued bool  // the next policy is in a file already
+	IsContinued bool  // the admin is signing an existing draft
 	Theft       Theft // the keys that the change declares stolen
 }
 
-// AskCoordinator gives the proposal the policy in force, and the policies before it.
+// AskCoordinator fetches the policy in force into p.Current, and the policy history into
+// p.Earlier. If a rebuilder's operator signs an existing draft and the bus denies access,
+// it reads the trust file instead.
 func (p *Proposal) AskCoordinator(ctx context.Context, l Lookup) error {
 	conn, err := l.Connect(ctx)
 	// The policy that admits a new admin to the bus may need that admin's signature.
@@ -46,6 +49,8 @@ func (p *Proposal) AskCoordinator(ctx context.Context, l Lookup) error {
 	return err
 }
 
+// readTrusted uses the policy in the admin's trust file as p.Current, and prints a note
+// about that.
 func (p *Proposal) readTrusted(l Lookup) error {
 	if err := p.ReadCurrent(l.TrustFile, "trust"); err != nil {
 		return err

@@ -20,8 +20,8 @@ func OperatorOf(host string) string {
 	return name
 }
 
-// SecondLevelLabel returns the last label but one of host, or its only label. Released versions
-// have named operators after it, such as co for log.acme.co.uk.
+// SecondLevelLabel returns the second-to-last label of host, or its only label. Policies
+// from released versions may use it as an operator's name, such as co for log.acme.co.uk.
 func SecondLevelLabel(host string) string {
 	labels := strings.Split(host, ".")
 	return labels[max(0, len(labels)-2)]

@@ -21,34 +21,39 @@ type Operators struct {
 	RemovePublishers, RemoveMonitors                []string // names
 	AddApprovers, ReplaceApprovers                  []string // for [ReadApprover]
 	RemoveApprovers                                 []string // names
-	// Threshold is the number of operators that must agree, in every suite. If it is 0, a suite
-	// that required a simple majority still does. WitnessQuorum is the same for the witnesses.
+	// Threshold is the number of operators that must agree, in every suite. If it is 0, a
+	// suite that required a simple majority still does. WitnessQuorum works the same way
+	// for the witnesses.
 	Threshold, WitnessQuorum int
 	// AdminThreshold is the number of admins who must sign a policy, unless it is 0.
 	AdminThreshold int
-	// LogOperator is who runs the log. If it is empty and the first witness needs one, it follows
-	// from the log's name.
+	// LogOperator is the name of the log's operator. If it is empty and the first witness
+	// makes a name necessary, the name is derived from the log's origin.
 	LogOperator string
-	// Witnesses are added without a request, for [ParseWitnesses].
+	// Witnesses lists witnesses to add without a request, in the form that [ParseWitnesses]
+	// accepts.
 	Witnesses []string
 	// CheckpointInterval replaces the policy's value, and Settle every suite's value, unless they are nil.
 	CheckpointInterval, Settle *policy.Seconds
-	// SettleFromQuorum replaces the member of every suite, unless it is nil.
+	// SettleFromQuorum replaces every suite's value, unless it is nil.
 	SettleFromQuorum *bool
 
-	// Known are the policies so far, oldest first. They show whether a request has retired keys.
+	// Known lists the policies so far, oldest first. They are used to detect a request with
+	// retired keys.
 	Known []*policy.Version
-	// Show gets each request that is read, so that a person can confirm its checksum.
+	// Show is called with each request that is read, so that the admin can confirm its
+	// checksum.
 	Show func(r policydiff.JoinRequest, checksum string)
 }
 
-// step is one kind of change, with the files or names that it is made for.
+// step is one kind of change: apply is called for each file or name in args.
 type step struct {
 	args  []string
 	apply func(*policy.Policy, string) error
 }
 
-// steps begins with the removals, so that a name can be given to another party in one change.
+// steps returns the changes in the order in which they are applied. Removals come first, so
+// that one change can give a name to another party.
 func (o Operators) steps() []step {
 	return []step{
 		{o.RemoveCoordinators, removeParty(policydiff.RoleCoordinator)},
@@ -73,7 +78,7 @@ func (o Operators) IsZero() bool {
 		o.AdminThreshold == 0 && o.CheckpointInterval == nil && o.Settle == nil && o.SettleFromQuorum == nil
 }
 
-// Apply is a [Change]. It also adjusts the thresholds, and removes the mark insecure if the
+// Apply is a [Change]. It also adjusts the thresholds, and clears the insecure flag if the
 // policy no longer needs it.
 func (o Operators) Apply(p *policy.Policy) error {
 	if o.IsZero() {
@@ -123,10 +128,12 @@ func (o Operators) Apply(p *policy.Policy) error {
 // majority returns the least number that is more than half of n.
 func majority(n int) int { return n/2 + 1 }
 
-// tighten lets an insecure policy require a majority of its admins if it can spare one, and
-// removes its mark if its rules do not need it. A threshold of the admins other than 0 takes precedence.
+// tighten adjusts the admins' threshold, and then clears the insecure flag if p is valid
+// without it. A nonzero threshold is used as given. Otherwise the threshold becomes a
+// majority if it exceeds the number of admins, or if p is insecure and has at least three
+// admins.
 func tighten(p *policy.Policy, threshold int) {
-	const enough = 3 // of whom one may lose the key
+	const enough = 3 // the fewest admins whose majority survives a lost key
 	if n := len(p.Admins.Keys); p.Admins.Threshold > n || p.Insecure && n >= enough {
 		p.Admins.Threshold = min(n, majority(n))
 	}

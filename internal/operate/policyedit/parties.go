@@ -13,7 +13,7 @@ import (
 // Quota is how many releases a new publisher may have open at one time.
 const Quota = 100
 
-// namesOf returns the names of those who have a role, in the order of the policy's list.
+// namesOf returns the names of the parties with role, in the order of the policy's list.
 func namesOf(p *policy.Policy, role string) (names []string) {
 	if role == policydiff.RoleMonitor {
 		for _, m := range p.Monitors {
@@ -28,7 +28,8 @@ func namesOf(p *policy.Policy, role string) (names []string) {
 	return names
 }
 
-// findParty returns the index of a party, which a flag names, in the list of its role.
+// findParty returns the index of the party name in the policy's list for role. flag is the
+// command-line flag that named the party, for the error.
 func findParty(p *policy.Policy, flag, role, name string) (int, error) {
 	names := namesOf(p, role)
 	if i := slices.Index(names, name); i >= 0 {
@@ -37,7 +38,7 @@ func findParty(p *policy.Policy, flag, role, name string) (int, error) {
 	return 0, failure.Usagef("%s: the policy has no %s %q; it has %s", flag, role, name, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
-// addParty gives the party of a request the role that it asks for.
+// addParty adds the party of r to p, in the requested role.
 func (o Operators) addParty(p *policy.Policy, r policydiff.JoinRequest) error {
 	if slices.Contains(namesOf(p, r.RequestedRole()), r.Party()) {
 		return o.explainTakenName(p, r)
@@ -72,7 +73,8 @@ func (o Operators) explainTakenName(p *policy.Policy, r policydiff.JoinRequest) 
 	return failure.Advise(taken, "to give it new keys, use --replace-key; another %s needs another name", r.RequestedRole())
 }
 
-// addPublisher lets a publisher request every source and index of all suites.
+// addPublisher adds the publisher of r, with permission to request every source and index
+// of all suites.
 func addPublisher(p *policy.Policy, r policydiff.JoinRequest) {
 	b := policy.Publisher{Key: r.Key, NATS: r.NATS, Quota: Quota, Sources: []string{"*"}}
 	for i := range p.Suites {
@@ -110,7 +112,8 @@ func replaceParty(p *policy.Policy, r policydiff.JoinRequest) error {
 	return nil
 }
 
-// removeParty returns what removes a party of a role, also from the suites and indexes that name it.
+// removeParty returns a function that removes the named party with role from a policy, and
+// from the suites and indexes that name it.
 func removeParty(role string) func(*policy.Policy, string) error {
 	return func(p *policy.Policy, name string) error {
 		i, err := findParty(p, "--remove-"+role, role, name)
@@ -122,7 +125,7 @@ func removeParty(role string) func(*policy.Policy, string) error {
 		case policydiff.RoleCoordinator:
 			p.Coordinators = slices.Delete(p.Coordinators, i, i+1)
 		case policydiff.RoleMonitor:
-			p.Monitors = slices.Concat(p.Monitors[:i], p.Monitors[i+1:]) // nil without any, as a policy requires
+			p.Monitors = slices.Concat(p.Monitors[:i], p.Monitors[i+1:]) // nil if empty, as a policy requires
 		case policydiff.RolePublisher:
 			p.Publishers = slices.Delete(p.Publishers, i, i+1)
 			for j := range p.Suites {

@@ -21,10 +21,12 @@ import (
 // Validity is how long a new policy is in force.
 const Validity = 365 * 24 * time.Hour
 
-// Change changes the next policy, which shares no memory with the one in force.
+// Change modifies the next policy in place. That policy shares no memory with the policy in
+// force.
 type Change func(*policy.Policy) error
 
-// All returns a change that makes these in their order. Without any, only the dates change.
+// All returns a change that applies changes in order, and stops at the first error. Without
+// any changes, a proposal only renews the policy.
 func All(changes ...Change) Change {
 	return func(p *policy.Policy) error {
 		for _, change := range changes {
@@ -36,7 +38,7 @@ func All(changes ...Change) Change {
 	}
 }
 
-// State says how far the next policy has come. Programs read these words.
+// State is the progress of the next policy. Other programs parse its values.
 type State string
 
 // The states, in their order.
@@ -48,14 +50,15 @@ const (
 	Submitted    State = "submitted"     // the coordinator has accepted it
 )
 
-// Result is where a [Proposal] has stopped.
+// Result is the outcome of a [Proposal].
 type Result struct {
 	Draft
 
 	State State
-	File  string // that holds the draft; empty if Present is set, and after a dry run
-	Out   string // for the signed policy
-	// Unchanged says that nothing was written, because an earlier call got as far as State.
+	File  string // the file with the draft; empty if Present is set, and after a dry run
+	Out   string // the file for the signed policy
+	// Unchanged is true if nothing was written, because an earlier call had already reached
+	// State.
 	Unchanged bool
 	// Present names the change, such as "suite testing", if the policy in force has it already.
 	Present string
@@ -71,21 +74,25 @@ type Proposal struct {
 
 	// Review shows what changes. It is called before anything is signed or written.
 	Review func(before, after policy.Policy)
-	// Warn gets the warnings of [ReviewKeys], after Review. It may be nil.
+	// Warn is called with the warnings of [ReviewKeys], after Review. It may be nil.
 	Warn func(format string, args ...any)
-	// Note is told whose key each of Keys is, before Confirm is called.
+	// Note prints a message, such as which admin each of Keys belongs to. It is called
+	// before Confirm.
 	Note func(format string, args ...any)
-	// Confirm asks whether to sign. If it is nil, nobody is asked.
+	// Confirm prompts the admin whether to sign. If it is nil, the policy is signed without
+	// a prompt.
 	Confirm func(ctx context.Context, serial uint64) (bool, error)
-	// SignedAlready gets each admin in Keys whose signature the policy has.
+	// SignedAlready is called for each admin in Keys who has already signed the policy.
 	SignedAlready func(admin string)
-	// Reviewed gets a signed policy after Review and Confirm, and before Submit. It may be nil.
+	// Reviewed is called with a signed policy after Review and Confirm, and before Submit.
+	// It may be nil.
 	Reviewed func(next Draft)
 	// Submit sends the policy in a file to the coordinator. It may be nil.
 	Submit func(ctx context.Context, file string) error
 }
 
-// Edit proposes a change that a person makes once. It replaces no file.
+// Edit proposes the next policy with a one-time change, such as an edit by hand. Unlike
+// [Proposal.Apply], it fails if the output file exists.
 func (p Proposal) Edit(ctx context.Context, change Change) (Result, error) {
 	next, err := p.successor(attest.At(time.Now()), change)
 	if err != nil {
@@ -98,8 +105,9 @@ func (p Proposal) Edit(ctx context.Context, change Change) (Result, error) {
 	return p.begin(ctx, next)
 }
 
-// Apply proposes a change that has the same effect each time. If an earlier call has written a
-// policy with exactly this change, that one is continued, and its signatures stay.
+// Apply proposes the next policy with change, which must be deterministic. If an earlier
+// call has written a policy with exactly this change, Apply continues with that policy, and
+// keeps its signatures.
 func (p Proposal) Apply(ctx context.Context, change Change) (Result, error) {
 	p.Out = p.outFile(p.Current.Serial + 1)
 	if begun, ok := p.readPending(p.Out, change); ok {
@@ -115,13 +123,14 @@ func (p Proposal) Apply(ctx context.Context, change Change) (Result, error) {
 	return p.begin(ctx, next)
 }
 
-// Try reports why [Proposal.Apply] would refuse a change. It writes nothing.
+// Try returns an error if change fails or results in an invalid policy. It writes nothing.
 func (p Proposal) Try(change Change) error {
 	_, err := p.validSuccessor(attest.At(time.Now()), change)
 	return err
 }
 
-// Continue adds signatures to the policy in a file, which is replaced unless Out names another.
+// Continue adds signatures to the policy in file, and submits it if it has enough and
+// p.Submit is set. It replaces file, unless p.Out names another file.
 func (p Proposal) Continue(ctx context.Context, file string) (Result, error) {
 	next, err := Read(file)
 	if err != nil {
@@ -141,8 +150,9 @@ func (p Proposal) Continue(ctx context.Context, file string) (Result, error) {
 	return p.complete(ctx, next)
 }
 
-// AdviseOvertaken adds the next step to the refusal of a policy file whose serial is taken. The file
-// must go, because a party that gets two signed policies with one serial takes them for an attack.
+// AdviseOvertaken adds advice to err, the rejection of the policy in file because its
+// serial is taken. The file must be deleted, because a party that sees two signed policies
+// with the same serial treats them as an attack.
 func AdviseOvertaken(err error, file string) error {
 	return failure.Advise(err, "nothing was changed; delete %s and its copies; if its change is still needed, repeat the command that created it, and have the new file signed",
 		words.Shell(file))
@@ -163,7 +173,8 @@ func (p Proposal) outFile(serial uint64) string {
 
 func yamlFile(out string) string { return strings.TrimSuffix(out, ".json") + ".yaml" }
 
-// SignedFile returns the file for the signatures on the policy in a file: the same file, or NAME.json for NAME.yaml.
+// SignedFile returns the file in which the policy in file is stored once it is signed:
+// NAME.json for NAME.yaml, and otherwise file itself.
 func SignedFile(file string) string {
 	if name, isYAML := strings.CutSuffix(file, ".yaml"); isYAML {
 		return name + ".json"
@@ -190,7 +201,8 @@ func Renew(current *policy.Version, issued, expires attest.Time) (policy.Policy,
 	return next, nil
 }
 
-// successor returns the next policy with a change, issued at a time. It may not be valid.
+// successor returns the next policy, issued at the time at, with change applied. The result
+// is not necessarily valid.
 func (p Proposal) successor(at attest.Time, change Change) (policy.Policy, error) {
 	next, err := Renew(p.Current, at, at.Add(Validity))
 	if err != nil {
@@ -213,7 +225,8 @@ func (p Proposal) validSuccessor(at attest.Time, change Change) (policy.Policy, 
 	return next, nil
 }
 
-// readPending returns the policy in a file if it has exactly this change.
+// readPending returns the policy in file, and reports whether it is exactly the successor
+// of p.Current with change applied.
 func (p Proposal) readPending(file string, change Change) (Draft, bool) {
 	begun, err := Read(file)
 	if err != nil {
@@ -229,7 +242,7 @@ func (p Proposal) readPending(file string, change Change) (Draft, bool) {
 	return begun, bytes.Equal(got, want)
 }
 
-// begin completes a new policy, unless its file exists.
+// begin is like [Proposal.complete] for a new policy. It fails if the output file exists.
 func (p Proposal) begin(ctx context.Context, next policy.Policy) (Result, error) {
 	p.Out = p.outFile(next.Serial)
 	if _, err := os.Lstat(p.Out); err == nil {
@@ -239,7 +252,10 @@ func (p Proposal) begin(ctx context.Context, next policy.Policy) (Result, error)
 	return p.complete(ctx, Draft{Policy: next})
 }
 
-// complete shows what changes, adds the signatures, and submits the policy when it has enough.
+// complete shows the changes for review, prompts for confirmation, adds the signatures and
+// writes the policy. It submits the policy if p.Submit is set and enough of both the
+// current and the new admins have signed. A policy without any signature is written as
+// YAML.
 func (p Proposal) complete(ctx context.Context, next Draft) (Result, error) {
 	p.Review(p.Current.Policy, next.Policy)
 	if err := p.reviewKeys(&next.Policy); err != nil {
@@ -314,7 +330,8 @@ func readStored(file string) (Draft, bool) {
 	return d, err == nil && d.Envelope != nil
 }
 
-// copySignatures adds the valid signatures of those admins who have not signed to.
+// copySignatures copies the valid signatures of admins from the envelope from to the
+// envelope to, unless to already has that admin's signature.
 func copySignatures(to, from *attest.Envelope, admins []attest.VerifierKey) {
 	signed := to.PAE()
 	for _, admin := range admins {
