@@ -31,11 +31,11 @@ func KeyIDOf(fingerprint string) KeyID {
 
 // These numbers are from RFC 9580.
 const (
-	idSize          = 8 // bytes
-	signaturePacket = 2
-	criticalBit     = 0x80
-	issuerKeyID     = 16
-	issuerPrint     = 33
+	idSize            = 8 // bytes
+	signaturePacket   = 2
+	criticalBit       = 0x80
+	issuerKeyID       = 16
+	issuerFingerprint = 33
 )
 
 var errTruncated = errors.New("a signature is cut short")
@@ -61,7 +61,7 @@ func KeyIDs(file []byte) ([]KeyID, error) {
 		if p.Tag != signaturePacket {
 			return nil, fmt.Errorf("it has a packet of type %d, which is no signature", p.Tag)
 		}
-		named, err := namedBy(p.Contents)
+		named, err := issuersOf(p.Contents)
 		if err != nil {
 			return nil, err
 		}
@@ -111,8 +111,8 @@ func signaturesIn(file []byte) ([]byte, error) {
 	return binary, nil
 }
 
-// namedBy returns the keys that the body of one signature packet names.
-func namedBy(body cryptobyte.String) ([]KeyID, error) {
+// issuersOf returns the keys that the body of one signature packet names.
+func issuersOf(body cryptobyte.String) ([]KeyID, error) {
 	var version uint8
 	if !body.ReadUint8(&version) {
 		return nil, errTruncated
@@ -120,7 +120,7 @@ func namedBy(body cryptobyte.String) ([]KeyID, error) {
 	var lengthSize int
 	switch version {
 	case 2, 3:
-		return namedByOld(body)
+		return issuersOfV3(body)
 	case 4, 5:
 		lengthSize = 2
 	case 6:
@@ -141,17 +141,17 @@ func namedBy(body cryptobyte.String) ([]KeyID, error) {
 		}
 		subpackets = append(subpackets, area...)
 	}
-	return namedIn(subpackets)
+	return issuersInSubpackets(subpackets)
 }
 
-// namedByOld reads a signature of version 3, which has the id of its key at a fixed place.
-func namedByOld(body cryptobyte.String) ([]KeyID, error) {
+// issuersOfV3 reads a signature of version 3, which has the id of its key at a fixed place.
+func issuersOfV3(body cryptobyte.String) ([]KeyID, error) {
 	const typeAndTime = 6
 	var id []byte
 	if !body.Skip(typeAndTime) || !body.ReadBytes(&id, idSize) {
 		return nil, errTruncated
 	}
-	return checkedIDs([][]byte{id})
+	return parseKeyIDs([][]byte{id})
 }
 
 // readArea reads subpackets that follow their total length, which has lengthSize bytes.
@@ -174,17 +174,17 @@ func readArea(body *cryptobyte.String, lengthSize int) ([]*packet.OpaqueSubpacke
 	return subpackets, nil
 }
 
-func namedIn(subpackets []*packet.OpaqueSubpacket) ([]KeyID, error) {
+func issuersInSubpackets(subpackets []*packet.OpaqueSubpacket) ([]KeyID, error) {
 	var ids [][]byte
 	for _, s := range subpackets {
 		switch s.SubType &^ criticalBit {
 		case issuerKeyID:
 			ids = append(ids, s.Contents)
-		case issuerPrint:
+		case issuerFingerprint:
 			ids = append(ids, idInFingerprint(s.Contents))
 		}
 	}
-	return checkedIDs(ids)
+	return parseKeyIDs(ids)
 }
 
 // idInFingerprint takes a key's version and fingerprint. It returns nil if they do not fit each other.
@@ -198,8 +198,8 @@ func idInFingerprint(versioned []byte) []byte {
 	return nil
 }
 
-// checkedIDs refuses the ids of a signature that a verifier might try with any key.
-func checkedIDs(ids [][]byte) ([]KeyID, error) {
+// parseKeyIDs refuses the ids of a signature that a verifier might try with any key.
+func parseKeyIDs(ids [][]byte) ([]KeyID, error) {
 	if len(ids) == 0 {
 		return nil, errors.New("a signature names no key")
 	}

@@ -27,7 +27,7 @@ func Plain(err error) error {
 func plainSyntax(e *jsontext.SyntacticError) error {
 	switch {
 	case errors.Is(e, jsontext.ErrDuplicateName):
-		return fmt.Errorf("%s appears twice", member(e.JSONPointer))
+		return fmt.Errorf("%s appears twice", describeMember(e.JSONPointer))
 	case errors.Is(e, io.ErrUnexpectedEOF):
 		return errors.New("the JSON is empty or cut off")
 	case e.ByteOffset == 0:
@@ -39,17 +39,17 @@ func plainSyntax(e *jsontext.SyntacticError) error {
 func plainValue(e *json.SemanticError) error {
 	switch {
 	case errors.Is(e.Err, json.ErrUnknownName):
-		return fmt.Errorf("unknown %s", member(e.JSONPointer))
+		return fmt.Errorf("unknown %s", describeMember(e.JSONPointer))
 	case e.JSONKind == jsontext.KindNumber && len(e.JSONValue) > 0: // It is out of range, or has a fraction.
-		return fmt.Errorf("%s must not be %.40s", member(e.JSONPointer), e.JSONValue)
+		return fmt.Errorf("%s must not be %.40s", describeMember(e.JSONPointer), e.JSONValue)
 	case e.Err != nil:
-		return fmt.Errorf("%s: %w", member(e.JSONPointer), Plain(e.Err))
+		return fmt.Errorf("%s: %w", describeMember(e.JSONPointer), Plain(e.Err))
 	}
-	return fmt.Errorf("%s must not be %s", member(e.JSONPointer), kindName(e.JSONKind))
+	return fmt.Errorf("%s must not be %s", describeMember(e.JSONPointer), kindName(e.JSONKind))
 }
 
-// member names a place in a JSON text, such as member "sources/0/size".
-func member(at jsontext.Pointer) string {
+// describeMember names a place in a JSON text, such as member "sources/0/size".
+func describeMember(at jsontext.Pointer) string {
 	if at == "" {
 		return "the JSON"
 	}

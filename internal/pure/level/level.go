@@ -39,13 +39,13 @@ func Of(p *policy.Policy) Level {
 	for i := range p.Suites {
 		s := &p.Suites[i]
 		l.Confirmed = l.Confirmed && s.ConfirmedBuilds
-		each = append(each, signs(s)+" (suite "+s.Name+")")
-		l.Signs = signs(s)
+		each = append(each, describeSigning(s)+" (suite "+s.Name+")")
+		l.Signs = describeSigning(s)
 	}
-	if slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return signs(&s) != l.Signs }) {
+	if slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return describeSigning(&s) != l.Signs }) {
 		l.Signs = strings.Join(each, "; ")
 	}
-	l.missIn(p, "an index rule that requires rebuilds", func(s *policy.Suite) bool {
+	l.addMissingInSuites(p, "an index rule that requires rebuilds", func(s *policy.Suite) bool {
 		return slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return x.Rule == attest.IndexReport })
 	})
 	return l
@@ -56,7 +56,7 @@ func Of(p *policy.Policy) Level {
 func OfSuite(p *policy.Policy, suite string, unwitnessed bool) Level {
 	l := Lacks(p, unwitnessed)
 	if s, err := p.Suite(suite); err == nil {
-		l.Signs = signs(s)
+		l.Signs = describeSigning(s)
 		l.Confirmed = s.ConfirmedBuilds
 	}
 	return l
@@ -66,21 +66,21 @@ func OfSuite(p *policy.Policy, suite string, unwitnessed bool) Level {
 func Lacks(p *policy.Policy, unwitnessed bool) Level {
 	l := Level{Missing: []string{}}
 	l.Unisolated = slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return s.MinIsolation == attest.IsolationNone })
-	l.missIn(p, "isolation of builds", func(s *policy.Suite) bool { return s.MinIsolation == attest.IsolationNone })
-	l.miss("a signer", len(p.Signers) == 0)
-	l.miss("a rebuilder", len(p.Rebuilders) == 0)
-	l.missIn(p, "a second operator", func(s *policy.Suite) bool { return p.Operators(s) == 1 })
-	l.missIn(p, "agreement of most operators", func(s *policy.Suite) bool { return 2*s.Threshold <= p.Operators(s) })
-	l.miss("a second admin", len(p.Admins.Keys) == 1)
-	l.miss("a second admin's signature", len(p.Admins.Keys) > 1 && p.Admins.Threshold == 1)
-	l.missIn(p, "a second approver", func(s *policy.Suite) bool {
+	l.addMissingInSuites(p, "isolation of builds", func(s *policy.Suite) bool { return s.MinIsolation == attest.IsolationNone })
+	l.addMissing("a signer", len(p.Signers) == 0)
+	l.addMissing("a rebuilder", len(p.Rebuilders) == 0)
+	l.addMissingInSuites(p, "a second operator", func(s *policy.Suite) bool { return p.Operators(s) == 1 })
+	l.addMissingInSuites(p, "agreement of most operators", func(s *policy.Suite) bool { return 2*s.Threshold <= p.Operators(s) })
+	l.addMissing("a second admin", len(p.Admins.Keys) == 1)
+	l.addMissing("a second admin's signature", len(p.Admins.Keys) > 1 && p.Admins.Threshold == 1)
+	l.addMissingInSuites(p, "a second approver", func(s *policy.Suite) bool {
 		return slices.ContainsFunc(s.Approvals, func(r policy.ApprovalRule) bool { return r.Threshold == 1 })
 	})
-	l.miss(witnesses, unwitnessed)
+	l.addMissing(witnesses, unwitnessed)
 	return l
 }
 
-func signs(s *policy.Suite) string {
+func describeSigning(s *policy.Suite) string {
 	switch {
 	case s.ConfirmedBuilds && s.Threshold == 1:
 		return "the publisher's build, confirmed by 1 rebuilder"
@@ -92,14 +92,14 @@ func signs(s *policy.Suite) string {
 	return fmt.Sprintf("what %d operators build identically", s.Threshold)
 }
 
-func (l *Level) miss(protection string, missing bool) {
+func (l *Level) addMissing(protection string, missing bool) {
 	if missing {
 		l.Missing = append(l.Missing, protection)
 	}
 }
 
-// missIn adds a protection that suites lack, and names these suites if others have it.
-func (l *Level) missIn(p *policy.Policy, protection string, lacks func(*policy.Suite) bool) {
+// addMissingInSuites adds a protection that suites lack, and names these suites if others have it.
+func (l *Level) addMissingInSuites(p *policy.Policy, protection string, lacks func(*policy.Suite) bool) {
 	var names []string
 	for i := range p.Suites {
 		if lacks(&p.Suites[i]) {
@@ -109,7 +109,7 @@ func (l *Level) missIn(p *policy.Policy, protection string, lacks func(*policy.S
 	if len(names) < len(p.Suites) {
 		protection += " (in " + strings.Join(names, " and ") + ")"
 	}
-	l.miss(protection, names != nil)
+	l.addMissing(protection, names != nil)
 }
 
 // String returns the description as one line, without [Mark].

@@ -11,7 +11,7 @@ import (
 func (j *jointChoice) alignTargets() {
 	for _, wanted := range j.wanted {
 		for _, c := range j.choices {
-			if c != wanted.in {
+			if c != wanted.index {
 				c.followWanted(wanted.File)
 			}
 		}

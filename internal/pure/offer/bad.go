@@ -34,7 +34,7 @@ func (j *jointChoice) findBad(requests []Request) error {
 
 // addBad makes the release of a file bad in every index.
 func (j *jointChoice) addBad(bad indexFile) {
-	if bad.in.isBad[bad.SHA256] {
+	if bad.index.isBad[bad.SHA256] {
 		return
 	}
 	j.bad = append(j.bad, bad)
@@ -54,16 +54,16 @@ func (j *jointChoice) addBad(bad indexFile) {
 
 // addNamed adds the release that a request without a file calls bad.
 func (j *jointChoice) addNamed(q Request) error {
-	knowing := filter(j.choices, func(c *choice) bool { return len(c.signed.spansNamed(q.Name)) > 0 })
-	if len(knowing) == 0 {
+	withName := filter(j.choices, func(c *choice) bool { return len(c.signed.spansNamed(q.Name)) > 0 })
+	if len(withName) == 0 {
 		return j.choices[0].refuse(q, ErrUnknownPackage, File{})
 	}
 	if q.Version == "" {
-		return j.addLastRelease(q, knowing)
+		return j.addLastRelease(q, withName)
 	}
 	for _, find := range []func(*record, Request) *Span{(*record).findVersion, (*record).findUpstreamVersion} {
 		isFound := false
-		for _, c := range knowing {
+		for _, c := range withName {
 			if s := find(c.signed, q); s != nil {
 				j.addBad(indexFile{s.File, c})
 				isFound = true
@@ -73,15 +73,15 @@ func (j *jointChoice) addNamed(q Request) error {
 			return nil
 		}
 	}
-	return knowing[0].refuse(q, ErrUnknownVersion, knowing[0].signed.spansNamed(q.Name)[0].File)
+	return withName[0].refuse(q, ErrUnknownVersion, withName[0].signed.spansNamed(q.Name)[0].File)
 }
 
 // addLastRelease adds the last release with the name of q. knowing are the indexes that have listed that name.
-func (j *jointChoice) addLastRelease(q Request, knowing []*choice) error {
+func (j *jointChoice) addLastRelease(q Request, withName []*choice) error {
 	var candidates, uncertain []indexFile
-	for _, c := range knowing {
+	for _, c := range withName {
 		last, isCertain := c.signed.findLastRelease(q.Name)
-		if err := c.checkMeantOnHost(q, last.File); err != nil {
+		if err := c.checkUnambiguousOnHost(q, last.File); err != nil {
 			return err
 		}
 		candidates = append(candidates, indexFile{last.File, c})
@@ -95,7 +95,7 @@ func (j *jointChoice) addLastRelease(q Request, knowing []*choice) error {
 	}
 	for _, last := range uncertain {
 		if j.releases.isSameRelease(last.File, bad.File) {
-			return last.in.refuse(q, ErrUnrecorded, last.File)
+			return last.index.refuse(q, ErrUnrecorded, last.File)
 		}
 	}
 	j.addBad(bad)
@@ -130,7 +130,7 @@ func (j *jointChoice) addReplaced(q Request, named []indexFile) error {
 	if err != nil {
 		return err
 	}
-	if err := bad.in.checkMeantOnHost(q, bad.File); err != nil {
+	if err := bad.index.checkUnambiguousOnHost(q, bad.File); err != nil {
 		return err
 	}
 	j.addBad(bad)
@@ -161,14 +161,14 @@ func (c *choice) checkNotNewer(q Request, wanted Span) error {
 func (j *jointChoice) checkNotOvertaken(q Request, offers, named []indexFile) error {
 	for _, offered := range offers {
 		overtakes := func(bad indexFile) bool {
-			if own := offered.in.highest(offered.in.signed.releaseOf(bad.File)); own != nil {
-				return offered.in.compare(offered.File, own.File) > 0
+			if own := offered.index.highest(offered.index.signed.releaseOf(bad.File)); own != nil {
+				return offered.index.compare(offered.File, own.File) > 0
 			}
 			isEarlier, _ := j.isLater(bad, offered)
 			return !isEarlier
 		}
-		if !offered.in.isBad[offered.SHA256] && all(named, overtakes) {
-			return offered.in.refuse(q, ErrOvertaken, offered.File)
+		if !offered.index.isBad[offered.SHA256] && all(named, overtakes) {
+			return offered.index.refuse(q, ErrOvertaken, offered.File)
 		}
 	}
 	return nil
@@ -184,7 +184,7 @@ func (j *jointChoice) findLatest(q Request, candidates []indexFile) (indexFile, 
 		}
 		isLater, isKnown := j.isLater(other, latest)
 		if !isKnown {
-			return indexFile{}, latest.in.refuseBetween(q, ErrTwoReleases, latest.File, other.File)
+			return indexFile{}, latest.index.refuseBetween(q, ErrTwoReleases, latest.File, other.File)
 		}
 		if isLater {
 			latest = other
@@ -196,8 +196,8 @@ func (j *jointChoice) findLatest(q Request, candidates []indexFile) (indexFile, 
 // isLater reports whether the last release a of one index came after the last release b of another index. If
 // only one index has listed both, that index has moved on. Otherwise the order of their decisions counts.
 func (j *jointChoice) isLater(a, b indexFile) (isLater, isKnown bool) {
-	aKnowsB := a.in.hasListedRelease(b.File)
-	if aKnowsB != b.in.hasListedRelease(a.File) {
+	aKnowsB := a.index.hasListedRelease(b.File)
+	if aKnowsB != b.index.hasListedRelease(a.File) {
 		return aKnowsB, true
 	}
 	entryOfA, isADecided := j.releases.Decided[j.releases.ReleaseOf(a.File)]

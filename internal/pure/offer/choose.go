@@ -58,7 +58,7 @@ type jointChoice struct {
 type indexFile struct {
 	File
 
-	in *choice
+	index *choice
 }
 
 func newJointChoice(histories []*History) *jointChoice {
@@ -92,7 +92,7 @@ func (j *jointChoice) checkSomethingStays() error {
 		// A version that only a thief has listed must be withdrawn even if the host has no other version.
 		isOffHost := func(c *choice) bool { return c.Host != nil && !c.servesRelease(bad.File) }
 		if !slices.ContainsFunc(j.choices, hasOffer) && !all(j.choices, isOffHost) {
-			return bad.in.refuse(Request{Name: bad.Name, Version: bad.Version}, ErrNoEarlier, bad.File)
+			return bad.index.refuse(Request{Name: bad.Name, Version: bad.Version}, ErrNoEarlier, bad.File)
 		}
 	}
 	return nil

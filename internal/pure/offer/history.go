@@ -104,10 +104,10 @@ func (h *History) isSameRelease(a, b File) bool {
 	return isRebuilt && release == h.Releases[b.SHA256]
 }
 
-func filter[T any](items []T, keeps func(T) bool) []T {
+func filter[T any](items []T, keep func(T) bool) []T {
 	var kept []T
 	for _, item := range items {
-		if keeps(item) {
+		if keep(item) {
 			kept = append(kept, item)
 		}
 	}

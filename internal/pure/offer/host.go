@@ -95,10 +95,10 @@ func (c *choice) servesRelease(f File) bool {
 	})
 }
 
-// checkMeantOnHost refuses to take the release of last for the bad release of q if the person may mean
+// checkUnambiguousOnHost refuses to take the release of last for the bad release of q if the person may mean
 // another release, whose fix last may be. If an admin has withdrawn last, its rollback is under way or
 // finished, and repeating that does no harm.
-func (c *choice) checkMeantOnHost(q Request, last File) error {
+func (c *choice) checkUnambiguousOnHost(q Request, last File) error {
 	if c.Host == nil || c.Withdrawn[last.SHA256] == WithdrawnByAdmin {
 		return nil
 	}

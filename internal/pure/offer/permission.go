@@ -19,7 +19,7 @@ func (c *choice) findPermitted(returning, after []Span) []Span {
 		isBelowEarlier := slices.ContainsFunc(c.signed.byPackage[s.Name], hasGivenWay)
 		switch {
 		case isSigned[s.SHA256]:
-			return c.isUncoveredBelowFloor(s, dropped, after)
+			return c.isExposedBelowFloor(s, dropped, after)
 		case !slices.Contains(returning, s): // The host serves the file, but the last signed index lacks it.
 			return isBelowEarlier && c.isHighestOfItsKind(s, after)
 		case c.followers[s.SHA256] && !c.signed.lists(s.File): // This may be a plain upgrade.
@@ -37,23 +37,23 @@ func (c *choice) isHighestOfItsKind(s Span, spans []Span) bool {
 	})
 }
 
-// isUncoveredBelowFloor reports whether a file that stays listed needs the admins' permission. One admin's
+// isExposedBelowFloor reports whether a file that stays listed needs the admins' permission. One admin's
 // withdrawal is enough only for the plain case, in which the file stood directly below withdrawn files of
 // its own architecture.
-func (c *choice) isUncoveredBelowFloor(s Span, leaving, after []Span) bool {
+func (c *choice) isExposedBelowFloor(s Span, leaving, after []Span) bool {
 	isHigher := func(other Span) bool { return other.Name == s.Name && c.compare(other.File, s.File) > 0 }
 	isHiddenFor := func(architecture string) bool {
 		return slices.ContainsFunc(after, func(other Span) bool {
 			return isHigher(other) && other.Component == s.Component && other.Architecture == architecture
 		})
 	}
-	covers := filter(leaving, func(other Span) bool {
+	hidingBefore := filter(leaving, func(other Span) bool {
 		return isHigher(other) && c.Format.ShareClients(other.Architecture, s.Architecture) && !isHiddenFor(other.Architecture)
 	})
-	if len(covers) == 0 || isHiddenFor(s.Architecture) {
+	if len(hidingBefore) == 0 || isHiddenFor(s.Architecture) {
 		return false
 	}
-	if slices.ContainsFunc(covers, func(other Span) bool { return other.Architecture != s.Architecture }) {
+	if slices.ContainsFunc(hidingBefore, func(other Span) bool { return other.Architecture != s.Architecture }) {
 		return true
 	}
 	return slices.ContainsFunc(c.signed.byPackage[s.Name], func(other Span) bool {

@@ -21,7 +21,7 @@ type Plan struct {
 	Fallbacks []Fallback
 
 	Reasons  []Reason // why the target is not simply the version before the bad version
-	Partings []Parting
+	Partings []CompanionMismatch
 	// Lacking are the releases that another index goes back to, and of which the history has no file. Put
 	// their packages for this index into [History].Unlisted, and choose again.
 	Lacking []Release
@@ -75,7 +75,7 @@ func (c *choice) plan() *Plan {
 	p.Fallbacks = c.findFallbacks(p.Offers, after)
 	p.Permitted = filesOf(slices.Concat(c.findPermitted(returning, after), c.findPermittedFallbacks(p.Fallbacks, after)))
 	p.Reasons = c.findReasons(p.Offers)
-	p.Partings = c.findPartings(p.Offers, after)
+	p.Partings = c.findMismatches(p.Offers, after)
 	return p
 }
 
