@@ -1,12 +1,14 @@
-// Package indexformat describes the formats of repository indexes, and holds the rules for the
-// dates and the signatures of an index. Signer, verifier, monitor, coordinator and publisher all
-// take them from here. Package indexfile reads the files.
+// Package indexformat describes the formats of repository indexes, and holds the rules for
+// the dates and the signatures of an index. The signer, verifier, monitor, coordinator and
+// publisher share these definitions. Package indexfile parses the index files.
 //
-// Each format is one [Format] value in a file of its own. Callers get it from [Lookup], which
-// refuses unknown formats, and never compare its name. It is safe for a format to leave out a
-// boolean: the value false either causes more checks, or switches off something besides signing the index.
+// Each format is one [Format] value in a file of its own. Callers get it from [Lookup],
+// which rejects unknown formats, and never compare its name. It is safe for a format to
+// leave a boolean field unset: false either causes more checks, or disables a feature other
+// than signing the index.
 //
-// Packages below attest import this one, so it does no input or output and reads no clock.
+// Packages under attest import this package, so it performs no I/O and does not read the
+// clock.
 package indexformat
 
 import (
@@ -27,47 +29,54 @@ type Format struct {
 
 	// MaxSize is the size in bytes above which an index file is invalid.
 	MaxSize int64
-	// Undated says that the index file has no dates, so clients cannot tell how old it is.
+	// Undated is true if the index file has no dates, so that clients cannot tell how old
+	// it is.
 	Undated bool
-	// Unnamed says that the index file does not name its repository. Clients know it by the
-	// name of the file.
+	// Unnamed is true if the index file does not contain the name of its repository.
+	// Clients then identify the repository by the name of the file.
 	Unnamed bool
-	// ManyArchitectures says that one index may list packages of several architectures.
+	// ManyArchitectures is true if one index may list packages of several architectures.
 	ManyArchitectures bool
-	// ManyVersions says that one index may list several versions of a package.
+	// ManyVersions is true if one index may list several versions of a package.
 	ManyVersions bool
-	// SelfContained says that the index file lists the packages itself, and names no lists.
+	// SelfContained is true if the index file lists the packages itself instead of
+	// referring to separate list files.
 	SelfContained bool
-	// FilesDatabase says that a second index, NAME.files, may be stored beside NAME.db. It lists
-	// the same packages with their files, and is signed after it.
+	// FilesDatabase is true if a second index, NAME.files, may be stored beside NAME.db. It
+	// lists the same packages with their files, and is signed after NAME.db.
 	FilesDatabase bool
 
-	// SignerReadsPackages says that the packages contain their signature, so that the index lists digests on
-	// which nobody has voted. The signer reads each new package, and compares its whole entry with it.
+	// SignerReadsPackages is true if signatures are embedded in the packages. Signing then
+	// changes a package's digest, so nobody has voted on the digests in the index. The
+	// signer therefore reads each new package, and compares the whole index entry with it.
 	SignerReadsPackages bool
 
-	// Signatures are all signatures of one certificate over an index, sorted by kind.
+	// Signatures lists the signatures that one certificate makes over an index, sorted by
+	// kind.
 	Signatures []Signature
-	// SeveralSigners says that clients accept an index if they trust one of its signers. Other
-	// clients require the key of every signature, so only one certificate may sign for them.
+	// SeveralSigners is true if clients accept an index as soon as they trust one of its
+	// signers. If it is false, clients require the key of every signature, so only one
+	// certificate may sign.
 	SeveralSigners bool
-	// FilePrefix is how the name of an index file must begin, so that the names of its
-	// signatures follow from it. It is empty if any name will do.
+	// FilePrefix is the required prefix of an index file's name, which ensures that the
+	// names of the signature files can be derived from it. It is empty if any name is
+	// allowed.
 	FilePrefix string
 	// IsFileName reports whether a file with this name is an index and not a package.
 	IsFileName func(name string) bool
-	// ClientPath returns the file that clients download first, below the URL of a repository.
-	// name is the name under which the index is published.
+	// ClientPath returns the path of the file that clients download first, relative to the
+	// repository's URL. name is the name under which the index is published.
 	ClientPath func(name string) string
 
 	// PackageKind is the kind of the listed files, as in package packaging.
 	PackageKind string
-	// PackageEnding is how the names of the listed files end, with the dot.
+	// PackageEnding is the file name extension of the listed files, including the dot.
 	PackageEnding string
-	// Backend is the name of the back-end that builds the listed files. It is empty if only Git tags do.
+	// Backend is the name of the back-end that builds the listed files. It is empty if they
+	// are only built from Git tags.
 	Backend string
-	// ClientsVerifyPackages says that clients also verify signatures of single packages, with
-	// the keys that they trust for the index.
+	// ClientsVerifyPackages is true if clients also verify the signatures of individual
+	// packages, with the keys that they trust for the index.
 	ClientsVerifyPackages bool
 	// AnyArchitecture is the architecture of packages that run on all machines.
 	AnyArchitecture string
@@ -76,20 +85,22 @@ type Format struct {
 	ArchitectureFamily func(architecture string) []string
 	// CompareVersions orders versions of packages as clients do.
 	CompareVersions func(a, b string) int
-	// DowngradeCommands returns a command for each client, with which users go back to some versions of their
-	// packages. versions are arguments of the form NAME=VERSION. Both lists are quoted for a shell.
+	// DowngradeCommands returns, for each client, the shell command with which users
+	// downgrade installed packages. names is a list of package names, and versions a list
+	// of NAME=VERSION arguments. Both must already be quoted for a shell.
 	DowngradeCommands func(names, versions string) []string
-	// Identify returns the name under which clients know a listed package, and how the name of
-	// its file must begin.
+	// Identify returns the name under which clients know a listed package, and the prefix
+	// that its file name must have.
 	Identify func(name, version, architecture string) (knownAs, filePrefix string)
 
-	// recognizes tells an index file of this format from files of all other formats, without validating it.
+	// recognizes reports whether content looks like an index file of this format rather
+	// than of another format. It does not validate content.
 	recognizes func(content []byte) bool
 	// evidenceOf returns the path of the file that the evidence of an index is named after.
 	evidenceOf func(index string) string
 }
 
-// ErrUnknown is wrapped by errors about a format that this program does not have.
+// ErrUnknown is wrapped by errors about a format that this program does not support.
 var ErrUnknown = errors.New("unknown index format")
 
 // Lookup returns the format with this name, or an error that wraps [ErrUnknown].
@@ -115,8 +126,9 @@ func Names() string {
 	return strings.Join(names[:last], ", ") + " or " + names[last]
 }
 
-// Detect returns the format that an index file seems to have, or an error that wraps
-// [ErrUnknown]. It is for publishers. Signer and verifier take the format from the policy.
+// Detect guesses the format of an index file from its content, or returns an error that
+// wraps [ErrUnknown]. It is meant for publishers; the signer and the verifier take the
+// format from the policy.
 func Detect(content []byte) (*Format, error) {
 	found := slices.DeleteFunc(All(), func(f *Format) bool { return !f.recognizes(content) })
 	if len(found) != 1 {
@@ -125,8 +137,8 @@ func Detect(content []byte) (*Format, error) {
 	return found[0], nil
 }
 
-// EvidenceEnding is how the name of a file with evidence ends.
+// EvidenceEnding is the suffix of the name of an evidence file.
 const EvidenceEnding = ".evidence.json"
 
-// EvidencePath returns where the evidence of the index file at a path is stored.
+// EvidencePath returns the path of the evidence file, given the path of the index file.
 func (f *Format) EvidencePath(index string) string { return f.evidenceOf(index) + EvidenceEnding }

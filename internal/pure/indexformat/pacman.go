@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// pacman is a database: a tar archive with an entry for each package.
+// pacman is the format of pacman's repository database: a tar archive with an entry for
+// each package.
 var pacman = Format{
 	Name:          policy.IndexPacman,
 	MaxSize:       attest.MaxIndex,

@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// rpm is repomd.xml with the lists of packages that it names. Its revision is its date. Clients ignore that
-// date, so the index cannot expire.
+// rpm is the format that dnf and zypper read: repomd.xml and the package lists that it
+// refers to. The revision in repomd.xml is the date of the index. Clients ignore that date,
+// so the index cannot expire.
 var rpm = Format{
 	Name:                policy.IndexRPM,
 	MaxSize:             4 << 10, // rpmindex.MaxRepomd
@@ -19,7 +20,8 @@ var rpm = Format{
 	ManyVersions:        true,
 	SignerReadsPackages: true,
 
-	// Of two signatures, zypper needs the key of the last, and newer versions of dnf refuse the file.
+	// There is only one signature. If the file had two, zypper would need the key of the
+	// last, and newer versions of dnf would reject the file.
 	Signatures: []Signature{
 		{detached, func(index string) string { return index + ".asc" }, func(_, packet []byte) ([]byte, error) { return openpgp.Armor(packet), nil }},
 	},
@@ -37,7 +39,7 @@ var rpm = Format{
 	DowngradeCommands: func(names, versions string) []string {
 		return []string{"dnf --refresh distro-sync " + names, "zypper refresh && zypper install --oldpackage " + versions}
 	},
-	// The signer compares an entry with the package itself, so any name of the file will do.
+	// The signer compares an entry with the package itself, so the file may have any name.
 	Identify: func(name, _, _ string) (knownAs, filePrefix string) { return name, "" },
 
 	recognizes: isXML,

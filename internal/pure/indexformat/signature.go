@@ -14,18 +14,20 @@ import (
 type Signature struct {
 	scheme
 
-	// Path returns where the signature of the index file at a path is stored.
+	// Path returns the path of the signature file, given the path of the index file.
 	Path func(index string) string
-	// Encode returns the content of that file. The packets of several signers follow one another.
+	// Encode returns the content of the signature file for an index with the given content.
+	// If there are several signers, packet is the concatenation of their packets.
 	Encode func(content, packet []byte) ([]byte, error)
 }
 
-// scheme is how one kind of signature is made and verified.
+// scheme holds the functions that create, parse and verify one kind of signature.
 type scheme struct {
 	kind attest.SignatureKind
 	// Sign signs an index file.
 	Sign func(*openpgp.Certificate, crypto.Signer, []byte, openpgp.Options) ([]byte, error)
-	// Parse reads a signature without verifying it. It refuses one of another kind.
+	// Parse parses a signature without verifying it. It rejects a signature of another
+	// kind.
 	Parse func(packet []byte) (*openpgp.Signature, error)
 	// Verify verifies a signature over an index file.
 	Verify func(c *openpgp.Certificate, packet, content []byte) (*openpgp.Signature, error)
@@ -58,8 +60,9 @@ func (f *Format) HasSignatureFiles() bool { return f.ClientsVerifyPackages && !f
 // HasCleartext reports whether one of the signatures contains the index, as InRelease does.
 func (f *Format) HasCleartext() bool { return slices.Contains(f.Kinds(), attest.Cleartext) }
 
-// Unwrap returns the index in a file that clients download. If the file is a cleartext signed
-// message, such as InRelease, it also returns the signature, which it does not verify.
+// Unwrap returns the index contained in file, which is the file as clients download it. If
+// file is a cleartext signed message, such as InRelease, Unwrap also returns the signature,
+// without verifying it. Otherwise packet is nil.
 func (f *Format) Unwrap(file []byte) (content, packet []byte, err error) {
 	if !f.HasCleartext() || !bytes.HasPrefix(file, []byte("-----BEGIN PGP SIGNED MESSAGE-----")) {
 		return file, nil, nil

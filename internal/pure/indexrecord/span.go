@@ -1,5 +1,5 @@
-// Package indexrecord describes what a repository index has listed, and when. The coordinator keeps this
-// record, and package offer chooses a rollback from it.
+// Package indexrecord defines the record of which files a repository index has listed, and
+// when. The coordinator keeps this record, and package offer uses it to plan a rollback.
 package indexrecord
 
 import (
@@ -36,8 +36,8 @@ func FileOf(e repoindex.Entry) File {
 	}
 }
 
-// ComponentOf returns the part of an index in which an entry stands, such as "main". It is empty if the
-// index has no parts. Clients choose which components they read.
+// ComponentOf returns the component of the index that contains e, such as "main", or "" if
+// the index has no components. Clients choose which components they read.
 func ComponentOf(e repoindex.Entry) string {
 	component, _, found := strings.Cut(e.List, "/binary-")
 	if !found {
@@ -46,31 +46,34 @@ func ComponentOf(e repoindex.Entry) string {
 	return component
 }
 
-// Unrecorded is when a file entered the index if that happened before the record begins.
+// Unrecorded is the [Span].Entered of a file that entered the index before the record
+// begins.
 const Unrecorded = math.MinInt64
 
-// KeepAll is the [Span].Keep of an index that lets no version push another version out.
+// KeepAll is the [Span].Keep of an index that keeps all versions of a package.
 const KeepAll = math.MaxInt32
 
-// Span is the time for which an index listed a file in one component without a break.
+// Span is an uninterrupted period during which an index listed a file in one component.
 type Span struct {
 	File
 
 	Component string `json:"component"`
-	// Entered numbers the first signed index with the file, and Left the first index without it. Later
-	// indexes have higher numbers, and indexes before the record have negative numbers. Left is zero while
-	// the file is listed.
+	// Entered is the number of the first signed index with the file, and Left the number of
+	// the first index without it. Later indexes have higher numbers, and indexes from
+	// before the record have negative numbers. Left is zero while the file is listed.
 	Entered int64 `json:"entered"`
 	Left    int64 `json:"left"`
-	// Keep is how many versions of a package the index numbered Left was set to list. It tells a file that
-	// newer versions have pushed out from a file that the publisher has removed.
+	// Keep is the number of versions per package that the index numbered Left was
+	// configured to keep. It distinguishes a file that newer versions pushed out from a
+	// file that the publisher removed.
 	Keep int `json:"keep"`
 }
 
 // IsListed reports whether the last signed index has the file.
 func (s Span) IsListed() bool { return s.Left == 0 }
 
-// End is Left, in a form that can be compared.
+// End returns Left, or [math.MaxInt64] if the file is still listed, so that the ends of
+// spans can be compared.
 func (s Span) End() int64 {
 	if s.IsListed() {
 		return math.MaxInt64
@@ -78,5 +81,5 @@ func (s Span) End() int64 {
 	return s.Left
 }
 
-// IsListedIn reports whether the index with a number had the file.
+// IsListedIn reports whether the span includes the signed index with the given number.
 func (s Span) IsListedIn(index int64) bool { return s.Entered <= index && index < s.End() }

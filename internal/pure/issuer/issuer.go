@@ -1,9 +1,10 @@
-// Package issuer tells which keys an OpenPGP signature names as its makers, and which keys a keyring
-// has. It verifies nothing.
+// Package issuer extracts the issuer key IDs from OpenPGP signatures, and the key IDs from
+// keyrings. It verifies nothing.
 //
-// gpg and Sequoia verify a signature only with a key that the signature names. So if a package manager
-// has accepted a signature that does not name a key, the holder of that key has not made it. Package
-// openpgp cannot answer this, because it reads only the signatures that reprosign makes.
+// gpg and Sequoia verify a signature only with a key that the signature names as its
+// issuer. So if a package manager has accepted a signature that does not name a certain
+// key, that key did not make the signature. Package openpgp is not suitable for this check,
+// because it parses only the signatures that reprosign makes.
 package issuer
 
 import (
@@ -40,9 +41,10 @@ const (
 
 var errTruncated = errors.New("a signature is cut short")
 
-// KeyIDs returns every key that the signatures in a file name. The file is a detached signature, binary
-// or armored, or a cleartext signed message such as InRelease. It is an error if any part of it could
-// hide a further signature, or if a signature names no key.
+// KeyIDs returns the issuer key IDs of all signatures in file, which is a detached
+// signature, binary or armored, or a cleartext signed message such as InRelease. It returns
+// an error if any part of file could hide a further signature, or if a signature names no
+// issuer.
 func KeyIDs(file []byte) ([]KeyID, error) {
 	binary, err := signaturesIn(file)
 	if err != nil {
@@ -74,16 +76,18 @@ const (
 	beginSignature = "-----BEGIN PGP SIGNATURE-----"
 )
 
-// armoredBlock is stricter than the readers of gpg and go-crypto. Those pass over different kinds of
-// stray text, in which one of them could find a signature that the other does not see. White space hides nothing,
-// so any line may end in it, and empty lines may follow any line of data.
+// armoredBlock matches one armored signature block. It is stricter than the parsers of gpg
+// and go-crypto, which skip different kinds of stray text, so that one parser could find a
+// signature that the other misses. White space cannot hide a signature, so it may end any
+// line, and empty lines may follow any line of data.
 var armoredBlock = regexp.MustCompile(`\A` + beginSignature + `[ \t\r]*\n` +
 	`(?:[A-Za-z-]+:[^\n]*\n)*[ \t\r]*\n\s*` +
 	`((?:(?:[A-Za-z0-9+/][A-Za-z0-9+/=]*|==?)\s*\n)+)` +
 	`(?:=[A-Za-z0-9+/]{4}\s*\n)?` +
 	`-----END PGP SIGNATURE-----\s*`)
 
-// signaturesIn returns the packets of the signatures in a file.
+// signaturesIn returns the binary packets of the signatures in file, with any cleartext
+// message and armor removed.
 func signaturesIn(file []byte) ([]byte, error) {
 	if bytes.HasPrefix(file, []byte(beginMessage)) {
 		_, after, _ := bytes.Cut(file, []byte("\n"+beginSignature))
@@ -111,7 +115,7 @@ func signaturesIn(file []byte) ([]byte, error) {
 	return binary, nil
 }
 
-// issuersOf returns the keys that the body of one signature packet names.
+// issuersOf returns the issuer key IDs in the body of one signature packet.
 func issuersOf(body cryptobyte.String) ([]KeyID, error) {
 	var version uint8
 	if !body.ReadUint8(&version) {
@@ -132,7 +136,8 @@ func issuersOf(body cryptobyte.String) ([]KeyID, error) {
 	if !body.Skip(typeAndAlgorithms) {
 		return nil, errTruncated
 	}
-	// Verifiers also follow the second area, which the signature does not protect.
+	// Read the hashed and the unhashed subpackets. Verifiers also use an issuer in the
+	// unhashed area, although the signature does not protect it.
 	var subpackets []*packet.OpaqueSubpacket
 	for range 2 {
 		area, err := readArea(&body, lengthSize)
@@ -144,7 +149,8 @@ func issuersOf(body cryptobyte.String) ([]KeyID, error) {
 	return issuersInSubpackets(subpackets)
 }
 
-// issuersOfV3 reads a signature of version 3, which has the id of its key at a fixed place.
+// issuersOfV3 returns the issuer of a signature of version 2 or 3, which has the key ID at
+// a fixed offset. body begins after the version byte.
 func issuersOfV3(body cryptobyte.String) ([]KeyID, error) {
 	const typeAndTime = 6
 	var id []byte
@@ -154,7 +160,8 @@ func issuersOfV3(body cryptobyte.String) ([]KeyID, error) {
 	return parseKeyIDs([][]byte{id})
 }
 
-// readArea reads subpackets that follow their total length, which has lengthSize bytes.
+// readArea consumes one subpacket area from body: a big-endian length of lengthSize bytes,
+// followed by the subpackets.
 func readArea(body *cryptobyte.String, lengthSize int) ([]*packet.OpaqueSubpacket, error) {
 	var digits, area []byte
 	if !body.ReadBytes(&digits, lengthSize) {
@@ -187,7 +194,8 @@ func issuersInSubpackets(subpackets []*packet.OpaqueSubpacket) ([]KeyID, error) 
 	return parseKeyIDs(ids)
 }
 
-// idInFingerprint takes a key's version and fingerprint. It returns nil if they do not fit each other.
+// idInFingerprint returns the key ID in versioned, which is a key version byte followed by
+// a fingerprint. It returns nil if the fingerprint's length does not match the version.
 func idInFingerprint(versioned []byte) []byte {
 	switch {
 	case len(versioned) == 1+20 && versioned[0] == 4:
@@ -198,7 +206,9 @@ func idInFingerprint(versioned []byte) []byte {
 	return nil
 }
 
-// parseKeyIDs refuses the ids of a signature that a verifier might try with any key.
+// parseKeyIDs converts the raw issuer IDs of one signature. It returns an error if there is
+// no ID, or if an ID is malformed or the all-zero wildcard, because a verifier might then
+// try any key.
 func parseKeyIDs(ids [][]byte) ([]KeyID, error) {
 	if len(ids) == 0 {
 		return nil, errors.New("a signature names no key")

@@ -12,8 +12,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Plain returns an error of the decoder in words about the JSON text. It returns nil and all other
-// errors as they are. Pass it the error before anything wraps it.
+// Plain rewords an error of the JSON decoder in terms of the JSON text. It returns nil and
+// all other errors unchanged. Call it before wrapping err, because the wrapper's text would
+// be lost.
 func Plain(err error) error {
 	if wrong, ok := errors.AsType[*json.SemanticError](err); ok {
 		return plainValue(wrong)
@@ -48,7 +49,8 @@ func plainValue(e *json.SemanticError) error {
 	return fmt.Errorf("%s must not be %s", describeMember(e.JSONPointer), kindName(e.JSONKind))
 }
 
-// describeMember names a place in a JSON text, such as member "sources/0/size".
+// describeMember returns a location in a JSON text for an error message, such as member
+// "sources/0/size".
 func describeMember(at jsontext.Pointer) string {
 	if at == "" {
 		return "the JSON"

@@ -10,12 +10,13 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// ErrDamaged says that a file has changed on its way, as opposed to being the wrong file.
+// ErrDamaged means that a file was altered in transit, as opposed to being the wrong file.
 var ErrDamaged = errors.New("the file is damaged")
 
 var (
-	// objectStart finds the first line that begins an object, with what mail programs and shells put
-	// before the brace and before the first name.
+	// objectStart matches the first line that begins a JSON object. Its groups capture what
+	// mail programs and shells may have added or changed: the margin with any ">", quotes
+	// before the brace, and the quote that opens the first member name.
 	objectStart = regexp.MustCompile(`(?m)^([ \t>]*)(["'\x60]*)\{(\\?"|[“„])\w+(?:\\?"|[”“]):\S`)
 	// lineBreak matches a plain line break, and the line break of the mail encoding quoted-printable.
 	lineBreak = regexp.MustCompile(`\A=?\n`)
@@ -23,11 +24,13 @@ var (
 	objectEnd = regexp.MustCompile(`"(?:\}\]\}+|:"[^"\s]*"\}+)\s*\z`)
 )
 
-// CheckPasted returns an error that names what has happened to a one-line JSON object, such as a
-// proposal, in a mail or a chat. It returns nil for valid JSON, and for any text that it does not
-// recognize. The error never quotes the text, which may hold a secret.
+// CheckPasted returns an error that describes how a one-line JSON object, such as a
+// proposal, was damaged by being pasted into a mail or a chat. It returns nil for valid
+// JSON, and for damage that it does not recognize. The error never quotes the text, which
+// may hold a secret.
 //
-// CheckPasted repairs nothing, because wrapping may have replaced a space that belongs to a value.
+// CheckPasted repairs nothing, because line wrapping may have replaced a space that belongs
+// to a value.
 func CheckPasted(text []byte) error {
 	if jsontext.Value(text).IsValid() {
 		return nil
@@ -39,11 +42,14 @@ func CheckPasted(text []byte) error {
 	return Damaged(damage)
 }
 
-// Damaged returns an error that names a damage, and says how to get an intact file.
+// Damaged returns an error that wraps [ErrDamaged], includes the description damage, and
+// explains how to get an intact file.
 func Damaged(damage string) error {
 	return fmt.Errorf("%w: %s; get it again as an attachment or a download, not as pasted text", ErrDamaged, damage)
 }
 
+// describeDamage describes how pasting has damaged text, or returns "" if it recognizes no
+// damage.
 func describeDamage(text []byte) string {
 	start := objectStart.FindSubmatch(text)
 	if start == nil {
@@ -68,7 +74,7 @@ func describeDamage(text []byte) string {
 	return fmt.Sprintf("other text stands before the JSON, which begins in line %d", line)
 }
 
-// describeObject names the damage of a text whose beginning is intact.
+// describeObject is like describeDamage for a text whose beginning is intact.
 func describeObject(text []byte) string {
 	decoder := jsontext.NewDecoder(bytes.NewReader(text), jsontext.AllowDuplicateNames(true))
 	err := decoder.SkipValue()

@@ -1,5 +1,6 @@
-// Package level says in words what a policy requires for a signature, and which protections it lacks.
-// Commands and pages show this for a policy that is marked as insecure. No verdict depends on it.
+// Package level describes in words what a policy requires for a signature, and which
+// protections it lacks. Commands and web pages show the description for a policy that is
+// marked as insecure. No verdict depends on it.
 package level
 
 import (
@@ -12,26 +13,29 @@ import (
 )
 
 const (
-	// Mark begins the line about an insecure policy. Released programs print it too, so scripts look for it.
+	// Mark is the prefix of the line that describes an insecure policy. Released programs
+	// print it too, so scripts search for it.
 	Mark = "insecure policy: "
 
 	unisolated = "DO NOT RELY ON IT: builds without isolation count, and can read the rebuilder's key"
 	witnesses  = "independent witnesses"
 )
 
-// Level describes a policy.
+// Level describes the security level of a policy.
 type Level struct {
-	// Signs says what is signed, such as "the publisher's build, confirmed by 1 rebuilder". It may be empty.
+	// Signs describes which builds are signed, such as "the publisher's build, confirmed by
+	// 1 rebuilder". It may be empty.
 	Signs string `json:"signs"`
-	// Confirmed says that the suites in question require confirmed builds.
+	// Confirmed is true if all described suites require confirmed builds.
 	Confirmed bool `json:"confirmed"`
 	// Missing are the protections that the policy lacks, such as "a second admin".
 	Missing []string `json:"missing"`
-	// Unisolated says that votes count even if the build could read the rebuilder's key.
+	// Unisolated is true if some suite counts votes even though the build could read the
+	// rebuilder's key.
 	Unisolated bool `json:"unisolated"`
 }
 
-// Of describes a whole policy.
+// Of returns the level of p, taking all its suites into account.
 func Of(p *policy.Policy) Level {
 	l := Lacks(p, !p.Witnessed())
 	l.Confirmed = true
@@ -51,8 +55,8 @@ func Of(p *policy.Policy) Level {
 	return l
 }
 
-// OfSuite describes a policy for a release of one suite. A verifier may have witnesses of its own, so
-// the caller says whether the release is unwitnessed.
+// OfSuite returns the level of p for a release in the given suite. A verifier may have
+// witnesses of its own, so the caller determines whether the release is unwitnessed.
 func OfSuite(p *policy.Policy, suite string, unwitnessed bool) Level {
 	l := Lacks(p, unwitnessed)
 	if s, err := p.Suite(suite); err == nil {
@@ -62,7 +66,9 @@ func OfSuite(p *policy.Policy, suite string, unwitnessed bool) Level {
 	return l
 }
 
-// Lacks is [OfSuite] for an index or an approval, whose signature does not stand for one build.
+// Lacks returns a level that lists only the protections that p lacks, and leaves Signs and
+// Confirmed unset. Use it for an index or an approval, whose signature does not stand for
+// one build.
 func Lacks(p *policy.Policy, unwitnessed bool) Level {
 	l := Level{Missing: []string{}}
 	l.Unisolated = slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return s.MinIsolation == attest.IsolationNone })
@@ -98,7 +104,8 @@ func (l *Level) addMissing(protection string, missing bool) {
 	}
 }
 
-// addMissingInSuites adds a protection that suites lack, and names these suites if others have it.
+// addMissingInSuites adds protection to l.Missing if lacks is true for any suite of p. If
+// other suites have the protection, it appends the names of the suites that lack it.
 func (l *Level) addMissingInSuites(p *policy.Policy, protection string, lacks func(*policy.Suite) bool) {
 	var names []string
 	for i := range p.Suites {
@@ -130,8 +137,9 @@ func (l Level) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// OfOldTrustFile says what it means that a trust file still has the described policy, although the
-// admins have replaced it. Whoever has the keys of that policy can make evidence for such a file.
+// OfOldTrustFile returns the warning for a trust file that still contains the described
+// policy, with the given serial, although the admins have replaced it. Anyone with the keys
+// of that policy can create evidence that such a file accepts.
 func (l Level) OfOldTrustFile(serial uint64) string {
 	text := fmt.Sprintf("until you replace the file with the admins' newest trust.json, it also accepts what policy %d allows, and any policy that its admins sign", serial)
 	if l.Unisolated {
@@ -140,8 +148,9 @@ func (l Level) OfOldTrustFile(serial uint64) string {
 	return text
 }
 
-// Shorten leaves out the caveat about witnesses if the line about the policy names them already.
-// It is for text; JSON keeps both caveats.
+// Shorten returns caveats without the "unwitnessed" caveat if the line about the insecure
+// policy already mentions the witnesses. It is meant for text output; JSON keeps both
+// caveats.
 func Shorten(caveats []string) []string {
 	namesWitnesses := func(c string) bool { return strings.HasPrefix(c, Mark) && strings.Contains(c, witnesses) }
 	if !slices.ContainsFunc(caveats, namesWitnesses) {

@@ -6,9 +6,11 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// alignTargets makes all indexes end on one release of each source. That is the release of a wanted file, or
-// else the highest release that any index has found in its own history.
+// alignTargets adjusts the targets so that all indexes offer the same release of each
+// source, as far as they can list its packages. That release is the release of a wanted
+// file, or else the highest release that any index has found in its own history.
 func (j *jointChoice) alignTargets() {
+	// A wanted file is for one index. Move the other indexes to its release.
 	for _, wanted := range j.wanted {
 		for _, c := range j.choices {
 			if c != wanted.index {
@@ -16,6 +18,9 @@ func (j *jointChoice) alignTargets() {
 			}
 		}
 	}
+	// For the remaining sources, let each index catch up with every other index, so that
+	// the highest target wins. For example, if apt goes back to 1.1 and the rpm index,
+	// which never listed 1.1, would go back to 1.0, both get 1.1.
 	for _, bad := range j.bad {
 		if len(j.ofSource(j.wanted, bad.File)) > 0 || !j.mayCatchUp(bad.File) {
 			continue
@@ -30,7 +35,8 @@ func (j *jointChoice) alignTargets() {
 	}
 }
 
-// followWanted goes to the release of a file that the person has named for another index.
+// followWanted sets this index's targets to the release of wanted, a file that the user
+// passed for another index. It skips the slots for which the user passed a file too.
 func (c *choice) followWanted(wanted File) {
 	for _, s := range c.findFollowers(wanted) {
 		for _, slot := range c.findOpenSlots(s) {
@@ -42,17 +48,21 @@ func (c *choice) followWanted(wanted File) {
 	}
 }
 
-// mayCatchUp reports whether the rollback of a bad release may take an index up to another index's target.
-// A rollback of an old version, or of a version that nobody was served, must not publish anything else.
+// mayCatchUp reports whether the rollback of the release of bad may raise an index to
+// another index's target. That is the case if some index serves the release now, or has no
+// [Host] and its last release of the source is bad. A rollback of an old version, or of a
+// version that was never served, must not publish anything else.
 func (j *jointChoice) mayCatchUp(bad File) bool {
 	return slices.ContainsFunc(j.choices, func(c *choice) bool {
-		// Without a host, the bad release may have left already, by a removal or by a run that died.
+		// Without a host, the bad release may already have left the index, through a
+		// removal or an interrupted rollback.
 		last, _ := c.findLastRelease(bad.Source)
 		return c.servesRelease(bad) || c.Host == nil && last != nil && c.isBad[last.SHA256]
 	})
 }
 
-// catchUp goes to the release that leader offers without the bad release, wherever that is a higher version.
+// catchUp sets this index's targets to the release that leader offers in place of bad, in
+// the slots where that is a higher version than this index would offer.
 func (c *choice) catchUp(leader *choice, bad File) {
 	target := leader.findTargetOf(bad)
 	if target == nil || c.isAtOrAbove(leader, *target) {
@@ -62,7 +72,9 @@ func (c *choice) catchUp(leader *choice, bad File) {
 		for _, slot := range c.findOpenSlots(s) {
 			own := c.offerAfter(slot)
 			isHigher := own == nil || c.compare(s.File, own.File) > 0
-			// Otherwise s would become the last release of all indexes, and a repeated command would take it back.
+			// If s is not below the bad version and leader never listed the bad release, s
+			// would become the last release of all indexes, and a repeated command would
+			// roll it back too.
 			isSafe := c.isBelowBad(s, slot) || leader.hasListedRelease(bad)
 			if isHigher && isSafe {
 				c.follow(slot, s)
@@ -71,8 +83,10 @@ func (c *choice) catchUp(leader *choice, bad File) {
 	}
 }
 
-// isAtOrAbove reports whether the history of leader shows that this index ends on the release of target, or
-// on a higher release.
+// isAtOrAbove reports whether this index will offer the release of target, or a higher
+// release. It compares the two releases by their files in leader's history, because the
+// indexes may have different version formats. It returns false if leader never listed the
+// release that this index will offer.
 func (c *choice) isAtOrAbove(leader *choice, target Span) bool {
 	own := c.findTargetOf(target.File)
 	return own != nil && slices.ContainsFunc(leader.releaseOf(own.File), func(s Span) bool {
@@ -80,8 +94,9 @@ func (c *choice) isAtOrAbove(leader *choice, target Span) bool {
 	})
 }
 
-// findTargetOf returns a file of the highest release that the index offers afterwards for the source of f. It
-// returns nil if there is none, or if several components could each have their own.
+// findTargetOf returns a file of the highest release of f's source that the index offers
+// after the rollback. It returns nil if there is none, or if the candidates are in several
+// components, each of which could offer a different release.
 func (c *choice) findTargetOf(f File) *Span {
 	var offers []Span
 	for _, slot := range sortedSlots(c.targets) {
@@ -89,6 +104,7 @@ func (c *choice) findTargetOf(f File) *Span {
 			offers = append(offers, *target)
 		}
 	}
+	// If the rollback sets no target for the source, the files that stay listed count.
 	if len(offers) == 0 {
 		offers = filter(c.Spans, func(s Span) bool { return s.IsListed() && !c.isBarred(s) && c.isSameSource(s.File, f) })
 	}
@@ -98,8 +114,13 @@ func (c *choice) findTargetOf(f File) *Span {
 	return new(slices.MaxFunc(offers, func(a, b Span) int { return c.CompareSources(a.File, b.File) }))
 }
 
-// findFollowers returns the files with which this index can offer the release of f, which is a file of another
-// index. If the index offers that source and the history has no file of the release, it notes that in c.lacking.
+// findFollowers returns the files with which this index can offer the release of f, a file
+// of another index. They come from the history and from [History].Unlisted. Barred files
+// and files that the publisher removed are left out.
+//
+// It returns nil if this index neither lists f's source nor has a barred file of it.
+// Otherwise, if f was rebuilt and no file of its release is known, it adds the release to
+// c.lacking.
 func (c *choice) findFollowers(f File) []Span {
 	if !slices.ContainsFunc(c.Spans, func(s Span) bool { return c.isSameSource(s.File, f) && (s.IsListed() || c.isBarred(s)) }) {
 		return nil
@@ -114,8 +135,9 @@ func (c *choice) findFollowers(f File) []Span {
 	return filter(files, func(s Span) bool { return !c.isBarred(s) && (!c.wasRemoved(s) || c.isDepartureUndone(s)) })
 }
 
-// findOpenSlots returns the slots that a follower may take. It brings back no package that the publisher has
-// discontinued, and adds no architecture.
+// findOpenSlots returns the slots of which the follower s may become the target. Following
+// must not bring back a package that the publisher has discontinued, or add an architecture
+// to a package that the index knows.
 func (c *choice) findOpenSlots(s Span) []Slot {
 	isNewPackage := len(c.byPackage[s.Name]) == 0
 	return filter(c.slotsOf(s), func(slot Slot) bool {
@@ -125,7 +147,8 @@ func (c *choice) findOpenSlots(s Span) []Slot {
 	})
 }
 
-// offerAfter returns the target of a slot, or its present offer if the rollback leaves the slot alone.
+// offerAfter returns the target of slot, or its current offer if the rollback does not
+// affect the slot. It returns nil if the slot will be empty.
 func (c *choice) offerAfter(slot Slot) *Span {
 	if target, isRolledBack := c.targets[slot]; isRolledBack {
 		return target
@@ -133,6 +156,8 @@ func (c *choice) offerAfter(slot Slot) *Span {
 	return c.offerIn(slot)
 }
 
+// follow makes s the target of slot. If that changes the offer, it records s in
+// c.followers.
 func (c *choice) follow(slot Slot, s Span) {
 	if own := c.offerAfter(slot); own == nil || own.SHA256 != s.SHA256 {
 		c.followers[s.SHA256] = true

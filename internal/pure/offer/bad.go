@@ -2,13 +2,16 @@ package offer
 
 import "slices"
 
-// findBad finds the bad releases, and notes the wanted files.
+// findBad resolves the requests into bad releases and wanted files, and stores them in j
+// and its choices.
 func (j *jointChoice) findBad(requests []Request) error {
+	//  1. A request without a file names a bad release.
 	for _, q := range filter(requests, func(q Request) bool { return q.File == nil }) {
 		if err := j.addNamed(q); err != nil {
 			return err
 		}
 	}
+	//  2. A request with a file names a wanted file.
 	named := slices.Clone(j.bad)
 	files := filter(requests, func(q Request) bool { return q.File != nil })
 	for _, q := range files {
@@ -19,11 +22,14 @@ func (j *jointChoice) findBad(requests []Request) error {
 		c.wanted = append(c.wanted, c.place(*q.File))
 		j.wanted = append(j.wanted, indexFile{*q.File, c})
 	}
+	//  3. A wanted file also implies a bad release: the release that it replaces.
 	for _, q := range files {
 		if err := j.addReplaced(q, j.ofSource(named, *q.File)); err != nil {
 			return err
 		}
 	}
+	//  4. Now that all bad releases are known, refuse a wanted file that belongs to one of
+	//     them.
 	for _, q := range files {
 		if c := j.choices[q.Index]; c.isBad[q.File.SHA256] {
 			return c.refuse(q, ErrWithdrawn, *q.File)
@@ -32,7 +38,7 @@ func (j *jointChoice) findBad(requests []Request) error {
 	return nil
 }
 
-// addBad makes the release of a file bad in every index.
+// addBad marks all files of the release of bad as bad, in every index.
 func (j *jointChoice) addBad(bad indexFile) {
 	if bad.index.isBad[bad.SHA256] {
 		return
@@ -43,6 +49,8 @@ func (j *jointChoice) addBad(bad indexFile) {
 		for _, s := range release {
 			c.isBad[s.SHA256] = true
 		}
+		// One file represents the release in the plan. Prefer a file of the same package as
+		// bad.
 		if namesakes := filter(release, func(s Span) bool { return s.Name == bad.Name }); len(namesakes) > 0 {
 			release = namesakes
 		}
@@ -52,7 +60,8 @@ func (j *jointChoice) addBad(bad indexFile) {
 	}
 }
 
-// addNamed adds the release that a request without a file calls bad.
+// addNamed marks as bad the release that q names: the release with q.Version, or the last
+// release if q has no version.
 func (j *jointChoice) addNamed(q Request) error {
 	withName := filter(j.choices, func(c *choice) bool { return len(c.signed.spansNamed(q.Name)) > 0 })
 	if len(withName) == 0 {
@@ -61,6 +70,8 @@ func (j *jointChoice) addNamed(q Request) error {
 	if q.Version == "" {
 		return j.addLastRelease(q, withName)
 	}
+	// Search all indexes for the exact version first, and only then for the upstream
+	// version.
 	for _, find := range []func(*record, Request) *Span{(*record).findVersion, (*record).findUpstreamVersion} {
 		isFound := false
 		for _, c := range withName {
@@ -76,8 +87,11 @@ func (j *jointChoice) addNamed(q Request) error {
 	return withName[0].refuse(q, ErrUnknownVersion, withName[0].signed.spansNamed(q.Name)[0].File)
 }
 
-// addLastRelease adds the last release with the name of q. knowing are the indexes that have listed that name.
+// addLastRelease marks as bad the last release of q.Name. withName are the indexes that
+// have ever listed that name. It refuses q if it is not certain which release the user
+// means.
 func (j *jointChoice) addLastRelease(q Request, withName []*choice) error {
+	// Each index has its own last release. The latest of these is the bad release.
 	var candidates, uncertain []indexFile
 	for _, c := range withName {
 		last, isCertain := c.signed.findLastRelease(q.Name)
@@ -93,6 +107,7 @@ func (j *jointChoice) addLastRelease(q Request, withName []*choice) error {
 	if err != nil {
 		return err
 	}
+	// A last release that predates the record may itself be the result of a rollback.
 	for _, last := range uncertain {
 		if j.releases.isSameRelease(last.File, bad.File) {
 			return last.index.refuse(q, ErrUnrecorded, last.File)
@@ -102,11 +117,15 @@ func (j *jointChoice) addLastRelease(q Request, withName []*choice) error {
 	return nil
 }
 
-// addReplaced adds the release that the wanted file of q replaces. named are the releases of the same source
-// that the person has called bad. If there are any, no further release becomes bad.
+// addReplaced marks as bad the release that the wanted file of q replaces. named are the
+// releases of the same source that the user explicitly named as bad. If there are any,
+// addReplaced only checks q, and marks no further release.
 func (j *jointChoice) addReplaced(q Request, named []indexFile) error {
 	own := j.choices[q.Index]
 	wanted := own.place(*q.File)
+	// For each index, find the higher version that the wanted release replaces. If there is
+	// none and an admin has withdrawn the index's last release, an earlier run has already
+	// rolled that index back.
 	var replaced, rolledBack []indexFile
 	for _, c := range j.choices {
 		files := []Span{wanted}
@@ -125,7 +144,8 @@ func (j *jointChoice) addReplaced(q Request, named []indexFile) error {
 	if len(named) > 0 {
 		return j.checkNotOvertaken(q, replaced, named)
 	}
-	// If an earlier run has died between two indexes, its bad release stays the bad release.
+	// If an earlier run was interrupted between two indexes, its bad release must stay the
+	// bad release, so the indexes that are already rolled back count too.
 	bad, err := j.findLatest(q, slices.Concat(replaced, rolledBack))
 	if err != nil {
 		return err
@@ -137,8 +157,8 @@ func (j *jointChoice) addReplaced(q Request, named []indexFile) error {
 	return nil
 }
 
-// findHigherOffer returns the highest version that the machines of some files were offered last in place of
-// these files. It returns nil if none of them was offered a higher version.
+// findHigherOffer looks up the last offer in the slots of each of files, and returns the
+// highest offer that has a higher version than its file. It returns nil if there is none.
 func (c *choice) findHigherOffer(files []Span) *Span {
 	var higher []Span
 	for _, s := range files {
@@ -149,7 +169,8 @@ func (c *choice) findHigherOffer(files []Span) *Span {
 	return c.highest(higher)
 }
 
-// checkNotNewer refuses a wanted file that would be an upgrade.
+// checkNotNewer refuses q if wanted is newer than the last offer in its slots, and so would
+// be an upgrade.
 func (c *choice) checkNotNewer(q Request, wanted Span) error {
 	if last := c.findLastOfferFor(wanted); last != nil && c.compare(wanted.File, last.File) > 0 {
 		return c.refuse(q, ErrNotOlder, last.File)
@@ -157,13 +178,17 @@ func (c *choice) checkNotNewer(q Request, wanted Span) error {
 	return nil
 }
 
-// checkNotOvertaken refuses to go back from offers that are newer than all releases that the person has named.
+// checkNotOvertaken refuses q if one of offers is not bad, and is newer than all releases
+// in named. For example, if the user names 1.2 as bad and passes the file of 1.1 while the
+// index offers 1.3, going back would also take away 1.3.
 func (j *jointChoice) checkNotOvertaken(q Request, offers, named []indexFile) error {
 	for _, offered := range offers {
 		overtakes := func(bad indexFile) bool {
 			if own := offered.index.highest(offered.index.signed.releaseOf(bad.File)); own != nil {
 				return offered.index.compare(offered.File, own.File) > 0
 			}
+			// This index never listed the bad release, so versions cannot be compared. If
+			// the order is unknown, assume that the offer is newer.
 			isEarlier, _ := j.isLater(bad, offered)
 			return !isEarlier
 		}
@@ -174,8 +199,9 @@ func (j *jointChoice) checkNotOvertaken(q Request, offers, named []indexFile) er
 	return nil
 }
 
-// findLatest returns the file with the latest release among the last releases of several indexes. It refuses
-// q if the order is unknown, because the rollback might then withdraw a good release.
+// findLatest returns the candidate with the latest release. candidates are the last
+// releases of several indexes, and must not be empty. It refuses q if their order is
+// unknown, because the rollback might then withdraw a good release.
 func (j *jointChoice) findLatest(q Request, candidates []indexFile) (indexFile, error) {
 	latest := candidates[0]
 	for _, other := range candidates[1:] {
@@ -193,8 +219,10 @@ func (j *jointChoice) findLatest(q Request, candidates []indexFile) (indexFile, 
 	return latest, nil
 }
 
-// isLater reports whether the last release a of one index came after the last release b of another index. If
-// only one index has listed both, that index has moved on. Otherwise the order of their decisions counts.
+// isLater reports whether a, the last release of one index, came after b, the last release
+// of another index. If only one of the indexes has listed both releases, its last release
+// is the later one. Otherwise the order of the releases' decisions in the log counts, and
+// isKnown is false if either decision is unknown.
 func (j *jointChoice) isLater(a, b indexFile) (isLater, isKnown bool) {
 	aKnowsB := a.index.hasListedRelease(b.File)
 	if aKnowsB != b.index.hasListedRelease(a.File) {

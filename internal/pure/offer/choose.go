@@ -7,27 +7,34 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Choose plans one rollback for the indexes of a repository, and returns a plan for each history. Each machine
-// is to be offered what it would be offered if the bad releases had never been published. Withdrawn files are
-// passed over, and what the publisher has removed stays out. The same releases are bad in all indexes, and
-// all indexes end on the same release if they can list its packages.
+// Choose plans one rollback for the indexes of a repository, and returns a plan for each
+// history, in the same order. The goal is to offer each machine what it would be offered if
+// the bad releases had never been published. Withdrawn files are skipped, and files that
+// the publisher has removed stay out. The same releases are bad in all indexes, and all
+// indexes end on the same release if they can list its packages.
 //
-// The plans follow from the histories alone. So a rollback that was interrupted gets the rest of its plans,
-// and a rollback that is finished gets plans without changes.
+// The plans depend only on the histories and the requests. So after an interrupted
+// rollback, the plans contain the remaining work, and after a finished rollback, they
+// contain no changes.
 //
-// The error is a [*Refusal]. With [ErrNoEarlier], Choose also returns the plans, which only take files out.
+// The error is a [*Refusal]. With [ErrNoEarlier], Choose also returns the plans, which only
+// take files out.
 func Choose(histories []*History, requests ...Request) ([]*Plan, error) {
 	j := newJointChoice(histories)
+	//  1. Determine the bad releases and the wanted files.
 	if err := j.findBad(requests); err != nil {
 		return nil, err
 	}
+	//  2. Each index finds its targets in its own history. Wanted files override them.
 	for _, c := range j.choices {
 		c.findTargets()
 		for _, wanted := range c.wanted {
 			c.prefer(wanted)
 		}
 	}
+	//  3. Bring the indexes to the same release.
 	j.alignTargets()
+	//  4. Derive the files that leave and return, and the permissions that this needs.
 	var plans []*Plan
 	for _, c := range j.choices {
 		plans = append(plans, c.plan())
@@ -47,14 +54,16 @@ func (h *History) Choose(requests ...Request) (*Plan, error) {
 // jointChoice is the state of one call of [Choose].
 type jointChoice struct {
 	choices []*choice // in the order of the histories
-	// releases knows the releases of all indexes. Use it to compare the origin of files, never their versions.
+	// releases has only the Releases and Decided of all histories, merged. Use it to find
+	// out whether files share a source or a release. It has no format, so it cannot compare
+	// versions.
 	releases *History
 
 	bad    []indexFile // one file of each bad release
-	wanted []indexFile // the files that the person has named
+	wanted []indexFile // the files that the user passed as targets
 }
 
-// indexFile is a file together with the index that it is for.
+// indexFile is a file together with the index to which it belongs.
 type indexFile struct {
 	File
 
@@ -85,11 +94,14 @@ func (j *jointChoice) ofSource(files []indexFile, f File) []indexFile {
 	return filter(files, func(other indexFile) bool { return j.releases.isSameSource(other.File, f) })
 }
 
-// checkSomethingStays refuses a rollback that would merely take a source out of the repository.
+// checkSomethingStays returns a refusal with [ErrNoEarlier] if no index would offer
+// anything in place of a bad release, so that the rollback would merely remove the source
+// from the repository.
 func (j *jointChoice) checkSomethingStays() error {
 	for _, bad := range j.bad {
 		hasOffer := func(c *choice) bool { return c.hasOfferAfter(bad.File) }
-		// A version that only a thief has listed must be withdrawn even if the host has no other version.
+		// Exception: no host serves the bad release. A version that was only listed with a
+		// stolen publisher key must be withdrawn even if the host has no other version.
 		isOffHost := func(c *choice) bool { return c.Host != nil && !c.servesRelease(bad.File) }
 		if !slices.ContainsFunc(j.choices, hasOffer) && !all(j.choices, isOffHost) {
 			return bad.index.refuse(Request{Name: bad.Name, Version: bad.Version}, ErrNoEarlier, bad.File)
@@ -98,29 +110,36 @@ func (j *jointChoice) checkSomethingStays() error {
 	return nil
 }
 
-// choice is the part of a [jointChoice] that is about one index.
+// choice is the state of a [jointChoice] for one index.
 type choice struct {
-	// record is the history that the next index continues. It differs from signed only if there is a [Host].
+	// record is the history on which the next index builds. Without a [Host], it is the
+	// same as signed. With a host, see [record.continuedOnHost].
 	*record
 
-	signed   *record // what the signer has signed, and compares the next index with
+	signed   *record // the history as signed; the signer compares the next index with it
 	joint    *jointChoice
-	position int // among the histories
+	position int // position in the histories passed to [Choose]
 
+	// isServed has the files that clients get now. isUnserved has the files that have left
+	// the index and were apparently never served.
 	isServed   map[attest.Digest]bool
 	isUnserved map[attest.Digest]bool // see [record.findUnserved]
 
-	bad    []Span // one file of each bad release that this index has listed
+	bad []Span // one file of each bad release that this index has listed
+	// isBad has all files of the bad releases.
 	isBad  map[attest.Digest]bool
-	wanted []Span // the files for this index that the person has named
+	wanted []Span // the files that the user passed as targets for this index
 
-	// undone has the publications that the rollback takes back, each with the files that it brought.
+	// undone records the publications that the rollback undoes. It maps the number of a
+	// signed index to files whose sources are affected: what that index removed of these
+	// sources may return. See [choice.isDepartureUndone].
 	undone     map[int64][]File
-	targets    map[Slot]*Span // the offers afterwards; nil for none
-	unrecorded map[Slot]bool  // the slots whose target may be older than the history
+	targets    map[Slot]*Span // the new offer of each affected slot; nil means that the slot becomes empty
+	unrecorded map[Slot]bool  // true if the slot's proper target may predate the history
 
-	followers map[attest.Digest]bool // the targets that another index has chosen
-	lacking   []Release
+	followers map[attest.Digest]bool // the targets that were chosen to match another index
+	// lacking becomes [Plan].Lacking.
+	lacking []Release
 }
 
 func newChoice(j *jointChoice, position int, h *History) *choice {
@@ -141,26 +160,35 @@ func newChoice(j *jointChoice, position int, h *History) *choice {
 	}
 }
 
-// isBarred reports whether no index may list a file after the rollback.
+// isBarred reports whether s is bad or withdrawn, so that no index may list it after the
+// rollback.
 func (c *choice) isBarred(s Span) bool {
 	return c.isBad[s.SHA256] || c.Withdrawn[s.SHA256] != NotWithdrawn
 }
 
-// isVoid reports whether the rollback treats a file as if it had never been published.
+// isVoid reports whether the rollback treats s as if it had never been published, because
+// it is barred or was never served.
 func (c *choice) isVoid(s Span) bool { return c.isBarred(s) || c.isUnserved[s.SHA256] }
 
-// isRolledBack reports whether the machines of a file need another offer. Besides the bad files, these are
-// the withdrawn files of the same sources, because no index may go on listing them.
+// isRolledBack reports whether the slots of s need a new offer. This is true for the bad
+// files, and for listed withdrawn files of the sources that the rollback concerns, because
+// no index may go on listing them.
 func (c *choice) isRolledBack(s Span) bool {
 	return c.isBad[s.SHA256] || s.IsListed() && c.isBarred(s) && c.joint.concerns(s.File)
 }
 
-// findTargets finds the offers without the void files. Each round can find further publications to undo,
-// and with them further slots, as when two releases in a row have renamed a library.
+// findTargets fills c.targets with the offers that the affected slots would have without
+// the void files.
 func (c *choice) findTargets() {
+	// Start by undoing the publications of the files that are rolled back.
 	for _, s := range filter(c.Spans, c.isRolledBack) {
 		c.undoArrival(s)
 	}
+	// Repeat until a round undoes no further publication, because each undone publication
+	// can affect further slots. For example, suppose that a withdrawn release renamed
+	// libfoo1 to libfoo2, and the bad release renamed that to libfoo3. Undoing the bad
+	// release affects the slot of libfoo2. The search in that slot undoes the withdrawn
+	// release, which in turn affects the slot of libfoo1.
 	for known := -1; known < c.countUndone(); {
 		known = c.countUndone()
 		for _, s := range c.Spans {
@@ -181,8 +209,9 @@ func (c *choice) countUndone() (files int) {
 	return files
 }
 
-// prefer makes a file that the person has named the offer. The files that were built with it take the
-// other slots of the rollback, so that a machine gets the packages of one release.
+// prefer makes wanted, a file that the user passed, the target of its slots. The other
+// files of its release become the targets of their slots where [choice.mayFollow] allows
+// it, so that a machine gets the packages of one release.
 func (c *choice) prefer(wanted Span) {
 	for _, s := range c.releaseOf(wanted.File) {
 		s = c.lastSpanOf(s)
@@ -197,8 +226,10 @@ func (c *choice) prefer(wanted Span) {
 	}
 }
 
-// mayFollow reports whether a file can take a slot because a file of the same release is wanted. It cannot
-// if the machines of that slot are ahead of the bad release, or have never had the bad release.
+// mayFollow reports whether s may become the target of slot because another file of its
+// release is wanted. s must be neither barred nor removed. The slot must already have a
+// target that is not itself wanted and is below the bad version. This excludes machines
+// that are ahead of the bad release, or never had it.
 func (c *choice) mayFollow(s Span, slot Slot) bool {
 	target := c.targets[slot]
 	if target == nil || c.isBarred(s) || c.wasRemoved(s) {
@@ -213,6 +244,8 @@ func (c *choice) setTarget(slot Slot, s Span) {
 	delete(c.unrecorded, slot)
 }
 
+// hasOfferAfter reports whether the index offers any file with the package name or the
+// source of bad after the rollback.
 func (c *choice) hasOfferAfter(bad File) bool {
 	isRelated := func(s Span) bool { return s.Name == bad.Name || c.isSameSource(s.File, bad) }
 	for _, target := range c.targets {

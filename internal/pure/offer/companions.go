@@ -2,16 +2,18 @@ package offer
 
 import "slices"
 
-// CompanionMismatch says that machines go back to a file, but do not get a package that was built with it. Packages of
-// one release often depend on each other's exact version, so these machines may be unable to install the file.
+// CompanionMismatch warns that machines go back to Offer, but do not get Companion, a
+// package of the same release. Packages of one release often depend on each other's exact
+// version, so these machines may be unable to install Offer.
 type CompanionMismatch struct {
 	Offer     File
 	Companion File
-	Instead   *File // what the machines get of the companion's package; nil for nothing
+	Instead   *File // the version of Companion's package that the machines get instead; nil for none
 }
 
-// findMismatches returns each companion of the new offers that its machines do not get from the files that are
-// listed afterwards.
+// findMismatches checks the companions of each new offer in changes, and returns a mismatch
+// for each companion whose version the same machines do not get. after are the files that
+// the index lists after the rollback.
 func (r *record) findMismatches(changes []Change, after []Span) []CompanionMismatch {
 	var mismatches []CompanionMismatch
 	for _, change := range filter(changes, func(c Change) bool { return c.Differs() && c.After != nil }) {

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// Difference compares an index with the index before it.
+// Difference is the comparison of an index with the previous index. [Between] creates it.
 type Difference struct {
 	before, after *record
 }
@@ -47,7 +47,8 @@ func changedPackages(before, after []repoindex.Entry) map[string]bool {
 	return changed
 }
 
-// withoutRepeats keeps one span of a file that is in the lists of several architectures.
+// withoutRepeats removes duplicate spans, which occur if a file is in the lists of several
+// architectures.
 func withoutRepeats(spans []Span) []Span {
 	seen := map[Span]bool{}
 	return filter(spans, func(s Span) bool {
@@ -57,7 +58,7 @@ func withoutRepeats(spans []Span) []Span {
 	})
 }
 
-// Updates says what machines get differently, sorted by package.
+// Updates returns the offers that differ between the two indexes, sorted by package.
 func (d Difference) Updates() []Update {
 	both := newRecord(&History{Format: d.after.Format, Spans: slices.Concat(d.before.Spans, d.after.Spans)})
 	slots := map[Slot]bool{}
@@ -66,6 +67,8 @@ func (d Difference) Updates() []Update {
 			slots[slot] = true
 		}
 	}
+	// Group the slots by package and component, so that summarize can merge the
+	// architectures.
 	byPackage := map[Slot][]Change{}
 	for _, slot := range sortedSlots(slots) {
 		key := Slot{Package: slot.Package, Component: slot.Component}
@@ -86,16 +89,19 @@ func (r *record) fileIn(slot Slot) *File {
 	return nil
 }
 
+// lists reports whether f occurs anywhere in the history, even if it has left since.
 func (r *record) lists(f File) bool {
 	_, isListed := r.firstListed[f.SHA256]
 	return isListed
 }
 
-// Rival names a new file, and another file of its package that some machines have or get instead.
+// Rival pairs a new file with another file of its package that some machines have
+// installed, or get instead.
 type Rival struct{ New, Other File }
 
-// Outranked returns the new files that no machine chooses, because the index already had a higher version.
-// It leaves out a file that enters with another version of its package: that publisher lists older versions on purpose.
+// Outranked returns the new files that no machine chooses, because the index already had a
+// higher version. It omits a file that enters together with another version of its package,
+// because the publisher then lists older versions on purpose.
 func (d Difference) Outranked() []Rival {
 	var rivals []Rival
 	for _, s := range d.entered() {
@@ -108,7 +114,8 @@ func (d Difference) Outranked() []Rival {
 	return rivals
 }
 
-// entersWithOtherVersion reports whether another version of the package of s is new for some of its machines.
+// entersWithOtherVersion reports whether the later index also adds another version of the
+// package of s for some of the same machines.
 func (d Difference) entersWithOtherVersion(s Span) bool {
 	return slices.ContainsFunc(d.after.byPackage[s.Name], func(other Span) bool {
 		return !d.before.lists(other.File) && other.Version != s.Version && d.after.Format.ShareClients(s.Architecture, other.Architecture)
@@ -132,6 +139,7 @@ func (d Difference) SameVersions() []Rival {
 	return rivals
 }
 
+// entered returns the spans of the files that only the later index lists.
 func (d Difference) entered() []Span {
 	return filter(d.after.Spans, func(s Span) bool { return !d.before.lists(s.File) })
 }

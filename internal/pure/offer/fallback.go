@@ -10,7 +10,9 @@ type Fallback struct {
 	File File
 }
 
-// findFallbacks returns the fallbacks of the slots in offers. after are the files that the index lists afterwards.
+// findFallbacks returns a fallback for each slot in offers whose machines will install a
+// file of another architecture. after are the files that the index lists after the
+// rollback.
 func (c *choice) findFallbacks(offers []Change, after []Span) []Fallback {
 	if c.Format.ArchitectureFamily == nil {
 		return nil
@@ -25,8 +27,10 @@ func (c *choice) findFallbacks(offers []Change, after []Span) []Fallback {
 	return fallbacks
 }
 
-// findPreferred returns the highest file in spans for the first architecture that the machines of slot accept
-// and that has a file, or nil. It ignores the files for all architectures.
+// findPreferred returns the file among spans that the machines of slot would install, or
+// nil. It tries the architectures that they accept in order of preference, and returns the
+// highest version for the first architecture that has a file. It ignores
+// architecture-independent files.
 func (c *choice) findPreferred(slot Slot, spans []Span) *Span {
 	family := c.Format.ArchitectureFamily(slot.Architecture)
 	own := slices.Index(family, slot.Architecture)
@@ -42,8 +46,9 @@ func (c *choice) findPreferred(slot Slot, spans []Span) *Span {
 	return nil
 }
 
-// findPermittedFallbacks returns the files in after that need the admins' permission as fallbacks. The
-// withdrawal of the bad releases is enough only if the machines were offered no other higher version.
+// findPermittedFallbacks returns the files in after that need the admins' permission
+// because they become fallbacks. A fallback needs it if the machines' own slot has ever had
+// a higher version that no admin's withdrawal drops from the floor.
 func (c *choice) findPermittedFallbacks(fallbacks []Fallback, after []Span) []Span {
 	return filter(after, func(s Span) bool {
 		return slices.ContainsFunc(fallbacks, func(f Fallback) bool {

@@ -1,12 +1,27 @@
-// Package offer says what a repository index offers to machines, and chooses a rollback from what it has
-// offered before. An offer is the file that a machine of one architecture would choose for one package.
+// Package offer computes what a repository index offers to machines, and plans a rollback
+// from the history of the index.
 //
-// Fill in a [History] for each index of a repository, and call [Choose]. docs/design/rollback.md explains the
-// choice with examples. The package compares only the versions in the entries of one index, in the order of
-// the package manager. It never orders the versions of releases, because a tag such as v1.0.0-rc1 would then
-// come after v1.0.0.
+// Fill in a [History] for each index of a repository, and call [Choose].
+// docs/design/rollback.md explains the choice with examples. [Between] needs no history,
+// and compares the offers of two indexes.
 //
-// [Between] needs no history, and compares the offers of two indexes.
+// The package uses these terms:
+//
+//   - A [Slot] is one package as the machines of one architecture see it. Its offer is the
+//     file that these machines choose: the highest listed version.
+//   - The target of a slot is its offer after the rollback.
+//   - A bad release is a release that the rollback withdraws. A wanted file is a file that
+//     the user passed as the version to go back to.
+//   - A file is barred if it is bad or withdrawn. It is void if it is barred or was never
+//     served. The rollback acts as if void files had never been published.
+//   - A file was pushed out if it left the index because the index keeps only a limited
+//     number of versions. Otherwise the publisher removed it.
+//   - A follower is a file that an index offers in order to match the release of another
+//     index.
+//
+// The package compares only the versions in the entries of one index, in the order of the
+// package manager. It never orders the versions of releases, because a tag such as
+// v1.0.0-rc1 would then come after v1.0.0.
 package offer
 
 import (
@@ -17,18 +32,19 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// The parts of the record of which histories and plans consist.
+// Histories and plans consist of these types from package indexrecord.
 type (
 	// File is a package file as an index lists it.
 	File = indexrecord.File
-	// Span is the time for which an index listed a file.
+	// Span is a period during which an index listed a file.
 	Span = indexrecord.Span
 )
 
-// Release names what the rebuilders have built. For a Git tag, these are the project and the tag's version.
+// Release identifies a release by the source and the version that the rebuilders built. For
+// a Git tag, these are the project and the tag's version.
 type Release struct{ Source, Version string }
 
-// Withdrawal says who has withdrawn a file.
+// Withdrawal records whether a file is withdrawn, and by whom.
 type Withdrawal int
 
 // Any withdrawal keeps a file out of the index, but only an admin's withdrawal allows lower versions.
@@ -38,16 +54,19 @@ const (
 	WithdrawnByAdmin
 )
 
-// History is what one index has listed. It may leave out the sources that a rollback is not about.
+// History holds the files that one index has listed over time, and the facts about them
+// that a rollback needs. It may omit the sources that the rollback does not concern.
 type History struct {
 	Format    *indexformat.Format
 	Spans     []Span                       // in any order
 	Releases  map[attest.Digest]Release    // the first release of each file that was rebuilt
 	Withdrawn map[attest.Digest]Withdrawal // as of now
 
-	// Host is what a remote serves. If it is nil, clients are assumed to get the last signed index.
+	// Host describes the remote that serves the index. If it is nil, clients are assumed to
+	// get the last signed index.
 	Host *Host
-	// Decided has the log entry of each release's first decision. It orders two releases that no index has both listed.
+	// Decided maps each release to the log index of its first decision. It orders two
+	// releases if the histories do not show which came first.
 	Decided map[Release]int64
 	// Unlisted has package files that the index has never listed; see [Plan].Lacking.
 	Unlisted []File
@@ -61,8 +80,9 @@ func (h *History) ReleaseOf(f File) Release {
 	return Release{Source: f.Source, Version: f.SourceVersion}
 }
 
-// SourceVersionOf returns the version of f's source, with the epoch that its packages have. The entry of an
-// rpm names its source without an epoch. If the packages differ, the package with the source's name decides,
+// SourceVersionOf returns the version of f's source, including the epoch. The entry of an
+// rpm names its source without an epoch, so the epoch is taken from the packages built from
+// that source version. If their epochs differ, the package with the source's name decides,
 // or else the highest epoch.
 func (h *History) SourceVersionOf(f File) string {
 	version := f.SourceVersion

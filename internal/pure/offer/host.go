@@ -6,10 +6,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Host is what a remote has of one index. The record has every index that was signed, also those of jobs that
-// died and of thieves. Only the host shows which of them have reached clients.
+// Host describes the state of one index on the remote that serves it to clients. The
+// coordinator's record contains every index that was signed, including those of interrupted
+// publishing jobs and those requested with a stolen publisher key. Only the host shows
+// which of them have reached clients.
 type Host struct {
-	Served []File // the files that its index lists
+	Served []File // the files that the host's index lists
 	// Carried are the files that the next index takes over from an index that was signed but never uploaded.
 	Carried []File
 
@@ -20,7 +22,8 @@ type Host struct {
 // holds reports whether the host has the file f. h may be nil.
 func (h *Host) holds(f File) bool { return h != nil && h.Packages[f.SHA256] }
 
-// findServed returns the files that clients get.
+// findServed returns the digests of the files that clients get now: the files in the host's
+// index or, without a host, the files in the last signed index.
 func (r *record) findServed() map[attest.Digest]bool {
 	if r.Host == nil {
 		return digestsOf(filter(r.Spans, Span.IsListed))
@@ -32,12 +35,16 @@ func (r *record) findServed() map[attest.Digest]bool {
 	return served
 }
 
-// continuedOnHost returns the history in which exactly the served and the carried files are listed now.
+// continuedOnHost returns a copy of the history in which the currently listed files are the
+// host's served and carried files, instead of the files of the last signed index. Without a
+// host, it returns r.
 func (r *record) continuedOnHost() *record {
 	if r.Host == nil {
 		return r
 	}
 	continued := *r.History
+	// Drop the spans of the last signed index, and then reopen the last span of each file
+	// that the host serves or carries.
 	continued.Spans = filter(r.Spans, func(s Span) bool { return !s.IsListed() })
 	for _, f := range slices.Concat(r.Host.Served, r.Host.Carried) {
 		if len(r.byPackage[f.Name]) == 0 {
@@ -53,8 +60,10 @@ func (r *record) continuedOnHost() *record {
 	return newRecord(&continued)
 }
 
-// findUnserved returns the files that have left the index, and that must not return by themselves, because
-// nothing shows that the host has ever served them.
+// findUnserved returns the files that have left the index and that the host has apparently
+// never served. Such a file has a higher version than the current offer, or is missing on
+// the host. It must not become a target merely because it is in the history. Without a
+// host, findUnserved returns nil.
 func (r *record) findUnserved() map[attest.Digest]bool {
 	if r.Host == nil {
 		return nil
@@ -69,10 +78,11 @@ func (r *record) isAboveOffer(s Span) bool {
 	return offered != nil && r.compare(s.File, offered.File) > 0
 }
 
-// isMissingOnHost reports whether the host has no trace of a file's release, although it has a trace of an
-// older version. A host deletes the oldest files first, so their age does not explain that.
+// isMissingOnHost reports whether the host has no trace (package file or evidence) of the
+// release of s, although it has a trace of an older version. A host deletes the oldest
+// files first, so pruning cannot explain the gap.
 func (r *record) isMissingOnHost(s Span) bool {
-	_, hasEvidence := r.Releases[s.SHA256] // A file that was never rebuilt has none.
+	_, hasEvidence := r.Releases[s.SHA256] // a file that was never rebuilt has no evidence
 	hasTrace := func(other Span) bool { return r.Host.holds(other.File) || hasEvidence && r.Host.Evidence[other.SHA256] }
 	isOlderWithTrace := func(other Span) bool {
 		return other.Architecture == s.Architecture && r.compare(other.File, s.File) < 0 && hasTrace(other)
@@ -80,7 +90,7 @@ func (r *record) isMissingOnHost(s Span) bool {
 	return slices.ContainsFunc(r.byPackage[s.Name], isOlderWithTrace) && !slices.ContainsFunc(r.releaseOf(s.File), hasTrace)
 }
 
-// servedIn returns what clients get in a slot now, or nil.
+// servedIn returns the file that clients get in slot now, or nil.
 func (c *choice) servedIn(slot Slot) *Span {
 	return c.highest(filter(c.spansIn(slot), func(s Span) bool { return s.IsListed() && c.isServed[s.SHA256] }))
 }
@@ -95,9 +105,12 @@ func (c *choice) servesRelease(f File) bool {
 	})
 }
 
-// checkUnambiguousOnHost refuses to take the release of last for the bad release of q if the person may mean
-// another release, whose fix last may be. If an admin has withdrawn last, its rollback is under way or
-// finished, and repeating that does no harm.
+// checkUnambiguousOnHost refuses q if the host's state leaves it unclear whether the user
+// means the release of last. The user may mean another release, which last is meant to fix.
+// For example, the host serves 1.1, and 1.2 was signed but never uploaded.
+//
+// The check passes without a host. It also passes if an admin has withdrawn last, because
+// its rollback is then under way or finished, and repeating it does no harm.
 func (c *choice) checkUnambiguousOnHost(q Request, last File) error {
 	if c.Host == nil || c.Withdrawn[last.SHA256] == WithdrawnByAdmin {
 		return nil
@@ -112,9 +125,10 @@ func (c *choice) checkUnambiguousOnHost(q Request, last File) error {
 	return c.refuseBetween(q, ErrNotServed, last, served.File)
 }
 
-// checkNotAfterRollback refuses q if the release of last has taken the place of a lower version that an admin
-// has withdrawn. A rollback delivers the fix of a dead job, and a job finishes a rollback that has died. In
-// both cases, the person may be repeating the command for that lower version.
+// checkNotAfterRollback refuses q if last has replaced a lower version that an admin has
+// withdrawn. This happens if a rollback delivers the fix from an interrupted publishing
+// job, or if a publishing job completes an interrupted rollback. In both cases the user may
+// be repeating the command for the lower version, and does not mean last.
 func (c *choice) checkNotAfterRollback(q Request, last File) error {
 	entered, isRecorded := c.signed.firstListed[last.SHA256]
 	replaced := c.highest(filter(c.signed.byPackage[last.Name], func(s Span) bool {

@@ -15,7 +15,9 @@ func SpansOf(listed []repoindex.Entry) []Span {
 	return spans
 }
 
-// CompareWith returns the changes that an index with these entries still lacks to offer what the plan says.
+// CompareWith compares the plan with an index that has the entries listed. It returns a
+// change for each slot in which that index does not offer the planned file. Before is the
+// index's offer, and After the planned offer.
 func (p *Plan) CompareWith(format *indexformat.Format, listed []repoindex.Entry) []Change {
 	r := newRecord(&History{Format: format, Spans: SpansOf(listed)})
 	var lacking []Change

@@ -7,8 +7,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// findPermitted returns the files that the next index may list only with the admins' permission. The signer
-// compares that index with the last signed index, whether or not anybody has served it.
+// findPermitted returns the files in after that the next index may list only with the
+// admins' permission. after are all files of the next index, and returning those that the
+// rollback brings back. The signer compares the next index with the last signed index,
+// whether or not that was ever served.
 func (c *choice) findPermitted(returning, after []Span) []Span {
 	stays := digestsOf(after)
 	signed := filter(c.signed.Spans, Span.IsListed)
@@ -16,8 +18,11 @@ func (c *choice) findPermitted(returning, after []Span) []Span {
 	dropped := filter(signed, func(s Span) bool { return !stays[s.SHA256] })
 	return filter(after, func(s Span) bool {
 		hasGivenWay := func(other Span) bool { return !stays[other.SHA256] && c.compare(other.File, s.File) > 0 }
+		// isBelowEarlier is true if a signed index has listed a higher version that the
+		// next index lacks.
 		isBelowEarlier := slices.ContainsFunc(c.signed.byPackage[s.Name], hasGivenWay)
 		switch {
+		// The file stays listed, but may become the newest version.
 		case isSigned[s.SHA256]:
 			return c.isExposedBelowFloor(s, dropped, after)
 		case !slices.Contains(returning, s): // The host serves the file, but the last signed index lacks it.
@@ -25,6 +30,7 @@ func (c *choice) findPermitted(returning, after []Span) []Span {
 		case c.followers[s.SHA256] && !c.signed.lists(s.File): // This may be a plain upgrade.
 			return isBelowEarlier
 		}
+		// Any other returning file needs a permission.
 		return true
 	})
 }
@@ -37,38 +43,50 @@ func (c *choice) isHighestOfItsKind(s Span, spans []Span) bool {
 	})
 }
 
-// isExposedBelowFloor reports whether a file that stays listed needs the admins' permission. One admin's
-// withdrawal is enough only for the plain case, in which the file stood directly below withdrawn files of
-// its own architecture.
+// isExposedBelowFloor reports whether s, which stays listed, needs the admins' permission
+// because the higher versions in leaving no longer hide it. One admin's withdrawal is
+// enough only if s was directly below withdrawn files of its own architecture.
+//
+// For example, suppose that the index lists 1.0, 1.1 and the bad 1.2. Going back to 1.1
+// needs no permission. Going back to 1.0 does, because 1.1 leaves without being withdrawn.
 func (c *choice) isExposedBelowFloor(s Span, leaving, after []Span) bool {
 	isHigher := func(other Span) bool { return other.Name == s.Name && c.compare(other.File, s.File) > 0 }
+	// isHiddenFor reports whether a version higher than s stays listed for architecture.
 	isHiddenFor := func(architecture string) bool {
 		return slices.ContainsFunc(after, func(other Span) bool {
 			return isHigher(other) && other.Component == s.Component && other.Architecture == architecture
 		})
 	}
+	// Find the leaving files that have hidden s from some machines, and for whose
+	// architecture no higher version stays.
 	hidingBefore := filter(leaving, func(other Span) bool {
 		return isHigher(other) && c.Format.ShareClients(other.Architecture, s.Architecture) && !isHiddenFor(other.Architecture)
 	})
 	if len(hidingBefore) == 0 || isHiddenFor(s.Architecture) {
 		return false
 	}
+	// s takes the place of a file of another architecture.
 	if slices.ContainsFunc(hidingBefore, func(other Span) bool { return other.Architecture != s.Architecture }) {
 		return true
 	}
+	// Otherwise s needs a permission if any higher version has left, or leaves now, without
+	// an admin's withdrawal.
 	return slices.ContainsFunc(c.signed.byPackage[s.Name], func(other Span) bool {
 		hasLeft := !other.IsListed() || slices.Contains(leaving, other)
 		return isHigher(other) && hasLeft && !c.isDropped(other)
 	})
 }
 
-// isDropped reports whether an admin's withdrawal will have taken a file out of the signer's floor.
+// isDropped reports whether s no longer counts for the signer's floor after the rollback,
+// because an admin has withdrawn it or is about to.
 func (c *choice) isDropped(s Span) bool {
 	return c.isBad[s.SHA256] || c.Withdrawn[s.SHA256] == WithdrawnByAdmin
 }
 
-// Permission returns the lists of the statement with which the admins permit some files of a plan. The
-// caller fills in the rest. The lists do not change when the publisher takes the bad files out meanwhile.
+// Permission returns the statement with which the admins permit the files in permitted,
+// which belong to the plan p. It sets only Entries, Replaces and Beside; the caller fills
+// in the rest. These lists do not change if the publisher removes the bad files in the
+// meantime.
 func (h *History) Permission(p *Plan, permitted []File) attest.Rollback {
 	var r attest.Rollback
 	isEntry := map[attest.Digest]bool{}
@@ -76,6 +94,8 @@ func (h *History) Permission(p *Plan, permitted []File) attest.Rollback {
 		r.Entries = append(r.Entries, f.RollbackEntry)
 		isEntry[f.SHA256] = true
 	}
+	// The statement must name every higher version of the permitted packages: under Beside
+	// if it stays listed, and otherwise under Replaces.
 	stays := digestsOf(p.after)
 	for _, s := range h.Spans {
 		isLower := func(f File) bool { return f.Name == s.Name && h.compare(f, s.File) < 0 }
