@@ -84,11 +84,11 @@ func (r *rollback) changesAnyIndex() bool {
 
 // warnOfPartings tells of dependencies that the plan may break. The record has no relations, so the person must judge.
 func (x *indexRollback) warnOfPartings() {
-	for _, p := range x.plan.Partings {
+	for _, p := range x.plan.Mismatches {
 		x.Warn("%s was built with %s, but its machines get %s of that package",
 			words.Plain(p.Offer.FileName), words.Plain(p.Companion.FileName), versionOf(p.Instead))
 	}
-	if len(x.plan.Partings) > 0 {
+	if len(x.plan.Mismatches) > 0 {
 		x.Hint("if such packages need each other, pass the files of one complete release in place of the name, now or afterwards")
 	}
 }

@@ -127,7 +127,7 @@ func (c *choice) findFollowers(f File) []Span {
 	}
 	files := filter(c.releaseOf(f), func(s Span) bool { return s == c.lastSpanOf(s) })
 	for _, unlisted := range filter(c.Unlisted, func(other File) bool { return c.isSameRelease(f, other) }) {
-		files = append(files, c.place(unlisted))
+		files = append(files, c.spanFor(unlisted))
 	}
 	if release, isRebuilt := c.Releases[f.SHA256]; isRebuilt && len(files) == 0 && !slices.Contains(c.lacking, release) {
 		c.lacking = append(c.lacking, release)
@@ -142,7 +142,7 @@ func (c *choice) findOpenSlots(s Span) []Slot {
 	isNewPackage := len(c.byPackage[s.Name]) == 0
 	return filter(c.slotsOf(s), func(slot Slot) bool {
 		_, isRolledBack := c.targets[slot]
-		hasEnded := c.findLastEnd(slot) != indexrecord.Unrecorded
+		hasEnded := c.findLastDiscontinuation(slot) != indexrecord.Unrecorded
 		return isNewPackage || c.offerIn(slot) != nil || c.offerAfter(slot) != nil || isRolledBack && !hasEnded
 	})
 }

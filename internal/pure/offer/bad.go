@@ -19,7 +19,7 @@ func (j *jointChoice) findBad(requests []Request) error {
 		if err := c.checkWanted(q, requests); err != nil {
 			return err
 		}
-		c.wanted = append(c.wanted, c.place(*q.File))
+		c.wanted = append(c.wanted, c.spanFor(*q.File))
 		j.wanted = append(j.wanted, indexFile{*q.File, c})
 	}
 	//  3. A wanted file also implies a bad release: the release that it replaces.
@@ -122,7 +122,7 @@ func (j *jointChoice) addLastRelease(q Request, withName []*choice) error {
 // addReplaced only checks q, and marks no further release.
 func (j *jointChoice) addReplaced(q Request, named []indexFile) error {
 	own := j.choices[q.Index]
-	wanted := own.place(*q.File)
+	wanted := own.spanFor(*q.File)
 	// For each index, find the higher version that the wanted release replaces. If there is
 	// none and an admin has withdrawn the index's last release, an earlier run has already
 	// rolled that index back.

@@ -209,7 +209,7 @@ func TestAPlanNamesThePackagesThatDoNotGoBackWithTheirRelease(t *testing.T) {
 		plan, err := story{indexes: indexes}.choose(t)
 		testkit.Check(t, err)
 		var got []string
-		for _, p := range plan.Partings {
+		for _, p := range plan.Mismatches {
 			got = append(got, p.Companion.FileName)
 		}
 		if strings.Join(got, " ") != want {

@@ -50,7 +50,7 @@ func (r *record) continuedOnHost() *record {
 		if len(r.byPackage[f.Name]) == 0 {
 			continue // The rollback is not about this package.
 		}
-		last := r.place(f)
+		last := r.spanFor(f)
 		reopened := last
 		reopened.Left = 0
 		reopened.Keep = 0

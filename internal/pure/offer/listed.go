@@ -24,7 +24,7 @@ func (p *Plan) CompareWith(format *indexformat.Format, listed []repoindex.Entry)
 	for _, planned := range p.Offers {
 		change := Change{Slot: planned.Slot, After: planned.After}
 		if planned.After != nil && planned.Component == "" {
-			change.Component = r.place(*planned.After).Component // The history did not know the package.
+			change.Component = r.spanFor(*planned.After).Component // The history did not know the package.
 		}
 		if offered := r.offerIn(change.Slot); offered != nil {
 			change.Before = &offered.File

@@ -20,8 +20,8 @@ type Plan struct {
 	// Fallbacks are the files that machines get because their own architecture has none left.
 	Fallbacks []Fallback
 
-	Reasons  []Reason // why the target is not simply the version before the bad version
-	Partings []CompanionMismatch
+	Reasons    []Reason // why the target is not simply the version before the bad version
+	Mismatches []CompanionMismatch
 	// Lacking are the releases that another index goes back to, and of which the history has no file. Put
 	// their packages for this index into [History].Unlisted, and choose again.
 	Lacking []Release
@@ -75,7 +75,7 @@ func (c *choice) plan() *Plan {
 	p.Fallbacks = c.findFallbacks(p.Offers, after)
 	p.Permitted = filesOf(slices.Concat(c.findPermitted(returning, after), c.findPermittedFallbacks(p.Fallbacks, after)))
 	p.Reasons = c.findReasons(p.Offers)
-	p.Partings = c.findMismatches(p.Offers, after)
+	p.Mismatches = c.findMismatches(p.Offers, after)
 	return p
 }
 

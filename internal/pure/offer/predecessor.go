@@ -16,7 +16,7 @@ func (c *choice) findPredecessor(slot Slot) *Span {
 	reachesBeforeRecord := false
 	for _, s := range void {
 		isHidden := best != nil && c.compare(s.File, best.File) <= 0
-		if isHidden && !c.isRolledBack(s) || s.End() <= c.findLastEnd(slot) {
+		if isHidden && !c.isRolledBack(s) || s.End() <= c.findLastDiscontinuation(slot) {
 			continue
 		}
 		c.undoArrival(s)
@@ -32,7 +32,7 @@ func (c *choice) findPredecessor(slot Slot) *Span {
 
 // findBest returns the offer of a slot without the publications that are undone so far, or nil.
 func (c *choice) findBest(slot Slot) *Span {
-	ended := c.findLastEnd(slot)
+	ended := c.findLastDiscontinuation(slot)
 	newestFirst := c.spansIn(slot)
 	slices.SortFunc(newestFirst, func(a, b Span) int { return c.compareSpans(b, a) })
 	for _, s := range newestFirst {
@@ -43,9 +43,9 @@ func (c *choice) findBest(slot Slot) *Span {
 	return nil
 }
 
-// findLastEnd returns the last index with which the publisher has discontinued a slot, or [indexrecord.Unrecorded].
+// findLastDiscontinuation returns the last index with which the publisher has discontinued a slot, or [indexrecord.Unrecorded].
 // No file returns that had left by then.
-func (c *choice) findLastEnd(slot Slot) int64 {
+func (c *choice) findLastDiscontinuation(slot Slot) int64 {
 	var last int64 = indexrecord.Unrecorded
 	for _, s := range c.spansIn(slot) {
 		hasLeftEmpty := !s.IsListed() && len(c.listedIn(slot, s.Left)) == 0
@@ -84,7 +84,7 @@ func (c *choice) wouldBeListed(s Span, slot Slot) bool {
 		return false
 	case s.IsListed():
 		return true
-	case !c.isBelowBad(s, slot) || c.wasSkipped(s, slot):
+	case !c.isBelowBad(s, slot) || c.wasPassedOver(s, slot):
 		return false
 	case c.wasRemoved(s) && !c.isDepartureUndone(s):
 		return false
@@ -95,15 +95,15 @@ func (c *choice) wouldBeListed(s Span, slot Slot) bool {
 // wouldBePushedOut reports whether good versions alone would have pushed a file out, when it left or later.
 // The record has the number of kept versions only for the indexes with which some file has left.
 func (c *choice) wouldBePushedOut(s Span, slot Slot) bool {
-	isGood := func(newer Span) bool { return !c.isVoid(newer) && (newer.IsListed() || !c.wasSkipped(newer, slot)) }
+	isGood := func(newer Span) bool { return !c.isVoid(newer) && (newer.IsListed() || !c.wasPassedOver(newer, slot)) }
 	return slices.ContainsFunc(c.spansIn(slot), func(other Span) bool {
 		leavingThen := Span{File: s.File, Left: other.Left, Keep: other.Keep}
 		return !other.IsListed() && other.Left >= s.Left && c.wasPushedOut(leavingThen, slot, isGood)
 	})
 }
 
-// wasSkipped reports whether a slot has gone back to a lower version since a file has left.
-func (c *choice) wasSkipped(s Span, slot Slot) bool {
+// wasPassedOver reports whether a slot has gone back to a lower version since a file has left.
+func (c *choice) wasPassedOver(s Span, slot Slot) bool {
 	return slices.ContainsFunc(c.spansIn(slot), func(other Span) bool {
 		return other.Entered >= s.Left && c.compare(c.highest(c.listedIn(slot, other.Entered)).File, s.File) < 0
 	})

@@ -73,13 +73,13 @@ func (c *choice) whySkipped(s Span, slot Slot) Cause {
 		return IsWithdrawn
 	case len(c.joint.ofSource(c.joint.wanted, s.File)) > 0:
 		return IsAboveWanted
-	case !s.IsListed() && c.wasSkipped(s, slot):
+	case !s.IsListed() && c.wasPassedOver(s, slot):
 		return WasPassedOver
 	case c.isUnserved[s.SHA256]:
 		return IsUnserved
 	case c.wasRemoved(s):
 		return WasRemoved
-	case s.End() <= c.findLastEnd(slot):
+	case s.End() <= c.findLastDiscontinuation(slot):
 		return HasEnded
 	}
 	return ""

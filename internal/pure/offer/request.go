@@ -141,9 +141,9 @@ func (r *record) lowersOffer(s Span) bool {
 	})
 }
 
-// place returns the span with which a file that a person has named would be listed. The file goes into the
+// spanFor returns the span with which a file that a person has named would be listed. The file goes into the
 // component that last had this file, or else its package.
-func (r *record) place(f File) Span {
+func (r *record) spanFor(f File) Span {
 	spans := r.byPackage[f.Name]
 	if own := filter(spans, func(s Span) bool { return s.SHA256 == f.SHA256 }); len(own) > 0 {
 		return *r.highest(own)

@@ -29,13 +29,13 @@ var (
 func InControl(text string) []Fault {
 	var faults []Fault
 	for fields := range paragraphs(text) {
-		faults = slices.Concat(faults, inEntry(fields), inArchiveFields(fields), inEnding(text, fields[len(fields)-1]))
+		faults = slices.Concat(faults, faultsInEntry(fields), faultsInArchiveFields(fields), faultsInEnding(text, fields[len(fields)-1]))
 	}
 	return faults
 }
 
-// inEnding checks how a control file ends.
-func inEnding(text string, last deb822.Field) []Fault {
+// faultsInEnding checks how a control file ends.
+func faultsInEnding(text string, last deb822.Field) []Fault {
 	_, rest, hasLineFeed := strings.Cut(text[len(blanks.trimRight(text)):], "\n")
 	hasLineOfBlanks := len(strings.TrimLeft(rest, "\n")) > 1 // dpkg overlooks the last byte.
 	switch {
@@ -56,7 +56,7 @@ func paragraphs(text string) iter.Seq[deb822.Paragraph] {
 		for line := range strings.Lines(text) {
 			end += len(line)
 			switch {
-			case !blanks.begins(line):
+			case !blanks.matchesFirst(line):
 				name, value, _ := strings.Cut(line, ":")
 				value = lineBlanks.trimLeft(value)
 				valueBegin = end - len(value)
@@ -80,15 +80,15 @@ func paragraphs(text string) iter.Seq[deb822.Paragraph] {
 // valueOf is a quicker [deb822.Paragraph.Get] that also drops the line feed.
 func valueOf(fields deb822.Paragraph, name string) string {
 	for _, f := range fields {
-		if isWord(f.Name, name) {
+		if equalFoldASCII(f.Name, name) {
 			return blanks.trimRight(f.Value)
 		}
 	}
 	return ""
 }
 
-// inEntry returns the faults in the fields that an index copies from a package.
-func inEntry(fields deb822.Paragraph) []Fault {
+// faultsInEntry returns the faults in the fields that an index copies from a package.
+func faultsInEntry(fields deb822.Paragraph) []Fault {
 	var faults []Fault
 	for _, f := range fields {
 		if fault := checkField(f, fields); fault != nil {
@@ -150,10 +150,14 @@ func appendLower(to []byte, text string) []byte {
 	return to
 }
 
-// isWord compares a text with an ASCII word in any case. The lengths keep out letters such as ſ.
-func isWord(text, word string) bool { return len(text) == len(word) && strings.EqualFold(text, word) }
+// equalFoldASCII compares a text with an ASCII word in any case. The lengths keep out letters such as ſ.
+func equalFoldASCII(text, word string) bool {
+	return len(text) == len(word) && strings.EqualFold(text, word)
+}
 
-func isName(text string) bool { return alphanumeric.begins(text) && nameCharacters.spells(text) }
+func isName(text string) bool {
+	return alphanumeric.matchesFirst(text) && nameCharacters.matchesAll(text)
+}
 
 func checkName(name string) *Fault {
 	if isName(name) {
@@ -173,10 +177,10 @@ func isVersion(text string) bool {
 		}
 		text = rest
 	}
-	if hyphen := strings.LastIndexByte(text, '-'); hyphen >= 0 && !revisionCharacters.spells(text[hyphen+1:]) {
+	if hyphen := strings.LastIndexByte(text, '-'); hyphen >= 0 && !revisionCharacters.matchesAll(text[hyphen+1:]) {
 		return false
 	}
-	return digits.begins(text) && versionCharacters.spells(text)
+	return digits.matchesFirst(text) && versionCharacters.matchesAll(text)
 }
 
 func checkVersion(version string) *Fault {
@@ -200,7 +204,7 @@ func respellVersion(text string) string {
 }
 
 func checkChoice(value string, choices ...string) *Fault {
-	if value == "" || slices.ContainsFunc(choices, func(choice string) bool { return isWord(value, choice) }) {
+	if value == "" || slices.ContainsFunc(choices, func(choice string) bool { return equalFoldASCII(value, choice) }) {
 		return nil
 	}
 	return &Fault{Client: "dpkg", Value: value, Rule: "write " + strings.Join(choices, " or ")}
@@ -216,7 +220,7 @@ func checkMultiArch(value, architecture string) *Fault {
 // checkPriority accepts any text, as dpkg does, unless something follows a priority that dpkg knows.
 func checkPriority(value string) *Fault {
 	for _, known := range [...]string{"required", "important", "standard", "optional", "extra", "unknown"} {
-		if len(value) > len(known) && isWord(value[:len(known)], known) {
+		if len(value) > len(known) && equalFoldASCII(value[:len(known)], known) {
 			return &Fault{Client: "dpkg", Value: value, Spelling: known}
 		}
 	}
@@ -247,9 +251,9 @@ func checkConffiles(value string) *Fault {
 	return &Fault{Client: "dpkg", Value: value, Rule: "leave the field out, and list the paths in the file conffiles"}
 }
 
-// inArchiveFields checks the fields in which dpkg expects one word for each part of a split package. An
+// faultsInArchiveFields checks the fields in which dpkg expects one word for each part of a split package. An
 // index replaces these fields, so only the control file shows what dpkg will read.
-func inArchiveFields(fields deb822.Paragraph) []Fault {
+func faultsInArchiveFields(fields deb822.Paragraph) []Fault {
 	parts := 0
 	for _, name := range []string{"Filename", "Size", "MD5sum", "MSDOS-Filename"} {
 		if !fields.Has(name) {

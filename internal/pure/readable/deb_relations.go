@@ -33,7 +33,7 @@ func (f relationField) check(value string) *Fault {
 	if value == "" {
 		return nil
 	}
-	if blanks.begins(value) {
+	if blanks.matchesFirst(value) {
 		return &Fault{Client: "dpkg", Value: value, Rule: "begin the list on the line of the field's name"}
 	}
 	var item string
@@ -82,11 +82,11 @@ func (f relationField) checkLastItem(item string) *Fault {
 
 // parseRelation reads an item without blanks at its ends.
 func parseRelation(item string) (r relation, ok bool) {
-	if !alphanumeric.begins(item) {
+	if !alphanumeric.matchesFirst(item) {
 		return r, false
 	}
 	rest := nameCharacters.trimLeft(item)
-	if architecture, found := strings.CutPrefix(rest, ":"); found && alphanumeric.begins(architecture) {
+	if architecture, found := strings.CutPrefix(rest, ":"); found && alphanumeric.matchesFirst(architecture) {
 		rest = architectureCharacters.trimLeft(architecture)
 	}
 	r.name = item[:len(item)-len(rest)]

@@ -111,7 +111,7 @@ func (r *Report) addEntry(fields deb822.Paragraph) {
 		_, _ = hex.Decode(file[:], []byte(text)) // The signer refuses an entry without a valid digest.
 	}
 	r.Files = append(r.Files, file)
-	for _, fault := range inEntry(fields) {
+	for _, fault := range faultsInEntry(fields) {
 		r.Findings = append(r.Findings, Finding{
 			Name: valueOf(fields, "Package"), Version: valueOf(fields, "Version"), Architecture: valueOf(fields, "Architecture"),
 			File: valueOf(fields, "Filename"), SHA256: file, Fault: fault,

@@ -96,9 +96,9 @@ func (a *alphabet) trimRight(text string) string {
 	return text
 }
 
-func (a *alphabet) begins(text string) bool { return text != "" && a[text[0]] }
+func (a *alphabet) matchesFirst(text string) bool { return text != "" && a[text[0]] }
 
-func (a *alphabet) spells(text string) bool { return text != "" && a.trimLeft(text) == "" }
+func (a *alphabet) matchesAll(text string) bool { return text != "" && a.trimLeft(text) == "" }
 
 func (a *alphabet) has(c rune) bool { return int(c) < len(a) && a[c] }
 

@@ -47,7 +47,7 @@ func (k rpmKind) checkAll(p *rpmindex.Package, relations []rpmindex.Relation) (f
 	for _, stored := range relations {
 		r := relation{stored.Name, comparisonOperators[stored.Comparison], stored.Version}
 		found := k.check(r)
-		if found == nil || namesItself(p, r) {
+		if found == nil || refersToItself(p, r) {
 			continue
 		}
 		list := &faults
@@ -65,9 +65,9 @@ func (k rpmKind) checkAll(p *rpmindex.Package, relations []rpmindex.Relation) (f
 	return faults, doubts
 }
 
-// namesItself reports whether r is NAME, NAME(ARCHITECTURE) or config(NAME) in p's own version. Packaging
+// refersToItself reports whether r is NAME, NAME(ARCHITECTURE) or config(NAME) in p's own version. Packaging
 // tools add these relations without the checks for those that an author writes.
-func namesItself(p *rpmindex.Package, r relation) bool {
+func refersToItself(p *rpmindex.Package, r relation) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(r.name, "config("), "(")
 	if r.operator != "=" || strings.TrimSuffix(name, ")") != p.Name {
 		return false
@@ -127,7 +127,7 @@ func isGeneratedName(name string) bool {
 		isOnePath := !strings.Contains(name, " /") && !debianPunctuation.occursIn(name)
 		return isOnePath && blanks.trimRight(name) == name
 	}
-	return alphanumeric.begins(name) && strings.HasSuffix(name, ")") && nameCharacters.spells(outsideParentheses(name))
+	return alphanumeric.matchesFirst(name) && strings.HasSuffix(name, ")") && nameCharacters.matchesAll(outsideParentheses(name))
 }
 
 // checkParts returns a doubt if rpmbuild would divide the text of r differently than the header does.
@@ -144,7 +144,7 @@ func (k rpmKind) checkParts(r relation, count int) *Fault {
 			return rpmDoubt("they cannot parse it", richRule)
 		}
 	case specSeparators.occursIn(r.name):
-		return rpmDoubt(oneName, k.listRule())
+		return rpmDoubt(oneNameDoubt, k.listRule())
 	case specSeparators.occursIn(r.version):
 		return rpmDoubt("they take all that follows the operator for the version", k.listRule())
 	}
@@ -153,7 +153,7 @@ func (k rpmKind) checkParts(r relation, count int) *Fault {
 
 // Texts that several rules share.
 const (
-	oneName          = "they take it for one name"
+	oneNameDoubt     = "they take it for one name"
 	simpleRule       = `write "name" or "name >= 1.0"`
 	richRule         = `write it as in "(a >= 1.0 or b)", with one kind of operator in each pair of parentheses`
 	variableRule     = "replace the variable with its value, or leave it out"
@@ -186,16 +186,16 @@ func (k rpmKind) checkName(name string) *Fault {
 	switch {
 	case strings.Contains(name, "${"):
 		return rpmDoubt("it has an unexpanded variable", variableRule)
-	case debianPunctuation.occursIn(outside), operatorCharacters.begins(blanks.trimLeft(arguments)):
-		return rpmDoubt(oneName, k.listRule())
+	case debianPunctuation.occursIn(outside), operatorCharacters.matchesFirst(blanks.trimLeft(arguments)):
+		return rpmDoubt(oneNameDoubt, k.listRule())
 	case endsWithArchitecture(outside):
-		return rpmDoubt(oneName, architectureRule)
+		return rpmDoubt(oneNameDoubt, architectureRule)
 	// rpmbuild makes a dependency of each word in "a or b" and in "a 1.0".
 	case name == "or", name == "and":
 		return rpmDoubt("they take it for the name of a package", richRule)
-	case numberCharacters.spells(name) && strings.Contains(name, "."):
+	case numberCharacters.matchesAll(name) && strings.Contains(name, "."):
 		return rpmDoubt("they take it for the name of a package", `write an operator before the version, as in "name >= 1.0"`)
-	case k.onlyPackages && !nameCharacters.spells(name): // Early releases of rpmbuild 4.14 accept this.
+	case k.onlyPackages && !nameCharacters.matchesAll(name): // Early releases of rpmbuild 4.14 accept this.
 		return rpmDoubt("they compare it only with the names of packages", "write the name of a package")
 	}
 	return nil

@@ -88,13 +88,13 @@ func (k rpmKind) checkSimple(r relation) *Fault {
 		return rpmFault(variableRule)
 	case r.name[0] == '[':
 		return rpmFault(architectureRule)
-	case r.name[0] < utf8.RuneSelf && !rpmNameBeginnings.begins(r.name):
+	case r.name[0] < utf8.RuneSelf && !rpmNameBeginnings.matchesFirst(r.name):
 		return rpmFault(k.listRule())
 	case r.operator == "":
 		return nil
 	case r.name[0] == '/':
 		return rpmFault("write the path without a version")
-	case !rpmVersionCharacters.spells(r.version), strings.Contains(r.version, ".."):
+	case !rpmVersionCharacters.matchesAll(r.version), strings.Contains(r.version, ".."):
 		return rpmFault(versionRule)
 	}
 	return nil
