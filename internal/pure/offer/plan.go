@@ -5,40 +5,45 @@ import (
 	"slices"
 )
 
-// Plan says what a rollback does. Its lists of files are sorted by file name.
+// Plan describes what a rollback does to one index. Its lists of files are sorted by file
+// name.
 type Plan struct {
-	// Releases has one file of each bad release. Bad are all their files that the index has ever listed.
-	// An admin withdraws them.
+	// Releases has one file of each bad release. Bad has all files of these releases that
+	// the index has ever listed. An admin withdraws them.
 	Releases []File
 	Bad      []File
 
 	Leaving   []File   // the files that the index must stop listing
 	Returning []File   // the files that the index must list again
-	Offers    []Change // of all slots that the rollback concerns, even if nothing changes there
+	Offers    []Change // one for each slot that the rollback concerns, even if its offer stays
 	// Permitted are the files that the index may offer only with the admins' permission; see [History.Permission].
 	Permitted []File
-	// Fallbacks are the files that machines get because their own architecture has none left.
+	// Fallbacks are the files of another architecture that machines get because none is
+	// left for their own.
 	Fallbacks []Fallback
 
 	Reasons    []Reason // why the target is not simply the version before the bad version
 	Mismatches []CompanionMismatch
-	// Lacking are the releases that another index goes back to, and of which the history has no file. Put
-	// their packages for this index into [History].Unlisted, and choose again.
+	// Lacking are the releases that another index goes back to, but of which this history
+	// has no file. The caller should add their packages for this index to
+	// [History].Unlisted, and call [Choose] again.
 	Lacking []Release
-	// Unrecorded are the slots for which a better file may have left the index before the history begins.
+	// Unrecorded are the slots for which a better target may have left the index before the
+	// history begins.
 	Unrecorded []Slot
 
 	after []Span // the files that the index lists afterwards
 }
 
-// Change says what a slot offers before and after a rollback or a publication. A nil file means no offer.
+// Change holds the offer of a slot before and after a rollback or a publication. A nil file
+// means no offer.
 type Change struct {
 	Slot
 
 	Before, After *File
 }
 
-// Differs reports whether the machines get anything else afterwards.
+// Differs reports whether the offer changes.
 func (c Change) Differs() bool {
 	if c.Before == nil || c.After == nil {
 		return c.Before != c.After
@@ -51,7 +56,11 @@ func (p *Plan) ChangesIndex() bool {
 	return len(p.Leaving) > 0 || len(p.Returning) > 0 || slices.ContainsFunc(p.Offers, Change.Differs)
 }
 
+// plan derives the index's [Plan] from the final targets.
 func (c *choice) plan() *Plan {
+	// A listed file leaves if it is rolled back, or if machines would prefer it to their
+	// target. In the second case it is not withdrawn, such as 1.1 when the user goes back
+	// from 1.2 to 1.0.
 	leaving := filter(c.Spans, func(s Span) bool { return s.IsListed() && (c.isRolledBack(s) || c.hidesTarget(s)) })
 	var returning []Span
 	for _, target := range c.targets {
@@ -79,7 +88,8 @@ func (c *choice) plan() *Plan {
 	return p
 }
 
-// hidesTarget reports whether some machines would choose a listed file instead of the file that they are to get.
+// hidesTarget reports whether s has a higher version than the target of one of its slots,
+// so that machines would choose s instead.
 func (c *choice) hidesTarget(s Span) bool {
 	return slices.ContainsFunc(c.slotsOf(s), func(slot Slot) bool {
 		target := c.targets[slot]
@@ -87,14 +97,17 @@ func (c *choice) hidesTarget(s Span) bool {
 	})
 }
 
-// compareOffers says what the machines get from the files that are listed afterwards. A file for all
-// architectures can also reach machines that had no bad file, so the slots of all moved files count.
+// compareOffers returns the current and the future offer of each slot that the rollback
+// concerns. moved are the files that leave or return, and after the files that are listed
+// afterwards. The slots of all moved files are included, because an
+// architecture-independent file can also reach machines that had no bad file.
 func (c *choice) compareOffers(moved, after []Span) []Change {
 	slots := map[Slot]bool{}
 	for slot := range c.targets {
 		slots[slot] = true
 	}
-	// On a host, any package of the source may differ from the last signed index.
+	// Also include the other packages of the affected sources. On a host, any of them may
+	// differ from the last signed index.
 	if c.Host != nil || len(c.targets) == 0 {
 		moved = append(moved, filter(after, func(s Span) bool { return c.joint.concerns(s.File) })...)
 	}

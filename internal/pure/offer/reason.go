@@ -29,7 +29,8 @@ const (
 	IsCarried      Cause = "is chosen because it is signed and on the host, although its job did not finish"
 )
 
-// findReasons explains some changes. It has one reason for each release, the highest version first.
+// findReasons explains why changes skip or choose certain versions. It returns the reasons
+// without duplicates, the highest version first.
 func (c *choice) findReasons(changes []Change) []Reason {
 	var reasons []Reason
 	add := func(f File, cause Cause) {
@@ -54,7 +55,9 @@ func (c *choice) findReasons(changes []Change) []Reason {
 	return reasons
 }
 
-// findSkipped returns the files between the version that a change goes back from and its target, the highest first.
+// findSkipped returns the files that change skips, the highest version first. These are the
+// files of the slot that are not bad, are above the new offer, and are not above the
+// highest listed or bad version.
 func (c *choice) findSkipped(change Change) []Span {
 	spans := c.spansIn(change.Slot)
 	from := c.highest(filter(spans, func(s Span) bool { return s.IsListed() || c.isBad[s.SHA256] }))
@@ -66,7 +69,8 @@ func (c *choice) findSkipped(change Change) []Span {
 	return skipped
 }
 
-// whySkipped returns "" for a file that newer versions would have pushed out anyway.
+// whySkipped returns the cause for which s is not the target of slot. It returns "" for a
+// file that newer versions would have pushed out anyway.
 func (c *choice) whySkipped(s Span, slot Slot) Cause {
 	switch {
 	case c.Withdrawn[s.SHA256] != NotWithdrawn:
@@ -85,7 +89,8 @@ func (c *choice) whySkipped(s Span, slot Slot) Cause {
 	return ""
 }
 
-// whyChosen returns "" if the new offer of a change needs no explanation.
+// whyChosen returns the cause for which change.After is the new offer, or "" if that needs
+// no explanation.
 func (c *choice) whyChosen(change Change) Cause {
 	f := *change.After
 	isUpgrade := change.Before == nil || c.compare(f, *change.Before) > 0

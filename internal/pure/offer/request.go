@@ -13,11 +13,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// Request is one argument of a rollback.
+// Request is one argument of the rollback command. It names either a bad release or a
+// wanted file.
 type Request struct {
 	Name    string // of a binary package, a source package or a Git project
-	Version string // of the bad release; if it is empty, the last release is bad
-	File    *File  // if not nil, the file that machines are to get; Name is its package
+	Version string // of the bad release; empty means the last release
+	File    *File  // if not nil, the wanted file; Name is then its package
 	Index   int    // the position of the history that File is for
 }
 
@@ -37,14 +38,15 @@ var (
 	ErrTwoReleases    = errors.New("the indexes have different last releases, in an unknown order")
 )
 
-// Refusal says why a request cannot be met.
+// Refusal is the error that [Choose] returns for a request that it cannot meet.
 type Refusal struct {
 	Request // its Index is the position of the history that has caused the refusal
 
 	Reason error
 	Other  File // the file of the history or of another request that the reason is about, if any
-	// Rival is a file of the release that the person may mean instead of Other. It is the served release for
-	// [ErrNotServed], the withdrawn release for [ErrMayBeFix], and the other index's release for [ErrTwoReleases].
+	// Rival is a file of the release that the user may mean instead of Other. It is the
+	// served release for [ErrNotServed], the withdrawn release for [ErrMayBeFix], and the
+	// other index's release for [ErrTwoReleases].
 	Rival File
 }
 
@@ -60,7 +62,8 @@ func (c *choice) refuseBetween(q Request, reason error, other, rival File) error
 	return &Refusal{Request: q, Reason: reason, Other: other, Rival: rival}
 }
 
-// spansNamed returns the spans of a binary package, a source package or a Git project, the latest first.
+// spansNamed returns the spans whose binary package, source package or Git project is
+// called name, the most recently entered first.
 func (r *record) spansNamed(name string) []Span {
 	named := filter(r.Spans, func(s Span) bool {
 		return slices.Contains([]string{s.Name, s.Source, r.Releases[s.SHA256].Source}, name)
@@ -71,10 +74,13 @@ func (r *record) spansNamed(name string) []Span {
 	return named
 }
 
-// findLastRelease returns a file of the last release with a name, or nil if the index has not listed that name.
-// The last release stays the last release after its rollback, so a repeated command goes no further.
+// findLastRelease returns a file of the most recently published release of name, or nil if
+// the index has never listed name. A rollback does not count as a publication, so a bad
+// release is still the last release afterwards, and a repeated command goes no further
+// back.
 //
-// isCertain is false if the release is older than the record, because it may then be the result of a rollback.
+// isCertain is false if no span begins a release, or if the release predates the record and
+// is not withdrawn. The release may then be the result of a rollback.
 func (r *record) findLastRelease(name string) (last *Span, isCertain bool) {
 	named := r.spansNamed(name)
 	if len(named) == 0 {
@@ -88,8 +94,8 @@ func (r *record) findLastRelease(name string) (last *Span, isCertain bool) {
 	return last, last.Entered != indexrecord.Unrecorded || r.Withdrawn[last.SHA256] != NotWithdrawn
 }
 
-// findVersion returns a file with the name and the version of q, or nil. The version may be that of the
-// file's entry, of its source or of its tag.
+// findVersion returns a file with the name and the version of q, or nil. q.Version may be
+// the version of the file's entry, of its source or of its tag. A leading "v" is ignored.
 func (r *record) findVersion(q Request) *Span {
 	isMeant := func(version string) bool {
 		return version != "" && strings.TrimPrefix(version, "v") == strings.TrimPrefix(q.Version, "v")
@@ -115,8 +121,9 @@ func (r *record) findUpstreamVersion(q Request) *Span {
 	return &found[0]
 }
 
-// beginsRelease reports whether a file became an offer with the first index that listed its release among
-// some spans. An index that took machines to a lower version was no release, but a rollback.
+// beginsRelease reports whether s marks the publication of a new release: no file of its
+// release in among entered earlier, and s became an offer when it entered. If a file of the
+// release lowered an offer at that time, the index was a rollback and not a release.
 func (r *record) beginsRelease(s Span, among []Span) bool {
 	for _, other := range among {
 		if !r.isSameRelease(s.File, other.File) {
@@ -129,11 +136,13 @@ func (r *record) beginsRelease(s Span, among []Span) bool {
 	return len(r.findSlotsTakenBy(s)) > 0
 }
 
-// findSlotsTakenBy returns the slots whose offer a file became when it entered the index.
+// findSlotsTakenBy returns the slots in which s became the offer when it entered the index.
 func (r *record) findSlotsTakenBy(s Span) []Slot {
 	return filter(r.slotsOf(s), func(slot Slot) bool { return r.highest(r.listedIn(slot, s.Entered)).SHA256 == s.SHA256 })
 }
 
+// lowersOffer reports whether s replaced a higher version as the offer of some slot when it
+// entered the index.
 func (r *record) lowersOffer(s Span) bool {
 	return slices.ContainsFunc(r.findSlotsTakenBy(s), func(slot Slot) bool {
 		before := r.lastOfferBefore(slot, s.Entered)
@@ -141,8 +150,8 @@ func (r *record) lowersOffer(s Span) bool {
 	})
 }
 
-// spanFor returns the span with which a file that a person has named would be listed. The file goes into the
-// component that last had this file, or else its package.
+// spanFor returns the last span of f. If the history does not have f, it returns a new span
+// that is not listed, in the component that last had f's package.
 func (r *record) spanFor(f File) Span {
 	spans := r.byPackage[f.Name]
 	if own := filter(spans, func(s Span) bool { return s.SHA256 == f.SHA256 }); len(own) > 0 {
@@ -155,7 +164,8 @@ func (r *record) spanFor(f File) Span {
 	return s
 }
 
-// findLastOfferFor returns the highest version that the machines of a file were offered last, or nil.
+// findLastOfferFor returns the highest of the last offers in the slots of s, including
+// slots that are empty now. It returns nil if none of them ever had an offer.
 func (r *record) findLastOfferFor(s Span) *Span {
 	var offers []Span
 	for _, slot := range r.slotsOf(s) {
@@ -166,7 +176,9 @@ func (r *record) findLastOfferFor(s Span) *Span {
 	return r.highest(offers)
 }
 
-// checkWanted refuses a file to which the index cannot go back. requests are all requests of the same command.
+// checkWanted refuses q if the index cannot go back to q.File: the file is withdrawn, the
+// index lists other content under its file name, or another request passes a different file
+// of the package for the same machines. requests are all requests of the command.
 func (c *choice) checkWanted(q Request, requests []Request) error {
 	f := *q.File
 	if c.Withdrawn[f.SHA256] != NotWithdrawn {

@@ -13,7 +13,8 @@ import (
 type Slot struct {
 	Package   string
 	Component string
-	// Architecture is the format's AnyArchitecture for the machines that have no file of their own.
+	// Architecture is the machines' architecture. The format's AnyArchitecture stands for
+	// all machines for which the package has no architecture-specific file.
 	Architecture string
 }
 
@@ -23,11 +24,12 @@ func sortedSlots[V any](slots map[Slot]V) []Slot {
 	})
 }
 
-// record is a [History] that is arranged for questions.
+// record is a [History] with lookup tables.
 type record struct {
 	*History
 
-	byPackage   map[string][]Span
+	byPackage map[string][]Span
+	// firstListed maps each file to the number of the first index that listed it.
 	firstListed map[attest.Digest]int64
 }
 
@@ -42,7 +44,9 @@ func newRecord(h *History) *record {
 	return r
 }
 
-// slotsOf returns the slots in which a file can be the offer.
+// slotsOf returns the slots in which s can be the offer. An architecture-independent file
+// has its own slot, and also a slot for each architecture for which the history has a file
+// of its package.
 func (r *record) slotsOf(s Span) []Slot {
 	if !r.Format.ManyArchitectures {
 		return []Slot{{s.Name, s.Component, r.Format.AnyArchitecture}}
@@ -56,21 +60,24 @@ func (r *record) slotsOf(s Span) []Slot {
 	return sortedSlots(slots)
 }
 
+// fits reports whether s is a file of slot's package and component that the slot's machines
+// can install.
 func (r *record) fits(s Span, slot Slot) bool {
 	return s.Name == slot.Package && s.Component == slot.Component && r.Format.ServesAllOf(s.Architecture, slot.Architecture)
 }
 
-// spansIn returns all that the index has ever listed in a slot.
+// spansIn returns the spans of all files that the index has ever listed in slot.
 func (r *record) spansIn(slot Slot) []Span {
 	return filter(r.byPackage[slot.Package], func(s Span) bool { return r.fits(s, slot) })
 }
 
-// listedIn returns what an index listed in a slot.
+// listedIn returns the files that the signed index with the given number listed in slot.
 func (r *record) listedIn(slot Slot, index int64) []Span {
 	return filter(r.spansIn(slot), func(s Span) bool { return s.IsListedIn(index) })
 }
 
-// highest returns the file that a machine chooses among some files, or nil if there are none.
+// highest returns the file that a machine would choose among spans, or nil if spans is
+// empty.
 func (r *record) highest(spans []Span) *Span {
 	if len(spans) == 0 {
 		return nil
@@ -78,19 +85,23 @@ func (r *record) highest(spans []Span) *Span {
 	return new(slices.MaxFunc(spans, r.compareSpans))
 }
 
+// compareSpans orders spans by version, then by their end, and then by file name.
 func (r *record) compareSpans(a, b Span) int {
 	return cmp.Or(r.compare(a.File, b.File), cmp.Compare(a.End(), b.End()), cmp.Compare(a.FileName, b.FileName))
 }
 
-// offerIn returns what the last signed index offers in a slot, or nil.
+// offerIn returns the highest file that is currently listed in slot, or nil.
 func (r *record) offerIn(slot Slot) *Span {
 	return r.highest(filter(r.spansIn(slot), Span.IsListed))
 }
 
-// lastOfferBefore returns the last offer that a slot had before an index, even if the slot was empty in
-// between. It returns nil if the slot had never had an offer.
+// lastOfferBefore returns the last offer that slot had before the index with the given
+// number, even if the slot was empty in between. It returns nil if the slot had no offer
+// before that index.
 func (r *record) lastOfferBefore(slot Slot, index int64) *Span {
 	earlier := filter(r.spansIn(slot), func(s Span) bool { return s.Entered < index })
+	// Find the point up to which the slot last had files, and choose among the files that
+	// were listed until then.
 	var until int64 = indexrecord.Unrecorded
 	for _, s := range earlier {
 		until = max(until, min(s.End(), index))
@@ -98,7 +109,8 @@ func (r *record) lastOfferBefore(slot Slot, index int64) *Span {
 	return r.highest(filter(earlier, func(s Span) bool { return s.End() >= until }))
 }
 
-// lastSpanOf returns the last time for which the file of a span was listed in the same component.
+// lastSpanOf returns the last span of the same file in the same component as s. A file has
+// several spans if it left the index and returned.
 func (r *record) lastSpanOf(s Span) Span {
 	for _, other := range r.byPackage[s.Name] {
 		if other.SHA256 == s.SHA256 && other.Component == s.Component && other.End() > s.End() {
@@ -108,8 +120,9 @@ func (r *record) lastSpanOf(s Span) Span {
 	return s
 }
 
-// wasPushedOut reports whether a file left a slot because the index had enough newer versions. Only the
-// newer files for which counts is true are considered.
+// wasPushedOut reports whether the index in which s left had at least s.Keep higher
+// versions in slot, and so had no room for s. Only the files for which counts returns true
+// are counted.
 func (r *record) wasPushedOut(s Span, slot Slot, counts func(Span) bool) bool {
 	newer := map[string]bool{}
 	for _, other := range r.listedIn(slot, s.Left) {
@@ -120,14 +133,16 @@ func (r *record) wasPushedOut(s Span, slot Slot, counts func(Span) bool) bool {
 	return len(newer) >= s.Keep
 }
 
-// wasRemoved reports whether a file has left although the index had room for it on some machines. A publisher's
-// removal deletes the file. So if the host still holds it, it has left only an index that was never served.
+// wasRemoved reports whether the publisher removed s: it left although the index had room
+// for it in some slot. A removal also deletes the file from the host. So if the host still
+// has the file, it has only left an index that was never served, and does not count as
+// removed.
 func (r *record) wasRemoved(s Span) bool {
 	hadRoom := func(slot Slot) bool { return !r.wasPushedOut(s, slot, func(Span) bool { return true }) }
 	return !s.IsListed() && !r.Host.holds(s.File) && slices.ContainsFunc(r.slotsOf(s), hadRoom)
 }
 
-// releaseOf returns the spans of all files that were built with a file.
+// releaseOf returns the spans of all files of f's release, including those of f.
 func (r *record) releaseOf(f File) []Span {
 	return filter(r.Spans, func(s Span) bool { return r.isSameRelease(f, s.File) })
 }

@@ -9,14 +9,16 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// Update says that the machines of some architectures get another file of a package.
+// Update describes how the offer of a package changes for the machines of some
+// architectures.
 type Update struct {
 	Package   string `json:"package"`
 	Component string `json:"component,omitzero"`
 	// From and To are versions, or empty if there is no offer. They are equal if only the file differs.
 	From string `json:"from,omitzero"`
 	To   string `json:"to,omitzero"`
-	// Architectures may be only the format's AnyArchitecture, which stands for all that are not in Except.
+	// Architectures are the affected architectures. If it contains just the format's
+	// AnyArchitecture, all architectures are affected but those in Except.
 	Architectures []string `json:"architectures"`
 	Except        []string `json:"except,omitzero"`
 	// Superseded has the names of the files with the version From, if To is not empty.
@@ -36,7 +38,8 @@ func (u Update) String() string {
 	return fmt.Sprintf("%s: %s -> %s (%s)", name, cmp.Or(u.From, "nothing"), cmp.Or(u.To, "nothing"), machines)
 }
 
-// summarize returns one update for each pair of versions. It needs all slots of one package in one component.
+// summarize merges changes into one update for each pair of old and new version. changes
+// must have all slots of one package in one component, including the unchanged slots.
 func summarize(format *indexformat.Format, changes []Change) []Update {
 	var updates []Update
 	for _, c := range filter(changes, Change.Differs) {
@@ -62,7 +65,7 @@ func updateLike(format *indexformat.Format, first Change, changes []Change) Upda
 		}
 	}
 	switch {
-	case !format.ManyArchitectures: // The package has only one slot, so its file says more.
+	case !format.ManyArchitectures: // there is only one slot, so show the file's architecture
 		u.Architectures = []string{cmp.Or(first.After, first.Before).Architecture}
 	case slices.Contains(u.Architectures, format.AnyArchitecture):
 		u.Architectures = []string{format.AnyArchitecture}

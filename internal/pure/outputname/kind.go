@@ -9,10 +9,11 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// Kind returns the kind that a file has in the release of a request. It agrees with
-// [packaging.KindOf], except for the pacman packages and sdists of a Git tag: nfpm and most of
-// Python's back-ends write the description last, where KindOf does not look. [packaging.Read]
-// refuses a file that has only the name of a pacman package.
+// Kind returns the kind of the file called name in a release of q. It agrees with
+// [packaging.KindOf], except for the pacman packages and sdists of a Git tag: nfpm and most
+// Python build back-ends write the metadata at the end of the archive, where KindOf does
+// not look. A pacman package is then recognized by its name; [packaging.Read] rejects the
+// file if it is not really such a package.
 func Kind(q attest.Request, name string, r io.ReaderAt, size int64) string {
 	kind := packaging.KindOf(r, size)
 	if kind != packaging.File || !tagpackage.Applies(q.Recipe) {
@@ -27,7 +28,8 @@ func Kind(q attest.Request, name string, r io.ReaderAt, size int64) string {
 	return kind
 }
 
-// isNamedSdist reports whether an archive has a PKG-INFO at its top, and is named after it.
+// isNamedSdist reports whether the archive is a Python sdist whose file name matches the
+// metadata in its top-level PKG-INFO.
 func isNamedSdist(name string, r io.ReaderAt, size int64) bool {
 	d, err := packaging.Read(r, size, packaging.Sdist)
 	if err != nil {

@@ -1,9 +1,9 @@
-// Package outputname maps the name of a built file to its name in votes and in the log, and back
-// (docs/spec/git-backend.md, "Names").
+// Package outputname maps the name of a built file to its name in votes and in the log, and
+// back (docs/spec/git-backend.md, "Names").
 //
-// In a suite a name stands for one content of one source, for ever. So a name that other releases
-// may have too, such as SHA256SUMS, is qualified: hello@1.2@amd64@SHA256SUMS. People and their files
-// use the short name.
+// Within a suite, a name is permanently bound to one content and one source. So a name that
+// other releases may use too, such as SHA256SUMS, is qualified: hello@1.2@amd64@SHA256SUMS.
+// Users see the short name, and files on disk have it.
 package outputname
 
 import (
@@ -20,16 +20,16 @@ const separator = "@"
 var (
 	// qualified matches SOURCE@VERSION@ARCHITECTURE@NAME. Only NAME can contain the separator.
 	qualified = regexp.MustCompile(`\A([\w.+-]+)@[\w.+~-]+@[\w-]+@([A-Za-z0-9].*)\z`)
-	// afterVersion matches the rest of a name, unless the rest continues the version. After 1.0, it matches
-	// .zip but not .1.
+	// afterVersion matches the text that follows a version in a name, unless that text
+	// continues the version. After 1.0, it matches .zip but not .1.
 	afterVersion = regexp.MustCompile(`\A(\z|[-_.]([A-Za-uw-z]|v[A-Za-z]))`)
 	// anyRelease matches a name that begins with some project and a version with a dot.
 	anyRelease = regexp.MustCompile(`\A(.+?)[-_]v?[0-9]+\.[0-9]`)
 	archive    = regexp.MustCompile(`\.(tar(\.\w+)?|tgz|zip)\z`)
 )
 
-// Decided returns the name under which rebuilders vote on a file of a request. kind is the result
-// of [Kind]. The result for the same arguments must never change.
+// Decided returns the name under which rebuilders vote on the file called name in a release
+// of q. kind is the result of [Kind]. The result for the same arguments must never change.
 func Decided(q attest.Request, name, kind string) string {
 	if !tagpackage.Applies(q.Recipe) {
 		return name
@@ -38,15 +38,16 @@ func Decided(q attest.Request, name, kind string) string {
 		return name
 	}
 	long := strings.Join([]string{q.Source, q.Version, packaging.Architecture(q.Architecture), name}, separator)
-	// The qualified name is usable only if a statement can hold it, and if Short gives the name back.
+	// The qualified name is usable only if it fits into a statement, and if Short recovers
+	// name from it.
 	if len(long) > attest.MaxArtifactName || Short(long) != name {
 		return name
 	}
 	return long
 }
 
-// isUnique reports whether a name is one that no other release has a use for. Indexes list
-// packages under such names.
+// isUnique reports whether name needs no qualification because it is specific to one
+// release. Indexes list packages under such names.
 func isUnique(q attest.Request, name, kind string) bool {
 	switch kind {
 	case packaging.File, packaging.Executable:
@@ -57,7 +58,8 @@ func isUnique(q attest.Request, name, kind string) bool {
 	return true
 }
 
-// namesRelease reports whether a name begins with a source and the whole of a version.
+// namesRelease reports whether name begins with source followed by the complete version, as
+// in hello-1.0.zip.
 func namesRelease(name, source, version string) bool {
 	for _, between := range []string{"-", "_", "-v", "_v"} {
 		rest, ok := strings.CutPrefix(name, source+between+version)
@@ -68,9 +70,10 @@ func namesRelease(name, source, version string) bool {
 	return false
 }
 
-// namesOtherRelease reports whether people would think that a file belongs to another version or
-// project. If such a name were qualified, hello-1.0.tar.gz could get a second content.
-// In a release of hello, the name hello-ubuntu-22.04.zip does not suggest a project hello-ubuntu.
+// namesOtherRelease reports whether name suggests that the file belongs to another version
+// or project. Such a name must not be qualified, or hello-1.0.tar.gz could be signed with a
+// second content. In a release of hello, the name hello-ubuntu-22.04.zip does not count as
+// naming a project hello-ubuntu.
 func namesOtherRelease(name, source, kind string) bool {
 	m := anyRelease.FindStringSubmatch(name)
 	if m == nil {
@@ -115,8 +118,8 @@ func Short(name string) string {
 	return short
 }
 
-// Architecture returns the architecture in a qualified name, by Debian's name for it. For any other
-// name it returns "".
+// Architecture returns the Debian name of the architecture in a qualified name. For any
+// other name it returns "".
 func Architecture(name string) string {
 	if !IsQualified(name) {
 		return ""
@@ -124,8 +127,9 @@ func Architecture(name string) string {
 	return packaging.Architecture(strings.Split(name, separator)[2])
 }
 
-// IsQualified reports whether a name has the form of a qualified one, which no build may give a file.
+// IsQualified reports whether name has the form of a qualified name. A build must not give
+// a file such a name.
 func IsQualified(name string) bool { return Short(name) != name }
 
-// Matches reports whether name is a decided name, or its short form.
+// Matches reports whether name equals decided or its short name.
 func Matches(decided, name string) bool { return decided == name || Short(decided) == name }

@@ -7,15 +7,17 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// Package returns the package that people look for a decided file under, or false if the file's
-// name indicates no package. version is the version of the file's release.
+// Package derives from the name of a decided file the package under which users search for
+// it. It returns false if the name indicates no package. version is the version of the
+// file's release.
 func Package(name, version string) (packaging.FileName, bool) {
 	if IsQualified(name) {
 		return packaging.FileName{}, false
 	}
 	named, usual := packaging.ParseFileName(name)
-	// Some names that goreleaser writes only look usual. ParseFileName then takes the v of the tag, or the
-	// word linux, for a part of the version.
+	// Some names that goreleaser writes merely resemble the conventional form.
+	// ParseFileName then mistakes the v of the tag, or the word linux, for a part of the
+	// version.
 	misread := named.Version == "v"+version || strings.HasSuffix(named.Version, "-linux")
 	if !usual || misread {
 		if p, ok := tagpackage.Guess(name, named.Kind, version); ok {

@@ -25,7 +25,8 @@ var (
 	revisionCharacters = alphabetOf(lettersAndDigits + "+.~")
 )
 
-// InControl returns the faults in the control file of a Debian package, and in an entry with its fields.
+// InControl returns the faults in text, the control file of a Debian package. They include
+// the faults that an index entry with these fields would have.
 func InControl(text string) []Fault {
 	var faults []Fault
 	for fields := range paragraphs(text) {
@@ -34,7 +35,8 @@ func InControl(text string) []Fault {
 	return faults
 }
 
-// faultsInEnding checks how a control file ends.
+// faultsInEnding returns a fault if dpkg would reject the end of the control file text,
+// whose last field is last.
 func faultsInEnding(text string, last deb822.Field) []Fault {
 	_, rest, hasLineFeed := strings.Cut(text[len(blanks.trimRight(text)):], "\n")
 	hasLineOfBlanks := len(strings.TrimLeft(rest, "\n")) > 1 // dpkg overlooks the last byte.
@@ -47,12 +49,13 @@ func faultsInEnding(text string, last deb822.Field) []Fault {
 	return nil
 }
 
-// paragraphs yields the paragraphs of a text, each valid until the next. Unlike package deb822, it copies
-// nothing, and keeps the line feeds around a value, which matter to dpkg.
+// paragraphs yields the paragraphs of text. Each is valid only until the next is yielded.
+// Unlike package deb822, it copies nothing, and keeps the line feeds around a value, which
+// matter to dpkg.
 func paragraphs(text string) iter.Seq[deb822.Paragraph] {
 	return func(yield func(deb822.Paragraph) bool) {
 		var fields deb822.Paragraph
-		var end, valueBegin int // places in the text
+		var end, valueBegin int // offsets in text
 		for line := range strings.Lines(text) {
 			end += len(line)
 			switch {
@@ -77,7 +80,8 @@ func paragraphs(text string) iter.Seq[deb822.Paragraph] {
 	}
 }
 
-// valueOf is a quicker [deb822.Paragraph.Get] that also drops the line feed.
+// valueOf is a faster [deb822.Paragraph.Get] that also trims trailing white space,
+// including the line feed.
 func valueOf(fields deb822.Paragraph, name string) string {
 	for _, f := range fields {
 		if equalFoldASCII(f.Name, name) {
@@ -99,7 +103,8 @@ func faultsInEntry(fields deb822.Paragraph) []Fault {
 	return faults
 }
 
-// checkField returns nil, or a fault without the name of the field.
+// checkField returns the fault in f, or nil. all is the paragraph that contains f. The
+// caller must set the fault's Field.
 func checkField(f deb822.Field, all deb822.Paragraph) *Fault {
 	if len(f.Name) > len(longestField) {
 		return nil
@@ -241,7 +246,8 @@ func checkDescriptionDigest(value string) *Fault {
 	return &Fault{Client: "apt 2.6", Value: value, Rule: "write 32 hexadecimal digits, or leave the field out"}
 }
 
-// conffileLines matches lines with a path and a digest, below the name of the field.
+// conffileLines matches a valid Conffiles value: continuation lines that each have a path
+// and a digest.
 var conffileLines = regexp.MustCompile(`\A(\n ..+ .*[^ \n])*\z`)
 
 func checkConffiles(value string) *Fault {
@@ -251,8 +257,9 @@ func checkConffiles(value string) *Fault {
 	return &Fault{Client: "dpkg", Value: value, Rule: "leave the field out, and list the paths in the file conffiles"}
 }
 
-// faultsInArchiveFields checks the fields in which dpkg expects one word for each part of a split package. An
-// index replaces these fields, so only the control file shows what dpkg will read.
+// faultsInArchiveFields checks the fields in which dpkg expects one word for each part of a
+// split package. An index replaces these fields, so only the control file shows what dpkg
+// will read.
 func faultsInArchiveFields(fields deb822.Paragraph) []Fault {
 	parts := 0
 	for _, name := range []string{"Filename", "Size", "MD5sum", "MSDOS-Filename"} {

@@ -11,12 +11,14 @@ var (
 	operatorCharacters     = alphabetOf("<=>")
 )
 
-// relationField says how clients read a field such as Depends. dpkg is stricter than apt in nearly every
-// respect, so the grammar follows f_dependency in dpkg's fields.c.
+// relationField describes the syntax of a field such as Depends. dpkg is stricter than apt
+// in nearly every respect, so the grammar follows f_dependency in dpkg's fields.c.
 type relationField struct {
 	hasAlternatives bool // "a | b" is allowed
 	isExact         bool // the only operator is =
-	isUnknownToApt  bool
+	// isUnknownToApt is true if only dpkg parses the field, so that apt's limits do not
+	// apply.
+	isUnknownToApt bool
 }
 
 // relation is an item such as "libc6:any (>= 2.36)".
@@ -71,7 +73,8 @@ func (f relationField) checkItem(item string) *Fault {
 	return checkLength(r.version)
 }
 
-// checkLastItem refuses "a (=1)", because apt 2.6 wants four more bytes in the field after an opening parenthesis.
+// checkLastItem rejects a field that ends with an item such as "a (=1)", because apt 2.6
+// requires at least four more bytes in the field after an opening parenthesis.
 func (f relationField) checkLastItem(item string) *Fault {
 	_, condition, found := strings.Cut(item, "(")
 	if !found || f.isUnknownToApt || len(blanks.trimLeft(condition)) >= len("= 1)") {
@@ -80,7 +83,8 @@ func (f relationField) checkLastItem(item string) *Fault {
 	return f.misspelled("apt 2.6", item)
 }
 
-// parseRelation reads an item without blanks at its ends.
+// parseRelation parses item, which must have no leading or trailing white space. ok is
+// false if item is malformed.
 func parseRelation(item string) (r relation, ok bool) {
 	if !alphanumeric.matchesFirst(item) {
 		return r, false
@@ -100,7 +104,8 @@ func parseRelation(item string) (r relation, ok bool) {
 	return r, isOpened && isOperator(r.operator) && isVersion(r.version) && isClosed
 }
 
-// isOperator includes the obsolete forms, of which dpkg only warns.
+// isOperator reports whether dpkg accepts text as a version operator. This includes the
+// obsolete forms, for which dpkg only prints a warning.
 func isOperator(text string) bool {
 	switch text {
 	case "<<", "<=", "=", ">=", ">>", "<", ">", "":
@@ -119,10 +124,11 @@ func (f relationField) misspelled(client, item string) *Fault {
 // looseRelation matches a name, an operator and a version in the spelling of any package manager.
 var looseRelation = regexp.MustCompile(`\A([^\s(<=>]+)[\s(]*(\(|[<=>]+)\s*([^\s()<=>]+)[\s)]*\z`)
 
-// debianOperators translates what looseRelation finds. For dpkg, a single > would mean >=.
+// debianOperators maps the operators that looseRelation matches to Debian's spelling. For
+// dpkg, a single > would mean >=.
 var debianOperators = map[string]string{"(": "=", "==": "=", "=>": ">=", "=<": "<=", ">": ">>", "<": "<<"}
 
-// respell returns a valid item that resembles a wrong item, or "".
+// respell returns a valid relation that resembles the malformed item, or "".
 func (f relationField) respell(item string) string {
 	parts := looseRelation.FindStringSubmatch(item)
 	if parts == nil {

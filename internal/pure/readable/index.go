@@ -20,7 +20,8 @@ const (
 	workers    = 4
 )
 
-// Finding is a fault in an entry of an index. Its texts are as the index has them, and may hold anything.
+// Finding is a fault in an entry of an index. Its strings are copied from the index without
+// validation.
 type Finding struct {
 	Name, Version, Architecture string
 	File                        string
@@ -35,7 +36,7 @@ type Report struct {
 	Files []attest.Digest
 }
 
-// Add takes in the report on another part of the index.
+// Add merges part, the report on another part of the index, into r.
 func (r *Report) Add(part Report) {
 	r.Findings = append(r.Findings, part.Findings...)
 	r.Files = append(r.Files, part.Files...)
@@ -60,10 +61,12 @@ func InDatabase(database io.Reader) (Report, error) {
 	return r, err
 }
 
-// InList returns the faults in an uncompressed Packages file. It reads at most [repoindex.MaxList] bytes.
+// InList returns the faults in an uncompressed Packages file. It reads at most
+// [repoindex.MaxList] bytes.
 //
-// Every signature of an index waits for InList. So it allocates nothing for a good entry, and leaves it
-// to the signer to refuse a list that does not consist of well-formed paragraphs.
+// InList delays every signature of an index, so it must be fast. It allocates nothing for a
+// valid entry, and leaves it to the signer to reject a list that does not consist of
+// well-formed paragraphs.
 func InList(list io.Reader) (Report, error) {
 	blocks := make(chan string, workers)
 	var parts [workers]Report

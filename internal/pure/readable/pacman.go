@@ -10,7 +10,8 @@ import (
 // maxPacmanDirectory bounds NAME-VERSION, which names a directory on each client, in bytes.
 const maxPacmanDirectory = 255
 
-// InPackageInfo returns the faults in the file .PKGINFO of a pacman package, and in an entry with its fields.
+// InPackageInfo returns the faults in text, the .PKGINFO file of a pacman package. They
+// include the faults that a database entry with these fields would have.
 func InPackageInfo(text string) []Fault {
 	var p pacmanPackage
 	for line := range strings.SplitSeq(text, "\n") {
@@ -43,8 +44,9 @@ func (p *pacmanPackage) addField(field, value string) {
 	}
 }
 
-// checkLine compares what pacman reads in a line of .PKGINFO with the value that a database lists for it.
-// pacman skips a line without " = ", keeps all other blanks, and refuses a package that differs from its entry.
+// checkLine adds a fault if the value that pacman reads from a line of .PKGINFO differs
+// from listed, the value that a database lists for it. pacman skips a line without " = ",
+// keeps all other blanks, and rejects a package that differs from its entry.
 func (p *pacmanPackage) checkLine(line, field, listed string) {
 	read, isRead := strings.CutPrefix(line, field+" = ")
 	if !isRead {
@@ -91,8 +93,9 @@ func withoutDescription(relation string) string {
 
 var pacmanOperators = map[string]string{"==": "=", "=>": ">=", "=<": "<=", ">>": ">", "<<": "<"}
 
-// checkDependency refuses the spellings of rpm and Debian. pacman takes all that precedes the operator for
-// the name, so it finds no package for "good >= 1.0", and refuses the installation.
+// checkDependency adds a fault if value is written in the style of rpm or Debian. pacman
+// treats everything before the operator as the name, so it finds no package for "good >=
+// 1.0", and refuses the installation.
 func (p *pacmanPackage) checkDependency(value string) {
 	relation := withoutDescription(value)
 	at := strings.IndexAny(relation, "<=>")
@@ -108,8 +111,9 @@ func (p *pacmanPackage) checkDependency(value string) {
 	p.add(Fault{Client: "pacman", Field: "depend", Value: value, Spelling: name + operator + strings.Trim(version, " \t)")})
 }
 
-// checkIdentity follows _alpm_pkg_check_meta in libalpm's package.c. That function means to refuse further
-// characters in a name, but lets them pass.
+// checkIdentity checks the name and the version as _alpm_pkg_check_meta in libalpm's
+// package.c does. That function is meant to reject further characters in a name, but in
+// fact accepts them.
 func (p *pacmanPackage) checkIdentity() {
 	if name := strings.TrimLeft(p.name, "-."); name != p.name {
 		p.add(Fault{Client: "pacman 7", Field: "pkgname", Value: p.name, Spelling: name, Rule: "begin the name with a letter or a digit"})

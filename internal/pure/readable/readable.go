@@ -1,15 +1,17 @@
-// Package readable finds the fields of a package that its clients cannot use. One such field in an index
-// can stop the package manager on every client.
+// Package readable finds the metadata fields of a package that package managers cannot
+// parse. One such field in an index can break the package manager on every client.
 //
-// The rules follow the parsers of apt 2.6 and 3.0, dpkg 1.21 and 1.22, and pacman 6.0 and 7.0, and not the
-// policy of a distribution. A field is a fault if one of these programs fails on it; a warning is not enough.
+// The rules follow the parsers of apt 2.6 and 3.0, dpkg 1.21 and 1.22, and pacman 6.0 and
+// 7.0, and not the policy of a distribution. A field is a fault if one of these programs
+// fails on it; a warning is not enough.
 //
-// dnf and zypper do not fail on a misspelled dependency: they drop it, or look for a package of that name.
-// For an rpm, the rules therefore follow the parser of rpmbuild 4.14 to 6. A dependency is a fault if all
-// these versions reject it, and a doubt if one accepts it but clients may not read it as its author meant.
+// dnf and zypper do not fail on a malformed dependency: they drop it, or look for a package
+// of that name. For an rpm, the rules therefore follow the parser of rpmbuild 4.14 to 6. A
+// dependency is a fault if all these versions reject it. It is a doubt if some version
+// accepts it, but clients may not read it as its author meant.
 //
-// Only publishers use these rules. They can therefore follow new clients without changing what the signer
-// or a monitor makes of a logged index.
+// Only publishers use these rules. The rules can therefore follow new clients without
+// changing how the signer or a monitor judges a logged index.
 package readable
 
 import (
@@ -25,11 +27,12 @@ type Fault struct {
 	Client string
 	// Doubt is the reason why Client may misread the field. It is empty if Client refuses the field.
 	Doubt string
-	// Spelling is what the author probably meant by Value. If it is empty, Rule says what to do.
+	// Spelling is the suggested correction of Value. If it is empty, Rule describes how to
+	// fix the field.
 	Spelling, Rule string
 }
 
-// String names the field and its right spelling. It quotes and shortens the values.
+// String describes the fault and how to fix it. It quotes and truncates the values.
 func (f Fault) String() string {
 	remedy := f.Rule
 	if f.Spelling != "" {
@@ -57,11 +60,11 @@ const lettersAndDigits = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ01
 var (
 	digits       = alphabetOf("0123456789")
 	alphanumeric = alphabetOf(lettersAndDigits)
-	blanks       = alphabetOf(" \t\n\v\f\r") // Clients know no blanks beyond ASCII.
+	blanks       = alphabetOf(" \t\n\v\f\r") // clients recognize only ASCII white space
 	lineBlanks   = alphabetOf(" \t\v\f\r")
 )
 
-// cut splits a text before its first byte that is not in the alphabet.
+// cut splits text before its first byte that is not in the alphabet.
 func (a *alphabet) cut(text string) (word, rest string) {
 	end := 0
 	for end < len(text) && a[text[end]] {
@@ -70,7 +73,7 @@ func (a *alphabet) cut(text string) (word, rest string) {
 	return text[:end], text[end:]
 }
 
-// cutBefore splits a text before its first byte that is in the alphabet.
+// cutBefore splits text before its first byte that is in the alphabet.
 func (a *alphabet) cutBefore(text string) (word, rest string) {
 	end := 0
 	for end < len(text) && !a[text[end]] {
@@ -98,11 +101,13 @@ func (a *alphabet) trimRight(text string) string {
 
 func (a *alphabet) matchesFirst(text string) bool { return text != "" && a[text[0]] }
 
+// matchesAll reports whether text is not empty and consists only of bytes in the alphabet.
 func (a *alphabet) matchesAll(text string) bool { return text != "" && a.trimLeft(text) == "" }
 
 func (a *alphabet) has(c rune) bool { return int(c) < len(a) && a[c] }
 
-// joinWords returns the parts of a text that are in the alphabet, with a separator between them.
+// joinWords splits text at the characters that are not in the alphabet, and joins the
+// remaining words with separator.
 func (a *alphabet) joinWords(text, separator string) string {
 	return strings.Join(strings.FieldsFunc(text, func(c rune) bool { return !a.has(c) }), separator)
 }

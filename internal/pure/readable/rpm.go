@@ -65,8 +65,9 @@ func (k rpmKind) checkAll(p *rpmindex.Package, relations []rpmindex.Relation) (f
 	return faults, doubts
 }
 
-// refersToItself reports whether r is NAME, NAME(ARCHITECTURE) or config(NAME) in p's own version. Packaging
-// tools add these relations without the checks for those that an author writes.
+// refersToItself reports whether r is NAME, NAME(ARCHITECTURE) or config(NAME) in p's own
+// version. Packaging tools add these relations automatically, without the checks that apply
+// to the relations that an author writes.
 func refersToItself(p *rpmindex.Package, r relation) bool {
 	name, _, _ := strings.Cut(strings.TrimPrefix(r.name, "config("), "(")
 	if r.operator != "=" || strings.TrimSuffix(name, ")") != p.Name {
@@ -77,11 +78,11 @@ func refersToItself(p *rpmindex.Package, r relation) bool {
 	return found && (rest == "" || strings.TrimPrefix(rest, "-") == p.Release)
 }
 
-// rpmText returns r as a spec would have it.
+// rpmText returns r as it would be written in a spec file.
 //
-// Tools other than rpmbuild divide the author's text in their own ways, and joining the parts undoes that.
-// nfpm ends the name at the first blank or operator, and stores the rest as the version even without an
-// operator. Tauri stores the whole text as the name.
+// Tools other than rpmbuild split the author's text in their own ways, and joining the
+// parts undoes that. nfpm ends the name at the first blank or operator, and stores the rest
+// as the version even without an operator. Tauri stores the whole text as the name.
 func (r relation) rpmText() string {
 	if r.isSplitInParentheses() {
 		return r.name + r.operator + r.version
@@ -101,7 +102,8 @@ func (r relation) isSplitInParentheses() bool {
 	return isOpen && r.operator != "" && strings.Contains(r.version, ")")
 }
 
-// check returns a fault or a doubt about r, which lacks Field, Value and Spelling, or nil.
+// check returns a fault or a doubt about r, or nil. The caller must set its Field, Value
+// and Spelling.
 func (k rpmKind) check(r relation) *Fault {
 	text := r.rpmText()
 	if strings.Contains(text, "%{") { // In a spec, the result would depend on the macro's value.
@@ -130,8 +132,9 @@ func isGeneratedName(name string) bool {
 	return alphanumeric.matchesFirst(name) && strings.HasSuffix(name, ")") && nameCharacters.matchesAll(outsideParentheses(name))
 }
 
-// checkParts returns a doubt if rpmbuild would divide the text of r differently than the header does.
-// count is the number of dependencies that rpmbuild finds in that text.
+// checkParts returns a doubt if rpmbuild would split the text of r into name, operator and
+// version differently than the package's header does. count is the number of dependencies
+// that rpmbuild finds in that text.
 func (k rpmKind) checkParts(r relation, count int) *Fault {
 	switch {
 	case r.operator == "" && r.version != "":

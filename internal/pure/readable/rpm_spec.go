@@ -15,9 +15,11 @@ var (
 	rpmVersionCharacters = alphabetOf(lettersAndDigits + "._+%{}~^-:")
 )
 
-// specParser accepts the values that rpmbuild accepts in a tag such as Requires. It follows parseRCPOT in
-// rpm's build/parseReqs.c and rpmrichParseForTag in lib/rpmds.c. Its methods return the fault that ends
-// the parsing, or nil.
+// specParser accepts the values that rpmbuild accepts in a tag such as Requires. It follows
+// parseRCPOT in rpm's build/parseReqs.c and rpmrichParseForTag in lib/rpmds.c. Its methods
+// return the fault that ends the parsing, or nil.
+//
+// A rich dependency is a boolean expression in parentheses, such as "(a >= 1.0 or b)".
 type specParser struct {
 	kind  rpmKind
 	rest  string // the unread text
@@ -116,7 +118,8 @@ func checkRPMVersion(version string) *Fault {
 // richContent records the operators in a rich dependency that restrict where it may be nested.
 type richContent struct {
 	hasIf, hasUnless bool
-	// needsSeveral means that no single package can satisfy the dependency, as with and without require.
+	// needsSeveral is true if the dependency is not a condition on a single package, which
+	// the operands of "with" and "without" must be.
 	needsSeveral bool
 }
 
@@ -170,7 +173,8 @@ func (s *specParser) parseOperand(depth int) (richContent, *Fault) {
 	return richContent{}, s.parseSimple(cutRichWord)
 }
 
-// add merges into c the operand that follows operator. A condition may contain further conditions of any kind.
+// add merges into c the content of the operand that follows operator. The operand after
+// "if" or "unless" is a condition, which may itself contain either of these operators.
 func (c *richContent) add(operand richContent, operator string) {
 	c.needsSeveral = c.needsSeveral || operand.needsSeveral
 	if operator != "if" && operator != "unless" {
@@ -179,7 +183,8 @@ func (c *richContent) add(operand richContent, operator string) {
 	}
 }
 
-// joinedBy returns the content of a rich dependency with the operands c and the first operator operator.
+// joinedBy returns the content of a whole rich dependency, given c, the merged content of
+// its operands, and its first operator.
 func (c richContent) joinedBy(operator string) richContent {
 	switch operator {
 	case "and":
