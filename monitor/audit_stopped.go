@@ -31,7 +31,7 @@ func (a *auditor) stopped(on subject, certificate string) error {
 		return errors.New("the log has a revocation of the certificate")
 	}
 	if approved, known := log.ApprovedDecision(on.Approved); known {
-		return stop.Approval(log, approved)
+		return stop.CheckApproval(log, approved)
 	}
 	if on.Release.IsZero() {
 		return nil // the log does not say what an index lists
@@ -40,10 +40,10 @@ func (a *auditor) stopped(on subject, certificate string) error {
 	for _, sha256 := range log.DecidedIn(on.Release) {
 		files = append(files, attest.Agreed{Name: sha256.String(), SHA256: sha256})
 	}
-	if err := stop.Withdrawn(log, on.Release, files); err != nil {
+	if err := stop.CheckNotWithdrawn(log, on.Release, files); err != nil {
 		return err
 	}
-	return stop.Tag(log, on.Release, log.Revoked)
+	return stop.CheckTag(log, on.Release, log.Revoked)
 }
 
 // learnStolen notes the policy under which signatures are logged, if that is a later one than

@@ -94,7 +94,7 @@ func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, s
 // warrantForApprovedDecision makes the warrant for a logged decision.
 func (s *Signer) warrantForApprovedDecision(v ledger.View, c *approvedCase, d translog.ApprovedState) (*approvedWarrant, error) {
 	w := &approvedWarrant{named: d, state: c.state}
-	w.Decision = stop.Approved(v.Follower, d)
+	w.Decision = stop.DecisionOfApproval(v.Follower, d)
 	w.late = d.Late
 	w.advice = errors.New("approve it again")
 	w.suite = c.suite.Name
@@ -102,7 +102,7 @@ func (s *Signer) warrantForApprovedDecision(v ledger.View, c *approvedCase, d tr
 	w.promisedOther = errBeingSigned
 	w.checkMaySign = (*policy.Suite).MaySignApproved
 	w.checkNotStopped = func(v ledger.View) error {
-		if err := stop.Approval(v.Follower, d); err != nil {
+		if err := stop.CheckApproval(v.Follower, d); err != nil {
 			return err
 		}
 		return checkNamedDecision(v, w.named)
@@ -154,10 +154,10 @@ func (w *approvedWarrant) order() order {
 // contains only this decision.
 func checkNamedDecision(v ledger.View, d translog.ApprovedState) error {
 	const advice = "a certificate signs the same bytes on only one decision, so approve other bytes, or rotate the key for approvals"
-	if err := stop.Approval(v.Follower, d); err != nil {
+	if err := stop.CheckApproval(v.Follower, d); err != nil {
 		return refusal(bus.KindDenied, "%w; %s", err, advice)
 	}
-	if err := stop.Approved(v.Follower, d).Stolen(v.Chain().Newest()); err != nil {
+	if err := stop.DecisionOfApproval(v.Follower, d).CheckNotStolen(v.Chain().Newest()); err != nil {
 		return refusal(bus.KindDenied, "%w; %s", err, advice)
 	}
 	return nil

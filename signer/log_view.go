@@ -99,7 +99,7 @@ func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts atte
 			break
 		}
 	}
-	if err := stop.Release(v.Follower, id, attest.AgreedOf(artifacts), s.isRevoked); err != nil {
+	if err := stop.CheckRelease(v.Follower, id, attest.AgreedOf(artifacts), s.isRevoked); err != nil {
 		log.stopErr = refusal(bus.KindDenied, "%w", err)
 	} else if log.Reopened {
 		log.stopErr = refusal(bus.KindDenied, "release %s had expired: a later attempt at its request is in the log", id.Short())

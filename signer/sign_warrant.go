@@ -97,7 +97,7 @@ func (w *warrant) checkCertificate(newest *policy.Version, certificate string) e
 // policy does not do that: otherwise each renewal of the policy would strand every release that is
 // decided but not yet signed.
 func (d logged) checkDecision(newest *policy.Version) error {
-	if err := d.Stolen(newest); err != nil {
+	if err := d.CheckNotStolen(newest); err != nil {
 		return refusal(bus.KindDenied, "%w; %w", err, d.advice)
 	}
 	if d.signed {

@@ -46,7 +46,7 @@ func IsRefusal(err error) bool {
 
 // refusalOf returns why an index is refused, with its code.
 func refusalOf(s *bus.IndexStatus) error {
-	return &bus.Error{Kind: bus.KindDenied, Message: reason.WithoutAskers(s.Reason), Code: s.Code}
+	return &bus.Error{Kind: bus.KindDenied, Message: reason.TrimRelayPrefix(s.Reason), Code: s.Code}
 }
 
 // AdviseRetry adds what a publisher can do if a server did not answer in time.

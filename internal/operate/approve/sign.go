@@ -235,7 +235,7 @@ func (q *request) await(ctx context.Context) error {
 
 // refused returns a refusal of the coordinator or the signer.
 func (q *request) refused(cause error) error {
-	return q.approval.refusal(errors.New(reason.WithoutAskers(cause.Error())))
+	return q.approval.refusal(errors.New(reason.TrimRelayPrefix(cause.Error())))
 }
 
 // checkAbout refuses valid evidence that does not answer this approval. It accepts the evidence of an earlier

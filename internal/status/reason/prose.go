@@ -38,11 +38,11 @@ func parseRefusal(text string) bus.Code {
 	return bus.CodeOther
 }
 
-// whoAsked begins a refusal that a coordinator passes on from the signer.
-var whoAsked = regexp.MustCompile(`^(asking [^:]+: )+`)
+// relayPrefix begins a refusal that a coordinator passes on from the signer.
+var relayPrefix = regexp.MustCompile(`^(asking [^:]+: )+`)
 
-// WithoutAskers returns the cause of a refusal, without who passed it on.
-func WithoutAskers(reason string) string { return whoAsked.ReplaceAllString(reason, "") }
+// TrimRelayPrefix returns the cause of a refusal, without who passed it on.
+func TrimRelayPrefix(reason string) string { return relayPrefix.ReplaceAllString(reason, "") }
 
 // noCause matches the sentences that only say which files differ or are missing.
 var noCause = regexp.MustCompile(`(^|: )(There are differences in |The comparison does not show )|^\S+ was not built by `)
@@ -74,7 +74,7 @@ func DateDiffers(d *bus.Differences) bool {
 }
 
 var (
-	beginnings = map[string]policy.ReasonKind{
+	kindsByPrefix = map[string]policy.ReasonKind{
 		"a rebuilt file differs from the published one":                policy.ReasonPublishedDiffers,
 		"a rebuilt file differs from the one that the publisher built": policy.ReasonClaimDiffers,
 
@@ -99,7 +99,7 @@ var (
 
 // parseReason fills in the code of a release's reason that came without a kind.
 func parseReason(text string, code policy.ReasonCode) policy.ReasonCode {
-	for words, kind := range beginnings {
+	for words, kind := range kindsByPrefix {
 		if strings.HasPrefix(text, words) {
 			code.Kind = kind
 		}

@@ -23,13 +23,13 @@ type ByKeys struct {
 	Newest   *policy.Policy // judges the approvals and indexes that are not decided yet
 }
 
-// part is what the keys mean to an item.
-type part int
+// involvement is what the keys mean to an item.
+type involvement int
 
 const (
-	none     part = iota
-	spare         // enough others have voted or approved
-	required      // or nobody can tell yet
+	none      involvement = iota
+	redundant             // enough others have voted or approved
+	required              // or nobody can tell yet
 )
 
 // Page looks at the next [MaxMatches] items of a kind.
@@ -44,19 +44,19 @@ func (k ByKeys) Page(ctx context.Context, x ItemIndex, kind bus.ItemKind, after 
 	}
 	for i := range rows {
 		r := &rows[i]
-		p, err := k.partIn(ctx, r)
+		p, err := k.involvementIn(ctx, r)
 		if err != nil {
 			return nil, fmt.Errorf("%s %s: %w", r.Kind, r.ID.Short(), err)
 		}
 		if p != none {
-			r.Holds = p == spare
+			r.Holds = p == redundant
 			found.List = append(found.List, r.Item)
 		}
 	}
 	return found, nil
 }
 
-func (k ByKeys) partIn(ctx context.Context, r *ItemRow) (part, error) {
+func (k ByKeys) involvementIn(ctx context.Context, r *ItemRow) (involvement, error) {
 	if slices.ContainsFunc(r.Certificates, k.hasFingerprint) {
 		return required, nil
 	}
@@ -71,10 +71,10 @@ func (k ByKeys) partIn(ctx context.Context, r *ItemRow) (part, error) {
 		return none, nil // No key takes part in a file. The index or exemption that brought it in has the key.
 	case bus.ItemExemption, bus.ItemLift, bus.ItemRollback, bus.ItemWithdrawal:
 	}
-	return requiredIf(k.signed(r.Statement)), nil
+	return requiredIf(k.hasSigned(r.Statement)), nil
 }
 
-func (k ByKeys) inRelease(ctx context.Context, r *ItemRow) (part, error) {
+func (k ByKeys) inRelease(ctx context.Context, r *ItemRow) (involvement, error) {
 	opening, err := attest.ParseOpening(r.Statement.Payload)
 	if err != nil {
 		return none, err
@@ -83,13 +83,13 @@ func (k ByKeys) inRelease(ctx context.Context, r *ItemRow) (part, error) {
 	if err != nil {
 		return none, err
 	}
-	if k.isOf(p.PublisherKey, r.Publisher) || k.isOf(p.CoordinatorKey, opening.Coordinator) || k.mayHaveTagged(p, r) {
+	if k.hasKeyOf(p.PublisherKey, r.Publisher) || k.hasKeyOf(p.CoordinatorKey, opening.Coordinator) || k.mayHaveTagged(p, r) {
 		return required, nil
 	}
 	if r.Decision == nil {
 		voted := false
 		for _, name := range r.Votes {
-			voted = voted || k.isOf(p.RebuilderKey, name)
+			voted = voted || k.hasKeyOf(p.RebuilderKey, name)
 		}
 		return requiredIf(voted || k.isToSign(p, r, policy.UseArtifacts)), nil
 	}
@@ -97,7 +97,7 @@ func (k ByKeys) inRelease(ctx context.Context, r *ItemRow) (part, error) {
 	if err != nil {
 		return none, err
 	}
-	if k.decided(p, d.Signer) {
+	if k.tookPartInDecision(p, d.Signer) {
 		return required, nil
 	}
 	var voters []voter
@@ -106,12 +106,12 @@ func (k ByKeys) inRelease(ctx context.Context, r *ItemRow) (part, error) {
 			voters = append(voters, voter{rebuilder.Key, rebuilder.Operator})
 		}
 	}
-	return k.among(voters, d.Threshold, *r.LogIndex), nil
+	return k.amongVoters(voters, d.Threshold, *r.LogIndex), nil
 }
 
-func (k ByKeys) inApproval(ctx context.Context, r *ItemRow) (part, error) {
+func (k ByKeys) inApproval(ctx context.Context, r *ItemRow) (involvement, error) {
 	if r.Decision == nil {
-		return requiredIf(k.signed(r.Statement) || k.isToSign(k.Newest, r, policy.UseApproved)), nil
+		return requiredIf(k.hasSigned(r.Statement) || k.isToSign(k.Newest, r, policy.UseApproved)), nil
 	}
 	d, err := attest.ParseApprovedDecision(r.Decision.Payload)
 	if err != nil {
@@ -121,7 +121,7 @@ func (k ByKeys) inApproval(ctx context.Context, r *ItemRow) (part, error) {
 	if err != nil {
 		return none, err
 	}
-	if k.decided(p, d.Signer) || k.hasFingerprint(d.Certificate) {
+	if k.tookPartInDecision(p, d.Signer) || k.hasFingerprint(d.Certificate) {
 		return required, nil
 	}
 	var voters []voter
@@ -130,10 +130,10 @@ func (k ByKeys) inApproval(ctx context.Context, r *ItemRow) (part, error) {
 			voters = append(voters, voter{key, key.Name()})
 		}
 	}
-	return k.among(voters, d.Threshold, *r.LogIndex), nil
+	return k.amongVoters(voters, d.Threshold, *r.LogIndex), nil
 }
 
-func (k ByKeys) inIndex(ctx context.Context, r *ItemRow) (part, error) {
+func (k ByKeys) inIndex(ctx context.Context, r *ItemRow) (involvement, error) {
 	p := k.Newest
 	if r.Decision != nil {
 		d, err := attest.ParseIndexDecision(r.Decision.Payload)
@@ -143,14 +143,14 @@ func (k ByKeys) inIndex(ctx context.Context, r *ItemRow) (part, error) {
 		if p, err = k.Policies(ctx, d.Policy); err != nil {
 			return none, err
 		}
-		if k.decided(p, d.Signer) {
+		if k.tookPartInDecision(p, d.Signer) {
 			return required, nil
 		}
 	}
-	return requiredIf(k.isOf(p.PublisherKey, r.Publisher) || len(r.Certificates) == 0 && k.isToSign(p, r, policy.UseIndex)), nil
+	return requiredIf(k.hasKeyOf(p.PublisherKey, r.Publisher) || len(r.Certificates) == 0 && k.isToSign(p, r, policy.UseIndex)), nil
 }
 
-func requiredIf(is bool) part {
+func requiredIf(is bool) involvement {
 	if is {
 		return required
 	}
@@ -163,8 +163,8 @@ type voter struct {
 	operator string
 }
 
-// among counts the voters of a decision without the keys, and without those that are declared stolen.
-func (k ByKeys) among(voters []voter, threshold int, entry int64) part {
+// amongVoters counts the voters of a decision without the keys, and without those that are declared stolen.
+func (k ByKeys) amongVoters(voters []voter, threshold int, entry int64) involvement {
 	if !slices.ContainsFunc(voters, func(v voter) bool { return k.has(v.key) }) {
 		return none
 	}
@@ -177,12 +177,12 @@ func (k ByKeys) among(voters []voter, threshold int, entry int64) part {
 	if len(others) < threshold {
 		return required
 	}
-	return spare
+	return redundant
 }
 
-// decided reports whether a key belongs to a decision's signer, to its log, or to one of the log's witnesses.
-func (k ByKeys) decided(p *policy.Policy, signer string) bool {
-	return k.isOf(p.SignerKey, signer) || k.has(p.Log.Key) ||
+// tookPartInDecision reports whether a key belongs to a decision's signer, to its log, or to one of the log's witnesses.
+func (k ByKeys) tookPartInDecision(p *policy.Policy, signer string) bool {
+	return k.hasKeyOf(p.SignerKey, signer) || k.has(p.Log.Key) ||
 		slices.ContainsFunc(p.Witnesses.Keys, func(w policy.Witness) bool { return k.has(w.Key) })
 }
 
@@ -211,9 +211,9 @@ func (k ByKeys) isToSign(p *policy.Policy, r *ItemRow, use policy.Use) bool {
 	})
 }
 
-func (k ByKeys) signed(e *attest.Envelope) bool { return len(e.SignedBy(k.Parties)) > 0 }
+func (k ByKeys) hasSigned(e *attest.Envelope) bool { return len(e.SignedBy(k.Parties)) > 0 }
 
-func (k ByKeys) isOf(role attest.Keys, name string) bool {
+func (k ByKeys) hasKeyOf(role attest.Keys, name string) bool {
 	key, err := role(name)
 	return err == nil && k.has(key)
 }

@@ -70,15 +70,15 @@ func Counted(tries []Try) []Try {
 }
 
 func (t Try) replaces(earlier Try) bool {
-	if order := packaging.CompareVersions(t.rebuild(), earlier.rebuild()); order != 0 {
+	if order := packaging.CompareVersions(t.rebuildVersion(), earlier.rebuildVersion()); order != 0 {
 		return order > 0
 	}
 	return t.Result == Equal || earlier.Result != Equal
 }
 
-// rebuild returns the version of a binary-only rebuild, such as 1.0-1+b2, and else nothing. The
+// rebuildVersion returns the version of a binary-only rebuild, such as 1.0-1+b2, and else nothing. The
 // request has the version of the source.
-func (t Try) rebuild() string {
+func (t Try) rebuildVersion() string {
 	_, rest, _ := strings.Cut(t.Recipe.Parameters["changelog_entry"], "(")
 	version, _, _ := strings.Cut(rest, ")")
 	return version

@@ -52,7 +52,7 @@ func (h History) checkRelease(r translog.Release, name string, signed bool) erro
 	if err := checkNotReserved(newest, r, name); err != nil {
 		return err
 	}
-	return Tag(h.Follower, r.Decision.Release, nil)
+	return CheckTag(h.Follower, r.Decision.Release, nil)
 }
 
 // checkNotMaybeStolen refuses a release if any key was already stolen at its decision, and the release's

@@ -8,13 +8,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// Release returns an error if the admins have stopped a release since it was opened. It applies [Withdrawn]
-// and [Tag], and refuses file names that a newer tag rule has reserved.
-func Release(log *translog.Follower, id attest.Digest, files []attest.Agreed, revoked func(certificate string) bool) error {
-	if err := Withdrawn(log, id, files); err != nil {
+// CheckRelease returns an error if the admins have stopped a release since it was opened. It applies [CheckNotWithdrawn]
+// and [CheckTag], and refuses file names that a newer tag rule has reserved.
+func CheckRelease(log *translog.Follower, id attest.Digest, files []attest.Agreed, revoked func(certificate string) bool) error {
+	if err := CheckNotWithdrawn(log, id, files); err != nil {
 		return err
 	}
-	if err := Tag(log, id, revoked); err != nil {
+	if err := CheckTag(log, id, revoked); err != nil {
 		return err
 	}
 	r, _ := log.Release(id)
@@ -26,8 +26,8 @@ func Release(log *translog.Follower, id attest.Digest, files []attest.Agreed, re
 	return nil
 }
 
-// Withdrawn returns an error if a release in the log, or one of its files, is withdrawn.
-func Withdrawn(log *translog.Follower, id attest.Digest, files []attest.Agreed) error {
+// CheckNotWithdrawn returns an error if a release in the log, or one of its files, is withdrawn.
+func CheckNotWithdrawn(log *translog.Follower, id attest.Digest, files []attest.Agreed) error {
 	const advice = "build other files, or have the admins lift the withdrawal"
 	r, _ := log.Release(id)
 	if r.Withdrawn {
@@ -40,16 +40,16 @@ func Withdrawn(log *translog.Follower, id attest.Digest, files []attest.Agreed) 
 		if w, covered := log.Covered(a.SHA512, r.Publisher); covered {
 			return fmt.Errorf("the file %s was withdrawn by %s %s with release %s at log entry %d; %s", outputname.Short(a.Name), w.Role, w.By, w.Release.Short(), w.Index, advice)
 		}
-		if err := LostWithdrawal(log, "the file "+outputname.Short(a.Name), a.SHA256, r.Publisher); err != nil {
+		if err := CheckNoLostWithdrawal(log, "the file "+outputname.Short(a.Name), a.SHA256, r.Publisher); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// LostWithdrawal returns an error if a file was withdrawn in a part of the log that a restore has lost.
+// CheckNoLostWithdrawal returns an error if a file was withdrawn in a part of the log that a restore has lost.
 // what names the file in the error. publisher is empty if no publisher asks for the signature.
-func LostWithdrawal(log *translog.Follower, what string, sha256 attest.Digest, publisher string) error {
+func CheckNoLostWithdrawal(log *translog.Follower, what string, sha256 attest.Digest, publisher string) error {
 	w, withdrawn := log.LostWithdrawal(sha256, publisher)
 	if !withdrawn {
 		return nil

@@ -24,10 +24,10 @@ type Decision struct {
 	Signer, Publisher, Coordinator string
 }
 
-// Stolen returns an error if the newest policy declares stolen, at the decision's entry, the key of
+// CheckNotStolen returns an error if the newest policy declares stolen, at the decision's entry, the key of
 // one of its authors, of its log or of a witness. Any witness counts, because it is not known whose
 // cosignatures the evidence will have.
-func (d Decision) Stolen(newest *policy.Version) error {
+func (d Decision) CheckNotStolen(newest *policy.Version) error {
 	if newest.Stolen == nil {
 		return nil
 	}
@@ -111,23 +111,23 @@ func (d Decision) checkVoteNotStolen(newest *policy.Version, vote policy.Vote) e
 	return d.checkKeyNotStolen(newest, "rebuilder", key)
 }
 
-// Approved returns a decision by approval that is in the log.
-func Approved(log *translog.Follower, s translog.ApprovedState) Decision {
+// DecisionOfApproval returns a decision by approval that is in the log.
+func DecisionOfApproval(log *translog.Follower, s translog.ApprovedState) Decision {
 	// The follower accepts no decision under an unknown policy, so the lookup cannot fail.
 	under, _ := log.Chain().ByDigest(s.Decision.Policy)
 	return Decision{Policy: under, Entry: s.Index, Signer: s.Decision.Signer}
 }
 
-// Approval returns an error if an approved file or tag is withdrawn, or if too few of its approvers are
+// CheckApproval returns an error if an approved file or tag is withdrawn, or if too few of its approvers are
 // left without those whose keys are stolen.
-func Approval(log *translog.Follower, s translog.ApprovedState) error {
+func CheckApproval(log *translog.Follower, s translog.ApprovedState) error {
 	if w, withdrawn := log.WithdrawnApproval(s.Approval); withdrawn {
 		return fmt.Errorf("%s was withdrawn by %s %s at log entry %d", s.Approval.Subject(), w.Role, w.By, w.Index)
 	}
-	if err := LostWithdrawal(log, s.Approval.Subject(), s.Approval.SHA256, ""); err != nil {
+	if err := CheckNoLostWithdrawal(log, s.Approval.Subject(), s.Approval.SHA256, ""); err != nil {
 		return err
 	}
-	d := Approved(log, s)
+	d := DecisionOfApproval(log, s)
 	eligible, err := d.Policy.Eligible(s.Approval.Suite, s.Approval.Kind)
 	if err != nil {
 		return err

@@ -25,12 +25,12 @@ func checkNotReserved(newest *policy.Version, r translog.Release, file string) e
 	return nil
 }
 
-// Tag returns an error if the tag rules in force do not admit a release in the log, or if its Git tag
+// CheckTag returns an error if the tag rules in force do not admit a release in the log, or if its Git tag
 // was signed by an approval that is stopped.
 //
 // revoked reports whether the certificate with a fingerprint is revoked, and may be nil. The caller
 // passes it because a signer can know of a revocation that the log still lacks.
-func Tag(log *translog.Follower, id attest.Digest, revoked func(certificate string) bool) error {
+func CheckTag(log *translog.Follower, id attest.Digest, revoked func(certificate string) bool) error {
 	r, known := log.Release(id)
 	if !known {
 		return fmt.Errorf("release %s is not in the log", id.Short())
@@ -113,7 +113,7 @@ func checkApprovedTag(log *translog.Follower, r translog.Release, keys []policy.
 		if s.Approval.Suite != r.Suite && !slices.ContainsFunc(keys, isTagKey) {
 			continue
 		}
-		if err := Approval(log, s); err != nil {
+		if err := CheckApproval(log, s); err != nil {
 			stopped = err
 			continue
 		}

@@ -22,9 +22,9 @@ const (
 	Fallback                   // machines would install the package in place of a higher version for another architecture
 )
 
-// beginnings recognizes each kind by the first words of its reason. Released signers send these words, so a
+// kindPatterns recognizes each kind by the first words of its reason. Released signers send these words, so a
 // pattern must go on matching them if a reason is reworded.
-var beginnings = map[Kind]*regexp.Regexp{
+var kindPatterns = map[Kind]*regexp.Regexp{
 	Undecided:      regexp.MustCompile(`^no decision in the log names it`),
 	OtherRelations: regexp.MustCompile(`^its relations in the index differ from those in the package`),
 	Withdrawn:      regexp.MustCompile(`^it was withdrawn by `),
@@ -47,7 +47,7 @@ type Problem struct {
 func NewProblem(path, sentence string) Problem {
 	p := Problem{Path: path}
 	p.Why, p.Advice, _ = strings.Cut(sentence, "; ")
-	for kind, beginning := range beginnings {
+	for kind, beginning := range kindPatterns {
 		if beginning.MatchString(p.Why) {
 			p.Kind = kind
 		}
