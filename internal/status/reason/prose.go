@@ -1,7 +1,8 @@
 package reason
 
-// Released versions send and store sentences without codes. Only this file recognises those
-// sentences, so its words stay as they are when a message is reworded. prose_test.go has the sentences.
+// Released versions send and store reasons as sentences without codes. This file is the
+// only place that parses those sentences, so its patterns must stay as they are when a
+// message is reworded. prose_test.go lists the sentences.
 
 import (
 	"regexp"
@@ -19,7 +20,7 @@ var (
 	unknownSuite    = regexp.MustCompile(`(^| )suite "[^"]*": not in the policy`)
 )
 
-// parseRefusal returns the code that a peer did not send with its refusal.
+// parseRefusal derives a code from the text of a refusal that a peer sent without one.
 func parseRefusal(text string) bus.Code {
 	switch {
 	case strings.HasSuffix(text, "write the index again, with a later Date"):
@@ -38,19 +39,21 @@ func parseRefusal(text string) bus.Code {
 	return bus.CodeOther
 }
 
-// relayPrefix begins a refusal that a coordinator passes on from the signer.
+// relayPrefix matches the prefix that a coordinator adds when it relays a refusal from the
+// signer.
 var relayPrefix = regexp.MustCompile(`^(asking [^:]+: )+`)
 
-// TrimRelayPrefix returns the cause of a refusal, without who passed it on.
+// TrimRelayPrefix removes the leading "asking ...: " clauses from a relayed refusal, which
+// leaves its cause.
 func TrimRelayPrefix(reason string) string { return relayPrefix.ReplaceAllString(reason, "") }
 
-// noCause matches the sentences that only say which files differ or are missing.
+// noCause matches the sentences that only state which files differ or are missing.
 var noCause = regexp.MustCompile(`(^|: )(There are differences in |The comparison does not show )|^\S+ was not built by `)
 
 // NamesCause reports whether a sentence about differences says why the files differ.
 func NamesCause(sentence string) bool { return !noCause.MatchString(sentence) }
 
-// CauseLabel returns the words that a command prints before a sentence about differences.
+// CauseLabel returns the label that a command prints before a sentence about differences.
 func CauseLabel(sentence string) string {
 	if NamesCause(sentence) {
 		return "likely cause"
@@ -89,7 +92,8 @@ var (
 	}
 	outcomes = map[string]attest.Outcome{"failed to build": attest.BuildFailed, "timed out": attest.TimedOut, "could not build": attest.InfraError}
 
-	// failed matches the clause about operators that built nothing: what happened, and its cause.
+	// failed matches the clause about operators that built nothing, and captures the
+	// outcome and its cause.
 	failed = regexp.MustCompile(`; [^;:(]+ (failed to build|timed out|could not build)(?:: ([^;(]+))?`)
 	// differs matches the clause about operators that built other files.
 	differs = regexp.MustCompile(`; [^;:(]+ differs?(?:$|[;,]| from )`)
@@ -97,7 +101,7 @@ var (
 	agree = regexp.MustCompile(`^\d+ of \d+ operators? agrees?(?:$|;|, but)`)
 )
 
-// parseReason fills in the code of a release's reason that came without a kind.
+// parseReason fills in code from text, for a release's reason that arrived without a kind.
 func parseReason(text string, code policy.ReasonCode) policy.ReasonCode {
 	for words, kind := range kindsByPrefix {
 		if strings.HasPrefix(text, words) {
@@ -145,18 +149,19 @@ func saysUnclaimed(text string) bool {
 // command need not repeat it.
 func NamesDeadline(text string) bool { return strings.Contains(text, " until ") }
 
-// isGone reports whether every server said that it does not have the file. These words are from a
-// signed report, which has no code for them in any version.
+// isGone reports whether download, the description of a failed download, ends with HTTP
+// status 404 or 410. The text comes from a signed report, which has no code for this case
+// in any version.
 func isGone(download string) bool {
 	return strings.HasSuffix(download, ": HTTP status 404") || strings.HasSuffix(download, ": HTTP status 410")
 }
 
-// moved matches the beginning of the file that blocks an installation after its move. The file holds
-// only a sentence in all versions.
+// moved matches the start of the file that blocks an installation after it has moved. In
+// all versions the file contains only a sentence, and no code.
 var moved = regexp.MustCompile(`^this installation has moved \(ticket ([^)]*)\)`)
 
-// MoveTicket returns the ticket of a move, if that move is the reason why an installation is blocked.
-// It returns "" for any other error, and for nil.
+// MoveTicket returns the ticket of the move if blocked reports that the installation has
+// moved. It returns "" for any other error, and for nil.
 func MoveTicket(blocked error) string {
 	if blocked == nil {
 		return ""

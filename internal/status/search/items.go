@@ -7,18 +7,20 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ItemRow is an item as the database has it. Only the [bus.Item] may be shown during an embargo.
+// ItemRow is an item as the database stores it. During an embargo, only the embedded
+// [bus.Item] may be shown.
 type ItemRow struct {
 	bus.Item
 
-	Position  []byte // in the order of its kind
+	Position  []byte // sort key among the items of its kind
 	Publisher string
 	Index     string           // name of a repository index
 	Statement *attest.Envelope // an opening, an approval or a withdrawal; nil for an index
 	Decision  *attest.Envelope // nil until it is in the log
-	// Votes has the rebuilder of each statement that reports a build: of the decided files, if there is a decision.
+	// Votes maps the digest of each statement that reports a build to its rebuilder. Once
+	// there is a decision, it covers only builds of the decided files.
 	Votes        map[attest.Digest]string
-	Certificates []string // that have signed or are to sign, if that is settled
+	Certificates []string // fingerprints of the certificates that have signed or will sign, if known
 }
 
 // ListedFile is a file that a repository index lists.
@@ -28,17 +30,20 @@ type ListedFile struct {
 	Package string
 }
 
-// ItemIndex looks up items of one kind, at most limit.
+// ItemIndex looks up items. Each method returns at most limit rows.
 type ItemIndex interface {
-	// ItemsWithDigest returns those with an id, a request, a decision or a file from first to last.
+	// ItemsWithDigest returns the items of a kind whose id, request, decision or file has a
+	// digest between first and last.
 	ItemsWithDigest(ctx context.Context, kind bus.ItemKind, first, last attest.Digest, limit int) ([]ItemRow, error)
-	// ItemsAfter returns those after a position, or the first ones for nil.
+	// ItemsAfter returns the items of a kind that follow position. A nil position starts at
+	// the beginning.
 	ItemsAfter(ctx context.Context, kind bus.ItemKind, position []byte, limit int) ([]ItemRow, error)
 	// ApprovedTags returns the approvals of a tag.
 	ApprovedTags(ctx context.Context, source, name string, limit int) ([]ItemRow, error)
 }
 
-// Items returns the items of all kinds that a query names.
+// Items returns the items that match q. A digest prefix matches items of any kind except
+// withdrawals, NAME=VERSION matches approved tags, and a package URL matches nothing.
 func (q Query) Items(ctx context.Context, x ItemIndex) (*bus.Items, error) {
 	rows, err := q.itemRows(ctx, x)
 	if err != nil {
@@ -60,7 +65,9 @@ func (q Query) itemRows(ctx context.Context, x ItemIndex) (all []ItemRow, _ erro
 	}
 	for _, kind := range append(bus.ItemKinds(), bus.ItemFile) {
 		if kind == bus.ItemWithdrawal {
-			continue // It has the id or the file of another item, and would make that name ambiguous.
+			// A withdrawal has the id or the file of another item, and would make that
+			// digest ambiguous.
+			continue
 		}
 		rows, err := x.ItemsWithDigest(ctx, kind, padded(q.Prefix, "0"), padded(q.Prefix, "f"), MaxMatches)
 		if err != nil {

@@ -10,29 +10,34 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// MaxKeys bounds the keys of parties in a [ByKeys]. Each costs verifications of signatures.
+// MaxKeys is the maximum number of [ByKeys.Parties]. Each key adds signature verifications
+// to a search.
 const MaxKeys = 32
 
-// ByKeys finds the items in which some keys took part.
+// ByKeys searches for the items in which any of the given keys took part, for example after
+// a key was stolen.
 type ByKeys struct {
-	// These are as in [bus.ItemKeys].
+	// The keys and commits to search for; see [bus.ItemKeys].
 	Parties               []attest.VerifierKey
 	Fingerprints, Commits []string
 
 	Policies Policies
-	Newest   *policy.Policy // judges the approvals and indexes that are not decided yet
+	Newest   *policy.Policy // applies to approvals and indexes that are not decided yet
 }
 
-// involvement is what the keys mean to an item.
+// involvement describes how much an item depends on the searched keys.
 type involvement int
 
 const (
+	// no key took part
 	none      involvement = iota
-	redundant             // enough others have voted or approved
-	required              // or nobody can tell yet
+	redundant             // a key took part, but enough others voted or approved
+	required              // the item depends on a key, or may still depend on it
 )
 
-// Page looks at the next [MaxMatches] items of a kind.
+// Page examines up to [MaxMatches] items of a kind, starting after the position after, and
+// returns those in which a key took part. If more items may follow, the result's Next is
+// the position at which to continue.
 func (k ByKeys) Page(ctx context.Context, x ItemIndex, kind bus.ItemKind, after []byte) (*bus.Items, error) {
 	rows, err := x.ItemsAfter(ctx, kind, after, MaxMatches)
 	if err != nil {
@@ -163,7 +168,9 @@ type voter struct {
 	operator string
 }
 
-// amongVoters counts the voters of a decision without the keys, and without those that are declared stolen.
+// amongVoters returns the involvement of the searched keys in the decision at log entry
+// entry. If any of them is among voters, it is redundant only if the other voters reach
+// threshold without keys that are declared stolen.
 func (k ByKeys) amongVoters(voters []voter, threshold int, entry int64) involvement {
 	if !slices.ContainsFunc(voters, func(v voter) bool { return k.has(v.key) }) {
 		return none
@@ -180,13 +187,16 @@ func (k ByKeys) amongVoters(voters []voter, threshold int, entry int64) involvem
 	return redundant
 }
 
-// tookPartInDecision reports whether a key belongs to a decision's signer, to its log, or to one of the log's witnesses.
+// tookPartInDecision reports whether a searched key belongs to signer, to p's log, or to
+// one of the log's witnesses.
 func (k ByKeys) tookPartInDecision(p *policy.Policy, signer string) bool {
 	return k.hasKeyOf(p.SignerKey, signer) || k.has(p.Log.Key) ||
 		slices.ContainsFunc(p.Witnesses.Keys, func(w policy.Witness) bool { return k.has(w.Key) })
 }
 
-// mayHaveTagged reports whether a key was allowed to sign the tag of a release. Which of several did is not stored.
+// mayHaveTagged reports whether a searched key was allowed to sign the tag of release r, or
+// r was built from a searched commit under a tag rule. Which of the allowed keys actually
+// signed is not stored.
 func (k ByKeys) mayHaveTagged(p *policy.Policy, r *ItemRow) bool {
 	suite, err := p.Suite(r.Suite)
 	if err != nil || len(k.Fingerprints)+len(k.Commits) == 0 {
@@ -197,7 +207,8 @@ func (k ByKeys) mayHaveTagged(p *policy.Policy, r *ItemRow) bool {
 	})
 }
 
-// isToSign reports whether a policy names one of the certificates for an item.
+// isToSign reports whether p assigns one of the searched certificates to sign r for the
+// given use.
 func (k ByKeys) isToSign(p *policy.Policy, r *ItemRow, use policy.Use) bool {
 	suite, err := p.Suite(r.Suite)
 	if err != nil {
@@ -213,12 +224,14 @@ func (k ByKeys) isToSign(p *policy.Policy, r *ItemRow, use policy.Use) bool {
 
 func (k ByKeys) hasSigned(e *attest.Envelope) bool { return len(e.SignedBy(k.Parties)) > 0 }
 
+// hasKeyOf reports whether the key of the named party, looked up with role, is one of the
+// searched keys.
 func (k ByKeys) hasKeyOf(role attest.Keys, name string) bool {
 	key, err := role(name)
 	return err == nil && k.has(key)
 }
 
-// has compares keys whatever their names are.
+// has reports whether key is among k.Parties, regardless of the keys' names.
 func (k ByKeys) has(key attest.VerifierKey) bool {
 	return slices.ContainsFunc(k.Parties, func(p attest.VerifierKey) bool { return p.Fingerprint() == key.Fingerprint() })
 }

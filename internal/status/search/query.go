@@ -1,8 +1,9 @@
-// Package search finds releases by what people copy and type: the start of a digest,
-// NAME=VERSION, or a package URL. Coordinators and dashboards give the same results, because
-// both call [Query.Run]. They search only public data, so the embargo holds.
+// Package search finds releases by a digest prefix, NAME=VERSION, or a package URL.
+// Coordinators and dashboards give the same results, because both call [Query.Run]. It
+// searches only public data, so it reveals nothing that is under embargo.
 //
-// For coordinators it also finds approvals, indexes and exemptions, and all that rests on a key.
+// For coordinators it also finds approvals, indexes and exemptions, and the items that
+// depend on a given key.
 package search
 
 import (
@@ -16,28 +17,29 @@ import (
 	"github.com/reprosign/reprosign/internal/format/purl"
 )
 
-// MinDigits is the shortest start of a digest that is looked up, and ShortDigits the length in
-// which ids are printed.
+// MinDigits is the minimum length of a digest prefix in a query. ShortDigits is the length
+// to which ids are abbreviated in output.
 const (
 	MinDigits   = 8
 	ShortDigits = 12
 )
 
-// ErrNoQuery says that a text has none of the forms of a [Query].
+// ErrNoQuery is returned for text that has none of the forms of a [Query].
 var ErrNoQuery = errors.New("expected the start of an id, NAME=VERSION or a package URL")
 
 var digits = regexp.MustCompile(fmt.Sprintf(`^[0-9a-f]{%d,64}$`, MinDigits))
 
-// Query has either a Prefix or a Name.
+// Query is a parsed search. Either Prefix or Name is set.
 type Query struct {
-	Prefix string // of a digest, in lower case
+	Prefix string // digest prefix, in lowercase hexadecimal
 
-	Name    string   // of a source or of a package
-	Version string   // empty: the highest one of each suite
-	URL     purl.URL // if name and version come from one
+	Name    string   // name of a source or of a package
+	Version string   // if empty, the highest version in each suite matches
+	URL     purl.URL // set if Name and Version come from a package URL
 }
 
-// Parse reads a query. It takes digests in any case, after "sha256:" and before an ellipsis.
+// Parse parses a query. A digest prefix may be in upper or lower case, and may have a
+// leading "sha256:" and a trailing ellipsis.
 func Parse(text string) (Query, error) {
 	text = strings.TrimSpace(text)
 	if purl.Is(text) {

@@ -12,34 +12,35 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// MaxMatches bounds the matches of one search.
+// MaxMatches is the maximum number of matches that a search returns.
 const MaxMatches = 200
 
-// Row is a match as the database has it.
+// Row is a match as the database returns it.
 type Row struct {
 	bus.Match
 
-	Policy    attest.Digest // of the release; zero for a withdrawn file that is in no release
+	Policy    attest.Digest // the release's policy; zero for a withdrawn file that is in no release
 	Disclosed bool          // the embargo of the release is over
-	// Package is what the name of the file says, if the row has matched a package.
+	// Package is derived from the file name, if the query matched a package.
 	Package struct{ Kind, Architecture string }
 }
 
 // Index looks up public data. Both methods return the newest release first, and at most limit
 // rows for each kind of match.
 type Index interface {
-	// MatchDigests returns the releases with an id from first to last. If there are none, it
-	// returns one row for each digest of a request or of a file in that range.
+	// MatchDigests returns the releases whose id is between first and last. If there are
+	// none, it returns one row for each request or file whose digest is in that range.
 	MatchDigests(ctx context.Context, first, last attest.Digest, limit int) ([]Row, error)
-	// MatchName returns the releases of a source with a name, and those with a package of that
-	// name. An empty version matches all.
+	// MatchName returns the releases whose source, or one of whose packages, has the given
+	// name. An empty version matches all versions.
 	MatchName(ctx context.Context, name, version string, limit int) ([]Row, error)
 }
 
-// Policies returns the policy with a digest.
+// Policies returns the policy that has the given digest.
 type Policies func(ctx context.Context, digest attest.Digest) (*policy.Policy, error)
 
-// Run searches. A release is listed once for a name, and a digest once for a prefix.
+// Run executes the query against x. A search by name lists each release once, and a search
+// by prefix lists each digest once.
 func (q Query) Run(ctx context.Context, x Index, policies Policies) (bus.Found, error) {
 	rows, err := q.rows(ctx, x)
 	if err != nil {
@@ -84,7 +85,8 @@ func (q Query) rows(ctx context.Context, x Index) ([]Row, error) {
 	return withOpenTries(ctx, x, rows)
 }
 
-// padded fills up a prefix that [Parse] has checked.
+// padded returns the digest that consists of prefix followed by repetitions of digit.
+// prefix must have been validated by [Parse].
 func padded(prefix, digit string) (d attest.Digest) {
 	_, _ = hex.Decode(d[:], []byte(prefix+strings.Repeat(digit, hex.EncodedLen(len(d))-len(prefix))))
 	return d
@@ -101,8 +103,9 @@ func highestVersions(rows []Row) []Row {
 	return slices.DeleteFunc(rows, func(r Row) bool { return r.Version != highest[r.Suite] })
 }
 
-// withOpenTries puts before the rows the further tries of their releases that are still under
-// embargo. The names of their packages are not public yet, so only the source finds them.
+// withOpenTries prepends to rows the later tries of their unsigned releases that are still
+// under embargo. The package names of such tries are not public yet, so they are looked up
+// by source name.
 func withOpenTries(ctx context.Context, x Index, rows []Row) ([]Row, error) {
 	var open []Row
 	asked := map[[2]string]bool{}
@@ -134,8 +137,8 @@ func SameSource(a, b bus.Match) bool {
 	return a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version && a.Architecture == b.Architecture
 }
 
-// Distinct returns the first of each group of matches that are the same. Matches of different
-// digests never are.
+// Distinct removes duplicates from matches, keeping the first of each. Two matches are
+// duplicates if they have the same digest and same reports true.
 func Distinct(matches []bus.Match, same func(a, b bus.Match) bool) []bus.Match {
 	var first []bus.Match
 	for _, m := range matches {

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/purl"
 )
 
-// fitsRow compares the type, the source and the architecture of a package URL with a row. The
-// zero URL fits all.
+// fitsRow reports whether the type, source and architecture of u match r. The zero URL
+// matches every row.
 func fitsRow(u purl.URL, r Row) bool {
 	arch := packaging.Architecture(u.Arch)
 	switch {
@@ -29,15 +29,15 @@ func fitsRow(u purl.URL, r Row) bool {
 	return r.Part != packaging.Independent && arch == packaging.Architecture(r.Architecture)
 }
 
-// fitsSuite compares the vendor, the distro and the repository of a package URL with the archives
-// of a suite. The note says why it does not fit, or what could not be checked.
+// fitsSuite reports whether the vendor, distro and repository of u match an archive of the
+// named suite. note explains why they do not match, or what could not be checked.
 func fitsSuite(u purl.URL, p *policy.Policy, name string) (fits bool, note string) {
 	suite, err := p.Suite(name)
 	if u.Type == "" || err != nil {
 		return u.Type == "", ""
 	}
 	archives := p.SuiteArchives(suite)
-	if len(archives) == 0 { // its name is all that is known
+	if len(archives) == 0 { // only the suite's name is known
 		archives = []policy.Archive{{Name: name, Release: name, Format: u.Format()}}
 	}
 	for _, a := range archives {

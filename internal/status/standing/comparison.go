@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Comparison says whether two builds of a decided release or file agree. It is empty while the
-// decision is not public.
+// Comparison describes whether two builds of a decided release or file agree. It is empty
+// while the decision is not public.
 type Comparison string
 
 // The comparisons.
@@ -22,7 +22,7 @@ const (
 // Compared is the comparison of a release.
 type Compared struct {
 	Comparison Comparison
-	Unclaimed  []string // the files that a claim about some files leaves out
+	Unclaimed  []string // the files that a partial claim omits
 }
 
 // OfFile returns the comparison of one file of the release.
@@ -36,27 +36,33 @@ func (c Compared) OfFile(name string) Comparison {
 	return Reproduced
 }
 
-// Count is how many packages of a suite have a result, and how the rate counts them.
+// Count is the number N of a suite's packages that share the other fields' values.
 type Count struct {
-	Suite    string
-	Day      time.Time // on which their releases were opened, or zero for earlier days than those asked for
-	Result   string    // see [Result]
-	Rated    string    // a [Comparison] other than [PartlyCompared], or the result if that is failed or waiting; of published versions, a [Rating]
+	Suite string
+	// Day is the day on which their releases were opened, or zero if that is before the
+	// requested period.
+	Day    time.Time
+	Result string // see [Result]
+	// Rated is how the rate counts them: a [Comparison] other than [PartlyCompared], or
+	// Result if that is failed or waiting. In counts of published versions it is a
+	// [Rating].
+	Rated    string
 	Signed   bool
-	Refused  bool // a later version ended unsigned; only counts of published versions tell
+	Refused  bool // a later version ended unsigned; set only in counts of published versions
 	Insecure bool
 	N        int
 }
 
-// Rate is the reproducibility rate of all suites from some time on. Packages that were built once
-// are in neither number.
+// Rate is the reproducibility rate of all suites, from the time At on. Packages that were
+// built only once count in neither number.
 type Rate struct {
 	At         attest.Time `json:"at"`
 	Reproduced int         `json:"reproduced"`
 	Packages   int         `json:"packages"`
 }
 
-// Percent returns the rate, rounded down so that only all packages are 100.
+// Percent returns the rate as a percentage. It rounds down, so the result is 100 only if
+// all packages are reproduced.
 func (r Rate) Percent() int {
 	const per = 100
 	return per * r.Reproduced / max(1, r.Packages)

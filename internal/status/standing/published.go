@@ -6,7 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Rating says what is known of the published version of a package.
+// Rating classifies the rebuild result of a package's published version.
 type Rating string
 
 // The ratings that count in the rate.
@@ -24,10 +24,12 @@ const (
 	RatedWithdrawn  Rating = "withdrawn"   // an index still lists the version
 )
 
-// RatedDecided stands for the rating of decided releases until the store has compared their builds.
+// RatedDecided is the provisional rating of decided releases, until the store has compared
+// their builds.
 const RatedDecided Rating = "equal"
 
-// Refused is no rating. In a filter, it selects the releases that [Published.Refused] names.
+// Refused is not a rating of its own. In a filter, it selects the releases that
+// [Published.Refused] names.
 const Refused Rating = "refused"
 
 // Ratings lists the ratings in the order in which pages show them.
@@ -37,29 +39,34 @@ var Ratings = []Rating{RatedReproduced, RatedNotReproduced, RatedPublisherDiffer
 type Published struct {
 	Version string // empty if no version is published
 	Rating  Rating
-	// Releases are those that count, with the worst first. It is empty if the version has no result.
+	// Releases are the releases that determine Rating, worst first. It is empty if the
+	// version has no result.
 	Releases []attest.Digest
-	Insecure bool // the policy of one of them is marked so
+	Insecure bool // the policy of one of Releases is marked as insecure
 
 	// Refused is the release of the highest later version that ended unsigned, or zero.
 	Refused        attest.Digest
 	RefusedBecause Rating
 }
 
-// Package is what decides which version of a source is published in one suite and architecture.
+// Package holds the inputs that determine which version of a source is published in one
+// suite and architecture.
 type Package struct {
-	Versions []string // of its releases, in ascending order
+	Versions []string // the versions of its releases, in ascending order
 	Order    func(a, b string) int
 	// Tries returns the tries of one of the Versions, in the order of their openings.
 	Tries func(version string) ([]Try, error)
 
 	Offered  []string // the versions that the last signed indexes list
 	HasIndex bool     // an index of the suite is signed
-	Before   Published
+	// Before is the previous result of [Package.Published]. It can stay in effect while its
+	// version is built again.
+	Before Published
 }
 
-// Published returns the published version. If an index lists the package, that is the highest listed
-// version. Otherwise it is the highest version that users get in another way, such as a signed tarball.
+// Published returns the published version. If an index lists the package, that is the
+// highest listed version. Otherwise it is the highest version that users get in another
+// way, such as a signed tarball.
 //
 // A release that is still building never changes the result.
 func (p Package) Published() (Published, error) {
@@ -67,6 +74,8 @@ func (p Package) Published() (Published, error) {
 	if len(p.Offered) > 0 {
 		offered = slices.MaxFunc(p.Offered, p.Order)
 	}
+	// Walk down from the highest version until one is published. refused collects the
+	// counted tries of the highest version on the way that ended unsigned.
 	var refused []Try
 	for _, version := range slices.Backward(p.Versions) {
 		if offered != "" && p.Order(version, offered) < 0 {
@@ -97,7 +106,8 @@ func (p Package) Published() (Published, error) {
 	case offered != "":
 		return Published{Version: offered, Rating: RatedNotRebuilt}.withRefused(refused), nil
 	case refused != nil && !p.waitsForSignature(refused[0]):
-		// The package may be published elsewhere. To leave it out would make the rate look better.
+		// The package may be published elsewhere. Omitting it would make the rate look
+		// better than it is.
 		return publishedOf(refused), nil
 	}
 	return Published{}.withRefused(refused), nil
@@ -118,13 +128,15 @@ func (p Package) isPublishedUnlisted(t Try) bool {
 	return makesPackages && !p.waitsForSignature(t)
 }
 
-// waitsForSignature reports whether there is a sign that the publisher publishes a try only if it is signed.
+// waitsForSignature reports whether the publisher appears to publish t only if it gets
+// signed.
 func (p Package) waitsForSignature(t Try) bool {
 	return p.HasIndex || t.Claimed && !t.MeasuresPublished || t.Recipe.Backend == attest.GitBackend
 }
 
-// stillCounts reports whether an earlier result holds while its version is built again. A good result
-// holds only as long as none of its releases is withdrawn.
+// stillCounts reports whether the earlier result p remains valid while version is built
+// again. The rating [RatedDecided] remains valid only as long as none of its releases is
+// withdrawn.
 func (p Published) stillCounts(version string, tries []Try) bool {
 	if p.Version != version {
 		return false
@@ -135,7 +147,8 @@ func (p Published) stillCounts(version string, tries []Try) bool {
 	return p.Rating != RatedDecided || !slices.ContainsFunc(p.Releases, isWithdrawn)
 }
 
-// publishedOf takes the result of [Counted] for a version that has ended.
+// publishedOf builds a Published from counted, the non-empty result of [Counted] for a
+// version whose tries have ended.
 func publishedOf(counted []Try) Published {
 	p := Published{Version: counted[0].Version, Rating: counted[0].rating()}
 	for _, t := range counted {
@@ -175,9 +188,9 @@ type PublishedVersion struct {
 	Architecture string        `json:"architecture"`
 	Version      string        `json:"version,omitzero"` // absent if no version is published
 	Rating       Rating        `json:"result,omitzero"`
-	Release      attest.Digest `json:"release,omitzero"` // that has this result
+	Release      attest.Digest `json:"release,omitzero"` // the release that has this rating
 	Insecure     bool          `json:"insecure"`
-	State        string        `json:"state,omitzero"` // of that release
+	State        string        `json:"state,omitzero"` // the state of Release
 	Refused      Refusal       `json:"refused,omitzero"`
 
 	Releases []attest.Digest `json:"-"`
@@ -190,7 +203,8 @@ type Refusal struct {
 	Release attest.Digest `json:"release"`
 }
 
-// PublishedFilter narrows a list of published versions. Empty fields narrow nothing.
+// PublishedFilter selects published versions. An empty field does not restrict the
+// selection.
 type PublishedFilter struct {
 	Suite, Architecture string
 	Sources             []string

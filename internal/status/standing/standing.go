@@ -1,7 +1,7 @@
-// Package standing decides what became of a package: which of its versions is the newest, which
-// of that version's releases count, and their result. It also decides which version is
-// published. Every rate, chart and badge of the dashboard shows the result of the published version
-// (docs/reference/http.md). The package has no part in any decision.
+// Package standing computes the status of a package: which of its versions is the newest,
+// which releases of that version count, and their result. It also determines which version
+// is published. Every rate, chart and badge of the dashboard shows the result of the
+// published version (docs/reference/http.md). This package does not influence any decision.
 package standing
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// Result is what became of a release. The results are ordered from the best to the worst.
+// Result is the outcome of a release. The values are ordered from best to worst.
 type Result int
 
 // The results.
@@ -28,30 +28,33 @@ const (
 // String returns the result as one word in lower case.
 func (r Result) String() string { return [...]string{"equal", "waiting", "failed", "differs"}[r] }
 
-// Try is a release that is not withdrawn.
+// Try is a release that is not withdrawn, seen as one try to build a version.
 type Try struct {
 	Release  attest.Digest
 	Version  string
 	Opened   attest.Time
 	Policy   attest.Digest
-	Insecure bool // that policy is marked so
+	Insecure bool // Policy is marked as insecure
 	Recipe   attest.Recipe
 	Result   Result
 	Signed   bool
 
 	Claimed bool
-	// MeasuresPublished says that the claim is about packages that users get already.
+	// MeasuresPublished is set if the claim describes packages that are already published.
 	MeasuresPublished bool
-	// RebuildsAgree says of a try with the result [Differs] that all rebuilders built the same files.
+	// RebuildsAgree is set if Result is [Differs] although all rebuilders built the same
+	// files.
 	RebuildsAgree bool
 }
 
-// Counted returns the tries of one version that count, with the worst result first. The result of
-// that first try is the result of the package. The tries must be in the order of their openings.
+// Counted selects, from the tries of one version, those that determine the package's
+// result. It sorts them worst first, so the first one has the result of the package. tries
+// must be in the order of their openings.
 //
-// Debian builds a source in two parts, any and all; a release of the whole source is a try of
-// both. For each part, only the newest binary-only rebuild counts. Of its tries, an equal one
-// counts if there is one, else the last.
+// Debian builds a source in two parts, "any" and "all"; a release of the whole source is a
+// try of both. For each part, only the tries of the newest binary-only rebuild are
+// considered. Among those, the last try with the result [Equal] counts, or the last try if
+// there is none.
 func Counted(tries []Try) []Try {
 	var counted []Try
 	for _, other := range []string{"all", "any"} {
@@ -76,19 +79,19 @@ func (t Try) replaces(earlier Try) bool {
 	return t.Result == Equal || earlier.Result != Equal
 }
 
-// rebuildVersion returns the version of a binary-only rebuild, such as 1.0-1+b2, and else nothing. The
-// request has the version of the source.
+// rebuildVersion returns the version of a binary-only rebuild, such as 1.0-1+b2, or "" for
+// other builds. The request itself has the version of the source.
 func (t Try) rebuildVersion() string {
 	_, rest, _ := strings.Cut(t.Recipe.Parameters["changelog_entry"], "(")
 	version, _, _ := strings.Cut(rest, ")")
 	return version
 }
 
-// preRelease matches where upstream's versions say that they precede a release, as in
-// 1.0.0-rc.1 or 1.0b2.
+// preRelease matches the pre-release marker in an upstream version, as in 1.0.0-rc.1 or
+// 1.0b2.
 var preRelease = regexp.MustCompile(`(?i)(\d)[-_.]?(alpha|beta|pre|rc|dev|[ab]\d)`)
 
-// Order returns the function that compares versions of what a back-end builds.
+// Order returns the function that compares versions of the packages that backend builds.
 func Order(backend string) func(a, b string) int {
 	switch backend {
 	case "debian":
@@ -98,7 +101,7 @@ func Order(backend string) func(a, b string) int {
 	}
 	plain := func(version string) string {
 		version = strings.TrimPrefix(version, "v")
-		if !strings.ContainsFunc(version, unicode.IsLetter) { // the pattern takes ten times as long as the comparison
+		if !strings.ContainsFunc(version, unicode.IsLetter) { // fast path: the pattern takes ten times as long as the comparison
 			return version
 		}
 		return preRelease.ReplaceAllString(version, "$1~$2")

@@ -10,19 +10,22 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// History is the log by which the signer judges the packages of an index. apt checks only the signature
-// of the index, so a release that is stopped must not cover a package.
+// History is the view of the log against which the signer checks the packages of an index.
+// apt checks only the signature of the index, so a stopped release must not cover a
+// package.
 type History struct{ *translog.Follower }
 
 var _ coverage.Stops = History{}
 
-// Stopped returns an error if every release that decided a file of a suite is stopped.
+// Stopped returns an error if every release that decided the named file in suite is
+// stopped.
 //
-// The log does not say who voted for a release. So any doubt stops an unsigned file, until the signer
-// has judged its votes again. A signed file is stopped here only if it surely rests on a stolen key.
-// [History.StolenVote] judges the remaining files by their votes.
+// The log does not record who voted for a release. So an unsigned file is stopped if it
+// might depend on a stolen key, until the signer has evaluated its votes again. A signed
+// file is stopped here only if it certainly depends on a stolen key. [History.StolenVote]
+// checks the remaining files by their votes.
 func (h History) Stopped(suite, name string) (err error) {
-	// Nearly every package of a large index takes this short way.
+	// Nearly every package of a large index takes this fast path.
 	if h.InForce().Stolen == nil && h.DecidedAndSigned(suite, name) {
 		return nil
 	}
@@ -36,8 +39,8 @@ func (h History) Stopped(suite, name string) (err error) {
 	return err
 }
 
-// checkRelease refuses a release that no longer covers its file with this name. signed says whether the
-// log has signatures on the file's bytes.
+// checkRelease returns an error if r no longer covers its file with the given name. signed
+// is whether the log has signatures over the file's bytes.
 func (h History) checkRelease(r translog.Release, name string, signed bool) error {
 	newest := h.InForce()
 	if err := checkNotSurelyStolen(newest, r); err != nil {
@@ -55,8 +58,8 @@ func (h History) checkRelease(r translog.Release, name string, signed bool) erro
 	return CheckTag(h.Follower, r.Decision.Release, nil)
 }
 
-// checkNotMaybeStolen refuses a release if any key was already stolen at its decision, and the release's
-// own policy did not yet say so.
+// checkNotMaybeStolen returns an error if any key was already stolen at r's decision, and
+// r's own policy did not yet declare it stolen.
 func checkNotMaybeStolen(newest *policy.Version, r translog.Release) error {
 	for _, s := range newest.Stolen {
 		_, knownThen := r.Policy.StolenAt(s.Key, math.MaxInt64)

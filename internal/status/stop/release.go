@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// CheckRelease returns an error if the admins have stopped a release since it was opened. It applies [CheckNotWithdrawn]
-// and [CheckTag], and refuses file names that a newer tag rule has reserved.
+// CheckRelease returns an error if the release id has been stopped since it was opened. It
+// applies [CheckNotWithdrawn] and [CheckTag], and refuses file names that a newer tag rule
+// has reserved.
 func CheckRelease(log *translog.Follower, id attest.Digest, files []attest.Agreed, revoked func(certificate string) bool) error {
 	if err := CheckNotWithdrawn(log, id, files); err != nil {
 		return err
@@ -47,8 +48,9 @@ func CheckNotWithdrawn(log *translog.Follower, id attest.Digest, files []attest.
 	return nil
 }
 
-// CheckNoLostWithdrawal returns an error if a file was withdrawn in a part of the log that a restore has lost.
-// what names the file in the error. publisher is empty if no publisher asks for the signature.
+// CheckNoLostWithdrawal returns an error if the file with the digest sha256 was withdrawn
+// in a part of the log that a restore has lost. what names the file in the error. publisher
+// is empty if the signature was not requested by a publisher.
 func CheckNoLostWithdrawal(log *translog.Follower, what string, sha256 attest.Digest, publisher string) error {
 	w, withdrawn := log.LostWithdrawal(sha256, publisher)
 	if !withdrawn {

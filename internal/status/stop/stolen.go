@@ -1,9 +1,11 @@
-// Package stop says whether the admins have stopped something on which a logged decision rests.
+// Package stop checks whether something on which a logged decision depends has been stopped
+// since.
 //
-// A decision stays valid when its policy ends. Otherwise each renewal of the policy would strand the
-// releases that wait for the HSM. A decision is stopped when an admin or its publisher withdraws it, or
-// when the admins declare a key stolen or remove a tag key. The signer asks this package before it
-// signs, and monitors ask it when a signature is logged.
+// A decision stays valid when its policy ends. Otherwise each renewal of the policy would
+// strand the releases that wait for the HSM. A decision is stopped when an admin or its
+// publisher withdraws it, or when the admins declare a key stolen or remove a tag key. The
+// signer runs these checks before it signs, and monitors run them when a signature is
+// logged.
 package stop
 
 import (
@@ -24,9 +26,9 @@ type Decision struct {
 	Signer, Publisher, Coordinator string
 }
 
-// CheckNotStolen returns an error if the newest policy declares stolen, at the decision's entry, the key of
-// one of its authors, of its log or of a witness. Any witness counts, because it is not known whose
-// cosignatures the evidence will have.
+// CheckNotStolen returns an error if newest declares that the key of the log, of a witness,
+// or of d's signer, publisher or coordinator was already stolen at d's log entry. Any
+// witness counts, because it is not known whose cosignatures the evidence will contain.
 func (d Decision) CheckNotStolen(newest *policy.Version) error {
 	if newest.Stolen == nil {
 		return nil
@@ -70,8 +72,9 @@ func (d Decision) checkKeyNotStolen(newest *policy.Version, role string, key att
 		d.Entry, role, key.Name(), newest.Serial, s.Since)
 }
 
-// Quorum returns an error if too few operators agree on a decided set without the rebuilders whose
-// keys are stolen. The case has the verified votes of the decision.
+// CheckQuorum returns an error if, without the rebuilders whose keys are stolen, too few
+// operators agree on the decided artifact set. c must hold the verified votes of the
+// decision.
 func (d Decision) Quorum(newest *policy.Version, c policy.Case, decided attest.Decision) error {
 	var cause error // names the first stolen key
 	without := c
@@ -111,15 +114,15 @@ func (d Decision) checkVoteNotStolen(newest *policy.Version, vote policy.Vote) e
 	return d.checkKeyNotStolen(newest, "rebuilder", key)
 }
 
-// DecisionOfApproval returns a decision by approval that is in the log.
+// DecisionOfApproval returns the [Decision] for the logged approval s.
 func DecisionOfApproval(log *translog.Follower, s translog.ApprovedState) Decision {
 	// The follower accepts no decision under an unknown policy, so the lookup cannot fail.
 	under, _ := log.Chain().ByDigest(s.Decision.Policy)
 	return Decision{Policy: under, Entry: s.Index, Signer: s.Decision.Signer}
 }
 
-// CheckApproval returns an error if an approved file or tag is withdrawn, or if too few of its approvers are
-// left without those whose keys are stolen.
+// CheckApproval returns an error if an approved file or tag is withdrawn, or if too few of
+// its approvers remain once those with stolen keys are excluded.
 func CheckApproval(log *translog.Follower, s translog.ApprovedState) error {
 	if w, withdrawn := log.WithdrawnApproval(s.Approval); withdrawn {
 		return fmt.Errorf("%s was withdrawn by %s %s at log entry %d", s.Approval.Subject(), w.Role, w.By, w.Index)

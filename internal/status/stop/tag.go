@@ -25,11 +25,11 @@ func checkNotReserved(newest *policy.Version, r translog.Release, file string) e
 	return nil
 }
 
-// CheckTag returns an error if the tag rules in force do not admit a release in the log, or if its Git tag
-// was signed by an approval that is stopped.
+// CheckTag returns an error if the release id is not in the log, if the tag rules in force
+// do not admit it, or if its Git tag was signed under an approval that is stopped.
 //
-// revoked reports whether the certificate with a fingerprint is revoked, and may be nil. The caller
-// passes it because a signer can know of a revocation that the log still lacks.
+// revoked reports whether the certificate with a fingerprint is revoked, and may be nil.
+// The caller passes it because a signer can know of a revocation that the log still lacks.
 func CheckTag(log *translog.Follower, id attest.Digest, revoked func(certificate string) bool) error {
 	r, known := log.Release(id)
 	if !known {

@@ -11,17 +11,18 @@ import (
 	"github.com/reprosign/reprosign/internal/status/theft"
 )
 
-// Agreement says whose votes made the quorum of a logged decision.
+// Agreement records whose votes formed the quorum of a logged decision.
 type Agreement struct {
 	Threshold  int
-	Rebuilders []string // those whose votes for the decided files counted
+	Rebuilders []string // the rebuilders whose votes for the decided files counted
 }
 
-// ReadAgreement finds out who agreed on a decided release. decision and votes are payloads of
-// statements, and may come from an attacker.
+// ReadAgreement determines which rebuilders agreed on the decided release r. decision and
+// votes are statement payloads, and may come from an attacker.
 //
-// The log has the digest of the decision, and the decision has the digest of each vote. So digests are
-// enough to refuse a forged, added or withheld vote. The signer verified the signatures when it decided.
+// The log has the digest of the decision, and the decision has the digest of each vote. So
+// comparing digests is enough to detect a forged, added or withheld vote. The signer
+// verified the signatures when it decided.
 func ReadAgreement(r translog.Release, decision []byte, votes [][]byte) (Agreement, error) {
 	if attest.SHA256(decision) != r.Decision.Statement {
 		return Agreement{}, errors.New("the decision differs from the one in the log")
@@ -52,7 +53,7 @@ func ReadAgreement(r translog.Release, decision []byte, votes [][]byte) (Agreeme
 		}
 		switch {
 		case vote.Outcome != attest.Built:
-			// This is a report of a failed build, and no vote.
+			// A report of a failed build is not a vote.
 		case vote.Set != d.Set:
 			dissenting[rebuilder.Operator] = true
 		case d.Decided < rebuilder.ValidUntil:
@@ -69,12 +70,14 @@ func ReadAgreement(r translog.Release, decision []byte, votes [][]byte) (Agreeme
 	return a, nil
 }
 
-// StolenVote returns the stolen key of a rebuilder without which the log would have no decision about
-// a file in the given suites. It returns nil if no release needed such a key, or if a release that needed
-// no stolen key has confirmed the file.
+// StolenVote checks whether the decisions about a file in suites depended on the vote of a
+// rebuilder whose key is stolen, and if so returns that key. It returns nil if no release
+// needed such a key, or if a release that needed no stolen key, and is not withdrawn, has
+// confirmed the file.
 //
-// agreements has the results of [ReadAgreement] by the digest of the decision. If the answer depends on
-// releases that are missing there, StolenVote returns these releases as unread, and no key.
+// agreements holds the results of [ReadAgreement], by the digest of the decision. If the
+// result depends on releases that are missing from it, StolenVote returns those releases as
+// unread, and no key.
 func (h History) StolenVote(suites []string, name string, sha256 attest.Digest, agreements map[attest.Digest]Agreement) (stolen *theft.Cause, unread []translog.Release) {
 	newest := h.InForce()
 	for _, r := range h.decidingIn(suites, name, sha256) {
@@ -118,7 +121,7 @@ func (h History) decidingIn(suites []string, name string, sha256 attest.Digest) 
 func hasStolenRebuilder(newest *policy.Version, r translog.Release) bool {
 	suite, err := r.Policy.Suite(r.Suite)
 	if err != nil {
-		return true // The votes will tell.
+		return true // Let the caller check the votes.
 	}
 	return slices.ContainsFunc(r.Policy.Rebuilders, func(rebuilder policy.Rebuilder) bool {
 		_, stolen := newest.StolenAt(rebuilder.Key, r.Decision.Index)

@@ -1,7 +1,9 @@
-// Package theft says whether a decided release rests on a key that the admins have declared stolen.
+// Package theft determines whether a decided release depends on a key that the admins have
+// declared stolen.
 //
-// The log does not say who voted, so the caller must have the votes. Coordinators, dashboards and
-// publishers have them, and the signer downloads them for the packages of an index.
+// The log does not record who voted, so the caller must have the votes. Coordinators,
+// dashboards and publishers have them, and the signer downloads them for the packages of an
+// index.
 package theft
 
 import (
@@ -13,12 +15,13 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Decision says who took part in the logged decision about a release.
+// Decision lists the parties that took part in the logged decision about a release.
 type Decision struct {
-	Policy    *policy.Policy // under which it was made
-	Entry     int64          // in the log
+	Policy    *policy.Policy // the policy under which the decision was made
+	Entry     int64          // the number of the decision's log entry
 	Threshold int
-	// Agreeing are the names of the rebuilders whose votes for the decided files the decision names.
+	// Agreeing names the rebuilders whose votes for the decided files are listed in the
+	// decision.
 	Agreeing                       []string
 	Publisher, Coordinator, Signer string
 }
@@ -35,7 +38,7 @@ const roleRebuilder = "rebuilder"
 // BreaksQuorum reports whether too few operators agree without the stolen keys.
 func (c Cause) BreaksQuorum() bool { return c.Role == roleRebuilder }
 
-// String says what the release has to do with the key.
+// String explains how the release depends on the stolen key.
 func (c Cause) String() string {
 	what := "decision"
 	if c.BreaksQuorum() {
@@ -44,8 +47,9 @@ func (c Cause) String() string {
 	return fmt.Sprintf("its %s needed the key of %s %s, which is declared stolen since log entry %d", what, c.Role, c.Key.Name(), c.Since)
 }
 
-// NeededKey returns a key that the decision needed and that the newest policy declares stolen at the
-// decision's entry, or nil. Witnesses do not count, because their keys alone obtain no signature.
+// NeededKey returns a key that the decision needed and that newest declares stolen at the
+// decision's log entry, or nil. It ignores witnesses, because a witness key alone cannot
+// obtain a signature.
 func (d Decision) NeededKey(newest *policy.Policy) *Cause {
 	if cause := d.neededVote(newest); cause != nil {
 		return cause
@@ -71,6 +75,8 @@ func (d Decision) NeededKey(newest *policy.Policy) *Cause {
 	return nil
 }
 
+// neededVote returns the stolen key of an agreeing rebuilder if the operators without
+// stolen keys fall short of the threshold, and nil otherwise.
 func (d Decision) neededVote(newest *policy.Policy) *Cause {
 	var cause *Cause
 	others := map[string]bool{}
@@ -90,7 +96,8 @@ func (d Decision) neededVote(newest *policy.Policy) *Cause {
 	return cause
 }
 
-// Affects reports whether a decision under a policy can rest on a key that the newest policy declares stolen.
+// Affects reports whether a decision under policy p can depend on a key that newest
+// declares stolen.
 func Affects(newest, p *policy.Policy) bool {
 	keys := []attest.VerifierKey{p.Log.Key}
 	for _, r := range p.Rebuilders {
@@ -116,7 +123,7 @@ type File struct {
 	ConfirmedIn []string
 }
 
-// Refusal says why no index may list a file, and what helps.
+// Refusal explains why no index may list the affected file, and how to fix that.
 func (c Cause) Refusal() string {
 	return c.String() + "; have other keys confirm it with reprosign submit --again, or remove it from the repository"
 }

@@ -13,7 +13,8 @@ import (
 // list them, whatever its rule, and even if they are exempt.
 type Packages map[string]Cause
 
-// RefuseIn adds the packages to the refusals of v. It counts no package twice that v refuses already.
+// RefuseIn adds the stolen packages to the refusals of v, and adjusts its counts. A package
+// that v already refuses is not counted twice.
 func (stolen Packages) RefuseIn(v *verdict.Verdict) {
 	for _, path := range slices.Sorted(maps.Keys(stolen)) {
 		problem := verdict.NewProblem(path, stolen[path].Refusal())
@@ -36,7 +37,8 @@ func (stolen Packages) RefuseIn(v *verdict.Verdict) {
 	v.Covered = min(v.Covered, v.Packages-v.Refused)
 }
 
-// CheckDecided refuses a decided index that lists any of the packages.
+// CheckDecided returns an error if stolen is not empty. It is for an index that has already
+// been decided.
 func (stolen Packages) CheckDecided() error {
 	if len(stolen) == 0 {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// Kind classifies the problems to which some program reacts.
+// Kind classifies the problems that programs handle specially.
 type Kind int
 
 // The kinds of a [Problem].
@@ -22,8 +22,8 @@ const (
 	Fallback                   // machines would install the package in place of a higher version for another architecture
 )
 
-// kindPatterns recognizes each kind by the first words of its reason. Released signers send these words, so a
-// pattern must go on matching them if a reason is reworded.
+// kindPatterns recognizes each kind by the first words of its reason. Released signers send
+// these words, so a pattern must still match them after a reason is reworded.
 var kindPatterns = map[Kind]*regexp.Regexp{
 	Undecided:      regexp.MustCompile(`^no decision in the log names it`),
 	OtherRelations: regexp.MustCompile(`^its relations in the index differ from those in the package`),
@@ -55,7 +55,7 @@ func NewProblem(path, sentence string) Problem {
 	return p
 }
 
-// String returns the problem as one line for people.
+// String formats the problem as one human-readable line.
 func (p Problem) String() string {
 	line := p.Why
 	if p.Path != "" {

@@ -1,7 +1,8 @@
-// Package verdict is the signer's verdict on a repository index, as programs work with it.
+// Package verdict is the structured form of the signer's verdict on a repository index.
 //
-// On the bus, a verdict names each package in a sentence, and released programs refuse any further member.
-// [Parse] and [Verdict.Message] are the only conversions between these sentences and a [Problem].
+// On the bus, a verdict describes each package in a sentence, and released programs reject
+// additional members. [Parse] and [Verdict.Message] are the only conversions between these
+// sentences and a [Problem].
 package verdict
 
 import (
@@ -20,8 +21,8 @@ type Verdict struct {
 	// Refused is the number of packages that must not be listed.
 	Refused int
 
-	// Problems has the first [coverage.MaxProblems] refused packages. Uncovered has as many packages that
-	// the rule allows without a decision.
+	// Problems lists the first [coverage.MaxProblems] refused packages. Uncovered lists, up
+	// to the same limit, the packages that the rule allows without a decision.
 	Problems, Uncovered Problems
 	// UncomparedFiles has the paths of the first packages that Uncompared counts.
 	UncomparedFiles []string

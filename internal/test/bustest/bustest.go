@@ -1,4 +1,5 @@
-// Package bustest gives a test a real bus, with the accounts and permissions that a policy prescribes.
+// Package bustest runs a real NATS bus for a test, with the accounts and permissions that a
+// policy prescribes.
 package bustest
 
 import (
@@ -14,19 +15,19 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Bus is a NATS server and the keys of its parties. With the zero value, enrol the parties, write
-// their keys into a policy, and start the server.
+// Bus is a NATS server and the keys of its parties. Start with the zero value, call
+// [Bus.Enrol] for each party, put the keys into a policy, and then call [Bus.StartBus].
 type Bus struct {
 	NATS  *natsbox.Server
 	URL   string
-	Seeds map[bus.Identity]string // the files of the keys
+	Seeds map[bus.Identity]string // the path of each party's seed file
 
 	// Optional settings of connections; see [bus.Config].
 	ConnLogger   *slog.Logger
 	ConnPatience time.Duration
 }
 
-// Enrol makes the key with which a party connects, and returns its public half.
+// Enrol generates the nkey with which a party connects, and returns its public key.
 func (b *Bus) Enrol(t testing.TB, role bus.Role, name string) string {
 	t.Helper()
 	seed, public, err := bus.GenerateNKey()
@@ -35,7 +36,7 @@ func (b *Bus) Enrol(t testing.TB, role bus.Role, name string) string {
 	return public
 }
 
-// SetSeed enrols a party that has a key already.
+// SetSeed registers a party with an existing seed.
 func (b *Bus) SetSeed(t testing.TB, id bus.Identity, seed []byte) {
 	t.Helper()
 	if b.Seeds == nil {
@@ -45,7 +46,7 @@ func (b *Bus) SetSeed(t testing.TB, id bus.Identity, seed []byte) {
 	testkit.Check(t, config.WriteSecretFile(b.Seeds[id], []byte(string(seed)+"\n")))
 }
 
-// ServerConfig is the configuration of a server for the parties of p.
+// ServerConfig returns the NATS server configuration for the parties of p.
 func ServerConfig(t testing.TB, p *policy.Policy) string {
 	t.Helper()
 	text, err := bus.ServerConfig(p, bus.ServerOptions{})
@@ -72,12 +73,13 @@ func (b *Bus) StartBus(t testing.TB, p *policy.Policy) {
 	b.URL = b.NATS.ClientURL()
 }
 
-// ConnConfig is what an enrolled party connects with.
+// ConnConfig returns the connection settings of an enrolled party.
 func (b *Bus) ConnConfig(id bus.Identity) bus.Config {
 	return bus.Config{URL: b.URL, SeedFile: b.Seeds[id], Identity: id, Logger: b.ConnLogger, Patience: b.ConnPatience}
 }
 
-// Connect connects an enrolled party until the test ends.
+// Connect connects to the bus as an enrolled party. The connection is closed when the test
+// ends.
 func (b *Bus) Connect(t testing.TB, id bus.Identity) *bus.Conn {
 	t.Helper()
 	conn, err := bus.Connect(t.Context(), b.ConnConfig(id))
@@ -88,7 +90,8 @@ func (b *Bus) Connect(t testing.TB, id bus.Identity) *bus.Conn {
 	return conn
 }
 
-// AwaitCoordinator returns when a coordinator has answered this party's request for policies.
+// AwaitCoordinator waits until a coordinator responds to a policy request from the party
+// id.
 func (b *Bus) AwaitCoordinator(t testing.TB, id bus.Identity) {
 	t.Helper()
 	conn := b.Connect(t, id)

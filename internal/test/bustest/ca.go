@@ -14,9 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// CA is the certificate authority of a site.
+// CA is a certificate authority for TLS in tests.
 type CA struct {
-	File string // its certificate
+	File string // path of its certificate
 
 	certificate *x509.Certificate
 	key         ed25519.PrivateKey
@@ -36,7 +36,8 @@ func NewCA(t testing.TB) *CA {
 	return &CA{File: writePEM(t, "CERTIFICATE", der), certificate: c, key: key}
 }
 
-// Issue returns the files of a certificate for a host and of its key. Without usages it has all.
+// Issue creates a certificate for host, and returns the paths of the certificate and its
+// key. Without usages, the certificate is not restricted to any.
 func (ca *CA) Issue(t testing.TB, host string, usages ...x509.ExtKeyUsage) (certificate, key string) {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(nil)

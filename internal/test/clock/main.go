@@ -4,9 +4,10 @@
 //	lib/          to be mounted as a layer over /usr/local/lib
 //	etc/          to be mounted as a layer over /etc, after lib/
 //
-// The simulated clock is the real one plus the seconds in /etc/faketimerc, such as +3600. Programs
-// in C get it from libfaketime. Go asks the kernel directly, so its programs are built with a standard
-// library that reads the same file. The product thus needs no setting that changes its time.
+// The simulated time is the real time plus the seconds in /etc/faketimerc, such as +3600. C
+// programs get it from libfaketime. Go programs read the time directly from the kernel, so
+// they are built with a patched standard library that reads the same file. The product thus
+// needs no setting that changes its time.
 package main
 
 import (
@@ -53,7 +54,8 @@ func ShiftFile(t Time, sign int64) Time {
 }
 `
 
-// clockEdits are the places where the standard library exchanges a time with the kernel.
+// clockEdits patches the places where the standard library exchanges a time with the
+// kernel.
 var clockEdits = []struct{ file, old, new string }{
 	// Now returns before this line if it uses the fake clock of testing/synctest.
 	{"time/time.go", "mono -= startNano\n", "mono -= startNano\n\tsec += ahead\n"},
@@ -61,9 +63,10 @@ var clockEdits = []struct{ file, old, new string }{
 	{"os/file_posix.go", "t.UnixNano()", "time.ShiftFile(t, -1).UnixNano()"},
 }
 
-// noSemaphoreSource keeps libfaketime from sharing state between processes, which a fixed offset
-// does not need. It would end a process that changes its user or gets an id that was used before,
-// and would add a variable to the environment of builds.
+// noSemaphoreSource is a preloaded library that keeps libfaketime from sharing state
+// between processes, which a fixed offset does not need. With shared state, libfaketime
+// would terminate a process that changes its user or gets a reused id, and would add a
+// variable to the environment of builds.
 const noSemaphoreSource = `#define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -90,7 +93,8 @@ func main() {
 	}
 }
 
-// writeLayers has every program load libfaketime, even one that starts with an empty environment.
+// writeLayers writes etc/ and lib/ in dir. They make every program load libfaketime through
+// ld.so.preload, even a program that starts with an empty environment.
 func writeLayers(dir string) error {
 	if err := errors.Join(os.MkdirAll(filepath.Join(dir, "etc"), 0o755), os.MkdirAll(filepath.Join(dir, "lib"), 0o755)); err != nil {
 		return err
@@ -107,7 +111,8 @@ func writeLayers(dir string) error {
 	return os.WriteFile(filepath.Join(dir, "etc/ld.so.preload"), []byte("/usr/local/lib/nosemaphore.so\n"+libraries[0]+"\n"), 0o644)
 }
 
-// writeOverlay writes the changed files of the standard library, and their list.
+// writeOverlay writes the patched files of the standard library into dir, and overlay.json,
+// which lists them.
 func writeOverlay(dir string) error {
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {

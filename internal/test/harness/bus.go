@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/bustest"
 )
 
-// StartNATS starts the bus on the streams that are there.
+// StartNATS starts the bus at the address listen for the parties of p. It keeps any streams
+// that already exist in h.Dir.
 func (h *Installation) StartNATS(t *testing.T, listen string, p *policy.Policy) {
 	t.Helper()
 	nats, err := natsbox.Start(context.Background(), bustest.ServerConfig(t, p), natsbox.Options{Dir: h.Dir, Listen: listen})
@@ -25,7 +26,7 @@ func (h *Installation) StartNATS(t *testing.T, listen string, p *policy.Policy) 
 	}
 }
 
-// RestartNATS starts the bus again, where it was, for the parties of a policy.
+// RestartNATS restarts the bus at the same address, configured for the parties of p.
 func (h *Installation) RestartNATS(t *testing.T, p *policy.Policy) {
 	t.Helper()
 	address, err := url.Parse(h.URL)
