@@ -38,7 +38,7 @@ type Installation struct {
 	Pinned        *attest.Envelope
 	Device        *Device
 	RunningSigner *signer.Signer // that was started last
-	promises      string         // directory of the signer's promises, over its restarts
+	promiseDir    string         // directory of the signer's promises, over its restarts
 
 	Writer *store.Writer
 	Reader *store.Reader
@@ -50,15 +50,15 @@ type Installation struct {
 	Admitted      chan uint64   // serials of policies whose parties the bus has learned
 	busSerial     atomic.Uint64 // the last of them
 
-	faulty          func(coordinator.Store) coordinator.Store
-	deadlines       Deadlines
-	unsignedAfter   time.Duration
-	retryAfter      time.Duration
-	also            []signer.Certificate
-	Tap             *Tap // of the coordinator that was started last
-	StopCoordinator func()
-	StopSigner      func()
-	SignerAhead     atomic.Int64 // nanoseconds by which the signer's clock is wrong
+	wrapStore         func(coordinator.Store) coordinator.Store
+	deadlines         Deadlines
+	unsignedAfter     time.Duration
+	retryAfter        time.Duration
+	extraCertificates []signer.Certificate
+	Tap               *Tap // of the coordinator that was started last
+	StopCoordinator   func()
+	StopSigner        func()
+	SignerAhead       atomic.Int64 // nanoseconds by which the signer's clock is wrong
 	// ShortRPMSignaturesFrom is the setting of the next signer that starts. At first it is as init writes it.
 	ShortRPMSignaturesFrom attest.Time
 }
@@ -80,20 +80,20 @@ type Options struct {
 func Start(t *testing.T, o Options) *Installation {
 	t.Helper()
 	h := &Installation{
-		Bus:           bustest.Bus{ConnLogger: Logger(t)},
-		Agents:        map[string]*bus.Conn{},
-		Dir:           t.TempDir(),
-		DSN:           o.DSN,
-		Admitted:      make(chan uint64, 8),
-		faulty:        o.Store,
-		unsignedAfter: o.UnsignedAfter,
-		retryAfter:    o.RetryAfter,
-		also:          o.Also,
+		Bus:               bustest.Bus{ConnLogger: Logger(t)},
+		Agents:            map[string]*bus.Conn{},
+		Dir:               t.TempDir(),
+		DSN:               o.DSN,
+		Admitted:          make(chan uint64, 8),
+		wrapStore:         o.Store,
+		unsignedAfter:     o.UnsignedAfter,
+		retryAfter:        o.RetryAfter,
+		extraCertificates: o.Also,
 
 		ShortRPMSignaturesFrom: attest.At(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)),
 	}
-	if h.faulty == nil {
-		h.faulty = func(s coordinator.Store) coordinator.Store { return s }
+	if h.wrapStore == nil {
+		h.wrapStore = func(s coordinator.Store) coordinator.Store { return s }
 	}
 	h.Device = &Device{Private: evidencetest.Ed25519("openpgp " + evidencetest.Suite)}
 	now := attest.At(time.Now())

@@ -31,7 +31,7 @@ func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *
 	testkit.Check(t, err)
 	h.Tap = &Tap{Conn: conn, handle: make(chan func(context.Context, []bus.Message) error, 1)}
 	c, err := coordinator.New(coordinator.Config{
-		Store: h.faulty(h.deadlines.Store(writer)), Reader: h.Reader, Bus: h.Tap, Prover: seq, Trust: trust, Key: h.Coordinator, UnsignedAfter: h.unsignedAfter, RetryAfter: h.retryAfter, Log: Logger(t),
+		Store: h.wrapStore(h.deadlines.Store(writer)), Reader: h.Reader, Bus: h.Tap, Prover: seq, Trust: trust, Key: h.Coordinator, UnsignedAfter: h.unsignedAfter, RetryAfter: h.retryAfter, Log: Logger(t),
 		Unable: conn.Unable,
 		OnPolicy: func(_ context.Context, v *policy.Version) error {
 			// The coordinator calls again if the restart cost it a request.
@@ -70,15 +70,15 @@ func (h *Installation) StartSigner(t *testing.T) {
 	trust := h.Trust(t)
 	memory, err := ledger.Open(ledger.Config{Directory: t.TempDir(), Trust: trust, Reader: ledger.OverBus(conn), Log: Logger(t)})
 	testkit.Check(t, err)
-	if h.promises == "" {
-		h.promises = t.TempDir()
+	if h.promiseDir == "" {
+		h.promiseDir = t.TempDir()
 	}
-	book, err := promise.Open(promise.Config{Directory: h.promises, Log: Logger(t)})
+	book, err := promise.Open(promise.Config{Directory: h.promiseDir, Log: Logger(t)})
 	testkit.Check(t, err)
 	s, err := signer.New(signer.Config{
 		Trust: trust, Ledger: memory, Promises: book, Files: conn, Key: h.Signer, LinkKey: LinkKey(t), Log: Logger(t),
 		Now:          func() time.Time { return time.Now().Add(time.Duration(h.SignerAhead.Load())) },
-		Certificates: append([]signer.Certificate{{Certificate: h.Certificate, Key: h.Device}}, h.also...),
+		Certificates: append([]signer.Certificate{{Certificate: h.Certificate, Key: h.Device}}, h.extraCertificates...),
 
 		ShortRPMSignaturesFrom: h.ShortRPMSignaturesFrom,
 	})

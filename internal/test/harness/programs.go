@@ -30,8 +30,8 @@ var (
 	})
 )
 
-// racing reports whether this test has the race detector.
-func racing() bool {
+// hasRaceDetector reports whether this test has the race detector.
+func hasRaceDetector() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
@@ -40,11 +40,11 @@ func racing() bool {
 // It is kept between runs, because Go links a program again only if its source has changed.
 func link(name, packages string, build ...string) (string, error) {
 	dir := testkit.Path(name) + "/"
-	return dir, locked(append(build, NoDebugger, "-o", dir, packages)...)
+	return dir, runLocked(append(build, NoDebugger, "-o", dir, packages)...)
 }
 
-// locked runs a command that uses the directory of [link], which several test processes share.
-func locked(args ...string) error {
+// runLocked runs a command that uses the directory of [link], which several test processes share.
+func runLocked(args ...string) error {
 	if out, err := exec.Command("flock", append([]string{testkit.Path("cmd")}, args...)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%q: %w\n%s", args, err, out)
 	}
@@ -57,7 +57,7 @@ func copyPrograms(t *testing.T, link func() (string, error), what, dir string) {
 	linked, err := link()
 	testkit.Check(t, err)
 	// A file that this process writes cannot be run while another test starts a program.
-	testkit.Check(t, locked("sh", "-euc", `mkdir -p "$1" && cp -R "$0" "$1"`, linked+what, dir))
+	testkit.Check(t, runLocked("sh", "-euc", `mkdir -p "$1" && cp -R "$0" "$1"`, linked+what, dir))
 }
 
 // BuildCommand builds reprosign into a directory, and returns its path.
@@ -71,7 +71,7 @@ func BuildCommand(t *testing.T, dir string) string {
 // fails its test if the detector reports a race.
 func BuildRacingPrograms(t *testing.T, dir string) {
 	t.Helper()
-	if racing() {
+	if hasRaceDetector() {
 		copyPrograms(t, linkRacing, ".", dir)
 		return
 	}

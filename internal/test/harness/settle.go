@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// backlog names the queues that are not empty. It is one statement, so it cannot miss work that
+// backlogQuery names the queues that are not empty. It is one statement, so it cannot miss work that
 // moves from one queue to the next.
-const backlog = `SELECT concat_ws(', ',
+const backlogQuery = `SELECT concat_ws(', ',
 	(SELECT 'entries wait for the log' FROM reprosign.log_pending LIMIT 1),
 	(SELECT 'no checkpoint covers the newest entries'
 	  WHERE NOT EXISTS (SELECT FROM reprosign.log_checkpoints JOIN reprosign.log_state USING (size))),
@@ -31,7 +31,7 @@ func Settle(t *testing.T, dsn string) {
 	defer func() { testkit.Check(t, conn.Close(t.Context())) }()
 	testkit.Await(t, "the installation to settle", func() error {
 		var waiting string
-		testkit.Check(t, conn.QueryRow(t.Context(), backlog).Scan(&waiting))
+		testkit.Check(t, conn.QueryRow(t.Context(), backlogQuery).Scan(&waiting))
 		if waiting != "" {
 			return errors.New(waiting)
 		}

@@ -25,7 +25,7 @@ type Unit struct {
 	mu      sync.Mutex
 	process *os.Process // nil while none runs
 	starts  int
-	over    bool
+	stopped bool
 }
 
 // restartPause is systemd's RestartSec, here as short as systemd's own default.
@@ -46,7 +46,7 @@ func StartUnit(t *testing.T, dir, name, program string, args ...string) *Unit {
 	})
 	t.Cleanup(func() {
 		u.mu.Lock()
-		u.over = true
+		u.stopped = true
 		if u.process != nil {
 			_ = u.process.Signal(syscall.SIGTERM)
 		}
@@ -77,7 +77,7 @@ func (u *Unit) run(t *testing.T) bool {
 	command.Stdout, command.Stderr = log, log
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	u.mu.Lock()
-	if u.over {
+	if u.stopped {
 		u.mu.Unlock()
 		return false
 	}
@@ -95,7 +95,7 @@ func (u *Unit) run(t *testing.T) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.process = nil
-	return !u.over
+	return !u.stopped
 }
 
 // Kill ends the process at once, as the kernel does when memory is short.
