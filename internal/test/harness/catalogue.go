@@ -20,7 +20,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// packagesOfSource is more than most sources build, to shorten the preparation of a large repository.
+// packagesOfSource is the number of packages in each generated release. It is more than
+// most real sources build, so that a large repository needs fewer releases.
 const packagesOfSource = 20
 
 // PackageRelease is a version of a source, with the paths of its packages.
@@ -29,10 +30,10 @@ type PackageRelease struct {
 	Files           []string
 }
 
-// WriteCatalogue writes one version of a vendor's packages into a directory. The first package and its
-// source are named hello. Every other package is for amd64, and depends on the same version of the next
-// package, which is for all and has -data after the name. Each package installs the file
-// /usr/share/NAME.version, which contains the version.
+// WriteCatalogue writes the given number of deb packages, all at version, into dir, and
+// returns them grouped into releases. The packages come in pairs: NAME for amd64 depends on
+// the same version of NAME-data for all. The first package and its source are named hello.
+// Each package installs the file /usr/share/NAME.version, which contains the version.
 func WriteCatalogue(t *testing.T, dir, version string, packages int) []PackageRelease {
 	t.Helper()
 	return writeReleases(version, packages, func(r *PackageRelease, name string, isData bool) {
@@ -59,7 +60,8 @@ func writeReleases(version string, packages int, write func(r *PackageRelease, n
 	return releases
 }
 
-// writeDeb adds a package to the release. dpkg-deb would take half a minute for thousands of packages.
+// writeDeb writes a package into dir and adds it to r. It assembles the archive itself,
+// because dpkg-deb would take half a minute for thousands of packages.
 func (r *PackageRelease) writeDeb(t *testing.T, dir, name, architecture, relations string) {
 	t.Helper()
 	control := fmt.Sprintf("Package: %s\nSource: %s\nVersion: %s\nArchitecture: %s\nMaintainer: A Person <person@example.org>\n%sDescription: %[1]s, a part of %[2]s\n",
@@ -109,8 +111,9 @@ func WriteRPMCatalogue(t *testing.T, dir, version string, packages int) []Packag
 	})
 }
 
-// RebuildPackages submits a release, and has all rebuilders vote for its packages. They also vote for the
-// relations of each deb, and for the header of each rpm. RebuildPackages does not wait for the decision.
+// RebuildPackages submits r, casts the votes of all rebuilders for its packages, and
+// returns the release id. The votes include the relations of each deb and the header of
+// each rpm. It does not wait for the decision.
 func (h *Installation) RebuildPackages(t *testing.T, r PackageRelease) attest.Digest {
 	t.Helper()
 	states := map[attest.Artifact]attest.State{}
@@ -131,8 +134,9 @@ func (h *Installation) RebuildPackages(t *testing.T, r PackageRelease) attest.Di
 	return h.RebuildArtifacts(t, r.Source, r.Version, states)
 }
 
-// RebuildArtifacts submits a release that asks for the derived values among these artifacts, and has all
-// rebuilders vote for the artifacts.
+// RebuildArtifacts submits a release, casts the votes of all rebuilders for the artifacts
+// in states, and returns the release id. The recipe requests the derived values that occur
+// among the artifacts.
 func (h *Installation) RebuildArtifacts(t *testing.T, source, version string, states map[attest.Artifact]attest.State) attest.Digest {
 	t.Helper()
 	built := Built{Artifacts: slices.SortedFunc(maps.Keys(states), func(a, b attest.Artifact) int { return strings.Compare(a.Name, b.Name) })}

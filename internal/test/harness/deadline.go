@@ -17,15 +17,16 @@ import (
 // Deadlines lets a test choose when the deadline of a release passes. On a busy machine, a short
 // deadline in the policy could pass before the test has cast its votes.
 type Deadlines struct {
-	overdue sync.Map // of releases
+	overdue sync.Map // set of release ids
 }
 
-// Store returns the store for a coordinator whose deadlines the test controls.
+// Store wraps writer so that a coordinator that uses it obeys [Deadlines.Pass].
 func (d *Deadlines) Store(writer *store.Writer) coordinator.Store {
 	return overdueStore{Writer: writer, deadlines: d}
 }
 
-// Pass has the coordinator of a database judge a release as if its deadline had just passed.
+// Pass makes the coordinator on the database dsn evaluate release as if its deadline had
+// just passed.
 func (d *Deadlines) Pass(t *testing.T, dsn string, release attest.Digest) {
 	t.Helper()
 	d.overdue.Store(release, true)
@@ -37,7 +38,7 @@ func (d *Deadlines) Pass(t *testing.T, dsn string, release attest.Digest) {
 	testkit.Check(t, err, db.Close(t.Context()))
 }
 
-// PassDeadline has the coordinator judge a release as if its deadline had just passed.
+// PassDeadline makes the coordinator evaluate release as if its deadline had just passed.
 func (h *Installation) PassDeadline(t *testing.T, release attest.Digest) {
 	t.Helper()
 	h.deadlines.Pass(t, h.DSN, release)

@@ -14,10 +14,12 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// usualDebianMirror serves machines whose apt knows no mirror of Debian, such as Ubuntu.
+// usualDebianMirror is the fallback for machines whose apt has no Debian mirror, such as
+// Ubuntu.
 const usualDebianMirror = "http://deb.debian.org/debian"
 
-// DebianMirror returns the URL from which this machine gets Debian.
+// DebianMirror returns the URL of the Debian mirror that this machine's apt uses, or a
+// default.
 func DebianMirror(t *testing.T) string {
 	t.Helper()
 	urls := Succeed(t, "", nil, "apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian")
@@ -29,7 +31,8 @@ func DebianMirror(t *testing.T) string {
 	return usualDebianMirror
 }
 
-// InstallDebian returns the directory of a new Debian system with apt and some more packages.
+// InstallDebian installs a new Debian system with apt and the given packages, and returns
+// its root directory.
 func InstallDebian(t *testing.T, suite string, packages ...string) string {
 	t.Helper()
 	testkit.Require(t, testkit.Mount)

@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// Device is an Ed25519 key in place of the device. It counts signatures
-// and can be away.
+// Device is a fake HSM that signs with an Ed25519 key in memory. It counts its signatures
+// in Made, and can be set to fail.
 type Device struct {
 	Private ed25519.PrivateKey
 	Made    atomic.Int64
@@ -37,13 +37,14 @@ func (k *Device) Sign(_ context.Context, digest []byte) ([]byte, error) {
 	return ed25519.Sign(k.Private, digest), nil
 }
 
-// Fail makes the device answer every request with err.
+// Fail makes [Device.Sign] return err until [Device.Recover] is called.
 func (k *Device) Fail(err error) { k.fault.Store(&err) }
 
-// Recover ends [Device.Fail].
+// Recover undoes [Device.Fail].
 func (k *Device) Recover() { k.fault.Store(nil) }
 
-// AnotherCertificate returns a certificate of the signer beside the suite's first.
+// AnotherCertificate returns a second certificate for the signer, and the device that holds
+// its key.
 func AnotherCertificate(t *testing.T) (signer.Certificate, *Device) {
 	t.Helper()
 	device := &Device{Private: evidencetest.Ed25519("openpgp another")}
@@ -54,5 +55,5 @@ func AnotherCertificate(t *testing.T) (signer.Certificate, *Device) {
 	return signer.Certificate{Certificate: c, Key: device}, device
 }
 
-// ErrDeviceUnavailable is what a device that does not answer gives.
+// ErrDeviceUnavailable is the error of an unreachable device, for use with [Device.Fail].
 var ErrDeviceUnavailable = fmt.Errorf("device switched off: %w", key.ErrUnavailable)

@@ -12,15 +12,16 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// host is what a [Machine] has that runs systemd.
+// host is the additional state of a [Machine] that runs systemd in a container.
 type host struct {
-	root   string    // its files; /usr comes from the test's machine, with our package on top
+	root   string    // root directory; /usr is the real system's, overlaid with our package
 	cgroup string    // holds all its services
 	nspawn *exec.Cmd // nil while the power is off
 	init   string    // process id of its systemd
 }
 
-// installPackage lays out in $0/usr what the package has. $1 is the directory deploy.
+// installPackage is a script that installs the files of our package under $0/usr. $1 is the
+// source tree's deploy directory.
 const installPackage = `cd "$1"
 install -D -m 755 -t "$0/usr/lib/reprosign" hooks/* key-programs/*
 install -D -m 644 -t "$0/usr/lib/systemd/system" systemd/*.service systemd/*.timer
@@ -31,7 +32,8 @@ mv "$0/bin" "$0/usr/bin"
 ln -s usr/bin "$0/bin"
 `
 
-// installSystem makes the root $0, with no service enabled. $1 is the content of /etc/hosts.
+// installSystem is a script that creates a root file system in $0, with no service enabled.
+// $1 is the content of /etc/hosts.
 const installSystem = `cd "$0"
 mkdir -p etc/systemd/system usr var/log/journal var/lib/dpkg home srv root
 cp -P /bin /sbin /lib* .
@@ -44,8 +46,9 @@ for unit in getty.target timers.target systemd-logind.service ldconfig.service s
 done
 `
 
-// bootSystem boots the root $0 in the cgroup $1. $2 is the guide's directory, $3 the host's name.
-// Without the keys of Debian's archives, which nobody here could reach, builds use what is installed.
+// bootSystem is a script that boots the root file system $0 in the cgroup $1. $2 is the
+// guide's directory, and $3 the host's name. It hides the keys of Debian's archives, which
+// the host cannot reach, so that builds use the installed packages.
 const bootSystem = `echo $$ >"$1/cgroup.procs"
 mount -t cgroup2 none /sys/fs/cgroup || test -e /sys/fs/cgroup/cgroup.procs
 mount -t tmpfs none /run
@@ -55,8 +58,8 @@ exec systemd-nspawn --quiet --register=no --keep-unit --console=pipe --capabilit
 	--boot -- --unit=multi-user.target
 `
 
-// NewHosts is [NewGuide] with machines that run systemd, and have our package and nats-server
-// installed. They know one another as NAME.example.org.
+// NewHosts is like [NewGuide], but its machines run systemd and have our package and
+// nats-server installed. They reach one another as NAME.example.org.
 func NewHosts(t *testing.T, names ...string) *Guide {
 	t.Helper()
 	g := NewGuide(t, names...)
@@ -106,7 +109,8 @@ func (m *Machine) PowerOn(t *testing.T) {
 	})
 }
 
-// PowerOff kills all services of a host. Its peers get no sign of that.
+// PowerOff simulates a power cut. It disconnects the host before it kills its services, so
+// that peers do not see their connections close.
 func (m *Machine) PowerOff(t *testing.T) {
 	t.Helper()
 	m.CutOff(t)
@@ -127,7 +131,8 @@ func (m *Machine) kill(t *testing.T) {
 	})
 }
 
-// Freeze stops all services of a host. Its kernel still accepts connections and data.
+// Freeze suspends all processes of a host. The kernel still accepts connections and data
+// for them.
 func (m *Machine) Freeze(t *testing.T) {
 	t.Helper()
 	m.host.control(t, "cgroup.freeze", "1")
@@ -144,7 +149,8 @@ func (h *host) control(t *testing.T, file, value string) {
 	testkit.Check(t, os.WriteFile(filepath.Join(h.cgroup, file), []byte(value), 0))
 }
 
-// CutOff silently drops the packets between a machine and the named ones, by default all.
+// CutOff silently drops the packets between m and the machines named in from, or all
+// machines if from is empty.
 func (m *Machine) CutOff(t *testing.T, from ...string) {
 	t.Helper()
 	peers := []string{"0.0.0.0/0"}
@@ -171,7 +177,8 @@ func (m *Machine) filter(t *testing.T, rules string) {
 	Succeed(t, "", nil, "ip", "netns", "exec", m.Namespace, "nft", rules)
 }
 
-// Journal returns the last lines that the services of a host have logged, also while it is off.
+// Journal returns the last lines that the services of a host have logged. It also works
+// while the host is off.
 func (m *Machine) Journal(lines int) string {
 	out, err := exec.Command("journalctl", "--directory="+m.host.root+"/var/log/journal", fmt.Sprint("--lines=", lines), "_TRANSPORT=stdout").CombinedOutput()
 	if err != nil {

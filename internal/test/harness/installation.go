@@ -1,9 +1,10 @@
-// Package harness runs reprosign for the suites of tests beside it.
+// Package harness runs reprosign for the test suites in the neighboring directories.
 //
-// An [Installation] has coordinator and signer inside the test's process, where a test can inject
-// faults and the race detector sees them. A [Unit] is a real program that is restarted when it
-// ends. A [Guide] runs the commands of a page of the manual on machines that are namespaces.
-// [Settle] waits until an installation has nothing left to publish.
+// An [Installation] runs the coordinator and the signer inside the test's process, where a
+// test can inject faults and the race detector covers them. A [Unit] is a real program that
+// is restarted when it exits. A [Guide] runs the commands of a page of the manual on
+// machines that are namespaces. [Settle] waits until an installation has nothing left to
+// publish.
 package harness
 
 import (
@@ -27,18 +28,18 @@ import (
 	"github.com/reprosign/reprosign/signer"
 )
 
-// Installation is all parties in one process over a real database and a real bus,
-// each on a connection with its own permissions.
+// Installation runs all parties in one process, with a real database and a real bus. Each
+// party has its own connection with the permissions of its role.
 type Installation struct {
 	*evidencetest.World
 	bustest.Bus
 
 	DSN           string
-	Dir           string // of the bus's streams
+	Dir           string // directory of the bus's streams
 	Pinned        *attest.Envelope
 	Device        *Device
-	RunningSigner *signer.Signer // that was started last
-	promiseDir    string         // directory of the signer's promises, over its restarts
+	RunningSigner *signer.Signer // the signer that was started last
+	promiseDir    string         // keeps the signer's promises across its restarts
 
 	Writer *store.Writer
 	Reader *store.Reader
@@ -47,36 +48,38 @@ type Installation struct {
 
 	PublisherConn *bus.Conn
 	Agents        map[string]*bus.Conn
-	Admitted      chan uint64   // serials of policies whose parties the bus has learned
-	busSerial     atomic.Uint64 // the last of them
+	Admitted      chan uint64   // receives a policy's serial once the bus is restarted for it
+	busSerial     atomic.Uint64 // the serial of the policy for which the bus was last restarted
 
 	wrapStore         func(coordinator.Store) coordinator.Store
 	deadlines         Deadlines
 	unsignedAfter     time.Duration
 	retryAfter        time.Duration
 	extraCertificates []signer.Certificate
-	Tap               *Tap // of the coordinator that was started last
+	Tap               *Tap // the bus of the coordinator that was started last
 	StopCoordinator   func()
 	StopSigner        func()
 	SignerAhead       atomic.Int64 // nanoseconds by which the signer's clock is wrong
-	// ShortRPMSignaturesFrom is the setting of the next signer that starts. At first it is as init writes it.
+	// ShortRPMSignaturesFrom is passed to the next signer that starts. Its initial value is
+	// the one that reprosign init writes.
 	ShortRPMSignaturesFrom attest.Time
 }
 
-// Options are the knobs of an installation; zero values mean the defaults.
+// Options configures an [Installation]. Zero values select the defaults.
 type Options struct {
 	Rebuilders, Threshold int
 	Coordinators          int // replicas under one key
-	Witnesses             int // of the log, two of which must cosign; default none
+	Witnesses             int // witnesses of the log, two of which must cosign; default none
 	UnsignedAfter         time.Duration
 	RetryAfter            time.Duration
-	Also                  []signer.Certificate // that the signer signs for, beside its own
+	Also                  []signer.Certificate // additional certificates for the signer
 	Change                func(*policy.Policy)
-	DSN                   string                                    // of a migrated database; empty means one of its own
-	Store                 func(coordinator.Store) coordinator.Store // puts faults before the store
+	DSN                   string                                    // a migrated database; if empty, a new one is created
+	Store                 func(coordinator.Store) coordinator.Store // wraps the coordinator's store, to inject faults
 }
 
-// Start starts an installation that runs until the test ends, and returns when it takes requests.
+// Start starts an installation that runs until the test ends. It returns once the
+// coordinator accepts requests.
 func Start(t *testing.T, o Options) *Installation {
 	t.Helper()
 	h := &Installation{
@@ -152,10 +155,11 @@ func Start(t *testing.T, o Options) *Installation {
 	return h
 }
 
-// Migrate creates today's schema in a database.
+// Migrate creates the current schema in the database dsn.
 func Migrate(dsn string) error { return store.Migrate(context.Background(), dsn) }
 
-// Logger writes to the test's output, for the day on which it fails.
+// Logger returns a logger that writes to the test's output if TEST_LOG is set, and discards
+// everything otherwise.
 func Logger(t *testing.T) *slog.Logger {
 	t.Helper()
 	if os.Getenv("TEST_LOG") == "" {

@@ -15,18 +15,19 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Machine is a network namespace with a /srv of its own. All machines share /home, which stands for
-// the copying of files between them.
+// Machine is a simulated machine: a network namespace with its own /srv. All machines share
+// /home, which takes the place of copying files between them.
 type Machine struct {
 	Guide     *Guide
 	Name      string
 	Namespace string      // empty if it uses the network of the host
-	Address   string      // in that namespace
-	Running   []*exec.Cmd // in the foreground of a terminal: reprosign run, nats-server
+	Address   string      // its IP address in Namespace
+	Running   []*exec.Cmd // the foreground processes, such as reprosign run or nats-server
 	Logs      []string
 	Env       []string
-	Mounts    string // further commands that prepare each shell, one a line
-	// HasArchiveKeys lets a machine in a namespace keep Debian's keys, because a proxy leads it to the archives.
+	Mounts    string // additional commands that prepare each shell, one per line
+	// HasArchiveKeys keeps the keys of Debian's archives visible on a machine in a
+	// namespace. Set it if the machine reaches the archives through a proxy.
 	HasArchiveKeys bool
 
 	host *host // nil unless [NewHosts] made it
@@ -35,11 +36,12 @@ type Machine struct {
 	workDir  string    // where the last block of a guide ended; empty before the first block
 }
 
-// Command prepares a script for a shell on the machine.
+// Command returns a command that runs script in a shell on the machine.
 func (m *Machine) Command(script string) *exec.Cmd {
-	// Each command has its own line: after a failure inside a list with &&, sh -e would run the script
-	// on the real system. If /run/user has a directory for the user, gpg looks for its agent there, so all
-	// machines would share one agent with the real system.
+	// Each command has its own line, because sh -e ignores a failure inside a list with &&,
+	// and would then run the script on the real system. /run/user is hidden because gpg
+	// looks for its agent there, so all machines would share one agent with the real
+	// system.
 	mounts := fmt.Sprintf(`mount --make-rprivate /
 mount --bind %[1]s/%[2]s /srv
 mount --bind %[1]s/home /home
@@ -58,7 +60,8 @@ cd
 		c = exec.Command("ip", "netns", "exec", m.Namespace, "unshare", "-m", "sh", "-ec", mounts+script)
 		inherited = nil
 	case m.Namespace != "":
-		// Without the keys of Debian's archives, which nobody here could reach, builds use what is installed.
+		// Hide the keys of Debian's archives, which the machine cannot reach, so that
+		// builds use the installed packages.
 		mounts += "mount -t tmpfs none /usr/share/keyrings\n"
 		c = exec.Command("ip", "netns", "exec", m.Namespace, "unshare", "-m", "sh", "-ec", mounts+script)
 		inherited = nil
@@ -78,7 +81,7 @@ func (m *Machine) withoutSnapshots(script string) string {
 	return strings.ReplaceAll(script, "reprosign init", "reprosign init --snapshots none")
 }
 
-// Run runs a script to its end and returns what it printed.
+// Run runs script and returns its combined output. It fails the test if the script fails.
 func (m *Machine) Run(t *testing.T, script string) string {
 	t.Helper()
 	out, err := m.Command(script).CombinedOutput()
@@ -88,7 +91,8 @@ func (m *Machine) Run(t *testing.T, script string) string {
 	return string(out)
 }
 
-// Start starts what stays in the foreground.
+// Start starts the command in line as a foreground process, and returns without waiting.
+// Its output goes to a new file in m.Logs.
 func (m *Machine) Start(t *testing.T, line string) {
 	t.Helper()
 	c := m.Command("exec " + line)
@@ -101,7 +105,8 @@ func (m *Machine) Start(t *testing.T, line string) {
 	m.Running, m.Logs = append(m.Running, c), append(m.Logs, path)
 }
 
-// Interrupt presses Ctrl-C.
+// Interrupt sends SIGINT to the foreground processes, as Ctrl-C does, and waits for them to
+// exit successfully.
 func (m *Machine) Interrupt(t *testing.T) {
 	t.Helper()
 	for _, c := range m.Running {
@@ -115,7 +120,7 @@ func (m *Machine) Interrupt(t *testing.T) {
 	m.Running = nil
 }
 
-// Ready waits until what runs in the foreground has said that it is ready.
+// Ready waits until the log of each foreground process matches [Started].
 func (m *Machine) Ready(t *testing.T) {
 	t.Helper()
 	for _, log := range m.Logs[len(m.Logs)-len(m.Running):] {
@@ -129,11 +134,13 @@ func (m *Machine) Ready(t *testing.T) {
 	}
 }
 
-// Started is what programs say when they can be used, or when only the admins can make them usable.
+// Started matches the messages that programs print once they are ready, or are only waiting
+// for the admins.
 var Started = regexp.MustCompile(`all processes are ready|rebuilder +\| .*waiting to be added|Server is ready|Serving HTTP|\nlistening https`)
 
-// withReleases defines shell functions for the installation in $D: release builds and signs a
-// version of the sample, and publish publishes one.
+// withReleases defines shell functions for the installation in $D: release builds and signs
+// a version of the sample, publish publishes a version, and refused runs a command that
+// must fail.
 const withReleases = `export REPROSIGN_CONFIG=$D/config.toml
 release() {
 	rm -rf /srv/source && mkdir -p /srv/source packages evidence
@@ -147,7 +154,8 @@ publish() { reprosign publish apt packages/*_$1_all.deb; }
 refused() { if "$@" 2>&1; then echo "not refused: $*"; exit 1; fi; }
 `
 
-// In runs a script in a directory.
+// In waits until the machine is ready, and runs script with the shell functions of
+// withReleases for the installation in dir. It returns the output.
 func (m *Machine) In(t *testing.T, dir, script string) string {
 	t.Helper()
 	m.Ready(t)

@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Overlay returns a line for [Machine].Mounts that lets the machine change a directory of the system,
-// with some layers above it. Unlike those in [ScratchSystem], the changes stay from shell to shell.
+// Overlay returns a line for [Machine].Mounts that mounts a writable overlay on the system
+// directory dir, with layers on top of its content. Unlike with [ScratchSystem], the
+// changes persist from shell to shell.
 func Overlay(t *testing.T, dir string, layers ...string) string {
 	t.Helper()
 	changes := MemoryDir(t)
@@ -20,7 +21,8 @@ func Overlay(t *testing.T, dir string, layers ...string) string {
 	return fmt.Sprintf("mount -t overlay none -o lowerdir=%s,upperdir=%s/upper,workdir=%[2]s/work %s\n", strings.Join(append(layers, dir), ":"), changes, dir)
 }
 
-// MemoryDir returns a temporary directory in memory. Not every file system can hold an overlay's changes.
+// MemoryDir returns a temporary directory on a tmpfs. Not every file system can be the
+// upper layer of an overlay.
 func MemoryDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -29,8 +31,9 @@ func MemoryDir(t *testing.T) string {
 	return dir
 }
 
-// NoPackages are lines for [Machine].Mounts that give dpkg an empty database of the machine's own.
-// Through an [Overlay], it would see what somebody installs on the real system meanwhile.
+// NoPackages holds lines for [Machine].Mounts that give the machine its own empty dpkg
+// database. With an [Overlay], dpkg would see packages that are installed on the real
+// system during the test.
 const NoPackages = `mkdir -p /srv/dpkg/info /srv/dpkg/updates
 : >>/srv/dpkg/status
 mount --bind /srv/dpkg /var/lib/dpkg

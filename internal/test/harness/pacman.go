@@ -14,8 +14,8 @@ import (
 type Pacman struct {
 	Workspace
 
-	System string   // the root directory whose programs it has
-	Shared []string // paths of the test that it can read under the same names
+	System string   // the root directory that supplies its programs
+	Shared []string // host paths that are mounted read-only at the same location
 }
 
 // NewPacman returns a machine without repositories.
@@ -46,7 +46,8 @@ func (p *Pacman) Configure(t *testing.T, text string) {
 // keyringHome is the directory of pacman's keyring.
 const keyringHome = "/etc/pacman.d/gnupg"
 
-// Trust makes some certificates the only ones that pacman accepts. Their files are given by fingerprint.
+// Trust imports certificates into pacman's keyring and configures them as its trusted keys.
+// files maps each fingerprint to the path of the certificate.
 func (p *Pacman) Trust(t *testing.T, files map[string]string) {
 	t.Helper()
 	options := []byte("disable-dirmngr\nno-autostart\n")
@@ -62,7 +63,8 @@ func (p *Pacman) Trust(t *testing.T, files map[string]string) {
 	p.Run(t, 0, "gpg", "--homedir", keyringHome, "--batch", "--check-trustdb")
 }
 
-// Run runs a program as the machine's root, in /, and wants this exit status.
+// Run runs a program as root on the machine, in /, and fails the test unless it exits with
+// status.
 func (p *Pacman) Run(t *testing.T, status int, args ...string) string {
 	t.Helper()
 	return p.Workspace.Run(t, status, p.Enter(args...)...)

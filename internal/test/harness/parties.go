@@ -18,7 +18,8 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// NewCoordinator returns a replica with connections of its own.
+// NewCoordinator creates a coordinator replica with its own bus connection and database
+// writer, and sets h.Tap. It does not start the replica.
 func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *sequencer.Sequencer, *bus.Conn) {
 	t.Helper()
 	conn := h.Connect(t, bus.Identity{Role: bus.RoleCoordinator, Name: h.Coordinator.Name()})
@@ -34,7 +35,8 @@ func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *
 		Store: h.wrapStore(h.deadlines.Store(writer)), Reader: h.Reader, Bus: h.Tap, Prover: seq, Trust: trust, Key: h.Coordinator, UnsignedAfter: h.unsignedAfter, RetryAfter: h.retryAfter, Log: Logger(t),
 		Unable: conn.Unable,
 		OnPolicy: func(_ context.Context, v *policy.Version) error {
-			// The coordinator calls again if the restart cost it a request.
+			// The coordinator calls OnPolicy again if the restart made one of its requests
+			// fail.
 			if h.busSerial.Swap(v.Serial) != v.Serial {
 				h.RestartNATS(t, &v.Policy)
 				h.Admitted <- v.Serial
@@ -46,7 +48,7 @@ func (h *Installation) NewCoordinator(t *testing.T) (*coordinator.Coordinator, *
 	return c, seq, conn
 }
 
-// StartCoordinator starts a replica.
+// StartCoordinator starts a coordinator replica, and sets h.StopCoordinator to stop it.
 func (h *Installation) StartCoordinator(t *testing.T) {
 	t.Helper()
 	c, seq, conn := h.NewCoordinator(t)
@@ -63,7 +65,8 @@ func (h *Installation) StartCoordinator(t *testing.T) {
 	}
 }
 
-// StartSigner starts a signer with an empty copy of the log, and the promises of the one before.
+// StartSigner starts a signer with an empty copy of the log and the promises of the
+// previous signer.
 func (h *Installation) StartSigner(t *testing.T) {
 	t.Helper()
 	conn := h.Connect(t, bus.Identity{Role: bus.RoleSigner, Name: h.Signer.Name()})

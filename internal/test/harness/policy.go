@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Successor returns the next policy, changed and signed by all admins.
+// Successor returns the policy that follows h.Envelope, modified by change and signed by
+// all admins.
 func (h *Installation) Successor(t *testing.T, change func(p *policy.Policy)) *attest.Envelope {
 	t.Helper()
 	p, err := policy.Parse(h.Envelope.Payload) // a copy

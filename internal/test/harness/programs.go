@@ -15,10 +15,11 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// NoDebugger leaves out what only a debugger reads, which makes linking faster.
+// NoDebugger is the build flag that omits debug information, which makes linking faster.
 const NoDebugger = "-ldflags=-w"
 
-// Each runs once: Go needs a second to find that the programs are up to date.
+// Each build runs once per test process, because Go needs a second just to find that the
+// programs are up to date.
 var (
 	linkPlain  = sync.OnceValues(func() (string, error) { return link("bin/.test", testkit.Path("cmd/..."), "go", "build") })
 	linkRacing = sync.OnceValues(func() (string, error) {
@@ -30,20 +31,22 @@ var (
 	})
 )
 
-// hasRaceDetector reports whether this test has the race detector.
+// hasRaceDetector reports whether the test binary was built with -race.
 func hasRaceDetector() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
-// link builds programs into a directory of the tree, and returns its path with a final slash.
-// It is kept between runs, because Go links a program again only if its source has changed.
+// link builds packages with the command build into the directory name of the source tree,
+// and returns that directory's path with a final slash. The directory is kept between runs,
+// because Go links a program again only if its source has changed.
 func link(name, packages string, build ...string) (string, error) {
 	dir := testkit.Path(name) + "/"
 	return dir, runLocked(append(build, NoDebugger, "-o", dir, packages)...)
 }
 
-// runLocked runs a command that uses the directory of [link], which several test processes share.
+// runLocked runs a command while holding the file lock that protects the directories of
+// [link], which several test processes share.
 func runLocked(args ...string) error {
 	if out, err := exec.Command("flock", append([]string{testkit.Path("cmd")}, args...)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%q: %w\n%s", args, err, out)
@@ -51,12 +54,14 @@ func runLocked(args ...string) error {
 	return nil
 }
 
-// copyPrograms puts a program, or "." for all, into a directory.
+// copyPrograms calls link and copies the program named what, or all programs if what is
+// ".", into dir.
 func copyPrograms(t *testing.T, link func() (string, error), what, dir string) {
 	t.Helper()
 	linked, err := link()
 	testkit.Check(t, err)
-	// A file that this process writes cannot be run while another test starts a program.
+	// Copy in a subprocess. If this process wrote the file, a child that another test forks
+	// could inherit the descriptor, and executing the file would fail.
 	testkit.Check(t, runLocked("sh", "-euc", `mkdir -p "$1" && cp -R "$0" "$1"`, linked+what, dir))
 }
 
@@ -78,19 +83,20 @@ func BuildRacingPrograms(t *testing.T, dir string) {
 	BuildPrograms(t, dir)
 }
 
-// BuildPrograms builds the processes into a directory.
+// BuildPrograms builds all programs under cmd into dir.
 func BuildPrograms(t *testing.T, dir string) {
 	t.Helper()
 	copyPrograms(t, linkPlain, ".", dir)
 }
 
-// BuildNATS builds the makers' nats-server into a directory.
+// BuildNATS builds the upstream nats-server into dir.
 func BuildNATS(t *testing.T, dir string) {
 	t.Helper()
 	copyPrograms(t, linkNATS, ".", dir)
 }
 
-// Succeed runs a command with further variables and returns what it printed on standard output.
+// Succeed runs a command in dir, with environ added to the environment, and returns its
+// standard output. It fails the test if the command fails.
 func Succeed(t *testing.T, dir string, environ []string, name string, args ...string) string {
 	t.Helper()
 	var said bytes.Buffer
@@ -103,7 +109,8 @@ func Succeed(t *testing.T, dir string, environ []string, name string, args ...st
 	return string(out)
 }
 
-// SourceWithoutGit returns a copy of this source, with changes that are not committed.
+// SourceWithoutGit copies the source tree, including uncommitted changes but without .git
+// and ignored files, and returns the copy's path.
 func SourceWithoutGit(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/monitor"
 )
 
-// EvidenceOf waits for a release's evidence as everybody can get it.
+// EvidenceOf waits until the evidence of release is public, and returns it.
 func (h *Installation) EvidenceOf(t *testing.T, release attest.Digest) *evidence.Bundle {
 	t.Helper()
 	var data []byte
@@ -33,7 +33,8 @@ func (h *Installation) EvidenceOf(t *testing.T, release attest.Digest) *evidence
 	return b
 }
 
-// Page gets something from a dashboard over the installation's database.
+// Page requests path from a dashboard on the installation's database, and returns the body.
+// It fails the test unless the status is 200.
 func (h *Installation) Page(t *testing.T, path string) string {
 	t.Helper()
 	answer := httptest.NewRecorder()
@@ -44,8 +45,9 @@ func (h *Installation) Page(t *testing.T, path string) string {
 	return answer.Body.String()
 }
 
-// StartMonitor returns a monitor of the installation from outside: over its dashboard and
-// the metrics of its signer, which here is the device's count alone.
+// StartMonitor returns a monitor that watches the installation from outside, with a reader
+// for the log and the monitor's trust. The monitor reads the dashboard, and a fake of the
+// signer's metrics that reports only the device's signature count.
 func (h *Installation) StartMonitor(t *testing.T) (*monitor.Log, *monitor.Monitor, evidence.Trust) {
 	t.Helper()
 	count := func(w http.ResponseWriter, _ *http.Request) {
@@ -74,7 +76,8 @@ func (h *Installation) StartMonitor(t *testing.T) (*monitor.Log, *monitor.Monito
 	return monitor.NewLog(sources[0]), m, trust
 }
 
-// Verify checks a bundle offline, as anybody may, and the signatures of its files.
+// Verify verifies the evidence bundle in data offline, and checks that it covers every
+// artifact of b.
 func (h *Installation) Verify(t *testing.T, data []byte, b Built) {
 	t.Helper()
 	bundle, err := evidence.Parse(data)

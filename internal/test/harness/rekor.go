@@ -25,17 +25,18 @@ import (
 // RekorOrigin is the name of the log of a [Rekor].
 const RekorOrigin = "rekor.example.org"
 
-// Rekor is a real Rekor v2 server with its log in a directory, which survives it.
+// Rekor is a real Rekor v2 server. Its log is stored in a directory, and survives a
+// restart.
 type Rekor struct {
 	dir     string
 	program string
 	Key     attest.VerifierKey
-	URL     string // of the server
-	Tiles   string // of its log, which the POSIX server leaves to others to serve
+	URL     string // the server's URL
+	Tiles   string // URL of the log's files, which Rekor's POSIX server does not serve itself
 	Cmd     *exec.Cmd
 }
 
-// RekorOptions are the flags that make the server fast or faithful.
+// RekorOptions are additional command-line flags for the server.
 type RekorOptions []string
 
 // NewRekor starts the server that tools/peers.mod pins.
@@ -107,7 +108,7 @@ func (r *Rekor) serves(ctx context.Context) bool {
 	return a.StatusCode == http.StatusOK
 }
 
-// Kill ends the server as a power cut does.
+// Kill kills the server with SIGKILL, to simulate a power cut.
 func (r *Rekor) Kill(t *testing.T) {
 	t.Helper()
 	if err := r.Cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
@@ -125,5 +126,5 @@ func (r *Rekor) stop() {
 	_ = r.Cmd.Wait()
 }
 
-// RekorDurable has the server know its entries again after a restart.
+// RekorDurable makes the server recognize duplicate entries even after a restart.
 var RekorDurable = RekorOptions{"--checkpoint-interval", "1s", "--persistent-antispam=true"}

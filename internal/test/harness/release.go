@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Request returns a release request for a version, with a claim if set is not nil.
+// Request returns a signed release request for version. If claimed is not nil, the request
+// claims those artifacts.
 func (h *Installation) Request(t *testing.T, version string, claimed attest.Artifacts) bus.SubmitRequest {
 	t.Helper()
 	r := attest.Request{
@@ -44,7 +45,8 @@ func (h *Installation) Submit(t *testing.T, r bus.SubmitRequest) attest.Digest {
 	return h.Ask(t, r).Release
 }
 
-// Ask asks until a coordinator is there to answer: one may be starting.
+// Ask submits r as the publisher and returns the reply. It retries while no coordinator is
+// available, because one may still be starting.
 func (h *Installation) Ask(t *testing.T, r bus.SubmitRequest) (reply bus.SubmitReply) {
 	t.Helper()
 	testkit.Await(t, "submitted", func() error {
@@ -60,14 +62,16 @@ func (h *Installation) Ask(t *testing.T, r bus.SubmitRequest) (reply bus.SubmitR
 	return reply
 }
 
-// Built is what a build gave: files, their list and their states.
+// Built is the output of a fake build: the files' contents, their artifacts and their hash
+// states.
 type Built struct {
 	Files     [][]byte
 	Artifacts attest.Artifacts
 	States    []attest.State
 }
 
-// Build makes up files for a version; another salt gives other files under the same names.
+// Build generates fake files for version, with the given names or two default deb names. A
+// different salt gives different contents under the same names.
 func Build(t *testing.T, version, salt string, names ...string) Built {
 	t.Helper()
 	if len(names) == 0 {
@@ -84,7 +88,8 @@ func Build(t *testing.T, version, salt string, names ...string) Built {
 	return b
 }
 
-// Statement seals a rebuild statement; change may spoil it first.
+// Statement returns a vote for b in release, signed with key. The change functions can
+// modify the statement before it is signed.
 func (h *Installation) Statement(t *testing.T, release attest.Digest, key attest.SigningKey, b Built, change ...func(*attest.Rebuild)) bus.Vote {
 	t.Helper()
 	set, err := b.Artifacts.SetDigest()
@@ -106,7 +111,8 @@ func (h *Installation) Statement(t *testing.T, release attest.Digest, key attest
 	return v
 }
 
-// Failed makes a statement a report of an outcome other than built.
+// Failed returns a change for [Installation.Statement] that turns the vote into a failure
+// statement with the given outcome.
 func Failed(outcome attest.Outcome, source attest.Digest) func(*attest.Rebuild) {
 	return func(r *attest.Rebuild) { r.Outcome, r.Set, r.Source = outcome, attest.Digest{}, source }
 }
@@ -125,7 +131,8 @@ func (h *Installation) Publish(t *testing.T, rebuilder string, v bus.Vote) {
 	h.Send(t, rebuilder, Encoded(t, v))
 }
 
-// Send publishes a vote, and like an agent again while the bus is unavailable.
+// Send publishes an encoded vote. Like a rebuilder, it retries while the bus is
+// unavailable.
 func (h *Installation) Send(t *testing.T, rebuilder string, v bus.EncodedVote) {
 	t.Helper()
 	testkit.Eventually(t, "vote of "+rebuilder+" published", func() bool {
@@ -137,7 +144,7 @@ func (h *Installation) Send(t *testing.T, rebuilder string, v bus.EncodedVote) {
 	})
 }
 
-// VoteAll has every rebuilder vote for what the build gave.
+// VoteAll publishes a vote for b from every rebuilder.
 func (h *Installation) VoteAll(t *testing.T, release attest.Digest, b Built) {
 	t.Helper()
 	for _, key := range h.Rebuilders {
@@ -145,8 +152,9 @@ func (h *Installation) VoteAll(t *testing.T, release attest.Digest, b Built) {
 	}
 }
 
-// Answers asks what became of statements, as their rebuilder does, and returns
-// the verified rejections by statement and the digests in receipts.
+// Answers requests the receipts for statements as rebuilder, and verifies the responses. It
+// returns the rejections by statement, and the statements that receipts list as counted or
+// as late.
 func (h *Installation) Answers(t *testing.T, rebuilder string, statements ...attest.Digest) (rejected map[attest.Digest]attest.Rejection, counted, late []attest.Digest) {
 	t.Helper()
 	reply, err := h.Agents[rebuilder].AskReceipts(t.Context(), rebuilder, bus.ReceiptsRequest{Statements: statements})
@@ -168,7 +176,8 @@ func (h *Installation) Answers(t *testing.T, rebuilder string, statements ...att
 	return rejected, counted, late
 }
 
-// SourceDigest is what a report of a failed build has as its subject.
+// SourceDigest returns the source digest of r's recipe, which is the subject of a failure
+// statement.
 func SourceDigest(t *testing.T, r bus.SubmitRequest) attest.Digest {
 	t.Helper()
 	request, err := attest.ParseRequest(r.Request.Payload)
@@ -178,7 +187,8 @@ func SourceDigest(t *testing.T, r bus.SubmitRequest) attest.Digest {
 	return d
 }
 
-// Report sends what an agent says that could not build, for a reason of its environment.
+// Report delivers a failure statement from rebuilder i directly to the coordinator, and
+// returns it. The statement has the given outcome and environment.
 func (h *Installation) Report(t *testing.T, release attest.Digest, i int, r bus.SubmitRequest, outcome attest.Outcome, environment map[string]string) bus.Vote {
 	t.Helper()
 	v := h.Statement(t, release, h.Rebuilders[i], Build(t, "1.0", ""), Failed(outcome, SourceDigest(t, r)), func(r *attest.Rebuild) { r.Environment = environment })
@@ -186,7 +196,8 @@ func (h *Installation) Report(t *testing.T, release attest.Digest, i int, r bus.
 	return v
 }
 
-// SubmitSeveral opens releases of n versions and returns them with what is built.
+// SubmitSeveral submits n versions, and returns their release ids and a fake build for
+// each.
 func (h *Installation) SubmitSeveral(t *testing.T, n int) (releases []attest.Digest, builds []Built) {
 	t.Helper()
 	for i := range n {

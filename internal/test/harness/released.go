@@ -36,8 +36,8 @@ func RestoreDatabase(t *testing.T, recording string, postgres *box.Postgres) (ds
 	return postgres.DSN(ReleasedDatabase, "postgres")
 }
 
-// QuickStart is the quick start's installation, as a released version has left it.
-// The README of internal/test/testdata/released describes its files.
+// QuickStart is a recording of the quick start's installation, made with a released
+// version. The README of internal/test/testdata/released describes its files.
 type QuickStart struct {
 	dir string
 }
@@ -57,8 +57,9 @@ func (q QuickStart) Stopped(t *testing.T) time.Time {
 	return stopped
 }
 
-// placeQuickStart completes the unpacked recording in /home. The go command is %s.
-// As in other tests of guides, one Git repository is both the checkout and the project on GitHub.
+// placeQuickStart is a script that finishes setting up the unpacked recording in /home. %s
+// is the path of the go command. As in other tests of guides, one Git repository is both
+// the checkout and the project on GitHub.
 const placeQuickStart = `sed -i 's#@DIR@#/home/reprosign#g; s#@GO@#%s#' reprosign/*.toml
 git config --global user.name Maintainer
 git config --global user.email maintainer@example.org

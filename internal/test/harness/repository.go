@@ -26,7 +26,8 @@ type Repository struct {
 	IndexCertificate *openpgp.Certificate
 }
 
-// StartRepository is [Start] with the apt index "main" under a rule. It replaces o.Also and o.Change.
+// StartRepository is like [Start], and adds the apt index "main" with the given rule. It
+// overwrites o.Also and o.Change.
 func StartRepository(t *testing.T, rule attest.IndexRule, o Options) *Repository {
 	t.Helper()
 	certificate, device := AnotherCertificate(t)
@@ -35,7 +36,8 @@ func StartRepository(t *testing.T, rule attest.IndexRule, o Options) *Repository
 	return &Repository{Start(t, o), device, certificate.Certificate}
 }
 
-// AddIndex gives the suite of a policy an index with a certificate of its own.
+// AddIndex gives p's first suite the apt index "main", with the given rule and the
+// certificate c.
 func AddIndex(p *policy.Policy, rule attest.IndexRule, c *openpgp.Certificate) {
 	suite := &p.Suites[0]
 	suite.Indexes = []policy.Index{{Name: "main", Format: policy.IndexApt, Rule: rule, Publishers: []string{p.Publishers[0].Key.Name()}}}
@@ -43,7 +45,7 @@ func AddIndex(p *policy.Policy, rule attest.IndexRule, c *openpgp.Certificate) {
 	slices.SortFunc(suite.Certificates, func(a, b policy.Certificate) int { return strings.Compare(a.Fingerprint, b.Fingerprint) })
 }
 
-// PackageNamed makes up version 1.0 of a package.
+// PackageNamed returns a fake package with the given name and version 1.0.
 func PackageNamed(name string) evidencetest.Package {
 	return evidencetest.Package{Name: name, Version: "1.0", Content: "content of " + name}
 }
@@ -73,7 +75,7 @@ func (a *Repository) SubmitIndex(t *testing.T, q bus.IndexSubmission) *bus.Index
 	return a.Ask(t, bus.SubmitRequest{Index: &q}).Index
 }
 
-// Upload gives files to the coordinators, which have one piece each.
+// Upload sends the contents in files to the coordinator, each as a single piece.
 func (a *Repository) Upload(t *testing.T, files ...string) {
 	t.Helper()
 	for _, f := range files {
@@ -82,7 +84,8 @@ func (a *Repository) Upload(t *testing.T, files ...string) {
 	}
 }
 
-// RequestIndex brings an index and requests its signature.
+// RequestIndex uploads the files of x, requests its signature, and returns the digest of
+// the request.
 func (a *Repository) RequestIndex(t *testing.T, x Index) attest.Digest {
 	t.Helper()
 	a.Upload(t, x.Release, x.List)
@@ -99,7 +102,7 @@ func (a *Repository) RequestIndex(t *testing.T, x Index) attest.Digest {
 	return r.Request
 }
 
-// AwaitIndex waits until a request has ended, and wants it in a state.
+// AwaitIndex waits until request has ended, and fails the test unless it ended in state.
 func (a *Repository) AwaitIndex(t *testing.T, request attest.Digest, state string) bus.IndexStatus {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
@@ -111,7 +114,8 @@ func (a *Repository) AwaitIndex(t *testing.T, request attest.Digest, state strin
 	return s
 }
 
-// WantSigned wants both signatures on an index, and evidence that leads to them.
+// WantSigned checks that s has both signatures over x, and that the index's evidence
+// verifies.
 func (a *Repository) WantSigned(t *testing.T, x Index, s bus.IndexStatus) {
 	t.Helper()
 	if len(s.Signatures) != 2 || s.LogIndex == nil {
@@ -135,13 +139,15 @@ func (a *Repository) WantSigned(t *testing.T, x Index, s bus.IndexStatus) {
 // firstDate is fixed, so that the order of dates does not depend on how long a test takes.
 var firstDate = attest.At(time.Now()) - 1000
 
-// WriteIndex returns an index whose Date is so many seconds after the first one's.
+// WriteIndex returns an index of packages. Its Date is a fixed base time plus after
+// seconds.
 func WriteIndex(after int, packages ...evidencetest.Package) Index {
 	release, list := evidencetest.Repository(firstDate+attest.Time(after), packages...)
 	return Index{release, list}
 }
 
-// AwaitReason waits until an index waits for a reason.
+// AwaitReason waits until the reason of the index request contains reason. It fails the
+// test if the request is not in the waiting state.
 func (a *Repository) AwaitReason(t *testing.T, request attest.Digest, reason string) {
 	t.Helper()
 	testkit.Eventually(t, "an index that waits with "+reason, func() bool {

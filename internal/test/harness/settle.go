@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// backlogQuery names the queues that are not empty. It is one statement, so it cannot miss work that
-// moves from one queue to the next.
+// backlogQuery lists the queues that are not empty. It is a single statement, so it cannot
+// miss work that moves from one queue to the next.
 const backlogQuery = `SELECT concat_ws(', ',
 	(SELECT 'entries wait for the log' FROM reprosign.log_pending LIMIT 1),
 	(SELECT 'no checkpoint covers the newest entries'
@@ -21,9 +21,10 @@ const backlogQuery = `SELECT concat_ws(', ',
 	(SELECT 'releases wait to be counted' FROM reprosign.unranked LIMIT 1),
 	(SELECT 'packages wait to be rated' FROM reprosign.unrated LIMIT 1))`
 
-// Settle waits until the installation with this database has published all that it has stored:
-// a checkpoint covers every entry, and the dashboard's lists are up to date. Commands answer
-// earlier, so call it before looking at the log or a page. It does not wait for votes or signatures.
+// Settle waits until the installation with the database dsn has published everything that
+// it has stored: a checkpoint covers every entry, and the dashboard's lists are up to date.
+// Commands return before that, so call Settle before checking the log or a page. It does
+// not wait for votes or signatures.
 func Settle(t *testing.T, dsn string) {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), dsn)
@@ -39,7 +40,7 @@ func Settle(t *testing.T, dsn string) {
 	})
 }
 
-// WantLogged lets the installation settle, and wants a statement in the published log.
+// WantLogged calls [Settle], and fails the test unless statement is in the published log.
 func (h *Installation) WantLogged(t *testing.T, statement attest.Digest) {
 	t.Helper()
 	Settle(t, h.DSN)

@@ -10,18 +10,18 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Tap is a coordinator's bus into which a test may put votes that no
-// connection of ours would send.
+// Tap wraps a coordinator's bus connection. It lets a test inject votes that a real
+// connection would not send, and intercept requests to the signer.
 type Tap struct {
 	*bus.Conn
 
 	handle    chan func(context.Context, []bus.Message) error
-	Signs     atomic.Pointer[bus.SignRequest] // the last one
-	Omits     atomic.Pointer[attest.Digest]   // a statement that the signer leaves out
-	OldSigner atomic.Bool                     // it refuses questions that came later
+	Signs     atomic.Pointer[bus.SignRequest] // the last request passed to Sign
+	Omits     atomic.Pointer[attest.Digest]   // a vote that Decide withholds from the signer
+	OldSigner atomic.Bool                     // Decide rejects FileWithdrawals, as an older signer does
 }
 
-// Decide answers as a signer that leaves out a statement would.
+// Decide forwards q to the signer, after applying Omits and OldSigner.
 func (b *Tap) Decide(ctx context.Context, q bus.DecideRequest) (bus.DecideReply, error) {
 	if q.FileWithdrawals && b.OldSigner.Load() {
 		return bus.DecideReply{}, bus.Errorf(bus.KindInvalid, "unknown member")
@@ -32,24 +32,25 @@ func (b *Tap) Decide(ctx context.Context, q bus.DecideRequest) (bus.DecideReply,
 	return b.Conn.Decide(ctx, q)
 }
 
-// Without returns statements but one, if it is named.
+// Without returns a copy of statements without the statement whose digest is *one. If one
+// is nil, it removes nothing.
 func Without(statements []*attest.Envelope, one *attest.Digest) []*attest.Envelope {
 	return slices.DeleteFunc(slices.Clone(statements), func(e *attest.Envelope) bool { return one != nil && e.Digest() == *one })
 }
 
-// Sign passes the request on and keeps it, for tests that repeat it.
+// Sign forwards q to the signer, and stores it in Signs for tests that replay it.
 func (b *Tap) Sign(ctx context.Context, q bus.SignRequest) (bus.SignReply, error) {
 	b.Signs.Store(&q)
 	return b.Conn.Sign(ctx, q)
 }
 
-// Votes passes the handler on, and keeps it for [Installation.Deliver].
+// Votes consumes votes with handle, which it also saves for [Installation.Deliver].
 func (b *Tap) Votes(ctx context.Context, batch int, handle func(context.Context, []bus.Message) error) error {
 	b.handle <- handle
 	return b.Conn.Votes(ctx, batch, handle)
 }
 
-// Deliver hands messages to the coordinator as one batch.
+// Deliver passes messages directly to the coordinator's vote handler, as one batch.
 func (h *Installation) Deliver(t *testing.T, messages ...bus.Message) {
 	t.Helper()
 	handle := <-h.Tap.handle
@@ -59,13 +60,13 @@ func (h *Installation) Deliver(t *testing.T, messages ...bus.Message) {
 	}
 }
 
-// Message is a vote as the bus hands it over.
+// Message returns v in the form in which the bus delivers it to a coordinator.
 func Message(t *testing.T, rebuilder string, v bus.Vote) bus.Message {
 	t.Helper()
 	return RawMessage(rebuilder, Encoded(t, v).Data())
 }
 
-// RawMessage is any data on the subject of the votes of a rebuilder.
+// RawMessage returns a message with arbitrary data on the vote subject of rebuilder.
 func RawMessage(rebuilder string, data []byte) bus.Message {
 	return bus.Message{Subject: "vote." + rebuilder, Rebuilder: rebuilder, Data: data, Delivered: 1}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Unit is a process that is started again whenever it ends, as systemd does it.
+// Unit is a process that is restarted whenever it exits, like a systemd service.
 type Unit struct {
 	name    string
 	program string
@@ -28,16 +28,19 @@ type Unit struct {
 	stopped bool
 }
 
-// restartPause is systemd's RestartSec, here as short as systemd's own default.
+// restartPause is the delay before a restart. It equals the default of systemd's
+// RestartSec.
 const restartPause = 100 * time.Millisecond
 
-// StartUnit starts a unit that runs until the test ends; its program is in bin below dir.
+// StartUnit runs dir/bin/program as a unit until the test ends. Its output goes to
+// dir/name.log.
 func StartUnit(t *testing.T, dir, name, program string, args ...string) *Unit {
 	t.Helper()
 	u := &Unit{name: name, program: filepath.Join(dir, "bin", program), args: args, log: filepath.Join(dir, name+".log")}
 	var ended sync.WaitGroup
 	ended.Go(func() {
-		// The kernel takes the end of the thread that forked for the parent's.
+		// The kernel sends Pdeathsig when the thread that forked exits, so keep this thread
+		// alive.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		for u.run(t) {
@@ -91,20 +94,21 @@ func (u *Unit) run(t *testing.T) bool {
 		t.Error(err)
 		return false
 	}
-	_ = command.Wait() // how it ended is in its log
+	_ = command.Wait() // its log shows why it exited
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.process = nil
 	return !u.stopped
 }
 
-// Kill ends the process at once, as the kernel does when memory is short.
+// Kill kills the process with SIGKILL, as the kernel does when it runs out of memory. The
+// unit then restarts it.
 func (u *Unit) Kill(t *testing.T) {
 	t.Helper()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.process == nil {
-		return // it is on its way back from the last time
+		return // it has exited and is about to be restarted
 	}
 	if err := u.process.Signal(syscall.SIGKILL); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		t.Fatal(err)
@@ -126,7 +130,7 @@ func (u *Unit) Restart(t *testing.T) {
 	testkit.Eventually(t, "the restart of "+u.name, func() bool { return u.Started() != before })
 }
 
-// Signal sends a signal to the process, which must run.
+// Signal sends signal to the process. It fails the test if no process is running.
 func (u *Unit) Signal(t *testing.T, signal os.Signal) {
 	t.Helper()
 	u.mu.Lock()
