@@ -19,7 +19,8 @@ import (
 // tlog-cosignature. A witness key signs only timestamped checkpoints. [VerifierKey.Verify]
 // and [SigningKey.Sign] always fail with such a key, so it cannot sign votes.
 const (
-	Cosignature        Algorithm = 0x04 // Ed25519
+	Cosignature Algorithm = 0x04 // Ed25519
+	// CosignatureMLDSA44 is ML-DSA-44, a post-quantum algorithm.
 	CosignatureMLDSA44 Algorithm = 0x06
 )
 

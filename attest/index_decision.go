@@ -87,8 +87,8 @@ type IndexDecision struct {
 	// Previous is the decision about the previous index, zero for the first one.
 	Previous Digest
 	Counts   Counts
-	// Removed lists the files that left the index without a successor: the index lists no
-	// other version of their package. It is sorted by package, then by file.
+	// Removed lists files that were listed before, and of whose package the index now lists
+	// no other version, or only a lower version. It is sorted by package, then by file.
 	Removed []Removed
 	// Barred lists the files that another version of their package has replaced. They may
 	// return only as docs/spec/coverage.md allows. It is sorted.

@@ -11,16 +11,17 @@ import (
 
 // Limits of certificates.
 const (
-	// MaxCertificate bounds a certificate in DER, in bytes.
+	// MaxCertificate is the maximum size of a certificate in DER, in bytes.
 	MaxCertificate = 4 << 10
-	// MinRSABits is the shortest key, and the only size that all firmware accepts.
+	// MinRSABits is the minimum key size, and the only size that all firmware accepts.
 	MinRSABits = 2048
-	// MaxRSABits is the longest key.
+	// MaxRSABits is the maximum key size.
 	MaxRSABits = 4096
 )
 
-// Certificate is an X.509 certificate of an RSA key. A policy names it by the digest of all its
-// bytes, so its own signature, its dates and its extensions are left to the firmware.
+// Certificate is an X.509 certificate of an RSA key. A policy pins it by the digest of its
+// bytes, so this package does not check its signature, dates or extensions, and leaves them
+// to the firmware.
 type Certificate struct {
 	der             []byte
 	issuerAndSerial []byte // in DER; a signature names the certificate by these two values
@@ -28,7 +29,8 @@ type Certificate struct {
 	key             *rsa.PublicKey
 }
 
-// certificateStart is a Certificate of RFC 5280 up to its key.
+// certificateStart holds the leading fields of an RFC 5280 Certificate, up to and including
+// the public key.
 type certificateStart struct {
 	ToBeSigned struct {
 		Version                             int `asn1:"optional,explicit,default:0,tag:0"`
@@ -80,5 +82,6 @@ func (c *Certificate) Fingerprint() string { return fmt.Sprintf("%X", sha256.Sum
 // PublicKey returns the certificate's key. The caller must not change it.
 func (c *Certificate) PublicKey() *rsa.PublicKey { return c.key }
 
-// Subject returns the holder's name as in RFC 2253, such as "CN=Example". It may have control characters.
+// Subject returns the subject's name in the form of RFC 2253, such as "CN=Example". It may
+// contain control characters.
 func (c *Certificate) Subject() string { return c.subject }

@@ -25,7 +25,8 @@ var (
 	version1        = element(asn1.INTEGER, []byte{1})
 )
 
-// element returns one element in DER. The builder fails only for tags above 30 and for 4 GiB.
+// element returns the DER element with the given tag and the concatenated content. It
+// panics for a tag number above 30 or for 4 GiB of content.
 func element(tag asn1.Tag, content ...[]byte) []byte {
 	var b cryptobyte.Builder
 	b.AddASN1(tag, func(b *cryptobyte.Builder) { b.AddBytes(slices.Concat(content...)) })
@@ -40,6 +41,7 @@ func oid(arcs ...int) []byte {
 
 func sequence(members ...[]byte) []byte { return element(asn1.SEQUENCE, members...) }
 
+// set returns a SET whose members are sorted as DER requires.
 func set(members ...[]byte) []byte {
 	return element(asn1.SET, slices.SortedFunc(slices.Values(members), bytes.Compare)...)
 }
@@ -49,7 +51,8 @@ func tagged(n asn1.Tag, members ...[]byte) []byte {
 	return element(n.ContextSpecific().Constructed(), members...)
 }
 
-// contentOf returns an element without its tag and length, or nil if it is damaged.
+// contentOf returns the content of the element der, without its tag and length, or nil if
+// der is malformed.
 func contentOf(der cryptobyte.String) []byte {
 	var inside cryptobyte.String
 	if !der.ReadAnyASN1(&inside, nil) {
@@ -58,7 +61,8 @@ func contentOf(der cryptobyte.String) []byte {
 	return inside
 }
 
-// member descends into nested elements by their positions, from 0. It returns nil if one is missing.
+// member returns the nested element of der that path selects. Each number in path is a
+// zero-based position in the enclosing element. It returns nil if there is no such element.
 func member(der cryptobyte.String, path ...int) []byte {
 	for _, position := range path {
 		rest := cryptobyte.String(contentOf(der))

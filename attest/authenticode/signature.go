@@ -20,18 +20,18 @@ const (
 	MaxSignature   = 16 << 10
 )
 
-// ErrBadSignature says that the key of a signature's certificate did not make it.
+// ErrBadSignature is returned if a signature was not made by the key of its certificate.
 var ErrBadSignature = errors.New("the Authenticode signature is not valid for its certificate")
 
-// Signature is all that a signature says.
+// Signature is the content of an Authenticode signature.
 type Signature struct {
 	Certificate *Certificate
 	Digest      attest.Digest // the Authenticode digest of the program
 	Description string        // printable ASCII, which tools show as the program's name
 }
 
-// Sign returns the signature over an Authenticode digest, in DER. It asks the key once, with
-// [crypto.SHA256], and verifies the answer.
+// Sign returns the signature over an Authenticode digest, in DER. It calls key.Sign once,
+// with [crypto.SHA256], and verifies the result against c.
 func Sign(c *Certificate, key crypto.Signer, digest attest.Digest, description string) ([]byte, error) {
 	if err := checkDescription(description); err != nil {
 		return nil, err
@@ -47,14 +47,15 @@ func Sign(c *Certificate, key crypto.Signer, digest attest.Digest, description s
 	return s.encode(value), nil
 }
 
-// Open reads what [Sign] wrote, and verifies it with the certificate in it. The caller must compare
-// that certificate and the digest with those it expects. The error wraps [attest.ErrMalformed] or
-// [ErrBadSignature].
+// Open parses a signature that [Sign] wrote, and verifies it with the embedded certificate.
+// The caller must check that the returned certificate and digest are the expected ones.
+// Errors wrap [attest.ErrMalformed] or [ErrBadSignature].
 func Open(der []byte) (*Signature, error) {
 	if len(der) > MaxSignature {
 		return nil, malformed("PKCS #7 signature of %d bytes, at most %d allowed", len(der), MaxSignature)
 	}
-	// The values are taken from where encode puts them. Encoding them again checks everything else.
+	// Extract the variable parts from their fixed positions. Re-encoding them and comparing
+	// the result with der then checks everything else.
 	signedData := member(der, 1, 0)
 	indirectData := member(signedData, 2, 1, 0)
 	certificate := member(signedData, 3, 0)
@@ -128,7 +129,7 @@ func (s *Signature) attributes() []byte {
 	)
 }
 
-// encode returns the ContentInfo of RFC 2315 around the value that the key gave.
+// encode returns the ContentInfo of RFC 2315 that contains the RSA signature value.
 func (s *Signature) encode(value []byte) []byte {
 	signerInfo := sequence(
 		version1,

@@ -11,17 +11,18 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// format is how the archives of one format vouch for packages.
+// format holds the checks that differ between apt and pacman archives.
 type format struct {
-	// signedPackages says that each package has a signature. Otherwise none has one.
+	// signedPackages is true if every package must have a signature, and false if none may
+	// have one.
 	signedPackages bool
-	// check checks the members of an index that depend on the format.
+	// check validates the fields of an index that depend on the format.
 	check func(Index) error
-	// vouch is [List.Vouch] for the packages of one index.
+	// vouch implements [List.Vouch] for the packages of one index.
 	vouch func(x Index, archive policy.Archive, keys openpgp.Keyring, packages map[string]Package, open func(File) (io.ReadCloser, error)) error
 }
 
-// formats are those that a build environment may have.
+// formats holds the supported formats of build environments.
 var formats = map[policy.IndexFormat]format{
 	policy.IndexApt:    {check: Index.checkApt, vouch: Index.vouchApt},
 	policy.IndexPacman: {check: Index.checkPacman, vouch: Index.vouchPacman, signedPackages: true},

@@ -15,25 +15,26 @@ import (
 const (
 	// MaxList is the size limit of a list in canonical JSON, in bytes.
 	MaxList = 8 << 20
-	// MaxPackages bounds its packages. Debian's largest build environments have 1,500.
+	// MaxPackages is the maximum number of packages. Debian's largest build environments
+	// have 1,500.
 	MaxPackages = 4096
 	maxIndexes  = 64
 	maxLists    = 16
-	// MaxBytes bounds the sum of all packages, in bytes.
+	// MaxBytes is the maximum total size of the packages, in bytes.
 	MaxBytes = 16 << 30
 )
 
-// SourceName is how the list is named among a recipe's sources.
+// SourceName is the file name of the list among a recipe's sources.
 const SourceName = "build-environment.json"
 
-// List is a build environment. Its packages are all that is installed there.
+// List describes a build environment. Packages is the complete set of installed packages.
 type List struct {
 	Architecture string             `json:"architecture"` // named as in the distribution
 	Format       policy.IndexFormat `json:"format"`       // of its packages
 	// Indexes are the archives' signed indexes that vouch for the packages.
 	Indexes []Index `json:"indexes"`
-	// Keyring has the certificates that verify the archives' signatures. The policy says
-	// which keys count.
+	// Keyring holds the OpenPGP certificates that verify the archives' signatures. A key is
+	// trusted only if the policy names it.
 	Keyring  []byte    `json:"keyring"`
 	Packages []Package `json:"packages"` // sorted by name and architecture
 }
@@ -44,15 +45,16 @@ type File struct {
 	Size   int64         `json:"size"` // bytes
 }
 
-// Index is an archive at one time.
+// Index identifies the state of an archive at one point in time.
 type Index struct {
 	Archive string `json:"archive"` // its name in the policy
-	// Lists are the lists of packages that are needed. Their names are those in the Release file.
+	// Lists are the package lists that contain the installed packages, named as in the
+	// Release file.
 	Lists []PackageList `json:"lists,omitzero"`
 	// Release is apt's InRelease file. A pacman archive has none: its packages are signed.
 	Release File `json:"release,omitzero"`
-	// Snapshot is the directory of the archive's snapshots that has the packages, such as
-	// 20260131T120000Z. It is empty if they are on the mirrors.
+	// Snapshot is the archive's snapshot directory that contains the packages, such as
+	// 20260131T120000Z. It is empty if the packages are on the regular mirrors.
 	Snapshot string `json:"snapshot,omitzero"`
 }
 
@@ -68,7 +70,7 @@ type Package struct {
 	File `json:",inline"`
 
 	Architecture string `json:"architecture"`
-	Index        int    `json:"index"` // which of the indexes vouches for it, from 0
+	Index        int    `json:"index"` // position in List.Indexes of the index that vouches for it
 	Name         string `json:"name"`
 	Path         string `json:"path"`                // of the file, below the archive's URL
 	Signature    []byte `json:"signature,omitempty"` // of a pacman package: the binary OpenPGP signature
@@ -95,7 +97,7 @@ func Parse(data []byte) (List, error) {
 	return l, nil
 }
 
-// Encode returns the list in canonical JSON. Recipes pin the SHA-256 of it.
+// Encode returns the list in canonical JSON. Recipes pin the SHA-256 of these bytes.
 func (l List) Encode() ([]byte, error) {
 	err := l.Check()
 	if err != nil {
@@ -162,7 +164,7 @@ func (x Index) check(f format) error {
 	return f.check(x)
 }
 
-// SnapshotForm is how the directories of snapshots are named, as a layout of package time.
+// SnapshotForm is the time layout of the names of snapshot directories.
 const SnapshotForm = "20060102T150405Z"
 
 func (f File) check() error {
@@ -185,7 +187,8 @@ func (p Package) check(l List, f format) error {
 	return nil
 }
 
-// sortKey is what packages are sorted by. No name holds a space.
+// sortKey returns the string by which packages are sorted and looked up. It is unambiguous,
+// because names contain no spaces.
 func (p Package) sortKey() string { return p.Name + " " + p.Architecture }
 
 func checkWord(s string) error {
@@ -195,7 +198,8 @@ func checkWord(s string) error {
 	return nil
 }
 
-// checkPath admits a relative path of plain names.
+// checkPath checks that s is a relative path of at most 512 bytes, whose elements are valid
+// artifact names.
 func checkPath(s string) error {
 	if len(s) > 512 {
 		return fmt.Errorf("path of %d bytes", len(s))

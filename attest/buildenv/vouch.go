@@ -13,21 +13,22 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// ErrUnvouched is wrapped by errors about a list that no permitted archive vouches for. It is
-// the publisher's fault, and every agent finds the same.
+// ErrUnvouched is wrapped by errors about a list that no permitted archive vouches for. The
+// fault lies with the publisher, so every rebuilder gets the same error.
 var ErrUnvouched = errors.New("no permitted archive vouches for it")
 
 func unvouched(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrUnvouched, fmt.Errorf(format, args...))
 }
 
-// Vouch returns nil if the archives vouch for every package: in an index that one of their
-// keys signed, or by a signature over the package itself. Errors about the list wrap
-// [ErrUnvouched] and name a package.
+// Vouch checks that one of archives vouches for every package of l: for apt through a
+// signed index that lists the package, and for pacman through a signature over the package
+// itself. If that is not so, the error wraps [ErrUnvouched].
 //
-// open opens a file by its digest. Vouch compares size and digest of what it reads. It opens
-// Release files and lists of packages, and of pacman's packages each one. Errors of open are
-// returned wrapped.
+// open must return the file with the given digest. Vouch opens InRelease files and package
+// lists for apt, and each package for pacman. It compares package lists with the size and
+// digest in their InRelease file, and verifies the other files by their signatures. Errors
+// from open are returned wrapped.
 func (l List) Vouch(archives []policy.Archive, open func(File) (io.ReadCloser, error)) error {
 	if err := l.Check(); err != nil {
 		return err
@@ -55,7 +56,8 @@ func (l List) Vouch(archives []policy.Archive, open func(File) (io.ReadCloser, e
 	return nil
 }
 
-// vouchApt looks for the wanted packages in a signed index.
+// vouchApt verifies the InRelease file of x, and checks that its package lists contain
+// every package in wanted. It deletes the packages that it finds from wanted.
 func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map[string]Package, open func(File) (io.ReadCloser, error)) error {
 	message, err := readRelease(x.Release, open)
 	if err != nil {
@@ -69,7 +71,8 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 	if err != nil {
 		return unvouched("InRelease: %w", err)
 	}
-	// One key signs several releases of a distribution.
+	// One key signs several releases of a distribution, so the signature alone does not
+	// identify the release.
 	if _, releases := archive.Vouching(x.Snapshot != ""); !slices.ContainsFunc(releases, release.IsOf) {
 		return unvouched("its index belongs to release %s (%s), not to %s", release.Codename, release.Suite, strings.Join(releases, " or "))
 	}
@@ -98,7 +101,7 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 		if err := errors.Join(err, file.Close()); err != nil {
 			return err
 		}
-		for p := range found { // only now is the list known to be the right one
+		for p := range found { // the list's digest is verified only after it was read to the end
 			delete(wanted, p)
 		}
 	}
@@ -108,7 +111,8 @@ func (x Index) vouchApt(archive policy.Archive, keys openpgp.Keyring, wanted map
 	return nil
 }
 
-// vouchPacman verifies the signature of each package, and that it is the package listed.
+// vouchPacman verifies the signature of each package file, and checks that the file
+// contains the listed package.
 func (Index) vouchPacman(_ policy.Archive, keys openpgp.Keyring, packages map[string]Package, open func(File) (io.ReadCloser, error)) error {
 	for _, p := range packages {
 		err := keys.VerifyFile(p.Signature, func() (io.Reader, error) {
@@ -131,8 +135,9 @@ func (Index) vouchPacman(_ policy.Archive, keys openpgp.Keyring, packages map[st
 	return nil
 }
 
-// checkFileMetadata compares a package with what its file says. A signature says nothing of the name: an
-// archive's key has signed old versions and other packages too.
+// checkFileMetadata checks that the name, version and architecture inside p's file match p.
+// A valid signature does not prove that, because the archive's key has also signed old
+// versions and other packages.
 func (p Package) checkFileMetadata(open func(File) (io.ReadCloser, error)) error {
 	file, err := open(p.File)
 	if err != nil {
@@ -149,7 +154,7 @@ func (p Package) checkFileMetadata(open func(File) (io.ReadCloser, error)) error
 	return nil
 }
 
-// closeAtEOF closes a file at its end.
+// closeAtEOF closes the underlying file when Read returns io.EOF or any other error.
 type closeAtEOF struct{ io.ReadCloser }
 
 func (c *closeAtEOF) Read(p []byte) (int, error) {
@@ -163,7 +168,8 @@ func (c *closeAtEOF) Read(p []byte) (int, error) {
 // maxInRelease bounds a Release file with its signatures, in bytes.
 const maxInRelease = 2 * repoindex.MaxRelease
 
-// readRelease reads a small file whole. Its signature is verified, so its digest need not be.
+// readRelease reads an InRelease file, up to maxInRelease bytes. It does not check the
+// digest, because the caller verifies the file's signature.
 func readRelease(f File, open func(File) (io.ReadCloser, error)) ([]byte, error) {
 	file, err := open(f)
 	if err != nil {

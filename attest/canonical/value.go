@@ -24,8 +24,9 @@ func (w *Walk) Hex(before string, b []byte) {
 	w.hexAgain(b)
 }
 
-// HexAgain reads or writes a digest that the message has contained before, so that b is
-// known. before must end with everything up to the digits, such as the opening quote.
+// HexAgain reads or writes a hexadecimal value that is already known, such as a digest that
+// occurred earlier in the message. When reading, it compares the input with b and does not
+// change b. before must include the opening quote.
 func (w *Walk) HexAgain(before string, b []byte) {
 	w.Text(before)
 	w.hexAgain(b)
@@ -36,8 +37,9 @@ func (w *Walk) hexAgain(b []byte) {
 	w.Spelling(append(hex.AppendEncode(spelling[:0], b), '"'))
 }
 
-// HexUnlessZero reads or writes an optional digest, which is missing if b is zero. It
-// reports whether the digest is there. before must end with the opening quote.
+// HexUnlessZero reads or writes an optional digest, which is omitted together with before
+// if b is all zeros. It reports whether the digest is present. before must end with the
+// opening quote.
 func (w *Walk) HexUnlessZero(before string, b []byte) bool {
 	if w.reading {
 		clear(b)
@@ -89,7 +91,8 @@ func (w *Walk) Base64(before string, b *[]byte) {
 func Number[N int | int64 | uint64](w *Walk, before string, n *N) {
 	w.Text(before)
 	if w.reading {
-		// If the input is not a canonical number, Spelling finds below that it differs from the guess.
+		// The error can be ignored: if the input is not a canonical number, it differs from
+		// the encoded guess, and Spelling fails below.
 		digits := len(w.data) - len(bytes.TrimLeft(w.data, "0123456789"))
 		guess, _ := strconv.ParseUint(string(w.ahead(0, min(digits, 16))), 10, 53)
 		*n = N(guess)

@@ -5,15 +5,16 @@ import (
 	"fmt"
 )
 
-// ErrMalformed is wrapped by every error about bytes that are not a well-formed
-// message. Do not try the same bytes again.
+// ErrMalformed is wrapped by every error about bytes that are not a well-formed message.
+// Retrying with the same bytes cannot succeed.
 var ErrMalformed = errors.New("malformed")
 
-// ErrNotCanonical says that JSON is not in canonical form, or has other members than
-// expected.
+// ErrNotCanonical reports JSON that is not in canonical form or has unexpected members.
 var ErrNotCanonical = errors.New("not canonical JSON (RFC 8785)")
 
-// Walk reads or writes one message, from its first byte to its last.
+// Walk is the state of reading or writing one message, from its first byte to its last.
+// Most methods take a parameter named before: the fixed JSON text that precedes the value,
+// such as a comma and the member's name.
 type Walk struct {
 	reading bool
 	data    []byte // written so far, or left to read
@@ -28,8 +29,8 @@ func Append(b []byte, steps func(*Walk)) ([]byte, error) {
 	return w.data, w.err
 }
 
-// Read lets steps read data, which must be one message of at most limit bytes. Errors wrap
-// [ErrMalformed], except those that steps passes to [Walk.Fail].
+// Read parses data by calling steps. data must be exactly one message of at most limit
+// bytes. Errors wrap [ErrMalformed], except errors that steps passes to [Walk.Fail].
 func Read(data []byte, limit int, steps func(*Walk)) error {
 	if len(data) > limit {
 		return fmt.Errorf("%w: %d bytes, at most %d allowed", ErrMalformed, len(data), limit)
@@ -75,8 +76,8 @@ func (w *Walk) failAt(offset int, expected string) {
 	w.Fail(fmt.Errorf("%w: %w: expected %s at byte %d of %d", ErrMalformed, ErrNotCanonical, expected, w.size-len(w.data)+offset, w.size))
 }
 
-// Text reads or writes fixed text, such as the name of a member. The error shows the text
-// if something else is there.
+// Text reads or writes fixed text, such as the name of a member. If the input differs, the
+// error quotes the expected text.
 func (w *Walk) Text(s string) {
 	if !appendOrConsume(w, s) {
 		w.failAtDifference(s)
@@ -117,7 +118,8 @@ func (w *Walk) ahead(from, to int) []byte {
 // continuesWith reports whether the unread input starts with s. It returns false when writing.
 func (w *Walk) continuesWith(s string) bool { return w.reading && string(w.ahead(0, len(s))) == s }
 
-// Mark reads or writes an optional fixed text, which is there if b is true.
+// Mark reads or writes the optional fixed text s. When writing, it writes s if *b is true.
+// When reading, it sets *b to whether s is present.
 func (w *Walk) Mark(s string, b *bool) {
 	if w.reading {
 		*b = w.continuesWith(s)
@@ -128,8 +130,9 @@ func (w *Walk) Mark(s string, b *bool) {
 }
 
 // Has reads or writes the text before an optional value, and reports whether the value
-// follows. When writing, the argument there decides. When reading, a value that is spelled like
-// none counts as missing, because a writer always leaves that value out.
+// follows. When writing, the argument there determines whether the value is present. When
+// reading, a value whose encoding begins with none is treated as absent, because a writer
+// always omits that value.
 func (w *Walk) Has(before, none string, there bool) bool {
 	if w.reading {
 		there = w.continuesWith(before) && string(w.ahead(len(before), len(before)+len(none))) != none

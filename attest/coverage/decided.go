@@ -7,8 +7,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 )
 
-// findDecision returns why no decision covers a package, or "" if a decision does. hasOtherSHA512 says
-// that a client which checks only the entry's SHA-512 would install another file than the decided file.
+// findDecision looks for a decision that covers p. It returns "" if there is one, and
+// otherwise the reason why p is not covered. hasOtherSHA512 is true if the entry's SHA-512
+// differs from the decision's, so that a client which checks only the SHA-512 would install
+// a file that was not decided.
 func (e *evaluation) findDecision(p *listed) (why string, hasOtherSHA512 bool) {
 	if p.irregular != "" {
 		return p.irregular, false
@@ -45,7 +47,8 @@ func (e *evaluation) findDecision(p *listed) (why string, hasOtherSHA512 bool) {
 
 const underscoreWithoutTag = "name or source has the character '_', which only the packages of a Git tag may have"
 
-// coverAdvice says how a package gets covered. why is the result of [evaluation.findDecision].
+// coverAdvice returns advice on how to get p covered, for use in a refusal. why is the
+// result of [evaluation.findDecision].
 func (e *evaluation) coverAdvice(p *listed, why string) string {
 	if p.irregular != "" || why == underscoreWithoutTag {
 		return "correct that in the package or in its entry"
@@ -56,8 +59,8 @@ func (e *evaluation) coverAdvice(p *listed, why string) string {
 	return "have its release signed first"
 }
 
-// isDecidedAsListed reports whether a decision confirms the name, version and architecture in a
-// package's entry. The decision may be stopped.
+// isDecidedAsListed reports whether a decision confirms the name, version and architecture
+// in p's entry. A stopped decision counts too.
 func (e *evaluation) isDecidedAsListed(p *listed) bool {
 	if p.irregular != "" {
 		return false
@@ -70,7 +73,7 @@ func (e *evaluation) isDecidedAsListed(p *listed) bool {
 	return false
 }
 
-// isDecidedIn reports whether a suite has decided a package's bytes under the package's file name.
+// isDecidedIn reports whether suite has a decision about p's bytes under p's file name.
 func (e *evaluation) isDecidedIn(suite string, p *listed) bool {
 	sha256, decided := e.log.DecidedFile(suite, p.file())
 	return decided && sha256 == p.sha256
@@ -86,23 +89,28 @@ func (e *evaluation) hasStoppedDecision(p *listed) bool {
 	return false
 }
 
-// entryOf returns what the index says of a package.
+// entryOf returns the name, version, architecture and source that the index gives p, with
+// the package kind of the index's format.
 func (e *evaluation) entryOf(p *listed) tagpackage.Package {
 	entry := p.called.split()
 	entry.Kind = e.format.PackageKind
 	return entry
 }
 
-// findContradiction says how an entry differs from what was decided about its file, "" if it does not.
+// findContradiction describes how p's entry contradicts the decision about its file in
+// suite. It returns "" if they agree.
 func (e *evaluation) findContradiction(p *listed, suite string) string {
 	if p.served != nil {
-		return "" // The signer has compared the entry with the decided bytes, which says more than their name.
+		// The signer compares the entry with the package itself, which proves more than the
+		// file name.
+		return ""
 	}
 	file := p.file()
 	source, version := e.log.DecidedSource(suite, file)
 	entry := e.entryOf(p)
 	isFromTag := e.log.DecidedFromTag(suite, file)
-	// The log reads such a file name only for a tag. Any other file would have no version in the floor.
+	// The log parses a file name with an extra underscore only if the file was built from a
+	// Git tag. Any other such file would contribute no version to the floor.
 	if entry.HasUnderscore() && !isFromTag {
 		return underscoreWithoutTag
 	}
@@ -122,14 +130,16 @@ func (e *evaluation) findContradiction(p *listed, suite string) string {
 	return ""
 }
 
-// fitsNameFromTag reports whether the name of a file that was built from a Git tag confirms its entry.
-// fitsUsualName says whether the name does so in the form that distributions use.
+// fitsNameFromTag reports whether file, the name of a file built from a Git tag, confirms
+// entry. fitsUsualName tells whether the name matches entry in the form that distributions
+// use.
 func fitsNameFromTag(file string, entry tagpackage.Package, fitsUsualName bool) bool {
 	if entry.Version == entry.SourceVersion {
 		_, hasVersion := entry.FitsName(file)
 		return fitsUsualName || hasVersion
 	}
-	// Otherwise hello_v1.2_amd64.deb could be listed as version v1.2, which is higher than any number.
+	// The version must begin with a digit. Otherwise hello_v1.2_amd64.deb could be listed
+	// as version v1.2, which sorts higher than any number.
 	afterEpoch := entry.Version[strings.Index(entry.Version, ":")+1:]
 	beginsWithDigit := strings.IndexAny(afterEpoch, "0123456789") == 0
 	return fitsUsualName && beginsWithDigit

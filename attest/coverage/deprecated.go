@@ -5,7 +5,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// Log answers questions about files from the log.
+// Log provides the log's records about files.
 //
 // Deprecated: use [History].
 type Log interface {
@@ -35,7 +35,8 @@ func Evaluate(log Log, q Question, now, before *Listing) Result {
 	return Judge(h, q, now, before)
 }
 
-// newestOnly is the [History] that a [Log] can give.
+// newestOnly adapts a [Log] to [History]. It knows only the state after the newest
+// decision, and ignores the decision that a caller passes.
 type newestOnly struct {
 	Log
 

@@ -1,7 +1,6 @@
-// Package coverage decides whether a repository index may be signed. Two things are
-// checked: that the log has decisions about the packages, as the rule of the suite
-// requires, and that no package goes back to a lower version. docs/spec/coverage.md
-// has the rules.
+// Package coverage decides whether a repository index may be signed. It checks that the log
+// has decisions about the packages, as the index's rule requires, and that no package goes
+// back to a lower version. docs/spec/coverage.md has the rules.
 //
 // Read the index with [ReadIndex], then call [Judge].
 //

@@ -9,19 +9,24 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// The log takes a version from the name of a file, and the name of an rpm has no epoch. While a file is
-// listed, its entry has the epoch. When the file leaves, the decision records the epoch: for each bit that is
-// set, it lists the file as removed from a package that stands for this bit.
+// The log takes a package's version from its file name, but the name of an rpm file has no
+// epoch. While the file is listed, its entry supplies the epoch. When the file leaves the
+// index, the decision has to record the epoch, and encodes it in its Removed list: for each
+// bit that is set in the epoch, it lists the file as removed from a pseudo-package that
+// stands for that bit.
 
-// epochBits is the size of an epoch in the header of an rpm.
+// epochBits is the width of the epoch in an rpm header.
 const epochBits = 32
 
-// keyOfEpochBit cannot be the key of a real package, because no architecture has a space.
+// keyOfEpochBit returns the key of the pseudo-package that stands for one bit of the named
+// package's epoch. It cannot equal the key of a real package, because no architecture
+// contains a space.
 func keyOfEpochBit(name string, bit int) attest.Key {
 	return attest.KeyOfPackage(name, fmt.Sprintf("epoch bit %d", bit))
 }
 
-// confirmedEpoch returns the epoch that the signer has found in a package, or 0 if it has not read the package.
+// confirmedEpoch returns the epoch in p's entry if the signer compares entries of this
+// format with their packages, and 0 otherwise.
 func (p *listed) confirmedEpoch() uint64 {
 	if p.served == nil {
 		return 0
@@ -31,7 +36,7 @@ func (p *listed) confirmedEpoch() uint64 {
 	return epoch
 }
 
-// epochRecords returns what a decision records about the epoch of a file that leaves the index.
+// epochRecords returns the Removed records that encode p's epoch when p leaves the index.
 func (p *listed) epochRecords() []attest.Removed {
 	var records []attest.Removed
 	epoch := p.confirmedEpoch()
@@ -50,13 +55,15 @@ func withEpoch(epoch uint64, version string) string {
 	return fmt.Sprintf("%d:%s", epoch, version)
 }
 
-// decidedVersion returns the version as which a listed file was decided, or "" if it was not.
+// decidedVersion returns the version under which p was decided, with its confirmed epoch,
+// or "" if p was not decided.
 func (e *evaluation) decidedVersion(p *listed) string {
 	return withEpoch(p.confirmedEpoch(), e.log.DecidedVersion(p.key()))
 }
 
-// decidedPackages returns the decided files with the name of the package. For an index of rpm packages, it
-// adds their epochs. It leaves out the files that this index has never listed, whose epochs are unknown.
+// decidedPackages returns the decided files of the package. For an rpm index, it adds the
+// epochs to their versions, and omits files that the index has never listed, because their
+// epochs are unknown.
 func (pf *packageFloors) decidedPackages() []translog.Package {
 	decided := pf.log.DecidedPackages(pf.name)
 	if !pf.format.SignerReadsPackages {
@@ -75,7 +82,9 @@ func (pf *packageFloors) decidedPackages() []translog.Package {
 	return known
 }
 
-// findEpochs returns the epochs of the listed files of the package, and of the files that have left with an epoch.
+// findEpochs returns the epochs of the package's files, by file key. It takes them from the
+// entries of the last signed index and the new index, and from the epoch records of files
+// that have left.
 func (pf *packageFloors) findEpochs() map[attest.Key]uint64 {
 	epochs := map[attest.Key]uint64{}
 	for bit := range epochBits {

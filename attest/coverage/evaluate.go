@@ -10,22 +10,27 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// Question says which index is evaluated, and when.
+// Question holds the parameters of [Judge]: which index is evaluated, for whom and at what
+// time.
 type Question struct {
 	Suite     string
 	Index     *policy.Index // its rules, from the policy
 	Publisher string        // who requested the signature
 	At        attest.Time   // time of the decision
 	Previous  attest.Digest // the decision about the previous index, zero if there is none
-	// MayStay lists the packages of the last signed index. Versions are compared with them, and they
-	// need no decision under the rule new. Nil means the packages of the previous index.
+	// MayStay lists the packages of the last signed index. Versions are compared with these
+	// packages, and the rule "new" lets them stay without a decision. If it is nil, Judge
+	// uses the previous index.
 	MayStay *Listing
-	// Skipped says that indexes with the same files were signed after MayStay, which the caller has
-	// not read. They may have changed relations, so these are compared only with votes.
+	// Skipped is true if indexes with the same files were signed after MayStay, and the
+	// caller has not read them. Those indexes may have changed relations, so relations are
+	// then compared only with the votes.
 	Skipped bool
-	// RefuseFallbacks also refuses a file that machines would install in place of a higher version for
-	// another architecture, as an x86_64 machine installs an rpm for i686. It changes nothing else in the
-	// result. Set it only before an index is signed: an honest signer may have decided a logged index without it.
+	// RefuseFallbacks also refuses a file that machines would install in place of a higher
+	// version for another architecture, as an x86_64 machine installs an rpm for i686. It
+	// changes nothing else in the result. Set it only before an index is signed, not to
+	// check a logged index: an honest signer may have decided that index without this
+	// check.
 	RefuseFallbacks bool
 }
 
@@ -38,26 +43,27 @@ type Problem struct {
 // String returns the file's path and the reason.
 func (p Problem) String() string { return p.File + ": " + p.Why }
 
-// Result is what [Judge] finds. The index may be signed if Refused is 0. Counts, Removed
-// and Barred belong into the [attest.IndexDecision].
+// Result is the outcome of [Judge]. The index may be signed if Refused is 0. Counts,
+// Removed and Barred are the values for the [attest.IndexDecision].
 type Result struct {
 	Counts   attest.Counts
 	Removed  []attest.Removed
 	Barred   []attest.Key
-	Problems []Problem // packages that may not be listed, the first [MaxProblems] of them
-	// Uncovered are packages without a decision that the rule allows, the first
-	// [MaxProblems] of them.
+	Problems []Problem // the first [MaxProblems] packages that may not be listed
+	// Uncovered holds the first [MaxProblems] packages that the rule allows although they
+	// are not covered.
 	Uncovered []Problem
-	// Uncompared are the paths of covered packages without voted relations, also the first [MaxProblems].
+	// Uncompared holds the paths of the first [MaxProblems] covered packages whose
+	// relations have no vote.
 	Uncompared []string
 	Refused    int // number of packages that may not be listed
 }
 
-// MaxProblems is how many packages Problems and Uncovered list.
+// MaxProblems is the maximum length of Problems, Uncovered and Uncompared in a [Result].
 const MaxProblems = 100
 
-// Judge checks the packages of an index against the log and against the previous index.
-// before is nil if there is no previous index.
+// Judge checks the packages of the new index, now, against log and against the previous
+// index, before. before is nil if there is no previous index.
 func Judge(log History, q Question, now, before *Listing) Result {
 	if before == nil {
 		before = &Listing{}
@@ -71,6 +77,8 @@ func Judge(log History, q Question, now, before *Listing) Result {
 	}
 	e.useHistory(log)
 	e.permissions = e.readPermissions()
+	// Compare versions first, because the rank of a file depends on the other files of its
+	// package. Then judge each file, and finally record the files that have left.
 	ranks := e.compareVersions(now)
 	for p, earlier := range now.pairs(q.MayStay) {
 		e.judge(p, earlier, ranks[p])
@@ -85,37 +93,40 @@ type evaluation struct {
 	isPartial bool // log is a [partialHistory]
 	stops     Stops
 	q         Question
-	suites    []string            // whose decisions count; the first is the suite of the index
+	suites    []string            // suites whose decisions count, beginning with the index's own
 	format    *indexformat.Format // nil only if the index lists nothing
 	withdrawn map[attest.Digest]translog.Withdrawal
 	result    Result
 
-	permissions map[string][]permission // to go back, by the name of the package
+	permissions map[string][]permission // rollback entries, by package name
 }
 
-// orExempt ends a refusal that an exemption would prevent.
+// orExempt is appended to a refusal that an exemption would prevent.
 const orExempt = ", or ask the admins to exempt this file"
 
-// coverStatus is what the log and the last signed index say about a package.
+// coverStatus collects the facts that decide whether the index's rule accepts a file.
 type coverStatus struct {
-	why               string // no decision covers it; "" if a decision does
-	advice            string // how it gets covered
-	kept              bool   // the last signed index lists it in the same way
-	uncompared        bool   // it is covered, but nobody voted on its relations
-	outlastsExemption bool   // it is kept after the exemption by which it was listed
-	hint              string // ends a refusal
+	why               string // why no decision covers the file; "" if it is covered
+	advice            string // how to get the file covered
+	kept              bool   // the last signed index has the same entry, and it may stay
+	uncompared        bool   // the file is covered, but nobody voted on its relations
+	outlastsExemption bool   // the file was listed under an exemption that has run out
+	hint              string // text to append to a refusal
 }
 
 func (s coverStatus) isCovered() bool { return s.why == "" }
 
-// judge counts or refuses a package. earlier is the same file in the last signed index, or nil.
+// judge counts p in the result, or refuses it. earlier is the same file in the last signed
+// index, or nil. r is p's rank from [evaluation.compareVersions].
 func (e *evaluation) judge(p, earlier *listed, r rank) {
 	e.result.Counts.Packages++
+	// Withdrawals, aliases, downgrades and a wrong SHA-512 are refused under every rule.
 	if w, withdrawn := e.findWithdrawal(p); withdrawn {
 		e.refuse(p, fmt.Sprintf("it was withdrawn by %s (log entry %d); remove it from the repository", w.By, w.Index))
 		return
 	}
-	// The other checks see only the first entry of a file, but a client may believe any of them.
+	// The other checks see only the first entry of a file, but a client may use any of its
+	// entries.
 	if p.hasAliases {
 		e.refuse(p, otherEntry+"; list each file as one package")
 		return
@@ -135,6 +146,8 @@ func (e *evaluation) judge(p, earlier *listed, r rank) {
 		return
 	}
 
+	// The file is now accepted if it is covered, or else if it is exempt, or else if the
+	// rule allows it.
 	s := coverStatus{why: why, advice: e.coverAdvice(p, why), kept: e.mayStay(p, earlier, ofFile)}
 	if e.q.Index.Relations {
 		s = e.compareRelations(p, earlier, r, s)
@@ -184,7 +197,8 @@ func (e *evaluation) applyRule(p *listed, s coverStatus) {
 	e.refuse(p, why+"; "+s.advice+orExempt+s.hint)
 }
 
-// isAllowedBy reports whether a rule allows a package that is neither covered nor exempt.
+// isAllowedBy reports whether rule allows a package with status s that is neither covered
+// nor exempt.
 func isAllowedBy(rule attest.IndexRule, s coverStatus) bool {
 	switch rule {
 	case attest.IndexReport:

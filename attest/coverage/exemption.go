@@ -5,14 +5,15 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// howToKeep ends a refusal that KeepExempted would have prevented.
+// howToKeep begins the hint in a refusal that the policy's KeepExempted would have
+// prevented.
 const howToKeep = "; after reprosign policy edit --keep-exempted on, which requires policy format 5, "
 
-// exemption is what the admins have said about a file or a name, at the time of the decision. The zero
-// value says that they have said nothing.
+// exemption is the state of the admins' exemption of a file or a package name at the time
+// of the decision. The zero value means that there is no exemption.
 type exemption struct {
 	active, ended bool
-	until         attest.Time // zero if it is not known
+	until         attest.Time // end of the exemption; zero if it is not known
 	stolen        bool        // see [translog.Exemption.RestsOnTheft]
 }
 
@@ -21,6 +22,7 @@ var exemptionByThief = exemption{ended: true, stolen: true}
 
 func (x exemption) exists() bool { return x.active || x.ended }
 
+// exemptionOfFile returns the state of the exemption of p's bytes.
 func (e *evaluation) exemptionOfFile(p *listed) exemption {
 	var x exemption
 	x.active, x.ended = e.log.Exempt(p.sha256, e.q.At)
@@ -36,8 +38,10 @@ func (e *evaluation) exemptionOfFile(p *listed) exemption {
 	return x
 }
 
-// mayHaveEnteredByTheft reports whether a thief's exemption of a package's name may have let a file in,
-// and the admins exempted the file itself before they knew of the theft.
+// mayHaveEnteredByTheft reports whether p may have entered the index through an exemption
+// of its package's name that a stolen key signed. ofFile, the exemption of p itself, clears
+// that suspicion only if it was logged after the theft was declared. A decision that
+// confirms p's entry clears it too.
 func (e *evaluation) mayHaveEnteredByTheft(p *listed, ofFile translog.Exemption) bool {
 	ofName, _ := e.log.NameExemption(e.q.Suite, p.called.name())
 	if !ofName.RestsOnTheft() || ofFile.Entry > ofName.DeclaredEntry {
@@ -46,23 +50,26 @@ func (e *evaluation) mayHaveEnteredByTheft(p *listed, ofFile translog.Exemption)
 	return !e.isDecidedAsListed(p)
 }
 
-// ranOut reports whether the exemption has reached an end that honest admins gave it.
+// ranOut reports whether x has reached the end that the admins signed, and does not rest on
+// a stolen key.
 func (x exemption) ranOut() bool { return x.ended && !x.until.IsZero() && !x.stolen }
 
-// mustLeave reports whether the end of an exemption takes away what the exemption allowed.
+// mustLeave reports whether x has ended, so that a file which depends on it must leave the
+// index. With KeepExempted, a file may stay if x ran out normally.
 func (e *evaluation) mustLeave(x exemption) bool {
 	isKept := e.q.Index.KeepExempted && x.ranOut()
 	return x.ended && !isKept
 }
 
-// mayStay reports whether the last signed index lists a package in the same way, and the end of its
-// exemption has not taken that place away.
+// mayStay reports whether p has the same entry as earlier, its counterpart in the last
+// signed index, and need not leave because its exemption x has ended.
 func (e *evaluation) mayStay(p, earlier *listed, x exemption) bool {
 	return p.isAs(earlier) && !e.mustLeave(x)
 }
 
-// applyExemptionEnd completes the standing of an uncovered package whose exemption may have ended. what names
-// the exemption in a refusal.
+// applyExemptionEnd returns s, the status of the uncovered file p, updated for the end of
+// the exemption x. It returns s unchanged if x has not ended. The argument what names the
+// exemption in a refusal.
 func (e *evaluation) applyExemptionEnd(x exemption, what string, p, earlier *listed, s coverStatus) coverStatus {
 	if !x.ended {
 		return s
@@ -77,22 +84,25 @@ func (e *evaluation) applyExemptionEnd(x exemption, what string, p, earlier *lis
 	return s
 }
 
-// enteredByExemption reports whether a file that the last signed index lists owes its place to an exemption
-// that has run out. The rule all keeps no other file without a decision.
+// enteredByExemption reports whether x has run out, and p, if the last signed index lists
+// it, can only have entered through x. The rule "all" keeps no other file without a
+// decision.
 func (e *evaluation) enteredByExemption(x exemption, p *listed) bool {
 	if !x.ranOut() {
 		return false
 	}
-	// Under the rule report, a publisher alone could have listed the file after the end.
+	// If the index had the rule "report" after x ended, a publisher could have listed the
+	// file without x.
 	if e.log.ReportedAt(e.q.Previous) >= x.until {
 		return false
 	}
-	// The file may have come in by a decision that rests on a stolen key.
+	// The file may have entered through a decision that rests on a stolen key.
 	return !e.hasStoppedDecision(p)
 }
 
-// keepExemptedHint returns the end of a refusal for a listed file whose exemption has run out, if the
-// policy does not keep such files.
+// keepExemptedHint returns a hint about the policy's KeepExempted, to be appended to a
+// refusal of p. It returns "" unless that setting is off, x has run out, and p has the same
+// entry as earlier.
 func (e *evaluation) keepExemptedHint(x exemption, p, earlier *listed) string {
 	if e.q.Index.KeepExempted {
 		return ""

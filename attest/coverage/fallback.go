@@ -5,15 +5,18 @@ import (
 	"slices"
 )
 
-// One machine with dnf or zypper accepts several architectures. If a package has no file for the architecture
-// that the machine prefers, the machine installs a file for the next architecture, whatever its version is. So a
-// publisher could take the machine to an old i686 build by removing the x86_64 files, although no place goes
-// below its own floor. This file finds such fallbacks.
+// A machine with dnf or zypper accepts several architectures. If a package has no file for
+// the preferred architecture, the machine installs the file for the next architecture,
+// whatever its version. A publisher could therefore downgrade the machine to an old i686
+// build by removing the x86_64 files, although no place falls below its own floor. This
+// file detects such fallbacks.
 
-// rankFallbacks notes in ranks which files of one package would be a downgrade for the machines that were
-// offered another architecture. signed and now are the package's files in the last signed index and in the new index.
+// rankFallbacks sets rank.fallback for each file of the named package that would be a
+// downgrade for machines which were offered another architecture before. signed and now are
+// the package's files in the last signed index and in the new index.
 func (f floors) rankFallbacks(name string, signed, now offers, ranks map[*listed]rank) {
-	// A withdrawn file must be able to leave, even if only files for another architecture remain.
+	// A withdrawn file must be able to leave, even if only files for another architecture
+	// remain. f is a copy, so this setting affects no other check.
 	f.dropsLastOffer = true
 	pf := f.forPackage(name, signed, now)
 	for _, at := range now.places() {
@@ -28,11 +31,14 @@ func (f floors) rankFallbacks(name string, signed, now offers, ranks map[*listed
 	}
 }
 
-// findFormerArchitectures returns the other architectures in which the package was offered to the machines
-// that now choose the place at. An architecture may occur more than once.
+// findFormerArchitectures returns the other architectures in which the package was offered
+// to the machines that now install it from the place at. An architecture may occur more
+// than once.
 func (pf *packageFloors) findFormerArchitectures(at place) []string {
 	var formers []string
 	family := pf.format.ArchitectureFamily(at.architecture)
+	// The family is ordered by preference, so each of its suffixes is the list of
+	// architectures that one kind of machine accepts.
 	for machine := range family {
 		accepted := family[machine:]
 		if pf.now.firstOf(at.list, accepted) != at.architecture {
@@ -42,7 +48,9 @@ func (pf *packageFloors) findFormerArchitectures(at place) []string {
 			formers = append(formers, listed)
 			continue
 		}
-		// The package had left, and the log does not say which of these architectures the machine had last.
+		// The last signed index had nothing for this machine, and the log does not record
+		// which architecture the machine got last. Count each accepted architecture from
+		// which a file was ever removed.
 		for _, architecture := range accepted {
 			id, _, _ := keysOf(pf.name, architecture)
 			if len(pf.log.EverRemoved(pf.q.Previous, id)) > 0 {
@@ -53,7 +61,8 @@ func (pf *packageFloors) findFormerArchitectures(at place) []string {
 	return slices.DeleteFunc(formers, func(architecture string) bool { return architecture == at.architecture })
 }
 
-// firstOf returns the first of the architectures for which a list has a file, or "" if it has none of them.
+// firstOf returns the first of architectures for which list has a file, or "" if there is
+// none.
 func (o offers) firstOf(list string, architectures []string) string {
 	for _, architecture := range architectures {
 		if o[place{list, architecture}] != nil {
@@ -63,8 +72,8 @@ func (o offers) firstOf(list string, architectures []string) string {
 	return ""
 }
 
-// describeFallback says why the machines that were offered the place former may not get the file chosen, or
-// returns "" if they may.
+// describeFallback returns the reason why machines that installed from the place former may
+// not get the file chosen, or "" if they may.
 func (pf *packageFloors) describeFallback(former place, chosen *listed) string {
 	floor := pf.floorOfFormer(former)
 	installed := pf.newer(chosen, pf.newestOf(pf.now[place{former.list, every}]))
@@ -81,8 +90,8 @@ func (pf *packageFloors) describeFallback(former place, chosen *listed) string {
 		"remove the package's files for %s too, or have an admin roll that version back"+orExempt, offered, former.architecture, chosen.called.architecture())
 }
 
-// mayFallBackTo reports whether the admins have permitted the file p, and knew every higher version for the
-// architecture former when they did.
+// mayFallBackTo reports whether an active rollback names p and accounts for every higher
+// version of the architecture former.
 func (pf *packageFloors) mayFallBackTo(p *listed, former string) bool {
 	for _, m := range pf.permissions[pf.name] {
 		if !m.lastsAt(pf.q.At) || !m.names(p) {
@@ -96,13 +105,16 @@ func (pf *packageFloors) mayFallBackTo(p *listed, former string) bool {
 	return false
 }
 
-// floorOfFormer returns the highest version that a place has offered, and that no admin has withdrawn.
+// floorOfFormer returns the floor of the place at, which machines no longer install from.
+// Files that an admin has withdrawn do not count.
 func (pf *packageFloors) floorOfFormer(at place) floor {
 	var f floor
 	offered := pf.offered[at]
 	if offered != nil {
 		f.offered = level{version: offered.called.version(), file: offered}
 	}
+	// Consult the log if the last signed index had no file here, or if its newest file was
+	// withdrawn.
 	if offered == nil || offered != pf.last[at] {
 		past := pf.pastOf(at.architecture)
 		f.left = past.highest

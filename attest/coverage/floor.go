@@ -6,43 +6,49 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// floor is what the newest version of a package in one place must reach.
+// floor is the minimum version for the newest file of a package in one place. It prevents a
+// publisher from downgrading clients (docs/spec/coverage.md).
 //
-// Usually that is the version which the last signed index offered there. Each index was compared with
-// the index before it, so that version stands for the whole history. Where it does not, the log says
-// which versions the index has ever listed.
+// Usually the floor is the version that the last signed index offered. Each index was
+// compared with its predecessor, so that version stands for the whole history. Where it
+// does not (see [packageFloors.needsPast]), the floor also includes the versions that have
+// left the index, which the log supplies.
 type floor struct {
-	offered level        // by the last signed index
-	left    level        // the highest version that has left the index; zero if the log was not asked
+	offered level        // the version that the last signed index offered
+	left    level        // the highest version that has left the index; zero if the log was not consulted
 	unknown []attest.Key // files that have left the index in a version that the log does not know
 	inDoubt bool         // a stolen key may have lowered the floor
 	last    *listed      // the newest file that the last signed index offered, even if an admin has withdrawn it
 }
 
-// level is a version that clients were offered. The zero level says that there is no such version.
+// level is a version that clients were offered, and that a new file must reach. The zero
+// level means that there is no such version.
 type level struct {
-	version   string
-	file      *listed // nil if only the log knows the version
+	version string
+	file    *listed // the file in the last signed index; nil if the version comes from the log
+	// withdrawn is true if the file was withdrawn. It only affects the wording of a
+	// refusal.
 	withdrawn bool
 }
 
-// levels returns the levels that a file must reach.
+// levels returns the non-zero levels of f. A file must reach all of them.
 func (f floor) levels() []level {
 	return slices.DeleteFunc([]level{f.offered, f.left}, func(l level) bool { return l.version == "" })
 }
 
-// isUnknownFor reports whether another file with an unknown version may be higher than a file.
+// isUnknownFor reports whether a file other than p has left the index with an unknown
+// version, which may be higher than p's.
 func (f floor) isUnknownFor(p *listed) bool {
 	return slices.ContainsFunc(f.unknown, func(file attest.Key) bool { return file != p.key() })
 }
 
-// floors holds what the floors of all packages in an index depend on.
+// floors holds the inputs that the floors of all packages in an index share.
 type floors struct {
 	*evaluation
 
 	withdrawnByAnybody map[attest.Key]bool
 	withdrawnByAdmins  map[attest.Key]bool
-	inDoubt            map[string]bool // the packages about which a stolen admin key has signed something
+	inDoubt            map[string]bool // names of packages whose floor a stolen admin key may have lowered
 	dropsLastOffer     bool            // see [floors.dropsWithdrawn]
 }
 
@@ -52,6 +58,8 @@ func (e *evaluation) newFloors() *floors {
 	for file := range e.withdrawn {
 		f.withdrawnByAnybody[attest.KeyOf(file)] = true
 	}
+	// A package is in doubt if a stolen admin key has exempted or withdrawn one of its
+	// decided files, or has permitted a rollback of it.
 	for _, file := range e.log.NamedByStolenAdmins() {
 		if p, known := e.log.DecidedPackage(file); known {
 			f.inDoubt[p.Name] = true
@@ -65,37 +73,46 @@ func (e *evaluation) newFloors() *floors {
 	return f
 }
 
-// dropsWithdrawn reports whether the files that an admin has withdrawn no longer count among the last
-// files that clients were offered. Without dropsLastOffer, which keep_exempted sets, one admin can take
-// clients back only to a version that was offered beside the withdrawn version.
+// dropsWithdrawn reports whether the files in last that an admin has withdrawn stop
+// counting toward the floor. last holds the files that clients were offered last.
+//
+// They stop counting if dropsLastOffer is set, as it is with keep_exempted, or if last also
+// has a file that no admin has withdrawn. So without dropsLastOffer, a single admin can
+// take clients back only to a version that was offered beside the withdrawn version.
 func (f *floors) dropsWithdrawn(last []attest.Key) bool {
 	isNotWithdrawn := func(file attest.Key) bool { return !f.withdrawnByAdmins[file] }
 	return f.dropsLastOffer || slices.ContainsFunc(last, isNotWithdrawn)
 }
 
-// packageFloors finds the floors of one package.
+// packageFloors computes the floors of one package.
 type packageFloors struct {
 	*floors
 
-	name        string
+	name string
+	// signed and now are the package's files in the last signed index and in the new index.
 	signed, now offers
-	last        map[place]*listed // the newest files of the last signed index, including withdrawn files
-	// The last signed index offered these versions: in each place, in any place, and in the places
-	// that the package has left since.
+	last        map[place]*listed // newest file of each place in signed, including withdrawn files
+	// offered holds the newest file of each place in signed, without the files that a
+	// withdrawal has dropped. anywhere holds the newest of these files for each
+	// architecture. vacated does the same for the places in which the new index no longer
+	// lists the package.
 	offered           map[place]*listed
 	anywhere, vacated newestByArchitecture
 
-	hasDropped     bool // an admin has withdrawn a file of the last signed index
-	hasUnconfirmed bool // the last signed index offers a file whose version only its exemption has let pass
+	hasDropped     bool // an admin's withdrawal has dropped a file of signed
+	hasUnconfirmed bool // a file in offered is unconfirmed, see [floors.isUnconfirmed]
 
-	past map[string]past // by architecture, see [packageFloors.pastOf]
+	past map[string]past // cache of [packageFloors.pastOf], by architecture
 }
 
-// forPackage compares the offers of a package in the last signed index with its offers now.
+// forPackage prepares the floors of the named package. signed and now are its files in the
+// last signed index and in the new index.
 func (f *floors) forPackage(name string, signed, now offers) *packageFloors {
 	pf := &packageFloors{floors: f, name: name, signed: signed, now: now, last: map[place]*listed{}, offered: map[place]*listed{}, past: map[string]past{}}
 	for _, at := range signed.places() {
 		pf.last[at] = f.newestOf(signed[at])
+		// An admin's withdrawal can drop a version, so that the next lower file sets the
+		// floor.
 		files := f.withoutDropped(signed[at])
 		pf.hasDropped = pf.hasDropped || len(files) < len(signed[at])
 		newest := f.newestOf(files)
@@ -112,7 +129,8 @@ func (f *floors) forPackage(name string, signed, now offers) *packageFloors {
 	return pf
 }
 
-// withoutDropped returns the files of one place that still hold lower versions back.
+// withoutDropped returns those of files, all from one place, that still count toward the
+// floor. See [floors.dropsWithdrawn].
 func (f *floors) withoutDropped(files []*listed) []*listed {
 	var keys []attest.Key
 	for _, p := range files {
@@ -124,15 +142,19 @@ func (f *floors) withoutDropped(files []*listed) []*listed {
 	return slices.DeleteFunc(slices.Clone(files), func(p *listed) bool { return f.withdrawnByAdmins[p.key()] })
 }
 
-// isUnconfirmed reports whether a listed file may be any package in any version.
+// isUnconfirmed reports whether p has or had an exemption, and no decision confirms its
+// entry. An exemption names only bytes, so such a file may really be any package in any
+// version.
 func (f *floors) isUnconfirmed(p *listed) bool {
 	return f.exemptionOfFile(p).exists() && !f.isDecidedAsListed(p)
 }
 
-// floorAt returns the floor for a file in a place.
+// floorAt returns the floor that applies to p in the place at.
 func (pf *packageFloors) floorAt(at place, p *listed) floor {
-	// The clients of a place may also have read a place that the package has left. If the package is
-	// new here, they may have read any other place.
+	// Start with the version that the last signed index offered in this place. Clients of
+	// this place may also have installed from a place that the package has now vacated, so
+	// those versions count too. If the package is new in this place, every other place
+	// counts.
 	offered, wasOffered := pf.offered[at]
 	others := pf.vacated
 	if !wasOffered {
@@ -144,6 +166,8 @@ func (pf *packageFloors) floorAt(at place, p *listed) floor {
 	if offered != nil {
 		f.offered = level{version: offered.called.version(), file: offered, withdrawn: pf.withdrawnByAnybody[offered.key()]}
 	}
+	// Where the last signed index does not stand for the whole history, add the versions
+	// that have left the index.
 	if pf.needsPast(at, offered, p) {
 		past := pf.pastOf(at.architecture)
 		f.left = past.highest
@@ -152,31 +176,37 @@ func (pf *packageFloors) floorAt(at place, p *listed) floor {
 	return f
 }
 
-// needsPast reports whether the file that the last signed index offered may be lower than a version
-// that clients were offered before it.
+// needsPast reports whether p must also be compared with the versions that have left the
+// index. That is necessary if offered, the file that sets the floor in the last signed
+// index, may be lower than a version that clients got earlier. offered may be nil.
 func (pf *packageFloors) needsPast(at place, offered, p *listed) bool {
+	// A stolen key may have let the last signed index go below an earlier version.
 	if pf.inDoubt[pf.name] {
 		return true
 	}
+	// After a withdrawal, the files that remain may be older than a version that has left.
 	if pf.hasDropped && pf.mayBeNewlyChosen(at, p) {
 		return true
 	}
-	// Some of these clients were offered nothing, so the package may have been removed for them.
+	// The last signed index had nothing for some of these clients, so a higher version may
+	// have been removed earlier.
 	if pf.anywhere.byArchitecture[at.architecture] == nil && pf.anywhere.byArchitecture[every] == nil {
 		return true
 	}
-	// An exempt file keeps its own place, but vouches for no other file.
+	// An unconfirmed file may stay in its own place, but its version cannot serve as the
+	// floor for any other file.
 	return pf.hasUnconfirmed && !isUnchanged(p, offered)
 }
 
-// isUnchanged reports whether two entries list the same file in the same way. earlier may be nil.
+// isUnchanged reports whether p and earlier are the same file with the same entry. earlier
+// may be nil.
 func isUnchanged(p, earlier *listed) bool {
 	return p.isAs(earlier) && earlier.sha256 == p.sha256
 }
 
-// mayBeNewlyChosen reports whether some machine may choose a file that it did not choose from the last
-// signed index. That is so if the file has become the newest in its place, or if another place no
-// longer hides it behind a higher version.
+// mayBeNewlyChosen reports whether some machine may install p although it did not choose p
+// from the last signed index. That is so if p was not the newest file in the place at, or
+// if another place for the same machines had a higher version than p and now has none.
 func (pf *packageFloors) mayBeNewlyChosen(at place, p *listed) bool {
 	if !isUnchanged(p, pf.last[at]) || !isUnchanged(p, pf.offered[at]) {
 		return true
@@ -193,7 +223,8 @@ func (pf *packageFloors) mayBeNewlyChosen(at place, p *listed) bool {
 	return false
 }
 
-// newestByArchitecture holds the newest of some files for each architecture. The zero value has no files.
+// newestByArchitecture tracks the newest of the added files, for each architecture and
+// overall. The zero value is empty and ready to use.
 type newestByArchitecture struct {
 	byArchitecture map[string]*listed
 	overall        *listed
@@ -208,7 +239,8 @@ func (n *newestByArchitecture) add(e *evaluation, p *listed) {
 	n.overall = e.newer(n.overall, p)
 }
 
-// newestFor returns the newest file that shares clients with a package for an architecture, or nil.
+// newestFor returns the newest file that competes with a package for architecture on some
+// machine, or nil. See [shareClients].
 func (n *newestByArchitecture) newestFor(e *evaluation, architecture string) *listed {
 	if architecture == every {
 		return n.overall

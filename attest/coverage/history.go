@@ -10,12 +10,13 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// History answers questions about files from the log. [translog.Follower] implements it and
+// History provides the log's records about files. [translog.Follower] implements it and
 // documents the methods.
 //
-// Pass a follower, or a type that embeds a follower. [Judge] needs more of its methods than this
-// interface has, and refuses whatever it cannot check without them. Any other History must also
-// leave stopped decisions out of DecidedFile, unless it implements [Stops].
+// Pass a follower, or a type that embeds a follower. [Judge] needs more of the follower's
+// methods than this interface lists, and refuses any package that it cannot check without
+// them. Any other History must also omit stopped decisions from DecidedFile, unless it
+// implements [Stops].
 type History interface {
 	DecidedFile(suite, name string) (sha256 attest.Digest, ok bool)
 	DecidedWith(suite, name string, sha512 attest.Digest512) bool
@@ -30,11 +31,11 @@ type History interface {
 // Stops is implemented by a [History] that knows exactly which decisions the admins have stopped.
 // Without it, [Judge] counts no decision that might be stopped.
 type Stops interface {
-	// Stopped returns an error if no decision about a file of a suite counts any more.
+	// Stopped returns an error if all decisions about the named file in suite are stopped.
 	Stopped(suite, name string) error
 }
 
-// fullHistory is everything that an evaluation asks of the log.
+// fullHistory lists the methods of [translog.Follower] that an evaluation uses.
 type fullHistory interface {
 	History
 
@@ -59,8 +60,9 @@ type fullHistory interface {
 
 var _ fullHistory = (*translog.Follower)(nil)
 
-// useHistory has the evaluation ask a History, and supplies the methods that the History lacks. This is
-// the only place where the package asks at run time what a History can do.
+// useHistory sets the evaluation's log, with conservative substitutes for the methods that
+// log lacks. It is the only place where an evaluation tests at run time which methods a
+// History has.
 func (e *evaluation) useHistory(log History) {
 	full, isFull := log.(fullHistory)
 	if !isFull {
@@ -75,7 +77,8 @@ func (e *evaluation) useHistory(log History) {
 	e.stops = stops
 }
 
-// possibleStops stops every decision that the signer might stop.
+// possibleStops implements [Stops] conservatively: it treats a decision as stopped if the
+// signer might stop it.
 type possibleStops struct{ log fullHistory }
 
 func (p possibleStops) Stopped(suite, name string) error {
@@ -90,8 +93,12 @@ func (p possibleStops) Stopped(suite, name string) error {
 	return err
 }
 
+// checkSurelyNotStopped returns an error if the decision about r might be stopped under the
+// policy newest. signed tells whether the log has signatures over the file.
 func checkSurelyNotStopped(newest *policy.Version, r translog.Release, signed bool) error {
 	for _, s := range newest.Stolen {
+		// A key that r's own policy already declared stolen cannot have counted in the
+		// decision.
 		_, knownThen := r.Policy.StolenAt(s.Key, math.MaxInt64)
 		if !knownThen && s.Since <= r.Decision.Index {
 			return fmt.Errorf("its decision at log entry %d may depend on the stolen key of %s", r.Decision.Index, s.Key.Name())
@@ -117,9 +124,10 @@ func hasOtherTagRules(newest *policy.Version, r translog.Release) bool {
 	return then.SignedTagsOnly != now.SignedTagsOnly || !reflect.DeepEqual(then.Tags, now.Tags)
 }
 
-// partialHistory answers for a [History] that is no follower. Each answer is chosen so that it
-// permits nothing: no admin has lowered a floor or exempted a name, no exemption has run out, and
-// the version of every file that has left the index is unknown.
+// partialHistory extends a [History] that is not a follower to a [fullHistory]. Its added
+// methods return values that permit nothing: no admin has lowered a floor or exempted a
+// name, no exemption has run out, and the version of every file that has left the index is
+// unknown.
 type partialHistory struct{ History }
 
 func (partialHistory) InForce() *policy.Version                        { return nil }

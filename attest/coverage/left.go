@@ -6,11 +6,11 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// recordDepartures notes in the result which files have left the index. A file is barred if another
-// version of its package is listed. Otherwise it is removed.
+// recordDepartures records in the result which files of before are no longer in now. A file
+// is barred if now lists another version of its package, and removed otherwise.
 func (e *evaluation) recordDepartures(before, now *Listing) {
 	var gone []*listed
-	isListed := map[attest.Key]bool{} // by the keys of the packages of the files that are gone
+	isListed := map[attest.Key]bool{} // for the package keys of the files in gone: whether now lists that package
 	for p, stays := range before.pairs(now) {
 		// A file that is now listed as another package has left its former package.
 		if stays == nil || stays.id != p.id {
@@ -26,6 +26,8 @@ func (e *evaluation) recordDepartures(before, now *Listing) {
 	}
 
 	r := &e.result
+	// The log keeps the records of earlier decisions, so a file that is already barred or
+	// removed is not recorded again.
 	for _, p := range gone {
 		r.Removed = append(r.Removed, p.epochRecords()...)
 		hasSuccessor := isListed[p.id] || isListed[p.instead]
@@ -44,7 +46,8 @@ func (e *evaluation) recordDepartures(before, now *Listing) {
 	r.Barred = slices.Compact(r.Barred)
 }
 
-// keys yields the keys under which the listed packages replace other files, some of them more than once.
+// keys yields the package keys under which the files of l replace other files. A key may
+// occur more than once.
 func (l *Listing) keys(yield func(attest.Key) bool) {
 	for _, p := range l.packages {
 		if !yield(p.id) || !yield(p.beside) {
@@ -53,8 +56,8 @@ func (l *Listing) keys(yield func(attest.Key) bool) {
 	}
 }
 
-// findReplacedLater returns the files that were removed earlier and are not back, although their
-// package is listed again.
+// findReplacedLater returns the files that an earlier decision recorded as removed, and
+// that another version replaces in now: their package is listed again, but they are not.
 func (e *evaluation) findReplacedLater(now *Listing) []attest.Key {
 	removed := map[attest.Removed]struct{}{}
 	done := map[attest.Key]bool{} // Many entries can have one key.
@@ -82,16 +85,18 @@ func (e *evaluation) findReplacedLater(now *Listing) []attest.Key {
 	return files
 }
 
-// wasRemoved reports whether the log says that a file has left the index without a successor.
+// wasRemoved reports whether the log records p as removed from the index, with no other
+// version in its place.
 func (e *evaluation) wasRemoved(p *listed) bool {
 	return slices.Contains(e.log.Removed(e.q.Previous, p.id), p.key())
 }
 
-// wasReplaced reports whether the log says that another version has ever replaced a file in the index.
+// wasReplaced reports whether the log records that another version has ever replaced p in
+// the index.
 func (e *evaluation) wasReplaced(p *listed) bool { return e.log.Barred(e.q.Previous, p.key()) }
 
-// Omitted reports whether a logged decision fails to list a file that left its index. r is the
-// result for that index.
+// Omitted reports whether the log, as of decision, lacks a record of a file that left the
+// index according to r. r must be the result of [Judge] for the index of that decision.
 func (r Result) Omitted(log History, decision attest.Digest) bool {
 	for _, file := range r.Barred {
 		if !log.Barred(decision, file) {
