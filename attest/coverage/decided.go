@@ -11,13 +11,13 @@ import (
 // otherwise the reason why p is not covered. hasOtherSHA512 is true if the entry's SHA-512
 // differs from the decision's, so that a client which checks only the SHA-512 would install
 // a file that was not decided.
-func (e *evaluation) findDecision(p *listed) (why string, hasOtherSHA512 bool) {
+func (e *evaluation) findDecision(p *listedFile) (why string, hasOtherSHA512 bool) {
 	if p.irregular != "" {
 		return p.irregular, false
 	}
 	why = "no decision in the log names it"
-	if p.otherName {
-		why = otherName
+	if p.hasUnusualName {
+		why = reasonOtherName
 	}
 	file := p.file()
 	for _, suite := range e.suites {
@@ -49,11 +49,11 @@ const underscoreWithoutTag = "name or source has the character '_', which only t
 
 // coverAdvice returns advice on how to get p covered, for use in a refusal. why is the
 // result of [evaluation.findDecision].
-func (e *evaluation) coverAdvice(p *listed, why string) string {
+func (e *evaluation) coverAdvice(p *listedFile, why string) string {
 	if p.irregular != "" || why == underscoreWithoutTag {
 		return "correct that in the package or in its entry"
 	}
-	if why == otherName && !fitsNameFromTag(p.file(), e.entryOf(p), false) {
+	if why == reasonOtherName && !fitsNameFromTag(p.file(), e.entryOf(p), false) {
 		return "release and list it under a file name with its name, version and architecture"
 	}
 	return "have its release signed first"
@@ -61,7 +61,7 @@ func (e *evaluation) coverAdvice(p *listed, why string) string {
 
 // isDecidedAsListed reports whether a decision confirms the name, version and architecture
 // in p's entry. A stopped decision counts too.
-func (e *evaluation) isDecidedAsListed(p *listed) bool {
+func (e *evaluation) isDecidedAsListed(p *listedFile) bool {
 	if p.irregular != "" {
 		return false
 	}
@@ -74,13 +74,13 @@ func (e *evaluation) isDecidedAsListed(p *listed) bool {
 }
 
 // isDecidedIn reports whether suite has a decision about p's bytes under p's file name.
-func (e *evaluation) isDecidedIn(suite string, p *listed) bool {
+func (e *evaluation) isDecidedIn(suite string, p *listedFile) bool {
 	sha256, decided := e.log.DecidedFile(suite, p.file())
 	return decided && sha256 == p.sha256
 }
 
 // hasStoppedDecision reports whether the admins have stopped a decision about a package's file.
-func (e *evaluation) hasStoppedDecision(p *listed) bool {
+func (e *evaluation) hasStoppedDecision(p *listedFile) bool {
 	for _, suite := range e.suites {
 		if e.isDecidedIn(suite, p) && e.stops.Stopped(suite, p.file()) != nil {
 			return true
@@ -91,15 +91,15 @@ func (e *evaluation) hasStoppedDecision(p *listed) bool {
 
 // entryOf returns the name, version, architecture and source that the index gives p, with
 // the package kind of the index's format.
-func (e *evaluation) entryOf(p *listed) tagpackage.Package {
-	entry := p.called.split()
+func (e *evaluation) entryOf(p *listedFile) tagpackage.Package {
+	entry := p.identity.split()
 	entry.Kind = e.format.PackageKind
 	return entry
 }
 
 // findContradiction describes how p's entry contradicts the decision about its file in
 // suite. It returns "" if they agree.
-func (e *evaluation) findContradiction(p *listed, suite string) string {
+func (e *evaluation) findContradiction(p *listedFile, suite string) string {
 	if p.served != nil {
 		// The signer compares the entry with the package itself, which proves more than the
 		// file name.
@@ -114,7 +114,7 @@ func (e *evaluation) findContradiction(p *listed, suite string) string {
 	if entry.HasUnderscore() && !isFromTag {
 		return underscoreWithoutTag
 	}
-	fitsName := !p.otherName
+	fitsName := !p.hasUnusualName
 	fitsSource := version == "" || source == entry.Source && version == entry.SourceVersion
 	if isFromTag {
 		fitsName = fitsNameFromTag(file, entry, fitsName)
@@ -122,7 +122,7 @@ func (e *evaluation) findContradiction(p *listed, suite string) string {
 		fitsSource = entry.IsOfSource(source) && fitsVersion
 	}
 	if !fitsName {
-		return otherName
+		return reasonOtherName
 	}
 	if !fitsSource {
 		return fmt.Sprintf("the index gives it the source %s %s, but it was built from %s %s", entry.Source, entry.SourceVersion, source, version)

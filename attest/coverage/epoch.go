@@ -27,22 +27,22 @@ func keyOfEpochBit(name string, bit int) attest.Key {
 
 // confirmedEpoch returns the epoch in p's entry if the signer compares entries of this
 // format with their packages, and 0 otherwise.
-func (p *listed) confirmedEpoch() uint64 {
+func (p *listedFile) confirmedEpoch() uint64 {
 	if p.served == nil {
 		return 0
 	}
-	text, _, _ := packaging.SplitVersion(p.called.version())
+	text, _, _ := packaging.SplitVersion(p.identity.version())
 	epoch, _ := strconv.ParseUint(text, 10, epochBits) // A missing epoch is 0.
 	return epoch
 }
 
 // epochRecords returns the Removed records that encode p's epoch when p leaves the index.
-func (p *listed) epochRecords() []attest.Removed {
+func (p *listedFile) epochRecords() []attest.Removed {
 	var records []attest.Removed
 	epoch := p.confirmedEpoch()
 	for bit := range epochBits {
 		if epoch&(1<<bit) != 0 {
-			records = append(records, attest.Removed{Package: keyOfEpochBit(p.called.name(), bit), File: p.key()})
+			records = append(records, attest.Removed{Package: keyOfEpochBit(p.identity.name(), bit), File: p.key()})
 		}
 	}
 	return records
@@ -57,7 +57,7 @@ func withEpoch(epoch uint64, version string) string {
 
 // decidedVersion returns the version under which p was decided, with its confirmed epoch,
 // or "" if p was not decided.
-func (e *evaluation) decidedVersion(p *listed) string {
+func (e *evaluation) decidedVersion(p *listedFile) string {
 	return withEpoch(p.confirmedEpoch(), e.log.DecidedVersion(p.key()))
 }
 

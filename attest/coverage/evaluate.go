@@ -118,7 +118,7 @@ func (s coverStatus) isCovered() bool { return s.why == "" }
 
 // judge counts p in the result, or refuses it. earlier is the same file in the last signed
 // index, or nil. r is p's rank from [evaluation.compareVersions].
-func (e *evaluation) judge(p, earlier *listed, r rank) {
+func (e *evaluation) judge(p, earlier *listedFile, r rank) {
 	e.result.Counts.Packages++
 	// Withdrawals, aliases, downgrades and a wrong SHA-512 are refused under every rule.
 	if w, withdrawn := e.findWithdrawal(p); withdrawn {
@@ -128,7 +128,7 @@ func (e *evaluation) judge(p, earlier *listed, r rank) {
 	// The other checks see only the first entry of a file, but a client may use any of its
 	// entries.
 	if p.hasAliases {
-		e.refuse(p, otherEntry+"; list each file as one package")
+		e.refuse(p, reasonOtherEntry+"; list each file as one package")
 		return
 	}
 	ofFile := e.exemptionOfFile(p)
@@ -166,7 +166,7 @@ func (e *evaluation) judge(p, earlier *listed, r rank) {
 	e.applyRule(p, s)
 }
 
-func (e *evaluation) countCovered(p *listed, s coverStatus) {
+func (e *evaluation) countCovered(p *listedFile, s coverStatus) {
 	r := &e.result
 	r.Counts.Covered++
 	if !s.uncompared {
@@ -179,7 +179,7 @@ func (e *evaluation) countCovered(p *listed, s coverStatus) {
 }
 
 // applyRule counts or refuses a package that is neither covered nor exempt.
-func (e *evaluation) applyRule(p *listed, s coverStatus) {
+func (e *evaluation) applyRule(p *listedFile, s coverStatus) {
 	r := &e.result
 	if s.kept {
 		r.Counts.Kept++
@@ -212,7 +212,7 @@ func isAllowedBy(rule attest.IndexRule, s coverStatus) bool {
 	}
 }
 
-func (e *evaluation) refuse(p *listed, why string) {
+func (e *evaluation) refuse(p *listedFile, why string) {
 	r := &e.result
 	r.Refused++
 	if len(r.Problems) < MaxProblems {

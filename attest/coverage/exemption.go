@@ -23,7 +23,7 @@ var exemptionByThief = exemption{ended: true, stolen: true}
 func (x exemption) exists() bool { return x.active || x.ended }
 
 // exemptionOfFile returns the state of the exemption of p's bytes.
-func (e *evaluation) exemptionOfFile(p *listed) exemption {
+func (e *evaluation) exemptionOfFile(p *listedFile) exemption {
 	var x exemption
 	x.active, x.ended = e.log.Exempt(p.sha256, e.q.At)
 	if !x.exists() {
@@ -42,8 +42,8 @@ func (e *evaluation) exemptionOfFile(p *listed) exemption {
 // of its package's name that a stolen key signed. ofFile, the exemption of p itself, clears
 // that suspicion only if it was logged after the theft was declared. A decision that
 // confirms p's entry clears it too.
-func (e *evaluation) mayHaveEnteredByTheft(p *listed, ofFile translog.Exemption) bool {
-	ofName, _ := e.log.NameExemption(e.q.Suite, p.called.name())
+func (e *evaluation) mayHaveEnteredByTheft(p *listedFile, ofFile translog.Exemption) bool {
+	ofName, _ := e.log.NameExemption(e.q.Suite, p.identity.name())
 	if !ofName.RestsOnTheft() || ofFile.Entry > ofName.DeclaredEntry {
 		return false
 	}
@@ -63,14 +63,14 @@ func (e *evaluation) mustLeave(x exemption) bool {
 
 // mayStay reports whether p has the same entry as earlier, its counterpart in the last
 // signed index, and need not leave because its exemption x has ended.
-func (e *evaluation) mayStay(p, earlier *listed, x exemption) bool {
-	return p.isAs(earlier) && !e.mustLeave(x)
+func (e *evaluation) mayStay(p, earlier *listedFile, x exemption) bool {
+	return p.hasSameEntry(earlier) && !e.mustLeave(x)
 }
 
 // applyExemptionEnd returns s, the status of the uncovered file p, updated for the end of
 // the exemption x. It returns s unchanged if x has not ended. The argument what names the
 // exemption in a refusal.
-func (e *evaluation) applyExemptionEnd(x exemption, what string, p, earlier *listed, s coverStatus) coverStatus {
+func (e *evaluation) applyExemptionEnd(x exemption, what string, p, earlier *listedFile, s coverStatus) coverStatus {
 	if !x.ended {
 		return s
 	}
@@ -87,7 +87,7 @@ func (e *evaluation) applyExemptionEnd(x exemption, what string, p, earlier *lis
 // enteredByExemption reports whether x has run out, and p, if the last signed index lists
 // it, can only have entered through x. The rule "all" keeps no other file without a
 // decision.
-func (e *evaluation) enteredByExemption(x exemption, p *listed) bool {
+func (e *evaluation) enteredByExemption(x exemption, p *listedFile) bool {
 	if !x.ranOut() {
 		return false
 	}
@@ -103,11 +103,11 @@ func (e *evaluation) enteredByExemption(x exemption, p *listed) bool {
 // keepExemptedHint returns a hint about the policy's KeepExempted, to be appended to a
 // refusal of p. It returns "" unless that setting is off, x has run out, and p has the same
 // entry as earlier.
-func (e *evaluation) keepExemptedHint(x exemption, p, earlier *listed) string {
+func (e *evaluation) keepExemptedHint(x exemption, p, earlier *listedFile) string {
 	if e.q.Index.KeepExempted {
 		return ""
 	}
-	if !x.ranOut() || !p.isAs(earlier) {
+	if !x.ranOut() || !p.hasSameEntry(earlier) {
 		return ""
 	}
 	return howToKeep + "listed files outlast their exemptions"

@@ -14,7 +14,7 @@ import (
 // rankFallbacks sets rank.fallback for each file of the named package that would be a
 // downgrade for machines which were offered another architecture before. signed and now are
 // the package's files in the last signed index and in the new index.
-func (f floors) rankFallbacks(name string, signed, now offers, ranks map[*listed]rank) {
+func (f floors) rankFallbacks(name string, signed, now offers, ranks map[*listedFile]rank) {
 	// A withdrawn file must be able to leave, even if only files for another architecture
 	// remain. f is a copy, so this setting affects no other check.
 	f.dropsLastOffer = true
@@ -74,9 +74,9 @@ func (o offers) firstOf(list string, architectures []string) string {
 
 // describeFallback returns the reason why machines that installed from the place former may
 // not get the file chosen, or "" if they may.
-func (pf *packageFloors) describeFallback(former place, chosen *listed) string {
+func (pf *packageFloors) describeFallback(former place, chosen *listedFile) string {
 	floor := pf.floorOfFormer(former)
-	installed := pf.newer(chosen, pf.newestOf(pf.now[place{former.list, every}]))
+	installed := pf.newer(chosen, pf.newestOf(pf.now[place{former.list, archAll}]))
 	higher, isBelow := pf.findHigher(floor, installed)
 	mayBeBelow := isBelow || floor.isUnknownFor(installed)
 	if !mayBeBelow || pf.mayFallBackTo(chosen, former.architecture) {
@@ -87,18 +87,18 @@ func (pf *packageFloors) describeFallback(former place, chosen *listed) string {
 		offered = "a version that was never rebuilt"
 	}
 	return fmt.Sprintf("machines would fall back to it from %s for %s, which was listed before; "+
-		"remove the package's files for %s too, or have an admin roll that version back"+orExempt, offered, former.architecture, chosen.called.architecture())
+		"remove the package's files for %s too, or have an admin roll that version back"+orExempt, offered, former.architecture, chosen.identity.architecture())
 }
 
 // mayFallBackTo reports whether an active rollback names p and accounts for every higher
 // version of the architecture former.
-func (pf *packageFloors) mayFallBackTo(p *listed, former string) bool {
+func (pf *packageFloors) mayFallBackTo(p *listedFile, former string) bool {
 	for _, m := range pf.permissions[pf.name] {
-		if !m.lastsAt(pf.q.At) || !m.names(p) {
+		if !m.isActiveAt(pf.q.At) || !m.matches(p) {
 			continue
 		}
 		m.entry.Architecture = former
-		if pf.knowsHigherOffers(m) && pf.knowsHigherPast(m) {
+		if pf.accountsForHigherOffers(m) && pf.accountsForHigherPast(m) {
 			return true
 		}
 	}
@@ -111,7 +111,7 @@ func (pf *packageFloors) floorOfFormer(at place) floor {
 	var f floor
 	offered := pf.offered[at]
 	if offered != nil {
-		f.offered = level{version: offered.called.version(), file: offered}
+		f.offered = level{version: offered.identity.version(), file: offered}
 	}
 	// Consult the log if the last signed index had no file here, or if its newest file was
 	// withdrawn.

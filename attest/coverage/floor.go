@@ -18,14 +18,14 @@ type floor struct {
 	left    level        // the highest version that has left the index; zero if the log was not consulted
 	unknown []attest.Key // files that have left the index in a version that the log does not know
 	inDoubt bool         // a stolen key may have lowered the floor
-	last    *listed      // the newest file that the last signed index offered, even if an admin has withdrawn it
+	last    *listedFile  // the newest file that the last signed index offered, even if an admin has withdrawn it
 }
 
 // level is a version that clients were offered, and that a new file must reach. The zero
 // level means that there is no such version.
 type level struct {
 	version string
-	file    *listed // the file in the last signed index; nil if the version comes from the log
+	file    *listedFile // the file in the last signed index; nil if the version comes from the log
 	// withdrawn is true if the file was withdrawn. It only affects the wording of a
 	// refusal.
 	withdrawn bool
@@ -38,7 +38,7 @@ func (f floor) levels() []level {
 
 // isUnknownFor reports whether a file other than p has left the index with an unknown
 // version, which may be higher than p's.
-func (f floor) isUnknownFor(p *listed) bool {
+func (f floor) isUnknownFor(p *listedFile) bool {
 	return slices.ContainsFunc(f.unknown, func(file attest.Key) bool { return file != p.key() })
 }
 
@@ -91,12 +91,12 @@ type packageFloors struct {
 	name string
 	// signed and now are the package's files in the last signed index and in the new index.
 	signed, now offers
-	last        map[place]*listed // newest file of each place in signed, including withdrawn files
+	last        map[place]*listedFile // newest file of each place in signed, including withdrawn files
 	// offered holds the newest file of each place in signed, without the files that a
 	// withdrawal has dropped. anywhere holds the newest of these files for each
 	// architecture. vacated does the same for the places in which the new index no longer
 	// lists the package.
-	offered           map[place]*listed
+	offered           map[place]*listedFile
 	anywhere, vacated newestByArchitecture
 
 	hasDropped     bool // an admin's withdrawal has dropped a file of signed
@@ -108,7 +108,7 @@ type packageFloors struct {
 // forPackage prepares the floors of the named package. signed and now are its files in the
 // last signed index and in the new index.
 func (f *floors) forPackage(name string, signed, now offers) *packageFloors {
-	pf := &packageFloors{floors: f, name: name, signed: signed, now: now, last: map[place]*listed{}, offered: map[place]*listed{}, past: map[string]past{}}
+	pf := &packageFloors{floors: f, name: name, signed: signed, now: now, last: map[place]*listedFile{}, offered: map[place]*listedFile{}, past: map[string]past{}}
 	for _, at := range signed.places() {
 		pf.last[at] = f.newestOf(signed[at])
 		// An admin's withdrawal can drop a version, so that the next lower file sets the
@@ -131,7 +131,7 @@ func (f *floors) forPackage(name string, signed, now offers) *packageFloors {
 
 // withoutDropped returns those of files, all from one place, that still count toward the
 // floor. See [floors.dropsWithdrawn].
-func (f *floors) withoutDropped(files []*listed) []*listed {
+func (f *floors) withoutDropped(files []*listedFile) []*listedFile {
 	var keys []attest.Key
 	for _, p := range files {
 		keys = append(keys, p.key())
@@ -139,18 +139,18 @@ func (f *floors) withoutDropped(files []*listed) []*listed {
 	if !f.dropsWithdrawn(keys) {
 		return files
 	}
-	return slices.DeleteFunc(slices.Clone(files), func(p *listed) bool { return f.withdrawnByAdmins[p.key()] })
+	return slices.DeleteFunc(slices.Clone(files), func(p *listedFile) bool { return f.withdrawnByAdmins[p.key()] })
 }
 
 // isUnconfirmed reports whether p has or had an exemption, and no decision confirms its
 // entry. An exemption names only bytes, so such a file may really be any package in any
 // version.
-func (f *floors) isUnconfirmed(p *listed) bool {
+func (f *floors) isUnconfirmed(p *listedFile) bool {
 	return f.exemptionOfFile(p).exists() && !f.isDecidedAsListed(p)
 }
 
 // floorAt returns the floor that applies to p in the place at.
-func (pf *packageFloors) floorAt(at place, p *listed) floor {
+func (pf *packageFloors) floorAt(at place, p *listedFile) floor {
 	// Start with the version that the last signed index offered in this place. Clients of
 	// this place may also have installed from a place that the package has now vacated, so
 	// those versions count too. If the package is new in this place, every other place
@@ -164,7 +164,7 @@ func (pf *packageFloors) floorAt(at place, p *listed) floor {
 
 	f := floor{inDoubt: pf.inDoubt[pf.name], last: pf.newer(offered, pf.last[at])}
 	if offered != nil {
-		f.offered = level{version: offered.called.version(), file: offered, withdrawn: pf.withdrawnByAnybody[offered.key()]}
+		f.offered = level{version: offered.identity.version(), file: offered, withdrawn: pf.withdrawnByAnybody[offered.key()]}
 	}
 	// Where the last signed index does not stand for the whole history, add the versions
 	// that have left the index.
@@ -179,7 +179,7 @@ func (pf *packageFloors) floorAt(at place, p *listed) floor {
 // needsPast reports whether p must also be compared with the versions that have left the
 // index. That is necessary if offered, the file that sets the floor in the last signed
 // index, may be lower than a version that clients got earlier. offered may be nil.
-func (pf *packageFloors) needsPast(at place, offered, p *listed) bool {
+func (pf *packageFloors) needsPast(at place, offered, p *listedFile) bool {
 	// A stolen key may have let the last signed index go below an earlier version.
 	if pf.inDoubt[pf.name] {
 		return true
@@ -190,7 +190,7 @@ func (pf *packageFloors) needsPast(at place, offered, p *listed) bool {
 	}
 	// The last signed index had nothing for some of these clients, so a higher version may
 	// have been removed earlier.
-	if pf.anywhere.byArchitecture[at.architecture] == nil && pf.anywhere.byArchitecture[every] == nil {
+	if pf.anywhere.byArchitecture[at.architecture] == nil && pf.anywhere.byArchitecture[archAll] == nil {
 		return true
 	}
 	// An unconfirmed file may stay in its own place, but its version cannot serve as the
@@ -200,18 +200,18 @@ func (pf *packageFloors) needsPast(at place, offered, p *listed) bool {
 
 // isUnchanged reports whether p and earlier are the same file with the same entry. earlier
 // may be nil.
-func isUnchanged(p, earlier *listed) bool {
-	return p.isAs(earlier) && earlier.sha256 == p.sha256
+func isUnchanged(p, earlier *listedFile) bool {
+	return p.hasSameEntry(earlier) && earlier.sha256 == p.sha256
 }
 
 // mayBeNewlyChosen reports whether some machine may install p although it did not choose p
 // from the last signed index. That is so if p was not the newest file in the place at, or
 // if another place for the same machines had a higher version than p and now has none.
-func (pf *packageFloors) mayBeNewlyChosen(at place, p *listed) bool {
+func (pf *packageFloors) mayBeNewlyChosen(at place, p *listedFile) bool {
 	if !isUnchanged(p, pf.last[at]) || !isUnchanged(p, pf.offered[at]) {
 		return true
 	}
-	hides := func(other *listed) bool { return pf.newer(p, other) != p }
+	hides := func(other *listedFile) bool { return pf.newer(p, other) != p }
 	for other, last := range pf.last {
 		if !shareClients(other.architecture, at.architecture) {
 			continue
@@ -226,24 +226,24 @@ func (pf *packageFloors) mayBeNewlyChosen(at place, p *listed) bool {
 // newestByArchitecture tracks the newest of the added files, for each architecture and
 // overall. The zero value is empty and ready to use.
 type newestByArchitecture struct {
-	byArchitecture map[string]*listed
-	overall        *listed
+	byArchitecture map[string]*listedFile
+	overall        *listedFile
 }
 
-func (n *newestByArchitecture) add(e *evaluation, p *listed) {
+func (n *newestByArchitecture) add(e *evaluation, p *listedFile) {
 	if n.byArchitecture == nil {
-		n.byArchitecture = map[string]*listed{}
+		n.byArchitecture = map[string]*listedFile{}
 	}
-	architecture := p.called.architecture()
+	architecture := p.identity.architecture()
 	n.byArchitecture[architecture] = e.newer(n.byArchitecture[architecture], p)
 	n.overall = e.newer(n.overall, p)
 }
 
 // newestFor returns the newest file that competes with a package for architecture on some
 // machine, or nil. See [shareClients].
-func (n *newestByArchitecture) newestFor(e *evaluation, architecture string) *listed {
-	if architecture == every {
+func (n *newestByArchitecture) newestFor(e *evaluation, architecture string) *listedFile {
+	if architecture == archAll {
 		return n.overall
 	}
-	return e.newer(n.byArchitecture[architecture], n.byArchitecture[every])
+	return e.newer(n.byArchitecture[architecture], n.byArchitecture[archAll])
 }

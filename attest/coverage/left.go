@@ -9,14 +9,14 @@ import (
 // recordDepartures records in the result which files of before are no longer in now. A file
 // is barred if now lists another version of its package, and removed otherwise.
 func (e *evaluation) recordDepartures(before, now *Listing) {
-	var gone []*listed
+	var gone []*listedFile
 	isListed := map[attest.Key]bool{} // for the package keys of the files in gone: whether now lists that package
 	for p, stays := range before.pairs(now) {
 		// A file that is now listed as another package has left its former package.
 		if stays == nil || stays.id != p.id {
 			gone = append(gone, p)
 			isListed[p.id] = false
-			isListed[p.instead] = false
+			isListed[p.otherClassKey] = false
 		}
 	}
 	for pkg := range now.keys {
@@ -30,7 +30,7 @@ func (e *evaluation) recordDepartures(before, now *Listing) {
 	// removed is not recorded again.
 	for _, p := range gone {
 		r.Removed = append(r.Removed, p.epochRecords()...)
-		hasSuccessor := isListed[p.id] || isListed[p.instead]
+		hasSuccessor := isListed[p.id] || isListed[p.otherClassKey]
 		if hasSuccessor && !e.wasReplaced(p) {
 			r.Barred = append(r.Barred, p.key())
 		}
@@ -50,7 +50,7 @@ func (e *evaluation) recordDepartures(before, now *Listing) {
 // occur more than once.
 func (l *Listing) keys(yield func(attest.Key) bool) {
 	for _, p := range l.packages {
-		if !yield(p.id) || !yield(p.beside) {
+		if !yield(p.id) || !yield(p.classKey) {
 			return
 		}
 	}
@@ -87,13 +87,13 @@ func (e *evaluation) findReplacedLater(now *Listing) []attest.Key {
 
 // wasRemoved reports whether the log records p as removed from the index, with no other
 // version in its place.
-func (e *evaluation) wasRemoved(p *listed) bool {
+func (e *evaluation) wasRemoved(p *listedFile) bool {
 	return slices.Contains(e.log.Removed(e.q.Previous, p.id), p.key())
 }
 
 // wasReplaced reports whether the log records that another version has ever replaced p in
 // the index.
-func (e *evaluation) wasReplaced(p *listed) bool { return e.log.Barred(e.q.Previous, p.key()) }
+func (e *evaluation) wasReplaced(p *listedFile) bool { return e.log.Barred(e.q.Previous, p.key()) }
 
 // Omitted reports whether the log, as of decision, lacks a record of a file that left the
 // index according to r. r must be the result of [Judge] for the index of that decision.

@@ -29,7 +29,7 @@ const sizeOfListed = 384
 // Listing is the list of packages of a repository index. It has each file once.
 type Listing struct {
 	format        *indexformat.Format // nil in the zero value, which lists nothing
-	packages      []*listed
+	packages      []*listedFile
 	files         map[attest.Digest]uint32 // place in packages, by the files' SHA-256
 	lists         map[string][]uint32      // places in packages, by the name of each list of apt; pacman has one list
 	size          int                      // see [MaxListing]
@@ -37,11 +37,11 @@ type Listing struct {
 	fileLists     bool
 }
 
-// listed is one package file of an index. Listings share it, so it never changes once it is in one.
-type listed struct {
-	text   repoindex.TextID // of the entry from which all else follows; zero if unknown, or if entries differ
-	path   string
-	called packageKey // by its first entry
+// listedFile is one package file of an index. Listings share it, so it never changes once it is in one.
+type listedFile struct {
+	text     repoindex.TextID // of the entry from which all else follows; zero if unknown, or if entries differ
+	path     string
+	identity packageIdentity // by its first entry
 	// irregular says why no decision can cover the file as it is listed, "" if one can.
 	irregular string
 	relations attest.Digest // of their text, whether or not the policy compares them
@@ -52,31 +52,31 @@ type listed struct {
 	// A package for all architectures takes the place of a package for a single architecture, and
 	// the other way round. So a file that is listed under the key beside replaces the files that
 	// have left under the key instead.
-	beside, instead attest.Key
-	// otherName says that the file does not have the name that usually follows from its entry.
-	otherName bool
+	classKey, otherClassKey attest.Key
+	// reasonOtherName says that the file does not have the name that usually follows from its entry.
+	hasUnusualName bool
 	// hasAliases says that another entry gives the file another name, version, architecture or source.
 	hasAliases bool
 }
 
-// packageKey is what an entry says of a package: name, architecture, version, source and the source's
+// packageIdentity is what an entry says of a package: name, architecture, version, source and the source's
 // version. One string takes much less memory than five. NUL separates them, because no entry has a NUL.
-type packageKey string
+type packageIdentity string
 
-func callAs(name, architecture, version, source, sourceVersion string) packageKey {
-	return packageKey(strings.Join([]string{name, architecture, version, source, sourceVersion}, "\x00"))
+func newPackageIdentity(name, architecture, version, source, sourceVersion string) packageIdentity {
+	return packageIdentity(strings.Join([]string{name, architecture, version, source, sourceVersion}, "\x00"))
 }
 
-func (k packageKey) name() string {
+func (k packageIdentity) name() string {
 	name, _, _ := strings.Cut(string(k), "\x00")
 	return name
 }
 
-func (k packageKey) architecture() string { return k.split().Architecture }
-func (k packageKey) version() string      { return k.split().Version }
+func (k packageIdentity) architecture() string { return k.split().Architecture }
+func (k packageIdentity) version() string      { return k.split().Version }
 
-// split is the reverse of [callAs]. The result has no Kind.
-func (k packageKey) split() tagpackage.Package {
+// split is the reverse of [newPackageIdentity]. The result has no Kind.
+func (k packageIdentity) split() tagpackage.Package {
 	var parts [5]string
 	rest := string(k)
 	for i := range parts {
@@ -87,38 +87,38 @@ func (k packageKey) split() tagpackage.Package {
 
 // Architectures in keys of packages.
 const (
-	every  = "all" // the package is for all architectures
-	single = "*"   // it is for one, whichever that is
+	archAll      = "all" // the package is for all architectures
+	archSpecific = "*"   // it is for one, whichever that is
 )
 
 // keysOf returns the keys by which versions of the same package find each other.
-func keysOf(name, architecture string) (id, beside, instead attest.Key) {
+func keysOf(name, architecture string) (id, classKey, otherClassKey attest.Key) {
 	id = attest.KeyOfPackage(name, architecture)
-	if architecture == every {
-		return id, id, attest.KeyOfPackage(name, single)
+	if architecture == archAll {
+		return id, id, attest.KeyOfPackage(name, archSpecific)
 	}
-	return id, attest.KeyOfPackage(name, single), attest.KeyOfPackage(name, every)
+	return id, attest.KeyOfPackage(name, archSpecific), attest.KeyOfPackage(name, archAll)
 }
 
 // file returns the file's name without its path.
-func (p *listed) file() string { return path.Base(p.path) }
+func (p *listedFile) file() string { return path.Base(p.path) }
 
 // key returns the key by which decisions about indexes name the file.
-func (p *listed) key() attest.Key { return attest.KeyOf(p.sha256) }
+func (p *listedFile) key() attest.Key { return attest.KeyOf(p.sha256) }
 
 // asRemoved returns what a decision records if the file leaves the index without a successor.
-func (p *listed) asRemoved() []attest.Removed {
-	return []attest.Removed{{Package: p.id, File: p.key()}, {Package: p.instead, File: p.key()}}
+func (p *listedFile) asRemoved() []attest.Removed {
+	return []attest.Removed{{Package: p.id, File: p.key()}, {Package: p.otherClassKey, File: p.key()}}
 }
 
 const (
-	otherName  = "in the index it has another name, version or architecture than in its file name"
-	otherEntry = "another entry gives the same file another name, version or architecture"
+	reasonOtherName  = "in the index it has another name, version or architecture than in its file name"
+	reasonOtherEntry = "another entry gives the same file another name, version or architecture"
 )
 
 // add takes in a package of a list. Several lists may name one file, such as a file for all
 // architectures, and a client believes each of them.
-func (l *Listing) add(list string, p *listed) error {
+func (l *Listing) add(list string, p *listedFile) error {
 	if l.files == nil {
 		l.files = map[attest.Digest]uint32{}
 	}
@@ -130,7 +130,7 @@ func (l *Listing) add(list string, p *listed) error {
 		l.lists[list] = append(l.lists[list], i)
 		return l.mergeAt(i, p)
 	}
-	l.size += sizeOfListed + len(p.path) + len(p.called) + len(p.irregular)
+	l.size += sizeOfListed + len(p.path) + len(p.identity) + len(p.irregular)
 	if len(l.packages) == MaxPackages || l.size > MaxListing {
 		return fmt.Errorf("the index lists too many packages: the first %d take %d MiB, which is the limit; split it into several indexes", len(l.packages), l.size>>20)
 	}
@@ -143,7 +143,7 @@ func (l *Listing) add(list string, p *listed) error {
 
 // mergeAt takes in another entry for the file at a place. Other listings may share the file, so it
 // changes a copy.
-func (l *Listing) mergeAt(i uint32, other *listed) error {
+func (l *Listing) mergeAt(i uint32, other *listedFile) error {
 	merged := *l.packages[i]
 	err := merged.merge(other)
 	if merged != *l.packages[i] {
@@ -154,14 +154,14 @@ func (l *Listing) mergeAt(i uint32, other *listed) error {
 }
 
 // merge takes in another entry for the same file.
-func (p *listed) merge(other *listed) error {
-	p.hasAliases = p.hasAliases || other.called != p.called
+func (p *listedFile) merge(other *listedFile) error {
+	p.hasAliases = p.hasAliases || other.identity != p.identity
 	if other.relations != p.relations {
 		// No text has the resulting digest, so no vote can match it.
 		p.relations = attest.SHA256(slices.Concat(p.relations[:], other.relations[:]))
 	}
 	if p.irregular == "" && !p.agreesWith(other) {
-		p.irregular = otherEntry
+		p.irregular = reasonOtherEntry
 	}
 	if p.sha512 == nil {
 		p.sha512 = other.sha512
@@ -173,20 +173,20 @@ func (p *listed) merge(other *listed) error {
 }
 
 // agreesWith reports whether a decision that covers this entry also covers another entry for the same file.
-func (p *listed) agreesWith(other *listed) bool {
-	if other.irregular != "" || other.called != p.called {
+func (p *listedFile) agreesWith(other *listedFile) bool {
+	if other.irregular != "" || other.identity != p.identity {
 		return false
 	}
-	return other.file() == p.file() && other.otherName == p.otherName
+	return other.file() == p.file() && other.hasUnusualName == p.hasUnusualName
 }
 
-// isAs reports whether q, the same file in another listing or nil, is the same package there. Under
+// hasSameEntry reports whether q, the same file in another listing or nil, is the same package there. Under
 // another name or a higher version, clients would install the file in place of something else.
-func (p *listed) isAs(q *listed) bool {
+func (p *listedFile) hasSameEntry(q *listedFile) bool {
 	if q == nil {
 		return false
 	}
-	if q.called != p.called || q.hasAliases != p.hasAliases {
+	if q.identity != p.identity || q.hasAliases != p.hasAliases {
 		return false
 	}
 	// An entry may lose its SHA-512. But a new or changed SHA-512 could stand for another file.
@@ -197,11 +197,11 @@ func (p *listed) isAs(q *listed) bool {
 }
 
 // pairs yields each package together with the same file in another listing, or with nil.
-func (l *Listing) pairs(other *Listing) iter.Seq2[*listed, *listed] {
-	return func(yield func(p, q *listed) bool) {
+func (l *Listing) pairs(other *Listing) iter.Seq2[*listedFile, *listedFile] {
+	return func(yield func(p, q *listedFile) bool) {
 		next := uint32(0)
 		for _, p := range l.packages {
-			var q *listed
+			var q *listedFile
 			if at, found := other.find(p, next); found {
 				q = other.packages[at]
 				next = at + 1
@@ -215,7 +215,7 @@ func (l *Listing) pairs(other *Listing) iter.Seq2[*listed, *listed] {
 
 // find returns the place of a file. It tries the expected place first, because two versions of an
 // index have nearly the same order. That saves most lookups.
-func (l *Listing) find(p *listed, expected uint32) (at uint32, found bool) {
+func (l *Listing) find(p *listedFile, expected uint32) (at uint32, found bool) {
 	if int(expected) < len(l.packages) && l.packages[expected].sha256 == p.sha256 {
 		return expected, true
 	}
@@ -241,7 +241,7 @@ func (l *Listing) Files() iter.Seq2[string, attest.Digest] {
 // and versions. The order does not matter.
 func (l *Listing) SamePackages(other *Listing) bool {
 	for p, q := range l.pairs(other) {
-		if !p.isAs(q) || q.path != p.path {
+		if !p.hasSameEntry(q) || q.path != p.path {
 			return false
 		}
 	}

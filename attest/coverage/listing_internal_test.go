@@ -13,7 +13,7 @@ func TestAListingOfLongNamesEndsAtItsSizeLimit(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	var l Listing
 	for i := range MaxListing>>20 + 1 {
-		if err := l.add("", &listed{path: long, sha256: attest.SHA256([]byte(strconv.Itoa(i)))}); err != nil {
+		if err := l.add("", &listedFile{path: long, sha256: attest.SHA256([]byte(strconv.Itoa(i)))}); err != nil {
 			return
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 // exemptionOfName returns the exemption that an uncovered file has by the name of its package. If an
 // exemption of the name does not apply to the file, the standing that it returns says why.
-func (e *evaluation) exemptionOfName(p, earlier *listed, r rank, ofFile exemption, s coverStatus) (exemption, coverStatus) {
-	newest, known := e.log.NameExemption(e.q.Suite, p.called.name())
+func (e *evaluation) exemptionOfName(p, earlier *listedFile, r rank, ofFile exemption, s coverStatus) (exemption, coverStatus) {
+	newest, known := e.log.NameExemption(e.q.Suite, p.identity.name())
 	if !known {
 		return exemption{}, s
 	}
@@ -38,11 +38,11 @@ func (e *evaluation) exemptionOfName(p, earlier *listed, r rank, ofFile exemptio
 }
 
 // findObstacleToName says why an exemption of a package's name does not extend to a file, "" if it does.
-func (e *evaluation) findObstacleToName(p, earlier *listed, r rank) string {
+func (e *evaluation) findObstacleToName(p, earlier *listedFile, r rank) string {
 	if !p.isPlainlyNamed() {
 		return "its entry and its file name do not plainly name that package"
 	}
-	isListed := p.isAs(earlier)
+	isListed := p.hasSameEntry(earlier)
 	hasOtherContent := func(lost attest.LostName) bool { return lost.SHA256 != p.sha256 }
 	for _, suite := range e.suites {
 		sha256, decided := e.log.DecidedFile(suite, p.file())
@@ -71,8 +71,8 @@ func (e *evaluation) findObstacleToName(p, earlier *listed, r rank) string {
 }
 
 // isPlainlyNamed reports whether a file's name and its entry name the same package in the usual way.
-func (p *listed) isPlainlyNamed() bool {
-	if p.irregular != "" || p.otherName {
+func (p *listedFile) isPlainlyNamed() bool {
+	if p.irregular != "" || p.hasUnusualName {
 		return false
 	}
 	if p.served != nil {
@@ -80,5 +80,5 @@ func (p *listed) isPlainlyNamed() bool {
 	}
 	// The prefix alone would let the package linux in version lts-1-1 have the file of linux-lts.
 	file, isPackage := packaging.ParseFileName(p.file())
-	return isPackage && file.Name == p.called.name()
+	return isPackage && file.Name == p.identity.name()
 }

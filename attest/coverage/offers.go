@@ -14,7 +14,7 @@ import (
 type place struct{ list, architecture string }
 
 // offers are the files of one package in an index.
-type offers map[place][]*listed
+type offers map[place][]*listedFile
 
 // places returns the places in a fixed order, so that the same index always gets the same reasons.
 func (o offers) places() []place {
@@ -24,7 +24,7 @@ func (o offers) places() []place {
 }
 
 // directoriesOf returns the directories of the lists that have a matching file.
-func (o offers) directoriesOf(matches func(*listed) bool) []string {
+func (o offers) directoriesOf(matches func(*listedFile) bool) []string {
 	var dirs []string
 	for at, files := range o {
 		if slices.ContainsFunc(files, matches) {
@@ -35,7 +35,7 @@ func (o offers) directoriesOf(matches func(*listed) bool) []string {
 }
 
 // shareClients reports whether some machines can install packages of both architectures.
-func shareClients(a, b string) bool { return a == b || a == every || b == every }
+func shareClients(a, b string) bool { return a == b || a == archAll || b == archAll }
 
 // offersOf returns the files of some packages, by the names of the packages.
 func (l *Listing) offersOf(names map[string]bool) map[string]offers {
@@ -43,14 +43,14 @@ func (l *Listing) offersOf(names map[string]bool) map[string]offers {
 	for list, entries := range l.lists {
 		for _, i := range entries {
 			p := l.packages[i]
-			name := p.called.name()
+			name := p.identity.name()
 			if !names[name] {
 				continue
 			}
 			if all[name] == nil {
 				all[name] = offers{}
 			}
-			at := place{list, p.called.architecture()}
+			at := place{list, p.identity.architecture()}
 			all[name][at] = append(all[name][at], p)
 		}
 	}
@@ -65,7 +65,7 @@ func (l *Listing) changedSince(earlier *Listing) map[string]bool {
 	earlier.addNamesNotIn(l, names)
 
 	// The other packages have the same files, but a file may have moved between lists.
-	var moved []*listed
+	var moved []*listedFile
 	for list := range l.lists {
 		moved = append(moved, findDifferences(l.entriesOf(list, names), earlier.entriesOf(list, names))...)
 	}
@@ -75,7 +75,7 @@ func (l *Listing) changedSince(earlier *Listing) map[string]bool {
 		}
 	}
 	for _, p := range moved {
-		names[p.called.name()] = true
+		names[p.identity.name()] = true
 	}
 	return names
 }
@@ -83,17 +83,17 @@ func (l *Listing) changedSince(earlier *Listing) map[string]bool {
 // addNamesNotIn adds the names of the packages with a file that another listing does not have in the same way.
 func (l *Listing) addNamesNotIn(other *Listing, names map[string]bool) {
 	for p, q := range l.pairs(other) {
-		if !p.isAs(q) {
-			names[p.called.name()] = true
+		if !p.hasSameEntry(q) {
+			names[p.identity.name()] = true
 		}
 	}
 }
 
 // entriesOf returns the files in a list, without the files of some packages.
-func (l *Listing) entriesOf(list string, except map[string]bool) []*listed {
-	entries := make([]*listed, 0, len(l.lists[list]))
+func (l *Listing) entriesOf(list string, except map[string]bool) []*listedFile {
+	entries := make([]*listedFile, 0, len(l.lists[list]))
 	for _, i := range l.lists[list] {
-		if p := l.packages[i]; !except[p.called.name()] {
+		if p := l.packages[i]; !except[p.identity.name()] {
 			entries = append(entries, p)
 		}
 	}
@@ -101,19 +101,19 @@ func (l *Listing) entriesOf(list string, except map[string]bool) []*listed {
 }
 
 // findDifferences returns the files that are in only one of two lists.
-func findDifferences(a, b []*listed) []*listed {
+func findDifferences(a, b []*listedFile) []*listedFile {
 	// Most tools keep the order of a list.
-	if slices.EqualFunc(a, b, func(p, q *listed) bool { return p.sha256 == q.sha256 }) {
+	if slices.EqualFunc(a, b, func(p, q *listedFile) bool { return p.sha256 == q.sha256 }) {
 		return nil
 	}
 	return slices.Concat(missingFrom(a, b), missingFrom(b, a))
 }
 
 // missingFrom returns the files of others that a list lacks.
-func missingFrom(list, others []*listed) []*listed {
+func missingFrom(list, others []*listedFile) []*listedFile {
 	has := make(map[attest.Digest]bool, len(list))
 	for _, p := range list {
 		has[p.sha256] = true
 	}
-	return slices.DeleteFunc(slices.Clone(others), func(p *listed) bool { return has[p.sha256] })
+	return slices.DeleteFunc(slices.Clone(others), func(p *listedFile) bool { return has[p.sha256] })
 }

@@ -14,9 +14,9 @@ type past struct {
 	unknown []attest.Key // files that were removed, and were never decided as this package
 }
 
-// rollback is the admins' exemption of a decided file. It lowers to the file's version every version
+// loweringExemption is the admins' exemption of a decided file. It lowers to the file's version every version
 // of the package that has left the index before the exemption ended.
-type rollback struct {
+type loweringExemption struct {
 	version string
 	until   attest.Time
 }
@@ -33,10 +33,10 @@ func (pf *packageFloors) pastOf(architecture string) past {
 }
 
 func (pf *packageFloors) readPast(architecture string) past {
-	id, beside, _ := keysOf(pf.name, architecture)
+	id, classKey, _ := keysOf(pf.name, architecture)
 	decided := pf.decidedFilesFor(architecture)
-	rollbacks := pf.findRollbacks(decided)
-	last := slices.Concat(pf.log.Removed(pf.q.Previous, id), pf.log.Removed(pf.q.Previous, beside))
+	exemptions := pf.findLoweringExemptions(decided)
+	last := slices.Concat(pf.log.Removed(pf.q.Previous, id), pf.log.Removed(pf.q.Previous, classKey))
 	dropsLast := pf.dropsWithdrawn(last)
 
 	versions := pf.findVersionsThatLeft(architecture, decided)
@@ -56,7 +56,7 @@ func (pf *packageFloors) readPast(architecture string) past {
 		// No rollback has followed the files that were offered last, or that are still listed.
 		version := versions[file]
 		if !isLast && !displaced[file] {
-			version = pf.lower(version, pf.log.LeftAt(pf.q.Previous, file), rollbacks)
+			version = pf.lowerByExemptions(version, pf.log.LeftAt(pf.q.Previous, file), exemptions)
 			version = pf.lowerByPermissions(version, file, architecture)
 		}
 		if version == "" {
@@ -80,9 +80,9 @@ func (pf *packageFloors) readPast(architecture string) past {
 // findVersionsThatLeft returns the files for an architecture that have ever left the index, with their
 // versions. A version is empty if the log does not know it.
 func (pf *packageFloors) findVersionsThatLeft(architecture string, decided []translog.Package) map[attest.Key]string {
-	id, beside, _ := keysOf(pf.name, architecture)
+	id, classKey, _ := keysOf(pf.name, architecture)
 	versions := map[attest.Key]string{}
-	for _, file := range slices.Concat(pf.log.EverRemoved(pf.q.Previous, id), pf.log.EverRemoved(pf.q.Previous, beside)) {
+	for _, file := range slices.Concat(pf.log.EverRemoved(pf.q.Previous, id), pf.log.EverRemoved(pf.q.Previous, classKey)) {
 		versions[file] = ""
 	}
 	for _, d := range decided {
@@ -121,22 +121,22 @@ func (pf *packageFloors) decidedFilesFor(architecture string) []translog.Package
 	})
 }
 
-// findRollbacks returns the exemptions with which the admins have let this index go back to a decided file.
-func (pf *packageFloors) findRollbacks(decided []translog.Package) []rollback {
-	var rollbacks []rollback
+// findLoweringExemptions returns the exemptions with which the admins have let this index go back to a decided file.
+func (pf *packageFloors) findLoweringExemptions(decided []translog.Package) []loweringExemption {
+	var exemptions []loweringExemption
 	for _, d := range decided {
 		x, known := pf.log.Exemption(d.SHA256)
 		if known && !x.RestsOnTheft() && slices.Contains(pf.suites, d.Suite) {
-			rollbacks = append(rollbacks, rollback{version: d.Version, until: x.Until})
+			exemptions = append(exemptions, loweringExemption{version: d.Version, until: x.Until})
 		}
 	}
-	return rollbacks
+	return exemptions
 }
 
-// lower returns the version to which rollbacks have lowered a version that left the index at some time.
+// lowerByExemptions returns the version to which rollbacks have lowered a version that left the index at some time.
 // An empty version is unknown, and so may be higher than any other version.
-func (pf *packageFloors) lower(version string, left attest.Time, rollbacks []rollback) string {
-	for _, r := range rollbacks {
+func (pf *packageFloors) lowerByExemptions(version string, left attest.Time, exemptions []loweringExemption) string {
+	for _, r := range exemptions {
 		if left >= r.until {
 			continue
 		}

@@ -26,7 +26,7 @@ func (e *evaluation) readPermissions() map[string][]permission {
 		for _, entry := range rollback.Entries {
 			entry.Name, _ = e.format.Identify(entry.Name, entry.Version, entry.Architecture)
 			if entry.Architecture == e.format.AnyArchitecture {
-				entry.Architecture = every
+				entry.Architecture = archAll
 			}
 			byName[entry.Name] = append(byName[entry.Name], permission{&rollback, entry})
 		}
@@ -34,18 +34,18 @@ func (e *evaluation) readPermissions() map[string][]permission {
 	return byName
 }
 
-// names reports whether a file is listed exactly as the admins saw it.
-func (m permission) names(p *listed) bool {
+// matches reports whether a file is listed exactly as the admins saw it.
+func (m permission) matches(p *listedFile) bool {
 	return m.entry == attest.RollbackEntry{
 		SHA256:       p.sha256,
-		Name:         p.called.name(),
-		Version:      p.called.version(),
-		Architecture: p.called.architecture(),
+		Name:         p.identity.name(),
+		Version:      p.identity.version(),
+		Architecture: p.identity.architecture(),
 		Relations:    p.relations,
 	}
 }
 
-func (m permission) lastsAt(at attest.Time) bool { return !m.Stolen && at < m.Until }
+func (m permission) isActiveAt(at attest.Time) bool { return !m.Stolen && at < m.Until }
 
 func (m permission) replaces(file attest.Key) bool {
 	return slices.ContainsFunc(m.Replaces, func(d attest.Digest) bool { return attest.KeyOf(d) == file })
@@ -57,12 +57,12 @@ func (m permission) passes(file attest.Key, left attest.Time) bool {
 }
 
 // mayGoBackTo reports whether a permission lets the index list a file below the floor now.
-func (pf *packageFloors) mayGoBackTo(p *listed) bool {
+func (pf *packageFloors) mayGoBackTo(p *listedFile) bool {
 	for _, m := range pf.permissions[pf.name] {
-		if !m.lastsAt(pf.q.At) || !m.names(p) {
+		if !m.isActiveAt(pf.q.At) || !m.matches(p) {
 			continue
 		}
-		if pf.hasHigherEntriesOf(m) && pf.knowsHigherOffers(m) && pf.knowsHigherPast(m) {
+		if pf.listsHigherEntriesOf(m) && pf.accountsForHigherOffers(m) && pf.accountsForHigherPast(m) {
 			return true
 		}
 	}
@@ -74,16 +74,16 @@ func (pf *packageFloors) isAbove(m permission, version, architecture string) boo
 	return shareClients(architecture, m.entry.Architecture) && pf.format.CompareVersions(version, m.entry.Version) > 0
 }
 
-// hasHigherEntriesOf reports whether the machines that are to get a higher entry of the same statement find it
+// listsHigherEntriesOf reports whether the machines that are to get a higher entry of the same statement find it
 // wherever they find this entry. Otherwise a file for all architectures could take them too far back.
-func (pf *packageFloors) hasHigherEntriesOf(m permission) bool {
+func (pf *packageFloors) listsHigherEntriesOf(m permission) bool {
 	for _, higher := range pf.permissions[pf.name] {
 		if higher.Rollback != m.Rollback || !pf.isAbove(m, higher.entry.Version, higher.entry.Architecture) {
 			continue
 		}
-		found := pf.now.directoriesOf(higher.names)
-		for _, dir := range pf.now.directoriesOf(m.names) {
-			if !isFoundBeside(dir, higher.entry.Architecture, found) {
+		found := pf.now.directoriesOf(higher.matches)
+		for _, dir := range pf.now.directoriesOf(m.matches) {
+			if !isInSameComponent(dir, higher.entry.Architecture, found) {
 				return false
 			}
 		}
@@ -91,27 +91,27 @@ func (pf *packageFloors) hasHigherEntriesOf(m permission) bool {
 	return true
 }
 
-// isFoundBeside reports whether the machines of an architecture find a file in one of some directories of
+// isInSameComponent reports whether the machines of an architecture find a file in one of some directories of
 // lists, if they read the component of another directory.
-func isFoundBeside(dir, architecture string, found []string) bool {
+func isInSameComponent(dir, architecture string, found []string) bool {
 	if !strings.HasPrefix(path.Base(dir), "binary-") {
 		return slices.Contains(found, dir)
 	}
 	ownList := path.Join(path.Dir(dir), "binary-"+architecture)
-	return slices.Contains(found, ownList) || architecture == every && slices.Contains(found, dir)
+	return slices.Contains(found, ownList) || architecture == archAll && slices.Contains(found, dir)
 }
 
-// knowsHigherOffers reports whether each higher version in the last signed index either may give way, or
+// accountsForHigherOffers reports whether each higher version in the last signed index either may give way, or
 // was meant to stay and does. A release that came after the permission is neither.
-func (pf *packageFloors) knowsHigherOffers(m permission) bool {
+func (pf *packageFloors) accountsForHigherOffers(m permission) bool {
 	for at, files := range pf.signed {
 		for _, p := range files {
-			if !pf.isAbove(m, p.called.version(), at.architecture) || slices.Contains(m.Replaces, p.sha256) {
+			if !pf.isAbove(m, p.identity.version(), at.architecture) || slices.Contains(m.Replaces, p.sha256) {
 				continue
 			}
 			isEntry := slices.ContainsFunc(m.Entries, func(e attest.RollbackEntry) bool { return e.SHA256 == p.sha256 })
 			isKnown := isEntry || slices.Contains(m.Beside, p.sha256)
-			stays := slices.ContainsFunc(pf.now[at], func(q *listed) bool { return isUnchanged(q, p) })
+			stays := slices.ContainsFunc(pf.now[at], func(q *listedFile) bool { return isUnchanged(q, p) })
 			if !isKnown || !stays {
 				return false
 			}
@@ -120,9 +120,9 @@ func (pf *packageFloors) knowsHigherOffers(m permission) bool {
 	return true
 }
 
-// knowsHigherPast reports whether the permission passes every file that has left the index, and may be
+// accountsForHigherPast reports whether the permission passes every file that has left the index, and may be
 // higher than its entry. Otherwise a publisher could first remove a later release, and then go back.
-func (pf *packageFloors) knowsHigherPast(m permission) bool {
+func (pf *packageFloors) accountsForHigherPast(m permission) bool {
 	architecture := m.entry.Architecture
 	for file, version := range pf.findVersionsThatLeft(architecture, pf.decidedFilesFor(architecture)) {
 		mayBeHigher := pf.isAbove(m, version, architecture)
@@ -139,14 +139,14 @@ func (pf *packageFloors) knowsHigherPast(m permission) bool {
 // lowerByPermissions returns the version to which the admins have lowered a file that has left the index,
 // for the clients of an architecture. An empty version is unknown, and so may be higher than any other version.
 func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, architecture string) string {
-	if decided, _ := pf.log.DecidedPackage(file); architecture == every && decided.Architecture != "" {
+	if decided, _ := pf.log.DecidedPackage(file); architecture == archAll && decided.Architecture != "" {
 		architecture = decided.Architecture // Only these clients were offered the file.
 	}
 	// Of the entries of one statement, clients get the highest.
 	targets := map[*translog.Rollback]string{}
 	left := pf.log.LeftAt(pf.q.Previous, file)
 	for _, m := range pf.permissions[pf.name] {
-		servesClients := !pf.format.ManyArchitectures || m.entry.Architecture == architecture || m.entry.Architecture == every
+		servesClients := !pf.format.ManyArchitectures || m.entry.Architecture == architecture || m.entry.Architecture == archAll
 		if m.Stolen || !servesClients || !m.passes(file, left) {
 			continue
 		}
@@ -162,11 +162,11 @@ func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, arc
 	return version
 }
 
-// reasonToStay returns the exemption on which the version of a listed file rests. A file that a permission
+// effectiveExemption returns the exemption on which the version of a listed file rests. A file that a permission
 // names no longer depends on an exemption that has run out. But it must go if only a thief has permitted it.
-func (e *evaluation) reasonToStay(p *listed, x exemption) exemption {
+func (e *evaluation) effectiveExemption(p *listedFile, x exemption) exemption {
 	reason := x
-	for _, m := range e.permissions[p.called.name()] {
+	for _, m := range e.permissions[p.identity.name()] {
 		if m.entry.SHA256 != p.sha256 {
 			continue
 		}

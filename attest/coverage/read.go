@@ -36,7 +36,7 @@ func (l *Listing) ReadNext(ctx context.Context, rules *policy.Index, content []b
 		if err != nil {
 			return err
 		}
-		return index.ReadAgain(open, rules.MayMiss, known.recall, each)
+		return index.ReadAgain(open, rules.MayMiss, known.lookup, each)
 	})
 }
 
@@ -86,7 +86,7 @@ func read(ctx context.Context, format policy.IndexFormat, known byText, parse fu
 			return err
 		}
 		if l.Len() > count { // Further lists may have the same entry.
-			known.remember(l.packages[count])
+			known.add(l.packages[count])
 		}
 		return nil
 	})
@@ -94,30 +94,30 @@ func read(ctx context.Context, format policy.IndexFormat, known byText, parse fu
 }
 
 // byText holds packages by the text of their entries.
-type byText map[repoindex.TextID]*listed
+type byText map[repoindex.TextID]*listedFile
 
 // byText returns the packages that a reader may recall.
 func (l *Listing) byText() byText {
 	known := make(byText, len(l.packages))
 	for _, p := range l.packages {
-		known.remember(p)
+		known.add(p)
 	}
 	return known
 }
 
-// remember leaves out an irregular entry, because the listing may have its names in another spelling than its text has.
-func (known byText) remember(p *listed) {
+// add leaves out an irregular entry, because the listing may have its names in another spelling than its text has.
+func (known byText) add(p *listedFile) {
 	if p.text != (repoindex.TextID{}) && p.irregular == "" {
 		known[p.text] = p
 	}
 }
 
-func (known byText) recall(text repoindex.TextID) (repoindex.Entry, bool) {
+func (known byText) lookup(text repoindex.TextID) (repoindex.Entry, bool) {
 	p := known[text]
 	if p == nil {
 		return repoindex.Entry{}, false
 	}
-	as := p.called.split()
+	as := p.identity.split()
 	return repoindex.Entry{
 		Name: as.Name, Version: as.Version, Architecture: as.Architecture, Source: as.Source, SourceVersion: as.SourceVersion,
 		File: p.path, SHA256: p.sha256,
@@ -134,13 +134,13 @@ func (l *Listing) addEntry(e repoindex.Entry) error {
 	l.fileLists = l.fileLists || e.HasFileList
 	architecture := e.Architecture
 	if architecture == l.format.AnyArchitecture {
-		architecture = every
+		architecture = archAll
 	} else if !l.format.ManyArchitectures {
 		l.architectures[architecture] = struct{}{}
 	}
 	name, filePrefix := l.format.Identify(e.Name, e.Version, e.Architecture)
-	p := &listed{text: e.Text, path: e.File, sha256: e.SHA256, irregular: e.Irregular, called: callAs(name, architecture, e.Version, e.Source, e.SourceVersion)}
-	p.id, p.beside, p.instead = keysOf(name, architecture)
+	p := &listedFile{text: e.Text, path: e.File, sha256: e.SHA256, irregular: e.Irregular, identity: newPackageIdentity(name, architecture, e.Version, e.Source, e.SourceVersion)}
+	p.id, p.classKey, p.otherClassKey = keysOf(name, architecture)
 	p.relations = attest.SHA256([]byte(e.Relations))
 	if !e.SHA512.IsZero() {
 		p.sha512 = new(e.SHA512)
@@ -148,6 +148,6 @@ func (l *Listing) addEntry(e repoindex.Entry) error {
 	if l.format.SignerReadsPackages {
 		p.served = servedFileOf(e)
 	}
-	p.otherName = !strings.HasPrefix(p.file(), filePrefix)
+	p.hasUnusualName = !strings.HasPrefix(p.file(), filePrefix)
 	return l.add(e.List, p)
 }

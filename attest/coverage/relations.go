@@ -10,7 +10,7 @@ import (
 const OtherRelations = "its relations in the index differ from those in the package"
 
 // compareRelations completes the standing of a package in an index that compares relations.
-func (e *evaluation) compareRelations(p, earlier *listed, r rank, s coverStatus) coverStatus {
+func (e *evaluation) compareRelations(p, earlier *listedFile, r rank, s coverStatus) coverStatus {
 	changed := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
 	if !s.isCovered() {
 		if s.kept && changed {
@@ -40,7 +40,7 @@ func (e *evaluation) compareRelations(p, earlier *listed, r rank, s coverStatus)
 // findVotedRelations returns the digest of a file's relations from the first suite that has a vote on
 // them, in any release. If the digest is zero, excused says that the file was decided before a policy
 // asked for its relations.
-func (e *evaluation) findVotedRelations(p *listed) (voted attest.Digest, excused bool) {
+func (e *evaluation) findVotedRelations(p *listedFile) (voted attest.Digest, excused bool) {
 	file := p.file()
 	for _, suite := range e.suites {
 		decidedRelations, hasVote := e.log.DecidedFile(suite, attest.DeriveRelations.NameFor(file))
@@ -63,7 +63,7 @@ func (e *evaluation) findVotedRelations(p *listed) (voted attest.Digest, excused
 }
 
 // howToVote says how a decided file gets voted relations.
-func howToVote(p *listed) string {
+func howToVote(p *listedFile) string {
 	_, compression, isPacman := strings.Cut(p.file(), ".pkg.tar")
 	if isPacman && compression != ".zst" {
 		return "build it as .pkg.tar.zst, the only form from which rebuilders read them"

@@ -45,7 +45,7 @@ func (l *Listing) Unconfirmed(confirmed *Listing) []repoindex.Entry {
 
 // findWithdrawal also finds the rpm package of a withdrawn release if somebody has changed it outside its header,
 // for example by signing it with another program.
-func (e *evaluation) findWithdrawal(p *listed) (translog.Withdrawal, bool) {
+func (e *evaluation) findWithdrawal(p *listedFile) (translog.Withdrawal, bool) {
 	w, isWithdrawn := e.withdrawn[p.sha256]
 	if isWithdrawn || p.served == nil {
 		return w, isWithdrawn

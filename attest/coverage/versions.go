@@ -22,13 +22,13 @@ type rank struct {
 	// fallback says why machines may not be given the file in place of another architecture, "" if they may.
 	fallback string
 	// displaces are the files of the last signed index that are higher than this file, and give way to it.
-	displaces []*listed
-	// uncovers is a file that clients would choose if this file took the place of a higher version.
-	uncovers *listed
+	displaces []*listedFile
+	// exposes is a file that clients would choose if this file took the place of a higher version.
+	exposes *listedFile
 }
 
 // compareVersions ranks the files of all packages whose versions need a check.
-func (e *evaluation) compareVersions(now *Listing) map[*listed]rank {
+func (e *evaluation) compareVersions(now *Listing) map[*listedFile]rank {
 	// Nothing comes before the first index. A partial history may know earlier indexes without their digests.
 	isFirst := e.q.Previous.IsZero() && e.q.MayStay.Len() == 0
 	if isFirst && !e.isPartial {
@@ -37,7 +37,7 @@ func (e *evaluation) compareVersions(now *Listing) map[*listed]rank {
 	floors := e.newFloors()
 	names := e.findNamesToCheck(now, floors.inDoubt)
 	signed := e.q.MayStay.offersOf(names)
-	ranks := map[*listed]rank{}
+	ranks := map[*listedFile]rank{}
 	for name, offered := range now.offersOf(names) {
 		e.rankPackage(offered, floors.forPackage(name, signed[name], offered), ranks)
 		if e.q.RefuseFallbacks && e.format.ArchitectureFamily != nil {
@@ -56,15 +56,15 @@ func (e *evaluation) findNamesToCheck(now *Listing, inDoubt map[string]bool) map
 	}
 	for _, p := range now.packages {
 		if e.mustLeave(e.exemptionOfFile(p)) {
-			names[p.called.name()] = true
+			names[p.identity.name()] = true
 		}
 	}
 	return names
 }
 
 // rankPackage compares each file of one package with the floors of the places where it is listed.
-func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks map[*listed]rank) {
-	var chosen []*listed
+func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks map[*listedFile]rank) {
+	var chosen []*listedFile
 	for _, at := range offered.places() {
 		newest := e.newestOf(offered[at])
 		for _, p := range offered[at] {
@@ -76,7 +76,7 @@ func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks ma
 			}
 			r.noUpgrade = r.noUpgrade || !e.isUpgrade(floor, p)
 			// Among equal versions, clients may choose any.
-			if e.format.CompareVersions(p.called.version(), newest.called.version()) == 0 {
+			if e.format.CompareVersions(p.identity.version(), newest.identity.version()) == 0 {
 				if !r.isChosen {
 					chosen = append(chosen, p)
 				}
@@ -87,14 +87,14 @@ func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks ma
 	}
 	for _, p := range chosen {
 		if r := ranks[p]; len(r.displaces) > 0 {
-			r.uncovers = e.findUncovered(p, r, chosen)
+			r.exposes = e.findExposed(p, r, chosen)
 			ranks[p] = r
 		}
 	}
 }
 
 // rankChosen completes the rank of a file that the clients of one place would choose.
-func (e *evaluation) rankChosen(p *listed, floor floor, r rank) rank {
+func (e *evaluation) rankChosen(p *listedFile, floor floor, r rank) rank {
 	r.isChosen = true
 	if offered := floor.offered.file; offered != nil && e.compareWith(floor.offered, p) < 0 {
 		r.displaces = append(r.displaces, offered)
@@ -106,13 +106,13 @@ func (e *evaluation) rankChosen(p *listed, floor floor, r rank) rank {
 }
 
 // describeDowngrade says why a file may not be the newest version in a place, "" if it may.
-func (e *evaluation) describeDowngrade(p *listed, floor floor) string {
+func (e *evaluation) describeDowngrade(p *listedFile, floor floor) string {
 	if higher, isBelow := e.findHigher(floor, p); isBelow {
 		return e.describeLowerVersion(p, higher, floor.inDoubt)
 	}
 	if floor.offered.file != nil && e.gainsEpoch(p, floor.offered.file) {
 		return fmt.Sprintf("the index gives it version %s, but it was decided as %s, with a lower epoch; build it again with the epoch in its source"+orExempt,
-			p.called.version(), e.log.DecidedVersion(p.key()))
+			p.identity.version(), e.log.DecidedVersion(p.key()))
 	}
 	if floor.isUnknownFor(p) {
 		return "a file of its package has left the index without ever being rebuilt, so the signer cannot tell whether this version is lower; " +
@@ -121,7 +121,7 @@ func (e *evaluation) describeDowngrade(p *listed, floor floor) string {
 	return ""
 }
 
-func (e *evaluation) describeLowerVersion(p *listed, higher level, inDoubt bool) string {
+func (e *evaluation) describeLowerVersion(p *listedFile, higher level, inDoubt bool) string {
 	why := fmt.Sprintf("its version %s is lower than %s, which was listed before", e.versionFor(higher, p), higher.version)
 	switch {
 	case higher.withdrawn && e.q.Index.KeepExempted:
@@ -135,7 +135,7 @@ func (e *evaluation) describeLowerVersion(p *listed, higher level, inDoubt bool)
 }
 
 // findHigher returns a level of a floor that a file is below.
-func (e *evaluation) findHigher(f floor, p *listed) (level, bool) {
+func (e *evaluation) findHigher(f floor, p *listedFile) (level, bool) {
 	for _, l := range f.levels() {
 		if e.compareWith(l, p) < 0 {
 			return l, true
@@ -146,22 +146,22 @@ func (e *evaluation) findHigher(f floor, p *listed) (level, bool) {
 
 // isUpgrade reports whether a file is higher than the version that clients were offered last. It
 // returns false if no such version is known.
-func (e *evaluation) isUpgrade(f floor, p *listed) bool {
+func (e *evaluation) isUpgrade(f floor, p *listedFile) bool {
 	if f.last != nil {
-		return e.format.CompareVersions(p.called.version(), f.last.called.version()) > 0
+		return e.format.CompareVersions(p.identity.version(), f.last.identity.version()) > 0
 	}
 	return f.left.version != "" && e.compareWith(f.left, p) > 0
 }
 
 // compareWith returns a negative number if a file is below a level, and a positive number if it is above.
-func (e *evaluation) compareWith(l level, p *listed) int {
+func (e *evaluation) compareWith(l level, p *listedFile) int {
 	return e.format.CompareVersions(e.versionFor(l, p), l.version)
 }
 
 // versionFor returns the version of a file that is compared with a level. The log has the versions as
 // they were decided, so there an epoch that only the entry gives must not help.
-func (e *evaluation) versionFor(l level, p *listed) string {
-	version := p.called.version()
+func (e *evaluation) versionFor(l level, p *listedFile) string {
+	version := p.identity.version()
 	if l.file != nil {
 		return version
 	}
@@ -174,12 +174,12 @@ func (e *evaluation) versionFor(l level, p *listed) string {
 
 // gainsEpoch reports whether an epoch that only the index gives could make an old file the newest
 // version. Some packages have always had another epoch than their source, and they may keep it.
-func (e *evaluation) gainsEpoch(p, offered *listed) bool {
+func (e *evaluation) gainsEpoch(p, offered *listedFile) bool {
 	decided := e.decidedVersion(p)
-	if decided == "" || compareEpochs(p.called.version(), decided) <= 0 {
+	if decided == "" || compareEpochs(p.identity.version(), decided) <= 0 {
 		return false
 	}
-	if compareEpochs(p.called.version(), offered.called.version()) > 0 {
+	if compareEpochs(p.identity.version(), offered.identity.version()) > 0 {
 		return true
 	}
 	return compareEpochs(e.log.DecidedVersion(offered.key()), decided) > 0
@@ -192,8 +192,8 @@ func compareEpochs(a, b string) int {
 }
 
 // newestOf returns the file with the highest version, or nil if there are no files.
-func (e *evaluation) newestOf(files []*listed) *listed {
-	var newest *listed
+func (e *evaluation) newestOf(files []*listedFile) *listedFile {
+	var newest *listedFile
 	for _, p := range files {
 		newest = e.newer(newest, p)
 	}
@@ -201,11 +201,11 @@ func (e *evaluation) newestOf(files []*listed) *listed {
 }
 
 // newer returns the file with the higher version. Either file may be nil.
-func (e *evaluation) newer(a, b *listed) *listed {
+func (e *evaluation) newer(a, b *listedFile) *listedFile {
 	if a == nil {
 		return b
 	}
-	if b != nil && e.format.CompareVersions(b.called.version(), a.called.version()) > 0 {
+	if b != nil && e.format.CompareVersions(b.identity.version(), a.identity.version()) > 0 {
 		return b
 	}
 	return a

@@ -46,9 +46,9 @@ func (r *Reader) read() ([]byte, error) {
 	case !r.started && string(line) == beginMessage:
 		r.started, r.signed = true, true
 		// Up to the first blank line there are headers of the frame.
-		return r.skip(func(line []byte) bool { return len(line) == 0 })
+		return r.skipThrough(func(line []byte) bool { return len(line) == 0 })
 	case r.signed && string(line) == beginSignature:
-		if _, err := r.skip(func(line []byte) bool { return string(line) == endSignature }); err != nil {
+		if _, err := r.skipThrough(func(line []byte) bool { return string(line) == endSignature }); err != nil {
 			return nil, err
 		}
 		r.signed, r.ended = false, true
@@ -60,8 +60,8 @@ func (r *Reader) read() ([]byte, error) {
 	return line, nil
 }
 
-// skip passes over the lines up to the one that is last, and returns a blank one.
-func (r *Reader) skip(last func(line []byte) bool) ([]byte, error) {
+// skipThrough passes over the lines up to the one that is last, and returns a blank one.
+func (r *Reader) skipThrough(last func(line []byte) bool) ([]byte, error) {
 	for {
 		line, err := r.scan()
 		if errors.Is(err, io.EOF) {

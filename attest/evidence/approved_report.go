@@ -54,7 +54,7 @@ func (r *ApprovedReport) Caveats() []string {
 // one under which the file is published; empty means that any name will do. If the file is not the
 // approved one, the error wraps [ErrNotVerified].
 func (r *ApprovedReport) CheckFile(name string, file io.Reader) (FileSignature, error) {
-	if err := r.isAbout(attest.ApprovedFile, name); err != nil {
+	if err := r.checkSubject(attest.ApprovedFile, name); err != nil {
 		return FileSignature{}, err
 	}
 	a := r.Approval
@@ -72,7 +72,7 @@ func (r *ApprovedReport) CheckFile(name string, file io.Reader) (FileSignature, 
 // CheckState is [ApprovedReport.CheckFile] for a caller that has hashed the file itself, with
 // [attest.HashArtifact]. It compares size and SHA-512, but neither name nor SHA-256.
 func (r *ApprovedReport) CheckState(state []byte) (FileSignature, error) {
-	if err := r.isAbout(attest.ApprovedFile, ""); err != nil {
+	if err := r.checkSubject(attest.ApprovedFile, ""); err != nil {
 		return FileSignature{}, err
 	}
 	if err := attest.State(state).Check(attest.Artifact{Name: r.Approval.Name, Size: r.Approval.Size, SHA512: r.Approval.SHA512}); err != nil {
@@ -96,7 +96,7 @@ func (r *ApprovedReport) Tag() []byte {
 // that any name will do. If the tag is not the approved one with the signature from the evidence,
 // the error wraps [ErrNotVerified].
 func (r *ApprovedReport) CheckTag(name string, object []byte) (FileSignature, error) {
-	if err := r.isAbout(attest.ApprovedTag, name); err != nil {
+	if err := r.checkSubject(attest.ApprovedTag, name); err != nil {
 		return FileSignature{}, err
 	}
 	switch {
@@ -113,8 +113,8 @@ func (r *ApprovedReport) CheckDetached(signature []byte) error {
 	return checkDetached(signature, r.signature, r.Decision.Certificate)
 }
 
-// isAbout reports why the evidence is about another kind of thing, or another name.
-func (r *ApprovedReport) isAbout(kind attest.ApprovedKind, name string) error {
+// checkSubject reports why the evidence is about another kind of thing, or another name.
+func (r *ApprovedReport) checkSubject(kind attest.ApprovedKind, name string) error {
 	switch a := r.Approval; {
 	case r.certificate == nil:
 		return notVerified(string(kind), errors.New("the report is not from VerifyApproved"))

@@ -34,12 +34,12 @@ func verifyApproved(b *ApprovedBundle, p path) (*ApprovedReport, error) {
 	v := &approvedVerifier{path: p, bundle: b, report: r}
 	steps, err := runSteps([]step{
 		{"pinned policy", v.checkPinnedPolicy},
-		{"policy chain", v.extend},
-		{"decision in the log", v.decision},
+		{"policy chain", v.checkPolicyChain},
+		{"decision in the log", v.checkDecisionLogged},
 		{"policy in force", func() (string, error) { return v.inForceAt(r.Decision.Decided, r.Seen) }},
-		{"approval", v.approval},
-		{"certificate", v.certificate},
-		{"signature", v.signature},
+		{"approval", v.checkApproval},
+		{"certificate", v.checkCertificate},
+		{"signature", v.checkSignature},
 	})
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func verifyApproved(b *ApprovedBundle, p path) (*ApprovedReport, error) {
 	return r, nil
 }
 
-func (v *approvedVerifier) extend() (string, error) {
+func (v *approvedVerifier) checkPolicyChain() (string, error) {
 	claimed, err := attest.ParseApprovedDecision(v.bundle.Decision.Envelope.Payload)
 	if err != nil {
 		return "", err
@@ -70,8 +70,8 @@ func (v *approvedVerifier) extend() (string, error) {
 	return detail, nil
 }
 
-// decision verifies who decided, and that the log holds it.
-func (v *approvedVerifier) decision() (string, error) {
+// checkDecisionLogged verifies who decided, and that the log holds it.
+func (v *approvedVerifier) checkDecisionLogged() (string, error) {
 	r := v.report
 	d, err := attest.OpenApprovedDecision(v.bundle.Decision.Envelope, v.own.SignerKey)
 	if err != nil {
@@ -89,8 +89,8 @@ func (v *approvedVerifier) decision() (string, error) {
 	return e.describe(d.Decided), nil
 }
 
-// approval judges the approval again, as the signer did.
-func (v *approvedVerifier) approval() (string, error) {
+// checkApproval judges the approval again, as the signer did.
+func (v *approvedVerifier) checkApproval() (string, error) {
 	r := v.report
 	approved, err := policy.FollowsApproval(v.own, r.Decision)
 	if err != nil {
@@ -99,23 +99,23 @@ func (v *approvedVerifier) approval() (string, error) {
 	r.Approval = approved.Approval
 	r.ID = r.Decision.Approval.Digest()
 	v.approvers = approved.Keys
-	if err := v.beforeEnd(r.Seen); err != nil {
+	if err := v.checkSeenBeforeExpiry(r.Seen); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%s approved %s %s for suite %s, until %v; the policy requires %d of %d", strings.Join(approved.Approvers, ", "),
 		r.Approval.Kind, r.Approval.Name, r.Approval.Suite, r.Approval.Until, approved.Threshold, approved.Eligible), nil
 }
 
-// beforeEnd refuses a decision that was dated back into the time of its approval. The time is
+// checkSeenBeforeExpiry refuses a decision that was dated back into the time of its approval. The time is
 // zero if there are no witnesses.
-func (v *approvedVerifier) beforeEnd(seen attest.Time) error {
+func (v *approvedVerifier) checkSeenBeforeExpiry(seen attest.Time) error {
 	if until := v.report.Approval.Until; seen >= until {
 		return fmt.Errorf("%w at %v, and the witnesses saw the decision at %v", policy.ErrApprovalEnded, until, seen)
 	}
 	return nil
 }
 
-func (v *approvedVerifier) certificate() (string, error) {
+func (v *approvedVerifier) checkCertificate() (string, error) {
 	r := v.report
 	c, err := binaryCertificate(v.bundle.Certificate)
 	if err != nil {
@@ -128,16 +128,16 @@ func (v *approvedVerifier) certificate() (string, error) {
 	return fmt.Sprintf("%s, which the policy names as the key for approvals in suite %s", c.Fingerprint(), r.Approval.Suite), nil
 }
 
-// signature checks what the signature says. Whether it is over a file is for
+// checkSignature checks what the signature says. Whether it is over a file is for
 // [ApprovedReport.CheckFile], which has the file. The text of a tag is here.
-func (v *approvedVerifier) signature() (string, error) {
+func (v *approvedVerifier) checkSignature() (string, error) {
 	r, packet := v.report, v.bundle.Signature
 	parsed, err := openpgp.ParseSignature(packet)
 	if err != nil {
 		return "", err
 	}
-	said := ApprovedNotations(r.Origin, v.bundle.Decision.Envelope.Digest(), r.Decision, r.Approval.SHA512)
-	if err := signatureSays(parsed, r.certificate, r.Decision.Decided, said); err != nil {
+	notations := ApprovedNotations(r.Origin, v.bundle.Decision.Envelope.Digest(), r.Decision, r.Approval.SHA512)
+	if err := signatureSays(parsed, r.certificate, r.Decision.Decided, notations); err != nil {
 		return "", err
 	}
 	if r.Approval.Kind == attest.ApprovedTag {

@@ -15,7 +15,7 @@ type Batch struct {
 	trust Trust
 	chain *policy.Chain // nil if the trust is invalid; each verification then says why
 
-	last atomic.Pointer[openpgp.Certificate]
+	lastCertificate atomic.Pointer[openpgp.Certificate]
 }
 
 // NewBatch returns a batch for a trust, whose envelopes must not change afterwards.
@@ -38,16 +38,16 @@ func (b *Batch) Verify(bundle *Bundle) (*Report, error) {
 	return v.verify()
 }
 
-// certificate is [binaryCertificate]. Most bundles have the certificate of the one before.
-func (b *Batch) certificate(raw []byte) (*openpgp.Certificate, error) {
+// parseCertificate is [binaryCertificate]. Most bundles have the certificate of the one before.
+func (b *Batch) parseCertificate(raw []byte) (*openpgp.Certificate, error) {
 	if b == nil {
 		return binaryCertificate(raw)
 	}
-	if c := b.last.Load(); c != nil && bytes.Equal(c.Binary(), raw) {
+	if c := b.lastCertificate.Load(); c != nil && bytes.Equal(c.Binary(), raw) {
 		return c, nil
 	}
 	c, err := binaryCertificate(raw)
-	b.last.Store(c)
+	b.lastCertificate.Store(c)
 	return c, err
 }
 

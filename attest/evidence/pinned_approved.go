@@ -46,5 +46,5 @@ func (v *approvedVerifier) holds(rules *policy.Policy, witnesses policy.Witnesse
 	if err := v.own.InForce(at); err != nil {
 		return err
 	}
-	return v.beforeEnd(at)
+	return v.checkSeenBeforeExpiry(at)
 }

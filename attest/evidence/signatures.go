@@ -30,7 +30,7 @@ func binaryCertificate(raw []byte) (*openpgp.Certificate, error) {
 
 func (v *verifier) openCertificates() (string, error) {
 	for i, raw := range v.bundle.Certificates {
-		c, err := v.batch.certificate(raw)
+		c, err := v.batch.parseCertificate(raw)
 		if err != nil {
 			return "", err
 		}
