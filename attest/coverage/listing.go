@@ -18,49 +18,60 @@ import (
 // all architectures together.
 const MaxPackages = 2 << 20
 
-// MaxListing is the largest size of a [Listing] in memory, in bytes. A package counts 384 bytes
-// and the length of its path, names and versions. So there is room for about 500,000 files.
+// MaxListing is the maximum size of a [Listing] in memory, in bytes. Each file counts as
+// 384 bytes plus the length of its path, names and versions, which leaves room for about
+// 500,000 files.
 const MaxListing = 256 << 20
 
-// sizeOfListed includes the maps that find a package, here and in the reader. It must not grow: the
-// last signed index must stay readable, or no other could follow it.
+// sizeOfListed is the fixed size that each file counts toward [MaxListing], including its
+// share of the lookup maps here and in the reader. It must never be increased: if the last
+// signed index became too large to read, no index could follow it.
 const sizeOfListed = 384
 
-// Listing is the list of packages of a repository index. It has each file once.
+// Listing holds the package files of a repository index. Each file occurs once, even if
+// several of the index's lists name it.
 type Listing struct {
 	format        *indexformat.Format // nil in the zero value, which lists nothing
 	packages      []*listedFile
-	files         map[attest.Digest]uint32 // place in packages, by the files' SHA-256
-	lists         map[string][]uint32      // places in packages, by the name of each list of apt; pacman has one list
+	files         map[attest.Digest]uint32 // position in packages, by SHA-256
+	lists         map[string][]uint32      // positions in packages, by the name of the list; pacman has one list
 	size          int                      // see [MaxListing]
 	architectures map[string]struct{}      // see [Listing.Architectures]
 	fileLists     bool
 }
 
-// listedFile is one package file of an index. Listings share it, so it never changes once it is in one.
+// listedFile is one package file of an index, merged from all entries with its SHA-256.
+// Listings share these values, so a listedFile must not be modified after it was added to a
+// listing.
 type listedFile struct {
-	text     repoindex.TextID // of the entry from which all else follows; zero if unknown, or if entries differ
+	text     repoindex.TextID // identifies the entry's text; zero if it is unknown, or if entries differ
 	path     string
-	identity packageIdentity // by its first entry
-	// irregular says why no decision can cover the file as it is listed, "" if one can.
+	identity packageIdentity // as given by the first entry
+	// irregular is the reason why no decision can cover the file as it is listed, or "" if
+	// one can.
 	irregular string
-	relations attest.Digest // of their text, whether or not the policy compares them
+	relations attest.Digest // digest of the relations' text, set even if the policy does not compare them
 	sha256    attest.Digest
 	sha512    *attest.Digest512 // nil if the index names none
 	served    *servedFile       // nil unless the signer reads the packages of the format
-	id        attest.Key        // of the package in its architecture, whatever its version
-	// A package for all architectures takes the place of a package for a single architecture, and
-	// the other way round. So a file that is listed under the key beside replaces the files that
-	// have left under the key instead.
+	id        attest.Key        // key of the package's name and architecture, the same for all versions
+	// A package for all architectures replaces a package for a specific architecture, and
+	// vice versa. To match them, files are divided into these two classes. classKey is the
+	// package's key in the file's own class, and otherClassKey is its key in the other
+	// class. A listed file replaces a departed file whose otherClassKey equals its
+	// classKey.
 	classKey, otherClassKey attest.Key
-	// reasonOtherName says that the file does not have the name that usually follows from its entry.
+	// hasUnusualName is true if the file name is not the one that usually follows from the
+	// entry.
 	hasUnusualName bool
-	// hasAliases says that another entry gives the file another name, version, architecture or source.
+	// hasAliases is true if another entry gives the file a different name, version,
+	// architecture or source.
 	hasAliases bool
 }
 
-// packageIdentity is what an entry says of a package: name, architecture, version, source and the source's
-// version. One string takes much less memory than five. NUL separates them, because no entry has a NUL.
+// packageIdentity holds the name, architecture, version, source and source version that an
+// entry gives a package. They are joined into one string, which takes much less memory than
+// five. The separator is NUL, which no entry contains.
 type packageIdentity string
 
 func newPackageIdentity(name, architecture, version, source, sourceVersion string) packageIdentity {
@@ -75,7 +86,7 @@ func (k packageIdentity) name() string {
 func (k packageIdentity) architecture() string { return k.split().Architecture }
 func (k packageIdentity) version() string      { return k.split().Version }
 
-// split is the reverse of [newPackageIdentity]. The result has no Kind.
+// split is the inverse of [newPackageIdentity]. The result has no Kind.
 func (k packageIdentity) split() tagpackage.Package {
 	var parts [5]string
 	rest := string(k)
@@ -85,13 +96,14 @@ func (k packageIdentity) split() tagpackage.Package {
 	return tagpackage.Package{Name: parts[0], Architecture: parts[1], Version: parts[2], Source: parts[3], SourceVersion: parts[4]}
 }
 
-// Architectures in keys of packages.
+// Special architectures in package keys.
 const (
 	archAll      = "all" // the package is for all architectures
-	archSpecific = "*"   // it is for one, whichever that is
+	archSpecific = "*"   // the package is for one specific architecture, whichever that is
 )
 
-// keysOf returns the keys by which versions of the same package find each other.
+// keysOf returns the keys of a package that match its versions with each other. See the
+// fields of the same names in [listedFile].
 func keysOf(name, architecture string) (id, classKey, otherClassKey attest.Key) {
 	id = attest.KeyOfPackage(name, architecture)
 	if architecture == archAll {
@@ -106,7 +118,8 @@ func (p *listedFile) file() string { return path.Base(p.path) }
 // key returns the key by which decisions about indexes name the file.
 func (p *listedFile) key() attest.Key { return attest.KeyOf(p.sha256) }
 
-// asRemoved returns what a decision records if the file leaves the index without a successor.
+// asRemoved returns the two records that a decision lists if p leaves the index without a
+// successor.
 func (p *listedFile) asRemoved() []attest.Removed {
 	return []attest.Removed{{Package: p.id, File: p.key()}, {Package: p.otherClassKey, File: p.key()}}
 }
@@ -116,8 +129,9 @@ const (
 	reasonOtherEntry = "another entry gives the same file another name, version or architecture"
 )
 
-// add takes in a package of a list. Several lists may name one file, such as a file for all
-// architectures, and a client believes each of them.
+// add records p as an entry of the named list. Several lists may name one file, such as a
+// file for all architectures. Clients may use any of these entries, so add merges them. It
+// fails if the listing exceeds its limits, or if the entries have different SHA-512 values.
 func (l *Listing) add(list string, p *listedFile) error {
 	if l.files == nil {
 		l.files = map[attest.Digest]uint32{}
@@ -141,8 +155,8 @@ func (l *Listing) add(list string, p *listedFile) error {
 	return nil
 }
 
-// mergeAt takes in another entry for the file at a place. Other listings may share the file, so it
-// changes a copy.
+// mergeAt merges the entry other into l.packages[i]. Other listings may share that value,
+// so it replaces the value with a modified copy.
 func (l *Listing) mergeAt(i uint32, other *listedFile) error {
 	merged := *l.packages[i]
 	err := merged.merge(other)
@@ -153,7 +167,8 @@ func (l *Listing) mergeAt(i uint32, other *listedFile) error {
 	return err
 }
 
-// merge takes in another entry for the same file.
+// merge merges other, a further entry for the same file, into p. Differences are recorded
+// so that no decision can cover the file. Two different SHA-512 values are an error.
 func (p *listedFile) merge(other *listedFile) error {
 	p.hasAliases = p.hasAliases || other.identity != p.identity
 	if other.relations != p.relations {
@@ -180,8 +195,10 @@ func (p *listedFile) agreesWith(other *listedFile) bool {
 	return other.file() == p.file() && other.hasUnusualName == p.hasUnusualName
 }
 
-// hasSameEntry reports whether q, the same file in another listing or nil, is the same package there. Under
-// another name or a higher version, clients would install the file in place of something else.
+// hasSameEntry reports whether q lists the file as the same package and version as p does.
+// q is the same file in another listing, or nil. The comparison matters because, under
+// another name or a higher version, clients would install the file in place of something
+// else.
 func (p *listedFile) hasSameEntry(q *listedFile) bool {
 	if q == nil {
 		return false
@@ -189,14 +206,16 @@ func (p *listedFile) hasSameEntry(q *listedFile) bool {
 	if q.identity != p.identity || q.hasAliases != p.hasAliases {
 		return false
 	}
-	// An entry may lose its SHA-512. But a new or changed SHA-512 could stand for another file.
+	// An entry may drop its SHA-512, but a new or changed SHA-512 could identify a
+	// different file.
 	if p.sha512 == nil {
 		return true
 	}
 	return q.sha512 != nil && *q.sha512 == *p.sha512
 }
 
-// pairs yields each package together with the same file in another listing, or with nil.
+// pairs yields each file of l together with the file in other that has the same SHA-256, or
+// with nil.
 func (l *Listing) pairs(other *Listing) iter.Seq2[*listedFile, *listedFile] {
 	return func(yield func(p, q *listedFile) bool) {
 		next := uint32(0)
@@ -213,8 +232,9 @@ func (l *Listing) pairs(other *Listing) iter.Seq2[*listedFile, *listedFile] {
 	}
 }
 
-// find returns the place of a file. It tries the expected place first, because two versions of an
-// index have nearly the same order. That saves most lookups.
+// find returns the position in l.packages of the file with p's SHA-256. It tries the
+// position expected first, which saves most map lookups, because successive versions of an
+// index have nearly the same order.
 func (l *Listing) find(p *listedFile, expected uint32) (at uint32, found bool) {
 	if int(expected) < len(l.packages) && l.packages[expected].sha256 == p.sha256 {
 		return expected, true
@@ -252,6 +272,7 @@ func (l *Listing) SamePackages(other *Listing) bool {
 // NAME.files is.
 func (l *Listing) HasFileLists() bool { return l.fileLists }
 
-// Architectures returns the sorted architectures of the packages, except the architecture that means all
-// machines. It returns none for a format such as apt, where one index has many architectures.
+// Architectures returns the sorted architectures of the packages, without the architecture
+// that stands for all machines. It returns none for a format such as apt, where one index
+// has many architectures.
 func (l *Listing) Architectures() []string { return slices.Sorted(maps.Keys(l.architectures)) }

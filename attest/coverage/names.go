@@ -7,19 +7,23 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// exemptionOfName returns the exemption that an uncovered file has by the name of its package. If an
-// exemption of the name does not apply to the file, the standing that it returns says why.
+// exemptionOfName returns the exemption that the uncovered file p has through its package's
+// name, or the zero exemption if none applies. ofFile is the exemption of p's bytes. It
+// also returns s, in which it may extend why with the reason that the name's exemption does
+// not apply.
 func (e *evaluation) exemptionOfName(p, earlier *listedFile, r rank, ofFile exemption, s coverStatus) (exemption, coverStatus) {
 	newest, known := e.log.NameExemption(e.q.Suite, p.identity.name())
 	if !known {
 		return exemption{}, s
 	}
 	x := exemption{active: e.q.At < newest.Until, ended: e.q.At >= newest.Until, until: newest.Until, stolen: newest.RestsOnTheft()}
-	// If a thief has exempted the file or the name, only an exemption of the very bytes can keep the file.
+	// If a stolen key has exempted the file or the name, only an exemption of the file's
+	// own bytes can keep the file.
 	if ofFile.stolen || x.stolen && ofFile.exists() {
 		return exemption{}, s
 	}
-	// What a thief's exemption may have let in must go, whatever the policy and the log have said since.
+	// A file that may have entered through a stolen key's exemption must leave, even if the
+	// policy has since turned exemptions by name off.
 	if x.stolen && (x.ended || !e.q.Index.ExemptNames) {
 		return exemptionByThief, s
 	}
@@ -37,7 +41,8 @@ func (e *evaluation) exemptionOfName(p, earlier *listedFile, r rank, ofFile exem
 	return exemption{}, s
 }
 
-// findObstacleToName says why an exemption of a package's name does not extend to a file, "" if it does.
+// findObstacleToName returns the reason why an exemption of the package's name does not
+// extend to p, or "" if it does.
 func (e *evaluation) findObstacleToName(p, earlier *listedFile, r rank) string {
 	if !p.isPlainlyNamed() {
 		return "its entry and its file name do not plainly name that package"
@@ -59,7 +64,8 @@ func (e *evaluation) findObstacleToName(p, earlier *listedFile, r rank) string {
 	if isListed || r.isPermitted {
 		return ""
 	}
-	// Nothing vouches for the version in the entry, so a higher version is no reason for a return.
+	// Nothing vouches for the version in the entry, so a replaced file may not return even
+	// if its entry claims a higher version.
 	if e.wasReplaced(p) {
 		return "the file was listed before, and another version replaced it"
 	}
@@ -76,9 +82,10 @@ func (p *listedFile) isPlainlyNamed() bool {
 		return false
 	}
 	if p.served != nil {
-		return true // The signer has found the name in the package itself.
+		return true // The signer compares the name with the package itself.
 	}
-	// The prefix alone would let the package linux in version lts-1-1 have the file of linux-lts.
+	// The prefix check is not enough: a file of linux-lts could be listed as the package
+	// linux in version lts-1-1.
 	file, isPackage := packaging.ParseFileName(p.file())
 	return isPackage && file.Name == p.identity.name()
 }

@@ -9,14 +9,15 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// place is where clients find versions of a package: in one list, for one architecture or for all.
-// Each client reads only some of the lists, so a newer version in another place may not reach it.
+// place is a combination of one package list and one architecture, where "all" counts as an
+// architecture of its own. Each client reads only some of the lists, so a newer version in
+// another place may not reach it. A package therefore has a separate floor in each place.
 type place struct{ list, architecture string }
 
-// offers are the files of one package in an index.
+// offers holds the files that an index lists for one package, by place.
 type offers map[place][]*listedFile
 
-// places returns the places in a fixed order, so that the same index always gets the same reasons.
+// places returns the places of o in sorted order, so that refusals are deterministic.
 func (o offers) places() []place {
 	return slices.SortedFunc(maps.Keys(o), func(a, b place) int {
 		return cmp.Or(cmp.Compare(a.list, b.list), cmp.Compare(a.architecture, b.architecture))
@@ -34,10 +35,11 @@ func (o offers) directoriesOf(matches func(*listedFile) bool) []string {
 	return dirs
 }
 
-// shareClients reports whether some machines can install packages of both architectures.
+// shareClients reports whether some machines can install packages of both architectures a
+// and b.
 func shareClients(a, b string) bool { return a == b || a == archAll || b == archAll }
 
-// offersOf returns the files of some packages, by the names of the packages.
+// offersOf returns the offers of the packages in names, by package name.
 func (l *Listing) offersOf(names map[string]bool) map[string]offers {
 	all := map[string]offers{}
 	for list, entries := range l.lists {
@@ -57,8 +59,8 @@ func (l *Listing) offersOf(names map[string]bool) map[string]offers {
 	return all
 }
 
-// changedSince returns the names of the packages that an earlier index offers in another way. It may
-// return more names than that.
+// changedSince returns the names of the packages whose files, entries or lists differ
+// between l and earlier. The result may also include unchanged packages.
 func (l *Listing) changedSince(earlier *Listing) map[string]bool {
 	names := map[string]bool{}
 	l.addNamesNotIn(earlier, names)
@@ -80,7 +82,8 @@ func (l *Listing) changedSince(earlier *Listing) map[string]bool {
 	return names
 }
 
-// addNamesNotIn adds the names of the packages with a file that another listing does not have in the same way.
+// addNamesNotIn adds to names each package of l that has a file which other lacks or lists
+// differently.
 func (l *Listing) addNamesNotIn(other *Listing, names map[string]bool) {
 	for p, q := range l.pairs(other) {
 		if !p.hasSameEntry(q) {
@@ -89,7 +92,8 @@ func (l *Listing) addNamesNotIn(other *Listing, names map[string]bool) {
 	}
 }
 
-// entriesOf returns the files in a list, without the files of some packages.
+// entriesOf returns the files in the named list, without the files of the packages in
+// except.
 func (l *Listing) entriesOf(list string, except map[string]bool) []*listedFile {
 	entries := make([]*listedFile, 0, len(l.lists[list]))
 	for _, i := range l.lists[list] {
@@ -102,7 +106,7 @@ func (l *Listing) entriesOf(list string, except map[string]bool) []*listedFile {
 
 // findDifferences returns the files that are in only one of two lists.
 func findDifferences(a, b []*listedFile) []*listedFile {
-	// Most tools keep the order of a list.
+	// Fast path: most tools keep the order of a list.
 	if slices.EqualFunc(a, b, func(p, q *listedFile) bool { return p.sha256 == q.sha256 }) {
 		return nil
 	}

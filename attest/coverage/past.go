@@ -8,21 +8,23 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// past is what the log knows about the versions of a package that have left the index.
+// past summarizes the log's records about the versions of a package that have left the
+// index.
 type past struct {
+	// highest is the highest of these versions that still counts toward the floor.
 	highest level
 	unknown []attest.Key // files that were removed, and were never decided as this package
 }
 
-// loweringExemption is the admins' exemption of a decided file. It lowers to the file's version every version
-// of the package that has left the index before the exemption ended.
+// loweringExemption is the admins' exemption of a decided file, which acts as a rollback.
+// Every version of the package that left the index before until is lowered to version, the
+// exempt file's version.
 type loweringExemption struct {
 	version string
 	until   attest.Time
 }
 
-// pastOf returns the versions that the clients of an architecture were offered before the last signed
-// index, as far as the admins have not lowered them.
+// pastOf returns the result of [packageFloors.readPast], which it caches by architecture.
 func (pf *packageFloors) pastOf(architecture string) past {
 	p, known := pf.past[architecture]
 	if !known {
@@ -32,13 +34,20 @@ func (pf *packageFloors) pastOf(architecture string) past {
 	return p
 }
 
+// readPast computes from the log the part of the floor that lies before the last signed
+// index: the highest version that clients of architecture were offered, after applying the
+// admins' withdrawals, exemptions and rollbacks.
 func (pf *packageFloors) readPast(architecture string) past {
 	id, classKey, _ := keysOf(pf.name, architecture)
 	decided := pf.decidedFilesFor(architecture)
 	exemptions := pf.findLoweringExemptions(decided)
+	// last holds the files with which the package was last removed: no other version has
+	// replaced them.
 	last := slices.Concat(pf.log.Removed(pf.q.Previous, id), pf.log.Removed(pf.q.Previous, classKey))
 	dropsLast := pf.dropsWithdrawn(last)
 
+	// Collect the candidates: the files that have left the index, and the files that an
+	// unconfirmed file may have displaced.
 	versions := pf.findVersionsThatLeft(architecture, decided)
 	displaced := pf.findPerhapsDisplaced(architecture)
 	for _, d := range decided {
@@ -47,13 +56,16 @@ func (pf *packageFloors) readPast(architecture string) past {
 		}
 	}
 
+	// Skip the dropped candidates, lower the others as far as the admins have permitted,
+	// and keep the highest.
 	var p past
 	for _, file := range sortedKeys(versions) {
 		isLast := slices.Contains(last, file)
 		if pf.withdrawnByAdmins[file] && (dropsLast || !isLast) {
 			continue
 		}
-		// No rollback has followed the files that were offered last, or that are still listed.
+		// Exemptions and rollbacks do not lower a file that was offered last or is still
+		// listed, because the index has not gone back from it.
 		version := versions[file]
 		if !isLast && !displaced[file] {
 			version = pf.lowerByExemptions(version, pf.log.LeftAt(pf.q.Previous, file), exemptions)
@@ -67,7 +79,8 @@ func (pf *packageFloors) readPast(architecture string) past {
 			p.highest = level{version: version, withdrawn: version == versions[file] && pf.withdrawnByAnybody[file]}
 		}
 	}
-	// A partial history cannot say which decided files an exempt file has replaced.
+	// A partial history cannot tell which decided files an exempt file has replaced, so add
+	// a placeholder for an unknown version.
 	if pf.isPartial && pf.hasUnconfirmed {
 		p.unknown = append(p.unknown, attest.Key{})
 	}
@@ -93,8 +106,10 @@ func (pf *packageFloors) findVersionsThatLeft(architecture string, decided []tra
 	return versions
 }
 
-// findPerhapsDisplaced returns the decided files that an unconfirmed file may have displaced, although the
-// last signed index still has them. The log does not notice if such a file has only moved to another list.
+// findPerhapsDisplaced returns the decided files in the last signed index that an
+// unconfirmed file may have pushed into another list. The log does not record such a move,
+// so the caller treats these files as if they had left. It returns nil if the package has
+// no unconfirmed file.
 func (pf *packageFloors) findPerhapsDisplaced(architecture string) map[attest.Key]bool {
 	if !pf.hasUnconfirmed {
 		return nil
@@ -121,7 +136,9 @@ func (pf *packageFloors) decidedFilesFor(architecture string) []translog.Package
 	})
 }
 
-// findLoweringExemptions returns the exemptions with which the admins have let this index go back to a decided file.
+// findLoweringExemptions returns the exemptions of the files in decided that let this index
+// go back to their versions. It ignores exemptions that rest on a stolen key, and files
+// from suites that do not count for the index.
 func (pf *packageFloors) findLoweringExemptions(decided []translog.Package) []loweringExemption {
 	var exemptions []loweringExemption
 	for _, d := range decided {
@@ -133,8 +150,9 @@ func (pf *packageFloors) findLoweringExemptions(decided []translog.Package) []lo
 	return exemptions
 }
 
-// lowerByExemptions returns the version to which rollbacks have lowered a version that left the index at some time.
-// An empty version is unknown, and so may be higher than any other version.
+// lowerByExemptions returns version, which left the index at the time left, lowered by each
+// of exemptions that ends after that time. An empty version is unknown, and counts as
+// higher than any other version.
 func (pf *packageFloors) lowerByExemptions(version string, left attest.Time, exemptions []loweringExemption) string {
 	for _, r := range exemptions {
 		if left >= r.until {
@@ -147,9 +165,10 @@ func (pf *packageFloors) lowerByExemptions(version string, left attest.Time, exe
 	return version
 }
 
-// publisherChoosesFiles reports whether the admins have let a publisher list any file as this package.
-// Such a publisher can put old content under a high version anyway. So refusing every version after an
-// unknown version would only block honest updates.
+// publisherChoosesFiles reports whether the admins have let a publisher list any file as
+// this package, through the rule "report" or an exemption of its name. Such a publisher can
+// put old content under a high version anyway, so refusing every version after an unknown
+// version would only block honest updates.
 func (pf *packageFloors) publisherChoosesFiles() bool {
 	if pf.q.Index.Rule == attest.IndexReport {
 		return true
@@ -159,7 +178,8 @@ func (pf *packageFloors) publisherChoosesFiles() bool {
 	return known && (lasts || !x.RestsOnTheft())
 }
 
-// sortedKeys returns the files in a fixed order, so that the same index always gets the same reasons.
+// sortedKeys returns the keys of versions in sorted order, so that refusals are
+// deterministic.
 func sortedKeys(versions map[attest.Key]string) []attest.Key {
 	files := slices.Collect(maps.Keys(versions))
 	attest.SortKeys(files)

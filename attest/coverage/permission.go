@@ -9,14 +9,15 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// permission is one entry of a statement with which the admins let the index go back.
+// permission is one entry of a rollback, the statement with which the admins let an index
+// go back to a lower version.
 type permission struct {
 	*translog.Rollback
 
-	entry attest.RollbackEntry // with the name and the architecture as a listing spells them
+	entry attest.RollbackEntry // with name and architecture normalized as in a Listing
 }
 
-// readPermissions returns the permissions of the index by the names of their packages.
+// readPermissions returns the entries of the index's rollbacks, by package name.
 func (e *evaluation) readPermissions() map[string][]permission {
 	if e.format == nil {
 		return nil
@@ -34,7 +35,7 @@ func (e *evaluation) readPermissions() map[string][]permission {
 	return byName
 }
 
-// matches reports whether a file is listed exactly as the admins saw it.
+// matches reports whether p is listed exactly as the rollback's entry describes it.
 func (m permission) matches(p *listedFile) bool {
 	return m.entry == attest.RollbackEntry{
 		SHA256:       p.sha256,
@@ -45,18 +46,24 @@ func (m permission) matches(p *listedFile) bool {
 	}
 }
 
+// isActiveAt reports whether the rollback has not ended at the given time, and does not
+// rest on stolen keys.
 func (m permission) isActiveAt(at attest.Time) bool { return !m.Stolen && at < m.Until }
 
 func (m permission) replaces(file attest.Key) bool {
 	return slices.ContainsFunc(m.Replaces, func(d attest.Digest) bool { return attest.KeyOf(d) == file })
 }
 
-// passes reports whether the admins have agreed to go below a file that left the index at some time.
+// passes reports whether the rollback permits going below file, which left the index at the
+// time left. It does if the file had left when the rollback was written, or if the rollback
+// lists it under Replaces and it left before the rollback ended.
 func (m permission) passes(file attest.Key, left attest.Time) bool {
 	return left <= m.At || left < m.Until && m.replaces(file)
 }
 
-// mayGoBackTo reports whether a permission lets the index list a file below the floor now.
+// mayGoBackTo reports whether an active rollback lets the new index list p below the floor.
+// The rollback must name p's entry and account for all higher versions, so that it cannot
+// be reused to undo a later release.
 func (pf *packageFloors) mayGoBackTo(p *listedFile) bool {
 	for _, m := range pf.permissions[pf.name] {
 		if !m.isActiveAt(pf.q.At) || !m.matches(p) {
@@ -69,13 +76,15 @@ func (pf *packageFloors) mayGoBackTo(p *listedFile) bool {
 	return false
 }
 
-// isAbove reports whether some machine would prefer a version to the entry of a permission.
+// isAbove reports whether some machine would prefer the given version and architecture to
+// m's entry.
 func (pf *packageFloors) isAbove(m permission, version, architecture string) bool {
 	return shareClients(architecture, m.entry.Architecture) && pf.format.CompareVersions(version, m.entry.Version) > 0
 }
 
-// listsHigherEntriesOf reports whether the machines that are to get a higher entry of the same statement find it
-// wherever they find this entry. Otherwise a file for all architectures could take them too far back.
+// listsHigherEntriesOf reports whether each component of the new index that lists m's entry
+// also lists the higher entries of the same rollback and package. Otherwise an entry for
+// all architectures could take some machines further back than the admins intended.
 func (pf *packageFloors) listsHigherEntriesOf(m permission) bool {
 	for _, higher := range pf.permissions[pf.name] {
 		if higher.Rollback != m.Rollback || !pf.isAbove(m, higher.entry.Version, higher.entry.Architecture) {
@@ -91,9 +100,11 @@ func (pf *packageFloors) listsHigherEntriesOf(m permission) bool {
 	return true
 }
 
-// isInSameComponent reports whether the machines of an architecture find a file in one of some directories of
-// lists, if they read the component of another directory.
+// isInSameComponent reports whether machines of the given architecture find a file in the
+// component to which the list directory dir belongs. found holds the directories of the
+// lists that have the file.
 func isInSameComponent(dir, architecture string, found []string) bool {
+	// Without binary-ARCHITECTURE directories, the file must be in dir itself.
 	if !strings.HasPrefix(path.Base(dir), "binary-") {
 		return slices.Contains(found, dir)
 	}
@@ -101,8 +112,10 @@ func isInSameComponent(dir, architecture string, found []string) bool {
 	return slices.Contains(found, ownList) || architecture == archAll && slices.Contains(found, dir)
 }
 
-// accountsForHigherOffers reports whether each higher version in the last signed index either may give way, or
-// was meant to stay and does. A release that came after the permission is neither.
+// accountsForHigherOffers reports whether m accounts for each file in the last signed index
+// that is higher than its entry. The rollback must list such a file under Replaces, or else
+// it must name the file and the file must stay in its place. A release that came after the
+// rollback fails both tests.
 func (pf *packageFloors) accountsForHigherOffers(m permission) bool {
 	for at, files := range pf.signed {
 		for _, p := range files {
@@ -120,8 +133,9 @@ func (pf *packageFloors) accountsForHigherOffers(m permission) bool {
 	return true
 }
 
-// accountsForHigherPast reports whether the permission passes every file that has left the index, and may be
-// higher than its entry. Otherwise a publisher could first remove a later release, and then go back.
+// accountsForHigherPast reports whether m passes every file that has left the index and may
+// be higher than its entry. Without this check, a publisher could first remove a later
+// release, and then go back.
 func (pf *packageFloors) accountsForHigherPast(m permission) bool {
 	architecture := m.entry.Architecture
 	for file, version := range pf.findVersionsThatLeft(architecture, pf.decidedFilesFor(architecture)) {
@@ -136,13 +150,15 @@ func (pf *packageFloors) accountsForHigherPast(m permission) bool {
 	return true
 }
 
-// lowerByPermissions returns the version to which the admins have lowered a file that has left the index,
-// for the clients of an architecture. An empty version is unknown, and so may be higher than any other version.
+// lowerByPermissions returns version, the version of a file that has left the index,
+// lowered by the rollbacks that pass file and apply to clients of architecture. An empty
+// version is unknown, and counts as higher than any other version.
 func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, architecture string) string {
 	if decided, _ := pf.log.DecidedPackage(file); architecture == archAll && decided.Architecture != "" {
 		architecture = decided.Architecture // Only these clients were offered the file.
 	}
-	// Of the entries of one statement, clients get the highest.
+	// Find the version to which each rollback takes these clients: the highest of its
+	// entries. The lowest of these targets then applies.
 	targets := map[*translog.Rollback]string{}
 	left := pf.log.LeftAt(pf.q.Previous, file)
 	for _, m := range pf.permissions[pf.name] {
@@ -162,8 +178,10 @@ func (pf *packageFloors) lowerByPermissions(version string, file attest.Key, arc
 	return version
 }
 
-// effectiveExemption returns the exemption on which the version of a listed file rests. A file that a permission
-// names no longer depends on an exemption that has run out. But it must go if only a thief has permitted it.
+// effectiveExemption returns the exemption on which p's version depends, given p's own
+// exemption x. If a valid rollback names p, the file depends on no exemption, and the
+// result is zero. If only rollbacks that rest on stolen keys name it, the result is
+// exemptionByThief, so that it must leave. Otherwise the result is x.
 func (e *evaluation) effectiveExemption(p *listedFile, x exemption) exemption {
 	reason := x
 	for _, m := range e.permissions[p.identity.name()] {

@@ -13,9 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// ReadIndex reads the packages of an index file in the format that its rules name, and refuses an
-// unknown format. It stops at the next entry when ctx ends. open opens the lists that the index
-// names, as for [repoindex.Release.Read]. An index for dnf and zypper also needs [Listing.Unconfirmed].
+// ReadIndex reads the packages of the index file content, in the format that rules names.
+// It fails for an unknown format, and stops at the next entry when ctx is done. open opens
+// the lists that the index names, as for [repoindex.Release.Read]. For an rpm index, the
+// caller must also check the entries that [Listing.Unconfirmed] returns.
 func ReadIndex(ctx context.Context, rules *policy.Index, content []byte, open func(repoindex.File) (io.ReadCloser, error)) (*Listing, error) {
 	return read(ctx, rules.Format, byText{}, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
 		index, err := indexfile.Parse(f, content)
@@ -26,9 +27,10 @@ func ReadIndex(ctx context.Context, rules *policy.Index, content []byte, open fu
 	})
 }
 
-// ReadNext gives the same result as [ReadIndex], and does not change l. For entries of apt that l
-// has too, it takes a fraction of the time and shares their memory. It need not open a list that has the
-// same digests as another list, so it is for callers that find files by their digests.
+// ReadNext is like [ReadIndex], but reuses the apt entries that l already has, which is
+// much faster and shares their memory. It does not modify l. It may skip opening a list
+// that has the same digests as another list, so use it only if open finds files by their
+// digests.
 func (l *Listing) ReadNext(ctx context.Context, rules *policy.Index, content []byte, open func(repoindex.File) (io.ReadCloser, error)) (*Listing, error) {
 	known := l.byText()
 	return read(ctx, rules.Format, known, func(f *indexformat.Format, each func(repoindex.Entry) error) error {
@@ -67,7 +69,8 @@ func ReadPacmanContext(ctx context.Context, database io.Reader) (*Listing, error
 	})
 }
 
-// read returns a listing of the entries that a parser passes to each.
+// read builds a listing from the entries that parse passes to its callback. It reuses the
+// files in known, and adds new files to known.
 func read(ctx context.Context, format policy.IndexFormat, known byText, parse func(f *indexformat.Format, each func(repoindex.Entry) error) error) (*Listing, error) {
 	f, err := indexformat.Lookup(format)
 	if err != nil {
@@ -93,10 +96,11 @@ func read(ctx context.Context, format policy.IndexFormat, known byText, parse fu
 	return l, err
 }
 
-// byText holds packages by the text of their entries.
+// byText is a cache of listed files, keyed by the text of their entries, so that an
+// unchanged entry need not be parsed again.
 type byText map[repoindex.TextID]*listedFile
 
-// byText returns the packages that a reader may recall.
+// byText returns a new cache with the files of l.
 func (l *Listing) byText() byText {
 	known := make(byText, len(l.packages))
 	for _, p := range l.packages {
@@ -105,13 +109,16 @@ func (l *Listing) byText() byText {
 	return known
 }
 
-// add leaves out an irregular entry, because the listing may have its names in another spelling than its text has.
+// add caches p if the text of its entry is known. It skips an irregular entry, because the
+// listing may spell its names differently than the text does.
 func (known byText) add(p *listedFile) {
 	if p.text != (repoindex.TextID{}) && p.irregular == "" {
 		known[p.text] = p
 	}
 }
 
+// lookup returns the cached entry for text. Only its names, versions, architecture, path
+// and SHA-256 are set.
 func (known byText) lookup(text repoindex.TextID) (repoindex.Entry, bool) {
 	p := known[text]
 	if p == nil {

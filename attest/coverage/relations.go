@@ -6,10 +6,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// OtherRelations begins the [Problem].Why of an entry that contradicts the votes on its package.
+// OtherRelations is the beginning of [Problem].Why for an entry whose relations contradict
+// the votes on its package.
 const OtherRelations = "its relations in the index differ from those in the package"
 
-// compareRelations completes the standing of a package in an index that compares relations.
+// compareRelations returns s updated by the comparison of p's relations with the votes and
+// with earlier, the same file in the last signed index. It applies only to an index whose
+// policy compares relations.
 func (e *evaluation) compareRelations(p, earlier *listedFile, r rank, s coverStatus) coverStatus {
 	changed := earlier != nil && earlier.relations != p.relations && !e.q.Skipped
 	if !s.isCovered() {
@@ -37,9 +40,9 @@ func (e *evaluation) compareRelations(p, earlier *listedFile, r rank, s coverSta
 	return s
 }
 
-// findVotedRelations returns the digest of a file's relations from the first suite that has a vote on
-// them, in any release. If the digest is zero, excused says that the file was decided before a policy
-// asked for its relations.
+// findVotedRelations returns the digest of p's relations from the first suite that has a
+// vote on them, in any release. If there is no vote, voted is zero, and excused reports
+// whether p was decided under a policy that did not yet require one.
 func (e *evaluation) findVotedRelations(p *listedFile) (voted attest.Digest, excused bool) {
 	file := p.file()
 	for _, suite := range e.suites {
@@ -62,7 +65,7 @@ func (e *evaluation) findVotedRelations(p *listedFile) (voted attest.Digest, exc
 	return attest.Digest{}, excused
 }
 
-// howToVote says how a decided file gets voted relations.
+// howToVote returns advice on how to get a vote on the relations of the decided file p.
 func howToVote(p *listedFile) string {
 	_, compression, isPacman := strings.Cut(p.file(), ".pkg.tar")
 	if isPacman && compression != ".zst" {
@@ -71,7 +74,7 @@ func howToVote(p *listedFile) string {
 	return "submit or import its source again, so that rebuilders vote on them"
 }
 
-// SameRelations reports whether another index lists each file of this one with the same relations.
+// SameRelations reports whether other lists each file of l with the same relations.
 func (l *Listing) SameRelations(other *Listing) bool {
 	for p, q := range l.pairs(other) {
 		if q == nil || q.relations != p.relations {
@@ -81,8 +84,9 @@ func (l *Listing) SameRelations(other *Listing) bool {
 	return true
 }
 
-// Overstated reports whether the counts of a decision have more packages with compared relations than
-// r, the result for its index. Fewer are possible, because the log may have grown since.
+// Overstated reports whether decided, the counts in a decision, claims more packages with
+// compared relations than r, the result for the same index. A lower claim is legitimate,
+// because the log may have grown since.
 func (r Result) Overstated(decided attest.Counts) bool {
 	return decided.Covered-decided.Uncompared > r.Counts.Covered-r.Counts.Uncompared
 }

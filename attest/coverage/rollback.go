@@ -6,9 +6,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// refusalOfVersion says why a file may not be listed in its version, "" if it may. earlier is the same
-// file in the last signed index, or nil.
+// refusalOfVersion returns the reason why p may not be listed in its version, or "" if it
+// may. earlier is the same file in the last signed index, or nil, and x is p's exemption.
+// If the admins have permitted a downgrade, it also records the displaced files in the
+// result.
 func (e *evaluation) refusalOfVersion(p, earlier *listedFile, r rank, x exemption) string {
+	// A rollback or an active exemption lets the file be below the floor.
 	if r.isPermitted {
 		e.recordDisplaced(r.displaces)
 		return ""
@@ -16,6 +19,8 @@ func (e *evaluation) refusalOfVersion(p, earlier *listedFile, r rank, x exemptio
 	if x.active {
 		return e.refusalOfExemptDowngrade(p, earlier, r)
 	}
+	// Otherwise the file must not be a replaced file that returns, and must reach the
+	// floor.
 	x = e.effectiveExemption(p, x)
 	if e.isForbiddenReturn(p, earlier, r, x) {
 		return "it was listed before and another version replaced it, so it cannot return; publish the old content as a new version" +
@@ -24,14 +29,15 @@ func (e *evaluation) refusalOfVersion(p, earlier *listedFile, r rank, x exemptio
 	return r.downgrade
 }
 
-// isForbiddenReturn reports whether a file that another version replaced is back, although nothing
-// permits that. The floor alone would not stop such a file after an admin has withdrawn its successor,
-// or if the log does not know its version.
+// isForbiddenReturn reports whether another version once replaced p, and nothing permits p
+// to be listed again. The floor alone would not stop such a file after an admin has
+// withdrawn its successor, or if the log does not know its version.
 func (e *evaluation) isForbiddenReturn(p, earlier *listedFile, r rank, x exemption) bool {
 	if e.mayStay(p, earlier, x) || !e.wasReplaced(p) {
 		return false
 	}
-	// Clients take an older version only if a user asks for it.
+	// A confirmed file may be listed beside a newer version, because clients install it
+	// only on explicit request.
 	if !r.isChosen && e.isDecidedAsListed(p) {
 		return false
 	}
@@ -42,11 +48,13 @@ func (e *evaluation) isForbiddenReturn(p, earlier *listedFile, r rank, x exempti
 	return !e.wasRemoved(p) && r.noUpgrade
 }
 
-// refusalOfExemptDowngrade says why the exemption of a file does not permit its version, "" if it does.
+// refusalOfExemptDowngrade returns the reason why p's active exemption does not permit its
+// version, or "" if it does. If it permits a downgrade, the displaced files are recorded in
+// the result.
 //
-// An exemption names only bytes, and the publisher chooses what the entry calls them. Unless a
-// decision confirms the entry, the file may be listed below the floor, but lowers the floor for no
-// other file.
+// An exemption names only bytes, and the publisher chooses the name and version in the
+// entry. Unless a decision confirms the entry, the file may be listed below the floor, but
+// lowers the floor for no other file.
 func (e *evaluation) refusalOfExemptDowngrade(p, earlier *listedFile, r rank) string {
 	if r.downgrade == "" {
 		return ""
@@ -80,9 +88,11 @@ func (e *evaluation) findOtherName(p, earlier *listedFile) string {
 	return name
 }
 
-// findExposed returns a file that clients would choose in place of the files that an exempt file
-// displaces. That is a file in another list, or for all architectures, whose version lies between
-// them. chosen are the newest files of the package. The result is nil if there is no such file.
+// findExposed returns a file without an active exemption that clients would choose if the
+// exempt file p displaced the files in r.displaces. Such a file is in another list or is
+// for all architectures, and its version is at least p's but below the displaced version.
+// chosen holds the package's newest files in each place. It returns nil if there is no such
+// file, or if p is not exempt.
 func (e *evaluation) findExposed(p *listedFile, r rank, chosen []*listedFile) *listedFile {
 	if !e.exemptionOfFile(p).active {
 		return nil
@@ -100,12 +110,14 @@ func (e *evaluation) findExposed(p *listedFile, r rank, chosen []*listedFile) *l
 	return nil
 }
 
-// recordDisplaced has the decision list the files that give way to a lower version as removed, unless
-// the log will remember them anyway. The log finds the package of a barred file only if the file is
-// decided, and notes only the first time that a file is barred.
+// recordDisplaced adds displaced, the files that give way to a lower version, to the
+// result's Removed list, so that later indexes can still find them in the log. It skips a
+// file for which a Barred record is enough. That record is not enough for an unconfirmed
+// file, because the log knows the package of a barred file only from a decision, nor for a
+// file that was barred before, because the log records only the first time.
 func (e *evaluation) recordDisplaced(displaced []*listedFile) {
 	if e.q.Index.Rule == attest.IndexReport {
-		return // This rule holds no file to a version that the log does not know.
+		return // This rule ignores unknown versions.
 	}
 	for _, p := range displaced {
 		// Older signers confirmed no file with an underscore, and monitors compare their decisions with this result.

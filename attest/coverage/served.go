@@ -7,8 +7,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// servedFile is an rpm package as clients download it. Everything else in this package knows the file by the
-// digest that it had before reprosign signed it, so a new signature does not make it another file.
+// servedFile describes a signed rpm package as clients download it. The rest of this
+// package identifies the file by its digest before signing, so that a new signature does
+// not make it a different file.
 type servedFile struct {
 	sha256 attest.Digest
 	size   int64
@@ -20,11 +21,13 @@ func servedFileOf(e repoindex.Entry) *servedFile {
 	return &servedFile{sha256: e.Served, size: e.Size, header: at.Header}
 }
 
-// Unconfirmed returns the entries of an index for dnf and zypper that a confirmed index does not have with
-// the same bytes. [Judge] believes what such an entry says, so the caller must compare each of them with its
-// file (docs/spec/rpm-index.md). Only File, Size, SHA256, Served and Text are set. confirmed may be nil.
+// Unconfirmed returns the entries of an rpm index that are not byte for byte in confirmed,
+// an index whose entries were already compared with their files. [Judge] trusts such
+// entries, so the caller must compare each of them with its file (docs/spec/rpm-index.md).
+// Only File, Size, SHA256, Served and Text are set. confirmed may be nil.
 //
-// Other formats list the digest on which the rebuilders have voted, and have no such entries.
+// For other formats it returns nil, because they list the digests on which the rebuilders
+// voted.
 func (l *Listing) Unconfirmed(confirmed *Listing) []repoindex.Entry {
 	if confirmed == nil {
 		confirmed = &Listing{}
@@ -34,7 +37,8 @@ func (l *Listing) Unconfirmed(confirmed *Listing) []repoindex.Entry {
 		if p.served == nil {
 			continue
 		}
-		// Two entries for one file leave it without a text, and no file can confirm such an entry.
+		// If a file has two different entries, its text is zero, and it can never be
+		// confirmed.
 		isConfirmed := earlier != nil && earlier.text == p.text && p.text != (repoindex.TextID{})
 		if !isConfirmed {
 			entries = append(entries, repoindex.Entry{File: p.path, Size: p.served.size, SHA256: p.sha256, Served: p.served.sha256, Text: p.text})
@@ -43,8 +47,9 @@ func (l *Listing) Unconfirmed(confirmed *Listing) []repoindex.Entry {
 	return entries
 }
 
-// findWithdrawal also finds the rpm package of a withdrawn release if somebody has changed it outside its header,
-// for example by signing it with another program.
+// findWithdrawal returns the withdrawal that covers p, if there is one. An rpm package is
+// also matched by the digest of its header, so that it is found even if somebody has
+// changed the rest, for example by signing it with another program.
 func (e *evaluation) findWithdrawal(p *listedFile) (translog.Withdrawal, bool) {
 	w, isWithdrawn := e.withdrawn[p.sha256]
 	if isWithdrawn || p.served == nil {

@@ -6,30 +6,36 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 )
 
-// rank says how a listed file compares with the floor of its package. The floor is the version below
-// which clients must not be taken; floor.go finds it. A file can be in several lists, and the rank
-// has its worst result.
+// rank is the result of comparing a listed file with the [floor] of its package. If the
+// file is in several lists, the rank holds the worst result.
 //
-// The zero rank is for the files of a package in which nothing has changed.
+// Files of packages that need no check have the zero rank.
 type rank struct {
-	isChosen  bool   // some clients would choose the file, because no newer version is listed beside it
-	lowerThan string // a floor that the file is below, "" if there is none
+	isChosen  bool   // the file is the newest in some place, so clients would install it
+	lowerThan string // the version of a floor that the file is below; "" if there is none
 	noUpgrade bool   // the file is not known to be higher than the version that clients were offered last
-	// isPermitted says that the admins let the index go back to exactly this entry.
+	// isPermitted is true if an active rollback lets the index go back to exactly this
+	// entry.
 	isPermitted bool
-	// downgrade says why clients may not be given the file as the newest version, "" if they may.
+	// downgrade is the reason why the file may not be the newest version, or "" if it may.
 	downgrade string
-	// fallback says why machines may not be given the file in place of another architecture, "" if they may.
+	// fallback is the reason why machines may not get the file in place of another
+	// architecture, or "" if they may.
 	fallback string
 	// displaces are the files of the last signed index that are higher than this file, and give way to it.
 	displaces []*listedFile
-	// exposes is a file that clients would choose if this file took the place of a higher version.
+	// exposes is an older file that clients would choose once this file has displaced a
+	// higher version. See [evaluation.findExposed].
 	exposes *listedFile
 }
 
-// compareVersions ranks the files of all packages whose versions need a check.
+// compareVersions compares the files of now with the floors of their packages, and returns
+// their ranks. It ranks only the packages that [evaluation.findNamesToCheck] selects. It
+// refuses nothing itself: [evaluation.judge] does that, after taking exemptions into
+// account.
 func (e *evaluation) compareVersions(now *Listing) map[*listedFile]rank {
-	// Nothing comes before the first index. A partial history may know earlier indexes without their digests.
+	// The first index has no floor. A partial history may know earlier indexes although
+	// Previous is zero, so it is checked anyway.
 	isFirst := e.q.Previous.IsZero() && e.q.MayStay.Len() == 0
 	if isFirst && !e.isPartial {
 		return nil
@@ -47,8 +53,9 @@ func (e *evaluation) compareVersions(now *Listing) map[*listedFile]rank {
 	return ranks
 }
 
-// findNamesToCheck returns the packages that differ from the last signed index, and the packages
-// whose permission for a lower version may have ended.
+// findNamesToCheck returns the names of the packages whose versions must be compared with
+// their floors: packages that differ from the last signed index, packages in inDoubt, and
+// packages with a file that can no longer rely on its ended exemption.
 func (e *evaluation) findNamesToCheck(now *Listing, inDoubt map[string]bool) map[string]bool {
 	names := now.changedSince(e.q.MayStay)
 	for name := range inDoubt {
@@ -62,7 +69,8 @@ func (e *evaluation) findNamesToCheck(now *Listing, inDoubt map[string]bool) map
 	return names
 }
 
-// rankPackage compares each file of one package with the floors of the places where it is listed.
+// rankPackage compares each file in offered, the offers of one package in the new index,
+// with the floor of each place that lists it. It stores the results in ranks.
 func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks map[*listedFile]rank) {
 	var chosen []*listedFile
 	for _, at := range offered.places() {
@@ -75,7 +83,8 @@ func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks ma
 				r.lowerThan = f.version
 			}
 			r.noUpgrade = r.noUpgrade || !e.isUpgrade(floor, p)
-			// Among equal versions, clients may choose any.
+			// Only the newest file of a place must reach the floor, because clients do not
+			// choose the older files beside it. Among equal versions, they may choose any.
 			if e.format.CompareVersions(p.identity.version(), newest.identity.version()) == 0 {
 				if !r.isChosen {
 					chosen = append(chosen, p)
@@ -85,6 +94,8 @@ func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks ma
 			ranks[p] = r
 		}
 	}
+	// With the chosen files of all places known, check whether a downgrade would expose one
+	// of them.
 	for _, p := range chosen {
 		if r := ranks[p]; len(r.displaces) > 0 {
 			r.exposes = e.findExposed(p, r, chosen)
@@ -93,7 +104,8 @@ func (e *evaluation) rankPackage(offered offers, floors *packageFloors, ranks ma
 	}
 }
 
-// rankChosen completes the rank of a file that the clients of one place would choose.
+// rankChosen returns r updated for p, a file that is the newest in a place with the given
+// floor.
 func (e *evaluation) rankChosen(p *listedFile, floor floor, r rank) rank {
 	r.isChosen = true
 	if offered := floor.offered.file; offered != nil && e.compareWith(floor.offered, p) < 0 {
@@ -105,7 +117,10 @@ func (e *evaluation) rankChosen(p *listedFile, floor floor, r rank) rank {
 	return r
 }
 
-// describeDowngrade says why a file may not be the newest version in a place, "" if it may.
+// describeDowngrade returns the reason why p may not be the newest version in a place with
+// the given floor, or "" if it may. p must reach the floor's known versions, must not owe
+// its rank to an epoch that only the index gives it, and must not follow a file of unknown
+// version.
 func (e *evaluation) describeDowngrade(p *listedFile, floor floor) string {
 	if higher, isBelow := e.findHigher(floor, p); isBelow {
 		return e.describeLowerVersion(p, higher, floor.inDoubt)
@@ -134,7 +149,8 @@ func (e *evaluation) describeLowerVersion(p *listedFile, higher level, inDoubt b
 	return why + "; publish it with a higher version" + orExempt
 }
 
-// findHigher returns a level of a floor that a file is below.
+// findHigher returns the first level of f that is higher than p, and reports whether there
+// is one.
 func (e *evaluation) findHigher(f floor, p *listedFile) (level, bool) {
 	for _, l := range f.levels() {
 		if e.compareWith(l, p) < 0 {
@@ -144,7 +160,7 @@ func (e *evaluation) findHigher(f floor, p *listedFile) (level, bool) {
 	return level{}, false
 }
 
-// isUpgrade reports whether a file is higher than the version that clients were offered last. It
+// isUpgrade reports whether p is higher than the version that clients were offered last. It
 // returns false if no such version is known.
 func (e *evaluation) isUpgrade(f floor, p *listedFile) bool {
 	if f.last != nil {
@@ -153,13 +169,16 @@ func (e *evaluation) isUpgrade(f floor, p *listedFile) bool {
 	return f.left.version != "" && e.compareWith(f.left, p) > 0
 }
 
-// compareWith returns a negative number if a file is below a level, and a positive number if it is above.
+// compareWith returns a negative number if p is below l, a positive number if it is above
+// l, and zero if their versions are equal.
 func (e *evaluation) compareWith(l level, p *listedFile) int {
 	return e.format.CompareVersions(e.versionFor(l, p), l.version)
 }
 
-// versionFor returns the version of a file that is compared with a level. The log has the versions as
-// they were decided, so there an epoch that only the entry gives must not help.
+// versionFor returns the version of p to compare with l. Against a file of the last signed
+// index, that is the version in p's entry. Against a version from the log, it is the lower
+// of the entry's version and p's decided version: the log holds versions as they were
+// decided, so an epoch that only the entry adds must not help.
 func (e *evaluation) versionFor(l level, p *listedFile) string {
 	version := p.identity.version()
 	if l.file != nil {
@@ -172,8 +191,10 @@ func (e *evaluation) versionFor(l level, p *listedFile) string {
 	return version
 }
 
-// gainsEpoch reports whether an epoch that only the index gives could make an old file the newest
-// version. Some packages have always had another epoch than their source, and they may keep it.
+// gainsEpoch reports whether p's entry has a higher epoch than p's decided version, in a
+// way that could make an old file the newest version. offered is the file that sets the
+// floor in the last signed index. Some packages have always had a different epoch than
+// their source, and they may keep it.
 func (e *evaluation) gainsEpoch(p, offered *listedFile) bool {
 	decided := e.decidedVersion(p)
 	if decided == "" || compareEpochs(p.identity.version(), decided) <= 0 {

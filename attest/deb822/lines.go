@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// blanks are what may stand at the end of a line and says nothing.
+// blanks are the whitespace characters that are ignored at the end of a line and around a
+// value.
 const blanks = " \t\r\n"
 
 func trim(s string) string { return strings.Trim(s, blanks) }
@@ -29,9 +30,9 @@ func (r *Reader) scan() ([]byte, error) {
 	return bytes.TrimRight(line, blanks), nil
 }
 
-// read returns the next line of the text, without the frame of a clear-signed
-// message. Such a message must be the whole file: what stands around it looks
-// signed and is not.
+// read returns the next line of the text, without the framing of a clear-signed message.
+// Such a message must be the whole file, because text around it would look signed although
+// it is not.
 func (r *Reader) read() ([]byte, error) {
 	line, err := r.scan()
 	switch {
@@ -45,7 +46,7 @@ func (r *Reader) read() ([]byte, error) {
 		return nil, fmt.Errorf("line %d: text after the signed message", r.line)
 	case !r.started && string(line) == beginMessage:
 		r.started, r.signed = true, true
-		// Up to the first blank line there are headers of the frame.
+		// Skip the armor headers, which end at the first blank line.
 		return r.skipThrough(func(line []byte) bool { return len(line) == 0 })
 	case r.signed && string(line) == beginSignature:
 		if _, err := r.skipThrough(func(line []byte) bool { return string(line) == endSignature }); err != nil {
@@ -60,7 +61,8 @@ func (r *Reader) read() ([]byte, error) {
 	return line, nil
 }
 
-// skipThrough passes over the lines up to the one that is last, and returns a blank one.
+// skipThrough discards lines up to and including the first line for which last returns
+// true. On success it returns an empty line.
 func (r *Reader) skipThrough(last func(line []byte) bool) ([]byte, error) {
 	for {
 		line, err := r.scan()

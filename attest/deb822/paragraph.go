@@ -9,17 +9,17 @@ import (
 
 // Field is one field of a paragraph.
 type Field struct {
-	Name string // in upper and lower case as in the file
-	// Value is the text after the colon, without blanks at both ends. It can have several
-	// lines. All but the first one begin with a blank.
+	Name string // with the capitalization used in the file
+	// Value is the text after the colon, without leading and trailing whitespace. It can
+	// have several lines, in which case each continuation line begins with a space or tab.
 	Value string
 }
 
 // Paragraph is a list of fields in the order of the file. Each name occurs once.
 type Paragraph []Field
 
-// Get returns the value of a field, or "" if there is no such field. Upper and lower case
-// of the name do not matter.
+// Get returns the value of the named field, or "" if there is no such field. The name is
+// case-insensitive.
 func (p Paragraph) Get(name string) string {
 	for _, f := range p {
 		if strings.EqualFold(f.Name, name) {

@@ -7,8 +7,8 @@ import (
 	"io"
 )
 
-// Limits of one paragraph. In Debian's Packages files they have up to 80 KB. A Release file
-// is one paragraph of 150 KB.
+// Limits of one paragraph. Paragraphs in Debian's Packages files have up to 80 KB, and a
+// Release file is one paragraph of 150 KB.
 const (
 	MaxParagraph = 8 << 20 // bytes
 	MaxFields    = 256
@@ -28,15 +28,15 @@ type Reader struct {
 	Comments bool
 
 	lines   *bufio.Scanner
-	line    int  // number of the last one that was read
-	started bool // something else than blank lines was read
-	signed  bool // within a signed message
-	ended   bool // behind one
+	line    int  // number of the last line read
+	started bool // a non-blank line was read
+	signed  bool // the reader is inside a signed message
+	ended   bool // the signed message has ended
 	text    []byte
 	fields  []span
 }
 
-// span is where a field lies in the text of its paragraph.
+// span locates a field in Reader.text, by the offsets of its name, its colon and its end.
 type span struct{ name, colon, end int }
 
 // NewReader returns a reader of the paragraphs in r.
@@ -100,7 +100,8 @@ func (r *Reader) add(line []byte) error {
 	return nil
 }
 
-// isName admits what deb822(5) does, and no comment.
+// isName reports whether name is a valid field name according to deb822(5). It must not
+// begin with "-" or "#".
 func isName(name []byte) bool {
 	for _, c := range name {
 		if c <= ' ' || c > '~' {

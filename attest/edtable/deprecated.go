@@ -21,7 +21,7 @@ func (p Plain) Verify(message, signature []byte) bool {
 	return ed25519.Verify(ed25519.PublicKey(p), message, signature)
 }
 
-// Table is [NewTable].
+// Table returns the result of [NewTable] for p.
 func (p Plain) Table() (keytable.Verifier, error) { return NewTable(ed25519.PublicKey(p)) }
 
 // Table verifies signatures by one public key.
@@ -38,7 +38,7 @@ func NewTable(public ed25519.PublicKey) (*Table, error) {
 // Verify is [ed25519.Verify].
 func (t *Table) Verify(message, signature []byte) bool { return t.plain.Verify(message, signature) }
 
-// Batch verifies signatures, each by itself.
+// Batch collects the results of verifying signatures individually.
 type Batch struct{ good []bool }
 
 // Add verifies a signature over message, by the key of a table.

@@ -7,20 +7,23 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// MaxAnchor bounds an anchor, in bytes: a decision and a proof.
+// MaxAnchor is the maximum size in bytes of an anchor, which consists of a decision and an
+// inclusion proof.
 const MaxAnchor = 2 * attest.MaxEnvelope
 
-// Anchored is where another log holds a decision.
+// Anchored is the position of a decision in an external transparency log.
 type Anchored struct {
-	Log      string // its origin
+	Log      string // origin of the external log
 	Index    int64
-	TreeSize int64 // of the tree in which its inclusion was shown
+	TreeSize int64 // size of the tree that the inclusion proof is for
 }
 
-// CheckAnchor verifies that another log, known by its key, holds the decision
-// of this report: data is the anchor, a Sigstore bundle with that log's proof
-// (docs/spec/log.md). The error wraps [ErrNotVerified]. An anchor adds nothing
-// to the verdict; it shows the decision to those who watch the other log.
+// CheckAnchor verifies that an external transparency log, whose key is log, contains the
+// decision of r. data is the anchor: a Sigstore bundle with that log's inclusion proof
+// (docs/spec/log.md). Errors wrap [ErrNotVerified].
+//
+// An anchor does not affect the verdict. It makes the decision visible to the monitors of
+// the external log.
 func (r *Report) CheckAnchor(data []byte, log attest.VerifierKey) (Anchored, error) {
 	a, err := r.checkAnchor(data, log)
 	if err != nil {

@@ -10,9 +10,9 @@ import (
 // ApprovedMediaType is the media type of evidence about a file or a tag that was signed by approval.
 const ApprovedMediaType = "application/vnd.reprosign.approved-evidence.v1+json"
 
-// ApprovedBundle is the evidence for one file or tag that people approved and nobody rebuilt.
-// Members are in the order and spelling of docs/spec/approved-evidence.md, so that the same
-// evidence always has the same bytes.
+// ApprovedBundle is the evidence for one file or tag that people approved and nobody
+// rebuilt. Its JSON members have the order and names of docs/spec/approved-evidence.md, so
+// that the same evidence always has the same bytes.
 type ApprovedBundle struct {
 	Certificate []byte             `json:"certificate"`    // OpenPGP, binary
 	Decision    *Sigstore          `json:"decision"`       // with its log entry; it contains the approval
@@ -22,7 +22,7 @@ type ApprovedBundle struct {
 	Signature   []byte             `json:"signature"`      // binary packet
 }
 
-// ApprovedParts are what an [ApprovedBundle] is built of.
+// ApprovedParts holds the inputs of [BuildApproved].
 type ApprovedParts struct {
 	Policies    []*attest.Envelope // from the first to the decision's, oldest first
 	Decision    Logged
@@ -30,8 +30,8 @@ type ApprovedParts struct {
 	Signature   []byte // binary packet
 }
 
-// BuildApproved puts the evidence of an approval together and verifies it, as [Build] does for a
-// release. The file itself is not needed.
+// BuildApproved assembles the evidence of an approval and verifies it, as [Build] does for
+// a release. The approved file itself is not needed.
 func BuildApproved(p ApprovedParts) (*ApprovedBundle, error) {
 	b, err := buildApproved(p)
 	if err == nil {
@@ -93,11 +93,12 @@ func (b *ApprovedBundle) Approval() (*attest.Envelope, error) {
 	return d.Approval, err
 }
 
-// SigstoreBundle is [Bundle.SigstoreBundle] for the approved decision. Its subject is the approval,
-// so cosign does not accept it for the file.
+// SigstoreBundle returns the decision as a standalone Sigstore bundle, like
+// [Bundle.SigstoreBundle]. The decision's subject is the approval, so cosign does not
+// accept the bundle for the file.
 func (b *ApprovedBundle) SigstoreBundle() ([]byte, error) { return b.Decision.file() }
 
-// check settles what is there and in which number; what it means is for [VerifyApproved].
+// check validates the structure and size limits of b. [VerifyApproved] checks its content.
 func (b *ApprovedBundle) check() error {
 	if b.MediaType != ApprovedMediaType {
 		return malformed("media type %.80q, expected %q", b.MediaType, ApprovedMediaType)

@@ -13,21 +13,22 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
-// ApprovedReport is what verified evidence of an approval says. Only [VerifyApproved] makes one.
-// Show the sentence of its decision wherever the verdict is.
+// ApprovedReport is the result of verifying the evidence of an approval. Only a report
+// returned by [VerifyApproved] is usable. Display [attest.ApprovedDecision.Sentence]
+// together with the verdict.
 type ApprovedReport struct {
-	Steps    []Step // what was checked, in order
+	Steps    []Step // the checks that passed, in order
 	Approval attest.SigningApproval
-	ID       attest.Digest   // of the approval
-	Policy   *policy.Version // that the approval was decided under
+	ID       attest.Digest   // digest of the approval
+	Policy   *policy.Version // policy under which the approval was decided
 	Pinned   *policy.Version // as in [Report]
 	Decision attest.ApprovedDecision
-	Origin   string // of the log
-	LogIndex int64  // of the decision
-	TreeSize int64  // of the tree in which its inclusion was shown
+	Origin   string // origin of the log
+	LogIndex int64  // number of the decision's log entry
+	TreeSize int64  // size of the tree that the inclusion proof is for
 
 	Seen      attest.Time            // when the witnesses saw the decision; zero if there are none
-	Witnesses []translog.Cosignature // who saw it, as many as must, in the order of their times
+	Witnesses []translog.Cosignature // a quorum of cosignatures, ordered by time
 
 	Unwitnessed bool // as in [Report]
 	Insecure    bool // as in [Report]
@@ -36,8 +37,8 @@ type ApprovedReport struct {
 	signature   []byte
 }
 
-// Caveats returns, in plain words, what a reader must know before relying on
-// the report. They are to be shown wherever the verdict is.
+// Caveats returns warnings in plain words that a user must read before relying on the
+// report. Display them together with the verdict.
 func (r *ApprovedReport) Caveats() []string {
 	c := []string{"not rebuilt: only the approvers vouch for these bytes, and nothing shows from which source they were made"}
 	c = append(c, standing(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)...)
@@ -50,9 +51,10 @@ func (r *ApprovedReport) Caveats() []string {
 	return c
 }
 
-// CheckFile reads a file once, in constant memory, and returns the signature over it. The name is the
-// one under which the file is published; empty means that any name will do. If the file is not the
-// approved one, the error wraps [ErrNotVerified].
+// CheckFile checks that file is the approved file, and verifies and returns the signature
+// over it. It reads file once, in constant memory. name is the name under which the file is
+// published, or "" to accept any name. If the file is not the approved one, the error wraps
+// [ErrNotVerified].
 func (r *ApprovedReport) CheckFile(name string, file io.Reader) (FileSignature, error) {
 	if err := r.checkSubject(attest.ApprovedFile, name); err != nil {
 		return FileSignature{}, err
@@ -69,8 +71,9 @@ func (r *ApprovedReport) CheckFile(name string, file io.Reader) (FileSignature, 
 	return r.CheckState(state)
 }
 
-// CheckState is [ApprovedReport.CheckFile] for a caller that has hashed the file itself, with
-// [attest.HashArtifact]. It compares size and SHA-512, but neither name nor SHA-256.
+// CheckState is like [ApprovedReport.CheckFile], but takes the SHA-512 state that
+// [attest.HashArtifact] returned for the file. It compares size and SHA-512, but neither
+// name nor SHA-256.
 func (r *ApprovedReport) CheckState(state []byte) (FileSignature, error) {
 	if err := r.checkSubject(attest.ApprovedFile, ""); err != nil {
 		return FileSignature{}, err
@@ -92,9 +95,9 @@ func (r *ApprovedReport) Tag() []byte {
 	return append([]byte(r.Approval.Text), openpgp.Armor(r.signature)...)
 }
 
-// CheckTag returns the signature in a tag object that a repository has under a name; empty means
-// that any name will do. If the tag is not the approved one with the signature from the evidence,
-// the error wraps [ErrNotVerified].
+// CheckTag checks that object is the approved Git tag with the signature from the evidence,
+// and returns that signature. name is the tag's name in the repository, or "" to accept any
+// name. Errors wrap [ErrNotVerified].
 func (r *ApprovedReport) CheckTag(name string, object []byte) (FileSignature, error) {
 	if err := r.checkSubject(attest.ApprovedTag, name); err != nil {
 		return FileSignature{}, err
@@ -108,12 +111,14 @@ func (r *ApprovedReport) CheckTag(name string, object []byte) (FileSignature, er
 	return FileSignature{}, notVerified("tag", errors.New("its commit, tagger or message is not the approved one"))
 }
 
-// CheckDetached reports why a detached signature, binary or armored, is not the one in the evidence.
+// CheckDetached returns an error unless signature, binary or armored, is the signature in
+// the evidence.
 func (r *ApprovedReport) CheckDetached(signature []byte) error {
 	return checkDetached(signature, r.signature, r.Decision.Certificate)
 }
 
-// checkSubject reports why the evidence is about another kind of thing, or another name.
+// checkSubject returns an error unless r is a verified report about an object of the given
+// kind and name. An empty name matches any name.
 func (r *ApprovedReport) checkSubject(kind attest.ApprovedKind, name string) error {
 	switch a := r.Approval; {
 	case r.certificate == nil:

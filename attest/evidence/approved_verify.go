@@ -9,21 +9,23 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// VerifyApproved is [Verify] for a file or a tag that was signed by approval. It shows that enough
-// people approved the bytes, not that anybody rebuilt them: call it only for a user who has chosen to
-// accept that. Call [ApprovedReport.CheckFile] or [ApprovedReport.CheckTag] next. Errors wrap
-// [ErrNotVerified].
+// VerifyApproved is like [Verify], but for a file or a tag that was signed by approval. It
+// proves that enough people approved the bytes, not that anybody rebuilt them, so call it
+// only if the user has chosen to accept that. Call [ApprovedReport.CheckFile] or
+// [ApprovedReport.CheckTag] next. Errors wrap [ErrNotVerified].
 func VerifyApproved(b *ApprovedBundle, t Trust) (*ApprovedReport, error) {
 	return verifyApproved(b, path{trust: t, proof: b.Proof})
 }
 
-// approvedVerifier is a verification under way: each step leaves what the next ones stand on.
+// approvedVerifier holds the state of one verification of an [ApprovedBundle]. Its steps
+// run in order, and each stores results that later steps use. A step returns the detail
+// text for its [Step].
 type approvedVerifier struct {
 	path
 
 	bundle    *ApprovedBundle
 	report    *ApprovedReport
-	approvers []attest.VerifierKey // whom the decision names
+	approvers []attest.VerifierKey // keys of the approvers that the decision names
 }
 
 func verifyApproved(b *ApprovedBundle, p path) (*ApprovedReport, error) {
@@ -52,6 +54,8 @@ func verifyApproved(b *ApprovedBundle, p path) (*ApprovedReport, error) {
 	return r, nil
 }
 
+// checkPolicyChain links the pinned policy to the policy that the decision names. The
+// decision's signature is verified in the next step, with a key from that policy.
 func (v *approvedVerifier) checkPolicyChain() (string, error) {
 	claimed, err := attest.ParseApprovedDecision(v.bundle.Decision.Envelope.Payload)
 	if err != nil {
@@ -70,7 +74,8 @@ func (v *approvedVerifier) checkPolicyChain() (string, error) {
 	return detail, nil
 }
 
-// checkDecisionLogged verifies who decided, and that the log holds it.
+// checkDecisionLogged verifies the signer's signature on the decision, and the decision's
+// inclusion in the log.
 func (v *approvedVerifier) checkDecisionLogged() (string, error) {
 	r := v.report
 	d, err := attest.OpenApprovedDecision(v.bundle.Decision.Envelope, v.own.SignerKey)
@@ -89,7 +94,8 @@ func (v *approvedVerifier) checkDecisionLogged() (string, error) {
 	return e.describe(d.Decided), nil
 }
 
-// checkApproval judges the approval again, as the signer did.
+// checkApproval evaluates the approval again under the decision's policy, as the signer
+// did.
 func (v *approvedVerifier) checkApproval() (string, error) {
 	r := v.report
 	approved, err := policy.FollowsApproval(v.own, r.Decision)
@@ -106,8 +112,9 @@ func (v *approvedVerifier) checkApproval() (string, error) {
 		r.Approval.Kind, r.Approval.Name, r.Approval.Suite, r.Approval.Until, approved.Threshold, approved.Eligible), nil
 }
 
-// checkSeenBeforeExpiry refuses a decision that was dated back into the time of its approval. The time is
-// zero if there are no witnesses.
+// checkSeenBeforeExpiry returns an error if seen, the time at which the witnesses saw the
+// decision, is not before the approval's end. This catches a backdated decision. seen is
+// zero if there are no witnesses, and then passes.
 func (v *approvedVerifier) checkSeenBeforeExpiry(seen attest.Time) error {
 	if until := v.report.Approval.Until; seen >= until {
 		return fmt.Errorf("%w at %v, and the witnesses saw the decision at %v", policy.ErrApprovalEnded, until, seen)
@@ -128,8 +135,9 @@ func (v *approvedVerifier) checkCertificate() (string, error) {
 	return fmt.Sprintf("%s, which the policy names as the key for approvals in suite %s", c.Fingerprint(), r.Approval.Suite), nil
 }
 
-// checkSignature checks what the signature says. Whether it is over a file is for
-// [ApprovedReport.CheckFile], which has the file. The text of a tag is here.
+// checkSignature checks the issuer, creation time and notations of the OpenPGP signature.
+// For a tag it also verifies the signature over the text, which the approval contains. For
+// a file, [ApprovedReport.CheckFile] does that later.
 func (v *approvedVerifier) checkSignature() (string, error) {
 	r, packet := v.report, v.bundle.Signature
 	parsed, err := openpgp.ParseSignature(packet)

@@ -9,16 +9,17 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Batch verifies many bundles with one trust, and reads the trust's policies only once. No
-// bundle changes the verdict on another. It is safe for concurrent use.
+// Batch verifies many bundles against one [Trust], whose policies it parses and verifies
+// only once. The result for one bundle does not depend on the other bundles. A Batch is
+// safe for concurrent use.
 type Batch struct {
 	trust Trust
-	chain *policy.Chain // nil if the trust is invalid; each verification then says why
+	chain *policy.Chain // nil if the trust is invalid; each verification then reports the error
 
 	lastCertificate atomic.Pointer[openpgp.Certificate]
 }
 
-// NewBatch returns a batch for a trust, whose envelopes must not change afterwards.
+// NewBatch returns a Batch for t. The envelopes in t must not be modified afterwards.
 func NewBatch(t Trust) *Batch {
 	chain, err := t.Chain()
 	if err != nil {
@@ -27,7 +28,8 @@ func NewBatch(t Trust) *Batch {
 	return &Batch{trust: t, chain: chain}
 }
 
-// Verify returns what the function [Verify] does.
+// Verify returns the same result as the function [Verify] does for bundle and the batch's
+// trust.
 func (b *Batch) Verify(bundle *Bundle) (*Report, error) {
 	p := path{trust: b.trust, proof: bundle.Proof}
 	if b.chain != nil && hasInOrder(b.chain, bundle.Policies) {
@@ -38,7 +40,8 @@ func (b *Batch) Verify(bundle *Bundle) (*Report, error) {
 	return v.verify()
 }
 
-// parseCertificate is [binaryCertificate]. Most bundles have the certificate of the one before.
+// parseCertificate is [binaryCertificate] with a cache of the last result, because
+// consecutive bundles usually have the same certificate. b may be nil.
 func (b *Batch) parseCertificate(raw []byte) (*openpgp.Certificate, error) {
 	if b == nil {
 		return binaryCertificate(raw)
@@ -51,7 +54,9 @@ func (b *Batch) parseCertificate(raw []byte) (*openpgp.Certificate, error) {
 	return c, err
 }
 
-// hasInOrder reports whether [path.forwards] would neither refuse policies nor add one to a chain.
+// hasInOrder reports whether policies are well-formed, in ascending order and all in chain
+// already. [path.extendChain] would then neither refuse them nor add any, so it can be
+// skipped.
 func hasInOrder(chain *policy.Chain, policies []*attest.Envelope) bool {
 	var before uint64
 	for _, e := range policies {
