@@ -15,7 +15,7 @@ import (
 func (c *Coordinator) API() bus.Coordinator { return api{c} }
 
 // api has the methods that other parties call, so that they need not be exported. What they
-// return travels, so each passes its error through [answer].
+// return travels, so each passes its error through [toBusError].
 //
 // Its methods hide the deprecated ones of the same names, which call them.
 type api struct{ *Coordinator }
@@ -30,18 +30,18 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	}
 	if r.Rollbacks != nil {
 		usable, err := c.usableRollbacks(ctx, *r.Rollbacks)
-		return bus.StatusReply{Rollbacks: usable, Error: answer(err)}
+		return bus.StatusReply{Rollbacks: usable, Error: toBusError(err)}
 	}
 	if r.UrgentFor != "" {
 		return c.urgentFor(ctx, r.UrgentFor)
 	}
 	if r.Revocations {
 		revocations, err := c.reader.Revocations(ctx)
-		return bus.StatusReply{Revocations: revocations, Error: answer(err)}
+		return bus.StatusReply{Revocations: revocations, Error: toBusError(err)}
 	}
 	if r.Items != nil {
 		items, err := c.items(ctx, *r.Items)
-		return bus.StatusReply{Items: items, Error: answer(err)}
+		return bus.StatusReply{Items: items, Error: toBusError(err)}
 	}
 	if r.WaitFor != "" && !slices.Contains([]State{Agreed, Logged, Signed}, State(r.WaitFor)) {
 		return bus.StatusReply{Error: bus.Errorf(bus.KindInvalid, "invalid state to wait for, expected agreed, logged or signed")}
@@ -51,12 +51,12 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	defer timer.Stop()
 	for {
 		changed := c.events.wait() // before reading, so that no change falls between
-		view, err := c.find(ctx, r)
+		view, err := c.findView(ctx, r)
 		if err != nil {
-			return bus.StatusReply{Error: answer(err)}
+			return bus.StatusReply{Error: toBusError(err)}
 		}
 		if r.WaitFor == "" || view.Final || reached(view.State, State(r.WaitFor)) || !time.Now().Before(deadline) {
-			reply := c.withDifferences(ctx, c.withTask(ctx, c.reply(ctx, view, r.Evidence), r.Task), view, r)
+			reply := c.withDifferences(ctx, c.withTask(ctx, c.statusReply(ctx, view, r.Evidence), r.Task), view, r)
 			if r.Dashboard {
 				reply.Dashboard = c.dashboard
 			}
@@ -65,24 +65,24 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 			}
 			if r.Revoked && reply.Release != nil {
 				if reply.Revoked, err = c.revokedCertificates(ctx, reply.Release); err != nil {
-					return bus.StatusReply{Error: answer(err)}
+					return bus.StatusReply{Error: toBusError(err)}
 				}
 			}
 			return reply
 		}
 		if err := c.awaitChange(ctx, view, changed, timer.C); err != nil {
-			return bus.StatusReply{Error: answer(err)}
+			return bus.StatusReply{Error: toBusError(err)}
 		}
 	}
 }
 
 // awaitChange returns when a view may have changed, or the time is over. A position in the queue
 // is costly to read, so for a queued request only its opening counts as a change.
-func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan struct{}, over <-chan time.Time) error {
+func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan struct{}, timeout <-chan time.Time) error {
 	for {
 		select {
 		case <-changed:
-		case <-over:
+		case <-timeout:
 			return nil
 		case <-ctx.Done():
 			return bus.Errorf(bus.KindUnavailable, "coordinator is stopping; try again")
@@ -101,17 +101,17 @@ func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan s
 func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
 	if State(r.State) == queued || r.State == bus.ListEnded {
 		list, err := c.listQueued(ctx, r)
-		return list, answer(err)
+		return list, toBusError(err)
 	}
 	found, err := c.reader.Releases(ctx, Filter{
 		Suite: r.Suite, Source: r.Source, State: State(r.State), Before: Position{Opened: r.Opened, Release: r.Release},
 	}, bus.MaxList)
 	if err != nil {
-		return nil, answer(err)
+		return nil, toBusError(err)
 	}
 	list := make([]*bus.ReleaseStatus, len(found))
 	for i, v := range found {
-		list[i] = status(v)
+		list[i] = releaseStatusOf(v)
 	}
 	return list, nil
 }
@@ -123,9 +123,9 @@ func reached(state, want State) bool {
 	return slices.Index(way, state) >= slices.Index(way, want)
 }
 
-// find looks a release up by what was given. An artifact is looked up among
+// findView looks a release up by what was given. An artifact is looked up among
 // decided releases only, and by a request's digest one sees its newest attempt.
-func (c *Coordinator) find(ctx context.Context, r bus.StatusRequest) (*View, error) {
+func (c *Coordinator) findView(ctx context.Context, r bus.StatusRequest) (*View, error) {
 	var id attest.Digest
 	var err error
 	switch {
@@ -140,7 +140,7 @@ func (c *Coordinator) find(ctx context.Context, r bus.StatusRequest) (*View, err
 	case !r.Artifact.IsZero():
 		id, err = c.reader.ByArtifact(ctx, r.Artifact)
 		if errors.Is(err, ErrNotFound) {
-			err = c.undecided(ctx, r.Artifact)
+			err = c.explainUnknownFile(ctx, r.Artifact)
 		}
 	case !r.Contradicted.IsZero():
 		id, err = c.store.Contradicting(ctx, r.Contradicted)
@@ -155,25 +155,25 @@ func (c *Coordinator) find(ctx context.Context, r bus.StatusRequest) (*View, err
 	return c.reader.View(ctx, id)
 }
 
-func (c *Coordinator) reply(ctx context.Context, v *View, withEvidence bool) bus.StatusReply {
-	if err := c.confirm(ctx, v); err != nil {
-		return bus.StatusReply{Error: answer(err)}
+func (c *Coordinator) statusReply(ctx context.Context, v *View, withEvidence bool) bus.StatusReply {
+	if err := c.confirmDurable(ctx, v); err != nil {
+		return bus.StatusReply{Error: toBusError(err)}
 	}
-	out := bus.StatusReply{Release: status(v)}
+	out := bus.StatusReply{Release: releaseStatusOf(v)}
 	if !withEvidence || !v.HasEvidence {
 		return out
 	}
 	bundle, err := c.reader.Evidence(ctx, v.Release)
 	if err != nil {
-		return bus.StatusReply{Error: answer(err)}
+		return bus.StatusReply{Error: toBusError(err)}
 	}
 	out.Evidence = bundle
 	return out
 }
 
-// confirm returns when no failover can lose the signatures in a view, or the end of its release.
+// confirmDurable returns when no failover can lose the signatures in a view, or the end of its release.
 // The reader cannot wait for a standby, and may still read from the server before a failover.
-func (c *Coordinator) confirm(ctx context.Context, v *View) error {
+func (c *Coordinator) confirmDurable(ctx context.Context, v *View) error {
 	if !v.Final && len(v.Artifacts) == 0 || v.Release == v.Request {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (c *Coordinator) confirm(ctx context.Context, v *View) error {
 	return err
 }
 
-func status(v *View) *bus.ReleaseStatus {
+func releaseStatusOf(v *View) *bus.ReleaseStatus {
 	s := &bus.ReleaseStatus{
 		Release: v.Release, Request: v.Request, Attempt: v.Attempt, Newest: v.Newest, Suite: v.Suite, Source: v.Source,
 		Version: v.Version, Architecture: v.Architecture, State: string(v.State), Final: v.Final, Reason: v.Reason, Code: v.Code, Diagnosis: v.Diagnosis,
@@ -219,7 +219,7 @@ const policyBytes = bus.MaxMessage / 2
 func (c *Coordinator) Policies(ctx context.Context, r bus.PolicyRequest) bus.PolicyReply {
 	policies, err := c.store.Policies(ctx, r.After)
 	fit := countFitting(policies, envelopeSize, policyBytes)
-	return bus.PolicyReply{Policies: policies[:fit], More: fit < len(policies), Error: answer(err)}
+	return bus.PolicyReply{Policies: policies[:fit], More: fit < len(policies), Error: toBusError(err)}
 }
 
 // Receipts tells a rebuilder what became of its statements, in fresh receipts
@@ -230,7 +230,7 @@ func (c *Coordinator) Receipts(ctx context.Context, rebuilder string, r bus.Rece
 	}
 	dispositions, rejections, err := c.store.Statements(ctx, rebuilder, r.Statements)
 	if err != nil {
-		return bus.ReceiptsReply{Error: answer(err)}
+		return bus.ReceiptsReply{Error: toBusError(err)}
 	}
 	reply := bus.ReceiptsReply{Envelopes: rejections}
 	receipt := attest.Receipt{Coordinator: c.key.Name(), Rebuilder: rebuilder}
@@ -246,12 +246,12 @@ func (c *Coordinator) Receipts(ctx context.Context, rebuilder string, r bus.Rece
 	}
 	now, err := c.store.Now(ctx)
 	if err != nil {
-		return bus.ReceiptsReply{Error: answer(err)}
+		return bus.ReceiptsReply{Error: toBusError(err)}
 	}
 	receipt.Issued = attest.At(now)
 	sealed, err := receipt.Seal(c.key)
 	if err != nil {
-		return bus.ReceiptsReply{Error: answer(err)}
+		return bus.ReceiptsReply{Error: toBusError(err)}
 	}
 	reply.Envelopes = append(reply.Envelopes, sealed)
 	return reply
@@ -263,7 +263,7 @@ func (c api) Withdraw(ctx context.Context, r bus.WithdrawRequest) bus.WithdrawRe
 	reply, err := c.withdraw(ctx, r.Withdrawal)
 	if err != nil {
 		c.log.WarnContext(ctx, "withdrawal refused", slog.Any("reason", err))
-		return bus.WithdrawReply{Error: answer(err)}
+		return bus.WithdrawReply{Error: toBusError(err)}
 	}
 	return reply
 }
@@ -297,7 +297,7 @@ func (c *Coordinator) withdrawRelease(ctx context.Context, w attest.Withdrawal, 
 			return bus.Errorf(bus.KindDenied, "release was requested by another publisher than %q", w.By)
 		}
 	}
-	logged, err := c.record(attest.RecordWithdrawal, e)
+	logged, err := c.newRecordEntry(attest.RecordWithdrawal, e)
 	if err != nil {
 		return err
 	}

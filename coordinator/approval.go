@@ -61,7 +61,7 @@ type ApprovedStore interface {
 	DecideApproved(ctx context.Context, j ApprovedJob, d ApprovedDecision) error
 	// RetryApproved has the signer asked again at a time; with anew for another decision. An
 	// empty reason keeps the last one. ErrFenced if the lease was lost.
-	RetryApproved(ctx context.Context, j ApprovedJob, reason string, again time.Time, anew bool) error
+	RetryApproved(ctx context.Context, j ApprovedJob, reason string, retryAt time.Time, redecide bool) error
 	// RefuseApproved ends an approval that will not be signed. If it was delivered with other
 	// signatures meanwhile, it begins again instead. ErrFenced if the lease was lost.
 	RefuseApproved(ctx context.Context, j ApprovedJob, reason string) error
@@ -81,7 +81,7 @@ func (c api) SubmitApproved(ctx context.Context, q bus.ApprovedSubmission) *bus.
 	if err != nil {
 		c.log.WarnContext(ctx, "approval to sign not accepted", slog.Any("approval", q.Approval.Digest()), slog.Any("reason", err))
 	}
-	return answer(err)
+	return toBusError(err)
 }
 
 func (c *Coordinator) submitApproved(ctx context.Context, q bus.ApprovedSubmission) error {
@@ -92,7 +92,7 @@ func (c *Coordinator) submitApproved(ctx context.Context, q bus.ApprovedSubmissi
 	case err != nil && !errors.Is(err, ErrNotFound):
 		return err
 	}
-	a, err := c.judgeApproval(ctx, q.Approval)
+	a, err := c.verifyApproval(ctx, q.Approval)
 	if err != nil && bus.KindOf(err) != bus.KindNotReady { // it may wait for the next policy
 		return err
 	}
@@ -103,10 +103,10 @@ func (c *Coordinator) submitApproved(ctx context.Context, q bus.ApprovedSubmissi
 	return c.store.RequestApproved(ctx, q.Approval, a, q.State)
 }
 
-// judgeApproval returns an approval that holds under the newest policy. With an error of
+// verifyApproval returns an approval that holds under the newest policy. With an error of
 // [bus.KindNotReady] it is returned too: only the policy is not in force.
-func (c *Coordinator) judgeApproval(ctx context.Context, e *attest.Envelope) (attest.SigningApproval, error) {
-	if err := c.refresh(ctx); err != nil { // another replica may have stored a newer policy
+func (c *Coordinator) verifyApproval(ctx context.Context, e *attest.Envelope) (attest.SigningApproval, error) {
+	if err := c.refreshPolicies(ctx); err != nil { // another replica may have stored a newer policy
 		return attest.SigningApproval{}, err
 	}
 	now, err := c.store.Now(ctx)
@@ -141,7 +141,7 @@ func (c api) ApprovedStatus(ctx context.Context, approval attest.Digest, waitSec
 		return status.Reason, nil
 	})
 	if err != nil {
-		return nil, answer(err)
+		return nil, toBusError(err)
 	}
 	return status, nil
 }
@@ -149,5 +149,5 @@ func (c api) ApprovedStatus(ctx context.Context, approval attest.Digest, waitSec
 // ApprovedEvidence answers with the evidence bundle of a signed approval.
 func (c api) ApprovedEvidence(ctx context.Context, approval attest.Digest) ([]byte, *bus.Error) {
 	bundle, err := c.store.ApprovedEvidence(ctx, approval)
-	return bundle, answer(err)
+	return bundle, toBusError(err)
 }

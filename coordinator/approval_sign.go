@@ -16,29 +16,29 @@ import (
 const (
 	// approvedAtOnce leaves room at the signer for releases and indexes.
 	approvedAtOnce = 1
-	// decidedOften is when an approval was decided so often without a signature that somebody
+	// maxApprovalDecisions is when an approval was decided so often without a signature that somebody
 	// must look why. Each decision is a log entry that monitors announce.
-	decidedOften = 5
+	maxApprovalDecisions = 5
 )
 
 // signApproved has the signer decide about approvals and, when the log shows the decision, sign
 // what they name.
 func (c *Coordinator) signApproved(ctx context.Context) error {
-	return workOff(ctx, c.approved, c.store.ClaimApproved, func(j ApprovedJob) { c.runLeased(ctx, c.approved, c.approvedJob(j)) })
+	return runDueJobs(ctx, c.approved, c.store.ClaimApproved, func(j ApprovedJob) { c.runLeased(ctx, c.approved, c.approvedJob(j)) })
 }
 
 func (c *Coordinator) approvedJob(j ApprovedJob) job {
 	return job{
 		id:             j.Envelope.Digest(),
 		attempts:       j.Attempts,
-		mayDecideAgain: j.Decisions < decidedOften,
+		mayDecideAgain: j.Decisions < maxApprovalDecisions,
 		step:           func(ctx context.Context) error { return c.approvedStep(ctx, j) },
-		retry: func(ctx context.Context, reason string, at time.Time, anew bool) error {
-			return c.store.RetryApproved(ctx, j, reason, at, anew)
+		retry: func(ctx context.Context, reason string, at time.Time, redecide bool) error {
+			return c.store.RetryApproved(ctx, j, reason, at, redecide)
 		},
 		refuse: func(ctx context.Context, why error) error {
 			c.metrics.approved.WithLabelValues(bus.ApprovedRefused).Inc()
-			return c.store.RefuseApproved(ctx, j, answer(why).Message)
+			return c.store.RefuseApproved(ctx, j, toBusError(why).Message)
 		},
 	}
 }
@@ -57,10 +57,10 @@ func (c *Coordinator) approvedStep(ctx context.Context, j ApprovedJob) error {
 
 // decideApproved gets a decision from the signer, and stores it if it is about what was asked.
 func (c *Coordinator) decideApproved(ctx context.Context, j ApprovedJob) error {
-	if _, err := c.judgeApproval(ctx, j.Envelope); err != nil {
+	if _, err := c.verifyApproval(ctx, j.Envelope); err != nil {
 		return err
 	}
-	reply, err := c.askSigner(ctx, "the approval", signTimeout, func(ctx context.Context) (bus.SignReply, error) {
+	reply, err := c.callSigner(ctx, "the approval", signTimeout, func(ctx context.Context) (bus.SignReply, error) {
 		return c.signer.DecideApproved(ctx, j.Envelope, j.State)
 	})
 	switch {
@@ -150,13 +150,13 @@ func (c *Coordinator) proveApproved(ctx context.Context, approval *attest.Envelo
 }
 
 // finishApproved gets the signature on a logged decision, and stores it with its evidence. While
-// the database is unavailable it keeps it: see [Coordinator.untilStored].
+// the database is unavailable it keeps it: see [Coordinator.retryStore].
 func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decision attest.Digest) error {
 	p, err := c.proveApproved(ctx, j.Envelope, decision)
 	if err != nil {
 		return err
 	}
-	reply, err := c.askSigner(ctx, "the approval", signTimeout, func(ctx context.Context) (bus.SignReply, error) {
+	reply, err := c.callSigner(ctx, "the approval", signTimeout, func(ctx context.Context) (bus.SignReply, error) {
 		return c.signer.SignApproved(ctx, p.Envelope, j.State)
 	})
 	if err != nil {
@@ -169,7 +169,7 @@ func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decisio
 	if err != nil {
 		return err
 	}
-	err = c.untilStored(ctx, func() error {
+	err = c.retryStore(ctx, func() error {
 		if made.Decision != decision { // the signature names an earlier decision about the same bytes
 			if p, err = c.proveApproved(ctx, j.Envelope, made.Decision); err != nil {
 				return err

@@ -75,36 +75,36 @@ type Config struct {
 
 // Coordinator moves releases through their states. Any number may run over one store.
 type Coordinator struct {
-	store   Store
-	reader  StatusReader
-	bus     Bus
-	signer  bus.SignerClient // over bus
-	prover  Prover
-	trust   *policy.Chain
-	key     attest.SigningKey
-	log     *slog.Logger
-	metrics *metrics
-	events  *broadcast
-	grown   *broadcast // the log has a newer checkpoint
-	batch   int
+	store    Store
+	reader   StatusReader
+	bus      Bus
+	signer   bus.SignerClient // over bus
+	prover   Prover
+	trust    *policy.Chain
+	key      attest.SigningKey
+	log      *slog.Logger
+	metrics  *metrics
+	events   *broadcast
+	logGrown *broadcast // the log has a newer checkpoint
+	batch    int
 	// unsignedAfter is how long a decision in the log waits for its signatures
 	// before its evidence is shown without.
-	unsignedAfter time.Duration
-	retryAfter    time.Duration // the first pause after an attempt that machines failed
-	decisions     failures      // of requests to decide a release
-	releases      *queue
-	indexes       *queue
-	approved      *queue
-	checks        *semaphore.Weighted // indexes that are to be checked
-	checking      *semaphore.Weighted // the one of them that the signer has
-	reading       *semaphore.Weighted // answers about the log
-	noting        singleflight.Group  // see [Coordinator.noteListedFiles]
-	recording     singleflight.Group  // see [Coordinator.recordLastSigned]
-	contents      singleflight.Group  // see [Coordinator.shareContent]
-	parties       parties
-	deliveries    deliveries
-	dashboard     string       // its URL
-	unable        func() error // may be nil
+	unsignedAfter    time.Duration
+	retryAfter       time.Duration // the first pause after an attempt that machines failed
+	decisionFailures failures      // of requests to decide a release
+	releases         *queue
+	indexes          *queue
+	approved         *queue
+	pendingChecks    *semaphore.Weighted // indexes that are to be checked
+	activeCheck      *semaphore.Weighted // the one of them that the signer has
+	readSlots        *semaphore.Weighted // answers about the log
+	listedFilesGroup singleflight.Group  // see [Coordinator.noteListedFiles]
+	recordGroup      singleflight.Group  // see [Coordinator.recordLastSigned]
+	contentGroup     singleflight.Group  // see [Coordinator.shareContent]
+	parties          parties
+	deliveries       deliveries
+	dashboard        string       // its URL
+	unable           func() error // may be nil
 }
 
 // New returns a coordinator. [Coordinator.Prepare] comes next, then
@@ -119,28 +119,28 @@ func New(c Config) (*Coordinator, error) {
 	}
 	return &Coordinator{
 		store: c.Store, reader: c.Reader, bus: c.Bus, signer: bus.SignerClient{Conn: c.Bus}, prover: c.Prover, trust: c.Trust, key: c.Key, log: c.Log,
-		metrics: newMetrics(), events: newBroadcast(), grown: newBroadcast(), batch: cmp.Or(c.Batch, ingestBatch),
+		metrics: newMetrics(), events: newBroadcast(), logGrown: newBroadcast(), batch: cmp.Or(c.Batch, ingestBatch),
 		unsignedAfter: cmp.Or(c.UnsignedAfter, UnsignedAfter), dashboard: c.Dashboard,
-		retryAfter: cmp.Or(c.RetryAfter, RetryAfter),
-		releases:   newQueue(TopicSign, "release", signAtOnce),
-		indexes:    newQueue(TopicIndex, "index", indexesAtOnce),
-		approved:   newQueue(TopicApproval, "approval", approvedAtOnce),
-		checks:     semaphore.NewWeighted(checksWaiting),
-		checking:   semaphore.NewWeighted(1),
-		reading:    semaphore.NewWeighted(readsAtOnce),
-		parties:    parties{onPolicy: c.OnPolicy, first: c.Trust.Newest().Serial},
-		deliveries: newDeliveries(c.Store),
-		unable:     c.Unable,
+		retryAfter:    cmp.Or(c.RetryAfter, RetryAfter),
+		releases:      newQueue(TopicSign, "release", signAtOnce),
+		indexes:       newQueue(TopicIndex, "index", indexesAtOnce),
+		approved:      newQueue(TopicApproval, "approval", approvedAtOnce),
+		pendingChecks: semaphore.NewWeighted(checksWaiting),
+		activeCheck:   semaphore.NewWeighted(1),
+		readSlots:     semaphore.NewWeighted(readsAtOnce),
+		parties:       parties{onPolicy: c.OnPolicy, first: c.Trust.Newest().Serial},
+		deliveries:    newDeliveries(c.Store),
+		unable:        c.Unable,
 	}, nil
 }
 
 // Prepare stores the pinned policy if the store does not know it and loads the
 // others. It comes before everything else: an opening names a stored policy.
 func (c *Coordinator) Prepare(ctx context.Context) error {
-	if err := c.retrying(ctx, "policies", c.storePinned); err != nil {
+	if err := c.retryWhileUnavailable(ctx, "policies", c.storePinned); err != nil {
 		return err
 	}
-	return c.retrying(ctx, "policies", c.loadPolicies)
+	return c.retryWhileUnavailable(ctx, "policies", c.loadPolicies)
 }
 
 // Run works until ctx ends or a fault that no repetition can mend.
@@ -156,23 +156,23 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	loops := map[Topic]*loop{
 		TopicPolicy:    {work: c.loadPolicies},
 		TopicTasks:     {work: c.publishTasks},
-		TopicRetry:     {work: c.openNext, due: true, ifAble: true},
-		TopicEvaluate:  {work: c.evaluate, due: true},
-		TopicDecide:    {work: c.decide, due: true, ifAble: true},
-		TopicSign:      {work: c.sign, due: true, ifAble: true},
+		TopicRetry:     {work: c.openNext, timed: true, needsAble: true},
+		TopicEvaluate:  {work: c.evaluate, timed: true},
+		TopicDecide:    {work: c.decide, timed: true, needsAble: true},
+		TopicSign:      {work: c.sign, timed: true, needsAble: true},
 		TopicEvents:    {work: c.publishEvents},
-		TopicUnsigned:  {work: c.showUnsigned, due: true}, // time alone makes a decision due
-		TopicReword:    {work: c.reword, due: true},
-		TopicIndex:     {work: c.signIndexes, due: true, ifAble: true},
-		TopicApproval:  {work: c.signApproved, due: true, ifAble: true},
-		TopicCatalogue: {work: c.catalogue, due: true},
-		topicRank:      {work: c.rank, due: true},
-		topicOffered:   {work: c.noteOffered, due: true},
-		topicQueue:     {work: c.openQueued, due: true, ifAble: true},
+		TopicUnsigned:  {work: c.publishUnsigned, timed: true}, // time alone makes a decision due
+		TopicReword:    {work: c.reword, timed: true},
+		TopicIndex:     {work: c.signIndexes, timed: true, needsAble: true},
+		TopicApproval:  {work: c.signApproved, timed: true, needsAble: true},
+		TopicCatalogue: {work: c.catalogue, timed: true},
+		topicRank:      {work: c.rank, timed: true},
+		topicOffered:   {work: c.recordOffered, timed: true},
+		topicQueue:     {work: c.openQueued, timed: true, needsAble: true},
 	}
 	for topic, l := range loops {
 		l.topic, l.wake = topic, make(chan struct{}, 1)
-		group.Go(func() error { return c.run(ctx, l) })
+		group.Go(func() error { return c.runLoop(ctx, l) })
 	}
 	group.Go(func() error {
 		for {
@@ -185,20 +185,20 @@ func (c *Coordinator) Run(ctx context.Context) error {
 				}
 				switch topic {
 				case TopicEvents:
-					c.events.tell()
+					c.events.notify()
 					loops[topicRank].poke()
 					loops[topicQueue].poke()
 				case TopicEvaluate:
 					loops[topicQueue].poke()
 				case TopicLog:
-					c.grown.tell()
+					c.logGrown.notify()
 				case TopicIndex:
-					c.indexes.changed.tell()
+					c.indexes.changed.notify()
 					loops[topicOffered].poke()
 				case TopicApproval:
-					c.approved.changed.tell()
+					c.approved.changed.notify()
 				case TopicDelivery:
-					c.deliveries.requested.tell()
+					c.deliveries.requested.notify()
 				default:
 				}
 				if l := loops[topic]; l != nil {
@@ -218,11 +218,11 @@ func (c *Coordinator) Run(ctx context.Context) error {
 // loop does all work of one topic whenever it is woken, or when something
 // falls due that no notification announces.
 type loop struct {
-	topic  Topic
-	wake   chan struct{}
-	due    bool
-	ifAble bool // a replica that cannot work would take this work away from one that can
-	work   func(context.Context) error
+	topic     Topic
+	wake      chan struct{}
+	timed     bool
+	needsAble bool // a replica that cannot work would take this work away from one that can
+	work      func(context.Context) error
 }
 
 func (l *loop) poke() {
@@ -246,7 +246,7 @@ const (
 
 func (c *Coordinator) able() bool { return c.unable == nil || c.unable() == nil }
 
-func (c *Coordinator) run(ctx context.Context, l *loop) error {
+func (c *Coordinator) runLoop(ctx context.Context, l *loop) error {
 	pauses := retry.Pauses{First: firstPause, Longest: longPause}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -257,7 +257,7 @@ func (c *Coordinator) run(ctx context.Context, l *loop) error {
 		case <-l.wake:
 		case <-timer.C:
 		}
-		next, err := c.once(ctx, l)
+		next, err := c.runRound(ctx, l)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -280,15 +280,15 @@ func (c *Coordinator) run(ctx context.Context, l *loop) error {
 	}
 }
 
-// once works a topic off and returns how long until the next of it falls due.
-func (c *Coordinator) once(ctx context.Context, l *loop) (time.Duration, error) {
-	if l.ifAble && !c.able() {
+// runRound works a topic off and returns how long until the next of it falls due.
+func (c *Coordinator) runRound(ctx context.Context, l *loop) (time.Duration, error) {
+	if l.needsAble && !c.able() {
 		return unablePause, nil
 	}
 	if err := l.work(ctx); err != nil {
 		return 0, err
 	}
-	if !l.due {
+	if !l.timed {
 		return 0, nil
 	}
 	due, err := c.store.NextDue(ctx, l.topic)
@@ -303,13 +303,13 @@ func (c *Coordinator) once(ctx context.Context, l *loop) (time.Duration, error) 
 	return min(max(due.Sub(now), pause), longestSleep), nil
 }
 
-// retrying repeats work until it succeeds: at start the database and the bus
+// retryWhileUnavailable repeats work until it succeeds: at start the database and the bus
 // may be later than we are.
-func (c *Coordinator) retrying(ctx context.Context, what string, work func(context.Context) error) error {
+func (c *Coordinator) retryWhileUnavailable(ctx context.Context, what string, work func(context.Context) error) error {
 	pauses := retry.Pauses{First: firstPause, Longest: longPause}
 	for {
 		err := work(ctx)
-		if err == nil || answer(err).Kind != bus.KindUnavailable {
+		if err == nil || toBusError(err).Kind != bus.KindUnavailable {
 			return err
 		}
 		c.log.WarnContext(ctx, "waiting for the database or the bus", slog.Any("for", what), slog.Any("reason", err))

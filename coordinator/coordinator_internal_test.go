@@ -18,7 +18,7 @@ func TestWithoutALogWarningsAreDiscarded(t *testing.T) {
 	testkit.Check(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := c.retrying(ctx, "a test", func(context.Context) error { return ErrUnavailable }); !errors.Is(err, context.Canceled) {
+	if err := c.retryWhileUnavailable(ctx, "a test", func(context.Context) error { return ErrUnavailable }); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want the end of the context", err)
 	}
 }

@@ -77,12 +77,12 @@ type Examiner struct {
 	servers *servers
 
 	// Only the checks of others use these.
-	heard    bool               // a signer has answered since the examiner was made
-	answered time.Time          // when a signer did last, or the examiner was made
-	signer   []health.Finding   // its last answer
-	stored   time.Time          // when the bus had its streams last, or the examiner was made
-	read     time.Time          // when the reports were read last
-	idle     map[owed]time.Time // since when each rebuilder has built nothing
+	signerSeen      bool                      // a signer has answered since the examiner was made
+	lastSignerReply time.Time                 // when a signer did last, or the examiner was made
+	signerFindings  []health.Finding          // its last answer
+	lastStreamsOK   time.Time                 // when the bus had its streams last, or the examiner was made
+	lastReportsRead time.Time                 // when the reports were read last
+	idle            map[pendingVote]time.Time // since when each rebuilder has built nothing
 
 	searches map[attest.Digest]*stoppedSearch // by the decision about an index
 	listings map[attest.Digest]*listing       // likewise
@@ -92,7 +92,7 @@ type Examiner struct {
 func NewExaminer(c ExaminerConfig) *Examiner {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	now := time.Now()
-	e := &Examiner{config: c, servers: &servers{interrupted: now}, answered: now, stored: now}
+	e := &Examiner{config: c, servers: &servers{interrupted: now}, lastSignerReply: now, lastStreamsOK: now}
 	e.others = health.NewRecent(e.examineOthers)
 	return e
 }
@@ -148,7 +148,7 @@ func (e *Examiner) examineOthers(ctx context.Context) []health.Finding {
 	return slices.Concat(streams, parties, work)
 }
 
-func (e *Examiner) compare(ctx context.Context, who string, checkpoint []byte) {
+func (e *Examiner) compareCheckpoint(ctx context.Context, who string, checkpoint []byte) {
 	if len(checkpoint) == 0 {
 		return
 	}
@@ -164,8 +164,8 @@ func (e *Examiner) Run(ctx context.Context) error {
 	var all sync.WaitGroup
 	// Each has its own pace: a silent server must not make this coordinator seem silent.
 	for _, step := range []func(){
-		func() { e.servers.noteBus(e.config.Bus.Servers(ctx)) },
-		func() { e.servers.noteDatabase(e.config.Store.Servers(ctx)) },
+		func() { e.servers.setBus(e.config.Bus.Servers(ctx)) },
+		func() { e.servers.setDatabase(e.config.Store.Servers(ctx)) },
 		func() { e.report(ctx) },
 		func() { published = e.publish(ctx, published) },
 	} {
@@ -227,7 +227,7 @@ var (
 
 // Health implements [bus.HealthAPI].
 func (x examined) Health(ctx context.Context, q bus.HealthRequest) bus.Health {
-	x.examiner.compare(ctx, "a rebuilder", q.Checkpoint)
+	x.examiner.compareCheckpoint(ctx, "a rebuilder", q.Checkpoint)
 	return bus.Health{Findings: x.examiner.publicFindings(ctx)}
 }
 
@@ -241,7 +241,7 @@ func (x examined) Report(ctx context.Context, from bus.Identity, r bus.Report) *
 	// A report that is stored late would say that its sender was alive then.
 	ctx, cancel := context.WithTimeout(ctx, health.ReportPause)
 	defer cancel()
-	e.compare(ctx, "the "+string(role), r.Checkpoint)
+	e.compareCheckpoint(ctx, "the "+string(role), r.Checkpoint)
 	err := e.config.Store.NoteReport(ctx, health.Report{Role: role, Name: from.Name, Instance: r.Instance, Findings: health.WithoutDetails(r.Findings)})
 	if err != nil {
 		e.config.Log.DebugContext(ctx, "storing a report failed", slog.Any("reason", err))

@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// dissentLasts is how long dissent or a [Suspect] is reported after its vote came, unless the release is withdrawn.
-const dissentLasts = 7 * 24 * time.Hour
+// dissentWindow is how long dissent or a [Suspect] is reported after its vote came, unless the release is withdrawn.
+const dissentWindow = 7 * 24 * time.Hour
 
 // LateDissent is a logged or signed release for which rebuilders voted for other files without
 // stopping it: either after its votes were closed, or earlier and within the suite's max_dissent.
@@ -34,7 +34,7 @@ type LateDissentReader interface {
 // examineDissent warns of dissent on decided releases. The vote has not stopped the signature, so
 // only a person can still act on it.
 func (e *Examiner) examineDissent(ctx context.Context) ([]health.Finding, error) {
-	newest, count, err := e.config.Reader.LateDissent(ctx, dissentLasts, stuckListed)
+	newest, count, err := e.config.Reader.LateDissent(ctx, dissentWindow, stuckListed)
 	if err != nil || count == 0 {
 		return nil, err
 	}

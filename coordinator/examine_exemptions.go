@@ -66,7 +66,7 @@ func ofNameExemptions(p *policy.Policy, names []NameExemption, now attest.Time) 
 	var ignored, ended, ending []NameExemption
 	for _, x := range names {
 		switch {
-		case !obeysNames(p, x.Suite):
+		case !allowsNameExemptions(p, x.Suite):
 			ignored = append(ignored, x)
 		case x.Until <= now:
 			ended = append(ended, x)
@@ -111,8 +111,8 @@ func countNames(exemptions []NameExemption) (count int) {
 	return count
 }
 
-// obeysNames reports whether the policy has a suite, and an index of that suite has exempt_names.
-func obeysNames(p *policy.Policy, suite string) bool {
+// allowsNameExemptions reports whether the policy has a suite, and an index of that suite has exempt_names.
+func allowsNameExemptions(p *policy.Policy, suite string) bool {
 	s, err := p.Suite(suite)
 	return err == nil && slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return x.ExemptNames })
 }

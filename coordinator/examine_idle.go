@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// owed is a vote that a release waits for.
-type owed struct {
+// pendingVote is a vote that a release waits for.
+type pendingVote struct {
 	rebuilder string
 	release   attest.Digest
 }
@@ -21,7 +21,7 @@ type owed struct {
 // for a while. Their task or vote was lost, or they refuse the task.
 func (e *Examiner) examineIdle(ctx context.Context, reports health.Reports, work map[string]WorkView, now attest.Time) ([]health.Finding, error) {
 	before := e.idle
-	e.idle = map[owed]time.Time{}
+	e.idle = map[pendingVote]time.Time{}
 	open, err := e.config.Reader.NextDeadlines(ctx, stuckExamined)
 	if err != nil || len(open) == 0 || reports.Interrupted {
 		return nil, err
@@ -36,7 +36,7 @@ func (e *Examiner) examineIdle(ctx context.Context, reports health.Reports, work
 			if v.View != policy.ViewPending || !work[v.Rebuilder].isIdle(now) {
 				continue
 			}
-			vote := owed{v.Rebuilder, r.Release}
+			vote := pendingVote{v.Rebuilder, r.Release}
 			since, known := before[vote]
 			if !known {
 				since = time.Now()

@@ -33,11 +33,11 @@ func (e *Examiner) readReports(ctx context.Context) health.Reports {
 	ctx, cancel := context.WithTimeout(ctx, health.ProbeTimeout)
 	defer cancel()
 	all, err := e.config.Store.Reports(ctx)
-	suspended := time.Since(e.read) > health.SilentAfter-health.ReportPause
+	suspended := time.Since(e.lastReportsRead) > health.SilentAfter-health.ReportPause
 	if err != nil || suspended {
 		e.servers.interrupt()
 	}
-	e.read = time.Now()
+	e.lastReportsRead = time.Now()
 	return health.Reports{All: all, Interrupted: e.servers.wereInterrupted(), Unknown: err != nil}
 }
 
@@ -76,7 +76,7 @@ func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, n
 }
 
 func (e *Examiner) withoutSigner() health.Level {
-	if time.Since(e.answered) > signerGrace {
+	if time.Since(e.lastSignerReply) > signerGrace {
 		return health.Stopped
 	}
 	return health.Problem
@@ -85,12 +85,12 @@ func (e *Examiner) withoutSigner() health.Level {
 // awaitsFirstAnswer reports whether a signer may still be on its way. A signer can connect only
 // after the coordinator has started the bus, so the first questions normally get no answer.
 func (e *Examiner) awaitsFirstAnswer() bool {
-	return !e.heard && time.Since(e.answered) < health.SilentAfter
+	return !e.signerSeen && time.Since(e.lastSignerReply) < health.SilentAfter
 }
 
 func (e *Examiner) noteAnswer() {
-	e.heard = true
-	e.answered = time.Now()
+	e.signerSeen = true
+	e.lastSignerReply = time.Now()
 }
 
 // askSigner returns the findings of any one signer.
@@ -102,7 +102,7 @@ func (e *Examiner) askSigner(ctx context.Context) (findings []health.Finding, an
 		}}
 	} else if err != nil {
 		// Certificates end whether or not their signer answers.
-		findings = slices.DeleteFunc(slices.Clone(e.signer), func(f health.Finding) bool { return f.Ends.IsZero() })
+		findings = slices.DeleteFunc(slices.Clone(e.signerFindings), func(f health.Finding) bool { return f.Ends.IsZero() })
 		if !e.config.Bus.Connected() {
 			return findings, false // the question has not reached it
 		}
@@ -116,9 +116,9 @@ func (e *Examiner) askSigner(ctx context.Context) (findings []health.Finding, an
 			Advice: "start the signer; if it runs, `reprosign doctor` on its machine says what it waits for",
 		}), false
 	}
-	e.compare(ctx, "the signer", h.Checkpoint)
+	e.compareCheckpoint(ctx, "the signer", h.Checkpoint)
 	e.noteAnswer()
 	// The coordinator has a new policy first, and judges it itself.
-	e.signer = slices.DeleteFunc(h.Findings, health.Finding.FromPolicy)
-	return e.signer, true
+	e.signerFindings = slices.DeleteFunc(h.Findings, health.Finding.FromPolicy)
+	return e.signerFindings, true
 }

@@ -34,7 +34,7 @@ func (s *servers) wereInterrupted() bool {
 	return time.Since(s.interrupted) < health.SilentAfter
 }
 
-func (s *servers) noteBus(found []health.Server) {
+func (s *servers) setBus(found []health.Server) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, before := range s.bus {
@@ -45,7 +45,7 @@ func (s *servers) noteBus(found []health.Server) {
 	s.bus = found
 }
 
-func (s *servers) noteDatabase(found []health.Server) {
+func (s *servers) setDatabase(found []health.Server) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.ContainsFunc(found, func(s health.Server) bool { return s.Primary && !s.Unconfirmed }) {
@@ -77,7 +77,7 @@ func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
 	bus := e.busFindings()
 	if err != nil {
 		e.servers.interrupt()
-		if time.Since(e.stored) < busGrace || health.Worst(bus) == health.Stopped {
+		if time.Since(e.lastStreamsOK) < busGrace || health.Worst(bus) == health.Stopped {
 			return nil
 		}
 		return []health.Finding{{
@@ -85,7 +85,7 @@ func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
 			Advice: "start a majority of its servers, and restart any server whose disk was full; lost streams then come back by themselves",
 		}}
 	}
-	e.stored = time.Now()
+	e.lastStreamsOK = time.Now()
 	if len(behind) == 0 || health.Worst(bus).AtLeast(health.Problem) || e.servers.wereInterrupted() {
 		return nil
 	}

@@ -24,7 +24,7 @@ type Suspect struct {
 // examineSuspects warns of machines that may be compromised. A later release that is signed does not
 // end the warning, because an attacker who was caught once would let the next build pass.
 func (e *Examiner) examineSuspects(ctx context.Context, p *policy.Policy) ([]health.Finding, error) {
-	newest, count, err := e.config.Store.Suspects(ctx, suiteNames(p), dissentLasts, stuckListed)
+	newest, count, err := e.config.Store.Suspects(ctx, suiteNames(p), dissentWindow, stuckListed)
 	if err != nil || count == 0 {
 		return nil, err
 	}

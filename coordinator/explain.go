@@ -124,12 +124,12 @@ func (c api) FinishComparison(ctx context.Context, rebuilder string, r bus.Compa
 	return c.answerRebuilder(ctx, rebuilder, "finishing a comparison", err)
 }
 
-// answerRebuilder is [answer] for a rebuilder's request, whose refusal is logged.
+// answerRebuilder is [toBusError] for a rebuilder's request, whose refusal is logged.
 func (c api) answerRebuilder(ctx context.Context, rebuilder, request string, err error) *bus.Error {
 	if err != nil {
 		c.log.WarnContext(ctx, "request of a rebuilder refused", slog.String("rebuilder", rebuilder), slog.String("request", request), slog.Any("reason", err))
 	}
-	return answer(err)
+	return toBusError(err)
 }
 
 func (c *Coordinator) takeBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) error {
@@ -278,7 +278,7 @@ func (c *Coordinator) withDifferences(ctx context.Context, reply bus.StatusReply
 	var err error
 	if reply.Differences, err = DifferencesOf(ctx, c.reader, v.Release); err != nil {
 		c.log.WarnContext(ctx, "reading the differences between builds failed", slog.Any("release", v.Release), slog.Any("reason", err))
-		return bus.StatusReply{Error: answer(err)}
+		return bus.StatusReply{Error: toBusError(err)}
 	}
 	if !q.Details {
 		reply.Differences.RemoveDetails()

@@ -15,14 +15,14 @@ import (
 // RebuiltFiles tells the publisher of a release which rebuilt files contradict its claim.
 func (c api) RebuiltFiles(ctx context.Context, publisher string, id attest.Digest) ([]bus.RebuiltFile, *bus.Error) {
 	files, err := c.rebuiltFiles(ctx, publisher, id)
-	return files, answer(err)
+	return files, toBusError(err)
 }
 
 // DownloadRebuilt gives the publisher of a release a piece of such a file.
 func (c api) DownloadRebuilt(ctx context.Context, publisher string, id attest.Digest, p bus.PieceOf) ([]byte, *bus.Error) {
 	files, err := c.rebuiltFiles(ctx, publisher, id)
 	if err != nil {
-		return nil, answer(err)
+		return nil, toBusError(err)
 	}
 	// The store finds a piece by its digest alone, also among the files of other releases.
 	if !slices.ContainsFunc(files, func(f bus.RebuiltFile) bool { return f.File == p.File && f.Stored }) {

@@ -167,7 +167,7 @@ func (c api) CheckIndex(ctx context.Context, publisher string, q bus.IndexSubmis
 // admitIndex verifies that a publisher may submit an index, and that the list of files has it.
 func (c *Coordinator) admitIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (attest.IndexRequest, *policy.Index, error) {
 	none := attest.IndexRequest{}
-	if err := c.refresh(ctx); err != nil { // the publisher may have the newest policy from another replica
+	if err := c.refreshPolicies(ctx); err != nil { // the publisher may have the newest policy from another replica
 		return none, nil, err
 	}
 	version := c.trust.Newest()
@@ -252,14 +252,14 @@ func (c *Coordinator) checkIndex(ctx context.Context, publisher string, q bus.In
 	if err != nil || len(missing) > 0 {
 		return &bus.IndexSubmitted{Request: q.Request.Digest(), Missing: missing}, err
 	}
-	if !c.checks.TryAcquire(1) {
+	if !c.pendingChecks.TryAcquire(1) {
 		return nil, bus.Errorf(bus.KindUnavailable, "%d indexes are already being checked; try again", checksWaiting)
 	}
-	defer c.checks.Release(1)
-	if err := c.checking.Acquire(ctx, 1); err != nil {
+	defer c.pendingChecks.Release(1)
+	if err := c.activeCheck.Acquire(ctx, 1); err != nil {
 		return nil, bus.Errorf(bus.KindUnavailable, "the signer is checking other indexes; try again")
 	}
-	defer c.checking.Release(1)
+	defer c.activeCheck.Release(1)
 	reply, err := c.askIndexUnlessStolen(ctx, q.Request, c.signer.CheckIndex)
 	if err != nil {
 		return nil, err
@@ -272,15 +272,15 @@ func (c *Coordinator) checkIndex(ctx context.Context, publisher string, q bus.In
 
 // DownloadPiece returns a piece of a file. The signer reads an index's files, and agents a release's files.
 func (c api) DownloadPiece(ctx context.Context, p bus.PieceOf) ([]byte, *bus.Error) {
-	if err := c.reading.Acquire(ctx, 1); err != nil {
-		return nil, answer(err)
+	if err := c.readSlots.Acquire(ctx, 1); err != nil {
+		return nil, toBusError(err)
 	}
-	defer c.reading.Release(1)
+	defer c.readSlots.Release(1)
 	data, err := c.store.Piece(ctx, p)
 	if errors.Is(err, ErrNotFound) {
 		err = bus.Errorf(bus.KindNotFound, "file %s is not stored at the coordinators; submit the release or the index that names it again", p.File.SHA256)
 	}
-	return data, answer(err)
+	return data, toBusError(err)
 }
 
 // IndexStatus answers what is known of a requested index and, if asked to, waits
@@ -299,7 +299,7 @@ func (c api) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds
 		return status.Reason, nil
 	})
 	if err != nil {
-		return nil, answer(err)
+		return nil, toBusError(err)
 	}
 	return status, nil
 }
@@ -307,5 +307,5 @@ func (c api) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds
 // IndexEvidence answers with the evidence bundle of a signed index.
 func (c api) IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, *bus.Error) {
 	bundle, err := c.store.IndexEvidence(ctx, request)
-	return bundle, answer(err)
+	return bundle, toBusError(err)
 }

@@ -39,7 +39,7 @@ func (c *Coordinator) exemptNames(ctx context.Context, e *attest.Envelope, newes
 	if err := c.checkNotAhead(ctx, x.At); err != nil {
 		return err
 	}
-	logged, err := c.record(attest.RecordApproval, e)
+	logged, err := c.newRecordEntry(attest.RecordApproval, e)
 	if err != nil {
 		return err
 	}
@@ -63,5 +63,5 @@ func isNameExemption(e *attest.Envelope) bool {
 // exemptIn answers [bus.StatusRequest].ExemptName.
 func (c *Coordinator) exemptIn(ctx context.Context, name string) bus.StatusReply {
 	suites, err := c.store.ExemptIn(ctx, name)
-	return bus.StatusReply{ExemptIn: suites, Error: answer(err)}
+	return bus.StatusReply{ExemptIn: suites, Error: toBusError(err)}
 }

@@ -18,19 +18,19 @@ type listedStore interface {
 // FileDecisions implements [bus.ListedAPI].
 func (c api) FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]bus.FileDecision, *bus.Error) {
 	decisions, err := c.store.FileDecisions(ctx, suites, files)
-	return decisions, answer(err)
+	return decisions, toBusError(err)
 }
 
 // ChangedFiles implements [bus.ListedAPI].
 func (c api) ChangedFiles(ctx context.Context, suites []string, since int64) (bus.Changes, *bus.Error) {
 	changes, err := c.store.ChangedFiles(ctx, suites, since)
-	return changes, answer(err)
+	return changes, toBusError(err)
 }
 
 // Notices implements [bus.ListedAPI].
 func (c api) Notices(ctx context.Context, suites []string, after int64) ([]bus.Notice, *bus.Error) {
 	notices, err := c.store.Notices(ctx, suites, after)
-	return notices[:countFitting(notices, encodedNotice, bus.MaxMessage/2)], answer(err)
+	return notices[:countFitting(notices, encodedNotice, bus.MaxMessage/2)], toBusError(err)
 }
 
 func encodedNotice(n bus.Notice) (size int) {

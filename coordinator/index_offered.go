@@ -24,11 +24,11 @@ type offeredStore interface {
 	ForgetOffered(ctx context.Context, x standing.Index) error
 }
 
-// topicOffered names the loop of [Coordinator.noteOffered]. [TopicIndex] wakes it.
+// topicOffered names the loop of [Coordinator.recordOffered]. [TopicIndex] wakes it.
 const topicOffered Topic = "offered"
 
-// noteOffered reads each newly signed index once, and forgets the indexes that the policy no longer has.
-func (c *Coordinator) noteOffered(ctx context.Context) error {
+// recordOffered reads each newly signed index once, and forgets the indexes that the policy no longer has.
+func (c *Coordinator) recordOffered(ctx context.Context) error {
 	noted, err := c.store.OfferedIndexes(ctx)
 	if err != nil {
 		return err

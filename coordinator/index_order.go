@@ -23,7 +23,7 @@ func (c api) LastIndex(ctx context.Context, name bus.IndexName) (*bus.IndexStatu
 	}
 	request, err := c.store.LastSignedIndex(ctx, name.Suite, name.Index)
 	if err != nil || request.IsZero() {
-		return nil, answer(err)
+		return nil, toBusError(err)
 	}
 	return c.IndexStatus(ctx, request, 0)
 }

@@ -33,7 +33,7 @@ func (c api) IndexRecord(ctx context.Context, q bus.RecordRequest) (bus.RecordPa
 		return bus.RecordPage{}, bus.Errorf(bus.KindUnavailable, "the last signed index is not recorded yet; try again, or see the coordinator's log")
 	}
 	page, err := c.store.IndexRecord(ctx, q)
-	return page, answer(err)
+	return page, toBusError(err)
 }
 
 // recordLastSigned adds the last signed version of an index to the record, unless that is done.
@@ -43,7 +43,7 @@ func (c *Coordinator) recordLastSigned(ctx context.Context, name bus.IndexName) 
 	if err != nil || decision == nil {
 		return err
 	}
-	_, err, _ = c.recording.Do(decision.Digest().String(), func() (any, error) { return nil, c.recordIndex(ctx, decision) })
+	_, err, _ = c.recordGroup.Do(decision.Digest().String(), func() (any, error) { return nil, c.recordIndex(ctx, decision) })
 	return err
 }
 

@@ -49,7 +49,7 @@ func (c *Coordinator) permitRollback(ctx context.Context, e *attest.Envelope, ne
 	if err := c.checkNotEnded(ctx, r); err != nil {
 		return err
 	}
-	logged, err := c.record(attest.RecordApproval, e)
+	logged, err := c.newRecordEntry(attest.RecordApproval, e)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (c *Coordinator) usableRollbacks(ctx context.Context, name bus.IndexName) (
 	if err != nil {
 		return nil, err
 	}
-	if err := c.refresh(ctx); err != nil {
+	if err := c.refreshPolicies(ctx); err != nil {
 		return nil, err
 	}
 	var usable []*attest.Envelope

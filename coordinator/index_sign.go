@@ -35,7 +35,7 @@ var errNoVerdict = errors.New("signer answered without a verdict on the index")
 // signIndexes has the signer decide about requested indexes and, when the log shows
 // the decision, sign them.
 func (c *Coordinator) signIndexes(ctx context.Context) error {
-	err := workOff(ctx, c.indexes, c.store.ClaimIndexes, func(j IndexJob) { c.runIndexJob(ctx, j) })
+	err := runDueJobs(ctx, c.indexes, c.store.ClaimIndexes, func(j IndexJob) { c.runIndexJob(ctx, j) })
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (r *refusedIndex) Unwrap() error { return bus.Errorf(bus.KindDenied, "%s", 
 
 // askIndex makes one of the signer's calls about a requested index.
 func (c *Coordinator) askIndex(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
-	return c.askSigner(ctx, "the index", indexTimeout, func(ctx context.Context) (bus.SignReply, error) { return call(ctx, request) })
+	return c.callSigner(ctx, "the index", indexTimeout, func(ctx context.Context) (bus.SignReply, error) { return call(ctx, request) })
 }
 
 // decideIndex gets a decision from the signer, and stores it if it is about what
@@ -156,7 +156,7 @@ func (c *Coordinator) readIndexDecision(ctx context.Context, e *attest.Envelope)
 }
 
 // finishIndex gets the signatures on a logged decision, and stores them with their
-// evidence. While the database is away it keeps them: see [Coordinator.untilStored].
+// evidence. While the database is away it keeps them: see [Coordinator.retryStore].
 func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	_, version, err := c.readIndexDecision(ctx, j.Decision)
 	if err != nil {
@@ -198,7 +198,7 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	if err != nil {
 		return err
 	}
-	return c.untilStored(ctx, func() error { return c.store.FinishIndex(ctx, j, signed) })
+	return c.retryStore(ctx, func() error { return c.store.FinishIndex(ctx, j, signed) })
 }
 
 // indexEvidence adds certificates and signatures to the other parts, and returns the encoded bundle.

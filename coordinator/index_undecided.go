@@ -110,7 +110,7 @@ func (c *Coordinator) noteListedFiles(ctx context.Context, decision *attest.Enve
 	if err != nil {
 		return err
 	}
-	_, err, _ = c.noting.Do(decision.Digest().String(), func() (any, error) {
+	_, err, _ = c.listedFilesGroup.Do(decision.Digest().String(), func() (any, error) {
 		suites, files, err := c.readListedFiles(ctx, d)
 		if err != nil {
 			return nil, err

@@ -51,7 +51,7 @@ func (c *Coordinator) runLeased(ctx context.Context, q *queue, j job) {
 	case lost:
 		err = ErrFenced
 	case !errors.Is(err, ErrFenced) && !errors.Is(err, ErrUnavailable) && ctx.Err() == nil:
-		log.WarnContext(ctx, "not signed", slog.Any("kind", answer(err).Kind), slog.Any("reason", err))
+		log.WarnContext(ctx, "not signed", slog.Any("kind", toBusError(err).Kind), slog.Any("reason", err))
 		err = c.retryOrRefuse(ctx, q, j, err)
 	}
 	switch {
@@ -65,7 +65,7 @@ func (c *Coordinator) runLeased(ctx context.Context, q *queue, j job) {
 
 // retryOrRefuse stores what follows from a failed step. Its error is the store's.
 func (c *Coordinator) retryOrRefuse(ctx context.Context, q *queue, j job, why error) error {
-	kind := answer(why).Kind
+	kind := toBusError(why).Kind
 	c.metrics.unsigned.WithLabelValues(string(kind)).Inc()
 	if q.failures.silences(j, why) {
 		return j.refuse(ctx, bus.Errorf(bus.KindDenied,
@@ -118,9 +118,9 @@ func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Con
 	}
 }
 
-// untilStored stores what the signer made. While the database is away it keeps it:
+// retryStore stores what the signer made. While the database is away it keeps it:
 // asking the signer again would have the device sign a second time.
-func (c *Coordinator) untilStored(ctx context.Context, store func() error) error {
+func (c *Coordinator) retryStore(ctx context.Context, store func() error) error {
 	pauses := retry.Pauses{First: firstPause, Longest: extendPause}
 	for {
 		err := store()

@@ -82,7 +82,7 @@ func (f *failures) isFinal(j job, err error) bool {
 	if j.certificate != "" {
 		return f.refusedForGood(j.id, isRefusal(err))
 	}
-	kind := answer(err).Kind
+	kind := toBusError(err).Kind
 	passes := kind == bus.KindNotReady || kind == bus.KindUnavailable
 	return refuses(kind) || !passes && j.attempts >= failedAttempts
 }

@@ -57,7 +57,7 @@ func TestOnlyAnAbleCoordinatorKeepsItsLeaseWhileTheSignerIsSlow(t *testing.T) {
 func TestAnUnableCoordinatorTakesNoLeaseAndLooksAgain(t *testing.T) {
 	c, _ := newLeasing(t)
 	c.unable = func() error { return errAway }
-	next, err := c.once(t.Context(), &loop{ifAble: true, work: func(context.Context) error { return errDenied }})
+	next, err := c.runRound(t.Context(), &loop{needsAble: true, work: func(context.Context) error { return errDenied }})
 	if err != nil || next <= 0 {
 		t.Errorf("got %v and the next look in %v", err, next)
 	}

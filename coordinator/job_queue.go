@@ -35,9 +35,9 @@ func (q *queue) take(ctx context.Context) (n int, err error) {
 	return n, nil
 }
 
-// workOff leases jobs while there is room, and starts each, until none is due. A slow job holds
+// runDueJobs leases jobs while there is room, and starts each, until none is due. A slow job holds
 // up nobody else: when one is done, the next is claimed.
-func workOff[J any](ctx context.Context, q *queue, claim func(ctx context.Context, limit int, lease time.Duration) ([]J, error), do func(J)) error {
+func runDueJobs[J any](ctx context.Context, q *queue, claim func(ctx context.Context, limit int, lease time.Duration) ([]J, error), do func(J)) error {
 	for {
 		room, err := q.take(ctx)
 		if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// askSigner makes a call that the signer answers under the newest policy.
-func (c *Coordinator) askSigner(ctx context.Context, about string, patience time.Duration, call func(context.Context) (bus.SignReply, error)) (bus.SignReply, error) {
+// callSigner makes a call that the signer answers under the newest policy.
+func (c *Coordinator) callSigner(ctx context.Context, about string, patience time.Duration, call func(context.Context) (bus.SignReply, error)) (bus.SignReply, error) {
 	if err := c.checkSignerIsInformed(ctx); err != nil {
 		return bus.SignReply{}, err
 	}
@@ -50,7 +50,7 @@ func (c *Coordinator) decidedUnder(ctx context.Context, digest attest.Digest, se
 	if version, known := c.trust.ByDigest(digest); known {
 		return version, nil
 	}
-	if err := c.refresh(ctx); err != nil { // the signer may have read it in the log before us
+	if err := c.refreshPolicies(ctx); err != nil { // the signer may have read it in the log before us
 		return nil, err
 	}
 	if version, known := c.trust.ByDigest(digest); known {

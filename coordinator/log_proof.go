@@ -129,8 +129,8 @@ func (tiles) SaveTiles([]tlog.Tile, [][]byte) {}
 func (c *Coordinator) proofOf(ctx context.Context, index int64) bus.StatusReply {
 	proof, err := ProveInTime(ctx, c.reader, index)
 	if err != nil {
-		return bus.StatusReply{Error: answer(err)}
+		return bus.StatusReply{Error: toBusError(err)}
 	}
 	data, err := attest.MarshalCanonical(proof)
-	return bus.StatusReply{Evidence: data, Error: answer(err)}
+	return bus.StatusReply{Evidence: data, Error: toBusError(err)}
 }

@@ -17,20 +17,20 @@ import (
 func (c api) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 	if q.Newest {
 		reply, err := c.newestEntry(ctx)
-		reply.Error = answer(err)
+		reply.Error = toBusError(err)
 		return reply
 	}
 	if len(q.VotesOf) > 0 {
 		votes, err := c.votesOf(ctx, q.VotesOf)
-		return bus.LogReply{Votes: votes, Error: answer(err)}
+		return bus.LogReply{Votes: votes, Error: toBusError(err)}
 	}
 	timer := time.NewTimer(time.Duration(q.WaitSeconds) * time.Second)
 	defer timer.Stop()
 	for over := q.WaitSeconds == 0; ; {
-		grown := c.grown.wait() // before reading, so that no entry falls between
+		grown := c.logGrown.wait() // before reading, so that no entry falls between
 		note, entries, err := c.logEntries(ctx, q.From, bus.MaxLogEntries)
 		if err != nil {
-			return bus.LogReply{Error: answer(err)}
+			return bus.LogReply{Error: toBusError(err)}
 		}
 		if len(entries) > 0 || over {
 			c.metrics.entriesRead.Add(float64(len(entries)))
@@ -52,19 +52,19 @@ const readsAtOnce = 4
 
 // logEntries is [Store.LogEntries] for whoever asks over the bus.
 func (c *Coordinator) logEntries(ctx context.Context, from int64, limit int) (note []byte, entries []translog.Entry, err error) {
-	if err := c.reading.Acquire(ctx, 1); err != nil {
+	if err := c.readSlots.Acquire(ctx, 1); err != nil {
 		return nil, nil, err
 	}
-	defer c.reading.Release(1)
+	defer c.readSlots.Release(1)
 	return c.store.LogEntries(ctx, from, limit, bus.MaxLogBytes)
 }
 
 // votesOf returns the votes of as many of the decisions at some entries as fit into a message.
 func (c *Coordinator) votesOf(ctx context.Context, entries []int64) ([]bus.DecidedVotes, error) {
-	if err := c.reading.Acquire(ctx, 1); err != nil {
+	if err := c.readSlots.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	defer c.reading.Release(1)
+	defer c.readSlots.Release(1)
 	found, err := c.store.VotesOf(ctx, entries)
 	if err != nil {
 		return nil, err

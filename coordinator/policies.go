@@ -29,9 +29,9 @@ func entry(e *attest.Envelope, key attest.VerifierKey) (Entry, error) {
 	return Entry{Leaf: leaf, Bodies: map[attest.Digest][]byte{translog.BodyDigest(e): body}}, nil
 }
 
-// record makes the log entry of envelopes that are not signed with P-256: a
+// newRecordEntry makes the log entry of envelopes that are not signed with P-256: a
 // record that names them, with them as further bodies.
-func (c *Coordinator) record(kind attest.RecordKind, envelopes ...*attest.Envelope) (Entry, error) {
+func (c *Coordinator) newRecordEntry(kind attest.RecordKind, envelopes ...*attest.Envelope) (Entry, error) {
 	r, err := attest.NewRecord(c.key.Name(), kind, envelopes...)
 	if err != nil {
 		return Entry{}, err
@@ -129,7 +129,7 @@ func (c *Coordinator) mayLog(v *policy.Version) bool {
 }
 
 func (c *Coordinator) storePolicy(ctx context.Context, v *policy.Version) error {
-	logged, err := c.record(attest.RecordPolicy, v.Envelope)
+	logged, err := c.newRecordEntry(attest.RecordPolicy, v.Envelope)
 	if err != nil {
 		return fmt.Errorf("logging policy %d: %w", v.Serial, err)
 	}
@@ -153,12 +153,12 @@ type parties struct {
 	prepared uint64 // the newest serial whose parties the bus knows
 }
 
-// refresh adds policies that another replica stored, or we before a restart.
+// refreshPolicies adds policies that another replica stored, or we before a restart.
 // Whoever judges by the newest policy calls it first: the notification of a
 // policy reaches several loops at the same time, in no order. One that a later
 // program stored and this one cannot read is [policy.ErrUnreadable], and ends
 // [Coordinator.Run]: what is left to do is for the later one.
-func (c *Coordinator) refresh(ctx context.Context) error {
+func (c *Coordinator) refreshPolicies(ctx context.Context) error {
 	before := c.trust.Newest().Serial
 	stored, err := c.store.Policies(ctx, before)
 	if err != nil {
@@ -180,7 +180,7 @@ func (c *Coordinator) refresh(ctx context.Context) error {
 // loadPolicies refreshes the policies and prepares the bus for the parties
 // that they bring.
 func (c *Coordinator) loadPolicies(ctx context.Context) error {
-	if err := c.refresh(ctx); err != nil {
+	if err := c.refreshPolicies(ctx); err != nil {
 		return err
 	}
 	c.parties.mu.Lock()
@@ -210,7 +210,7 @@ func (c *Coordinator) loadPolicies(ctx context.Context) error {
 // force once it is stored, not before: another replica may have been first
 // with another.
 func (c *Coordinator) submitPolicy(ctx context.Context, e *attest.Envelope) (attest.Digest, error) {
-	if err := c.refresh(ctx); err != nil {
+	if err := c.refreshPolicies(ctx); err != nil {
 		return attest.Digest{}, err
 	}
 	if v, known := c.trust.ByDigest(e.Digest()); known {
@@ -235,7 +235,7 @@ func (c *Coordinator) submitPolicy(ctx context.Context, e *attest.Envelope) (att
 		return attest.Digest{}, err
 	}
 	// The bus learns of it from the loop that the store wakes, after the answer.
-	return v.Digest, c.refresh(ctx)
+	return v.Digest, c.refreshPolicies(ctx)
 }
 
 // superseded says why nothing is decided under an older policy any more.

@@ -27,14 +27,14 @@ func (c *Coordinator) withTask(ctx context.Context, reply bus.StatusReply, wante
 	if reply.Release.Release == reply.Release.Request {
 		s, err := c.store.Request(ctx, reply.Release.Request)
 		if err != nil {
-			return bus.StatusReply{Error: answer(err)}
+			return bus.StatusReply{Error: toBusError(err)}
 		}
 		reply.Task = &bus.Task{Request: s.Envelope}
 		return reply
 	}
 	release, err := c.store.Release(ctx, reply.Release.Release)
 	if err != nil {
-		return bus.StatusReply{Error: answer(err)}
+		return bus.StatusReply{Error: toBusError(err)}
 	}
 	reply.Task = &bus.Task{Opening: release.Opening, Request: release.Body}
 	return reply

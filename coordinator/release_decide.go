@@ -32,7 +32,7 @@ const (
 
 // decide asks the signer about releases whose vote set is closed.
 func (c *Coordinator) decide(ctx context.Context) error {
-	if err := c.refresh(ctx); err != nil {
+	if err := c.refreshPolicies(ctx); err != nil {
 		return err
 	}
 	for {
@@ -294,7 +294,7 @@ const notSigned = "the signer does not sign it: "
 // deadline has passed does not count as a refusal, because the database's clock decides that.
 func (c *Coordinator) postponeOrRefuse(ctx context.Context, u Undecided, why error) error {
 	refused := isRefusal(why) && reason.OfError(why) != bus.CodeExpired && c.checkSignerIsInformed(ctx) == nil
-	isFinal := c.decisions.refusedForGood(u.Release, refused)
+	isFinal := c.decisionFailures.refusedForGood(u.Release, refused)
 	if !isFinal {
 		return c.postponeOrExpire(ctx, []Undecided{u}, why)
 	}
@@ -311,7 +311,7 @@ func (c *Coordinator) postponeOrExpire(ctx context.Context, cases []Undecided, w
 	if err != nil {
 		return err
 	}
-	kind := answer(why).Kind
+	kind := toBusError(why).Kind
 	pause := refusedPause
 	if kind == bus.KindNotReady || kind == bus.KindUnavailable || isRefusal(why) {
 		pause = notReadyPause

@@ -110,7 +110,7 @@ func (c api) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest) (*bus.
 	})
 	switch {
 	case err != nil:
-		return nil, answer(err)
+		return nil, toBusError(err)
 	case d.State == Withdrawn:
 		return nil, bus.Errorf(bus.KindConflict, "the release is withdrawn")
 	case d.State != Signed:
@@ -134,7 +134,7 @@ func (c api) DownloadArtifact(ctx context.Context, p bus.ArtifactPiece) (data []
 	if errors.Is(err, ErrNotFound) {
 		err = bus.Errorf(bus.KindNotFound, "%s of release %s is not stored, or is withdrawn", p.Name, p.Release.Short())
 	}
-	return data, answer(err)
+	return data, toBusError(err)
 }
 
 // RequestedReleases tells agents which releases' artifacts are waited for. These releases are
@@ -149,7 +149,7 @@ func (c api) RequestedReleases(ctx context.Context, waitSeconds int) (releases [
 			return err
 		})
 		if err != nil || len(releases) > 0 {
-			return releases, answer(err)
+			return releases, toBusError(err)
 		}
 		select {
 		case <-requested:

@@ -17,7 +17,7 @@ const evaluateBatch = 256
 // time or its deadline has passed.
 func (c *Coordinator) evaluate(ctx context.Context) error {
 	for {
-		if err := c.refresh(ctx); err != nil {
+		if err := c.refreshPolicies(ctx); err != nil {
 			return err
 		}
 		n, err := c.store.EvaluateDue(ctx, evaluateBatch, c.judge)

@@ -48,7 +48,7 @@ func (c *Coordinator) logEquivocations(ctx context.Context) error {
 			return err
 		}
 		for _, p := range proofs {
-			logged, err := c.record(attest.RecordEquivocation, p.First, p.Second)
+			logged, err := c.newRecordEntry(attest.RecordEquivocation, p.First, p.Second)
 			if err != nil {
 				return err
 			}
@@ -76,7 +76,7 @@ func (b *broadcast) wait() <-chan struct{} {
 	return b.next
 }
 
-func (b *broadcast) tell() {
+func (b *broadcast) notify() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	close(b.next)

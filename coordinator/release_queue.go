@@ -79,7 +79,7 @@ func (c *Coordinator) dequeue(ctx context.Context) (*Submission, error) {
 // urgentFor answers [bus.StatusRequest].UrgentFor.
 func (c *Coordinator) urgentFor(ctx context.Context, rebuilder string) bus.StatusReply {
 	urgent, err := c.store.UrgentFor(ctx, rebuilder)
-	return bus.StatusReply{Urgent: urgent, Error: answer(err)}
+	return bus.StatusReply{Urgent: urgent, Error: toBusError(err)}
 }
 
 // withdrawRequest takes a withdrawal that names a request in place of a release, and stops the

@@ -30,7 +30,7 @@ const (
 
 // sign has the signer make the signatures of logged decisions.
 func (c *Coordinator) sign(ctx context.Context) error {
-	return workOff(ctx, c.releases, c.store.ClaimJobs, func(j Job) { c.runLeased(ctx, c.releases, c.releaseJob(j)) })
+	return runDueJobs(ctx, c.releases, c.store.ClaimJobs, func(j Job) { c.runLeased(ctx, c.releases, c.releaseJob(j)) })
 }
 
 // releaseJob describes how to sign a release with one certificate, and how to record a retry or a refusal.
@@ -58,7 +58,7 @@ func (c *Coordinator) signRelease(ctx context.Context, j Job) error {
 	if err != nil {
 		return err
 	}
-	if err := c.untilStored(ctx, func() error { return c.store.FinishJob(ctx, made) }); err != nil {
+	if err := c.retryStore(ctx, func() error { return c.store.FinishJob(ctx, made) }); err != nil {
 		return err
 	}
 	c.metrics.signed.Inc()
@@ -131,7 +131,7 @@ func (c *Coordinator) requestSignatures(ctx context.Context, made *Made, parts *
 		Proof: busProof(p.decision), OpeningProof: busProof(p.opening),
 	}
 	timeout := min(signTimeout+time.Duration(len(req.Only))*perSignature, bus.MaxSignerTime)
-	reply, err := c.askSigner(ctx, "the release", timeout, func(ctx context.Context) (bus.SignReply, error) { return c.bus.Sign(ctx, req) })
+	reply, err := c.callSigner(ctx, "the release", timeout, func(ctx context.Context) (bus.SignReply, error) { return c.bus.Sign(ctx, req) })
 	if err != nil {
 		return err
 	}

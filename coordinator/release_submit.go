@@ -38,12 +38,12 @@ func (c api) SubmitPolicy(ctx context.Context, publisher string, e *attest.Envel
 	return digest, c.answerPublisher(ctx, publisher, err)
 }
 
-// answerPublisher is [answer] for a submission, whose refusal is logged.
+// answerPublisher is [toBusError] for a submission, whose refusal is logged.
 func (c api) answerPublisher(ctx context.Context, publisher string, err error) *bus.Error {
 	if err != nil {
 		c.log.InfoContext(ctx, "submission refused", slog.Any("publisher", publisher), slog.Any("reason", err))
 	}
-	return answer(err)
+	return toBusError(err)
 }
 
 func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus.SubmitRequest) (attest.Digest, int, error) {
@@ -113,7 +113,7 @@ func (c *Coordinator) openAttempt(ctx context.Context, s Submission, attempt int
 	}
 	err = c.store.Open(ctx, r)
 	if errors.Is(err, ErrSuperseded) {
-		if err := c.refresh(ctx); err != nil {
+		if err := c.refreshPolicies(ctx); err != nil {
 			return attest.Digest{}, 0, err
 		}
 		if err := c.stillAdmits(s); err != nil {
@@ -204,7 +204,7 @@ func (c *Coordinator) countedAttempt(ctx context.Context, request attest.Digest,
 // openNext opens what a crash between submission and opening left unopened,
 // and the next attempts of releases that expired with attempts left.
 func (c *Coordinator) openNext(ctx context.Context) error {
-	if err := c.refresh(ctx); err != nil {
+	if err := c.refreshPolicies(ctx); err != nil {
 		return err
 	}
 	for {
@@ -223,7 +223,7 @@ func (c *Coordinator) openNext(ctx context.Context) error {
 // openOrAbandon opens an attempt at a stored request, or ends the request if the policy no longer admits it.
 func (c *Coordinator) openOrAbandon(ctx context.Context, s Submission, attempt int) error {
 	if c.stillAdmits(s) != nil { // another replica may have taken the request under a newer policy
-		if err := c.refresh(ctx); err != nil {
+		if err := c.refreshPolicies(ctx); err != nil {
 			return err
 		}
 	}
@@ -277,9 +277,9 @@ func (c *Coordinator) publishTasks(ctx context.Context) error {
 	}
 }
 
-// answer turns an error into what travels. What is not a refusal of ours is
+// toBusError turns an error into what travels. What is not a refusal of ours is
 // not explained to the other side; the log has it.
-func answer(err error) *bus.Error {
+func toBusError(err error) *bus.Error {
 	var known *bus.Error
 	switch {
 	case err == nil:

@@ -50,8 +50,8 @@ type UnsignedStore interface {
 	StoreUnsigned(ctx context.Context, release attest.Digest, bundle []byte) error
 }
 
-// showUnsigned publishes the evidence of decisions that led to no signature.
-func (c *Coordinator) showUnsigned(ctx context.Context) error {
+// publishUnsigned publishes the evidence of decisions that led to no signature.
+func (c *Coordinator) publishUnsigned(ctx context.Context) error {
 	for {
 		claimed, err := c.store.ClaimUnsigned(ctx, c.unsignedAfter, unsignedBatch, unsignedLease)
 		if err != nil || len(claimed) == 0 {

@@ -52,7 +52,7 @@ func (e *Examiner) examinePaused(ctx context.Context) ([]health.Finding, error) 
 // between [Coordinator.Prepare] and [Coordinator.Run], so that the next log begins with them.
 func (c *Coordinator) LogLost(ctx context.Context, lost attest.Lost) error {
 	for page := range lostnames.Pages(lost) {
-		if err := c.retrying(ctx, "what a restore has lost", func(ctx context.Context) error { return c.logLost(ctx, page) }); err != nil {
+		if err := c.retryWhileUnavailable(ctx, "what a restore has lost", func(ctx context.Context) error { return c.logLost(ctx, page) }); err != nil {
 			return err
 		}
 	}
@@ -62,15 +62,15 @@ func (c *Coordinator) LogLost(ctx context.Context, lost attest.Lost) error {
 // ReportLost implements [bus.LostAPI].
 func (c api) ReportLost(ctx context.Context, signer string, lost attest.Lost) *bus.Error {
 	if _, err := c.trust.Newest().SignerKey(signer); err != nil {
-		return answer(err)
+		return toBusError(err)
 	}
-	return answer(c.logLost(ctx, lost))
+	return toBusError(c.logLost(ctx, lost))
 }
 
 // LostAbout implements [bus.LostAPI].
 func (c api) LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, *bus.Error) {
 	lost, err := c.store.LostAbout(ctx, about, after)
-	return lost, answer(err)
+	return lost, toBusError(err)
 }
 
 // withdrawnBeforeRestore says who withdrew a file whose decision a restore has lost, or returns [ErrNotFound].
@@ -106,7 +106,7 @@ func (c *Coordinator) logLost(ctx context.Context, page attest.Lost) error {
 	if lost.Len() == 0 {
 		return nil
 	}
-	if err := c.refresh(ctx); err != nil {
+	if err := c.refreshPolicies(ctx); err != nil {
 		return err
 	}
 	for _, w := range lost.Withdrawals {
@@ -185,7 +185,7 @@ func (c *Coordinator) withdrawReleaseAgain(ctx context.Context, w attest.Withdra
 }
 
 func (c *Coordinator) withdrawFileAgain(ctx context.Context, w attest.Withdrawal, e *attest.Envelope) error {
-	logged, err := c.record(attest.RecordWithdrawal, e)
+	logged, err := c.newRecordEntry(attest.RecordWithdrawal, e)
 	if err != nil {
 		return err
 	}

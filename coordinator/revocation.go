@@ -20,7 +20,7 @@ type RevocationStore interface {
 
 // LogRevocation implements [bus.RevocationAPI].
 func (c api) LogRevocation(ctx context.Context, r bus.Revocation) *bus.Error {
-	return answer(c.logRevocation(ctx, r))
+	return toBusError(c.logRevocation(ctx, r))
 }
 
 // logRevocation adds a revocation to the log, where every signer reads it. Who has sent the

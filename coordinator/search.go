@@ -20,16 +20,16 @@ func (c api) Search(ctx context.Context, text string) (bus.Found, *bus.Error) {
 	// The queue comes first, so that a request that is opened meanwhile is not missed.
 	waiting, err := c.searchQueued(ctx, q)
 	if err != nil {
-		return bus.Found{}, answer(err)
+		return bus.Found{}, toBusError(err)
 	}
 	found, err := q.Run(ctx, c.reader, c.storedPolicy)
 	if err != nil {
-		return bus.Found{}, answer(err)
+		return bus.Found{}, toBusError(err)
 	}
 	// A request that was never opened comes last, so that it hides no release.
 	ended, err := c.searchEnded(ctx, q)
 	found.Matches = slices.Concat(waiting, found.Matches, ended)
-	return found, answer(err)
+	return found, toBusError(err)
 }
 
 // storedPolicy returns a policy that a release names. It may be older than the pinned one, or

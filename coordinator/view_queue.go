@@ -92,7 +92,7 @@ func (c *Coordinator) listQueued(ctx context.Context, r bus.ListRequest) ([]*bus
 	found, err := c.reader.Queued(ctx, backlog.Filter{Suite: r.Suite, Source: r.Source, After: r.Release, Ended: r.State == bus.ListEnded}, bus.MaxList)
 	list := make([]*bus.ReleaseStatus, len(found))
 	for i, request := range found {
-		list[i] = status(c.viewOf(request))
+		list[i] = releaseStatusOf(c.viewOf(request))
 	}
 	return list, err
 }

@@ -59,7 +59,7 @@ func (c *Coordinator) Complain(ctx context.Context, rebuilder string, q bus.Comp
 	if err != nil {
 		c.metrics.complaints.WithLabelValues(complaintRefused).Inc()
 		c.log.WarnContext(ctx, "complaint refused", slog.Any("rebuilder", rebuilder), slog.Any("reason", err))
-		return bus.ComplainReply{Error: answer(err)}
+		return bus.ComplainReply{Error: toBusError(err)}
 	}
 	return bus.ComplainReply{Complaint: stored}
 }
@@ -76,7 +76,7 @@ func (c *Coordinator) complain(ctx context.Context, rebuilder string, q bus.Comp
 	if claimed.Rebuilder != rebuilder {
 		return none, bus.Errorf(bus.KindDenied, "complaint of rebuilder %q came on the connection of %q", claimed.Rebuilder, rebuilder)
 	}
-	if err := c.refresh(ctx); err != nil {
+	if err := c.refreshPolicies(ctx); err != nil {
 		return none, err
 	}
 	d, err := c.store.Disputed(ctx, claimed.Release, rebuilder)
@@ -102,7 +102,7 @@ func (c *Coordinator) complain(ctx context.Context, rebuilder string, q bus.Comp
 	if err != nil {
 		return none, err
 	}
-	logged, err := c.record(attest.RecordComplaint, q.Complaint, q.Receipt, q.Statement)
+	logged, err := c.newRecordEntry(attest.RecordComplaint, q.Complaint, q.Receipt, q.Statement)
 	if err != nil {
 		return none, err
 	}

@@ -17,7 +17,7 @@ type onceStore interface {
 func (c api) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, *bus.Error) {
 	// A vote on the bus may have no deposit: a permanent agent sent it, or the database was restored.
 	if err := c.bus.AwaitVotes(ctx); err != nil {
-		return bus.Deposited{}, answer(err)
+		return bus.Deposited{}, toBusError(err)
 	}
 	stored, err := c.store.Deposit(ctx, rebuilder, d)
 	return stored, c.answerRebuilder(ctx, rebuilder, "deposit for release "+d.Release.Short(), err)

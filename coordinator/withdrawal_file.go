@@ -22,7 +22,7 @@ func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *
 	case !errors.Is(err, ErrNotFound):
 		return bus.WithdrawReply{}, err
 	}
-	logged, err := c.record(attest.RecordWithdrawal, e)
+	logged, err := c.newRecordEntry(attest.RecordWithdrawal, e)
 	if err != nil {
 		return bus.WithdrawReply{}, err
 	}
@@ -56,8 +56,8 @@ func (c *Coordinator) signerIgnores(ctx context.Context) string {
 	}
 }
 
-// undecided says why no release is found by a file: the file is withdrawn, or [ErrNotFound].
-func (c *Coordinator) undecided(ctx context.Context, sha256 attest.Digest) error {
+// explainUnknownFile says why no release is found by a file: the file is withdrawn, or [ErrNotFound].
+func (c *Coordinator) explainUnknownFile(ctx context.Context, sha256 attest.Digest) error {
 	found, err := c.store.Withdrawable(ctx, sha256)
 	if err != nil {
 		return err

@@ -34,13 +34,13 @@ type WithdrawalStore interface {
 // Withdrawable tells what there is to withdraw or to lift about a digest.
 func (c api) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, *bus.Error) {
 	found, err := c.store.Withdrawable(ctx, about)
-	return found, answer(err)
+	return found, toBusError(err)
 }
 
 // Exemption tells the times of the approval that counts for a file.
 func (c api) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, *bus.Error) {
 	period, err := c.store.Exemption(ctx, file)
-	return period, answer(err)
+	return period, toBusError(err)
 }
 
 // SubmitApproval logs an approval of the admins.
@@ -49,13 +49,13 @@ func (c api) SubmitApproval(ctx context.Context, approval *attest.Envelope) *bus
 	if err != nil {
 		c.log.WarnContext(ctx, "approval refused", slog.Any("reason", err))
 	}
-	return answer(err)
+	return toBusError(err)
 }
 
 // lift takes an approval of the admins: to lift withdrawals, so that the files may be
 // signed again in new releases, to exempt files or names from the rules of indexes, or to let an index go back.
 func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {
-	if err := c.refresh(ctx); err != nil {
+	if err := c.refreshPolicies(ctx); err != nil {
 		return err
 	}
 	newest := c.trust.Newest()
@@ -69,7 +69,7 @@ func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {
 	if err != nil {
 		return refuseApproval(err, newest)
 	}
-	logged, err := c.record(attest.RecordApproval, e)
+	logged, err := c.newRecordEntry(attest.RecordApproval, e)
 	if err != nil {
 		return err
 	}

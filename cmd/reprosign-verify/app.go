@@ -68,8 +68,8 @@ func (a *app) execute(ctx context.Context, args []string) error {
 
 func isTrustFlag(arg string) bool { return arg == "--trust" || strings.HasPrefix(arg, "--trust=") }
 
-// do makes a command's action of a function. What fails before it is a matter of usage.
-func (a *app) do(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
+// runE makes a command's action of a function. What fails before it is a matter of usage.
+func (a *app) runE(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := console.OneOf("color", a.Color, "auto", "always", "never"); err != nil {
 			return err

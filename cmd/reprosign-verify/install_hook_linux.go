@@ -21,7 +21,7 @@ import (
 const aptDownload = "apt-download"
 
 func (a *app) hookCommand() *cobra.Command {
-	return a.onMachine(&cobra.Command{
+	return a.withMachine(&cobra.Command{
 		Use:       "hook (apt | pacman | apt-download)",
 		Short:     "Verify what the package manager is about to install",
 		Hidden:    true,
@@ -67,10 +67,10 @@ func (a *app) checkTransaction(ctx context.Context, m *installcheck.Machine, man
 	return nil
 }
 
-// file tells packages apart. With pacman, a file that two repositories list has two verdicts.
-type file struct{ name, path string }
+// packageFile tells packages apart. With pacman, a file that two repositories list has two verdicts.
+type packageFile struct{ name, path string }
 
-func fileOf(v installcheck.Verdict) file { return file{v.Package.Name, v.Package.Path} }
+func fileOf(v installcheck.Verdict) packageFile { return packageFile{v.Package.Name, v.Package.Path} }
 
 func titleOf(v installcheck.Verdict) string {
 	title := strings.TrimSpace(v.Package.Name + " " + v.Package.Version)
@@ -82,7 +82,7 @@ func titleOf(v installcheck.Verdict) string {
 
 // printExceptions prints each package that is not shown to be rebuilt, and counts those refused.
 func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
-	refused := map[file]bool{}
+	refused := map[packageFile]bool{}
 	var advised []string // many packages may have the same reason
 	for _, v := range verdicts {
 		title := titleOf(v)
@@ -115,8 +115,8 @@ func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 
 // printRebuilt prints one line about all verified packages, with the least that holds for each.
 func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
-	rebuilt := map[file]bool{}
-	builtOnce := map[file]bool{}
+	rebuilt := map[packageFile]bool{}
+	builtOnce := map[packageFile]bool{}
 	var operators []int
 	var from []string
 	var unwitnessed, insecure string

@@ -27,10 +27,10 @@ func (a *app) installCommands() []*cobra.Command {
 	return []*cobra.Command{a.enableCommand(), a.statusCommand(), a.allowCommand(), a.refreshCommand(), a.disableCommand(), a.hookCommand()}
 }
 
-// onMachine gives a command its action, and the flag --state.
-func (a *app) onMachine(cmd *cobra.Command, action func(context.Context, *installcheck.Machine, []string) error) *cobra.Command {
+// withMachine gives a command its action, and the flag --state.
+func (a *app) withMachine(cmd *cobra.Command, action func(context.Context, *installcheck.Machine, []string) error) *cobra.Command {
 	state := cmd.Flags().String("state", installcheck.DefaultState, "directory with the configuration and the saved state of each repository")
-	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		if err := console.RefuseEmpty(cmd, "state"); err != nil {
 			return failure.New(failure.Usage, err)
 		}
@@ -74,7 +74,7 @@ Run the command again to change the settings. This also removes the exceptions t
 allow.`,
 		Example: `  reprosign-verify enable example --apt https://repo.example.org/ --trust trust.json
   reprosign-verify enable example --pacman example --suite stable --trust trust.json --operators 2`,
-		Args: takes("NAME"),
+		Args: namedArgs("NAME"),
 	}
 	cmd.Flags().StringVar(&s.Location, "apt", "", "URL of the repository, as in apt's sources")
 	cmd.Flags().StringVar(&s.Location, "pacman", "", "name of the repository, as in pacman.conf")
@@ -84,7 +84,7 @@ allow.`,
 	cmd.Flags().BoolVar(&s.Witnessed, "witnessed", false, "require that independent witnesses have cosigned the log")
 	cmd.Flags().StringVar((*string)(&s.RefuseExempt), "refuse-exempt", "", "`names|all`: refuse packages that the admins have exempted by name, or all exempt packages")
 	cmd.Flags().BoolVar(&s.Warn, "warn", false, "warn about packages that fail the check, but install them anyway")
-	return a.onMachine(cmd, func(ctx context.Context, m *installcheck.Machine, args []string) error {
+	return a.withMachine(cmd, func(ctx context.Context, m *installcheck.Machine, args []string) error {
 		given := cmd.Flags().Changed
 		switch {
 		case given("apt") == given("pacman") || s.Location == "":
@@ -133,12 +133,12 @@ func (a *app) printChecksum(trust evidence.Trust) error {
 }
 
 func (a *app) allowCommand() *cobra.Command {
-	return a.onMachine(&cobra.Command{
+	return a.withMachine(&cobra.Command{
 		Use:   "allow NAME SHA256",
 		Short: "Let one file be installed even if it does not verify",
 		Long: `Let the package with this SHA-256 be installed from the repository NAME, without any check of its evidence. Use it
 only for a file that you have reason to trust. The index must still verify. The permission lasts until you run enable again.`,
-		Args: takes("NAME", "SHA256"),
+		Args: namedArgs("NAME", "SHA256"),
 	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
 		file, err := userfile.ParseDigest(args[1])
 		if err != nil {
@@ -153,7 +153,7 @@ only for a file that you have reason to trust. The index must still verify. The 
 }
 
 func (a *app) refreshCommand() *cobra.Command {
-	return a.onMachine(&cobra.Command{
+	return a.withMachine(&cobra.Command{
 		Use:   "refresh",
 		Short: "Verify the stored indexes, and get the newest trust files, withdrawals and evidence",
 		Long: `Get the newest trust file, withdrawals and exemptions of each enabled repository. Then verify the indexes that apt or
@@ -162,7 +162,7 @@ downloaded and upgradable packages, so that they can be installed while the repo
 
 apt update runs this command, and so does apt-get --download-only. pacman runs no hook when it only downloads, so
 run this command yourself after pacman -Syw.`,
-		Args: takes(),
+		Args: namedArgs(),
 	}, func(ctx context.Context, m *installcheck.Machine, _ []string) error {
 		a.Program = installcheck.OwnPackage // apt update runs this command
 		return a.ReportButWorst(m.Refresh(ctx), failure.StatusOf)
@@ -170,11 +170,11 @@ run this command yourself after pacman -Syw.`,
 }
 
 func (a *app) disableCommand() *cobra.Command {
-	return a.onMachine(&cobra.Command{
+	return a.withMachine(&cobra.Command{
 		Use:   "disable NAME",
 		Short: "Stop verifying a repository's packages",
 		Long:  "Stop verifying a repository's packages, and forget its trust file, withdrawals and keys. Disabling the last repository removes the hook.",
-		Args:  takes("NAME"),
+		Args:  namedArgs("NAME"),
 	}, func(ctx context.Context, m *installcheck.Machine, args []string) error {
 		if err := m.Disable(ctx, args[0]); err != nil {
 			return err
@@ -184,8 +184,8 @@ func (a *app) disableCommand() *cobra.Command {
 	})
 }
 
-// takes requires one argument for each name.
-func takes(names ...string) cobra.PositionalArgs {
+// namedArgs requires one argument for each name.
+func namedArgs(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == len(names) {
 			return nil

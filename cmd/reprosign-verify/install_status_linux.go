@@ -26,10 +26,10 @@ func (a *app) statusCommand() *cobra.Command {
 		Long: `Show each enabled repository with its settings and its newest policy, and the last transaction that the check
 has refused. The exit status is 1 if there is a problem, such as a hook that does not run or a refused index. It
 requires no network, and no root unless the package manager's configuration is secret.`,
-		Args: takes(),
+		Args: namedArgs(),
 	}
 	console.OutputFlag(cmd, &output, "text", "json")
-	return a.onMachine(cmd, func(ctx context.Context, m *installcheck.Machine, _ []string) error {
+	return a.withMachine(cmd, func(ctx context.Context, m *installcheck.Machine, _ []string) error {
 		all, err := m.Status(ctx)
 		if err != nil {
 			return err

@@ -15,7 +15,7 @@ import (
 func (a *app) verifyCommand() *cobra.Command {
 	var settings verifycmd.Settings
 	cmd, action := verifycmd.New("reprosign-verify")
-	cmd.RunE = a.do(func(ctx context.Context, args []string) error {
+	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		return action(ctx, verifycmd.Program{Console: &a.Console, Settings: settings, Progress: progress{&a.Console}}, args)
 	})
 	cmd.Flags().StringVar(&settings.Trust, "trust", "", "trust file: the admins' newest trust.json or signed policy; an older one may still trust stolen keys")
