@@ -11,16 +11,22 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// API returns what the coordinator answers on the bus.
+// API returns the handlers for the requests that the coordinator serves on the bus.
 func (c *Coordinator) API() bus.Coordinator { return api{c} }
 
-// api has the methods that other parties call, so that they need not be exported. What they
-// return travels, so each passes its error through [toBusError].
+// api implements [bus.Coordinator], so that the handlers need not be exported methods of
+// Coordinator. Their errors are sent to other parties, so each handler converts them with
+// [toBusError].
 //
-// Its methods hide the deprecated ones of the same names, which call them.
+// Its methods shadow the deprecated methods of Coordinator that have the same names and
+// that call them.
 type api struct{ *Coordinator }
 
-// Status answers what may be known of a release, waiting for a state if asked to.
+// Status returns the public status of a release. If r.WaitFor names a state, it first waits
+// up to r.WaitSeconds until the release reaches that state or is final.
+//
+// The same request type carries several unrelated queries, such as r.Proof and r.Items. If
+// one of them is set, Status serves only that query.
 func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	if r.Proof != nil {
 		return c.proofOf(ctx, *r.Proof)
@@ -50,7 +56,7 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
 	for {
-		changed := c.events.wait() // before reading, so that no change falls between
+		changed := c.events.wait() // subscribe before reading, so that no change is missed
 		view, err := c.findView(ctx, r)
 		if err != nil {
 			return bus.StatusReply{Error: toBusError(err)}
@@ -76,8 +82,9 @@ func (c api) Status(ctx context.Context, r bus.StatusRequest) bus.StatusReply {
 	}
 }
 
-// awaitChange returns when a view may have changed, or the time is over. A position in the queue
-// is costly to read, so for a queued request only its opening counts as a change.
+// awaitChange blocks until v may be out of date, or timeout fires. Reading a position in
+// the queue is expensive, so for a queued request only the opening of its release counts as
+// a change.
 func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan struct{}, timeout <-chan time.Time) error {
 	for {
 		select {
@@ -97,7 +104,8 @@ func (c *Coordinator) awaitChange(ctx context.Context, v *View, changed <-chan s
 	}
 }
 
-// ListReleases answers with releases, newest first.
+// ListReleases returns a page of the releases that match r, newest first. For the states
+// queued and [bus.ListEnded], it lists requests that have no release.
 func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, *bus.Error) {
 	if State(r.State) == queued || r.State == bus.ListEnded {
 		list, err := c.listQueued(ctx, r)
@@ -116,15 +124,15 @@ func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.Releas
 	return list, nil
 }
 
-// reached reports whether a release in state is at least at want on the way
-// from agreed to signed.
+// reached reports whether state is want or a later state in the sequence agreed, logged,
+// signed.
 func reached(state, want State) bool {
 	way := []State{Agreed, Logged, Signed}
 	return slices.Index(way, state) >= slices.Index(way, want)
 }
 
-// findView looks a release up by what was given. An artifact is looked up among
-// decided releases only, and by a request's digest one sees its newest attempt.
+// findView returns the release that r identifies. An artifact's digest matches only decided
+// releases. A request's digest selects the newest attempt at that request.
 func (c *Coordinator) findView(ctx context.Context, r bus.StatusRequest) (*View, error) {
 	var id attest.Digest
 	var err error
@@ -155,6 +163,8 @@ func (c *Coordinator) findView(ctx context.Context, r bus.StatusRequest) (*View,
 	return c.reader.View(ctx, id)
 }
 
+// statusReply builds the reply for v. If withEvidence is true, it includes the evidence
+// bundle, if there is one.
 func (c *Coordinator) statusReply(ctx context.Context, v *View, withEvidence bool) bus.StatusReply {
 	if err := c.confirmDurable(ctx, v); err != nil {
 		return bus.StatusReply{Error: toBusError(err)}
@@ -171,8 +181,10 @@ func (c *Coordinator) statusReply(ctx context.Context, v *View, withEvidence boo
 	return out
 }
 
-// confirmDurable returns when no failover can lose the signatures in a view, or the end of its release.
-// The reader cannot wait for a standby, and may still read from the server before a failover.
+// confirmDurable waits until a database failover can no longer lose the signatures or the
+// final state in v. It does so by reading the release again through the store. The reader
+// that produced v cannot wait for a standby, and may still be connected to the former
+// primary.
 func (c *Coordinator) confirmDurable(ctx context.Context, v *View) error {
 	if !v.Final && len(v.Artifacts) == 0 || v.Release == v.Request {
 		return nil
@@ -212,18 +224,20 @@ func releaseStatusOf(v *View) *bus.ReleaseStatus {
 	return s
 }
 
-// policyBytes keeps an answer with policies well below bus.MaxMessage.
+// policyBytes keeps a reply with policies well below bus.MaxMessage.
 const policyBytes = bus.MaxMessage / 2
 
-// Policies answers with the signed policies after a serial, as many as fit.
+// Policies returns the signed policies whose serial is greater than r.After, as many as fit
+// into one reply.
 func (c *Coordinator) Policies(ctx context.Context, r bus.PolicyRequest) bus.PolicyReply {
 	policies, err := c.store.Policies(ctx, r.After)
 	fit := countFitting(policies, envelopeSize, policyBytes)
 	return bus.PolicyReply{Policies: policies[:fit], More: fit < len(policies), Error: toBusError(err)}
 }
 
-// Receipts tells a rebuilder what became of its statements, in fresh receipts
-// and the rejections that were sealed then.
+// Receipts reports to rebuilder the outcome of the statements in r. The reply has the
+// stored rejections, and a newly signed receipt for the statements that were counted or
+// late.
 func (c *Coordinator) Receipts(ctx context.Context, rebuilder string, r bus.ReceiptsRequest) bus.ReceiptsReply {
 	if len(r.Statements) == 0 || len(r.Statements) > attest.MaxReceipt {
 		return bus.ReceiptsReply{Error: bus.Errorf(bus.KindInvalid, "%d statements, 1 to %d allowed", len(r.Statements), attest.MaxReceipt)}
@@ -303,7 +317,7 @@ func (c *Coordinator) withdrawRelease(ctx context.Context, w attest.Withdrawal, 
 	}
 	switch err := c.store.Withdraw(ctx, e.Digest(), w, e, logged); {
 	case errors.Is(err, ErrExists):
-		return nil // it cannot be stopped more
+		return nil // already withdrawn
 	case err != nil:
 		return err
 	}

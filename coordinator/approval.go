@@ -11,28 +11,30 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ApprovedJob is an approval of a file or a tag that waits for the signer: for a decision or,
-// once the published log shows one, for the signature.
+// ApprovedJob is a leased approval of a file or a tag. It needs the signer's decision or,
+// once that decision is in the published log, the signature.
 type ApprovedJob struct {
 	Envelope  *attest.Envelope // the approval, as it was last delivered
-	State     attest.State     // of a file
-	Fence     int64            // the lease's number
+	State     attest.State     // the SHA-512 state of an approved file
+	Fence     int64            // the lease's fencing token
 	Attempts  int              // how often this step was leased, this time included
-	Decision  attest.Digest    // zero if there is none, or no longer
-	Decisions int              // how many were logged since it began to wait
+	Decision  attest.Digest    // zero if there is no decision yet, or it was discarded
+	Decisions int              // decisions logged since the approval began to wait
 	Withdrawn string           // who withdrew the file and why; empty if nobody did
 }
 
-// ApprovedDecision is a sealed decision about an approval on its way into the store.
+// ApprovedDecision is a signed decision about an approval, ready to be stored.
 type ApprovedDecision struct {
 	Envelope *attest.Envelope
 	Decision attest.ApprovedDecision
 	Entry    Entry
-	// Expires is when the decision's policy expires; it is not stored from then on. Zero means never.
+	// Expires is when the decision's policy expires. From then on, the store refuses the
+	// decision. Zero means never.
 	Expires attest.Time
 }
 
-// SignedApproved is what the signer made of a logged decision about an approval.
+// SignedApproved holds the signature that the signer made for a logged decision about an
+// approval, with its log entry and evidence bundle.
 type SignedApproved struct {
 	Decision    attest.Digest
 	Certificate []byte // binary
@@ -42,40 +44,54 @@ type SignedApproved struct {
 }
 
 // ApprovedStore stores files and tags that are signed by approval. It is part of a [Store].
+//
+// An approval is waiting, signed or refused. A waiting approval takes two leased steps: the
+// decision, and then the signature. The methods that accept an [ApprovedJob] return
+// [ErrFenced] and change nothing if the job's lease was lost.
 type ApprovedStore interface {
-	// RequestApproved stores a verified approval. One that waits gets this envelope, one that was
-	// refused waits again, and one that is signed stays as it is. The error is of
-	// [bus.KindDenied] if the file is withdrawn, or another text holds the name of the tag.
+	// RequestApproved stores the verified approval a as waiting. If it is already waiting,
+	// e and state replace the stored envelope and hash state. A refused approval starts
+	// over, and a signed approval is unchanged.
+	//
+	// It returns an error of kind [bus.KindDenied] if an admin has withdrawn the file, or
+	// if a tag of the same name is signed or decided with different content.
 	RequestApproved(ctx context.Context, e *attest.Envelope, a attest.SigningApproval, state attest.State) error
-	// ApprovedStatus returns what is known of an approval.
+	// ApprovedStatus returns the status of the approval with the given digest, or
+	// [ErrNotFound].
 	ApprovedStatus(ctx context.Context, approval attest.Digest) (*bus.ApprovedStatus, error)
-	// ApprovedEvidence returns the evidence bundle of a signed approval.
+	// ApprovedEvidence returns the evidence bundle of a signed approval, or [ErrNotFound].
 	ApprovedEvidence(ctx context.Context, approval attest.Digest) ([]byte, error)
-	// ApprovedDecision returns a decision that is in the log; ErrNotFound if none is.
+	// ApprovedDecision returns the decision with the given digest and its log index. It
+	// returns [ErrNotFound] if the decision is not in the log.
 	ApprovedDecision(ctx context.Context, decision attest.Digest) (e *attest.Envelope, logIndex int64, err error)
 
-	// ClaimApproved leases approvals for the signer, those first that have been due longest.
+	// ClaimApproved leases up to limit approvals that are ready for their next step,
+	// longest due first. Each lease lasts for lease, unless RetryApproved extends it.
 	ClaimApproved(ctx context.Context, limit int, lease time.Duration) ([]ApprovedJob, error)
-	// DecideApproved stores a decision with its log entry, and ends the lease; ErrFenced if that
-	// was lost. ErrSuperseded if its policy has ended. It refuses what RequestApproved refuses.
+	// DecideApproved stores d with its log entry, and ends the lease. It returns
+	// [ErrSuperseded] if the decision's policy has ended, and denies the same cases as
+	// RequestApproved.
 	DecideApproved(ctx context.Context, j ApprovedJob, d ApprovedDecision) error
-	// RetryApproved has the signer asked again at a time; with anew for another decision. An
-	// empty reason keeps the last one. ErrFenced if the lease was lost.
+	// RetryApproved moves the end of the lease to retryAt, when the approval can be claimed
+	// again. If redecide is true, the job's decision is discarded, so that the signer
+	// decides again. An empty reason keeps the stored reason.
 	RetryApproved(ctx context.Context, j ApprovedJob, reason string, retryAt time.Time, redecide bool) error
-	// RefuseApproved ends an approval that will not be signed. If it was delivered with other
-	// signatures meanwhile, it begins again instead. ErrFenced if the lease was lost.
+	// RefuseApproved marks the approval as refused, and ends the lease. If the approval was
+	// resubmitted with different signatures during the lease, it starts over instead.
 	RefuseApproved(ctx context.Context, j ApprovedJob, reason string) error
 
-	// FinishApproved stores a signature with its log entry, unless it is there, and gives it to an
-	// approval and to the one that its decision is about. It requires no lease, so that the
-	// device is not asked again. The error is of [bus.KindDenied] if the file is withdrawn.
+	// FinishApproved stores the signature in s with its log entry, unless it is already
+	// stored. It marks as signed both approval and the approval that s.Decision is about.
+	// It requires no lease, so that a lost lease does not make the HSM sign again. It
+	// returns an error of kind [bus.KindDenied] if the file is withdrawn.
 	FinishApproved(ctx context.Context, approval attest.Digest, s SignedApproved) error
-	// ShareApproved gives an approval the signature on a decision about the same bytes;
-	// ErrNotFound if none is stored.
+	// ShareApproved marks approval as signed with the signature that is stored for
+	// decision, which must be about the same bytes. It returns [ErrNotFound] if no such
+	// signature is stored.
 	ShareApproved(ctx context.Context, approval, decision attest.Digest) error
 }
 
-// SubmitApproved takes an approval to sign a file or a tag.
+// SubmitApproved verifies an approval of a file or a tag, and stores it to be signed.
 func (c api) SubmitApproved(ctx context.Context, q bus.ApprovedSubmission) *bus.Error {
 	err := c.submitApproved(ctx, q)
 	if err != nil {
@@ -85,7 +101,8 @@ func (c api) SubmitApproved(ctx context.Context, q bus.ApprovedSubmission) *bus.
 }
 
 func (c *Coordinator) submitApproved(ctx context.Context, q bus.ApprovedSubmission) error {
-	// What is signed is handed out again, whatever the policy and the clock say by now.
+	// An approval that is already signed is accepted, even if it would no longer verify
+	// under the current policy and time.
 	switch known, err := c.store.ApprovedStatus(ctx, q.Approval.Digest()); {
 	case err == nil && known.State == bus.ApprovedSigned:
 		return nil
@@ -93,18 +110,20 @@ func (c *Coordinator) submitApproved(ctx context.Context, q bus.ApprovedSubmissi
 		return err
 	}
 	a, err := c.verifyApproval(ctx, q.Approval)
-	if err != nil && bus.KindOf(err) != bus.KindNotReady { // it may wait for the next policy
+	if err != nil && bus.KindOf(err) != bus.KindNotReady { // without a policy in force, the approval waits for the next one
 		return err
 	}
-	// The approvers did not sign the state, and anybody can deliver one.
+	// The approvers did not sign the hash state, and anybody can submit one, so it must be
+	// checked against the approval.
 	if _, err := a.State(q.State); err != nil {
 		return bus.Errorf(bus.KindInvalid, "%v; use the file that was approved", err)
 	}
 	return c.store.RequestApproved(ctx, q.Approval, a, q.State)
 }
 
-// verifyApproval returns an approval that holds under the newest policy. With an error of
-// [bus.KindNotReady] it is returned too: only the policy is not in force.
+// verifyApproval verifies e under the newest policy, and returns the approval. If the only
+// problem is that the policy is not in force, it returns the approval together with an
+// error of kind [bus.KindNotReady].
 func (c *Coordinator) verifyApproval(ctx context.Context, e *attest.Envelope) (attest.SigningApproval, error) {
 	if err := c.refreshPolicies(ctx); err != nil { // another replica may have stored a newer policy
 		return attest.SigningApproval{}, err
@@ -125,8 +144,8 @@ func (c *Coordinator) verifyApproval(ctx context.Context, e *attest.Envelope) (a
 	return approved.Approval, err
 }
 
-// ApprovedStatus answers what is known of an approval and, if asked to, waits until it is
-// signed or refused, or waits for another reason.
+// ApprovedStatus returns the status of an approval. It first waits up to waitSeconds until
+// the approval is signed or refused, or the reason for its wait changes.
 func (c api) ApprovedStatus(ctx context.Context, approval attest.Digest, waitSeconds int) (*bus.ApprovedStatus, *bus.Error) {
 	var status *bus.ApprovedStatus
 	err := c.approved.await(ctx, waitSeconds, func() (waitsFor string, err error) {
@@ -146,7 +165,7 @@ func (c api) ApprovedStatus(ctx context.Context, approval attest.Digest, waitSec
 	return status, nil
 }
 
-// ApprovedEvidence answers with the evidence bundle of a signed approval.
+// ApprovedEvidence returns the evidence bundle of a signed approval.
 func (c api) ApprovedEvidence(ctx context.Context, approval attest.Digest) ([]byte, *bus.Error) {
 	bundle, err := c.store.ApprovedEvidence(ctx, approval)
 	return bundle, toBusError(err)

@@ -14,15 +14,17 @@ import (
 )
 
 const (
-	// approvedAtOnce leaves room at the signer for releases and indexes.
+	// approvedAtOnce limits concurrent approval jobs, to leave the signer capacity for
+	// releases and indexes.
 	approvedAtOnce = 1
-	// maxApprovalDecisions is when an approval was decided so often without a signature that somebody
-	// must look why. Each decision is a log entry that monitors announce.
+	// maxApprovalDecisions is the number of decisions without a signature after which a
+	// conflict no longer leads to another decision, so that a person investigates. Each
+	// decision is a log entry that monitors announce.
 	maxApprovalDecisions = 5
 )
 
-// signApproved has the signer decide about approvals and, when the log shows the decision, sign
-// what they name.
+// signApproved starts a job for each approval that is due. The job gets the signer's
+// decision or, once the decision is in the published log, the signature.
 func (c *Coordinator) signApproved(ctx context.Context) error {
 	return runDueJobs(ctx, c.approved, c.store.ClaimApproved, func(j ApprovedJob) { c.runLeased(ctx, c.approved, c.approvedJob(j)) })
 }
@@ -50,12 +52,15 @@ func (c *Coordinator) approvedStep(ctx context.Context, j ApprovedJob) error {
 	case j.Decision.IsZero():
 		return c.decideApproved(ctx, j)
 	default:
-		// Not judged here: the signer may have signed before the approval ended.
+		// The approval is not verified again here, because the signer may have signed
+		// before the approval expired.
 		return c.finishApproved(ctx, j, j.Decision)
 	}
 }
 
-// decideApproved gets a decision from the signer, and stores it if it is about what was asked.
+// decideApproved requests a decision from the signer, verifies that it is about j's
+// approval and follows the policy, and stores it. If the signer has already signed the same
+// bytes, that signature is reused instead.
 func (c *Coordinator) decideApproved(ctx context.Context, j ApprovedJob) error {
 	if _, err := c.verifyApproval(ctx, j.Envelope); err != nil {
 		return err
@@ -96,7 +101,8 @@ func (c *Coordinator) decideApproved(ctx context.Context, j ApprovedJob) error {
 	return err
 }
 
-// readApprovedDecision opens a decision under the policy that it names.
+// readApprovedDecision verifies the decision e under the policy that it names, and returns
+// both.
 func (c *Coordinator) readApprovedDecision(ctx context.Context, e *attest.Envelope) (d attest.ApprovedDecision, version *policy.Version, err error) {
 	if d, err = attest.ParseApprovedDecision(e.Payload); err != nil {
 		return d, nil, err
@@ -108,10 +114,11 @@ func (c *Coordinator) readApprovedDecision(ctx context.Context, e *attest.Envelo
 	return d, version, err
 }
 
-// shareApproved gives an approval the signature that its bytes got on an earlier decision.
+// shareApproved completes j with the signature that was made for an earlier decision about
+// the same bytes.
 func (c *Coordinator) shareApproved(ctx context.Context, j ApprovedJob, decision attest.Digest) error {
 	err := c.store.ShareApproved(ctx, j.Envelope.Digest(), decision)
-	if errors.Is(err, ErrNotFound) { // the signer's answer with that signature was lost
+	if errors.Is(err, ErrNotFound) { // the signer's reply with that signature was lost
 		return c.finishApproved(ctx, j, decision)
 	}
 	return err
@@ -124,7 +131,8 @@ type provenApproved struct {
 	under *policy.Version
 }
 
-// proveApproved proves that a decision about the bytes of an approval is in the log.
+// proveApproved loads decision, checks that it is about the same bytes as approval, and
+// returns it with its inclusion proof.
 func (c *Coordinator) proveApproved(ctx context.Context, approval *attest.Envelope, decision attest.Digest) (p provenApproved, err error) {
 	a, err := attest.ParseSigningApproval(approval.Payload)
 	if err != nil {
@@ -149,8 +157,9 @@ func (c *Coordinator) proveApproved(ctx context.Context, approval *attest.Envelo
 	return provenApproved{evidence.Logged{Envelope: sealed, Proof: proof}, version}, err
 }
 
-// finishApproved gets the signature on a logged decision, and stores it with its evidence. While
-// the database is unavailable it keeps it: see [Coordinator.retryStore].
+// finishApproved requests the signature for a logged decision, and stores it with its
+// evidence. It retries the write while the database is unavailable; see
+// [Coordinator.retryStore].
 func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decision attest.Digest) error {
 	p, err := c.proveApproved(ctx, j.Envelope, decision)
 	if err != nil {
@@ -188,8 +197,9 @@ func (c *Coordinator) finishApproved(ctx context.Context, j ApprovedJob, decisio
 	return err
 }
 
-// readSignedApproved checks that the signer's statement is about the decision and the signature
-// beside it, and builds the evidence, which verifies the signature.
+// readSignedApproved checks that the signer's statement made names the decision p and the
+// signature in reply. It then builds the evidence bundle, which also verifies the
+// signature.
 func (c *Coordinator) readSignedApproved(reply bus.SignReply, made attest.ApprovedSigned, p provenApproved) (SignedApproved, error) {
 	s := SignedApproved{Decision: made.Decision, Certificate: reply.Certificate, Signature: reply.Signatures[0]}
 	if made.LogIndex != p.Proof.Index || made.Signature != attest.SHA256(s.Signature) {

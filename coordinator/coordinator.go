@@ -19,52 +19,61 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Bus is what the coordinator needs of the message bus.
+// Bus is the coordinator's connection to the message bus.
 type Bus interface {
-	// Votes hands over batches of messages until ctx ends. A batch is
-	// acknowledged once handle returns nil and given again after an error.
+	// Votes calls handle with batches of vote messages until ctx ends. A batch is
+	// acknowledged when handle returns nil, and is redelivered if handle returns an error.
 	Votes(ctx context.Context, batch int, handle func(context.Context, []bus.Message) error) error
 	// AwaitVotes returns when the coordinators have stored every vote that is on the bus now.
 	AwaitVotes(ctx context.Context) error
+	// PublishTask sends tasks to the rebuilders of suite.
 	PublishTask(ctx context.Context, suite string, tasks ...bus.Task) error
+	// PublishReceipt sends signed receipts or rejections to rebuilder.
 	PublishReceipt(ctx context.Context, rebuilder string, envelopes ...*attest.Envelope) error
+	// PublishEvent announces state changes of releases.
 	PublishEvent(ctx context.Context, events ...bus.Event) error
-	// EnsureRebuilder makes the consumers that a rebuilder reads with.
+	// EnsureRebuilder creates the bus consumers of the named rebuilder, unless they exist.
 	EnsureRebuilder(ctx context.Context, name string) error
+	// Decide asks the signer to decide a batch of releases.
 	Decide(ctx context.Context, r bus.DecideRequest) (bus.DecideReply, error)
+	// Sign asks the signer for signatures. [bus.SignerClient] also sends its requests about
+	// indexes and approvals through Sign.
 	Sign(ctx context.Context, r bus.SignRequest) (bus.SignReply, error)
 }
 
 // Prover proves entries of the evidence log.
 type Prover interface {
-	// Proof proves the entry at index under the first published checkpoint over
-	// it that those who trust a policy accept. ErrNotFound if there is none yet.
+	// Proof returns the inclusion proof of the entry at index, under the first published
+	// checkpoint that covers the entry and that the policy under accepts. It returns
+	// [ErrNotFound] if there is no such checkpoint yet.
 	Proof(ctx context.Context, index int64, under *policy.Version) (translog.Proof, error)
-	// Delay says why the newest entries are not published, to follow "the log is";
-	// empty if nothing keeps them back.
+	// Delay returns the reason why the newest entries are not published, as a phrase that
+	// completes "the log is". It returns "" if nothing delays them.
 	Delay() string
 }
 
-// Config is what a coordinator needs.
+// Config holds the dependencies and settings of a [Coordinator].
 type Config struct {
 	Store  Store
 	Reader StatusReader
 	Bus    Bus
 	Prover Prover
-	// Trust is the pinned policy; newer ones come out of the store.
+	// Trust is the chain that ends with the pinned policy. The coordinator adds newer
+	// policies from the store to it.
 	Trust *policy.Chain
 	// Key is the opening key, which the policy must list.
 	Key attest.SigningKey
-	// Batch bounds the votes that one transaction commits; zero means 1000. One
-	// is row by row, which costs several times as much.
+	// Batch is the maximum number of votes that one transaction commits; zero means 1000. A
+	// value of 1 commits each vote separately, which is several times as expensive.
 	Batch int
-	// OnPolicy, if not nil, is called with every policy newer than Trust's newest
-	// before the bus is prepared for its rebuilders: the single box's own
-	// NATS server must know them first. It is called again with the same policy
-	// until it has succeeded and the bus is prepared.
+	// OnPolicy, if not nil, is called when a policy newer than the pinned one is in force,
+	// before the consumers of its rebuilders are created. An embedded NATS server must
+	// learn of the new rebuilders first. OnPolicy is called again with the same policy
+	// until both it and the creation of the consumers have succeeded.
 	OnPolicy func(ctx context.Context, v *policy.Version) error
-	// Unable, if not nil, says at once why this replica should leave work to the others. It then
-	// opens no further attempts, and neither takes nor extends leases.
+	// Unable, if not nil, returns an error while this replica should leave the work to
+	// other replicas. It must not block. While it returns an error, the replica's loops
+	// open no attempts, and neither acquire nor extend leases for the signer.
 	Unable func() error
 	// Dashboard is the public URL of the dashboard, for the links that commands print. It can be empty.
 	Dashboard string
@@ -85,30 +94,30 @@ type Coordinator struct {
 	log      *slog.Logger
 	metrics  *metrics
 	events   *broadcast
-	logGrown *broadcast // the log has a newer checkpoint
+	logGrown *broadcast // notified when the log has a newer checkpoint
 	batch    int
 	// unsignedAfter is how long a decision in the log waits for its signatures
 	// before its evidence is shown without.
 	unsignedAfter    time.Duration
-	retryAfter       time.Duration // the first pause after an attempt that machines failed
-	decisionFailures failures      // of requests to decide a release
+	retryAfter       time.Duration // the first pause after an attempt that failed because of machine faults
+	decisionFailures failures      // failed requests to the signer for a release's decision
 	releases         *queue
 	indexes          *queue
 	approved         *queue
-	pendingChecks    *semaphore.Weighted // indexes that are to be checked
-	activeCheck      *semaphore.Weighted // the one of them that the signer has
-	readSlots        *semaphore.Weighted // answers about the log
+	pendingChecks    *semaphore.Weighted // limits the index checks that are running or waiting
+	activeCheck      *semaphore.Weighted // lets one index check at a time call the signer
+	readSlots        *semaphore.Weighted // limits concurrent reads of log entries and uploaded files
 	listedFilesGroup singleflight.Group  // see [Coordinator.noteListedFiles]
 	recordGroup      singleflight.Group  // see [Coordinator.recordLastSigned]
 	contentGroup     singleflight.Group  // see [Coordinator.shareContent]
 	parties          parties
 	deliveries       deliveries
-	dashboard        string       // its URL
+	dashboard        string       // the dashboard's public URL
 	unable           func() error // may be nil
 }
 
-// New returns a coordinator. [Coordinator.Prepare] comes next, then
-// [Coordinator.Run] and, beside it, serving [Coordinator.API].
+// New returns a coordinator. Call [Coordinator.Prepare] next. Then call [Coordinator.Run],
+// and serve [Coordinator.API] concurrently.
 func New(c Config) (*Coordinator, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Key.Algorithm() != attest.ECDSAP256 {
@@ -134,8 +143,9 @@ func New(c Config) (*Coordinator, error) {
 	}, nil
 }
 
-// Prepare stores the pinned policy if the store does not know it and loads the
-// others. It comes before everything else: an opening names a stored policy.
+// Prepare stores the pinned policies that the store lacks, and loads the stored ones. It
+// retries while the database or the bus is unavailable. Call it before any other method,
+// because an opening must name a stored policy.
 func (c *Coordinator) Prepare(ctx context.Context) error {
 	if err := c.retryWhileUnavailable(ctx, "policies", c.storePinned); err != nil {
 		return err
@@ -143,7 +153,9 @@ func (c *Coordinator) Prepare(ctx context.Context) error {
 	return c.retryWhileUnavailable(ctx, "policies", c.loadPolicies)
 }
 
-// Run works until ctx ends or a fault that no repetition can mend.
+// Run runs the background loops and ingests votes, until ctx ends or an error occurs that a
+// retry cannot fix. It waits for running signing jobs before it returns. It returns nil if
+// ctx was canceled.
 func (c *Coordinator) Run(ctx context.Context) error {
 	defer c.releases.running.Wait()
 	defer c.indexes.running.Wait()
@@ -174,6 +186,8 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		l.topic, l.wake = topic, make(chan struct{}, 1)
 		group.Go(func() error { return c.runLoop(ctx, l) })
 	}
+	// Dispatch the store's notifications. Each wakes the loop of its topic. Some also wake
+	// API calls that wait for a change, or loops whose work depends on that topic.
 	group.Go(func() error {
 		for {
 			select {
@@ -215,16 +229,21 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	return nil
 }
 
-// loop does all work of one topic whenever it is woken, or when something
-// falls due that no notification announces.
+// loop is the background worker of one topic. It calls work whenever it is woken by a
+// notification, and again after an error.
 type loop struct {
-	topic     Topic
-	wake      chan struct{}
-	timed     bool
-	needsAble bool // a replica that cannot work would take this work away from one that can
+	topic Topic
+	wake  chan struct{}
+	// timed means that work can also become due without a notification, so the loop sets a
+	// timer too.
+	timed bool
+	// The loop pauses while [Config].Unable fails, so that it takes no work away from a
+	// healthy replica.
+	needsAble bool
 	work      func(context.Context) error
 }
 
+// poke wakes the loop without blocking.
 func (l *loop) poke() {
 	select {
 	case l.wake <- struct{}{}:
@@ -233,19 +252,22 @@ func (l *loop) poke() {
 }
 
 const (
-	// firstPause and longPause bound the pauses after a failed piece of work.
+	// firstPause and longPause are the first and the longest backoff after an error.
 	firstPause = 100 * time.Millisecond
 	longPause  = 10 * time.Second
-	// longestSleep bounds how late something is noticed that fell due unannounced:
-	// a deadline set, or a lease taken and left behind, by another replica
-	// since this one looked.
+	// longestSleep is the longest time between two rounds of a timed loop. It limits how
+	// late the loop notices a deadline that another replica has set, or a lease that
+	// another replica has abandoned.
 	longestSleep = 2 * time.Second
-	// unablePause is how late a loop notices that its replica can work again.
+	// unablePause is how often a paused loop checks whether its replica can work again.
 	unablePause = 250 * time.Millisecond
 )
 
+// able reports whether this replica may take on work. See [Config].Unable.
 func (c *Coordinator) able() bool { return c.unable == nil || c.unable() == nil }
 
+// runLoop runs l until ctx ends, or until the store has a policy that this version cannot
+// read. It retries other errors with backoff.
 func (c *Coordinator) runLoop(ctx context.Context, l *loop) error {
 	pauses := retry.Pauses{First: firstPause, Longest: longPause}
 	timer := time.NewTimer(0)
@@ -280,7 +302,8 @@ func (c *Coordinator) runLoop(ctx context.Context, l *loop) error {
 	}
 }
 
-// runRound works a topic off and returns how long until the next of it falls due.
+// runRound does the pending work of l, and returns how long to sleep before the next round.
+// Zero means until the next notification.
 func (c *Coordinator) runRound(ctx context.Context, l *loop) (time.Duration, error) {
 	if l.needsAble && !c.able() {
 		return unablePause, nil
@@ -299,12 +322,12 @@ func (c *Coordinator) runRound(ctx context.Context, l *loop) (time.Duration, err
 	if err != nil {
 		return 0, err
 	}
-	const pause = 10 * time.Millisecond // what is overdue is in another replica's hands
+	const pause = 10 * time.Millisecond // overdue work is being done by another replica
 	return min(max(due.Sub(now), pause), longestSleep), nil
 }
 
-// retryWhileUnavailable repeats work until it succeeds: at start the database and the bus
-// may be later than we are.
+// retryWhileUnavailable calls work, and retries it with backoff for as long as the database
+// or the bus is unavailable. Either may start later than the coordinator.
 func (c *Coordinator) retryWhileUnavailable(ctx context.Context, what string, work func(context.Context) error) error {
 	pauses := retry.Pauses{First: firstPause, Longest: longPause}
 	for {

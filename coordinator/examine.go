@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
-// ExaminerConfig is what an [Examiner] needs.
+// ExaminerConfig holds the dependencies and settings of an [Examiner].
 type ExaminerConfig struct {
 	// Trust is the chain that the [Coordinator] extends.
 	Trust     *policy.Chain
@@ -24,7 +24,9 @@ type ExaminerConfig struct {
 	Instance  health.Instance
 	Sequencer interface {
 		Findings() []health.Finding
-		// Compare halts the log if a checkpoint proves that the database is an old copy.
+		// Compare checks the signed checkpoint note, which came from who, against the
+		// database. It halts the log if the checkpoint proves that the database is an old
+		// copy.
 		Compare(ctx context.Context, who string, note []byte) error
 	}
 	Bus interface {
@@ -46,46 +48,57 @@ type ExaminerConfig struct {
 		stopStore
 		// IndexSigners returns the fingerprints of the certificates that have signed the index of a decision.
 		IndexSigners(ctx context.Context, decision attest.Digest) ([]string, error)
-		// PublishFindings replaces those that the dashboard shows.
+		// PublishFindings replaces the findings that the dashboard shows.
 		PublishFindings(ctx context.Context, findings []health.Finding) error
+		// DiskFull reports whether a transaction has failed for lack of disk space within
+		// the last minute.
 		DiskFull() bool
 		// Signing counts the releases whose decisions are logged and that wait for signatures.
 		Signing(ctx context.Context) (int, error)
 		// Unsignable describes at most limit logged releases whose signatures keep failing or were refused.
 		Unsignable(ctx context.Context, limit int) (Stuck, error)
-		// Suspects returns the newest releases that ended unsigned with a diagnosis that points at a machine, and how many there are.
+		// Suspects returns the newest releases of suites, up to limit, that ended unsigned
+		// with a diagnosis that points at a machine. It ignores diagnoses older than
+		// within. count includes the releases beyond limit.
 		Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []Suspect, count int, err error)
 		// Paused counts the releases that a restore has paused.
 		Paused(ctx context.Context) (int, error)
-		// Backlog says what the queue waits for.
+		// Backlog returns the state that determines which request leaves the queue next.
 		Backlog(ctx context.Context) (backlog.State, error)
+		// Waits describes the steps of releases, indexes and approvals that have been
+		// pending for more than longer. It leaves out the queue and builds.
 		Waits(ctx context.Context, longer time.Duration) ([]health.Wait, error)
+		// NoteReport stores the health report of a process.
 		NoteReport(ctx context.Context, r health.Report) error
+		// Reports returns the last report of each process.
 		Reports(ctx context.Context) ([]health.Report, error)
+		// Servers probes each database server.
 		Servers(ctx context.Context) []health.Server
 	}
-	// Directories are those whose disks must not be full, by what is stored there.
+	// Directories maps a description of stored data to its directory. The examiner reports
+	// when the disk of one of them fills up.
 	Directories map[string]string
 	Log         *slog.Logger // nil discards
 }
 
-// Examiner collects what is wrong with the whole installation or ends soon. It is safe for
-// concurrent use.
+// Examiner collects health findings about the whole installation: current problems, and
+// things that expire soon. It is safe for concurrent use.
 type Examiner struct {
-	config  ExaminerConfig
+	config ExaminerConfig
+	// runs and caches examineOthers
 	others  *health.Recent
 	servers *servers
 
-	// Only the checks of others use these.
-	signerSeen      bool                      // a signer has answered since the examiner was made
-	lastSignerReply time.Time                 // when a signer did last, or the examiner was made
-	signerFindings  []health.Finding          // its last answer
-	lastStreamsOK   time.Time                 // when the bus had its streams last, or the examiner was made
-	lastReportsRead time.Time                 // when the reports were read last
-	idle            map[pendingVote]time.Time // since when each rebuilder has built nothing
+	// Only examineOthers and its callees use the following fields.
+	signerSeen      bool                      // a signer has replied since the examiner was created
+	lastSignerReply time.Time                 // initially when the examiner was created
+	signerFindings  []health.Finding          // from the signer's last reply
+	lastStreamsOK   time.Time                 // initially when the examiner was created
+	lastReportsRead time.Time                 // time of the last call of readReports
+	idle            map[pendingVote]time.Time // since when the rebuilder has been idle while its vote is pending
 
-	searches map[attest.Digest]*stoppedSearch // by the decision about an index
-	listings map[attest.Digest]*listing       // likewise
+	searches map[attest.Digest]*stoppedSearch // keyed by the digest of an index's decision
+	listings map[attest.Digest]*listing       // keyed like searches
 }
 
 // NewExaminer returns an examiner. Call [Examiner.Run] as long as it is used.
@@ -97,14 +110,17 @@ func NewExaminer(c ExaminerConfig) *Examiner {
 	return e
 }
 
-// Findings returns those about the whole installation, within two seconds. What stops this
-// coordinator is [health.Stopped], even if another one works.
+// Findings returns the findings about the whole installation, within two seconds. A problem
+// that stops this coordinator has the level [health.Stopped], even if another replica
+// works.
 func (e *Examiner) Findings(ctx context.Context) []health.Finding {
 	others := e.others.Findings(ctx) // first, since the signer's checkpoint can halt the log
 	return health.Merge(e.ownFindings(), others)
 }
 
-// publicFindings returns what those are told to whom it is the same which coordinator works.
+// publicFindings returns the findings for other parties and the dashboard, without details.
+// These do not care which replica works, so a stopped coordinator is only a
+// [health.Problem] while another replica works.
 func (e *Examiner) publicFindings(ctx context.Context) []health.Finding {
 	findings := e.Findings(ctx)
 	if health.ReplicaWorks(findings, health.RoleCoordinator) {
@@ -113,7 +129,7 @@ func (e *Examiner) publicFindings(ctx context.Context) []health.Finding {
 	return health.WithoutDetails(findings)
 }
 
-// ownFindings returns what this process knows without asking anybody.
+// ownFindings returns the findings that need no request to another process.
 func (e *Examiner) ownFindings() []health.Finding {
 	newest := e.config.Trust.Newest()
 	findings := slices.Concat(
@@ -130,7 +146,9 @@ func (e *Examiner) ownFindings() []health.Finding {
 	return findings
 }
 
-// examineOthers asks side by side, so that one that hangs does not make the others fail.
+// examineOthers returns the findings that need requests to the bus, the database or the
+// signer. It makes them concurrently, so that one hanging request does not make the others
+// time out.
 func (e *Examiner) examineOthers(ctx context.Context) []health.Finding {
 	var streams, parties []health.Finding
 	var all sync.WaitGroup
@@ -148,6 +166,8 @@ func (e *Examiner) examineOthers(ctx context.Context) []health.Finding {
 	return slices.Concat(streams, parties, work)
 }
 
+// compareCheckpoint passes a checkpoint that who has reported to the sequencer, which halts
+// the log if the database is an old copy. An empty checkpoint is ignored.
 func (e *Examiner) compareCheckpoint(ctx context.Context, who string, checkpoint []byte) {
 	if len(checkpoint) == 0 {
 		return
@@ -162,7 +182,8 @@ func (e *Examiner) compareCheckpoint(ctx context.Context, who string, checkpoint
 func (e *Examiner) Run(ctx context.Context) error {
 	var published []health.Finding
 	var all sync.WaitGroup
-	// Each has its own pace: a silent server must not make this coordinator seem silent.
+	// Each step has its own goroutine, so that an unresponsive server cannot delay this
+	// coordinator's report and make it look dead.
 	for _, step := range []func(){
 		func() { e.servers.setBus(e.config.Bus.Servers(ctx)) },
 		func() { e.servers.setDatabase(e.config.Store.Servers(ctx)) },
@@ -180,12 +201,14 @@ func (e *Examiner) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// report tells the other coordinators that this one runs, and what is wrong with it.
+// report stores this coordinator's health report, from which the other coordinators learn
+// that it runs and which problems it has.
 func (e *Examiner) report(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, health.ReportPause)
 	defer cancel()
 	own := slices.DeleteFunc(e.ownFindings(), func(f health.Finding) bool {
-		// If the report arrives, the database works again, and what failed with it will soon.
+		// Leave out transient findings. If the report gets stored, the database works
+		// again, and whatever failed because of it will soon recover.
 		passing := f.Topic == health.Database || f.Topic == health.Coordinator && e.servers.wereInterrupted()
 		return f.Role != health.RoleCoordinator || passing
 	})
@@ -195,7 +218,8 @@ func (e *Examiner) report(ctx context.Context) {
 	}
 }
 
-// publish stores and returns the findings for the dashboard. It logs those that are new.
+// publish stores and returns the findings for the dashboard. It logs each finding that is
+// not in before.
 func (e *Examiner) publish(ctx context.Context, before []health.Finding) []health.Finding {
 	ctx, cancel := context.WithTimeout(ctx, health.ReportPause)
 	defer cancel()
@@ -211,7 +235,7 @@ func (e *Examiner) publish(ctx context.Context, before []health.Finding) []healt
 	return public
 }
 
-// Answering returns api with the answers to [bus.Conn.Health] and [bus.Conn.Report].
+// Answering returns api extended with handlers for [bus.Conn.Health] and [bus.Conn.Report].
 func (e *Examiner) Answering(api bus.Coordinator) bus.Coordinator { return examined{api, e} }
 
 type examined struct {
@@ -238,7 +262,7 @@ func (x examined) Report(ctx context.Context, from bus.Identity, r bus.Report) *
 	if !slices.Contains(namesOf(&e.config.Trust.Newest().Policy, role), from.Name) {
 		return bus.Errorf(bus.KindDenied, "the policy does not name %s", from)
 	}
-	// A report that is stored late would say that its sender was alive then.
+	// A report that is stored late would make its sender look alive at that later time.
 	ctx, cancel := context.WithTimeout(ctx, health.ReportPause)
 	defer cancel()
 	e.compareCheckpoint(ctx, "the "+string(role), r.Checkpoint)

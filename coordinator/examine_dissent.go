@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// dissentWindow is how long dissent or a [Suspect] is reported after its vote came, unless the release is withdrawn.
+// dissentWindow is how long dissent or a [Suspect] is reported after the vote arrived,
+// unless the release is withdrawn.
 const dissentWindow = 7 * 24 * time.Hour
 
 // LateDissent is a logged or signed release for which rebuilders voted for other files without
@@ -24,10 +25,10 @@ type LateDissent struct {
 	Rebuilders   []string // sorted
 }
 
-// LateDissentReader is a reader that knows of dissent on decided releases.
+// LateDissentReader reads the dissent on decided releases.
 type LateDissentReader interface {
-	// LateDissent returns at most limit releases that got dissent within a time before now,
-	// the newest dissent first, and how many such releases there are.
+	// LateDissent returns up to limit releases whose dissent is no older than within,
+	// newest dissent first. count includes the releases beyond limit.
 	LateDissent(ctx context.Context, within time.Duration, limit int) (newest []LateDissent, count int, err error)
 }
 

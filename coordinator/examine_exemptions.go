@@ -19,9 +19,12 @@ const exemptionNotice = 14 * 24 * time.Hour
 // does not know whether an index still lists the packages.
 const endedNameNotice = 7 * 24 * time.Hour
 
-// exemptionReader is a reader that lists exemptions by when they end.
+// exemptionReader lists exemptions, ordered by the time at which they end.
 type exemptionReader interface {
+	// Exemptions returns the exemptions of files that are in force.
 	Exemptions(ctx context.Context) ([]Exemption, error)
+	// RecentNameExemptions returns the exemptions by name that are in force, or that ended
+	// less than within ago.
 	RecentNameExemptions(ctx context.Context, within time.Duration) ([]NameExemption, error)
 }
 
@@ -45,7 +48,8 @@ func (e *Examiner) examineExemptions(ctx context.Context, p *policy.Policy, now 
 	return append(findings, ofNameExemptions(p, names, now)...), nil
 }
 
-// ofEndingFiles is a warning only if the end of the exemptions can block an index.
+// ofEndingFiles returns the finding about file exemptions that end soon. It is a warning if
+// their end can block an index, and otherwise a note.
 func ofEndingFiles(p *policy.Policy, ending []Exemption) health.Finding {
 	advice := "listed files stay; the admins need `reprosign index exempt` again only for files that are not listed yet"
 	if keepsAllExempted(p) {
@@ -53,15 +57,17 @@ func ofEndingFiles(p *policy.Policy, ending []Exemption) health.Finding {
 		f.Level = health.Note
 		return f
 	}
-	// Even the rule report refuses a file that has returned.
+	// Even an index with the rule "report" refuses a version that a rollback has brought
+	// back.
 	advice += "; without keep_exempted, a version that a rollback has brought back is refused until `reprosign rollback` renews its exemption"
 	return ofEndingExemptions(p, "file", len(ending), ending[0].Until, advice)
 }
 
-// renewNames ends the advice about exemptions by name.
+// renewNames is the last part of the advice about exemptions by name.
 const renewNames = "the admins renew it with `reprosign index exempt --suite SUITE --packages-from FILE`"
 
-// ofNameExemptions tells of the exemptions by name that end soon, that have ended, and that no index obeys.
+// ofNameExemptions returns findings about exemptions by name that end soon, that have
+// ended, or that have no effect because no index of their suite allows them.
 func ofNameExemptions(p *policy.Policy, names []NameExemption, now attest.Time) (findings []health.Finding) {
 	var ignored, ended, ending []NameExemption
 	for _, x := range names {
@@ -111,13 +117,16 @@ func countNames(exemptions []NameExemption) (count int) {
 	return count
 }
 
-// allowsNameExemptions reports whether the policy has a suite, and an index of that suite has exempt_names.
+// allowsNameExemptions reports whether p contains suite, and an index of that suite has
+// exempt_names.
 func allowsNameExemptions(p *policy.Policy, suite string) bool {
 	s, err := p.Suite(suite)
 	return err == nil && slices.ContainsFunc(s.Indexes, func(x policy.Index) bool { return x.ExemptNames })
 }
 
-// ofEndingExemptions takes the advice that holds if all indexes keep their exempted files.
+// ofEndingExemptions returns the warning that the exemptions of count items end soon, the
+// earliest at first. what is the noun for an item. advice is replaced if the end of an
+// exemption can block an index of p.
 func ofEndingExemptions(p *policy.Policy, what string, count int, first attest.Time, advice string) health.Finding {
 	if refusesEndedExemptions(p) {
 		advice = "an index that still lists such a file is then refused; the admins renew it with `reprosign index exempt`, " +

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// graceTimeout is how long requests may go on after a signal; the longest, generating an RSA key, is not worth more.
+	// graceTimeout is how long running requests may continue after a signal. The slowest
+	// request, generating an RSA key, is not worth a longer wait.
 	graceTimeout = 5 * time.Second
 
 	headerTimeout = 10 * time.Second
@@ -62,7 +63,8 @@ TLS fingerprint of the self-signed certificate, or insecure-plain-http with --pl
 	return command
 }
 
-// serve answers until ctx is done, and then lets running requests finish.
+// serve runs the HSM's HTTP server until ctx is done, and then gives running requests
+// graceTimeout to finish.
 func serve(ctx context.Context, o options, stdout, stderr io.Writer) error {
 	if o.listen == "" {
 		return &program.UsageError{Err: errors.New("no address to listen on: name one with --listen, for example --listen 127.0.0.1:8443")}
@@ -82,7 +84,7 @@ func serve(ctx context.Context, o options, stdout, stderr io.Writer) error {
 		IdleTimeout:       idleTimeout,
 		ErrorLog:          slog.NewLogLogger(slog.NewTextHandler(stderr, nil), slog.LevelWarn),
 	}
-	server.Protocols.SetHTTP1(true) // the device speaks nothing newer
+	server.Protocols.SetHTTP1(true) // a real NetHSM supports no newer HTTP version
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", o.listen)
 	if err != nil {
 		return fmt.Errorf("listening on %s: %w", o.listen, err)

@@ -20,10 +20,11 @@ type app struct {
 	console.Console
 
 	stdin      io.Reader
-	argsParsed bool // the arguments were understood
+	argsParsed bool // the arguments were valid, and the command's action has started
 }
 
-// run runs the program with what a process would be given, and returns its exit status.
+// run runs the program with the given arguments and standard streams, and returns its exit
+// status.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := &app{
 		Console: console.Console{Stdout: stdout, Stderr: stderr, NoColor: os.Getenv("NO_COLOR") != "", RewordHint: rewordHint},
@@ -55,8 +56,9 @@ func (a *app) execute(ctx context.Context, args []string) error {
 		return err
 	}
 	err = console.ExplainUsage(cmd, err)
-	// A script must not take the success of help, or of another command, for a verdict on a file
-	// of that name. Each verification has --trust, because no setting stands for it.
+	// A script must not mistake a successful help or other subcommand for the verification
+	// of a file that has the same name. Every verification passes --trust, because no
+	// setting can replace that flag.
 	if slices.ContainsFunc(args, isTrustFlag) && (err == nil || cmd.Flags().Lookup("trust") == nil) {
 		if err == nil {
 			err = errors.New("nothing was verified")
@@ -68,7 +70,8 @@ func (a *app) execute(ctx context.Context, args []string) error {
 
 func isTrustFlag(arg string) bool { return arg == "--trust" || strings.HasPrefix(arg, "--trust=") }
 
-// runE makes a command's action of a function. What fails before it is a matter of usage.
+// runE wraps action as a cobra RunE function. It validates the common flags and then sets
+// argsParsed, so that execute reports any earlier error as a usage error.
 func (a *app) runE(action func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := console.OneOf("color", a.Color, "auto", "always", "never"); err != nil {

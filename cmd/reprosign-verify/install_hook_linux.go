@@ -67,7 +67,8 @@ func (a *app) checkTransaction(ctx context.Context, m *installcheck.Machine, man
 	return nil
 }
 
-// packageFile tells packages apart. With pacman, a file that two repositories list has two verdicts.
+// packageFile identifies a package among the verdicts. With pacman, a file that two
+// repositories list has two verdicts.
 type packageFile struct{ name, path string }
 
 func fileOf(v installcheck.Verdict) packageFile { return packageFile{v.Package.Name, v.Package.Path} }
@@ -80,7 +81,8 @@ func titleOf(v installcheck.Verdict) string {
 	return title + " from " + v.Repository
 }
 
-// printExceptions prints each package that is not shown to be rebuilt, and counts those refused.
+// printExceptions prints a line for each package that is refused, unverified, allowed by
+// the user or exempt. It returns the number of refused packages.
 func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 	refused := map[packageFile]bool{}
 	var advised []string // many packages may have the same reason
@@ -113,7 +115,8 @@ func (a *app) printExceptions(verdicts []installcheck.Verdict) int {
 	return len(refused)
 }
 
-// printRebuilt prints one line about all verified packages, with the least that holds for each.
+// printRebuilt prints one summary line for the verified packages. The line states the
+// weakest guarantee among them, such as the lowest number of operators.
 func (a *app) printRebuilt(verdicts []installcheck.Verdict) {
 	rebuilt := map[packageFile]bool{}
 	builtOnce := map[packageFile]bool{}

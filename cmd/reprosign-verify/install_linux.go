@@ -22,12 +22,14 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
-// installCommands returns the commands that have apt and pacman check packages.
+// installCommands returns the commands that set up and run the checks at install time for
+// apt and pacman.
 func (a *app) installCommands() []*cobra.Command {
 	return []*cobra.Command{a.enableCommand(), a.statusCommand(), a.allowCommand(), a.refreshCommand(), a.disableCommand(), a.hookCommand()}
 }
 
-// withMachine gives a command its action, and the flag --state.
+// withMachine adds the flag --state to cmd, and makes cmd call action with the Machine for
+// that directory. It returns cmd.
 func (a *app) withMachine(cmd *cobra.Command, action func(context.Context, *installcheck.Machine, []string) error) *cobra.Command {
 	state := cmd.Flags().String("state", installcheck.DefaultState, "directory with the configuration and the saved state of each repository")
 	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
@@ -117,7 +119,8 @@ allow.`,
 	})
 }
 
-// printChecksum is about the user's own trust file. The machine may already trust a later policy.
+// printChecksum prints the checksum of the trust file that the user passed. The machine may
+// already trust a later policy.
 func (a *app) printChecksum(trust evidence.Trust) error {
 	pinned, _, err := trust.Pinned()
 	if err != nil {
@@ -184,7 +187,7 @@ func (a *app) disableCommand() *cobra.Command {
 	})
 }
 
-// namedArgs requires one argument for each name.
+// namedArgs returns a validator that requires exactly one argument for each of names.
 func namedArgs(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == len(names) {

@@ -4,5 +4,5 @@ package main
 
 import "github.com/spf13/cobra"
 
-// installCommands returns none: only Linux has apt and pacman.
+// installCommands returns no commands, because only Linux has apt and pacman.
 func (*app) installCommands() []*cobra.Command { return nil }

@@ -1,5 +1,6 @@
-// Command reprosign-verify is the small program for users' machines. It has the checks of
-// reprosign verify, and on Linux it has apt and pacman check packages before they install them.
+// Command reprosign-verify is the small program for users' machines. It runs the checks of
+// reprosign verify. On Linux it also hooks into apt and pacman, to check packages before
+// they are installed.
 //
 //	$ reprosign-verify hello_2.10-3_amd64.deb hello.evidence.json --trust trust.json --operators 2
 //

@@ -25,7 +25,8 @@ func (a *app) verifyCommand() *cobra.Command {
 // otherCommand matches the commands in hints that only reprosign has.
 var otherCommand = regexp.MustCompile(`\breprosign (attach|evidence|fetch|policy|sign|wait) `)
 
-// rewordHint fits a hint of reprosign to somebody who has only this program.
+// rewordHint adapts a hint that was written for reprosign to a user who has only this
+// program.
 func rewordHint(hint string) string {
 	hint = strings.NewReplacer("reprosign verify ", "reprosign-verify ", "requires a newer reprosign", "requires a newer version of this program").Replace(hint)
 	if otherCommand.MatchString(hint) {
