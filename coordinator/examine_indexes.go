@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/indexhealth"
 )
 
-// searchPatience is how long one examination waits for the searches in indexes. A search that
+// searchWait is how long one examination waits for the searches in indexes. A search that
 // takes longer goes on, and a later examination reports its result.
-const searchPatience = time.Second
+const searchWait = time.Second
 
 // examineIndexes reports on the last signed version of each index: when it expires, whether its key
 // is still in the policy, which of its packages have been stopped since, and which products it lacks.
@@ -31,7 +31,7 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 	}
 	e.searches = searches
 
-	waiting, cancel := context.WithTimeout(ctx, searchPatience)
+	waiting, cancel := context.WithTimeout(ctx, searchWait)
 	defer cancel()
 	newest := &e.config.Trust.Newest().Policy
 	var findings []health.Finding
@@ -44,7 +44,7 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 		if err != nil {
 			return nil, err
 		}
-		if haveAllLeft(signers, newest, repository) {
+		if allCertificatesRemoved(signers, newest, repository) {
 			findings = append(findings, indexhealth.OfRemovedKey(repository))
 		}
 		listed, err := searches[x.decision].await(waiting)
@@ -82,8 +82,8 @@ func (e *Examiner) examineWithdrawn(ctx context.Context, r indexhealth.Repositor
 	return indexhealth.OfWithdrawnPackages(r, listed.withdrawn, countIndexes(newest) > 1), nil
 }
 
-// haveAllLeft reports whether a policy names none of these certificates for a repository's index.
-func haveAllLeft(fingerprints []string, p *policy.Policy, r indexhealth.Repository) bool {
+// allCertificatesRemoved reports whether a policy names none of these certificates for a repository's index.
+func allCertificatesRemoved(fingerprints []string, p *policy.Policy, r indexhealth.Repository) bool {
 	suite, err := p.Suite(r.Suite)
 	if err != nil {
 		return false // A new policy has just removed the suite.

@@ -35,7 +35,7 @@ func (e *Examiner) readReports(ctx context.Context) health.Reports {
 	all, err := e.config.Store.Reports(ctx)
 	suspended := time.Since(e.lastReportsRead) > health.SilentAfter-health.ReportPause
 	if err != nil || suspended {
-		e.servers.interrupt()
+		e.servers.markInterrupted()
 	}
 	e.lastReportsRead = time.Now()
 	return health.Reports{All: all, Interrupted: e.servers.wereInterrupted(), Unknown: err != nil}
@@ -55,12 +55,12 @@ func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, n
 	switch {
 	case len(names) == 0:
 		return []health.Finding{{
-			Level: e.withoutSigner(), Topic: health.Signer, Text: "the policy has no signer yet",
+			Level: e.noSignerLevel(), Topic: health.Signer, Text: "the policy has no signer yet",
 			Advice: "take invitations/signer.json to the signer's machine, and run `reprosign join signer.json --role signer --name NAME --user-id TEXT --hsm URL` there; " +
 				"an admin adds its request with `reprosign policy edit --add FILE`",
 		}}
 	case !reports.Replicated(health.RoleSigner, names): // its answer is newer than its report
-		findings, answered := e.askSigner(ctx)
+		findings, answered := e.querySigner(ctx)
 		if !answered && reports.Interrupted {
 			return findings
 		}
@@ -68,33 +68,33 @@ func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, n
 	case reports.Unknown: // any one signer would only say that it cannot read the log
 		return nil
 	case len(reports.Current(health.RoleSigner, names...)) == 0: // older versions send none
-		findings, _ := e.askSigner(ctx)
+		findings, _ := e.querySigner(ctx)
 		return slices.Concat(findings, reports.OfReplicas(health.RoleSigner, names))
 	}
-	e.noteAnswer()
+	e.recordSignerReply()
 	return reports.OfReplicas(health.RoleSigner, names)
 }
 
-func (e *Examiner) withoutSigner() health.Level {
+func (e *Examiner) noSignerLevel() health.Level {
 	if time.Since(e.lastSignerReply) > signerGrace {
 		return health.Stopped
 	}
 	return health.Problem
 }
 
-// awaitsFirstAnswer reports whether a signer may still be on its way. A signer can connect only
+// awaitsFirstReply reports whether a signer may still be on its way. A signer can connect only
 // after the coordinator has started the bus, so the first questions normally get no answer.
-func (e *Examiner) awaitsFirstAnswer() bool {
+func (e *Examiner) awaitsFirstReply() bool {
 	return !e.signerSeen && time.Since(e.lastSignerReply) < health.SilentAfter
 }
 
-func (e *Examiner) noteAnswer() {
+func (e *Examiner) recordSignerReply() {
 	e.signerSeen = true
 	e.lastSignerReply = time.Now()
 }
 
-// askSigner returns the findings of any one signer.
-func (e *Examiner) askSigner(ctx context.Context) (findings []health.Finding, answered bool) {
+// querySigner returns the findings of any one signer.
+func (e *Examiner) querySigner(ctx context.Context) (findings []health.Finding, answered bool) {
 	h, err := e.config.Bus.SignerHealth(ctx)
 	if bus.KindOf(err) == bus.KindInvalid {
 		h.Findings = []health.Finding{{
@@ -106,18 +106,18 @@ func (e *Examiner) askSigner(ctx context.Context) (findings []health.Finding, an
 		if !e.config.Bus.Connected() {
 			return findings, false // the question has not reached it
 		}
-		if e.awaitsFirstAnswer() {
+		if e.awaitsFirstReply() {
 			return append(findings, health.Finding{
 				Level: health.Note, Topic: health.Signer, Text: "the coordinator has just started, and waits for a signer to connect",
 			}), false
 		}
 		return append(findings, health.Finding{
-			Level: e.withoutSigner(), Topic: health.Signer, Text: "no signer answers", Detail: err.Error(),
+			Level: e.noSignerLevel(), Topic: health.Signer, Text: "no signer answers", Detail: err.Error(),
 			Advice: "start the signer; if it runs, `reprosign doctor` on its machine says what it waits for",
 		}), false
 	}
 	e.compareCheckpoint(ctx, "the signer", h.Checkpoint)
-	e.noteAnswer()
+	e.recordSignerReply()
 	// The coordinator has a new policy first, and judges it itself.
 	e.signerFindings = slices.DeleteFunc(h.Findings, health.Finding.FromPolicy)
 	return e.signerFindings, true

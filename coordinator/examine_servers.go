@@ -22,7 +22,7 @@ type servers struct {
 	interrupted time.Time
 }
 
-func (s *servers) interrupt() {
+func (s *servers) markInterrupted() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.interrupted = time.Now()
@@ -76,7 +76,7 @@ func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
 	behind, err := e.config.Bus.CheckStreams(ctx)
 	bus := e.busFindings()
 	if err != nil {
-		e.servers.interrupt()
+		e.servers.markInterrupted()
 		if time.Since(e.lastStreamsOK) < busGrace || health.Worst(bus) == health.Stopped {
 			return nil
 		}

@@ -73,7 +73,7 @@ func (e *Examiner) searchStopped(ctx context.Context, x currentIndex) (*stoppedS
 		return next, nil
 	}
 	if last := e.searches[x.decision]; last != nil {
-		if !last.isDone() || last.hasAnswered(next) {
+		if !last.isDone() || last.hasResultOf(next) {
 			return last, nil
 		}
 		next.before = last.found
@@ -82,8 +82,8 @@ func (e *Examiner) searchStopped(ctx context.Context, x currentIndex) (*stoppedS
 	return next, nil
 }
 
-// hasAnswered reports whether a finished search has the result that the next search would have.
-func (s *stoppedSearch) hasAnswered(next *stoppedSearch) bool {
+// hasResultOf reports whether a finished search has the result that the next search would have.
+func (s *stoppedSearch) hasResultOf(next *stoppedSearch) bool {
 	return s.err == nil && slices.Equal(s.files, next.files) && slices.Equal(s.certificates, next.certificates)
 }
 

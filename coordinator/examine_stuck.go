@@ -66,7 +66,7 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 		if err != nil {
 			continue // it is about to expire with the policy before this one
 		}
-		expected, absent := prospects(release, votes[release.Release], work, now)
+		expected, absent := expectedOperators(release, votes[release.Release], work, now)
 		if release.State != Held && expected >= suite.Threshold {
 			continue
 		}
@@ -86,7 +86,7 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 // Stuck reports whether a release that is being built is stuck in the sense of [FindStuck], and
 // names the rebuilders that it waits for and that have no agent online.
 func (v *View) Stuck(work map[string]WorkView, now attest.Time) (stuck bool, absent []string) {
-	expected, absent := prospects(Listed{Release: v.Release, Opened: v.Opened}, v.Votes, work, now)
+	expected, absent := expectedOperators(Listed{Release: v.Release, Opened: v.Opened}, v.Votes, work, now)
 	return v.State == Building && expected < v.Threshold, absent
 }
 
@@ -110,9 +110,9 @@ func oldestAndNewest(ctx context.Context, r StuckReader) (open []Listed, more bo
 	return append(open, newest...), len(newest) == stuckExamined, err
 }
 
-// prospects counts the operators that have built a release or are expected to, and names the
+// expectedOperators counts the operators that have built a release or are expected to, and names the
 // rebuilders that it waits for in vain.
-func prospects(release Listed, votes []VoteView, work map[string]WorkView, now attest.Time) (expected int, absent []string) {
+func expectedOperators(release Listed, votes []VoteView, work map[string]WorkView, now attest.Time) (expected int, absent []string) {
 	operators := map[string]bool{}
 	for _, v := range votes {
 		w, seen := work[v.Rebuilder]

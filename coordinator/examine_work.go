@@ -137,13 +137,13 @@ func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]Work
 func ofAgent(rebuilder string, a AgentView, status AgentStatus, online bool, now attest.Time) health.Finding {
 	f := health.Finding{Level: health.OK, Topic: health.Agent, Name: rebuilder + "/" + a.Name, Role: health.RoleRebuilder, Party: rebuilder}
 	ago := policy.Seconds(now-min(now, a.Seen)).String() + " ago"
-	said := "was last seen " + ago
+	description := "was last seen " + ago
 	switch status {
 	case AgentRunning:
 	case AgentScheduled:
-		said += fmt.Sprintf(", and runs again at %v", a.Next)
+		description += fmt.Sprintf(", and runs again at %v", a.Next)
 	case AgentStopped:
-		f.Level, said = health.Note, "was stopped "+ago
+		f.Level, description = health.Note, "was stopped "+ago
 		if !online && now >= a.Seen.Add(health.SilentAfter) {
 			f.Level, f.Advice = health.Warning, "ask its operator to start it"
 		}
@@ -151,13 +151,13 @@ func ofAgent(rebuilder string, a AgentView, status AgentStatus, online bool, now
 		// With this topic, those who wait for a release are told too.
 		f.Level = health.Problem
 		f.Topic = health.RebuilderKey
-		said = "builds nothing, because its key is not the one in the policy"
+		description = "builds nothing, because its key is not the one in the policy"
 		f.Advice = "its operator must correct the setting `key` and restart it; it then builds the waiting releases"
 	case AgentMissing:
-		f.Level, said = health.Warning, "is missing: it "+said
+		f.Level, description = health.Warning, "is missing: it "+description
 		f.Advice = "ask its operator to run `reprosign doctor`; if other processes of the rebuilder run, this finding goes away after a day"
 	}
-	f.Text = fmt.Sprintf("process %s of %s %s", words.Plain(a.Name), rebuilder, said)
+	f.Text = fmt.Sprintf("process %s of %s %s", words.Plain(a.Name), rebuilder, description)
 	if a.Slots > 0 {
 		const gib = 1 << 30
 		f.Text += fmt.Sprintf(" (version %s, %s, %.1f GiB free)", cmp.Or(a.Version, "unknown"), words.Count(a.Slots, "slot"), float64(a.FreeBytes)/gib)

@@ -89,12 +89,12 @@ var errNotWanted = bus.Errorf(bus.KindDenied, "this file was not requested from 
 // has a part in any decision.
 func (c api) WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest, allKinds bool) ([]bus.BuildFile, *bus.Error) {
 	wanted, err := c.wantedFrom(ctx, rebuilder, releases, allKinds)
-	return wanted, c.answerRebuilder(ctx, rebuilder, "listing files to upload", err)
+	return wanted, c.rebuilderBusError(ctx, rebuilder, "listing files to upload", err)
 }
 
 // UploadBuildPiece takes a piece of a file that this rebuilder was asked for.
 func (c api) UploadBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) *bus.Error {
-	return c.answerRebuilder(ctx, rebuilder, "upload", c.takeBuildPiece(ctx, rebuilder, p))
+	return c.rebuilderBusError(ctx, rebuilder, "upload", c.storeBuildPiece(ctx, rebuilder, p))
 }
 
 // ReportMissingFile notes why a file that this rebuilder was asked for does not come.
@@ -103,7 +103,7 @@ func (c api) ReportMissingFile(ctx context.Context, rebuilder string, m bus.Miss
 	if errors.Is(err, ErrNotFound) {
 		err = errNotWanted
 	}
-	return c.answerRebuilder(ctx, rebuilder, "reporting a missing file", err)
+	return c.rebuilderBusError(ctx, rebuilder, "reporting a missing file", err)
 }
 
 // ClaimComparison hands out a comparison, if there is one to make.
@@ -112,7 +112,7 @@ func (c api) ClaimComparison(ctx context.Context, rebuilder string) (*bus.Compar
 	if errors.Is(err, ErrNotFound) {
 		return nil, nil
 	}
-	return comparison, c.answerRebuilder(ctx, rebuilder, "claiming a comparison", err)
+	return comparison, c.rebuilderBusError(ctx, rebuilder, "claiming a comparison", err)
 }
 
 // FinishComparison notes how a comparison ended.
@@ -121,18 +121,18 @@ func (c api) FinishComparison(ctx context.Context, rebuilder string, r bus.Compa
 	if errors.Is(err, ErrFenced) {
 		err = bus.Errorf(bus.KindConflict, "the comparison was reassigned to another rebuilder")
 	}
-	return c.answerRebuilder(ctx, rebuilder, "finishing a comparison", err)
+	return c.rebuilderBusError(ctx, rebuilder, "finishing a comparison", err)
 }
 
-// answerRebuilder is [toBusError] for a rebuilder's request, whose refusal is logged.
-func (c api) answerRebuilder(ctx context.Context, rebuilder, request string, err error) *bus.Error {
+// rebuilderBusError is [toBusError] for a rebuilder's request, whose refusal is logged.
+func (c api) rebuilderBusError(ctx context.Context, rebuilder, request string, err error) *bus.Error {
 	if err != nil {
 		c.log.WarnContext(ctx, "request of a rebuilder refused", slog.String("rebuilder", rebuilder), slog.String("request", request), slog.Any("reason", err))
 	}
 	return toBusError(err)
 }
 
-func (c *Coordinator) takeBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) error {
+func (c *Coordinator) storeBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) error {
 	store := c.store.StoreBuildPiece
 	if p.File.Kind == bus.FileArtifact {
 		store = c.deliveries.storePiece
@@ -153,7 +153,7 @@ func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases
 		return nil, err
 	}
 	for _, x := range unexplained {
-		if err := x.list(ctx, c.reader); err != nil {
+		if err := x.listFiles(ctx, c.reader); err != nil {
 			return nil, fmt.Errorf("listing the build logs and differing files of release %s: %w", x.Release.Short(), err)
 		}
 		if err := c.wantRebuilt(ctx, &x); err != nil {
@@ -210,9 +210,9 @@ func (c *Coordinator) packagesOf(ctx context.Context, id attest.Digest) ([]byte,
 	return text, nil
 }
 
-// list fills in the files: the logs of failed builds; if builds differ, all logs and .buildinfo files;
+// listFiles fills in the files: the logs of failed builds; if builds differ, all logs and .buildinfo files;
 // and of each artifact that differs, every version, to be compared with the first one.
-func (x *Explanation) list(ctx context.Context, r BuildReader) error {
+func (x *Explanation) listFiles(ctx context.Context, r BuildReader) error {
 	builds, err := r.Builds(ctx, x.Release)
 	if err != nil {
 		return err

@@ -14,10 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// conclude fills in the likely cause of a release's differences, and what helps.
-func conclude(d *bus.Differences, comparisons []ComparisonView) {
+// setLikelyCause fills in the likely cause of a release's differences, and what helps.
+func setLikelyCause(d *bus.Differences, comparisons []ComparisonView) {
 	var kind diffoscope.Kind
-	if f, c := leading(d.Files); c.Cause != "" {
+	if f, c := leadingComparison(d.Files); c.Cause != "" {
 		kind = comparisons[slices.IndexFunc(comparisons, func(v ComparisonView) bool { return v.Number == c.Number })].Cause.Kind
 		d.Cause, d.Advice = causeOf(d.Files, f, c), kind.Advice(slices.ContainsFunc(f.Versions, onlyPublished))
 		d.CauseCode = cmp.Or(bus.Code(kind), bus.CodeOther)
@@ -28,9 +28,9 @@ func conclude(d *bus.Differences, comparisons []ComparisonView) {
 	d.RetryUseless = retryUseless(d, kind)
 }
 
-// leading returns the first comparison that has a cause. Debug symbols come last: they differ
+// leadingComparison returns the first comparison that has a cause. Debug symbols come last: they differ
 // whenever their package does, and tell less.
-func leading(files []bus.DifferingFile) (file bus.DifferingFile, found bus.ComparisonOf) {
+func leadingComparison(files []bus.DifferingFile) (file bus.DifferingFile, found bus.ComparisonOf) {
 	for _, f := range files {
 		for _, c := range f.Comparisons {
 			if c.Cause != "" && (found.Cause == "" || isDebug(file.Name) && !isDebug(f.Name)) {

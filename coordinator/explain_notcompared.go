@@ -57,7 +57,7 @@ func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pendin
 	var waiting string
 	for _, f := range files {
 		for _, v := range f.Versions[1:] {
-			switch why, soon := x.whyNot(f, v); {
+			switch why, soon := x.whyNotCompared(f, v); {
 			case soon && waiting == "":
 				waiting = why
 			case !soon && reason == "":
@@ -69,46 +69,46 @@ func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pendin
 	return reason, waiting != ""
 }
 
-// whyNot says why a version of a file is not compared with the first one. It is empty if it is.
-func (x Explained) whyNot(f bus.DifferingFile, v bus.FileVersion) (reason string, soon bool) {
+// whyNotCompared says why a version of a file is not compared with the first one. It is empty if it is.
+func (x Explained) whyNotCompared(f bus.DifferingFile, v bus.FileVersion) (reason string, soon bool) {
 	pair := []bus.FileVersion{f.Versions[0], v}
-	not := outputname.Short(f.Name) + " is not compared. "
+	prefix := outputname.Short(f.Name) + " is not compared. "
 	if i := slices.IndexFunc(pair, badSize); i >= 0 {
-		return not + fmt.Sprintf("Its version %s has %d bytes; rebuilders compare files of 1 byte to %d MiB. An operator can run diffoscope on the file in the rebuilder's spool.",
+		return prefix + fmt.Sprintf("Its version %s has %d bytes; rebuilders compare files of 1 byte to %d MiB. An operator can run diffoscope on the file in the rebuilder's spool.",
 			pair[i].Letter, pair[i].Size, bus.MaxOutput>>20), false
 	}
 	i := slices.IndexFunc(f.Comparisons, func(c bus.ComparisonOf) bool { return c.First == v.Letter || c.Second == v.Letter })
 	switch {
 	case i >= 0 && f.Comparisons[i].Outcome != "":
-		return whyNoText(not, f.Comparisons[i]), false
+		return whyNoText(prefix, f.Comparisons[i]), false
 	case i >= 0:
-		return x.whatLacks(f.Name, pair)
+		return x.whyPending(f.Name, pair)
 	case x.Listed:
-		return not + fmt.Sprintf("A release gets at most %d comparisons, of %d GiB together.", maxPairs, MaxReleaseFiles>>30), false
+		return prefix + fmt.Sprintf("A release gets at most %d comparisons, of %d GiB together.", maxPairs, MaxReleaseFiles>>30), false
 	case x.Ended < requestWait:
 		return "Waiting for the rebuilders to upload " + outputname.Short(f.Name) + ".", true
 	}
-	return not + "No rebuilder has offered its build. " + agentsUpload, false
+	return prefix + "No rebuilder has offered its build. " + agentsUpload, false
 }
 
 // whyNoText says why a comparison that has ended shows nothing.
-func whyNoText(not string, c bus.ComparisonOf) string {
+func whyNoText(prefix string, c bus.ComparisonOf) string {
 	switch {
 	case c.Outcome == bus.ComparisonTimeout:
-		return not + "diffoscope did not end in time on rebuilder " + c.MadeBy + ". Run it yourself on both versions."
+		return prefix + "diffoscope did not end in time on rebuilder " + c.MadeBy + ". Run it yourself on both versions."
 	case c.Outcome == bus.ComparisonFailed && c.Size > 0:
-		return not + "diffoscope failed on rebuilder " + c.MadeBy + "; its output says why."
+		return prefix + "diffoscope failed on rebuilder " + c.MadeBy + "; its output says why."
 	case c.Outcome == bus.ComparisonFailed:
-		return not + "Rebuilders tried it three times without a result; the log of rebuilder " + c.MadeBy + " says why."
+		return prefix + "Rebuilders tried it three times without a result; the log of rebuilder " + c.MadeBy + " says why."
 	case c.Size == 0:
-		return not + "Its comparison was removed to make room for newer ones."
+		return prefix + "Its comparison was removed to make room for newer ones."
 	}
 	return ""
 }
 
-// whatLacks says what a comparison waits for.
-func (x Explained) whatLacks(name string, pair []bus.FileVersion) (reason string, soon bool) {
-	not, waiting := outputname.Short(name)+" is not compared. ", ""
+// whyPending says what a comparison waits for.
+func (x Explained) whyPending(name string, pair []bus.FileVersion) (reason string, soon bool) {
+	prefix, waiting := outputname.Short(name)+" is not compared. ", ""
 	for _, v := range pair {
 		which := "version " + v.Letter
 		if len(v.Rebuilders) == 0 {
@@ -117,13 +117,13 @@ func (x Explained) whatLacks(name string, pair []bus.FileVersion) (reason string
 		switch f := x.version(name, v.SHA256); {
 		case f.Stored:
 		case f.Dropped:
-			return not + "It was removed to make room for newer files.", false
+			return prefix + "It was removed to make room for newer files.", false
 		case f.Requested && f.Idle < uploadWait, f.Problem == "" && f.Idle < requestWait:
 			waiting = "Waiting for a rebuilder to upload " + which + " of " + outputname.Short(name) + "."
 		case f.Problem != "":
-			return not + fmt.Sprintf("Rebuilder %s could not upload %s: %s.", f.FailedBy, which, strings.TrimSuffix(words.Plain(f.Problem), ".")), false
+			return prefix + fmt.Sprintf("Rebuilder %s could not upload %s: %s.", f.FailedBy, which, strings.TrimSuffix(words.Plain(f.Problem), ".")), false
 		default:
-			return not + "No rebuilder has uploaded " + which + ". " + agentsUpload, false
+			return prefix + "No rebuilder has uploaded " + which + ". " + agentsUpload, false
 		}
 	}
 	switch {
@@ -133,5 +133,5 @@ func (x Explained) whatLacks(name string, pair []bus.FileVersion) (reason string
 		return fmt.Sprintf("Waiting for a rebuilder to compare %s. A large file takes minutes, and an interrupted comparison is repeated after %d hours.",
 			name, comparisonLease/time.Hour), true
 	}
-	return not + nobodyCompares, false
+	return prefix + nobodyCompares, false
 }

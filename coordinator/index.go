@@ -120,7 +120,7 @@ type IndexStore interface {
 	FinishIndex(ctx context.Context, j IndexJob, s SignedIndex) error
 	// RetryIndex has the signer asked again at a time; with anew for another decision,
 	// since a later one about the index is in the log. An empty reason keeps the last one.
-	RetryIndex(ctx context.Context, j IndexJob, reason string, again time.Time, anew bool) error
+	RetryIndex(ctx context.Context, j IndexJob, reason string, retryAt time.Time, redecide bool) error
 	// EndIndex ends a request that will not be signed.
 	EndIndex(ctx context.Context, j IndexJob, reason string, code bus.Code, verdict *bus.IndexVerdict) error
 	// DropFiles removes the files that nobody needs any more. The signer needs the files of waiting requests, of
@@ -133,7 +133,7 @@ type IndexStore interface {
 
 // UploadPiece takes a piece of a file from a publisher, for a release request or an index.
 func (c api) UploadPiece(ctx context.Context, publisher string, p bus.Piece) *bus.Error {
-	return c.answerPublisher(ctx, publisher, c.storePiece(ctx, publisher, p))
+	return c.publisherBusError(ctx, publisher, c.storePiece(ctx, publisher, p))
 }
 
 func (c *Coordinator) storePiece(ctx context.Context, publisher string, p bus.Piece) error {
@@ -155,13 +155,13 @@ func (c *Coordinator) storePiece(ctx context.Context, publisher string, p bus.Pi
 // SubmitIndex takes a request to sign a repository index.
 func (c api) SubmitIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
 	out, err := c.submitIndex(ctx, publisher, q)
-	return out, c.answerPublisher(ctx, publisher, err)
+	return out, c.publisherBusError(ctx, publisher, err)
 }
 
 // CheckIndex answers with the signer's verdict on a repository index, and stores nothing.
 func (c api) CheckIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
 	out, err := c.checkIndex(ctx, publisher, q)
-	return out, c.answerPublisher(ctx, publisher, err)
+	return out, c.publisherBusError(ctx, publisher, err)
 }
 
 // admitIndex verifies that a publisher may submit an index, and that the list of files has it.
@@ -204,7 +204,7 @@ func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q bus.I
 	if err != nil || len(out.Missing) > 0 {
 		return out, err
 	}
-	if err := c.namesAll(ctx, rules, request.File, q.Files); err != nil {
+	if err := c.checkListsNamed(ctx, rules, request.File, q.Files); err != nil {
 		return nil, err
 	}
 	out.Missing, out.Ahead, err = c.requestIndex(ctx, NewIndex{out.Request, q.Request, request, q.Files}, q.Continues)
@@ -217,9 +217,9 @@ func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q bus.I
 	return out, err
 }
 
-// namesAll refuses a request that does not name all lists of its index. They would go
+// checkListsNamed refuses a request that does not name all lists of its index. They would go
 // before the signer reads them again for the next one, which could then never be signed.
-func (c *Coordinator) namesAll(ctx context.Context, rules *policy.Index, index attest.IndexFile, named []bus.RepositoryFile) error {
+func (c *Coordinator) checkListsNamed(ctx context.Context, rules *policy.Index, index attest.IndexFile, named []bus.RepositoryFile) error {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {
 		return bus.Errorf(bus.KindInvalid, "%v", err)
@@ -227,7 +227,7 @@ func (c *Coordinator) namesAll(ctx context.Context, rules *policy.Index, index a
 	if format.SelfContained || index.Size > format.MaxSize {
 		return nil
 	}
-	text, err := uploaded(ctx, c.store, bus.RepositoryFile{SHA256: index.SHA256, Size: index.Size})
+	text, err := readUploaded(ctx, c.store, bus.RepositoryFile{SHA256: index.SHA256, Size: index.Size})
 	if err != nil {
 		return err
 	}
@@ -260,7 +260,7 @@ func (c *Coordinator) checkIndex(ctx context.Context, publisher string, q bus.In
 		return nil, bus.Errorf(bus.KindUnavailable, "the signer is checking other indexes; try again")
 	}
 	defer c.activeCheck.Release(1)
-	reply, err := c.askIndexUnlessStolen(ctx, q.Request, c.signer.CheckIndex)
+	reply, err := c.callIndexUnlessStolen(ctx, q.Request, c.signer.CheckIndex)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ func (c api) DownloadIndexPiece(ctx context.Context, publisher string, p bus.Ind
 		err = bus.Errorf(bus.KindNotFound, "the index of request %s is not signed, or a later index has replaced it", p.Request.Short())
 	}
 	if err != nil {
-		return nil, c.answerPublisher(ctx, publisher, err)
+		return nil, c.publisherBusError(ctx, publisher, err)
 	}
 	return c.DownloadPiece(ctx, p.PieceOf)
 }
@@ -73,7 +73,7 @@ func (c *Coordinator) listsOf(ctx context.Context, format *indexformat.Format, i
 	if format.SelfContained {
 		return nil, nil
 	}
-	text, err := uploaded(ctx, c.store, index)
+	text, err := readUploaded(ctx, c.store, index)
 	if err != nil {
 		return nil, err
 	}

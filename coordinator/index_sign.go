@@ -110,7 +110,7 @@ func (c *Coordinator) askIndex(ctx context.Context, request *attest.Envelope, ca
 // decideIndex gets a decision from the signer, and stores it if it is about what
 // was asked.
 func (c *Coordinator) decideIndex(ctx context.Context, j IndexJob, request attest.IndexRequest) error {
-	reply, err := c.askIndexUnlessStolen(ctx, j.Envelope, c.signer.DecideIndex)
+	reply, err := c.callIndexUnlessStolen(ctx, j.Envelope, c.signer.DecideIndex)
 	switch {
 	case err != nil:
 		return err

@@ -25,11 +25,11 @@ type theftReader interface {
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
 }
 
-// askIndexUnlessStolen is [Coordinator.askIndex] for an index that lists no package whose quorum
+// callIndexUnlessStolen is [Coordinator.askIndex] for an index that lists no package whose quorum
 // needed a stolen key. The signer refuses such a package too, but an older signer does not, and the
 // signer does not recognize the bytes under another name.
 // If the index lists one, the signer is asked only for its verdict, to which the package is added.
-func (c *Coordinator) askIndexUnlessStolen(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
+func (c *Coordinator) callIndexUnlessStolen(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
 	stolen, err := c.stolenPackages(ctx, request)
 	if err != nil {
 		return bus.SignReply{}, err
@@ -118,7 +118,7 @@ func parseUploadedIndex(ctx context.Context, store pieceStore, rules *policy.Ind
 	if file.Size > format.MaxSize {
 		return nil, bus.Errorf(bus.KindDenied, "the index file has %d bytes, at most %d allowed", file.Size, format.MaxSize)
 	}
-	content, err := uploaded(ctx, store, bus.RepositoryFile{SHA256: file.SHA256, Size: file.Size})
+	content, err := readUploaded(ctx, store, bus.RepositoryFile{SHA256: file.SHA256, Size: file.Size})
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func parseUploadedIndex(ctx context.Context, store pieceStore, rules *policy.Ind
 func readUploadedLists(ctx context.Context, store pieceStore, rules *policy.Index, index *indexfile.Index, each func(repoindex.Entry) error) error {
 	var failed atomic.Pointer[error] // of the database, so that the request is tried again
 	err := index.ReadDistinct(func(f repoindex.File) (io.ReadCloser, error) {
-		list, err := uploaded(ctx, store, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
+		list, err := readUploaded(ctx, store, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
 		if errors.Is(err, ErrNotFound) {
 			return nil, fmt.Errorf("%w: %w", repoindex.ErrMissing, err)
 		}
@@ -150,8 +150,8 @@ func readUploadedLists(ctx context.Context, store pieceStore, rules *policy.Inde
 	return bus.Errorf(bus.KindDenied, "%v", err)
 }
 
-// uploaded returns a file that a publisher has uploaded; ErrNotFound if it is not there.
-func uploaded(ctx context.Context, store pieceStore, file bus.RepositoryFile) ([]byte, error) {
+// readUploaded returns a file that a publisher has uploaded; ErrNotFound if it is not there.
+func readUploaded(ctx context.Context, store pieceStore, file bus.RepositoryFile) ([]byte, error) {
 	var data []byte
 	for number := range file.Pieces() {
 		piece, err := store.Piece(ctx, bus.PieceOf{File: file, Number: number})

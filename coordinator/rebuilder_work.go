@@ -98,7 +98,7 @@ func (s AgentStatus) Online() bool { return s == AgentRunning || s == AgentSched
 
 // Heartbeat notes what an agent builds now.
 func (c api) Heartbeat(ctx context.Context, rebuilder string, w bus.Working) *bus.Error {
-	return c.answerRebuilder(ctx, rebuilder, "heartbeat", c.store.NoteWork(ctx, rebuilder, w))
+	return c.rebuilderBusError(ctx, rebuilder, "heartbeat", c.store.NoteWork(ctx, rebuilder, w))
 }
 
 // workReader is the part of a [StatusReader] that reads heartbeats.

@@ -176,7 +176,7 @@ func (c api) OfferArtifacts(ctx context.Context, rebuilder string, o bus.Offer) 
 	case errors.Is(err, ErrQuota):
 		err = bus.Errorf(bus.KindDenied, "rebuilder %s would have more than %d GiB of uploads that are incomplete or not decided yet", rebuilder, maxUnconfirmed>>30)
 	}
-	return next, c.answerRebuilder(ctx, rebuilder, "offering artifacts", err)
+	return next, c.rebuilderBusError(ctx, rebuilder, "offering artifacts", err)
 }
 
 func (c *Coordinator) withTerms(ctx context.Context, rebuilder string, o bus.Offer) (Offered, error) {

@@ -29,17 +29,17 @@ func (c api) Submit(ctx context.Context, publisher string, r bus.SubmitRequest) 
 	if missing, ok := errors.AsType[MissingFiles](err); ok {
 		return bus.SubmitReply{Missing: missing}
 	}
-	return bus.SubmitReply{Release: release, Attempt: attempt, Error: c.answerPublisher(ctx, publisher, err)}
+	return bus.SubmitReply{Release: release, Attempt: attempt, Error: c.publisherBusError(ctx, publisher, err)}
 }
 
 // SubmitPolicy takes the next policy, whichever publisher delivers it.
 func (c api) SubmitPolicy(ctx context.Context, publisher string, e *attest.Envelope) (attest.Digest, *bus.Error) {
 	digest, err := c.submitPolicy(ctx, e)
-	return digest, c.answerPublisher(ctx, publisher, err)
+	return digest, c.publisherBusError(ctx, publisher, err)
 }
 
-// answerPublisher is [toBusError] for a submission, whose refusal is logged.
-func (c api) answerPublisher(ctx context.Context, publisher string, err error) *bus.Error {
+// publisherBusError is [toBusError] for a submission, whose refusal is logged.
+func (c api) publisherBusError(ctx context.Context, publisher string, err error) *bus.Error {
 	if err != nil {
 		c.log.InfoContext(ctx, "submission refused", slog.Any("publisher", publisher), slog.Any("reason", err))
 	}

@@ -140,7 +140,7 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 	} else if len(out.Files) == 0 && anyDiffers(builds) {
 		out.NotCompared = claimNotCompared
 	}
-	conclude(out, comparisons)
+	setLikelyCause(out, comparisons)
 	return out, nil
 }
 

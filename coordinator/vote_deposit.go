@@ -20,10 +20,10 @@ func (c api) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.
 		return bus.Deposited{}, toBusError(err)
 	}
 	stored, err := c.store.Deposit(ctx, rebuilder, d)
-	return stored, c.answerRebuilder(ctx, rebuilder, "deposit for release "+d.Release.Short(), err)
+	return stored, c.rebuilderBusError(ctx, rebuilder, "deposit for release "+d.Release.Short(), err)
 }
 
 // Schedule notes when a scheduled agent will run again.
 func (c api) Schedule(ctx context.Context, rebuilder string, next time.Duration) *bus.Error {
-	return c.answerRebuilder(ctx, rebuilder, "schedule", c.store.NoteSchedule(ctx, rebuilder, next))
+	return c.rebuilderBusError(ctx, rebuilder, "schedule", c.store.NoteSchedule(ctx, rebuilder, next))
 }
