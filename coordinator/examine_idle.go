@@ -11,14 +11,15 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// pendingVote is a vote that a release waits for.
+// pendingVote identifies a vote that a release is waiting for.
 type pendingVote struct {
 	rebuilder string
 	release   attest.Digest
 }
 
-// examineIdle reports rebuilders that run and build nothing, although a release has waited for them
-// for a while. Their task or vote was lost, or they refuse the task.
+// examineIdle reports rebuilders that are running but build nothing, although a release has
+// waited for their vote for [health.LongWait]. Their task or vote was lost, or they refuse
+// the task.
 func (e *Examiner) examineIdle(ctx context.Context, reports health.Reports, work map[string]WorkView, now attest.Time) ([]health.Finding, error) {
 	before := e.idle
 	e.idle = map[pendingVote]time.Time{}
@@ -50,7 +51,8 @@ func (e *Examiner) examineIdle(ctx context.Context, reports health.Reports, work
 	return findings, nil
 }
 
-// isIdle reports whether a rebuilder has just said that it builds nothing.
+// isIdle reports whether the rebuilder has sent a recent heartbeat, and is building
+// nothing.
 func (w WorkView) isIdle(now attest.Time) bool {
 	return len(w.Building) == 0 && slices.ContainsFunc(w.Agents, func(a AgentView) bool {
 		return a.Status(now) == AgentRunning && now < a.Seen.Add(health.LongWait)

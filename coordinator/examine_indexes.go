@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/indexhealth"
 )
 
-// searchWait is how long one examination waits for the searches in indexes. A search that
-// takes longer goes on, and a later examination reports its result.
+// searchWait is how long one examination waits for the background searches in indexes. A
+// search that takes longer continues, and a later examination reports its result.
 const searchWait = time.Second
 
 // examineIndexes reports on the last signed version of each index: when it expires, whether its key
@@ -82,7 +82,8 @@ func (e *Examiner) examineWithdrawn(ctx context.Context, r indexhealth.Repositor
 	return indexhealth.OfWithdrawnPackages(r, listed.withdrawn, countIndexes(newest) > 1), nil
 }
 
-// allCertificatesRemoved reports whether a policy names none of these certificates for a repository's index.
+// allCertificatesRemoved reports whether p no longer lists any of fingerprints as a
+// certificate for the index of r.
 func allCertificatesRemoved(fingerprints []string, p *policy.Policy, r indexhealth.Repository) bool {
 	suite, err := p.Suite(r.Suite)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/fleet"
 )
 
-// ofOperators reports on each operator that has several rebuilders or processes. online has the
-// number of processes that work, by rebuilder.
+// ofOperators returns a finding for each operator that has several rebuilders or processes.
+// online maps a rebuilder's name to its number of online processes.
 func ofOperators(p *policy.Policy, online map[string]int) []health.Finding {
 	var findings []health.Finding
 	for _, operator := range fleet.Operators(p) {

@@ -10,11 +10,13 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// signerGrace is how long no signer may answer until the coordinator is not ready. Signers
-// are restarted, and scripts start them when the coordinator is ready.
+// signerGrace is how long the coordinator stays ready while no signer replies. The delay
+// allows for restarts of the signer, and for scripts that start the signer only when the
+// coordinator is ready.
 const signerGrace = time.Minute
 
-// namesOf returns the parties of a role that send reports.
+// namesOf returns the names of the monitors, coordinators or signers in p, depending on
+// role. Other roles send no reports, and get nil.
 func namesOf(p *policy.Policy, role health.Role) (names []string) {
 	if role == health.RoleMonitor {
 		for _, m := range p.Monitors {
@@ -28,11 +30,14 @@ func namesOf(p *policy.Policy, role health.Role) (names []string) {
 	return names
 }
 
-// readReports returns none if the database fails, which has its own finding.
+// readReports returns the stored health reports. If the database fails, the result is
+// marked as Unknown; that failure has its own finding.
 func (e *Examiner) readReports(ctx context.Context) health.Reports {
 	ctx, cancel := context.WithTimeout(ctx, health.ProbeTimeout)
 	defer cancel()
 	all, err := e.config.Store.Reports(ctx)
+	// After a long gap since the last call, this process was probably suspended, and other
+	// parties' reports may not have been stored meanwhile.
 	suspended := time.Since(e.lastReportsRead) > health.SilentAfter-health.ReportPause
 	if err != nil || suspended {
 		e.servers.markInterrupted()
@@ -51,6 +56,8 @@ func (e *Examiner) examineParties(ctx context.Context, reports health.Reports) [
 	return append(findings, e.examineSigners(ctx, reports, namesOf(p, health.RoleSigner))...)
 }
 
+// examineSigners returns the findings about the signers in names. It queries a single
+// signer directly, and relies on the stored reports if there are several.
 func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, names []string) []health.Finding {
 	switch {
 	case len(names) == 0:
@@ -59,15 +66,15 @@ func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, n
 			Advice: "take invitations/signer.json to the signer's machine, and run `reprosign join signer.json --role signer --name NAME --user-id TEXT --hsm URL` there; " +
 				"an admin adds its request with `reprosign policy edit --add FILE`",
 		}}
-	case !reports.Replicated(health.RoleSigner, names): // its answer is newer than its report
+	case !reports.Replicated(health.RoleSigner, names): // a direct reply is newer than the stored report
 		findings, answered := e.querySigner(ctx)
 		if !answered && reports.Interrupted {
 			return findings
 		}
 		return health.Attribute(findings, health.RoleSigner, names[0])
-	case reports.Unknown: // any one signer would only say that it cannot read the log
+	case reports.Unknown: // without the database, a signer would only report that it cannot read the log
 		return nil
-	case len(reports.Current(health.RoleSigner, names...)) == 0: // older versions send none
+	case len(reports.Current(health.RoleSigner, names...)) == 0: // older signers send no reports
 		findings, _ := e.querySigner(ctx)
 		return slices.Concat(findings, reports.OfReplicas(health.RoleSigner, names))
 	}
@@ -75,6 +82,7 @@ func (e *Examiner) examineSigners(ctx context.Context, reports health.Reports, n
 	return reports.OfReplicas(health.RoleSigner, names)
 }
 
+// noSignerLevel returns the severity of having no signer, which rises after signerGrace.
 func (e *Examiner) noSignerLevel() health.Level {
 	if time.Since(e.lastSignerReply) > signerGrace {
 		return health.Stopped
@@ -82,8 +90,9 @@ func (e *Examiner) noSignerLevel() health.Level {
 	return health.Problem
 }
 
-// awaitsFirstReply reports whether a signer may still be on its way. A signer can connect only
-// after the coordinator has started the bus, so the first questions normally get no answer.
+// awaitsFirstReply reports whether the coordinator has just started and no signer has
+// replied yet. A signer can connect only after the coordinator has started the bus, so the
+// first requests normally go unanswered.
 func (e *Examiner) awaitsFirstReply() bool {
 	return !e.signerSeen && time.Since(e.lastSignerReply) < health.SilentAfter
 }
@@ -93,7 +102,9 @@ func (e *Examiner) recordSignerReply() {
 	e.lastSignerReply = time.Now()
 }
 
-// querySigner returns the findings of any one signer.
+// querySigner requests the health findings of whichever signer replies. If none replies,
+// answered is false, and findings has the expiry warnings from the last reply and, if the
+// bus is connected, a finding about the missing signer.
 func (e *Examiner) querySigner(ctx context.Context) (findings []health.Finding, answered bool) {
 	h, err := e.config.Bus.SignerHealth(ctx)
 	if bus.KindOf(err) == bus.KindInvalid {
@@ -101,10 +112,11 @@ func (e *Examiner) querySigner(ctx context.Context) (findings []health.Finding, 
 			Level: health.Warning, Topic: health.Signer, Text: "the signer is an older version, which does not report when its certificates expire", Advice: "upgrade it",
 		}}
 	} else if err != nil {
-		// Certificates end whether or not their signer answers.
+		// Keep the expiry warnings, because certificates expire whether or not their signer
+		// replies.
 		findings = slices.DeleteFunc(slices.Clone(e.signerFindings), func(f health.Finding) bool { return f.Ends.IsZero() })
 		if !e.config.Bus.Connected() {
-			return findings, false // the question has not reached it
+			return findings, false // the request never reached the signer
 		}
 		if e.awaitsFirstReply() {
 			return append(findings, health.Finding{
@@ -118,7 +130,8 @@ func (e *Examiner) querySigner(ctx context.Context) (findings []health.Finding, 
 	}
 	e.compareCheckpoint(ctx, "the signer", h.Checkpoint)
 	e.recordSignerReply()
-	// The coordinator has a new policy first, and judges it itself.
+	// Drop the signer's findings about the policy. The coordinator gets a new policy first,
+	// and checks it itself.
 	e.signerFindings = slices.DeleteFunc(h.Findings, health.Finding.FromPolicy)
 	return e.signerFindings, true
 }

@@ -33,7 +33,7 @@ func (l *listing) read(ctx context.Context, store pieceStore, x currentIndex) {
 	l.packages = slices.Collect(maps.Keys(found))
 }
 
-// await reports whether the listing has ended before ctx.
+// await waits until the listing is done or ctx ends, and reports whether it is done.
 func (l *listing) await(ctx context.Context) bool {
 	select {
 	case <-l.done:

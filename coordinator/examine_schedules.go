@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// ofSchedules warns of each scheduled rebuilder that pauses for longer than a release waits for its vote.
+// ofSchedules warns of each scheduled rebuilder whose pause between runs is longer than the
+// settle time of one of its suites.
 func ofSchedules(p *policy.Policy, work map[string]WorkView, now attest.Time) []health.Finding {
 	var findings []health.Finding
 	for i := range p.Rebuilders {
@@ -61,7 +62,8 @@ func suitesThatSettleWithin(p *policy.Policy, rebuilder string, pause policy.Sec
 	return suites
 }
 
-// longerSettleAdvice says how the admins make releases wait for a rebuilder that pauses for pause.
+// longerSettleAdvice returns the advice on how to raise the settle time above pause, so
+// that releases wait for the rebuilder.
 func longerSettleAdvice(p *policy.Policy, pause policy.Seconds) string {
 	const forTheBuild = policy.Seconds(30 * 60)
 	settle := pause + forTheBuild

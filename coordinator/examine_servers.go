@@ -9,16 +9,17 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// busGrace is how long the streams may be away until that is reported. The bus may be restarted for
-// a new policy, or elect a leader.
+// busGrace is how long the bus's streams may be unavailable before that is reported. The
+// bus may be restarting for a new policy, or electing a leader.
 const busGrace = 15 * time.Second
 
-// servers is what an [Examiner] knows of bus and database.
+// servers holds the last known state of the bus and database servers.
 type servers struct {
 	mu       sync.Mutex
 	bus      []health.Server
 	database []health.Server
-	// interrupted is when reports of other parties could last have been lost on their way.
+	// interrupted is the last time at which an outage may have kept other parties' reports
+	// from arriving.
 	interrupted time.Time
 }
 
@@ -28,6 +29,8 @@ func (s *servers) markInterrupted() {
 	s.interrupted = time.Now()
 }
 
+// wereInterrupted reports whether the last outage is so recent that it may explain a
+// missing report.
 func (s *servers) wereInterrupted() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -38,7 +41,7 @@ func (s *servers) setBus(found []health.Server) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, before := range s.bus {
-		if before.Works() && !found[i].Works() { // its clients have to find another
+		if before.Works() && !found[i].Works() { // its clients must reconnect to another server
 			s.interrupted = time.Now()
 		}
 	}
@@ -72,6 +75,9 @@ func (e *Examiner) databaseFindings() []health.Finding {
 // hasPrivateDatabase reports whether the coordinator runs the database itself, on a disk that it can see.
 func (e *Examiner) hasPrivateDatabase() bool { return e.config.Directories[health.DatabaseDisk] != "" }
 
+// examineStreams reports if the bus cannot store messages, or if a server's copy of the
+// streams is behind. It stays silent if the findings about the bus servers already explain
+// that.
 func (e *Examiner) examineStreams(ctx context.Context) []health.Finding {
 	behind, err := e.config.Bus.CheckStreams(ctx)
 	bus := e.busFindings()

@@ -15,18 +15,20 @@ import (
 // searchTimeout bounds the search in one index.
 const searchTimeout = 10 * time.Minute
 
-// stopStore is the part of the store that tells what was withdrawn or revoked since an index was decided.
+// stopStore is the part of the store that reports withdrawals and revocations after an
+// index was decided.
 type stopStore interface {
-	// WithdrawnSince returns, sorted, the files that were withdrawn after a decision about an index,
-	// and that the next version of the index may not list.
+	// WithdrawnSince returns the sorted digests of the files that were withdrawn after the
+	// given index decision, and that the next version of the index may not list.
 	WithdrawnSince(ctx context.Context, decision attest.Digest) ([]attest.Digest, error)
 	// WithdrawalsCovering returns the logged withdrawals that cover any of files, and are not lifted.
 	WithdrawalsCovering(ctx context.Context, files []attest.Digest) ([]LoggedWithdrawal, error)
-	// RevokedSince returns, sorted, the fingerprints of the certificates that were revoked after such a decision.
+	// RevokedSince returns the sorted fingerprints of the certificates that were revoked
+	// after the given index decision.
 	RevokedSince(ctx context.Context, decision attest.Digest) ([]string, error)
 }
 
-// LoggedWithdrawal is a withdrawal with the number of its log entry.
+// LoggedWithdrawal is a withdrawal with the index of its log entry.
 type LoggedWithdrawal struct {
 	Statement *attest.Envelope
 	Entry     int64
@@ -35,7 +37,7 @@ type LoggedWithdrawal struct {
 // stoppedPackages are the packages of a signed index that the next index may not list.
 type stoppedPackages struct {
 	withdrawn      []indexhealth.ListedPackage
-	withdrawnFiles []attest.Digest             // the files of withdrawn
+	withdrawnFiles []attest.Digest             // the digests of the packages in withdrawn
 	revoked        []indexhealth.ListedPackage // rpms that contain the signature of a revoked key
 }
 
@@ -43,7 +45,7 @@ type stoppedPackages struct {
 type stoppedSearch struct {
 	files        []attest.Digest // sorted
 	certificates []string        // sorted
-	before       stoppedPackages // what the previous search in the same index found
+	before       stoppedPackages // the result of the previous search in the same index
 	done         chan struct{}
 
 	// These may be read when done is closed.
@@ -51,17 +53,20 @@ type stoppedSearch struct {
 	err   error
 }
 
-// searchStopped returns the search for the packages that are stopped now, and starts it if necessary.
+// searchStopped returns a search for the withdrawn or revoked packages in x. It reuses the
+// previous search if that is still running or still valid, and otherwise starts a new one
+// in the background.
 //
-// The lists of a distribution are large, so the examiner reads them rarely. The signer signs no index that lists a
-// stopped package, so only later withdrawals and revocations matter. While these stay the same, so does the result.
+// A distribution's package lists are large, so the examiner avoids reading them. The signer
+// signs no index that lists a stopped package, so only later withdrawals and revocations
+// matter. While these stay the same, so does the result.
 func (e *Examiner) searchStopped(ctx context.Context, x currentIndex) (*stoppedSearch, error) {
 	files, err := e.config.Store.WithdrawnSince(ctx, x.decision)
 	if err != nil {
 		return nil, err
 	}
 	next := &stoppedSearch{files: files, done: make(chan struct{})}
-	// Only an index for rpm says which key has signed a package.
+	// Only an rpm index records which key has signed a package.
 	if x.rules.Format == policy.IndexRPM {
 		next.certificates, err = e.config.Store.RevokedSince(ctx, x.decision)
 		if err != nil {
@@ -82,7 +87,8 @@ func (e *Examiner) searchStopped(ctx context.Context, x currentIndex) (*stoppedS
 	return next, nil
 }
 
-// hasResultOf reports whether a finished search has the result that the next search would have.
+// hasResultOf reports whether the finished search s succeeded with the same inputs as next,
+// so that next need not run.
 func (s *stoppedSearch) hasResultOf(next *stoppedSearch) bool {
 	return s.err == nil && slices.Equal(s.files, next.files) && slices.Equal(s.certificates, next.certificates)
 }
@@ -112,7 +118,7 @@ func (s *stoppedSearch) hasRevokedSignature(e repoindex.Entry) bool {
 	if len(s.certificates) == 0 {
 		return false
 	}
-	at, _ := rpmname.ParsePath(e.File) // The reader has refused other paths.
+	at, _ := rpmname.ParsePath(e.File) // readPackages has already rejected invalid paths
 	return slices.Contains(s.certificates, at.Certificate)
 }
 

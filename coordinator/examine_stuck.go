@@ -32,25 +32,33 @@ type Stuck struct {
 type StuckRelease struct {
 	Listed
 
-	Why  string            // one sentence, without a full stop; it holds no digest
-	Code policy.ReasonCode // of Why
+	Why  string            // one sentence without a full stop; contains no digest
+	Code policy.ReasonCode // the machine-readable form of Why
 
 	Absent bool // it waits for rebuilders that have no process online, and Why begins with their names
 }
 
-// StuckReader reads what [FindStuck] requires.
+// StuckReader provides the queries of [FindStuck].
 type StuckReader interface {
+	// NextDeadlines returns up to limit open releases, nearest deadline first.
 	NextDeadlines(ctx context.Context, limit int) ([]Listed, error)
+	// Listing returns up to limit releases that match f, newest first.
 	Listing(ctx context.Context, f Filter, limit int) ([]Listed, error)
+	// VotesOf returns, for each of releases, the votes of all invited rebuilders, or of
+	// those named in only.
 	VotesOf(ctx context.Context, releases []attest.Digest, only ...string) (map[attest.Digest][]VoteView, error)
+	// ReleasesOf returns the releases with the given IDs, without their votes and
+	// artifacts.
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
 }
 
-// FindStuck examines the 50 oldest and the 50 newest open releases. One is stuck if it is held, or
-// if too few operators have built it or are expected to. A rebuilder is not expected to if it has
-// no agent online, or has reported a failure other than a restart and is not building it again.
+// FindStuck returns the stuck releases among the 50 oldest and the 50 newest open releases.
+// A release is stuck if it is held, or if too few operators have built it or are expected
+// to. A rebuilder is not expected to build it if it has no agent online, or if it has
+// reported a failure other than a restart and is not building the release again.
 //
-// It uses only what is public, so the result says nothing about builds under embargo.
+// FindStuck uses only public data, so the result reveals nothing about builds under
+// embargo.
 func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[string]WorkView, now attest.Time) (Stuck, error) {
 	open, more, err := oldestAndNewest(ctx, r)
 	if err != nil || len(open) == 0 {
@@ -64,7 +72,7 @@ func FindStuck(ctx context.Context, r StuckReader, p *policy.Policy, work map[st
 	for _, release := range open {
 		suite, err := p.Suite(release.Suite)
 		if err != nil {
-			continue // it is about to expire with the policy before this one
+			continue // a new policy has removed the suite, so the release is about to expire
 		}
 		expected, absent := expectedOperators(release, votes[release.Release], work, now)
 		if release.State != Held && expected >= suite.Threshold {
@@ -98,7 +106,8 @@ func releaseIDs(releases []Listed) []attest.Digest {
 	return ids
 }
 
-// oldestAndNewest returns open releases, and whether there may be others.
+// oldestAndNewest returns the open releases with the nearest deadlines, followed by the
+// newest ones. more reports whether there may be others in between.
 func oldestAndNewest(ctx context.Context, r StuckReader) (open []Listed, more bool, err error) {
 	open, err = r.NextDeadlines(ctx, stuckExamined)
 	if err != nil || len(open) < stuckExamined {
@@ -110,8 +119,8 @@ func oldestAndNewest(ctx context.Context, r StuckReader) (open []Listed, more bo
 	return append(open, newest...), len(newest) == stuckExamined, err
 }
 
-// expectedOperators counts the operators that have built a release or are expected to, and names the
-// rebuilders that it waits for in vain.
+// expectedOperators counts the operators that have built release or are expected to. absent
+// names the rebuilders that the release waits for, but that are not online.
 func expectedOperators(release Listed, votes []VoteView, work map[string]WorkView, now attest.Time) (expected int, absent []string) {
 	operators := map[string]bool{}
 	for _, v := range votes {
@@ -119,6 +128,8 @@ func expectedOperators(release Listed, votes []VoteView, work map[string]WorkVie
 		switch failed := v.View == policy.ViewBuildFailed || v.View == policy.ViewInfraError; {
 		case !failed && v.View != policy.ViewPending, slices.Contains(w.Building, release.Release):
 			operators[v.Operator] = true
+		// The rebuilder has failed and is not building again. It is neither expected nor
+		// absent.
 		case failed && v.Cause != attest.CauseRestart:
 		case w.Online(now), !seen && now < release.Opened.Add(unseenAfter):
 			operators[v.Operator] = true
@@ -129,7 +140,8 @@ func expectedOperators(release Listed, votes []VoteView, work map[string]WorkVie
 	return len(operators), absent
 }
 
-// addReasons appends to the explanation of each release its reason, which names failures and dissent.
+// addReasons appends each release's stored reason, which names failures and dissent, to its
+// Why, and sets its Code.
 func addReasons(ctx context.Context, r StuckReader, stuck []StuckRelease) error {
 	if len(stuck) == 0 {
 		return nil

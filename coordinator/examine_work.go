@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// examineWork reports on rebuilders, and on all that is not signed yet.
+// examineWork returns the findings that come from the database: about rebuilders, unsigned
+// releases, dissent, exemptions and indexes.
 func (e *Examiner) examineWork(ctx context.Context, reports health.Reports) ([]health.Finding, error) {
 	p := &e.config.Trust.Newest().Policy
 	now := attest.At(time.Now())
@@ -66,6 +67,8 @@ func (e *Examiner) examineStuck(ctx context.Context, p *policy.Policy, work map[
 	return []health.Finding{ofStuck(stuck)}, nil
 }
 
+// examineWaits reports on the releases that are open, paused, queued or affected by a
+// stolen key, and on steps that have been pending for too long.
 func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health.Finding, error) {
 	counts, err := e.config.Reader.Counts(ctx)
 	if err != nil {
@@ -85,12 +88,13 @@ func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health
 	}
 	unopened := slices.Concat(paused, inQueue)
 	findings := ofStolenReleases(counts)
-	// A paused or queued release is not open, but it waits.
+	// Do not report "no release waits" if requests are paused or queued.
 	if open := waitingReleases(counts, signing); open.Level != health.OK || len(unopened) == 0 {
 		findings = append(findings, open)
 	}
 	findings = append(findings, unopened...)
-	// An index may wait for the checkpoint of the one before it, and then for its own.
+	// Allow two checkpoint intervals: an index may wait for the checkpoint of its
+	// predecessor, and then for its own.
 	waits, err := e.config.Store.Waits(ctx, health.LongWait+2*p.CheckpointInterval.Duration())
 	for _, w := range waits {
 		findings = append(findings, w.Finding())
@@ -98,7 +102,8 @@ func (e *Examiner) examineWaits(ctx context.Context, p *policy.Policy) ([]health
 	return findings, err
 }
 
-// ofRebuilders reports on the processes of each rebuilder, and whether each suite has enough.
+// ofRebuilders reports on the processes of each rebuilder, and on whether each suite has
+// enough rebuilders online.
 func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]WorkView, now attest.Time) []health.Finding {
 	var findings []health.Finding
 	online := map[string]int{} // processes, by rebuilder
@@ -133,7 +138,8 @@ func ofRebuilders(p *policy.Policy, reports health.Reports, work map[string]Work
 	return append(findings, ofOperators(p, online)...)
 }
 
-// ofAgent reports on one agent. online says whether its rebuilder has any that works.
+// ofAgent returns the finding about one agent. online is true if any agent of its rebuilder
+// is online.
 func ofAgent(rebuilder string, a AgentView, status AgentStatus, online bool, now attest.Time) health.Finding {
 	f := health.Finding{Level: health.OK, Topic: health.Agent, Name: rebuilder + "/" + a.Name, Role: health.RoleRebuilder, Party: rebuilder}
 	ago := policy.Seconds(now-min(now, a.Seen)).String() + " ago"
@@ -148,7 +154,7 @@ func ofAgent(rebuilder string, a AgentView, status AgentStatus, online bool, now
 			f.Level, f.Advice = health.Warning, "ask its operator to start it"
 		}
 	case AgentWrongKey:
-		// With this topic, those who wait for a release are told too.
+		// Findings with this topic are also shown to users who wait for a release.
 		f.Level = health.Problem
 		f.Topic = health.RebuilderKey
 		description = "builds nothing, because its key is not the one in the policy"

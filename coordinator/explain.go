@@ -15,10 +15,10 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Bounds of what rebuilders bring to explain why builds differ.
+// Limits on the files that rebuilders upload to explain why builds differ.
 const (
-	// MaxReleaseFiles bounds the files of one release together, in bytes: room for some of the
-	// largest artifacts, or for all that differ in a usual package.
+	// MaxReleaseFiles limits the total size of these files for one release, in bytes. It
+	// allows a few of the largest artifacts, or all differing files of a typical package.
 	MaxReleaseFiles = 1 << 30
 	// MaxBuildFiles bounds the files of all releases together, in bytes. The oldest are removed.
 	// Every backup of the database contains them.
@@ -27,23 +27,26 @@ const (
 	// maxPairs bounds the comparisons of one release. Files of one build usually differ for the
 	// same reason, and nobody reads more.
 	maxPairs = 32
-	// comparisonLease is how long one rebuilder may work on a comparison before another one is
-	// asked. It is longer than the settings of an agent allow for it.
+	// comparisonLease is how long a rebuilder may work on a comparison before it is offered
+	// to another rebuilder. It exceeds the longest time that an agent's settings allow for
+	// a comparison.
 	comparisonLease = 2 * time.Hour
 )
 
 // Explanation lists the files that explain why the builds of a release differ or fail.
 type Explanation struct {
 	Release attest.Digest
-	// Statements is how many of them there were when the list was made.
+	// Statements is the number of rebuild statements that the release had when the list was
+	// made.
 	Statements int64
 	Logs       []WantedFile // also .buildinfo files, and the outputs that contradict a secret claim
 	Pairs      []WantedPair
-	// Packages is the text with the packages of the build environment; nil if there is none.
+	// Packages lists the packages of the build environment as text. It is nil if there is
+	// no such list.
 	Packages []byte
 }
 
-// WantedFile is a file that any of some rebuilders can bring.
+// WantedFile is a file to request from one of the rebuilders in Builders.
 type WantedFile struct {
 	bus.BuildFile
 
@@ -53,51 +56,60 @@ type WantedFile struct {
 // WantedPair is two versions of an artifact that are to be compared.
 type WantedPair struct{ First, Second WantedFile }
 
-// ExplainStore is the memory of what explains why builds differ. It is part of a [Store].
-// Nothing is asked for or accepted before the embargo of a release is over.
+// ExplainStore stores the logs, outputs and comparisons that explain why builds differ. It
+// is part of a [Store]. It neither requests nor accepts a file of a release before the
+// release's embargo is over.
 type ExplainStore interface {
-	// Unexplained returns each given release whose builds differ or failed, and that has more
-	// statements than at the last call of WantFiles. The results do not contain the lists of files.
+	// Unexplained returns those of releases whose builds differ or failed, and that have
+	// received statements since WantFiles was last called for them. Only Release and
+	// Statements are set in the results.
 	Unexplained(ctx context.Context, releases []attest.Digest) ([]Explanation, error)
-	// WantFiles notes which files are wanted. What does not fit into the rest of perRelease bytes
-	// is left out. If all releases then have more than total bytes, the oldest files are removed.
+	// WantFiles records the files and comparisons in x as wanted. It skips files that would
+	// take the release above perRelease bytes. If the files of all releases then exceed
+	// total bytes, it deletes the oldest.
 	WantFiles(ctx context.Context, x Explanation, perRelease, total int64) error
-	// WantedFrom returns the files of some releases that a rebuilder is to bring. Nobody else is
-	// asked for them within the next hour.
+	// WantedFrom returns the logs and outputs of releases that rebuilder should upload, and
+	// assigns them to it. An assigned file is not requested from another rebuilder for an
+	// hour.
 	WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
-	// AllWantedFrom is WantedFrom for an agent that also uploads published files and .buildinfo files.
+	// AllWantedFrom is like WantedFrom, but also returns published files and .buildinfo
+	// files.
 	AllWantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error)
-	// NoteMissingFile stores why a rebuilder cannot upload a file that it was asked for, else it
-	// returns ErrNotFound. Other rebuilders are asked at once, this one after a growing pause.
+	// NoteMissingFile records why rebuilder cannot upload a file, and ends the assignment.
+	// The file can be assigned to other rebuilders at once, and to this one after a growing
+	// pause. It returns [ErrNotFound] if the file is not assigned to rebuilder.
 	NoteMissingFile(ctx context.Context, rebuilder string, m bus.MissingFile) error
-	// StoreBuildPiece keeps a piece of a file that this rebuilder was asked for, else it returns
-	// ErrNotFound. When all pieces are there, it compares the file with its digest. If it is
-	// wrong, the pieces go.
+	// StoreBuildPiece stores a piece of a file. It returns [ErrNotFound] if the file is not
+	// assigned to rebuilder. After the last piece it verifies the file's digest. On a
+	// mismatch, it deletes the pieces and sets wrong.
 	StoreBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error)
-	// ClaimComparison leases a comparison whose files are there; ErrNotFound if there is none.
+	// ClaimComparison leases to rebuilder the longest-waiting comparison whose two files
+	// are stored. It returns [ErrNotFound] if there is none.
 	ClaimComparison(ctx context.Context, rebuilder string, lease time.Duration) (*bus.Comparison, error)
-	// FinishComparison notes how a comparison ended, and that its text is wanted from the
-	// rebuilder. ErrFenced if it was handed to another one since.
+	// FinishComparison records the outcome of a comparison, and assigns the upload of its
+	// text to rebuilder. It returns [ErrFenced] if the comparison has been leased again
+	// since.
 	FinishComparison(ctx context.Context, rebuilder string, r bus.ComparisonResult) error
-	// NoteWork stores what an agent builds now, in place of what it said before.
+	// NoteWork stores an agent's heartbeat, replacing its previous one.
 	NoteWork(ctx context.Context, rebuilder string, w bus.Working) error
 }
 
 var errNotWanted = bus.Errorf(bus.KindDenied, "this file was not requested from this rebuilder, or is no longer needed")
 
-// WantedFiles tells a rebuilder which files would explain why its builds differ. None of them
-// has a part in any decision.
+// WantedFiles returns the files that rebuilder should upload to explain why the builds of
+// releases differ. These files affect no decision. allKinds adds published files and
+// .buildinfo files.
 func (c api) WantedFiles(ctx context.Context, rebuilder string, releases []attest.Digest, allKinds bool) ([]bus.BuildFile, *bus.Error) {
 	wanted, err := c.wantedFrom(ctx, rebuilder, releases, allKinds)
 	return wanted, c.rebuilderBusError(ctx, rebuilder, "listing files to upload", err)
 }
 
-// UploadBuildPiece takes a piece of a file that this rebuilder was asked for.
+// UploadBuildPiece stores a piece of a file that was requested from rebuilder.
 func (c api) UploadBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) *bus.Error {
 	return c.rebuilderBusError(ctx, rebuilder, "upload", c.storeBuildPiece(ctx, rebuilder, p))
 }
 
-// ReportMissingFile notes why a file that this rebuilder was asked for does not come.
+// ReportMissingFile records why rebuilder cannot upload a file that was requested from it.
 func (c api) ReportMissingFile(ctx context.Context, rebuilder string, m bus.MissingFile) *bus.Error {
 	err := c.store.NoteMissingFile(ctx, rebuilder, m)
 	if errors.Is(err, ErrNotFound) {
@@ -106,7 +118,7 @@ func (c api) ReportMissingFile(ctx context.Context, rebuilder string, m bus.Miss
 	return c.rebuilderBusError(ctx, rebuilder, "reporting a missing file", err)
 }
 
-// ClaimComparison hands out a comparison, if there is one to make.
+// ClaimComparison leases a comparison to rebuilder. It returns nil if none is waiting.
 func (c api) ClaimComparison(ctx context.Context, rebuilder string) (*bus.Comparison, *bus.Error) {
 	comparison, err := c.store.ClaimComparison(ctx, rebuilder, comparisonLease)
 	if errors.Is(err, ErrNotFound) {
@@ -115,7 +127,7 @@ func (c api) ClaimComparison(ctx context.Context, rebuilder string) (*bus.Compar
 	return comparison, c.rebuilderBusError(ctx, rebuilder, "claiming a comparison", err)
 }
 
-// FinishComparison notes how a comparison ended.
+// FinishComparison records the outcome of a comparison.
 func (c api) FinishComparison(ctx context.Context, rebuilder string, r bus.ComparisonResult) *bus.Error {
 	err := c.store.FinishComparison(ctx, rebuilder, r)
 	if errors.Is(err, ErrFenced) {
@@ -124,7 +136,8 @@ func (c api) FinishComparison(ctx context.Context, rebuilder string, r bus.Compa
 	return c.rebuilderBusError(ctx, rebuilder, "finishing a comparison", err)
 }
 
-// rebuilderBusError is [toBusError] for a rebuilder's request, whose refusal is logged.
+// rebuilderBusError logs err, if it is not nil, as the failure of a rebuilder's request,
+// and converts it with [toBusError].
 func (c api) rebuilderBusError(ctx context.Context, rebuilder, request string, err error) *bus.Error {
 	if err != nil {
 		c.log.WarnContext(ctx, "request of a rebuilder refused", slog.String("rebuilder", rebuilder), slog.String("request", request), slog.Any("reason", err))
@@ -147,6 +160,8 @@ func (c *Coordinator) storeBuildPiece(ctx context.Context, rebuilder string, p b
 	return err
 }
 
+// wantedFrom updates the lists of wanted files for those of releases that have new
+// statements, and then returns the files that rebuilder should upload.
 func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest, allKinds bool) ([]bus.BuildFile, error) {
 	unexplained, err := c.store.Unexplained(ctx, releases)
 	if err != nil {
@@ -172,9 +187,9 @@ func (c *Coordinator) wantedFrom(ctx context.Context, rebuilder string, releases
 	return c.store.WantedFrom(ctx, rebuilder, releases)
 }
 
-// packagesOf returns the packages of a release's build environment, one a line. The list itself
-// is removed after the suite's keep_packages, so the explanation gets a copy. The text is nil if
-// the list is gone or invalid, or the release has none.
+// packagesOf returns the packages of a release's build environment as text, one per line.
+// The uploaded list is deleted after the suite's keep_packages, so the explanation needs
+// this copy. The text is nil if the list is deleted or invalid, or if the release has none.
 func (c *Coordinator) packagesOf(ctx context.Context, id attest.Digest) ([]byte, error) {
 	release, err := c.store.Release(ctx, id)
 	if err != nil {
@@ -210,8 +225,9 @@ func (c *Coordinator) packagesOf(ctx context.Context, id attest.Digest) ([]byte,
 	return text, nil
 }
 
-// listFiles fills in the files: the logs of failed builds; if builds differ, all logs and .buildinfo files;
-// and of each artifact that differs, every version, to be compared with the first one.
+// listFiles fills in x.Logs and x.Pairs. It adds the logs of failed builds and, if builds
+// differ, all logs and .buildinfo files. For each differing artifact, it pairs every
+// version with the first one, up to maxPairs in total.
 func (x *Explanation) listFiles(ctx context.Context, r BuildReader) error {
 	builds, err := r.Builds(ctx, x.Release)
 	if err != nil {
@@ -255,8 +271,9 @@ func (x *Explanation) file(kind, name string, f bus.RepositoryFile) bus.BuildFil
 	return bus.BuildFile{Release: x.Release, Kind: kind, Name: name, File: f}
 }
 
-// version returns who can upload a version of a file. One that was only published is downloaded by
-// a rebuilder that built another: its agent has the request, and knows the archives.
+// version returns the WantedFile for version v of f. If v was published but not built by
+// any rebuilder, it is requested from the rebuilders that built another version. Their
+// agents can download it, because they have the request and know the archives.
 func (x *Explanation) version(f bus.DifferingFile, v bus.FileVersion) WantedFile {
 	file := bus.RepositoryFile{SHA256: v.SHA256, Size: v.Size}
 	if len(v.Rebuilders) > 0 {
@@ -269,8 +286,8 @@ func (x *Explanation) version(f bus.DifferingFile, v bus.FileVersion) WantedFile
 	return wanted
 }
 
-// withDifferences adds to an answer about a release why its builds differ, if it was asked
-// for and may be known.
+// withDifferences adds the differences between the builds of v to reply, if q requests them
+// and the embargo is over.
 func (c *Coordinator) withDifferences(ctx context.Context, reply bus.StatusReply, v *View, q bus.StatusRequest) bus.StatusReply {
 	if !q.Differences || !v.Disclosed || reply.Error != nil {
 		return reply

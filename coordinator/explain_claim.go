@@ -12,19 +12,21 @@ import (
 // Only the publisher has a claimed file. So the coordinators get the rebuilt file from a
 // rebuilder, and the publisher compares the two.
 
-// RebuiltFiles tells the publisher of a release which rebuilt files contradict its claim.
+// RebuiltFiles returns the rebuilt files of release id that contradict the publisher's
+// claim. Only the release's publisher may call it.
 func (c api) RebuiltFiles(ctx context.Context, publisher string, id attest.Digest) ([]bus.RebuiltFile, *bus.Error) {
 	files, err := c.rebuiltFiles(ctx, publisher, id)
 	return files, toBusError(err)
 }
 
-// DownloadRebuilt gives the publisher of a release a piece of such a file.
+// DownloadRebuilt returns a piece of a stored file that RebuiltFiles lists.
 func (c api) DownloadRebuilt(ctx context.Context, publisher string, id attest.Digest, p bus.PieceOf) ([]byte, *bus.Error) {
 	files, err := c.rebuiltFiles(ctx, publisher, id)
 	if err != nil {
 		return nil, toBusError(err)
 	}
-	// The store finds a piece by its digest alone, also among the files of other releases.
+	// The store looks up a piece by its digest alone, across all releases, so the file must
+	// be checked against this release here.
 	if !slices.ContainsFunc(files, func(f bus.RebuiltFile) bool { return f.File == p.File && f.Stored }) {
 		return nil, bus.Errorf(bus.KindNotFound, "no rebuilt file %s of release %s is stored", p.File.SHA256.Short(), id.Short())
 	}
@@ -74,8 +76,8 @@ func (x Explained) expects(f BuildFileView) bool {
 	return f.Problem == "" && f.Idle < requestWait
 }
 
-// wantRebuilt adds the files that contradict a secret claim to an explanation. The files that
-// contradict a public claim are among its pairs already.
+// wantRebuilt adds the rebuilt files that contradict a secret claim to x.Logs. Files that
+// contradict a public claim are already in x.Pairs.
 func (c *Coordinator) wantRebuilt(ctx context.Context, x *Explanation) error {
 	_, request, err := c.releaseWithRequest(ctx, x.Release)
 	if err != nil || request.ClaimPublic {
@@ -90,8 +92,9 @@ func (c *Coordinator) wantRebuilt(ctx context.Context, x *Explanation) error {
 	return err
 }
 
-// contradictingClaim returns the claimed files of which the rebuilders built only other versions.
-// It reads the builds as the public does, so it returns nothing under the embargo.
+// contradictingClaim returns the claimed files for which the rebuilders built only other
+// versions. It reads the builds through the public reader, so it returns nothing during the
+// embargo.
 func (c *Coordinator) contradictingClaim(ctx context.Context, id attest.Digest, request attest.Request) ([]bus.DifferingFile, error) {
 	if request.Claim.IsZero() {
 		return nil, nil

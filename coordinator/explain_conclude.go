@@ -14,7 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// setLikelyCause fills in the likely cause of a release's differences, and what helps.
+// setLikelyCause sets the fields Cause, CauseCode, Advice and RetryUseless of d, from its
+// files and comparisons.
 func setLikelyCause(d *bus.Differences, comparisons []ComparisonView) {
 	var kind diffoscope.Kind
 	if f, c := leadingComparison(d.Files); c.Cause != "" {
@@ -28,8 +29,9 @@ func setLikelyCause(d *bus.Differences, comparisons []ComparisonView) {
 	d.RetryUseless = retryUseless(d, kind)
 }
 
-// leadingComparison returns the first comparison that has a cause. Debug symbols come last: they differ
-// whenever their package does, and tell less.
+// leadingComparison returns the first comparison that has a cause, and its file. It prefers
+// any other file to debug symbols, which differ whenever their package does and are less
+// informative.
 func leadingComparison(files []bus.DifferingFile) (file bus.DifferingFile, found bus.ComparisonOf) {
 	for _, f := range files {
 		for _, c := range f.Comparisons {
@@ -45,8 +47,8 @@ func isDebug(name string) bool {
 	return strings.Contains(name, "-dbgsym_") || strings.Contains(name, "-debug-")
 }
 
-// causeOf words one comparison's cause for the whole release. What is true of one pair of files
-// alone names that pair.
+// causeOf phrases the cause of comparison c for the whole release. If there are other
+// differences, the text names the file f and, if necessary, the two compared versions.
 func causeOf(files []bus.DifferingFile, f bus.DifferingFile, c bus.ComparisonOf) string {
 	text, which := c.Cause, f.Name
 	if len(f.Versions) > 2 {
@@ -61,7 +63,7 @@ func causeOf(files []bus.DifferingFile, f bus.DifferingFile, c bus.ComparisonOf)
 	return text
 }
 
-// onlyPublished reports whether no rebuilder got a version.
+// onlyPublished reports whether no rebuilder built the version v.
 func onlyPublished(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 }
 
 // retryUseless reports whether the same request would end in the same way. A retry uses the same
@@ -81,7 +83,7 @@ func retryUseless(d *bus.Differences, kind diffoscope.Kind) bool {
 	switch {
 	case built == 0:
 		return failed > 0 && failed == len(d.Builds)
-	case len(d.Files) == 0: // the builds are equal, so what they differ from is the claim
+	case len(d.Files) == 0: // the builds equal each other, so they can only differ from the claim
 		return differ > 0
 	case slices.ContainsFunc(d.Files, func(f bus.DifferingFile) bool { return slices.ContainsFunc(f.Versions, onlyPublished) }):
 		return true

@@ -13,11 +13,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// How long a file is expected soon.
+// These limit how long the upload of a file is still expected.
 const (
-	// requestWait is for one that no rebuilder was asked for. A rebuilder asks within seconds after its build.
+	// requestWait applies to a file that is not yet assigned to a rebuilder. A rebuilder
+	// polls for wanted files within seconds after its build.
 	requestWait = 30 * time.Second
-	// uploadWait is for one that a rebuilder was asked for. It may have to download it first.
+	// uploadWait applies to an assigned file. The rebuilder may have to download it first.
 	uploadWait = 10 * time.Minute
 )
 
@@ -31,7 +32,8 @@ const (
 		"reprosign-rebuilder check then says whether its configuration and sandbox allow it."
 )
 
-// text returns a stored text of a kind, or nil. An empty name stands for any.
+// text returns the digest and size of the stored file with the given kind and name, or nil.
+// An empty name matches any name.
 func (x Explained) text(kind, name string) *bus.LogOf {
 	for _, f := range x.Files {
 		if f.Kind == kind && f.Stored && (name == "" || f.Name == name) {
@@ -41,7 +43,8 @@ func (x Explained) text(kind, name string) *bus.LogOf {
 	return nil
 }
 
-// version returns a version of an artifact; the zero value if it is not wanted.
+// version returns the entry for the artifact with the given name and digest, preferring a
+// stored one. It returns the zero value if that version was not requested.
 func (x Explained) version(name string, sha256 attest.Digest) (found BuildFileView) {
 	for _, f := range x.Files {
 		if f.Name == name && f.SHA256 == sha256 && f.Kind != bus.FileBuildInfo && !found.Stored {
@@ -51,8 +54,9 @@ func (x Explained) version(name string, sha256 attest.Digest) (found BuildFileVi
 	return found
 }
 
-// notCompared says why the first file without a comparison has none, and whether any comparison is
-// expected soon. The reason of one that is not expected comes first.
+// notCompared returns the reason why one of files lacks a comparison, and whether any
+// comparison is expected soon. It prefers the reason for a comparison that is not expected.
+// reason is empty if all files are compared.
 func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pending bool) {
 	var waiting string
 	for _, f := range files {
@@ -69,7 +73,9 @@ func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pendin
 	return reason, waiting != ""
 }
 
-// whyNotCompared says why a version of a file is not compared with the first one. It is empty if it is.
+// whyNotCompared returns the reason why version v of f is not compared with the first
+// version, and whether the comparison is expected soon. reason is empty if the comparison
+// is available.
 func (x Explained) whyNotCompared(f bus.DifferingFile, v bus.FileVersion) (reason string, soon bool) {
 	pair := []bus.FileVersion{f.Versions[0], v}
 	prefix := outputname.Short(f.Name) + " is not compared. "
@@ -91,7 +97,8 @@ func (x Explained) whyNotCompared(f bus.DifferingFile, v bus.FileVersion) (reaso
 	return prefix + "No rebuilder has offered its build. " + agentsUpload, false
 }
 
-// whyNoText says why a comparison that has ended shows nothing.
+// whyNoText returns prefix followed by the reason why the finished comparison c has no
+// usable text, or "" if it has one.
 func whyNoText(prefix string, c bus.ComparisonOf) string {
 	switch {
 	case c.Outcome == bus.ComparisonTimeout:
@@ -106,7 +113,8 @@ func whyNoText(prefix string, c bus.ComparisonOf) string {
 	return ""
 }
 
-// whyPending says what a comparison waits for.
+// whyPending returns the reason why the listed comparison of pair has not been made yet,
+// and whether it is expected soon.
 func (x Explained) whyPending(name string, pair []bus.FileVersion) (reason string, soon bool) {
 	prefix, waiting := outputname.Short(name)+" is not compared. ", ""
 	for _, v := range pair {

@@ -9,9 +9,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// renameClaimed gives each claimed file whose name no rebuilder built the name of its counterpart, so
-// that the publisher gets that file to compare. A renamed file loses its digest, because it
-// contradicts the builds even if it has the same content.
+// renameClaimed returns a copy of claimed in which a file whose name no rebuilder built is
+// renamed to its likely counterpart in sets. The publisher then gets that counterpart to
+// compare. A renamed file loses its digest, because it contradicts the builds even if its
+// content is the same.
 func renameClaimed(claimed attest.Artifacts, sets map[attest.Digest]attest.Artifacts) attest.Artifacts {
 	unclaimed := map[string]bool{}
 	for _, set := range sets {

@@ -13,16 +13,19 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// Bounds of what publishers may leave here.
+// Limits on the uploads and index requests of publishers.
 const (
-	// MaxUnnamedFiles bounds the files of one publisher that no request names, in bytes.
+	// MaxUnnamedFiles limits the total size, in bytes, of a publisher's uploads that no
+	// request refers to.
 	MaxUnnamedFiles = 4 << 30
-	// MaxFiles bounds all files of one publisher, in bytes. The files of a waiting request stay until
-	// the signer has answered, and the signer may be away. The files of a release stay for weeks.
+	// MaxFiles limits the total size of all uploads of a publisher, in bytes. The files of
+	// a waiting index request stay until the signer has replied, and the signer may be
+	// down. The files of a release stay for weeks.
 	MaxFiles = 32 << 30
-	// UnnamedFilesStay is how long such a file waits for a request.
+	// UnnamedFilesStay is how long an upload is kept if no request refers to it.
 	UnnamedFilesStay = 24 * time.Hour
-	// MaxWaitingIndexes bounds the requests for one index that wait, each with its files.
+	// MaxWaitingIndexes limits the waiting requests for one index. Each of them keeps its
+	// files stored.
 	MaxWaitingIndexes = 64
 )
 
@@ -30,37 +33,40 @@ const (
 var errWrongPieces = bus.Errorf(bus.KindConflict,
 	"the uploaded file does not match its digest and was removed; upload it again, and make sure that it does not change during the upload")
 
-// NewIndex is a verified request for a repository index on its way into the store.
+// NewIndex is a verified request to sign a repository index, ready to be stored.
 type NewIndex struct {
 	Digest   attest.Digest
 	Envelope *attest.Envelope
 	Request  attest.IndexRequest
-	Files    []bus.RepositoryFile // all that the signer reads
+	Files    []bus.RepositoryFile // all files that the signer reads for it
 }
 
-// IndexJob is a requested index that waits for the signer: for a decision or, once
-// the published log shows one, for the signatures.
+// IndexJob is a leased index request. It needs the signer's decision or, once that decision
+// is in the published log, the signatures.
 type IndexJob struct {
 	Request   attest.Digest
 	Envelope  *attest.Envelope // the request
-	Fence     int64            // the lease's number
+	Fence     int64            // the lease's fencing token
 	Attempts  int              // how often this step was leased, this time included
-	Decision  *attest.Envelope // nil if there is none, or no longer
+	Decision  *attest.Envelope // nil if there is no decision yet, or it was discarded
 	LogIndex  int64            // of the decision
-	Overtaken int              // decisions about it that others came before
+	Overtaken int              // how many of its decisions were discarded in favor of a later one
 }
 
-// IndexDecision is a sealed decision about an index on its way into the store.
+// IndexDecision is a signed decision about an index, ready to be stored.
 type IndexDecision struct {
 	Envelope *attest.Envelope
 	Decision attest.IndexDecision
 	Entry    Entry
 	Verdict  bus.IndexVerdict
-	// Expires is when the decision's policy expires; it is not stored from then on. Zero means never.
+	// Expires is when the decision's policy expires. From then on, the store refuses the
+	// decision. Zero means never.
 	Expires attest.Time
 }
 
-// SignedIndex is what the signer made of a logged decision about an index.
+// SignedIndex holds the signatures that one certificate made for a logged decision about an
+// index. Envelope is the signer's statement about them, and Entry is that statement's log
+// entry.
 type SignedIndex struct {
 	Fingerprint string // of the certificate
 	Certificate []byte // binary
@@ -69,69 +75,94 @@ type SignedIndex struct {
 	Envelope    *attest.Envelope
 	Entry       Entry
 	Evidence    []byte
-	// Second is what another certificate has signed, with the same Kinds; nil if only one has.
-	// It has neither Evidence nor a Second of its own.
+	// Second holds the signatures of a second certificate, with the same Kinds, or is nil.
+	// Its own Evidence and Second are not set.
 	Second *SignedIndex
 }
 
-// IndexStore is the memory of repository indexes. It is part of a [Store].
+// IndexStore stores the uploads of publishers and the requests to sign repository indexes.
+// It is part of a [Store].
+//
+// A request is waiting, signed or refused. A waiting request takes two leased steps: the
+// decision, and then the signatures. The methods that accept an [IndexJob] return
+// [ErrFenced] and change nothing if the job's lease was lost.
 type IndexStore interface {
 	recordStore
 	undecidedStore
 
-	// StorePiece keeps a piece of a file, which may be there already, and compares the
-	// file with its digest once it is whole. If it is wrong, it goes. ErrQuota if the
-	// publisher has too many files here, or too many that no request names.
+	// StorePiece stores a piece of an uploaded file, unless it is already stored. After the
+	// last piece it verifies the file's digest. On a mismatch, it deletes the file and sets
+	// wrong. It returns [ErrQuota] if a new file would take publisher above [MaxFiles] or
+	// [MaxUnnamedFiles].
 	StorePiece(ctx context.Context, publisher string, p bus.Piece) (wrong bool, err error)
-	// Piece returns a piece of a file; ErrNotFound if it is not there.
+	// Piece returns a piece of a publisher's upload, or of an artifact that was uploaded
+	// for a comparison. It returns [ErrNotFound] if the piece is not stored.
 	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
-	// MissingFiles returns those that are not there whole.
+	// MissingFiles returns the digests of those files that are not completely stored.
 	MissingFiles(ctx context.Context, files []bus.RepositoryFile) ([]attest.Digest, error)
-	// EarlierFiles returns the files of the newest request of the same publisher for the
-	// same release that has these sources among them; none if there is none.
+	// EarlierFiles returns the file list of the newest request by r's publisher for the
+	// same release whose files include sources. The list is empty if there is no such
+	// request. The files themselves may have been deleted.
 	EarlierFiles(ctx context.Context, r attest.Request, sources []attest.Source) ([]bus.RepositoryFile, error)
 
-	// RequestIndex stores a request, unless files are missing, which it returns. One
-	// that was refused before waits again; any other that is there stays as it is,
-	// except that an undecided one gets the new signature.
-	// ErrQuota if too many wait for the same index, ErrTooLate if it was signed and a later
-	// one was signed too.
+	// RequestIndex stores n as a waiting request. If some of n.Files are not stored, it
+	// returns their digests instead. A refused request starts over. Any other known request
+	// keeps its state, but gets the signature of n.Envelope if it is undecided.
+	//
+	// It returns [ErrQuota] if [MaxWaitingIndexes] requests wait for the same index, and
+	// [ErrTooLate] if the request was signed and a later version has been signed since.
 	RequestIndex(ctx context.Context, n NewIndex) (missing []attest.Digest, err error)
-	// Index returns what is known of a request.
+	// Index returns the status of the index request with the given digest, or
+	// [ErrNotFound].
 	Index(ctx context.Context, request attest.Digest) (*bus.IndexStatus, error)
-	// IndexEvidence returns the evidence bundle of a signed index.
+	// IndexEvidence returns the evidence bundle of a signed index, or [ErrNotFound].
 	IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, error)
 
-	// VotesOf returns the decision at each of some entries of the published log, with the votes that it
-	// names. The signer needs them for an index after the theft of a key.
+	// VotesOf returns, for each log index in entries, the decision at that index with the
+	// votes that it names. An element is empty if the published log has no decision about a
+	// release there. The signer needs the votes to check an index after a key was stolen.
 	VotesOf(ctx context.Context, entries []int64) ([]bus.DecidedVotes, error)
 
 	// UnpublishedPolicy returns the serial of the newest policy if no published checkpoint
 	// covers it yet, else 0.
 	UnpublishedPolicy(ctx context.Context) (uint64, error)
 
-	// ClaimIndexes leases requests for the signer: of each index the one that has
-	// waited longest. The methods below end a lease; ErrFenced if it was lost before.
+	// ClaimIndexes leases up to limit requests that are ready for their next step. For each
+	// index, only the request that has waited longest is eligible. Each lease lasts for
+	// lease, unless RetryIndex extends it.
 	ClaimIndexes(ctx context.Context, limit int, lease time.Duration) ([]IndexJob, error)
-	// DecideIndex stores a decision with its log entry. ErrTooLate if it does not follow
-	// on the newest one about the index, so that it would not count.
+	// DecideIndex stores d with its log entry, and ends the lease. It returns
+	// [ErrSuperseded] if the decision's policy has ended. It returns [ErrTooLate] if d does
+	// not name the newest stored decision about the index as its predecessor, because d
+	// would then not count.
 	DecideIndex(ctx context.Context, j IndexJob, d IndexDecision) error
-	// FinishIndex stores the signatures, with the log entry of the statement about them.
+	// FinishIndex stores the signatures, log entries and evidence in s, and marks the
+	// request as signed. Older versions of the index then no longer keep their files
+	// stored. Repeating the call with the same signatures succeeds and changes nothing.
 	FinishIndex(ctx context.Context, j IndexJob, s SignedIndex) error
-	// RetryIndex has the signer asked again at a time; with anew for another decision,
-	// since a later one about the index is in the log. An empty reason keeps the last one.
+	// RetryIndex moves the end of the lease to retryAt, when the request can be claimed
+	// again. If redecide is true, the job's decision is discarded, because the log has a
+	// newer decision for this index. An empty reason keeps the stored reason.
 	RetryIndex(ctx context.Context, j IndexJob, reason string, retryAt time.Time, redecide bool) error
-	// EndIndex ends a request that will not be signed.
+	// EndIndex marks the request as refused with reason and code, and ends the lease. A nil
+	// verdict keeps the stored verdict.
 	EndIndex(ctx context.Context, j IndexJob, reason string, code bus.Code, verdict *bus.IndexVerdict) error
-	// DropFiles removes the files that nobody needs any more. The signer needs the files of waiting requests, of
-	// the newest signed index, and of whatever was decided after that index. Agents need the files of releases.
+	// DropFiles deletes the uploads that are no longer needed. The signer needs the files
+	// of waiting requests, of the newest signed index, and of indexes that were decided
+	// after it. Agents need the files of releases.
 	DropFiles(ctx context.Context) error
 
-	// Exempt stores that the admins exempted files from the rules of indexes, like Lift.
+	// Exempt stores the admins' approval a, which exempts files from the rules of indexes,
+	// with its log entry. policy is the serial of the policy whose admins signed it.
+	//
+	// It returns [ErrTooLate] if a newer policy is stored, [ErrNewerApproval] if a stored
+	// approval supersedes a for one of the files, and [ErrExists] if digest is already
+	// stored.
 	Exempt(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error
 }
 
-// UploadPiece takes a piece of a file from a publisher, for a release request or an index.
+// UploadPiece stores a piece of a file that publisher uploads for a release request or an
+// index.
 func (c api) UploadPiece(ctx context.Context, publisher string, p bus.Piece) *bus.Error {
 	return c.publisherBusError(ctx, publisher, c.storePiece(ctx, publisher, p))
 }
@@ -152,19 +183,23 @@ func (c *Coordinator) storePiece(ctx context.Context, publisher string, p bus.Pi
 	return err
 }
 
-// SubmitIndex takes a request to sign a repository index.
+// SubmitIndex verifies and stores a request to sign a repository index. If files have not
+// been uploaded yet, the reply lists them and the request is not stored.
 func (c api) SubmitIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
 	out, err := c.submitIndex(ctx, publisher, q)
 	return out, c.publisherBusError(ctx, publisher, err)
 }
 
-// CheckIndex answers with the signer's verdict on a repository index, and stores nothing.
+// CheckIndex returns the signer's verdict on a repository index, without storing the
+// request.
 func (c api) CheckIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, *bus.Error) {
 	out, err := c.checkIndex(ctx, publisher, q)
 	return out, c.publisherBusError(ctx, publisher, err)
 }
 
-// admitIndex verifies that a publisher may submit an index, and that the list of files has it.
+// admitIndex verifies the request in q, and checks that publisher may submit this index and
+// that q.Files includes the index file. It returns the request and the policy's rules for
+// the index.
 func (c *Coordinator) admitIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (attest.IndexRequest, *policy.Index, error) {
 	none := attest.IndexRequest{}
 	if err := c.refreshPolicies(ctx); err != nil { // the publisher may have the newest policy from another replica
@@ -217,8 +252,9 @@ func (c *Coordinator) submitIndex(ctx context.Context, publisher string, q bus.I
 	return out, err
 }
 
-// checkListsNamed refuses a request that does not name all lists of its index. They would go
-// before the signer reads them again for the next one, which could then never be signed.
+// checkListsNamed returns an error unless named includes every package list that the index
+// needs. The store would delete an unnamed list, but the signer reads it again to check the
+// next version, which could then never be signed.
 func (c *Coordinator) checkListsNamed(ctx context.Context, rules *policy.Index, index attest.IndexFile, named []bus.RepositoryFile) error {
 	format, err := indexformat.Lookup(rules.Format)
 	if err != nil {
@@ -243,7 +279,9 @@ func (c *Coordinator) checkListsNamed(ctx context.Context, rules *policy.Index, 
 	return nil
 }
 
-// checkIndex asks the signer for a verdict, and leaves it time for signatures.
+// checkIndex requests the signer's verdict on an index. It sends one check at a time, so
+// that checks leave the signer capacity for signing, and refuses a check if too many are
+// waiting.
 func (c *Coordinator) checkIndex(ctx context.Context, publisher string, q bus.IndexSubmission) (*bus.IndexSubmitted, error) {
 	if _, _, err := c.admitIndex(ctx, publisher, q); err != nil {
 		return nil, err
@@ -283,8 +321,8 @@ func (c api) DownloadPiece(ctx context.Context, p bus.PieceOf) ([]byte, *bus.Err
 	return data, toBusError(err)
 }
 
-// IndexStatus answers what is known of a requested index and, if asked to, waits
-// until it is signed or refused, or waits for another reason.
+// IndexStatus returns the status of an index request. It first waits up to waitSeconds
+// until the index is signed or refused, or the reason for its wait changes.
 func (c api) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds int) (*bus.IndexStatus, *bus.Error) {
 	var status *bus.IndexStatus
 	err := c.indexes.await(ctx, waitSeconds, func() (waitsFor string, err error) {
@@ -304,7 +342,7 @@ func (c api) IndexStatus(ctx context.Context, request attest.Digest, waitSeconds
 	return status, nil
 }
 
-// IndexEvidence answers with the evidence bundle of a signed index.
+// IndexEvidence returns the evidence bundle of a signed index.
 func (c api) IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, *bus.Error) {
 	bundle, err := c.store.IndexEvidence(ctx, request)
 	return bundle, toBusError(err)
