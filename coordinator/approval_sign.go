@@ -107,7 +107,7 @@ func (c *Coordinator) readApprovedDecision(ctx context.Context, e *attest.Envelo
 	if d, err = attest.ParseApprovedDecision(e.Payload); err != nil {
 		return d, nil, err
 	}
-	if version, err = c.decidedUnder(ctx, d.Policy, d.PolicySerial); err != nil {
+	if version, err = c.policyOfDecision(ctx, d.Policy, d.PolicySerial); err != nil {
 		return d, nil, err
 	}
 	d, err = attest.OpenApprovedDecision(e, version.SignerKey)

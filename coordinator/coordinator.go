@@ -99,18 +99,18 @@ type Coordinator struct {
 	// unsignedAfter is how long a decision in the log waits for its signatures
 	// before its evidence is shown without.
 	unsignedAfter    time.Duration
-	retryAfter       time.Duration // the first pause after an attempt that failed because of machine faults
-	decisionFailures failures      // failed requests to the signer for a release's decision
-	releases         *queue
-	indexes          *queue
-	approved         *queue
+	retryAfter       time.Duration  // the first pause after an attempt that failed because of machine faults
+	decisionFailures failureTracker // failed requests to the signer for a release's decision
+	releases         *jobQueue
+	indexes          *jobQueue
+	approved         *jobQueue
 	pendingChecks    *semaphore.Weighted // limits the index checks that are running or waiting
 	activeCheck      *semaphore.Weighted // lets one index check at a time call the signer
 	readSlots        *semaphore.Weighted // limits concurrent reads of log entries and uploaded files
-	listedFilesGroup singleflight.Group  // see [Coordinator.noteListedFiles]
+	listedFilesGroup singleflight.Group  // see [Coordinator.recordListedFiles]
 	recordGroup      singleflight.Group  // see [Coordinator.recordLastSigned]
-	contentGroup     singleflight.Group  // see [Coordinator.shareContent]
-	parties          parties
+	contentGroup     singleflight.Group  // see [Coordinator.readContentShared]
+	parties          busParties
 	deliveries       deliveries
 	dashboard        string       // the dashboard's public URL
 	unable           func() error // may be nil
@@ -131,13 +131,13 @@ func New(c Config) (*Coordinator, error) {
 		metrics: newMetrics(), events: newBroadcast(), logGrown: newBroadcast(), batch: cmp.Or(c.Batch, ingestBatch),
 		unsignedAfter: cmp.Or(c.UnsignedAfter, UnsignedAfter), dashboard: c.Dashboard,
 		retryAfter:    cmp.Or(c.RetryAfter, RetryAfter),
-		releases:      newQueue(TopicSign, "release", signAtOnce),
-		indexes:       newQueue(TopicIndex, "index", indexesAtOnce),
-		approved:      newQueue(TopicApproval, "approval", approvedAtOnce),
+		releases:      newJobQueue(TopicSign, "release", signAtOnce),
+		indexes:       newJobQueue(TopicIndex, "index", indexesAtOnce),
+		approved:      newJobQueue(TopicApproval, "approval", approvedAtOnce),
 		pendingChecks: semaphore.NewWeighted(checksWaiting),
 		activeCheck:   semaphore.NewWeighted(1),
 		readSlots:     semaphore.NewWeighted(readsAtOnce),
-		parties:       parties{onPolicy: c.OnPolicy, first: c.Trust.Newest().Serial},
+		parties:       busParties{onPolicy: c.OnPolicy, first: c.Trust.Newest().Serial},
 		deliveries:    newDeliveries(c.Store),
 		unable:        c.Unable,
 	}, nil

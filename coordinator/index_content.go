@@ -19,9 +19,9 @@ type indexContent struct {
 	needed []bus.RepositoryFile
 }
 
-// shareContent reads a signed index. After each signature, the record, the dashboard's rates and the note of
+// readContentShared reads a signed index. After each signature, the record, the dashboard's rates and the note of
 // undecided files all need the content. So concurrent calls share one reading, and must not change the result.
-func (c *Coordinator) shareContent(ctx context.Context, rules *policy.Index, d attest.IndexDecision) (indexContent, error) {
+func (c *Coordinator) readContentShared(ctx context.Context, rules *policy.Index, d attest.IndexDecision) (indexContent, error) {
 	shared, err, _ := c.contentGroup.Do(d.Request.String(), func() (any, error) { return readContent(ctx, c.store, rules, d.File) })
 	content, _ := shared.(indexContent)
 	return content, err

@@ -63,7 +63,7 @@ func (c *Coordinator) recordOffered(ctx context.Context) error {
 
 // readOffered returns the packages of a signed index. It returns none if trying again would not help.
 func (c *Coordinator) readOffered(ctx context.Context, x currentIndex) ([]standing.OfferedFile, error) {
-	content, err := c.shareContent(ctx, x.rules, x.IndexDecision)
+	content, err := c.readContentShared(ctx, x.rules, x.IndexDecision)
 	if errors.Is(err, ErrNotFound) || bus.KindOf(err) == bus.KindDenied {
 		// Usually a later version has just been signed, and the store has deleted these lists.
 		c.log.InfoContext(ctx, "versions in a signed index not noted", slog.String("suite", x.Suite), slog.String("index", x.Index), slog.Any("reason", err))

@@ -56,7 +56,7 @@ func (c *Coordinator) recordIndex(ctx context.Context, decision *attest.Envelope
 	if err != nil {
 		return err
 	}
-	content, err := c.shareContent(ctx, rules, d)
+	content, err := c.readContentShared(ctx, rules, d)
 	if err != nil {
 		return err
 	}

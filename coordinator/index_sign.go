@@ -25,9 +25,9 @@ const (
 	checksWaiting = 4
 	// indexTimeout is for one answer: the signer may have to read all of two large indexes.
 	indexTimeout = time.Minute
-	// overtakenOften is when others came before the decision about an index so often
+	// maxOvertaken is when others came before the decision about an index so often
 	// that somebody must look why.
-	overtakenOften = 3
+	maxOvertaken = 3
 )
 
 var errNoVerdict = errors.New("signer answered without a verdict on the index")
@@ -47,7 +47,7 @@ func (c *Coordinator) runIndexJob(ctx context.Context, j IndexJob) {
 	if j.Decision == nil {
 		return
 	}
-	if err := c.noteLastSigned(ctx, j); err != nil && ctx.Err() == nil {
+	if err := c.processLastSigned(ctx, j); err != nil && ctx.Err() == nil {
 		c.log.WarnContext(ctx, "files of a signed index not noted, retrying before the next signature", slog.Any("reason", err))
 	}
 }
@@ -56,10 +56,10 @@ func (c *Coordinator) indexJob(j IndexJob) job {
 	return job{
 		id:             j.Request,
 		attempts:       j.Attempts,
-		mayDecideAgain: j.Decision != nil && j.Overtaken < overtakenOften,
+		mayDecideAgain: j.Decision != nil && j.Overtaken < maxOvertaken,
 		step:           func(ctx context.Context) error { return c.indexStep(ctx, j) },
-		retry: func(ctx context.Context, reason string, at time.Time, anew bool) error {
-			return c.store.RetryIndex(ctx, j, reason, at, anew)
+		retry: func(ctx context.Context, reason string, at time.Time, redecide bool) error {
+			return c.store.RetryIndex(ctx, j, reason, at, redecide)
 		},
 		refuse: func(ctx context.Context, why error) error {
 			if refused, ok := errors.AsType[*refusedIndex](why); ok {
@@ -102,8 +102,8 @@ func (r *refusedIndex) Error() string {
 // Unwrap gives the verdict its kind.
 func (r *refusedIndex) Unwrap() error { return bus.Errorf(bus.KindDenied, "%s", r.Error()) }
 
-// askIndex makes one of the signer's calls about a requested index.
-func (c *Coordinator) askIndex(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
+// callIndex makes one of the signer's calls about a requested index.
+func (c *Coordinator) callIndex(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
 	return c.callSigner(ctx, "the index", indexTimeout, func(ctx context.Context) (bus.SignReply, error) { return call(ctx, request) })
 }
 
@@ -148,7 +148,7 @@ func (c *Coordinator) readIndexDecision(ctx context.Context, e *attest.Envelope)
 	if d, err = attest.ParseIndexDecision(e.Payload); err != nil {
 		return d, nil, err
 	}
-	if version, err = c.decidedUnder(ctx, d.Policy, d.PolicySerial); err != nil {
+	if version, err = c.policyOfDecision(ctx, d.Policy, d.PolicySerial); err != nil {
 		return d, nil, err
 	}
 	d, err = attest.OpenIndexDecision(e, version.SignerKey)
@@ -172,10 +172,10 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	if err := c.checkNotStolen(ctx, j.Envelope); err != nil {
 		return err
 	}
-	if err := c.noteLastSigned(ctx, j); err != nil {
+	if err := c.processLastSigned(ctx, j); err != nil {
 		return err
 	}
-	reply, err := c.askIndex(ctx, j.Envelope, func(ctx context.Context, request *attest.Envelope) (bus.SignReply, error) {
+	reply, err := c.callIndex(ctx, j.Envelope, func(ctx context.Context, request *attest.Envelope) (bus.SignReply, error) {
 		return c.signer.SignIndex(ctx, request, j.Decision.Digest())
 	})
 	if err != nil {

@@ -25,7 +25,7 @@ type theftReader interface {
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
 }
 
-// callIndexUnlessStolen is [Coordinator.askIndex] for an index that lists no package whose quorum
+// callIndexUnlessStolen is [Coordinator.callIndex] for an index that lists no package whose quorum
 // needed a stolen key. The signer refuses such a package too, but an older signer does not, and the
 // signer does not recognize the bytes under another name.
 // If the index lists one, the signer is asked only for its verdict, to which the package is added.
@@ -35,9 +35,9 @@ func (c *Coordinator) callIndexUnlessStolen(ctx context.Context, request *attest
 		return bus.SignReply{}, err
 	}
 	if len(stolen) == 0 {
-		return c.askIndex(ctx, request, call)
+		return c.callIndex(ctx, request, call)
 	}
-	reply, err := c.askIndex(ctx, request, c.signer.CheckIndex)
+	reply, err := c.callIndex(ctx, request, c.signer.CheckIndex)
 	if err != nil {
 		return bus.SignReply{}, err
 	}

@@ -38,7 +38,7 @@ func (c *Coordinator) filesBroughtIn(ctx context.Context, by bus.BroughtBy, afte
 		return nil, err
 	}
 	for _, decision := range unread {
-		if err := c.noteListedFiles(ctx, decision); err != nil {
+		if err := c.recordListedFiles(ctx, decision); err != nil {
 			return nil, err
 		}
 	}
@@ -56,11 +56,11 @@ func (c *Coordinator) filesBroughtIn(ctx context.Context, by bus.BroughtBy, afte
 	return page, nil
 }
 
-// noteLastSigned records the last signed version of a requested index and notes its files, unless that is done.
+// processLastSigned records the last signed version of a requested index and notes its files, unless that is done.
 //
 // The coordinator must do this before the next version is signed, because the store then deletes the
 // lists. It also does it right after each signature, so that the next publisher rarely has to wait.
-func (c *Coordinator) noteLastSigned(ctx context.Context, j IndexJob) error {
+func (c *Coordinator) processLastSigned(ctx context.Context, j IndexJob) error {
 	request, err := attest.ParseIndexRequest(j.Envelope.Payload)
 	if err != nil {
 		return err
@@ -75,11 +75,11 @@ func (c *Coordinator) noteLastSigned(ctx context.Context, j IndexJob) error {
 			c.warnUnrecorded(ctx, name, err)
 		}
 	})
-	return c.noteUndecided(ctx, name)
+	return c.recordUndecided(ctx, name)
 }
 
-// noteUndecided notes the files of the last signed version of an index, unless that is done.
-func (c *Coordinator) noteUndecided(ctx context.Context, name bus.IndexName) error {
+// recordUndecided notes the files of the last signed version of an index, unless that is done.
+func (c *Coordinator) recordUndecided(ctx context.Context, name bus.IndexName) error {
 	unread, err := c.store.UnreadIndexes(ctx)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func (c *Coordinator) noteUndecided(ctx context.Context, name bus.IndexName) err
 		if d.Suite != name.Suite || d.Index != name.Index {
 			continue
 		}
-		err = c.noteListedFiles(ctx, decision)
+		err = c.recordListedFiles(ctx, decision)
 		if errors.Is(err, ErrNotFound) || bus.KindOf(err) == bus.KindDenied {
 			// An unreadable index must not block the repository. The files that stay listed are noted
 			// with the next index, and then count for both.
@@ -104,8 +104,8 @@ func (c *Coordinator) noteUndecided(ctx context.Context, name bus.IndexName) err
 	return nil
 }
 
-// noteListedFiles reads a signed index and notes its files. Concurrent calls share one reading.
-func (c *Coordinator) noteListedFiles(ctx context.Context, decision *attest.Envelope) error {
+// recordListedFiles reads a signed index and notes its files. Concurrent calls share one reading.
+func (c *Coordinator) recordListedFiles(ctx context.Context, decision *attest.Envelope) error {
 	d, err := attest.ParseIndexDecision(decision.Payload)
 	if err != nil {
 		return err
@@ -133,7 +133,7 @@ func (c *Coordinator) readListedFiles(ctx context.Context, d attest.IndexDecisio
 	if err != nil {
 		return nil, nil, err
 	}
-	content, err := c.shareContent(ctx, rules, d)
+	content, err := c.readContentShared(ctx, rules, d)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -33,13 +33,13 @@ type job struct {
 	// step asks the signer, and stores the answer, which ends the lease.
 	step func(context.Context) error
 	// retry moves the end of the lease; with anew it drops the decision. An empty reason keeps the last one.
-	retry func(ctx context.Context, reason string, at time.Time, anew bool) error
+	retry func(ctx context.Context, reason string, at time.Time, redecide bool) error
 	// refuse ends the job unsigned.
 	refuse func(ctx context.Context, why error) error
 }
 
 // runLeased does a job's step. If that fails, it puts the job back or ends it, with the reason.
-func (c *Coordinator) runLeased(ctx context.Context, q *queue, j job) {
+func (c *Coordinator) runLeased(ctx context.Context, q *jobQueue, j job) {
 	log := c.log.With(slog.Any(q.kind, j.id))
 	held, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return j.retry(ctx, "", until, false) })
 	err := j.step(held)
@@ -47,7 +47,7 @@ func (c *Coordinator) runLeased(ctx context.Context, q *queue, j job) {
 	release()
 	switch {
 	case err == nil:
-		q.failures.succeeded(j)
+		q.failures.recordSuccess(j)
 	case lost:
 		err = ErrFenced
 	case !errors.Is(err, ErrFenced) && !errors.Is(err, ErrUnavailable) && ctx.Err() == nil:
@@ -64,15 +64,15 @@ func (c *Coordinator) runLeased(ctx context.Context, q *queue, j job) {
 }
 
 // retryOrRefuse stores what follows from a failed step. Its error is the store's.
-func (c *Coordinator) retryOrRefuse(ctx context.Context, q *queue, j job, why error) error {
+func (c *Coordinator) retryOrRefuse(ctx context.Context, q *jobQueue, j job, why error) error {
 	kind := toBusError(why).Kind
 	c.metrics.unsigned.WithLabelValues(string(kind)).Inc()
-	if q.failures.silences(j, why) {
+	if q.failures.countSilence(j, why) {
 		return j.refuse(ctx, bus.Errorf(bus.KindDenied,
-			"the signer did not answer about this %s %d times; check its log for a crash, then submit the %[1]s again", q.kind, silentAttempts))
+			"the signer did not answer about this %s %d times; check its log for a crash, then submit the %[1]s again", q.kind, maxSilentAttempts))
 	}
-	anew := kind == bus.KindConflict && j.mayDecideAgain
-	if !anew && q.failures.isFinal(j, why) {
+	redecide := kind == bus.KindConflict && j.mayDecideAgain
+	if !redecide && q.failures.countFailure(j, why) {
 		return j.refuse(ctx, why)
 	}
 	pause := retry.Backoff(firstPause, longestRetry, j.attempts)
@@ -83,7 +83,7 @@ func (c *Coordinator) retryOrRefuse(ctx context.Context, q *queue, j job, why er
 	if err != nil {
 		return err
 	}
-	return j.retry(ctx, "not signed yet: "+why.Error(), now.Add(retry.Jitter(pause)), anew)
+	return j.retry(ctx, "not signed yet: "+why.Error(), now.Add(retry.Jitter(pause)), redecide)
 }
 
 // holdLease extends a lease of [leaseTime] until it is released. The context it

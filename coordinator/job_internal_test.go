@@ -85,7 +85,7 @@ var (
 func runFailing(t *testing.T, kind string, faults ...error) (int, string) {
 	t.Helper()
 	c, store := newLeasing(t)
-	q := map[string]*queue{"release": c.releases, "index": c.indexes, "approval": c.approved}[kind]
+	q := map[string]*jobQueue{"release": c.releases, "index": c.indexes, "approval": c.approved}[kind]
 	for i, fault := range faults {
 		j := map[string]job{
 			"release":  c.releaseJob(Job{Certificate: "A", Attempts: i + 1}),
@@ -119,7 +119,7 @@ func TestARequestThatKeepsCrashingTheSignerIsGivenUp(t *testing.T) {
 
 func TestARefusalEndsEveryKindOfJob(t *testing.T) {
 	t.Parallel()
-	for kind, want := range map[string]int{"release": refusedAttempts, "index": 1, "approval": 1} {
+	for kind, want := range map[string]int{"release": maxRefusals, "index": 1, "approval": 1} {
 		if n, why := runFailing(t, kind, errDenied, errDenied, errDenied); n != want || !strings.Contains(why, errDenied.Message) {
 			t.Errorf("%s: ended after %d refusals, want %d: %q", kind, n, want, why)
 		}
@@ -151,7 +151,7 @@ func TestAReleaseThatTheSignerKeepsRefusingToDecideEndsBeforeItsDeadline(t *test
 		&bus.Error{Kind: bus.KindDenied, Message: "expired.deb is withdrawn", Code: bus.CodeOther}: true,
 	} {
 		c, store := newLeasing(t)
-		for range refusedAttempts {
+		for range maxRefusals {
 			testkit.Check(t, c.postponeOrRefuse(t.Context(), Undecided{Terms: attest.Opening{Deadline: evidencetest.Opened + 1}}, why))
 		}
 		if !strings.HasSuffix(store.waits, why.Error()) || strings.HasSuffix(store.refused, why.Error()) != ends {

@@ -11,46 +11,46 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// queue has the leased jobs of one kind that are in hand, and who waits for one.
-type queue struct {
+// jobQueue has the leased jobs of one kind that are in hand, and who waits for one.
+type jobQueue struct {
 	topic    Topic
 	kind     string // release, index or approval
-	room     *semaphore.Weighted
+	slots    *semaphore.Weighted
 	running  sync.WaitGroup
 	changed  *broadcast
-	failures failures
+	failures failureTracker
 }
 
-func newQueue(topic Topic, kind string, atOnce int64) *queue {
-	return &queue{topic: topic, kind: kind, room: semaphore.NewWeighted(atOnce), changed: newBroadcast()}
+func newJobQueue(topic Topic, kind string, atOnce int64) *jobQueue {
+	return &jobQueue{topic: topic, kind: kind, slots: semaphore.NewWeighted(atOnce), changed: newBroadcast()}
 }
 
-// take waits for room for one job and takes all that there is.
-func (q *queue) take(ctx context.Context) (n int, err error) {
-	if err := q.room.Acquire(ctx, 1); err != nil {
+// acquireSlots waits for room for one job and takes all that there is.
+func (q *jobQueue) acquireSlots(ctx context.Context) (n int, err error) {
+	if err := q.slots.Acquire(ctx, 1); err != nil {
 		return 0, err
 	}
-	for n = 1; q.room.TryAcquire(1); n++ {
+	for n = 1; q.slots.TryAcquire(1); n++ {
 	}
 	return n, nil
 }
 
 // runDueJobs leases jobs while there is room, and starts each, until none is due. A slow job holds
 // up nobody else: when one is done, the next is claimed.
-func runDueJobs[J any](ctx context.Context, q *queue, claim func(ctx context.Context, limit int, lease time.Duration) ([]J, error), do func(J)) error {
+func runDueJobs[J any](ctx context.Context, q *jobQueue, claim func(ctx context.Context, limit int, lease time.Duration) ([]J, error), do func(J)) error {
 	for {
-		room, err := q.take(ctx)
+		room, err := q.acquireSlots(ctx)
 		if err != nil {
 			return err
 		}
 		claimed, err := claim(ctx, room, leaseTime)
-		q.room.Release(int64(room - len(claimed)))
+		q.slots.Release(int64(room - len(claimed)))
 		if err != nil || len(claimed) == 0 {
 			return err
 		}
 		for _, j := range claimed {
 			q.running.Go(func() {
-				defer q.room.Release(1)
+				defer q.slots.Release(1)
 				do(j)
 			})
 		}
@@ -59,7 +59,7 @@ func runDueJobs[J any](ctx context.Context, q *queue, claim func(ctx context.Con
 
 // await calls read after each change, until it returns no reason to wait or another one than at
 // first, or the time is over.
-func (q *queue) await(ctx context.Context, seconds int, read func() (waitsFor string, err error)) error {
+func (q *jobQueue) await(ctx context.Context, seconds int, read func() (waitsFor string, err error)) error {
 	timer := time.NewTimer(time.Duration(min(seconds, bus.MaxWait)) * time.Second)
 	defer timer.Stop()
 	first := ""

@@ -14,11 +14,11 @@ import (
 )
 
 // callSigner makes a call that the signer answers under the newest policy.
-func (c *Coordinator) callSigner(ctx context.Context, about string, patience time.Duration, call func(context.Context) (bus.SignReply, error)) (bus.SignReply, error) {
+func (c *Coordinator) callSigner(ctx context.Context, about string, timeout time.Duration, call func(context.Context) (bus.SignReply, error)) (bus.SignReply, error) {
 	if err := c.checkSignerIsInformed(ctx); err != nil {
 		return bus.SignReply{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	reply, err := call(ctx)
 	if refusal, ok := errors.AsType[*bus.Error](err); ok && bus.Answered(err) {
@@ -45,8 +45,8 @@ func (c *Coordinator) checkSignerIsInformed(ctx context.Context) error {
 	return bus.Errorf(bus.KindNotReady, "a rollback, a revocation, a withdrawal, or its lifting, is not in the published log yet")
 }
 
-// decidedUnder returns the policy that a decision names.
-func (c *Coordinator) decidedUnder(ctx context.Context, digest attest.Digest, serial uint64) (*policy.Version, error) {
+// policyOfDecision returns the policy that a decision names.
+func (c *Coordinator) policyOfDecision(ctx context.Context, digest attest.Digest, serial uint64) (*policy.Version, error) {
 	if version, known := c.trust.ByDigest(digest); known {
 		return version, nil
 	}
@@ -72,7 +72,7 @@ func (c *Coordinator) decisionEntry(ctx context.Context, sealed *attest.Envelope
 	if err != nil {
 		return Entry{}, err
 	}
-	return entry(sealed, key)
+	return newLogEntry(sealed, key)
 }
 
 // proveDecision proves a decision under a checkpoint that its policy accepts. The error is of
@@ -98,7 +98,7 @@ func openSigned[S any](e *attest.Envelope, open func(*attest.Envelope, attest.Ke
 			return key, err
 		})
 		if err == nil {
-			logged, err = entry(e, key)
+			logged, err = newLogEntry(e, key)
 			break
 		}
 	}

@@ -65,7 +65,7 @@ func ProveInTime(ctx context.Context, r ProofReader, index int64) (*evidence.Pro
 		if i < 0 {
 			continue // the policy was replaced before a checkpoint was published under it
 		}
-		inclusion, err := include(tiles{ctx, r}, over[i].Note, index, later[0].LogIndex)
+		inclusion, err := proveInclusion(tileReader{ctx, r}, over[i].Note, index, later[0].LogIndex)
 		if err != nil {
 			return nil, err
 		}
@@ -86,8 +86,8 @@ func accepts(p *policy.Policy, note []byte) bool {
 	return err == nil
 }
 
-// include proves two entries under one checkpoint.
-func include(from tiles, note []byte, decision, end int64) (evidence.Inclusion, error) {
+// proveInclusion proves two entries under one checkpoint.
+func proveInclusion(from tileReader, note []byte, decision, end int64) (evidence.Inclusion, error) {
 	c, err := translog.ReadForeign(note)
 	if err != nil {
 		return evidence.Inclusion{}, err
@@ -102,17 +102,17 @@ func include(from tiles, note []byte, decision, end int64) (evidence.Inclusion, 
 	return evidence.NewInclusion(proofs[0], proofs[1]), nil
 }
 
-// tiles is a tlog.TileReader during one call: its methods take no context.
-type tiles struct {
+// tileReader is a tlog.TileReader during one call: its methods take no context.
+type tileReader struct {
 	ctx    context.Context
 	reader ProofReader
 }
 
 // Height implements tlog.TileReader.
-func (tiles) Height() int { return translog.TileHeight }
+func (tileReader) Height() int { return translog.TileHeight }
 
 // ReadTiles implements tlog.TileReader.
-func (t tiles) ReadTiles(wanted []tlog.Tile) (data [][]byte, err error) {
+func (t tileReader) ReadTiles(wanted []tlog.Tile) (data [][]byte, err error) {
 	data = make([][]byte, len(wanted))
 	for i, tile := range wanted {
 		if data[i], err = t.reader.Tile(t.ctx, tile); err != nil {
@@ -123,7 +123,7 @@ func (t tiles) ReadTiles(wanted []tlog.Tile) (data [][]byte, err error) {
 }
 
 // SaveTiles implements tlog.TileReader.
-func (tiles) SaveTiles([]tlog.Tile, [][]byte) {}
+func (tileReader) SaveTiles([]tlog.Tile, [][]byte) {}
 
 // proofOf answers a request for the proof of a decision whose policy has ended.
 func (c *Coordinator) proofOf(ctx context.Context, index int64) bus.StatusReply {

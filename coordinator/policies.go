@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// entry makes the log entry of a statement signed with a P-256 key.
-func entry(e *attest.Envelope, key attest.VerifierKey) (Entry, error) {
+// newLogEntry makes the log entry of a statement signed with a P-256 key.
+func newLogEntry(e *attest.Envelope, key attest.VerifierKey) (Entry, error) {
 	leaf, err := translog.Leaf(e, key)
 	if err != nil {
 		return Entry{}, err
@@ -40,7 +40,7 @@ func (c *Coordinator) newRecordEntry(kind attest.RecordKind, envelopes ...*attes
 	if err != nil {
 		return Entry{}, err
 	}
-	out, err := entry(sealed, c.key.VerifierKey)
+	out, err := newLogEntry(sealed, c.key.VerifierKey)
 	if err != nil {
 		return Entry{}, err
 	}
@@ -140,12 +140,12 @@ func (c *Coordinator) storePolicy(ctx context.Context, v *policy.Version) error 
 	return err
 }
 
-// answersUnderWay is left to answers on their way, the one to who submitted the
+// reloadDelay is left to answers on their way, the one to who submitted the
 // policy among them: a server that reloads its parties loses them.
-const answersUnderWay = time.Second
+const reloadDelay = time.Second
 
-// parties is how far the bus knows the parties of the newest policy.
-type parties struct {
+// busParties is how far the bus knows the parties of the newest policy.
+type busParties struct {
 	onPolicy func(context.Context, *policy.Version) error
 	first    uint64 // the serial that the bus was started with
 
@@ -190,7 +190,7 @@ func (c *Coordinator) loadPolicies(ctx context.Context) error {
 		return nil
 	}
 	if c.parties.onPolicy != nil && now.Serial != c.parties.first {
-		if err := retry.Sleep(ctx, answersUnderWay); err != nil {
+		if err := retry.Sleep(ctx, reloadDelay); err != nil {
 			return err
 		}
 		if err := c.parties.onPolicy(ctx, now); err != nil {
@@ -238,7 +238,7 @@ func (c *Coordinator) submitPolicy(ctx context.Context, e *attest.Envelope) (att
 	return v.Digest, c.refreshPolicies(ctx)
 }
 
-// superseded says why nothing is decided under an older policy any more.
-func superseded(version, newest *policy.Version) string {
+// supersededReason says why nothing is decided under an older policy any more.
+func supersededReason(version, newest *policy.Version) string {
 	return fmt.Sprintf("policy %d was superseded by policy %d", version.Serial, newest.Serial)
 }

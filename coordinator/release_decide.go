@@ -98,7 +98,7 @@ func (c *Coordinator) dropSuperseded(ctx context.Context, cases []Undecided) ([]
 			current = append(current, u)
 			continue
 		}
-		err := c.store.Expire(ctx, u.Release, u.Fence, superseded(version, newest), policy.ReasonOther, true)
+		err := c.store.Expire(ctx, u.Release, u.Fence, supersededReason(version, newest), policy.ReasonOther, true)
 		if err := c.ignoreLostLease(err); err != nil {
 			return nil, err
 		}
@@ -229,7 +229,7 @@ func (c *Coordinator) verifyDecision(u Undecided, r bus.DecideResult) (Decision,
 	if err != nil {
 		return Decision{}, err
 	}
-	logged, err := entry(r.Decision, key) // verifies the signature
+	logged, err := newLogEntry(r.Decision, key) // verifies the signature
 	if err != nil {
 		return Decision{}, err
 	}
@@ -294,7 +294,7 @@ const notSigned = "the signer does not sign it: "
 // deadline has passed does not count as a refusal, because the database's clock decides that.
 func (c *Coordinator) postponeOrRefuse(ctx context.Context, u Undecided, why error) error {
 	refused := isRefusal(why) && reason.OfError(why) != bus.CodeExpired && c.checkSignerIsInformed(ctx) == nil
-	isFinal := c.decisionFailures.refusedForGood(u.Release, refused)
+	isFinal := c.decisionFailures.countRefusal(u.Release, refused)
 	if !isFinal {
 		return c.postponeOrExpire(ctx, []Undecided{u}, why)
 	}

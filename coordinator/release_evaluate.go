@@ -42,7 +42,7 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	if newest := c.trust.Newest(); newest.Digest != version.Digest {
 		return Transition{
 			State: Expired, Retry: true, PolicyEnded: true, Views: t.Views, Diagnosis: t.Diagnosis,
-			Reason: superseded(version, newest), ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther},
+			Reason: supersededReason(version, newest), ReasonCode: policy.ReasonCode{Kind: policy.ReasonOther},
 		}
 	}
 	t.PolicyEnded = at >= version.Expires

@@ -100,7 +100,7 @@ func (c *Coordinator) proveLogged(ctx context.Context, envelope *attest.Envelope
 	if err != nil {
 		return p, err
 	}
-	p.under, err = c.decidedUnder(ctx, decision.Policy, decision.PolicySerial)
+	p.under, err = c.policyOfDecision(ctx, decision.Policy, decision.PolicySerial)
 	if err != nil {
 		return p, err
 	}

@@ -164,7 +164,7 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 	if err != nil {
 		return NewRelease{}, err
 	}
-	logged, err := entry(sealed, c.key.VerifierKey)
+	logged, err := newLogEntry(sealed, c.key.VerifierKey)
 	if err != nil {
 		return NewRelease{}, err
 	}

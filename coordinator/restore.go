@@ -131,7 +131,7 @@ func (c *Coordinator) storeLoss(ctx context.Context, lost attest.Lost) error {
 	if _, err := attest.ParseLoss(sealed.Payload); err != nil {
 		return err
 	}
-	logged, err := entry(sealed, c.key.VerifierKey)
+	logged, err := newLogEntry(sealed, c.key.VerifierKey)
 	if err != nil {
 		return err
 	}

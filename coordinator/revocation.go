@@ -37,7 +37,7 @@ func (c *Coordinator) logRevocation(ctx context.Context, r bus.Revocation) error
 	if err != nil {
 		return err
 	}
-	logged, err := entry(sealed, c.key.VerifierKey)
+	logged, err := newLogEntry(sealed, c.key.VerifierKey)
 	if err != nil {
 		return err
 	}
