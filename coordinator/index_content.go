@@ -10,17 +10,19 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// indexContent is what the coordinator notes about a signed index.
+// indexContent is the content of a signed index, as far as the coordinator records it.
 type indexContent struct {
 	listed []*indexrecord.Span // only File and Component are set; several lists can name one file
 	keep   int                 // how many versions of a package the index is set to list
-	// needed are the index file and its lists, if its request has named packages too. The signer reads a
-	// package only until an index with it is signed.
+	// needed lists the index file and its package lists. It is set only for formats whose
+	// requests also upload the packages themselves. Those can be deleted, because the
+	// signer does not read a package again once an index that lists it is signed.
 	needed []bus.RepositoryFile
 }
 
-// readContentShared reads a signed index. After each signature, the record, the dashboard's rates and the note of
-// undecided files all need the content. So concurrent calls share one reading, and must not change the result.
+// readContentShared reads the signed index of d. After each signature, the record for
+// rollbacks, the dashboard's rates and the list of undecided files all need the content.
+// Concurrent calls therefore share one read, and callers must not modify the result.
 func (c *Coordinator) readContentShared(ctx context.Context, rules *policy.Index, d attest.IndexDecision) (indexContent, error) {
 	shared, err, _ := c.contentGroup.Do(d.Request.String(), func() (any, error) { return readContent(ctx, c.store, rules, d.File) })
 	content, _ := shared.(indexContent)

@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// DownloadIndexPiece gives a publisher of an index a piece of a signed version of it, or of one of its lists.
+// DownloadIndexPiece returns a piece of a signed index file, or of one of its package
+// lists. publisher must be allowed to publish that index.
 func (c api) DownloadIndexPiece(ctx context.Context, publisher string, p bus.IndexPiece) ([]byte, *bus.Error) {
 	err := c.checkIndexDownload(ctx, publisher, p)
 	if errors.Is(err, ErrNotFound) {
@@ -25,8 +26,9 @@ func (c api) DownloadIndexPiece(ctx context.Context, publisher string, p bus.Ind
 	return c.DownloadPiece(ctx, p.PieceOf)
 }
 
-// checkIndexDownload refuses every file that the signed index does not vouch for. The store also has
-// the sources of other publishers, and a request for an index can name any stored file.
+// checkIndexDownload returns an error unless publisher may publish the index, and p.File is
+// the signed index file or a list that it names. The request's own file list cannot be
+// trusted for this: it can name any stored file, including the sources of other publishers.
 func (c *Coordinator) checkIndexDownload(ctx context.Context, publisher string, p bus.IndexPiece) error {
 	request, err := c.signedIndexRequest(ctx, p.Request)
 	if err != nil {
@@ -55,7 +57,8 @@ func (c *Coordinator) checkIndexDownload(ctx context.Context, publisher string, 
 	return nil
 }
 
-// signedIndexRequest returns the request with a digest; ErrNotFound unless its index is signed.
+// signedIndexRequest returns the index request with the given digest. It returns
+// [ErrNotFound] unless that index is signed.
 func (c *Coordinator) signedIndexRequest(ctx context.Context, digest attest.Digest) (attest.IndexRequest, error) {
 	data, err := c.store.IndexEvidence(ctx, digest)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// NameExemption lists the packages that one approval of the admins exempts by name at present.
+// NameExemption lists the package names that one approval of the admins exempts from the
+// rules of indexes.
 type NameExemption struct {
 	Suite    string      `json:"suite"`
 	Packages []string    `json:"packages"` // sorted, and without those that a newer approval names
@@ -21,9 +22,11 @@ type NameExemption struct {
 
 // nameExemptionStore is the part of a [Store] that keeps exemptions by name.
 type nameExemptionStore interface {
-	// ExemptNames is [IndexStore.Exempt] for an exemption by name.
+	// ExemptNames is like [IndexStore.Exempt] for an exemption by name, and returns the
+	// same errors.
 	ExemptNames(ctx context.Context, digest attest.Digest, x attest.NameExemption, policy uint64, entry Entry) error
-	// ExemptIn returns the newest exemption of a package's name in each suite, even if it has ended.
+	// ExemptIn returns the newest exemption of the package name in each suite, even if it
+	// has ended.
 	ExemptIn(ctx context.Context, name string) ([]bus.ExemptIn, error)
 }
 
@@ -60,7 +63,7 @@ func isNameExemption(e *attest.Envelope) bool {
 	return err == nil
 }
 
-// exemptIn answers [bus.StatusRequest].ExemptName.
+// exemptIn handles the query [bus.StatusRequest].ExemptName.
 func (c *Coordinator) exemptIn(ctx context.Context, name string) bus.StatusReply {
 	suites, err := c.store.ExemptIn(ctx, name)
 	return bus.StatusReply{ExemptIn: suites, Error: toBusError(err)}

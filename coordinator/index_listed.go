@@ -8,10 +8,17 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// listedStore is the part of a [Store] that answers [bus.ListedAPI].
+// listedStore is the part of a [Store] that backs [bus.ListedAPI].
 type listedStore interface {
+	// FileDecisions returns the published decisions in suites that cover files, up to
+	// [bus.MaxDecisions] for each file.
 	FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]bus.FileDecision, error)
+	// ChangedFiles returns the files whose decisions or withdrawals have changed since the
+	// log had the size since. It sets All instead if there are too many, or if since is out
+	// of range.
 	ChangedFiles(ctx context.Context, suites []string, since int64) (bus.Changes, error)
+	// Notices returns a page of the withdrawals, lifts and exemptions that concern suites,
+	// starting after the position after.
 	Notices(ctx context.Context, suites []string, after int64) ([]bus.Notice, error)
 }
 
@@ -33,6 +40,7 @@ func (c api) Notices(ctx context.Context, suites []string, after int64) ([]bus.N
 	return notices[:countFitting(notices, encodedNotice, bus.MaxMessage/2)], toBusError(err)
 }
 
+// encodedNotice estimates the size of n in a message, in bytes.
 func encodedNotice(n bus.Notice) (size int) {
 	for _, e := range slices.Concat(n.Decisions, []*attest.Envelope{n.Approval, n.Withdrawal, n.Opening}) {
 		if e != nil {

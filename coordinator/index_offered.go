@@ -11,23 +11,26 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// offeredStore is the part of a [Store] that remembers which versions the repositories offer.
-// The dashboard counts these versions as published.
+// offeredStore is the part of a [Store] that records which package versions the signed
+// indexes list. The dashboard counts these versions as published.
 type offeredStore interface {
 	signedIndexStore
 
-	// OfferedIndexes returns the indexes that NoteOffered has noted.
+	// OfferedIndexes returns the indexes that NoteOffered has recorded.
 	OfferedIndexes(ctx context.Context) ([]standing.Index, error)
-	// NoteOffered replaces what an index is known to list. suites are those whose decisions count for it.
+	// NoteOffered replaces the recorded contents of x with files. suites are the suites
+	// whose decisions count for x. It records nothing if x is no longer the last signed
+	// version.
 	NoteOffered(ctx context.Context, x standing.Index, suites []string, files []standing.OfferedFile) error
-	// ForgetOffered removes what an index is known to list.
+	// ForgetOffered deletes the recorded contents of x.
 	ForgetOffered(ctx context.Context, x standing.Index) error
 }
 
 // topicOffered names the loop of [Coordinator.recordOffered]. [TopicIndex] wakes it.
 const topicOffered Topic = "offered"
 
-// recordOffered reads each newly signed index once, and forgets the indexes that the policy no longer has.
+// recordOffered records the package versions of each newly signed index, and deletes the
+// records of indexes that are no longer in the policy.
 func (c *Coordinator) recordOffered(ctx context.Context) error {
 	noted, err := c.store.OfferedIndexes(ctx)
 	if err != nil {
@@ -61,7 +64,8 @@ func (c *Coordinator) recordOffered(ctx context.Context) error {
 	return nil
 }
 
-// readOffered returns the packages of a signed index. It returns none if trying again would not help.
+// readOffered returns the packages of a signed index. If the index is deleted or invalid,
+// it returns no packages and no error, because a retry would not help.
 func (c *Coordinator) readOffered(ctx context.Context, x currentIndex) ([]standing.OfferedFile, error) {
 	content, err := c.readContentShared(ctx, x.rules, x.IndexDecision)
 	if errors.Is(err, ErrNotFound) || bus.KindOf(err) == bus.KindDenied {
@@ -74,7 +78,8 @@ func (c *Coordinator) readOffered(ctx context.Context, x currentIndex) ([]standi
 	}
 	files := make([]standing.OfferedFile, len(content.listed))
 	for i, s := range content.listed {
-		// The store takes an empty version for none, but an irregular entry is published even without a version.
+		// The store treats an empty version as no version, but an irregular entry counts as
+		// published even without one.
 		files[i] = standing.OfferedFile{SHA256: s.SHA256, Source: s.Source, Version: cmp.Or(s.SourceVersion, "unknown"), Architecture: s.Architecture}
 	}
 	return files, nil

@@ -7,16 +7,20 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// indexOrderStore keeps two publishers from continuing the same version of an index.
+// indexOrderStore provides a compare-and-swap for index requests, so that two publishers
+// cannot both build on the same version of an index.
 type indexOrderStore interface {
-	// LastSignedIndex returns the request of the last signed version, or zero.
+	// LastSignedIndex returns the request digest of the last signed version of an index, or
+	// zero if none is signed.
 	LastSignedIndex(ctx context.Context, suite, index string) (attest.Digest, error)
-	// ContinueIndex is [IndexStore.RequestIndex], unless another request waits or another one than
-	// last was signed last. It then stores nothing, and returns that request as ahead.
+	// ContinueIndex is like [IndexStore.RequestIndex], but expects last to be the last
+	// signed request for the index. If another request is waiting, or a request other than
+	// last was signed last, it stores nothing and returns that request as ahead.
 	ContinueIndex(ctx context.Context, n NewIndex, last attest.Digest) (missing []attest.Digest, ahead attest.Digest, err error)
 }
 
-// LastIndex answers with the last signed version of an index, or with nil.
+// LastIndex returns the status of the last signed version of an index, or nil if none is
+// signed.
 func (c api) LastIndex(ctx context.Context, name bus.IndexName) (*bus.IndexStatus, *bus.Error) {
 	if attest.CheckName(name.Suite) != nil || attest.CheckName(name.Index) != nil {
 		return nil, bus.Errorf(bus.KindInvalid, "no index can have this suite and name")
@@ -28,7 +32,8 @@ func (c api) LastIndex(ctx context.Context, name bus.IndexName) (*bus.IndexStatu
 	return c.IndexStatus(ctx, request, 0)
 }
 
-// requestIndex stores a request. With a base, it does so only if no other request is ahead.
+// requestIndex stores n. If base is not nil, it does so only if n directly follows base,
+// and otherwise returns the conflicting request as ahead.
 func (c *Coordinator) requestIndex(ctx context.Context, n NewIndex, base *bus.IndexBase) (missing []attest.Digest, ahead attest.Digest, err error) {
 	if base == nil {
 		missing, err = c.store.RequestIndex(ctx, n)

@@ -10,16 +10,20 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// recordStore is the part of a [Store] that remembers what each index has listed. The admins choose a
-// rollback from this record.
+// recordStore is the part of a [Store] that keeps the record of each index: the history of
+// the files that its signed versions have listed. The admins choose a rollback from this
+// record.
 type recordStore interface {
-	// UnrecordedIndex returns the decision about the last signed version of an index. It returns nil if
-	// there is no such version, or if the record has it.
+	// UnrecordedIndex returns the decision about the last signed version of an index. It
+	// returns nil if no version is signed, or if that version is already recorded.
 	UnrecordedIndex(ctx context.Context, name bus.IndexName) (*attest.Envelope, error)
-	// RecordIndex adds a signed index to the record, unless the record has it. keep is for the spans that
-	// end. ErrTooLate if a later version was signed first.
+	// RecordIndex adds the signed index of decision to the record, unless it is already
+	// recorded. listed is its content. keep, the number of versions that the index is set
+	// to list, is stored with each span that ends here. It returns [ErrTooLate] if a later
+	// version has been signed meanwhile.
 	RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error
-	// ReleaseIndexFiles has a signed request name only some of its files from now on.
+	// ReleaseIndexFiles drops the signed request's references to all files except needed,
+	// so that DropFiles can delete them.
 	ReleaseIndexFiles(ctx context.Context, request attest.Digest, needed []bus.RepositoryFile) error
 	// IndexRecord returns a page of the record.
 	IndexRecord(ctx context.Context, q bus.RecordRequest) (bus.RecordPage, error)
@@ -28,7 +32,8 @@ type recordStore interface {
 // IndexRecord implements [bus.RecordAPI].
 func (c api) IndexRecord(ctx context.Context, q bus.RecordRequest) (bus.RecordPage, *bus.Error) {
 	if err := c.recordLastSigned(ctx, q.Index); err != nil {
-		// Usually the database is away, or a later version has just replaced the lists.
+		// Usually the database is unavailable, or a later version has just replaced the
+		// lists.
 		c.warnUnrecorded(ctx, q.Index, err)
 		return bus.RecordPage{}, bus.Errorf(bus.KindUnavailable, "the last signed index is not recorded yet; try again, or see the coordinator's log")
 	}
@@ -36,8 +41,8 @@ func (c api) IndexRecord(ctx context.Context, q bus.RecordRequest) (bus.RecordPa
 	return page, toBusError(err)
 }
 
-// recordLastSigned adds the last signed version of an index to the record, unless that is done.
-// Concurrent calls share the work.
+// recordLastSigned adds the last signed version of an index to the record, unless it is
+// already recorded. Concurrent calls share the work.
 func (c *Coordinator) recordLastSigned(ctx context.Context, name bus.IndexName) error {
 	decision, err := c.store.UnrecordedIndex(ctx, name)
 	if err != nil || decision == nil {

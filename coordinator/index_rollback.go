@@ -14,14 +14,16 @@ import (
 // StoredRollback is an [attest.Rollback] that the coordinator has accepted.
 type StoredRollback struct {
 	Envelope *attest.Envelope
-	Policy   attest.Digest // whose admins have signed it
-	LogIndex int64         // of its entry, or the next free index while the entry waits for its place
+	Policy   attest.Digest // the policy whose admins signed it
+	LogIndex int64         // of its log entry, or the next free index if the entry is not in the tree yet
 }
 
-// rollbackStore is the part of a [Store] that keeps the permissions to go back.
+// rollbackStore is the part of a [Store] that keeps the admins' permissions to roll an
+// index back.
 type rollbackStore interface {
-	// PermitRollback stores a permission with its log entry. It returns ErrExists for a known
-	// digest, and ErrTooLate if there is a newer policy by now.
+	// PermitRollback stores r with its log entry. under is the policy whose admins signed
+	// it. It returns [ErrTooLate] if a newer policy is stored, and [ErrExists] if digest is
+	// already stored.
 	PermitRollback(ctx context.Context, digest attest.Digest, r attest.Rollback, under *policy.Version, entry Entry) error
 	// Rollbacks returns the permissions of an index that have not ended, oldest first.
 	Rollbacks(ctx context.Context, name bus.IndexName) ([]StoredRollback, error)
@@ -34,7 +36,8 @@ func isRollback(e *attest.Envelope) bool {
 	return err == nil
 }
 
-// permitRollback logs a permission to go back, if the admins of the newest policy have signed it.
+// permitRollback logs a permission to roll an index back, if the admins of the newest
+// policy have signed it.
 func (c *Coordinator) permitRollback(ctx context.Context, e *attest.Envelope, newest *policy.Version) error {
 	r, err := attest.OpenRollback(e, newest.Admins.Keys, newest.Admins.Threshold)
 	if err != nil {
@@ -76,8 +79,9 @@ func (c *Coordinator) checkNotEnded(ctx context.Context, r attest.Rollback) erro
 	return nil
 }
 
-// checkStillUsable refuses to confirm a logged permission that a theft has voided. The log holds a
-// statement only once, so further signatures cannot repair it.
+// checkStillUsable returns an error if an already logged permission no longer counts,
+// because keys that signed it were declared stolen. The log holds a statement only once, so
+// resubmitting it with more signatures cannot repair it.
 func (c *Coordinator) checkStillUsable(ctx context.Context, approval attest.Digest, r attest.Rollback) error {
 	usable, err := c.usableRollbacks(ctx, bus.IndexName{Suite: r.Suite, Index: r.Index})
 	if err != nil {
@@ -89,7 +93,8 @@ func (c *Coordinator) checkStillUsable(ctx context.Context, approval attest.Dige
 	return nil
 }
 
-// usableRollbacks answers [bus.Conn.Rollbacks].
+// usableRollbacks returns the permissions of an index that have neither ended nor been
+// voided by stolen keys. It serves [bus.Conn.Rollbacks].
 func (c *Coordinator) usableRollbacks(ctx context.Context, name bus.IndexName) ([]*attest.Envelope, error) {
 	stored, err := c.store.Rollbacks(ctx, name)
 	if err != nil {
@@ -107,7 +112,8 @@ func (c *Coordinator) usableRollbacks(ctx context.Context, name bus.IndexName) (
 	return usable, nil
 }
 
-// hasEnoughAdmins reports whether no later policy has voided a permission by declaring its keys stolen.
+// hasEnoughAdmins reports whether r still reaches the admins' threshold when the keys that
+// a later policy declares stolen are not counted.
 func (c *Coordinator) hasEnoughAdmins(r StoredRollback) bool {
 	under, known := c.trust.ByDigest(r.Policy)
 	if !known {

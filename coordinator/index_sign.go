@@ -16,24 +16,27 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// Bounds of the talk with the signer about repository indexes.
+// Limits on the requests to the signer about repository indexes.
 const (
-	// indexesAtOnce leaves room at the signer for releases, and for one index that is
-	// only checked.
+	// indexesAtOnce limits concurrent index jobs. It leaves the signer capacity for
+	// releases, and for one index check.
 	indexesAtOnce = 2
-	// checksWaiting bounds the checks in hand: each holds a place among the submissions.
+	// checksWaiting limits the index checks that are running or waiting. Each of them
+	// occupies one of the handlers for submissions.
 	checksWaiting = 4
-	// indexTimeout is for one answer: the signer may have to read all of two large indexes.
+	// indexTimeout is the timeout of one request. The signer may have to read two large
+	// indexes completely.
 	indexTimeout = time.Minute
-	// maxOvertaken is when others came before the decision about an index so often
-	// that somebody must look why.
+	// maxOvertaken is how often an index is decided again because a later decision overtook
+	// its own. After that the request is refused, so that a person investigates.
 	maxOvertaken = 3
 )
 
 var errNoVerdict = errors.New("signer answered without a verdict on the index")
 
-// signIndexes has the signer decide about requested indexes and, when the log shows
-// the decision, sign them.
+// signIndexes starts a job for each index request that is due, and then deletes unneeded
+// uploads. The job gets the signer's decision or, once the decision is in the published
+// log, the signatures.
 func (c *Coordinator) signIndexes(ctx context.Context) error {
 	err := runDueJobs(ctx, c.indexes, c.store.ClaimIndexes, func(j IndexJob) { c.runIndexJob(ctx, j) })
 	if err != nil {
@@ -90,7 +93,7 @@ func (c *Coordinator) indexStep(ctx context.Context, j IndexJob) error {
 // refusedIndex is the signer's verdict that an index breaks its rule.
 type refusedIndex struct{ verdict bus.IndexVerdict }
 
-// Error says which package is the first that must not be listed.
+// Error returns the number of refused packages, and the first problem.
 func (r *refusedIndex) Error() string {
 	first := "the signer does not say which"
 	if len(r.verdict.Problems) > 0 {
@@ -99,16 +102,17 @@ func (r *refusedIndex) Error() string {
 	return fmt.Sprintf("%d of %d packages may not be listed: %s", r.verdict.Refused, r.verdict.Packages, first)
 }
 
-// Unwrap gives the verdict its kind.
+// Unwrap returns an error of kind [bus.KindDenied], so that callers treat the verdict as a
+// refusal.
 func (r *refusedIndex) Unwrap() error { return bus.Errorf(bus.KindDenied, "%s", r.Error()) }
 
-// callIndex makes one of the signer's calls about a requested index.
+// callIndex sends an index request to the signer through call, with indexTimeout.
 func (c *Coordinator) callIndex(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
 	return c.callSigner(ctx, "the index", indexTimeout, func(ctx context.Context) (bus.SignReply, error) { return call(ctx, request) })
 }
 
-// decideIndex gets a decision from the signer, and stores it if it is about what
-// was asked.
+// decideIndex requests a decision from the signer, verifies that it is about request, and
+// stores it. It returns a *refusedIndex if the signer refuses packages of the index.
 func (c *Coordinator) decideIndex(ctx context.Context, j IndexJob, request attest.IndexRequest) error {
 	reply, err := c.callIndexUnlessStolen(ctx, j.Envelope, c.signer.DecideIndex)
 	switch {
@@ -143,7 +147,8 @@ func (c *Coordinator) decideIndex(ctx context.Context, j IndexJob, request attes
 	return err
 }
 
-// readIndexDecision opens a decision under the policy that it names.
+// readIndexDecision verifies the decision e under the policy that it names, and returns
+// both.
 func (c *Coordinator) readIndexDecision(ctx context.Context, e *attest.Envelope) (d attest.IndexDecision, version *policy.Version, err error) {
 	if d, err = attest.ParseIndexDecision(e.Payload); err != nil {
 		return d, nil, err
@@ -155,15 +160,16 @@ func (c *Coordinator) readIndexDecision(ctx context.Context, e *attest.Envelope)
 	return d, version, err
 }
 
-// finishIndex gets the signatures on a logged decision, and stores them with their
-// evidence. While the database is away it keeps them: see [Coordinator.retryStore].
+// finishIndex requests the signatures for a logged decision, and stores them with their
+// evidence. It retries the write while the database is unavailable; see
+// [Coordinator.retryStore].
 func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	_, version, err := c.readIndexDecision(ctx, j.Decision)
 	if err != nil {
 		return err
 	}
 	proof, err := c.proveDecision(ctx, j.LogIndex, version)
-	if bus.KindOf(err) == bus.KindConflict { // its date is used up, so it cannot be decided again
+	if bus.KindOf(err) == bus.KindConflict { // the logged decision has used up the index's date, so it cannot be decided again
 		return &bus.Error{Kind: bus.KindDenied, Message: fmt.Sprintf("%v; %v", err, indexformat.ErrLaterDate), Code: bus.CodeLaterDate}
 	}
 	if err != nil {
@@ -172,6 +178,8 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	if err := c.checkNotStolen(ctx, j.Envelope); err != nil {
 		return err
 	}
+	// Record the previous version now, because storing the new signatures releases its
+	// package lists for deletion.
 	if err := c.processLastSigned(ctx, j); err != nil {
 		return err
 	}
@@ -201,8 +209,8 @@ func (c *Coordinator) finishIndex(ctx context.Context, j IndexJob) error {
 	return c.retryStore(ctx, func() error { return c.store.FinishIndex(ctx, j, signed) })
 }
 
-// indexEvidence adds certificates and signatures to the other parts, and returns the encoded bundle.
-// Building it verifies that the policy names these certificates.
+// indexEvidence adds the certificates and signatures of s to parts, and returns the encoded
+// bundle. Building the bundle verifies that the policy names these certificates.
 func indexEvidence(s SignedIndex, parts evidence.IndexParts) (data []byte, err error) {
 	if parts.Certificate, parts.Signatures, err = s.parts(); err != nil {
 		return nil, err
@@ -232,8 +240,8 @@ func (s *SignedIndex) parts() (*openpgp.Certificate, []evidence.IndexSignature, 
 	return certificate, signatures, nil
 }
 
-// readSignedIndex checks that the signer's statement is about the decision that was
-// asked about, and names exactly the signatures beside it.
+// readSignedIndex verifies the signer's statement in reply. The statement must be about j's
+// decision, and must list exactly the signatures in reply.
 func (c *Coordinator) readSignedIndex(reply bus.IndexSignatures, j IndexJob, version *policy.Version) (SignedIndex, error) {
 	s, logged, err := openSigned(reply.Made, attest.OpenIndexSigned, version, c.trust.Newest())
 	if err != nil {

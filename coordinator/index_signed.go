@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// signedIndexStore is the part of a [Store] that knows the last signed version of each index.
+// signedIndexStore is the part of a [Store] that reads the last signed version of each
+// index.
 type signedIndexStore interface {
 	pieceStore
 
@@ -16,12 +17,12 @@ type signedIndexStore interface {
 	LastSignedIndexes(ctx context.Context) ([]*attest.Envelope, error)
 }
 
-// currentIndex is the last signed version of an index that the newest policy has.
+// currentIndex is the last signed version of an index that is still in the newest policy.
 type currentIndex struct {
 	attest.IndexDecision
 
 	decision attest.Digest
-	rules    *policy.Index // under which its files can be read
+	rules    *policy.Index // the rules with which to read its files
 }
 
 // currentIndexes returns the last signed version of each index. It leaves out the indexes that the
@@ -50,7 +51,8 @@ func currentIndexes(ctx context.Context, store signedIndexStore, trust *policy.C
 	return current, nil
 }
 
-// indexRules returns what a policy says about the index of a decision, or nil if it has no such index.
+// indexRules returns the rules of p for the index that d is about, or nil if p has no such
+// index.
 func indexRules(p *policy.Policy, d attest.IndexDecision) *policy.Index {
 	suite, err := p.Suite(d.Suite)
 	if err != nil {

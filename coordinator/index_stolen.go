@@ -19,16 +19,24 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// theftReader is the part of a [StatusReader] that knows which files and releases rest on stolen keys.
+// theftReader is the part of a [StatusReader] that reports which files and releases depend
+// on stolen keys.
 type theftReader interface {
+	// StolenFiles returns the files whose quorum needed a stolen key, and that other keys
+	// have not confirmed in their suite. It returns an error of kind [bus.KindNotReady] if
+	// the policy with this serial is not stored.
 	StolenFiles(ctx context.Context, serial uint64) ([]theft.File, error)
+	// ReleasesOf returns the releases with the given IDs, without their votes and
+	// artifacts.
 	ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*View, error)
 }
 
-// callIndexUnlessStolen is [Coordinator.callIndex] for an index that lists no package whose quorum
-// needed a stolen key. The signer refuses such a package too, but an older signer does not, and the
-// signer does not recognize the bytes under another name.
-// If the index lists one, the signer is asked only for its verdict, to which the package is added.
+// callIndexUnlessStolen is like [Coordinator.callIndex], unless the index lists a package
+// whose quorum needed a stolen key. In that case it requests only the signer's verdict, and
+// adds those packages to the verdict as refused.
+//
+// The signer refuses such packages too. But an older signer does not, and no signer
+// recognizes the same bytes under another name.
 func (c *Coordinator) callIndexUnlessStolen(ctx context.Context, request *attest.Envelope, call func(context.Context, *attest.Envelope) (bus.SignReply, error)) (bus.SignReply, error) {
 	stolen, err := c.stolenPackages(ctx, request)
 	if err != nil {
@@ -49,7 +57,8 @@ func (c *Coordinator) callIndexUnlessStolen(ctx context.Context, request *attest
 	return bus.SignReply{Index: &bus.IndexAnswer{Verdict: judged.Message()}}, nil
 }
 
-// checkNotStolen refuses a decided index if a key was declared stolen since, which one of its packages needed.
+// checkNotStolen returns a denial if the decided index lists a package whose quorum needed
+// a key that has since been declared stolen.
 func (c *Coordinator) checkNotStolen(ctx context.Context, request *attest.Envelope) error {
 	stolen, err := c.stolenPackages(ctx, request)
 	if err != nil {
@@ -61,9 +70,11 @@ func (c *Coordinator) checkNotStolen(ctx context.Context, request *attest.Envelo
 	return nil
 }
 
-// stolenPackages returns, by their paths, the packages of a requested index whose quorum needed a stolen key.
+// stolenPackages returns the packages of a requested index whose quorum needed a stolen
+// key, keyed by path. It leaves out packages that other keys have confirmed in a suite that
+// counts for the index.
 func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelope) (theft.Packages, error) {
-	if err := c.checkSignerIsInformed(ctx); err != nil { // until then, a decision before the newest policy may not be logged
+	if err := c.checkSignerIsInformed(ctx); err != nil { // until then, a decision from before the newest policy may be missing from the log
 		return nil, err
 	}
 	newest := c.trust.Newest()
@@ -96,12 +107,13 @@ func (c *Coordinator) stolenPackages(ctx context.Context, sealed *attest.Envelop
 	return stolen, err
 }
 
-// pieceStore is the part of a [Store] that has the files which publishers have uploaded.
+// pieceStore is the part of a [Store] that reads uploaded files. See [IndexStore.Piece].
 type pieceStore interface {
 	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
 }
 
-// readPackages calls each for every package of an uploaded index. An index that cannot be read is refused.
+// readPackages calls each for every package of an uploaded index. It returns an error of
+// kind [bus.KindDenied] if the index is invalid.
 func readPackages(ctx context.Context, store pieceStore, rules *policy.Index, file attest.IndexFile, each func(repoindex.Entry) error) error {
 	index, err := parseUploadedIndex(ctx, store, rules, file)
 	if err != nil {
@@ -129,8 +141,10 @@ func parseUploadedIndex(ctx context.Context, store pieceStore, rules *policy.Ind
 	return index, nil
 }
 
+// readUploadedLists calls each for every package in the lists of index. It returns database
+// and context errors unchanged, and any other error as a denial.
 func readUploadedLists(ctx context.Context, store pieceStore, rules *policy.Index, index *indexfile.Index, each func(repoindex.Entry) error) error {
-	var failed atomic.Pointer[error] // of the database, so that the request is tried again
+	var failed atomic.Pointer[error] // a database error, which must lead to a retry and not to a refusal
 	err := index.ReadDistinct(func(f repoindex.File) (io.ReadCloser, error) {
 		list, err := readUploaded(ctx, store, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
 		if errors.Is(err, ErrNotFound) {
@@ -150,7 +164,8 @@ func readUploadedLists(ctx context.Context, store pieceStore, rules *policy.Inde
 	return bus.Errorf(bus.KindDenied, "%v", err)
 }
 
-// readUploaded returns a file that a publisher has uploaded; ErrNotFound if it is not there.
+// readUploaded returns the content of an uploaded file, or [ErrNotFound] if a piece of it
+// is not stored.
 func readUploaded(ctx context.Context, store pieceStore, file bus.RepositoryFile) ([]byte, error) {
 	var data []byte
 	for number := range file.Pieces() {

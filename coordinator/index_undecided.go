@@ -12,23 +12,29 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-// undecidedStore is the part of a [Store] that remembers which index brought in a file without a decision.
-// After the theft of a key, the admins need that to find the thief's files.
+// undecidedStore is the part of a [Store] that records which index first listed a file that
+// has no decision. After a key is stolen, the admins use these records to find the thief's
+// files.
 type undecidedStore interface {
 	// UnreadIndexes returns the decision about the last signed version of each index, unless
 	// NoteListedFiles was called for that decision.
 	UnreadIndexes(ctx context.Context) ([]*attest.Envelope, error)
-	// NoteListedFiles notes the files of a signed index that none of the suites has decided.
+	// NoteListedFiles records those files of a signed index that have no decision in any of
+	// suites. It does nothing if this version of the index, or a later one, is already
+	// recorded.
 	NoteListedFiles(ctx context.Context, decision attest.Digest, suites []string, files []search.ListedFile) error
-	// FilesBroughtIn returns at most limit items of the kind [bus.ItemFile], in the order of their digests
-	// and after the given digest.
+	// FilesBroughtIn returns up to limit files without a decision that the indexes or
+	// exemptions in by have brought in. They are items of kind [bus.ItemFile], ordered by
+	// digest and starting after the digest after.
 	FilesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte, limit int) ([]search.ItemRow, error)
 }
 
 // filesAtOnce bounds one page of [Coordinator.filesBroughtIn].
 const filesAtOnce = 2000
 
-// filesBroughtIn returns a page of the files that some indexes or exemptions have brought in.
+// filesBroughtIn returns a page of the files without a decision that the indexes or
+// exemptions in by have brought in. It first records any signed index that is not recorded
+// yet.
 func (c *Coordinator) filesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte) (*bus.Items, error) {
 	if len(by.IDs) > bus.MaxListed {
 		return nil, bus.Errorf(bus.KindInvalid, "%d indexes and exemptions, at most %d allowed", len(by.IDs), bus.MaxListed)
@@ -56,17 +62,19 @@ func (c *Coordinator) filesBroughtIn(ctx context.Context, by bus.BroughtBy, afte
 	return page, nil
 }
 
-// processLastSigned records the last signed version of a requested index and notes its files, unless that is done.
+// processLastSigned takes the last signed version of j's index, adds it to the record for
+// rollbacks, and records its undecided files. It skips a step that is already done.
 //
-// The coordinator must do this before the next version is signed, because the store then deletes the
-// lists. It also does it right after each signature, so that the next publisher rarely has to wait.
+// This must happen before the next version is signed, because the store then deletes the
+// lists. It is also called right after each signature, so that the next publisher rarely
+// has to wait.
 func (c *Coordinator) processLastSigned(ctx context.Context, j IndexJob) error {
 	request, err := attest.ParseIndexRequest(j.Envelope.Payload)
 	if err != nil {
 		return err
 	}
 	name := bus.IndexName{Suite: request.Suite, Index: request.Index}
-	// The two steps run side by side, so that they share one reading of the lists.
+	// The two steps run concurrently, so that they share one read of the lists.
 	var recording sync.WaitGroup
 	defer recording.Wait()
 	recording.Go(func() {
@@ -78,7 +86,8 @@ func (c *Coordinator) processLastSigned(ctx context.Context, j IndexJob) error {
 	return c.recordUndecided(ctx, name)
 }
 
-// recordUndecided notes the files of the last signed version of an index, unless that is done.
+// recordUndecided records the undecided files of the last signed version of an index,
+// unless they are already recorded.
 func (c *Coordinator) recordUndecided(ctx context.Context, name bus.IndexName) error {
 	unread, err := c.store.UnreadIndexes(ctx)
 	if err != nil {
@@ -94,8 +103,8 @@ func (c *Coordinator) recordUndecided(ctx context.Context, name bus.IndexName) e
 		}
 		err = c.recordListedFiles(ctx, decision)
 		if errors.Is(err, ErrNotFound) || bus.KindOf(err) == bus.KindDenied {
-			// An unreadable index must not block the repository. The files that stay listed are noted
-			// with the next index, and then count for both.
+			// An unreadable index must not block the repository. The files that stay listed
+			// are recorded with the next version, and then count for both versions.
 			c.log.WarnContext(ctx, "files of a signed index not noted", slog.Any("reason", err))
 			return nil
 		}
@@ -104,7 +113,8 @@ func (c *Coordinator) recordUndecided(ctx context.Context, name bus.IndexName) e
 	return nil
 }
 
-// recordListedFiles reads a signed index and notes its files. Concurrent calls share one reading.
+// recordListedFiles reads the signed index of decision, and records its undecided files.
+// Concurrent calls share the work.
 func (c *Coordinator) recordListedFiles(ctx context.Context, decision *attest.Envelope) error {
 	d, err := attest.ParseIndexDecision(decision.Payload)
 	if err != nil {

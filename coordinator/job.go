@@ -13,32 +13,40 @@ import (
 )
 
 const (
-	// leaseTime is how long a dead or frozen coordinator delays a decision or a signature. One
-	// that works extends its leases every extendPause, so several extensions may fail.
+	// leaseTime is the length of a lease, and so the time for which a crashed or frozen
+	// coordinator can delay a decision or a signature. A working coordinator extends its
+	// leases every extendPause, so a lease survives several failed extensions.
 	leaseTime   = 10 * time.Second
 	extendPause = 2 * time.Second
 
+	// longestRetry is the longest backoff between two attempts at a job.
 	longestRetry = 10 * time.Second
 )
 
-// job is a leased step towards the signatures of a release, an index or an approval.
+// job is one leased step towards signing a release, an index or an approval. It hides the
+// differences between these three from [Coordinator.runLeased].
 type job struct {
 	id       attest.Digest
 	attempts int // at this step, this one included
-	// certificate is set for a release, which has a job for each.
+	// certificate is the fingerprint of the signing certificate. It is set only for a
+	// release, which has one job per certificate.
 	certificate string
-	// mayDecideAgain says that a conflict is answered with another decision.
+	// mayDecideAgain is true if an error of kind [bus.KindConflict] should lead to a new
+	// decision instead of a refusal.
 	mayDecideAgain bool
 
-	// step asks the signer, and stores the answer, which ends the lease.
+	// step calls the signer and stores the result, which ends the lease.
 	step func(context.Context) error
-	// retry moves the end of the lease; with anew it drops the decision. An empty reason keeps the last one.
+	// retry moves the end of the lease to at. If redecide is true, it discards the
+	// decision. An empty reason keeps the stored reason.
 	retry func(ctx context.Context, reason string, at time.Time, redecide bool) error
 	// refuse ends the job unsigned.
 	refuse func(ctx context.Context, why error) error
 }
 
-// runLeased does a job's step. If that fails, it puts the job back or ends it, with the reason.
+// runLeased runs j.step, and extends the lease while it runs. If the step fails, runLeased
+// schedules a retry or refuses the job. If the lease is lost, the database is unavailable
+// or ctx ends, it records nothing, and the job can be claimed again when its lease expires.
 func (c *Coordinator) runLeased(ctx context.Context, q *jobQueue, j job) {
 	log := c.log.With(slog.Any(q.kind, j.id))
 	held, release := c.holdLease(ctx, func(ctx context.Context, until time.Time) error { return j.retry(ctx, "", until, false) })
@@ -63,7 +71,8 @@ func (c *Coordinator) runLeased(ctx context.Context, q *jobQueue, j job) {
 	}
 }
 
-// retryOrRefuse stores what follows from a failed step. Its error is the store's.
+// retryOrRefuse handles a step that failed with the error why. It refuses the job if the
+// failure is final, and otherwise schedules a retry. It returns any error from the store.
 func (c *Coordinator) retryOrRefuse(ctx context.Context, q *jobQueue, j job, why error) error {
 	kind := toBusError(why).Kind
 	c.metrics.unsigned.WithLabelValues(string(kind)).Inc()
@@ -76,7 +85,7 @@ func (c *Coordinator) retryOrRefuse(ctx context.Context, q *jobQueue, j job, why
 		return j.refuse(ctx, why)
 	}
 	pause := retry.Backoff(firstPause, longestRetry, j.attempts)
-	if isRefusal(why) { // it was not final, and the next try tells
+	if isRefusal(why) { // the refusal is not final yet, so retry soon to confirm it
 		pause = notReadyPause
 	}
 	now, err := c.store.Now(ctx)
@@ -86,8 +95,8 @@ func (c *Coordinator) retryOrRefuse(ctx context.Context, q *jobQueue, j job, why
 	return j.retry(ctx, "not signed yet: "+why.Error(), now.Add(retry.Jitter(pause)), redecide)
 }
 
-// holdLease extends a lease of [leaseTime] until it is released. The context it
-// returns ends if the lease is lost, with [ErrFenced] as its cause.
+// holdLease calls extend periodically to renew a lease for [leaseTime], until release is
+// called. If the lease is lost, held is canceled with the cause [ErrFenced].
 func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Context, until time.Time) error) (held context.Context, release func()) {
 	held, lose := context.WithCancelCause(ctx)
 	var extending sync.WaitGroup
@@ -118,8 +127,8 @@ func (c *Coordinator) holdLease(ctx context.Context, extend func(ctx context.Con
 	}
 }
 
-// retryStore stores what the signer made. While the database is away it keeps it:
-// asking the signer again would have the device sign a second time.
+// retryStore calls store, and retries with backoff while the database is unavailable, until
+// ctx ends. Use it to store signatures: giving up would make the HSM sign a second time.
 func (c *Coordinator) retryStore(ctx context.Context, store func() error) error {
 	pauses := retry.Pauses{First: firstPause, Longest: extendPause}
 	for {

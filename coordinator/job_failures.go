@@ -10,33 +10,38 @@ import (
 )
 
 const (
-	// maxFailedAttempts bounds the attempts at a step that fails for a reason that does not pass.
+	// maxFailedAttempts limits the attempts at a step of an index or approval whose error
+	// is neither transient nor a refusal.
 	maxFailedAttempts = 5
-	// maxSilentAttempts bounds how often the signer may take a request and not answer. The
-	// request may be what crashes it, and others wait behind it.
+	// maxSilentAttempts limits how often the signer may receive a job's request without
+	// replying. The request may be crashing the signer, and other requests wait behind it.
 	maxSilentAttempts = 3
-	// maxRefusals is how many refusals in a row end a release. One is not enough: a signer
-	// that is being stopped may refuse what it has in hand.
+	// maxRefusals is the number of consecutive refusals that end a release. One is not
+	// enough, because a signer that is shutting down may refuse the requests in progress.
 	maxRefusals = 3
 )
 
-// failureTracker decides when to give up on a job, by what this replica has seen of it.
+// failureTracker counts the failures of jobs in memory, and decides when to give up on a
+// job. It sees only the attempts of this replica. The zero value is ready to use, and it is
+// safe for concurrent use.
 //
-// An index or an approval is submitted again in a moment. A release must be built again, so it
-// ends only if the cause is in the release itself, never because of an outage.
+// An index or an approval is cheap to submit again. A release would have to be built again,
+// so it is given up only if the cause lies in the release itself, never because of an
+// outage.
 type failureTracker struct {
 	mu      sync.Mutex
 	streaks map[attest.Digest]streak
 	signed  map[string]int // how many releases each certificate has signed
 }
 
-// streak counts the failures of one job in a row.
+// streak counts the consecutive failures of one job.
 type streak struct {
 	silent, refused int
-	signed          int // by its certificate, at the last silence
+	signed          int // the value of failureTracker.signed for the job's certificate at the last unanswered request
 }
 
-// update changes a streak under the lock. If change reports that the job is over, it is forgotten.
+// update calls change with the streak of id while it holds the lock, and returns change's
+// result. It deletes the streak if that result is true, or if the streak is empty.
 func (f *failureTracker) update(id attest.Digest, change func(*streak) (over bool)) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -60,9 +65,13 @@ func (f *failureTracker) recordSuccess(j job) {
 	})
 }
 
-// countSilence counts a failure, and reports whether it was the last request that the signer may leave
-// unanswered. A signer that is not running takes no request, and does not count. For a release,
-// neither does one whose certificate has signed nothing else meanwhile: its device may hang.
+// countSilence records whether err means that the signer received the request and did not
+// reply. It reports whether that has now happened maxSilentAttempts times.
+//
+// A signer that is not running receives no request, so that does not count. For a release,
+// a further silence counts only if its certificate has signed something else since the last
+// one, because otherwise the HSM may simply hang. An error of any kind but
+// [bus.KindUnavailable] resets the count.
 func (f *failureTracker) countSilence(j job, err error) bool {
 	return f.update(j.id, func(s *streak) bool {
 		_, silent := errors.AsType[bus.Unanswered](err)
@@ -77,7 +86,10 @@ func (f *failureTracker) countSilence(j job, err error) bool {
 	})
 }
 
-// countFailure reports whether a failed step is not to be retried.
+// countFailure records that a step of j failed with err, and reports whether to give up. A
+// release is given up after maxRefusals consecutive refusals. An index or approval is given
+// up at the first refusal, or if an error that is not transient occurs at or after attempt
+// maxFailedAttempts.
 func (f *failureTracker) countFailure(j job, err error) bool {
 	if j.certificate != "" {
 		return f.countRefusal(j.id, isRefusal(err))
@@ -87,7 +99,8 @@ func (f *failureTracker) countFailure(j job, err error) bool {
 	return isRefusalKind(kind) || !transient && j.attempts >= maxFailedAttempts
 }
 
-// countRefusal counts a failure of a release, and reports whether it was refused often enough.
+// countRefusal extends the release's streak of refusals if refused is true, and otherwise
+// resets it. It reports whether the streak has reached maxRefusals.
 func (f *failureTracker) countRefusal(release attest.Digest, refused bool) bool {
 	return f.update(release, func(s *streak) bool {
 		s.refused++
@@ -102,8 +115,9 @@ func isRefusalKind(kind bus.Kind) bool {
 	return kind == bus.KindDenied || kind == bus.KindInvalid || kind == bus.KindConflict
 }
 
-// isRefusal reports whether the signer has said no to this request, not to all. Without a policy
-// in force it denies everything until the admins sign one.
+// isRefusal reports whether err is the signer's refusal of this particular request. A
+// denial for lack of a policy in force is not, because the signer then denies every request
+// until the admins sign a new policy.
 func isRefusal(err error) bool {
 	return bus.Answered(err) && isRefusalKind(bus.KindOf(err)) && reason.OfError(err) != bus.CodeNoPolicy
 }

@@ -11,12 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// jobQueue has the leased jobs of one kind that are in hand, and who waits for one.
+// jobQueue tracks this replica's running jobs of one kind, and limits their number. The
+// pending jobs themselves are in the store. It is unrelated to the queue of release
+// requests.
 type jobQueue struct {
-	topic    Topic
-	kind     string // release, index or approval
-	slots    *semaphore.Weighted
-	running  sync.WaitGroup
+	topic Topic
+	kind  string // release, index or approval
+	// one for each job that may run concurrently
+	slots   *semaphore.Weighted
+	running sync.WaitGroup
+	// wakes the callers of await
 	changed  *broadcast
 	failures failureTracker
 }
@@ -25,7 +29,8 @@ func newJobQueue(topic Topic, kind string, atOnce int64) *jobQueue {
 	return &jobQueue{topic: topic, kind: kind, slots: semaphore.NewWeighted(atOnce), changed: newBroadcast()}
 }
 
-// acquireSlots waits for room for one job and takes all that there is.
+// acquireSlots waits for one free slot, also acquires all other free slots, and returns
+// their number.
 func (q *jobQueue) acquireSlots(ctx context.Context) (n int, err error) {
 	if err := q.slots.Acquire(ctx, 1); err != nil {
 		return 0, err
@@ -35,8 +40,9 @@ func (q *jobQueue) acquireSlots(ctx context.Context) (n int, err error) {
 	return n, nil
 }
 
-// runDueJobs leases jobs while there is room, and starts each, until none is due. A slow job holds
-// up nobody else: when one is done, the next is claimed.
+// runDueJobs claims as many jobs as q has free slots, and calls do for each in a new
+// goroutine. It repeats that whenever a slot is free, so a slow job does not block the
+// others. It returns when no job is due, without waiting for the running jobs.
 func runDueJobs[J any](ctx context.Context, q *jobQueue, claim func(ctx context.Context, limit int, lease time.Duration) ([]J, error), do func(J)) error {
 	for {
 		room, err := q.acquireSlots(ctx)
@@ -57,14 +63,15 @@ func runDueJobs[J any](ctx context.Context, q *jobQueue, claim func(ctx context.
 	}
 }
 
-// await calls read after each change, until it returns no reason to wait or another one than at
-// first, or the time is over.
+// await implements a long poll. It calls read at once and after each change. It returns
+// when read fails, when read returns an empty reason or one that differs from its first, or
+// when seconds have passed. seconds is capped at [bus.MaxWait].
 func (q *jobQueue) await(ctx context.Context, seconds int, read func() (waitsFor string, err error)) error {
 	timer := time.NewTimer(time.Duration(min(seconds, bus.MaxWait)) * time.Second)
 	defer timer.Stop()
 	first := ""
 	for over := seconds <= 0; ; {
-		changed := q.changed.wait() // before reading, so that no change falls between
+		changed := q.changed.wait() // subscribe before reading, so that no change is missed
 		reason, err := read()
 		first = cmp.Or(first, reason)
 		if err != nil || over || reason == "" || reason != first {
@@ -80,7 +87,7 @@ func (q *jobQueue) await(ctx context.Context, seconds int, read func() (waitsFor
 	}
 }
 
-// withDelay adds to the reason of a wait what keeps entries out of the published log.
+// withDelay returns reason, followed by the cause of any delay in publishing the log.
 func (c *Coordinator) withDelay(reason string) string {
 	if delay := c.prover.Delay(); delay != "" {
 		return reason + "; the log is " + delay

@@ -13,7 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// callSigner makes a call that the signer answers under the newest policy.
+// callSigner runs call, a request to the signer, with the given timeout. It first checks
+// that the signer can know the newest policy and withdrawals. about names the subject of
+// the request in errors.
 func (c *Coordinator) callSigner(ctx context.Context, about string, timeout time.Duration, call func(context.Context) (bus.SignReply, error)) (bus.SignReply, error) {
 	if err := c.checkSignerIsInformed(ctx); err != nil {
 		return bus.SignReply{}, err
@@ -22,7 +24,7 @@ func (c *Coordinator) callSigner(ctx context.Context, about string, timeout time
 	defer cancel()
 	reply, err := call(ctx)
 	if refusal, ok := errors.AsType[*bus.Error](err); ok && bus.Answered(err) {
-		return reply, refusal // people read it, and need no subject of the bus
+		return reply, refusal // unwrapped, because users read this message and the bus subject would not help them
 	}
 	if err != nil {
 		return reply, fmt.Errorf("asking the signer about %s: %w", about, err)
@@ -30,8 +32,10 @@ func (c *Coordinator) callSigner(ctx context.Context, about string, timeout time
 	return reply, nil
 }
 
-// checkSignerIsInformed returns an error while the published log, which is all that the signer reads,
-// lacks what admins have said. The signer would sign what they have stopped, or refuse what they allow.
+// checkSignerIsInformed returns an error of kind [bus.KindNotReady] while a stored policy,
+// withdrawal, lift, rollback or revocation is not in the published log. The signer reads
+// only the published log, so it could sign something that the admins have stopped, or
+// refuse something that they allow.
 func (c *Coordinator) checkSignerIsInformed(ctx context.Context) error {
 	switch serial, err := c.store.UnpublishedPolicy(ctx); {
 	case err != nil:
@@ -45,12 +49,13 @@ func (c *Coordinator) checkSignerIsInformed(ctx context.Context) error {
 	return bus.Errorf(bus.KindNotReady, "a rollback, a revocation, a withdrawal, or its lifting, is not in the published log yet")
 }
 
-// policyOfDecision returns the policy that a decision names.
+// policyOfDecision returns the policy with the given digest, loading new policies if
+// necessary. serial is used only in the error.
 func (c *Coordinator) policyOfDecision(ctx context.Context, digest attest.Digest, serial uint64) (*policy.Version, error) {
 	if version, known := c.trust.ByDigest(digest); known {
 		return version, nil
 	}
-	if err := c.refreshPolicies(ctx); err != nil { // the signer may have read it in the log before us
+	if err := c.refreshPolicies(ctx); err != nil { // the signer may have read it from the log before this replica loaded it
 		return nil, err
 	}
 	if version, known := c.trust.ByDigest(digest); known {
@@ -59,7 +64,8 @@ func (c *Coordinator) policyOfDecision(ctx context.Context, digest attest.Digest
 	return nil, bus.Errorf(bus.KindNotReady, "policy %d, under which the signer decided, is not loaded yet", serial)
 }
 
-// decisionEntry makes the log entry of a verified decision, unless that is from the future.
+// decisionEntry returns the log entry for a verified decision. It returns an error if the
+// decision is dated too far in the future.
 func (c *Coordinator) decisionEntry(ctx context.Context, sealed *attest.Envelope, under *policy.Version, signer string, decided attest.Time) (Entry, error) {
 	now, err := c.store.Now(ctx)
 	if err != nil {
@@ -75,8 +81,10 @@ func (c *Coordinator) decisionEntry(ctx context.Context, sealed *attest.Envelope
 	return newLogEntry(sealed, key)
 }
 
-// proveDecision proves a decision under a checkpoint that its policy accepts. The error is of
-// [bus.KindConflict] if no such checkpoint may ever come.
+// proveDecision returns the inclusion proof of the decision at index, under a checkpoint
+// that the policy under accepts. If there is no such checkpoint, the error has the kind
+// [bus.KindNotReady]. If under has also been superseded, the kind is [bus.KindConflict],
+// because that checkpoint may never come.
 func (c *Coordinator) proveDecision(ctx context.Context, index int64, under *policy.Version) (translog.Proof, error) {
 	proof, err := c.prover.Proof(ctx, index, under)
 	switch {
@@ -88,8 +96,9 @@ func (c *Coordinator) proveDecision(ctx context.Context, index int64, under *pol
 	return proof, bus.Errorf(bus.KindNotReady, "no checkpoint over entry %d, the decision, is witnessed as policy %d requires", index, under.Serial)
 }
 
-// openSigned verifies the signer's statement about its signatures, and makes its log entry. The
-// key may be one of the newest policy: another signer may have taken over since the decision.
+// openSigned verifies the signer's statement e about its signatures, and returns the
+// statement and its log entry. It accepts a signer key of decidedUnder or of newest,
+// because another signer may have taken over since the decision.
 func openSigned[S any](e *attest.Envelope, open func(*attest.Envelope, attest.Keys) (S, error), decidedUnder, newest *policy.Version) (statement S, logged Entry, err error) {
 	for _, version := range []*policy.Version{decidedUnder, newest} {
 		var key attest.VerifierKey
@@ -105,7 +114,8 @@ func openSigned[S any](e *attest.Envelope, open func(*attest.Envelope, attest.Ke
 	return statement, logged, err
 }
 
-// certificateOf parses the certificate that the signer sent, which must be the one in its statement.
+// certificateOf parses the certificate that the signer sent, and checks that it has the
+// fingerprint from the signer's statement.
 func certificateOf(sent []byte, fingerprint string) (*openpgp.Certificate, error) {
 	certificate, err := openpgp.ParseCertificate(sent)
 	if err != nil {

@@ -9,65 +9,77 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Tree is the evidence log's tree as the database holds it.
+// Tree is the size and root hash of the log's Merkle tree.
 type Tree struct {
 	Size int64
 	Root tlog.Hash
 }
 
-// Tile is a stored tile: up to 256 hashes of one level, one after the other.
+// Tile is a stored tile of the Merkle tree. Data is the concatenation of up to 256 hashes
+// of one level.
 type Tile struct {
 	Level int
 	N     int64
 	Data  []byte
 }
 
-// Grow computes what a tree becomes when leaves are appended: the new tree and
-// every tile that changed. read returns stored tiles, in the order asked for.
+// Grow appends leaves to the tree old, and returns the new tree and every tile that
+// changed. It calls read to load stored tiles, which read returns in the requested order.
 type Grow func(old Tree, leaves []tlog.Hash, read func([]tlog.Tile) ([][]byte, error)) (Tree, []Tile, error)
 
-// Seen is what the witnesses of a checkpoint make known.
+// Seen holds the time at which witnesses cosigned a checkpoint, and the check of decisions
+// against that time.
 type Seen struct {
-	// At is when a quorum of them had cosigned it.
+	// At is when a quorum of the witnesses had cosigned the checkpoint.
 	At attest.Time
-	// Confirm judges a decision below the checkpoint by the witnesses' time
-	// (policy.Confirm). It is pure. Its error expires the release if it wraps
-	// policy.ErrTooLate; every other one undoes the publication.
+	// Confirm checks a decision that the checkpoint covers against the witnesses' time (see
+	// policy.Confirm). It must have no side effects. An error that wraps policy.ErrTooLate
+	// expires the release. Any other error rolls back the publication.
 	Confirm func(Case, attest.Decision, policy.Seen) error
 }
 
-// LogStore is the evidence log in the database. Its methods may be called from
-// several replicas at once.
+// LogStore stores the transparency log. Its methods may be called from several replicas at
+// once.
+//
+// An entry passes through three stages. The transaction that creates it adds it to an
+// outbox. Integrate appends it to the tree. Publish or PublishSeen then stores a signed
+// checkpoint that covers it, which makes it public.
 type LogStore interface {
-	// Integrate moves up to limit leaves from the outbox into the tree, in one
-	// transaction that holds the log's state row, and returns how many. Zero
-	// means that none waits, or that another replica is at it.
+	// Integrate moves up to limit leaves from the outbox into the tree, and returns their
+	// number. It calls grow inside one transaction that locks the log's state row. It
+	// returns 0 if the outbox is empty, or if another replica is integrating.
 	Integrate(ctx context.Context, limit int, grow Grow) (int, error)
-	// Committed returns the committed tree, and whether a checkpoint of its
-	// size is stored. Only what it returns may be signed.
+	// Committed returns the current tree, which no failover can lose, and whether a
+	// checkpoint of its size is stored. Callers must sign only a tree that Committed has
+	// returned.
 	Committed(ctx context.Context) (tree Tree, published bool, err error)
-	// Publish stores a signed checkpoint of a committed tree. In the same
-	// transaction the decisions below its size become logged and their signing
-	// jobs open. Publishing the same tree again changes nothing, with other
-	// cosignatures either; another tree of the same size is ErrForked.
+	// Publish stores note, the signed checkpoint of a committed tree. In the same
+	// transaction, it marks the releases whose decisions the checkpoint newly covers as
+	// logged, and creates their signing jobs.
+	//
+	// Publishing the same tree again changes nothing, even with different cosignatures. A
+	// different tree of the same size returns [ErrForked].
 	Publish(ctx context.Context, tree Tree, note []byte) error
-	// PublishSeen is Publish for a checkpoint that witnesses had to cosign and
-	// did. Decisions that do not hold by the witnesses' time expire, and their
-	// requests get the next attempt if there is one left.
+	// PublishSeen is like Publish for a checkpoint that the required witnesses have
+	// cosigned. It calls seen.Confirm for each newly covered decision. A release that was
+	// decided too late by the witnesses' time expires, and its request gets another attempt
+	// if any is left.
 	PublishSeen(ctx context.Context, tree Tree, note []byte, seen Seen) error
-	// Await shows a reason at every decided release that is not logged yet.
+	// Await sets reason as the status text of the releases that are decided but not yet
+	// logged. It may skip releases that another transaction has locked.
 	Await(ctx context.Context, reason string) error
-	// Covering returns the smallest stored checkpoint above an index, as it was
-	// cosigned first, among all or only those that witnesses had to cosign;
-	// ErrNotFound if there is none.
+	// Covering returns the smallest stored checkpoint that covers the entry at index, with
+	// its original cosignatures. If seen is true, it considers only checkpoints that
+	// PublishSeen stored. It returns [ErrNotFound] if there is none.
 	Covering(ctx context.Context, index int64, seen bool) (Tree, []byte, error)
-	// Renew stores the newest checkpoint, of a size that is stored, as it was
-	// cosigned again at a later time.
+	// Renew stores note, the newest checkpoint with fresh cosignatures from the time at. A
+	// checkpoint of this size must already be stored. A renewal that is older than the
+	// stored one is ignored.
 	Renew(ctx context.Context, size int64, note []byte, at attest.Time) error
-	// Checkpoint returns the newest stored checkpoint, as it was cosigned last;
-	// ErrNotFound if there is none.
+	// Checkpoint returns the newest stored checkpoint, with its latest cosignatures. It
+	// returns [ErrNotFound] if there is none.
 	Checkpoint(ctx context.Context) (Tree, []byte, error)
-	// Tiles returns stored tiles, in the order asked for, as long as they are;
-	// ErrNotFound if one is missing or shorter than asked for.
+	// Tiles returns the data of tiles, in the same order. A result may have more hashes
+	// than requested. It returns [ErrNotFound] if a tile is missing or has fewer.
 	Tiles(ctx context.Context, tiles []tlog.Tile) ([][]byte, error)
 }

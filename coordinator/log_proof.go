@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// checkpointsTried bounds the search for the first checkpoint under a policy. A replica that does
-// not know the policy yet may publish a few under the one before.
+// checkpointsTried limits the search for the first checkpoint that a policy accepts. A
+// replica that has not loaded the policy yet may publish a few checkpoints under the
+// previous policy.
 const checkpointsTried = 8
 
 // PolicyEntry is a policy in the published log.
@@ -25,20 +26,23 @@ type PolicyEntry struct {
 	LogIndex int64
 }
 
-// ProofReader reads what [ProveInTime] needs of the published log.
+// ProofReader reads the published log for [ProveInTime].
 type ProofReader interface {
-	// PoliciesAfter returns the policies that were logged after an entry, oldest first.
+	// PoliciesAfter returns the policies that were logged after the entry at index, oldest
+	// first.
 	PoliciesAfter(ctx context.Context, index int64) ([]PolicyEntry, error)
-	// CheckpointsOver returns the first checkpoints that cover an entry, at most limit, and then
-	// the newest one.
+	// CheckpointsOver returns the first limit checkpoints that cover the entry at index,
+	// followed by the newest checkpoint.
 	CheckpointsOver(ctx context.Context, index int64, limit int) ([]CheckpointView, error)
-	// Tile returns a tile of hashes, with exactly this width.
+	// Tile returns the hashes of tile t, exactly t.W of them.
 	Tile(ctx context.Context, t tlog.Tile) ([]byte, error)
 }
 
-// ProveInTime returns the proof that the entry at an index was logged before the next policy. It
-// has a checkpoint for the log key and the witnesses of each later policy, newest first, as far as
-// a proof has room. The result changes only when another policy is logged.
+// ProveInTime returns the proof that the entry at index was logged before the next policy.
+// A verifier may trust any later policy, with that policy's log key and witnesses. So the
+// proof has an acceptable checkpoint for each later policy, newest first, up to
+// [evidence.MaxInclusions] checkpoints. The result changes only when another policy is
+// logged.
 //
 // The error wraps [ErrNotFound] if no published policy follows the entry.
 func ProveInTime(ctx context.Context, r ProofReader, index int64) (*evidence.Proof, error) {
@@ -47,7 +51,7 @@ func ProveInTime(ctx context.Context, r ProofReader, index int64) (*evidence.Pro
 		return nil, err
 	}
 	proof := &evidence.Proof{}
-	var notes [][]byte // of the inclusions
+	var notes [][]byte // the checkpoints of proof.Inclusions
 	for _, entry := range slices.Backward(later) {
 		p, err := policy.Parse(entry.Policy.Payload)
 		if err != nil {
@@ -77,7 +81,8 @@ func ProveInTime(ctx context.Context, r ProofReader, index int64) (*evidence.Pro
 	return proof, nil
 }
 
-// accepts reports whether the log key and enough witnesses of a policy signed a checkpoint.
+// accepts reports whether the checkpoint note is signed by the log key of p and by enough
+// of its witnesses.
 func accepts(p *policy.Policy, note []byte) bool {
 	_, err := translog.OpenCheckpoint(note, p.Log.Key)
 	if err == nil && !p.Witnesses.IsZero() {
@@ -86,7 +91,8 @@ func accepts(p *policy.Policy, note []byte) bool {
 	return err == nil
 }
 
-// proveInclusion proves two entries under one checkpoint.
+// proveInclusion proves two entries under the checkpoint note: the decision, and at end the
+// policy that followed it.
 func proveInclusion(from tileReader, note []byte, decision, end int64) (evidence.Inclusion, error) {
 	c, err := translog.ReadForeign(note)
 	if err != nil {
@@ -102,7 +108,8 @@ func proveInclusion(from tileReader, note []byte, decision, end int64) (evidence
 	return evidence.NewInclusion(proofs[0], proofs[1]), nil
 }
 
-// tileReader is a tlog.TileReader during one call: its methods take no context.
+// tileReader adapts a ProofReader to tlog.TileReader for the duration of one call. It holds
+// the context because the methods of that interface take none.
 type tileReader struct {
 	ctx    context.Context
 	reader ProofReader
@@ -125,7 +132,8 @@ func (t tileReader) ReadTiles(wanted []tlog.Tile) (data [][]byte, err error) {
 // SaveTiles implements tlog.TileReader.
 func (tileReader) SaveTiles([]tlog.Tile, [][]byte) {}
 
-// proofOf answers a request for the proof of a decision whose policy has ended.
+// proofOf handles the query [bus.StatusRequest].Proof, which requests [ProveInTime] for a
+// decision whose policy has ended.
 func (c *Coordinator) proofOf(ctx context.Context, index int64) bus.StatusReply {
 	proof, err := ProveInTime(ctx, c.reader, index)
 	if err != nil {

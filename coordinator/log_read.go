@@ -11,9 +11,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// ReadLog gives entries of the evidence log to whoever follows it, and waits
-// for the log to grow if asked to. Entries and their envelopes are public from
-// the moment a checkpoint covers them.
+// ReadLog returns the log entries from q.From on, with a checkpoint. If there are none, it
+// waits up to q.WaitSeconds for the log to grow. Entries and their envelopes are public
+// once a checkpoint covers them.
+//
+// If q.Newest or q.VotesOf is set, it returns the newest entry or the votes of decisions
+// instead.
 func (c api) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 	if q.Newest {
 		reply, err := c.newestEntry(ctx)
@@ -27,7 +30,7 @@ func (c api) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 	timer := time.NewTimer(time.Duration(q.WaitSeconds) * time.Second)
 	defer timer.Stop()
 	for over := q.WaitSeconds == 0; ; {
-		grown := c.logGrown.wait() // before reading, so that no entry falls between
+		grown := c.logGrown.wait() // subscribe before reading, so that no entry is missed
 		note, entries, err := c.logEntries(ctx, q.From, bus.MaxLogEntries)
 		if err != nil {
 			return bus.LogReply{Error: toBusError(err)}
@@ -46,11 +49,11 @@ func (c api) ReadLog(ctx context.Context, q bus.LogRequest) bus.LogReply {
 	}
 }
 
-// readsAtOnce bounds the answers that are read from the database at one time:
-// whoever may ask must not take the connections that votes are stored over.
+// readsAtOnce limits concurrent database reads of log entries and uploaded files, so that
+// clients cannot use up the connections that storing votes needs.
 const readsAtOnce = 4
 
-// logEntries is [Store.LogEntries] for whoever asks over the bus.
+// logEntries calls [Store.LogEntries] within the limits for clients on the bus.
 func (c *Coordinator) logEntries(ctx context.Context, from int64, limit int) (note []byte, entries []translog.Entry, err error) {
 	if err := c.readSlots.Acquire(ctx, 1); err != nil {
 		return nil, nil, err
@@ -59,7 +62,8 @@ func (c *Coordinator) logEntries(ctx context.Context, from int64, limit int) (no
 	return c.store.LogEntries(ctx, from, limit, bus.MaxLogBytes)
 }
 
-// votesOf returns the votes of as many of the decisions at some entries as fit into a message.
+// votesOf returns the decisions at the log indexes in entries with their votes, as many as
+// fit into one message.
 func (c *Coordinator) votesOf(ctx context.Context, entries []int64) ([]bus.DecidedVotes, error) {
 	if err := c.readSlots.Acquire(ctx, 1); err != nil {
 		return nil, err
@@ -79,9 +83,9 @@ func (c *Coordinator) votesOf(ctx context.Context, entries []int64) ([]bus.Decid
 	return found[:countFitting(found, size, bus.MaxLogBytes)], nil
 }
 
-// newestEntry gives the newest entry with the right edge of the tree before it.
-// That is what the entry's proof consists of: where the last leaf is on the
-// way to the root, all that is beside the way is on its left.
+// newestEntry returns the newest published entry, its checkpoint, and the right edge of the
+// tree before that entry. The edge is the entry's inclusion proof in reverse order, because
+// all siblings on the path from the last leaf to the root are on the left.
 func (c *Coordinator) newestEntry(ctx context.Context) (bus.LogReply, error) {
 	note, _, err := c.logEntries(ctx, translog.MaxTreeSize, 1)
 	if err != nil || note == nil {
@@ -92,7 +96,7 @@ func (c *Coordinator) newestEntry(ctx context.Context) (bus.LogReply, error) {
 		return bus.LogReply{}, err
 	}
 	proof, err := c.prover.Proof(ctx, newest.Size-1, c.trust.Newest())
-	proven, readErr := translog.ReadForeign(proof.Checkpoint) // perhaps cosigned at another time than the note
+	proven, readErr := translog.ReadForeign(proof.Checkpoint) // compare parsed checkpoints, because the cosignatures may differ
 	if errors.Is(err, ErrNotFound) || err == nil && (readErr != nil || proven != newest) {
 		return bus.LogReply{}, bus.Errorf(bus.KindNotReady, "the log is growing, or not yet witnessed as the newest policy requires; try again")
 	}

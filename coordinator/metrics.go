@@ -6,7 +6,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics are what an operator of the coordinator alarms on.
+// metrics holds the coordinator's Prometheus metrics.
 type metrics struct {
 	*metric.Set
 
@@ -16,7 +16,7 @@ type metrics struct {
 	policyExpires                                                  prometheus.Gauge
 }
 
-// Verdicts on complaints.
+// Values of the label "verdict" of the metric for complaints.
 const (
 	complaintTaken   = "taken"
 	complaintRefused = "refused"

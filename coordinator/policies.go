@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// newLogEntry makes the log entry of a statement signed with a P-256 key.
+// newLogEntry returns the log entry for the statement e, which must be signed with the
+// P-256 key key.
 func newLogEntry(e *attest.Envelope, key attest.VerifierKey) (Entry, error) {
 	leaf, err := translog.Leaf(e, key)
 	if err != nil {
@@ -29,8 +30,9 @@ func newLogEntry(e *attest.Envelope, key attest.VerifierKey) (Entry, error) {
 	return Entry{Leaf: leaf, Bodies: map[attest.Digest][]byte{translog.BodyDigest(e): body}}, nil
 }
 
-// newRecordEntry makes the log entry of envelopes that are not signed with P-256: a
-// record that names them, with them as further bodies.
+// newRecordEntry returns a log entry for envelopes that cannot be log leaves themselves,
+// because they are not signed with P-256. The leaf is a record that lists them, signed with
+// the opening key. The envelopes are attached as further bodies.
 func (c *Coordinator) newRecordEntry(kind attest.RecordKind, envelopes ...*attest.Envelope) (Entry, error) {
 	r, err := attest.NewRecord(c.key.Name(), kind, envelopes...)
 	if err != nil {
@@ -52,10 +54,12 @@ func (c *Coordinator) newRecordEntry(kind attest.RecordKind, envelopes ...*attes
 	return out, nil
 }
 
-// RecallPolicies adds the stored policies, oldest first, to a chain that ends with the pinned
-// one. Any policy of their chain may be pinned. One that is not stored must follow directly on
-// the newest that is, or the chain must have those between: evidence of earlier releases
-// verifies only while each policy names the one that it ended.
+// RecallPolicies adds the stored policies, given oldest first, to trust, which ends with
+// the pinned policy. Any policy of the stored chain may be pinned.
+//
+// If the pinned policy is not stored, it must directly follow the newest stored policy, or
+// trust must contain the policies in between. Evidence of earlier releases verifies only if
+// each policy names its predecessor.
 func RecallPolicies(trust *policy.Chain, stored []*attest.Envelope) error {
 	pinned := trust.Newest()
 	for _, e := range stored {
@@ -63,7 +67,7 @@ func RecallPolicies(trust *policy.Chain, stored []*attest.Envelope) error {
 		if head, unread := policy.ReadHead(e.Payload); unread != nil || head.Serial >= pinned.Serial {
 			err = trust.Add(e)
 		} else if _, misfit := trust.Adopt(e); errors.Is(misfit, policy.ErrOtherChain) {
-			err = misfit // an old one that cannot be read concerns old releases only
+			err = misfit // other errors are ignored, because an unreadable old policy affects only old releases
 		}
 		if errors.Is(err, policy.ErrUnreadable) {
 			return fmt.Errorf("stored policy %s: %w", e.Digest().Short(), err)
@@ -82,7 +86,7 @@ func RecallPolicies(trust *policy.Chain, stored []*attest.Envelope) error {
 	return nil
 }
 
-// unstored returns the policies of a chain that are newer than all stored ones.
+// unstored returns the policies of trust that are newer than all policies in stored.
 func unstored(trust *policy.Chain, stored []*attest.Envelope) []*policy.Version {
 	if len(stored) == 0 {
 		return trust.Since(0)
@@ -112,7 +116,7 @@ func (c *Coordinator) storePinned(ctx context.Context) error {
 			if err := c.storePolicy(ctx, v); err != nil {
 				return err
 			}
-		case len(stored) > 0: // an empty log begins with a later one
+		case len(stored) > 0: // an empty log may skip this policy and begin with a later one
 			return fmt.Errorf("policy %d is not in the log, and does not name the opening key of this coordinator; "+
 				"submit it to a coordinator with the earlier key, or check the setting opening_key", v.Serial)
 		}
@@ -120,7 +124,8 @@ func (c *Coordinator) storePinned(ctx context.Context) error {
 	return nil
 }
 
-// mayLog reports whether readers of the log accept this coordinator's record of a policy.
+// mayLog reports whether readers of the log would accept this coordinator's record of v.
+// That requires v or an earlier policy to list the coordinator's opening key.
 func (c *Coordinator) mayLog(v *policy.Version) bool {
 	return slices.ContainsFunc(c.trust.Since(0), func(p *policy.Version) bool {
 		key, err := p.CoordinatorKey(c.key.Name())
@@ -140,24 +145,26 @@ func (c *Coordinator) storePolicy(ctx context.Context, v *policy.Version) error 
 	return err
 }
 
-// reloadDelay is left to answers on their way, the one to who submitted the
-// policy among them: a server that reloads its parties loses them.
+// reloadDelay is the time for replies in flight to arrive before the bus server reloads its
+// users, which would drop them. One of these is the reply to the submitter of the policy.
 const reloadDelay = time.Second
 
-// busParties is how far the bus knows the parties of the newest policy.
+// busParties tracks the policy for whose parties the bus has been set up.
 type busParties struct {
 	onPolicy func(context.Context, *policy.Version) error
 	first    uint64 // the serial that the bus was started with
 
 	mu       sync.Mutex
-	prepared uint64 // the newest serial whose parties the bus knows
+	prepared uint64 // the newest serial that the bus has been set up for
 }
 
-// refreshPolicies adds policies that another replica stored, or we before a restart.
-// Whoever judges by the newest policy calls it first: the notification of a
-// policy reaches several loops at the same time, in no order. One that a later
-// program stored and this one cannot read is [policy.ErrUnreadable], and ends
-// [Coordinator.Run]: what is left to do is for the later one.
+// refreshPolicies adds the stored policies that are newer than c.trust to it. Call it
+// before relying on the newest policy: the notification about a policy reaches the loops in
+// no particular order.
+//
+// If a newer version of the program has stored a policy that this version cannot read, the
+// error wraps [policy.ErrUnreadable]. That ends [Coordinator.Run], and leaves the work to
+// the newer version.
 func (c *Coordinator) refreshPolicies(ctx context.Context) error {
 	before := c.trust.Newest().Serial
 	stored, err := c.store.Policies(ctx, before)
@@ -177,8 +184,7 @@ func (c *Coordinator) refreshPolicies(ctx context.Context) error {
 	return nil
 }
 
-// loadPolicies refreshes the policies and prepares the bus for the parties
-// that they bring.
+// loadPolicies loads new policies, and sets up the bus for the parties of the newest one.
 func (c *Coordinator) loadPolicies(ctx context.Context) error {
 	if err := c.refreshPolicies(ctx); err != nil {
 		return err
@@ -206,9 +212,11 @@ func (c *Coordinator) loadPolicies(ctx context.Context) error {
 	return nil
 }
 
-// submitPolicy stores a policy that follows from the newest one. It is in
-// force once it is stored, not before: another replica may have been first
-// with another.
+// submitPolicy verifies that e directly follows the newest policy, stores it, and returns
+// its digest. A known policy is accepted without a change.
+//
+// It verifies e on a copy of the chain. The policy must not take effect before it is
+// stored, because another replica may store a different successor first.
 func (c *Coordinator) submitPolicy(ctx context.Context, e *attest.Envelope) (attest.Digest, error) {
 	if err := c.refreshPolicies(ctx); err != nil {
 		return attest.Digest{}, err
@@ -227,18 +235,20 @@ func (c *Coordinator) submitPolicy(ctx context.Context, e *attest.Envelope) (att
 	}
 	v := trial.Newest()
 	if v.Digest != newest.Digest && v.Previous != newest.Digest {
-		// Evidence under the newest policy could never be shown to be older than its end.
+		// With a gap in the chain, nobody could prove that evidence under the current
+		// policy predates that policy's end.
 		return attest.Digest{}, bus.Errorf(bus.KindDenied, "policy %d follows policy %s, but policy %d (%s) is in force; submit the policies between them first",
 			v.Serial, v.Previous.Short(), newest.Serial, newest.Digest.Short())
 	}
 	if err := c.storePolicy(ctx, v); err != nil {
 		return attest.Digest{}, err
 	}
-	// The bus learns of it from the loop that the store wakes, after the answer.
+	// The bus is reconfigured later, by the policy loop, so that this reply is sent first.
 	return v.Digest, c.refreshPolicies(ctx)
 }
 
-// supersededReason says why nothing is decided under an older policy any more.
+// supersededReason returns the reason for a release that expires because newest has
+// replaced its policy.
 func supersededReason(version, newest *policy.Version) string {
 	return fmt.Sprintf("policy %d was superseded by policy %d", version.Serial, newest.Serial)
 }
