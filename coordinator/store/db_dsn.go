@@ -9,13 +9,13 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// errInvalidDSN says what a connection string looks like. No part of one that is not
-// understood is ever shown: where in it the password is cannot be known.
+// errInvalidDSN reports an invalid connection string. The message quotes no part of the
+// string, because in a string that does not parse, any part could be the password.
 var errInvalidDSN = errors.New("the connection string of the database is invalid; it must have the form `host=HOST dbname=NAME user=USER …` " +
 	"or `postgres://USER@HOST/NAME?…`, and is not shown here, as it may hold a password")
 
-// dsnMistakes are what pgx finds wrong, by words of its own that no part of the
-// connection string is in, and what to do.
+// dsnMistakes maps fragments of pgx's parse errors to advice. pgx's errors themselves are
+// not shown, because they can quote the connection string.
 var dsnMistakes = []struct{ fragment, advice string }{
 	{": failed to parse as URL", "write special characters of names and passwords as %XX"},
 	{": failed to parse as keyword/value", "put values with spaces, and empty ones, into single quotes"},
@@ -26,11 +26,11 @@ var dsnMistakes = []struct{ fragment, advice string }{
 	{": unknown target_session_attrs", "target_session_attrs is any, read-write, read-only, primary, standby or prefer-standby"},
 }
 
-// parseDSN reads a connection string.
+// parseDSN parses a connection string. Its errors wrap errInvalidDSN and do not quote dsn.
 func parseDSN(dsn string) (*pgxpool.Config, error) {
 	if rest, ok := strings.CutPrefix(strings.Replace(dsn, "postgresql://", "postgres://", 1), "postgres://"); ok {
-		// What comes after an @ or / in a password would be taken for a host or a
-		// database, and be looked up or named to others.
+		// If a password contains an unescaped @ or /, the rest of it would be parsed as a
+		// host or database name, and leak through a DNS query or to the server.
 		rest, _, _ = strings.Cut(rest, "?")
 		if i := strings.IndexAny(rest, "@/"); i >= 0 && strings.Contains(rest[i+1:], "@") {
 			return nil, fmt.Errorf("%w: write @ and / in names and passwords as %%40 and %%2F", errInvalidDSN)
@@ -49,17 +49,20 @@ func parseDSN(dsn string) (*pgxpool.Config, error) {
 	return nil, errInvalidDSN
 }
 
-// sessionError is a connection that works and could not be set up.
+// sessionError reports that a connection was established, but setting up its session
+// failed.
 type sessionError struct{ error }
 
 func (e *sessionError) Unwrap() error { return e.error }
 
-// connectError is a [pgconn.ConnectError] without the names that are in it, which
-// come from the connection string: of a mistaken one they may be the password.
+// connectError is a [pgconn.ConnectError] whose message omits the user and database names.
+// If the connection string is malformed, these names may contain the password.
 type connectError struct{ *pgconn.ConnectError }
 
 func (e connectError) Unwrap() error { return e.ConnectError }
 
+// Error describes the failure at each address. It replaces a server's own message with an
+// explanation of its SQLSTATE code.
 func (e connectError) Error() string {
 	if session, ok := errors.AsType[*sessionError](e.ConnectError); ok {
 		return "setting up the session: " + session.Error()
@@ -79,7 +82,7 @@ func (e connectError) Error() string {
 	return "connecting: " + strings.Join(messages, "; ")
 }
 
-// describeRefusal says why a server does not admit a login.
+// describeRefusal explains the SQLSTATE code with which a server has rejected a connection.
 func describeRefusal(code string) string {
 	why, ok := map[string]string{
 		"28P01":               "the password is wrong or missing",

@@ -25,7 +25,7 @@ const (
 	codeLockNotAvailable = "55P03"
 	codeQueryCanceled    = "57014" // by statement_timeout
 
-	// Of a connection that is refused, or of a schema that is not there.
+	// Codes for a rejected connection or a missing schema.
 	codeUndefinedTable    = "42P01"
 	codeNoDatabase        = "3D000"
 	codeUndefinedObject   = "42704"
@@ -33,13 +33,15 @@ const (
 	codeDenied            = "42501"
 	codeProtocolViolation = "08P01"
 
+	// Prefixes that match a group of codes.
 	classConnection = "08"
 	classResources  = "53"  // out of connections, memory or disk
 	classOperator   = "57P" // shutdown, crash, start-up, dropped database
 )
 
-// classify turns a driver's error into one that the coordinator acts on. The
-// original stays wrapped.
+// classify wraps a driver error in [coordinator.ErrUnavailable] or
+// [coordinator.ErrNotFound], if either applies. It returns other errors unchanged,
+// including context cancellation.
 func classify(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return err
@@ -59,6 +61,8 @@ func classify(err error) error {
 	return err
 }
 
+// isUnavailable reports whether err is a failure of the connection or the server after
+// which a retry may succeed.
 func isUnavailable(err error) bool {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		switch refused.Code {
@@ -78,20 +82,21 @@ func isUnavailable(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || pgconn.SafeToRetry(err)
 }
 
-// isConflict reports whether a transaction only lost against another one, so that
-// it can be repeated at once.
+// isConflict reports whether err is a serialization failure or a deadlock, after which the
+// transaction can be retried at once.
 func isConflict(err error) bool {
 	refused, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && (refused.Code == codeSerialization || refused.Code == codeDeadlock)
 }
 
-// isUniqueViolation reports whether err says that the named constraint refused a row.
+// isUniqueViolation reports whether err is a violation of the named unique constraint.
 func isUniqueViolation(err error, constraint string) bool {
 	refused, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && refused.Code == codeUniqueViolation && refused.ConstraintName == constraint
 }
 
-// fenced turns the absence of a leased row into ErrFenced.
+// fenced converts [pgx.ErrNoRows] from a query for a leased row into
+// [coordinator.ErrFenced].
 func fenced(err error) error {
 	if errors.Is(err, pgx.ErrNoRows) {
 		return coordinator.ErrFenced

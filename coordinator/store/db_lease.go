@@ -10,11 +10,13 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// lease is a worker's hold on a row of a queue. Its methods lock the row, and return
-// [coordinator.ErrFenced] if another worker has it by now, or it waits no longer.
+// lease is a worker's temporary claim on a row of a work queue. Each claim increments the
+// row's fence column, so a worker with an older fence has lost its lease. The methods lock
+// the row. They return [coordinator.ErrFenced] if the fence has changed or the row's work
+// is no longer pending.
 type lease struct {
 	table       string
-	row         string // a condition with the named arguments id and certificate
+	row         string // SQL condition that selects the row; may use @id and @certificate
 	id          attest.Digest
 	certificate string
 	fence       int64
@@ -33,16 +35,18 @@ func approvalLease(j coordinator.ApprovedJob) lease {
 	return lease{table: "approval_progress", row: `approval = @id AND state = 'waiting'`, id: j.Envelope.Digest(), fence: j.Fence}
 }
 
-// extend keeps other workers from the row until a time.
+// extend prevents other workers from claiming the row before the time until.
 func (l lease) extend(ctx context.Context, tx pgx.Tx, until time.Time) error {
 	return l.update(ctx, tx, `claimable_at = @until`, pgx.NamedArgs{"until": until})
 }
 
-// end makes the next step due, if there is one. With the new fence, a late extension cannot delay it.
+// end releases the lease and makes the row's next step, if any, due now. It increments the
+// fence, so that a late call of extend cannot delay that step.
 func (l lease) end(ctx context.Context, tx pgx.Tx) error {
 	return l.update(ctx, tx, `claimable_at = now(), attempts = 0, fence = fence + 1`, pgx.NamedArgs{})
 }
 
+// update applies the SQL assignments in set to the leased row.
 func (l lease) update(ctx context.Context, tx pgx.Tx, set string, args pgx.NamedArgs) error {
 	args["id"] = l.id[:]
 	args["certificate"] = l.certificate

@@ -13,10 +13,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// channel is the one notification channel; payloads are topics.
+// channel is the name of the only LISTEN/NOTIFY channel. The payload of a notification is a
+// topic.
 const channel = "reprosign"
 
-// Pauses between attempts to listen again.
+// Backoff between attempts to reconnect the listener.
 const (
 	firstReconnect   = 50 * time.Millisecond
 	longestReconnect = 2 * time.Second
@@ -30,10 +31,11 @@ var topics = []coordinator.Topic{
 	coordinator.TopicApproval,
 }
 
-// Listen sends topics as they are notified, and every topic once after each
-// (re)connection, since nothing is kept for a listener that was away. The
-// channel is closed when ctx ends. A topic that waits in the channel's queue
-// is not queued again: whoever takes it finds all the work there is.
+// Listen returns a channel that receives the topic of each notification. After every
+// connection or reconnection it receives all topics, because PostgreSQL does not keep
+// notifications for a disconnected listener. A topic that is still waiting to be received
+// is not queued twice, so the receiver must process all pending work of that topic. The
+// channel is closed when ctx ends.
 func (w *Writer) Listen(ctx context.Context) (<-chan coordinator.Topic, error) {
 	out := make(chan coordinator.Topic)
 	heard := make(chan coordinator.Topic)
@@ -48,8 +50,8 @@ func (w *Writer) Listen(ctx context.Context) (<-chan coordinator.Topic, error) {
 	return out, nil
 }
 
-// coalesce passes topics on in the order they were first heard, each at most once
-// until it is taken.
+// coalesce forwards topics from heard to out in order of arrival, and drops a topic that is
+// already waiting to be sent. It returns when heard is closed.
 func coalesce(heard <-chan coordinator.Topic, out chan<- coordinator.Topic) {
 	var queue []coordinator.Topic
 	queued := map[coordinator.Topic]bool{}
@@ -75,6 +77,8 @@ func coalesce(heard <-chan coordinator.Topic, out chan<- coordinator.Topic) {
 	}
 }
 
+// listenAlways sends topics to heard until ctx ends, and reconnects with backoff after a
+// failure.
 func (w *Writer) listenAlways(ctx context.Context, heard chan<- coordinator.Topic) {
 	pauses := retry.Pauses{First: firstReconnect, Longest: longestReconnect}
 	for {
@@ -89,7 +93,8 @@ func (w *Writer) listenAlways(ctx context.Context, heard chan<- coordinator.Topi
 	}
 }
 
-// checkWritableSQL fails on a read-only replica. It finds and locks nothing.
+// checkWritableSQL is a query that fails on a read-only server. It matches no rows, and so
+// locks none.
 const checkWritableSQL = `SELECT FROM log_state WHERE false FOR UPDATE`
 
 // listenOnce listens until the connection breaks.
@@ -102,19 +107,22 @@ func (w *Writer) listenOnce(ctx context.Context, heard chan<- coordinator.Topic,
 	}, func(payload string) { heard <- coordinator.Topic(payload) }))
 }
 
-// listen listens on a connection of its own, outside the pool, until it breaks or
-// ctx ends. A connection that is quiet may be dead, or be to a server that nobody
-// notifies any more: it is asked something from time to time.
+// listen runs LISTEN on a dedicated connection, outside the pool, until the connection
+// breaks or ctx ends. It calls connected once it is listening, and heard for each
+// notification.
+//
+// An idle connection may be dead, or lead to a server that no longer gets notifications. So
+// listen runs pingSQL after p.listenIdle without a notification, and returns if that fails.
 func listen(ctx context.Context, pool *pgxpool.Pool, p timeouts, pingSQL string, connected func(), heard func(payload string)) error {
 	conn, err := pgx.ConnectConfig(ctx, pool.Config().ConnConfig)
 	if err != nil {
 		return err
 	}
 	defer func() {
-		// The context that ends us must not end this too soon.
+		// Close the connection cleanly even if ctx has ended.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.connect)
 		defer cancel()
-		_ = conn.Close(ctx) // nothing is lost with it
+		_ = conn.Close(ctx) // a failure loses no data
 	}()
 	if _, err := conn.Exec(ctx, `LISTEN `+channel); err != nil {
 		return err
@@ -141,22 +149,23 @@ func listen(ctx context.Context, pool *pgxpool.Pool, p timeouts, pingSQL string,
 }
 
 const (
-	// changePollInterval is how late a change is noticed that nobody notified of.
+	// changePollInterval is the delay after which a change without a notification is
+	// detected.
 	changePollInterval = time.Second
-	// listenRetryInterval is the time between two attempts to listen.
+	// listenRetryInterval is the pause after a Reader's listener has failed.
 	listenRetryInterval = time.Minute
 )
 
-// Changes tells, until ctx ends, that something may have changed that is public.
-// It hears of most changes at once, by the notifications for the coordinators. A
-// replica and some poolers pass none on, and not every change has one: so once a
-// second it asks the database, too, whether any transaction ended.
+// Changes returns a channel that receives a value when public data may have changed, until
+// ctx ends. Most changes are signaled at once, through the coordinators' notifications. But
+// replicas and some poolers do not deliver notifications, and not every change sends one.
+// So Changes also polls once a second whether any transaction has ended.
 func (r *Reader) Changes(ctx context.Context) <-chan struct{} {
 	changes := make(chan struct{}, 1)
 	signal := func() {
 		select {
 		case changes <- struct{}{}:
-		default: // it waits to be told already
+		default: // a signal is already pending
 		}
 	}
 	go every(ctx, listenRetryInterval, func() { r.listen(ctx, signal) })
@@ -164,7 +173,8 @@ func (r *Reader) Changes(ctx context.Context) <-chan struct{} {
 	return changes
 }
 
-// pollSnapshot asks whether any transaction ended since it last asked.
+// pollSnapshot calls signal whenever the database's snapshot has changed, which indicates
+// that a transaction has ended. It returns when ctx ends.
 func (r *Reader) pollSnapshot(ctx context.Context, signal func()) {
 	var last string
 	every(ctx, changePollInterval, func() {
@@ -176,7 +186,7 @@ func (r *Reader) pollSnapshot(ctx context.Context, signal func()) {
 	})
 }
 
-// every does something again and again, with a pause between, until ctx ends.
+// every calls do repeatedly, with a pause after each call, until ctx ends.
 func every(ctx context.Context, pause time.Duration, do func()) {
 	for ctx.Err() == nil {
 		do()
@@ -184,12 +194,13 @@ func every(ctx context.Context, pause time.Duration, do func()) {
 	}
 }
 
-// listen passes notifications on until its connection breaks. That needs no right
-// to any table. As with those that read, a connection is not kept for long.
+// listen calls signal for each notification, until the connection breaks or ctx ends.
+// LISTEN needs no privilege on any table. Like the pool's connections, the connection is
+// replaced when its lifetime is over.
 func (r *Reader) listen(ctx context.Context, signal func()) {
 	for again := true; again; {
 		life, cancel := context.WithTimeout(ctx, r.timeouts.lifetime)
-		_ = listen(life, r.pool, r.timeouts, `SELECT`, signal, func(string) { signal() }) // compare finds what is missed
+		_ = listen(life, r.pool, r.timeouts, `SELECT`, signal, func(string) { signal() }) // pollSnapshot detects missed changes
 		again = ctx.Err() == nil && life.Err() != nil
 		cancel()
 	}

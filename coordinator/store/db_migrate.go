@@ -15,13 +15,12 @@ import (
 	"github.com/reprosign/reprosign/migrations"
 )
 
-// versionTable is goose's record of the migrations done, in our schema.
+// versionTable is the table in which goose records the applied migrations.
 const versionTable = "schema_version"
 
-// Migrate brings the database's schema to the version of this program. It
-// connects as the schema's owner, which on a shared cluster is not the
-// coordinator's login. Replicas that start together take turns; a database
-// that is up to date is not changed.
+// Migrate upgrades the database's schema to the version of this program. dsn must log in as
+// the schema's owner, which on a shared cluster is not the coordinator's login. A lock
+// serializes concurrent calls. An up-to-date database is not changed.
 func Migrate(ctx context.Context, dsn string) error {
 	return withMigrations(ctx, dsn, ownerTimeouts, func(p *goose.Provider) error {
 		const attempts = 5
@@ -42,9 +41,10 @@ func isInterruptedStep(err error) bool {
 	return isConflict(err) || errors.Is(err, driver.ErrBadConn)
 }
 
-// AdmitReader makes a login that may read the public views and nothing else,
-// unless it exists. It is for the private database of a single box, whose
-// socket admits its owner alone; on a shared cluster deploy/postgresql does it.
+// AdmitReader creates a login that may only read the public views, unless a role of that
+// name exists. The login has no password. It is meant for the private database of a
+// single-machine installation, whose socket only its owner can use. On a shared cluster,
+// the scripts in deploy/postgresql create the login.
 func AdmitReader(ctx context.Context, dsn, login string) error {
 	const what = "creating the dashboard's login"
 	pool, err := openOwner(ctx, dsn, ownerTimeouts)
@@ -60,19 +60,22 @@ func AdmitReader(ctx context.Context, dsn, login string) error {
 	return wrap(what, err)
 }
 
-// openOwner connects as the login that the connection string names, with all its rights.
+// openOwner opens a pool that keeps the full privileges of dsn's login.
 func openOwner(ctx context.Context, dsn string, p timeouts) (*pgxpool.Pool, error) {
 	return open(ctx, dsn, settings{
 		searchPath: schema, name: "reprosign-migrate", connections: migrateConnections, timeouts: p,
 	})
 }
 
+// withMigrations connects as the owner, creates the schema if necessary, and calls run with
+// a goose provider for the migrations.
 func withMigrations(ctx context.Context, dsn string, p timeouts, run func(*goose.Provider) error) (err error) {
 	pool, err := openOwner(ctx, dsn, p)
 	if err != nil {
 		return err
 	}
 	defer pool.Close()
+	// The migration lock belongs to a session, so sessions must not be shared.
 	if err := checkSessions(ctx, pool); err != nil {
 		return wrap("migrating the database", err)
 	}
@@ -82,7 +85,8 @@ func withMigrations(ctx context.Context, dsn string, p timeouts, run func(*goose
 			err = closing
 		}
 	}()
-	// Two replicas may both find it missing; the second then only waited in vain.
+	// If two replicas create the schema concurrently, the second gets a harmless unique
+	// violation.
 	_, err = db.ExecContext(ctx, `CREATE SCHEMA IF NOT EXISTS `+schema)
 	if err != nil && !isUniqueViolation(err, "pg_namespace_nspname_index") {
 		return wrap("migrating the database: creating its schema", err)

@@ -25,28 +25,29 @@ const (
 	readerRole = "reprosign_dashboard"
 )
 
-// Bounds of the connections. A writer's loops hold one connection each, ingest
-// at most two; more would only queue up on the same rows.
+// Pool sizes. Each of a writer's loops holds one connection, and vote ingestion at most
+// two. More connections would only wait for the same row locks.
 const (
 	writerConnections  = 12
 	readerConnections  = 8
-	migrateConnections = 3 // one holds the lock, one works
+	migrateConnections = 3 // one for the lock, one for the migration
 
 )
 
-// How long is waited for a server.
+// Timeouts for each kind of connection.
 var (
 	writerTimeouts = timeouts{
 		connect: 5 * time.Second, statement: time.Minute, listenIdle: 10 * time.Second, lifetime: time.Hour,
 		probe: 3 * time.Second, idleTx: 8 * time.Second,
 	}
-	// Pages must not show for long what a server knows that the connection string
-	// would not choose any more, as it is a replica by now, or read-only.
+	// A reader's connections are short-lived, so that the dashboard soon stops using a
+	// server that the connection string would no longer select, for example a former
+	// primary.
 	readerTimeouts = timeouts{
 		connect: 5 * time.Second, statement: 10 * time.Second, listenIdle: 10 * time.Second, lifetime: time.Minute,
 		probe: 3 * time.Second, idleTx: 30 * time.Second,
 	}
-	// A migration may write a table anew.
+	// A migration may rewrite a whole table.
 	ownerTimeouts = timeouts{connect: 5 * time.Second, statement: time.Hour, lifetime: time.Hour, idleTx: 30 * time.Second}
 )
 
@@ -57,8 +58,8 @@ type Writer struct {
 	log   *slog.Logger
 
 	timeouts         timeouts
-	diskFull         atomic.Int64 // when a transaction last failed for that reason, Unix time
-	insecureByPolicy *sync.Map    // by the digest of a policy, whether it is insecure
+	diskFull         atomic.Int64 // Unix time when a transaction last failed on a full disk
+	insecureByPolicy *sync.Map    // caches whether a policy is insecure, by its digest
 }
 
 var (
@@ -66,13 +67,14 @@ var (
 	_ coordinator.LogStore = (*Writer)(nil)
 )
 
-// OpenWriter returns a writer on a migrated database. It connects in the
-// background, and again whenever a connection is lost; the error is about dsn
-// alone. A logger of nil discards.
+// OpenWriter returns a Writer for a migrated database. It connects in the background and
+// reconnects as needed, so an error means that dsn is invalid. If logger is nil, logs are
+// discarded.
 func OpenWriter(ctx context.Context, dsn string, logger *slog.Logger) (*Writer, error) {
 	return openWriter(ctx, dsn, logger, writerTimeouts)
 }
 
+// openWriter is [OpenWriter] with the timeouts p.
 func openWriter(ctx context.Context, dsn string, logger *slog.Logger, p timeouts) (*Writer, error) {
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	pool, watch, err := openWatched(ctx, dsn, settings{
@@ -85,14 +87,14 @@ func openWriter(ctx context.Context, dsn string, logger *slog.Logger, p timeouts
 	return &Writer{pool: pool, watch: watch, log: logger, timeouts: p, insecureByPolicy: new(sync.Map)}, nil
 }
 
-// Close ends all connections. It waits for those in use.
+// Close closes all connections. It waits until those in use are released.
 func (w *Writer) Close() {
 	w.watch.stop()
 	w.pool.Close()
 }
 
-// Reachable says why no server that can be written to has answered lately. It does not wait, and
-// neither load nor locks make it fail.
+// Reachable returns the error of the last search for a writable server, or nil if that
+// search succeeded. It does not block, and lock waits or a busy pool do not make it fail.
 func (w *Writer) Reachable() error { return w.watch.fault() }
 
 // Now returns the database's time.
@@ -102,20 +104,24 @@ func (w *Writer) Now(ctx context.Context) (time.Time, error) {
 	return now, wrap("reading the database's time", err)
 }
 
+// settings configures a connection pool and its sessions. An empty role keeps the login's
+// own privileges. name is the application_name.
 type settings struct {
 	role, searchPath, name string
 	connections            int32
 	timeouts               timeouts
 	dial                   pgconn.DialFunc // nil means [dial]
-	readOnly               bool            // and never writes: any server will do
-	// forceIndexScans: every query finds its rows by an index. Until the first ANALYZE the
-	// planner takes a table that has just been filled for a small one, or an array
-	// of keys for most of a table, and reads it whole, for every batch again. Nor
-	// by a bitmap: that visits every row that has left a queue since the last
-	// vacuum, each time anew, where an index scan marks them as gone.
+	readOnly               bool            // the pool never writes, so any server will do
+	// forceIndexScans makes the planner use index scans and nested loops. Before the first
+	// ANALYZE, the planner may take a freshly filled table to be small, or an array of keys
+	// to match most of a table, and would then scan the whole table for every batch. Bitmap
+	// scans are disabled too: they revisit every dead row of a queue until the next vacuum,
+	// whereas an index scan marks such rows as dead.
 	forceIndexScans bool
 }
 
+// open creates a connection pool for dsn with the settings s. It does not wait for a
+// connection.
 func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
 	config, err := parseDSN(dsn)
 	if err != nil {
@@ -134,7 +140,7 @@ func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
 		conn.DialFunc = s.dial
 	}
 	conn.ConnectTimeout = s.timeouts.connect
-	// Not as parameters of the connection, which poolers refuse or drop.
+	// Set up the session with SQL, because poolers reject or drop startup parameters.
 	conn.AfterConnect = func(ctx context.Context, c *pgconn.PgConn) error {
 		ctx, cancel := context.WithTimeout(ctx, s.timeouts.connect)
 		defer cancel()
@@ -144,7 +150,8 @@ func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
 		return nil
 	}
 	if !s.readOnly {
-		// Of several servers the one that can be written to, even when that changes.
+		// Connect only to a writable server, and drop all connections if it becomes
+		// read-only.
 		conn.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 		usable := conn.OnPgError
 		conn.OnPgError = func(c *pgconn.PgConn, err *pgconn.PgError) bool {
@@ -166,7 +173,7 @@ func open(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, error) {
 // session returns the statements that set up a connection's session.
 func (s *settings) session() string {
 	set := [][2]string{
-		// Pinned, so that nobody who may create objects elsewhere can put one before ours.
+		// A fixed search_path prevents objects in other schemas from shadowing ours.
 		{"search_path", s.searchPath + ", pg_temp"},
 		{"application_name", s.name},
 		{"client_min_messages", "warning"}, // see recordCancelledWait
@@ -180,22 +187,24 @@ func (s *settings) session() string {
 		{"standard_conforming_strings", "on"},
 		{"statement_timeout", fmt.Sprint(s.timeouts.statement.Milliseconds())},
 		{"idle_in_transaction_session_timeout", fmt.Sprint(s.timeouts.idleTx.Milliseconds())},
-		// Else the sessions of a machine that is gone take up connections for two hours.
+		// Otherwise the sessions of a dead client machine would occupy connections for two
+		// hours.
 		{"tcp_keepalives_idle", fmt.Sprint((deadPeerTimeout / 3).Seconds())},
 		{"tcp_keepalives_interval", fmt.Sprint((deadPeerTimeout / 3).Seconds())},
 		{"tcp_user_timeout", fmt.Sprint(deadPeerTimeout.Milliseconds())},
 	}
 	if s.role == "" {
-		// Between two migrations: then another process may have the lock.
+		// A migration's session holds its lock between transactions too. End the session if
+		// it stalls, so that another process can take the lock.
 		set = append(set, [2]string{"idle_session_timeout", fmt.Sprint(s.timeouts.idleTx.Milliseconds())})
 	} else {
 		set = append(
 			set,
 			[2]string{"role", s.role},
-			// The planner takes the entries of a bundle for thousands and starts workers
-			// for them, which takes fifty times as long as reading the entries.
+			// The planner overestimates the rows of a log entry bundle and starts parallel
+			// workers, which takes fifty times as long as reading the rows.
 			[2]string{"max_parallel_workers_per_gather", "0"},
-			// To compile a query for a page takes longer than to answer it.
+			// JIT compilation takes longer than running the dashboard's queries.
 			[2]string{"jit", "off"},
 		)
 	}
@@ -203,14 +212,15 @@ func (s *settings) session() string {
 		for _, way := range []string{"enable_seqscan", "enable_hashjoin", "enable_mergejoin", "enable_bitmapscan"} {
 			set = append(set, [2]string{way, "off"})
 		}
-		set = append(set, [2]string{"plan_cache_mode", "force_generic_plan"}) // there is one plan, whatever the keys
+		set = append(set, [2]string{"plan_cache_mode", "force_generic_plan"}) // the best plan does not depend on the keys
 	}
 	calls := make([]string, len(set))
 	for i, name := range set {
 		calls[i] = fmt.Sprintf("set_config('%s', '%s', false)", name[0], name[1])
 	}
-	// This is for migrations, and for statements outside of a transaction.
+	// This setting covers migrations, and statements outside an explicit transaction.
 	calls = append(calls, "set_config('synchronous_commit', "+safeCommit+", false)")
-	// The SELECT itself would have the server's default level, and a standby refuses serializable.
+	// Without SET TRANSACTION, the SELECT would run at the server's default isolation
+	// level, and a standby rejects serializable.
 	return "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SELECT " + strings.Join(calls, ", ")
 }

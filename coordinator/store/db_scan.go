@@ -46,7 +46,8 @@ type parser func([]byte) error
 // ScanBytes implements pgtype.BytesScanner. The driver reuses b, and a parser may keep its input.
 func (p parser) ScanBytes(b []byte) error { return p(bytes.Clone(b)) }
 
-// orNull leaves the destination as it is if the column is null. Otherwise null is an error.
+// orNull returns a parser that leaves the destination unchanged if the column is NULL.
+// Without orNull, NULL is an error.
 func (p parser) orNull() parser {
 	return func(b []byte) error {
 		if b == nil {
@@ -56,6 +57,7 @@ func (p parser) orNull() parser {
 	}
 }
 
+// asEnvelope returns a scan target that parses an envelope into *to.
 func asEnvelope(to **attest.Envelope) parser {
 	return func(b []byte) (err error) {
 		*to, err = attest.ParseEnvelope(b)

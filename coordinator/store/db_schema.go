@@ -16,10 +16,10 @@ import (
 // ErrSchemaOld reports a database that its owner has not brought up to date.
 var ErrSchemaOld = errors.New("schema of the database is too old")
 
-// CheckSchema reports whether a coordinator can work with the database: that it
-// answers and can be written to, and by ErrSchemaOld that its schema is older than
-// this program needs, and what to do. One that is newer is no error: replicas
-// are replaced one after another.
+// CheckSchema checks that a coordinator can use the database: the server responds and is
+// writable, connections do not share sessions, and the schema is recent enough. For an old
+// schema, the error wraps [ErrSchemaOld] and explains how to upgrade. A newer schema is
+// accepted, so that replicas can be upgraded one at a time.
 func (w *Writer) CheckSchema(ctx context.Context) error {
 	needed, err := migrations.Newest()
 	if err != nil {
@@ -34,9 +34,9 @@ func (w *Writer) CheckSchema(ctx context.Context) error {
 	_, connecting := errors.AsType[*pgconn.ConnectError](err)
 	refused, ok := errors.AsType[*pgconn.PgError](err)
 	if ok && (refused.Code == codeUndefinedTable || connecting && refused.Code == codeInvalidParameter) {
-		found = "empty" // or even its roles are missing
+		found = "empty" // the version table, or even the role, is missing
 	} else if ok && !connecting && refused.Code == codeDenied {
-		// Made before there was a grant to read its version.
+		// The schema is so old that the role may not read its version.
 	} else if err != nil {
 		return wrap("reading the version of the database's schema", err)
 	} else if version >= needed {
@@ -48,8 +48,7 @@ func (w *Writer) CheckSchema(ctx context.Context) error {
 	return schemaOld(found, needed)
 }
 
-// Check reports whether the database answers through the public views, and
-// whether these are new enough.
+// Check checks that the public views can be queried and are recent enough.
 func (r *Reader) Check(ctx context.Context) error {
 	if err := checkSessions(ctx, r.pool); err != nil {
 		return wrap("querying the database", err)
@@ -57,12 +56,13 @@ func (r *Reader) Check(ctx context.Context) error {
 	return r.checkSchema(ctx)
 }
 
-// errSharedSession reports a pooler that gives every transaction another session.
+// errSharedSession reports a connection pooler in transaction mode.
 var errSharedSession = errors.New("connections to the database share a session: there is a pooler in between that pools transactions; " +
 	"set pool_mode=session for this login (docs/operate/database.md), or connect to PostgreSQL itself")
 
-// checkSessions reports whether connections have a session each. Else one works with
-// the rights and in the schema of another, locks nothing and hears no notification.
+// checkSessions returns errSharedSession if a setting made on one connection is visible on
+// another. With shared sessions, a connection could run with another connection's role and
+// search path, and session locks and notifications would not work.
 func checkSessions(ctx context.Context, pool *pgxpool.Pool) error {
 	one, err := pool.Acquire(ctx)
 	if err != nil {
@@ -74,7 +74,8 @@ func checkSessions(ctx context.Context, pool *pgxpool.Pool) error {
 		return err
 	}
 	defer other.Release()
-	// Not prepared: where sessions are shared that may fail first, without saying why.
+	// Use the simple protocol. With shared sessions, a prepared statement could fail first,
+	// with an obscure error.
 	token, found := rand.Text(), ""
 	if _, err := one.Exec(ctx, `SELECT set_config('reprosign.session', $1, false)`, pgx.QueryExecModeSimpleProtocol, token); err != nil {
 		return err
@@ -86,8 +87,8 @@ func checkSessions(ctx context.Context, pool *pgxpool.Pool) error {
 	return err
 }
 
-// checkSchema reports by ErrSchemaOld that the public views are older than this
-// program needs, and what to do. Newer ones are no error.
+// checkSchema returns an error that wraps [ErrSchemaOld] if the public views are older than
+// this program requires. Newer views are accepted.
 func (r *Reader) checkSchema(ctx context.Context) error {
 	needed, err := migrations.Newest()
 	if err != nil {
@@ -107,6 +108,8 @@ func (r *Reader) checkSchema(ctx context.Context) error {
 	return nil
 }
 
+// schemaOld returns an error that wraps [ErrSchemaOld] and explains how to upgrade. found
+// describes the current schema.
 func schemaOld(found string, needed int64) error {
 	return fmt.Errorf("%w: it is %s, this program needs version %d; run `reprosign upgrade --database FILE`, "+
 		"or as the owner of the schema, run `reprosign-coordinator migrate --owner FILE`", ErrSchemaOld, found, needed)

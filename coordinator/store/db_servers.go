@@ -7,22 +7,26 @@ import (
 	"sync"
 )
 
+// errRetired is the error for dialing a server that was retired in favor of another.
 var errRetired = errors.New("left for another server")
 
-// servers connects to the servers of a connection string, except those that were left. pgx tries
-// them in their order, so without this every connection would first wait for a dead one.
+// servers dials the servers of a connection string, except retired ones. A [watch] retires
+// a server when it chooses another. pgx tries the servers in order, so without this, every
+// new connection would first wait for a dead server.
 type servers struct {
 	mu      sync.Mutex
-	periods map[string]usePeriod // by address
+	periods map[string]usePeriod // by server address
 }
 
-// usePeriod is the time for which a server is used. Its connections end with it.
+// usePeriod is the period during which a server is in use. Calling end retires the server
+// and closes its connections.
 type usePeriod struct {
 	ctx context.Context
 	end context.CancelFunc
 }
 
-// periodOf returns the use of a server; with again, a new one if it was left.
+// periodOf returns the current usePeriod of the server at address. If the server is retired
+// and revive is true, it starts a new period.
 func (s *servers) periodOf(address string, revive bool) usePeriod {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -36,7 +40,8 @@ func (s *servers) periodOf(address string, revive bool) usePeriod {
 
 func (s *servers) isRetired(address string) bool { return s.periodOf(address, false).ctx.Err() != nil }
 
-// choose uses one server, and leaves others. Calls that wait for those fail at once.
+// choose puts the server at address into use, and retires the others. Calls that are
+// waiting for a retired server fail at once.
 func (s *servers) choose(address string, others []string) {
 	s.periodOf(address, true)
 	for _, other := range others {
@@ -46,6 +51,8 @@ func (s *servers) choose(address string, others []string) {
 	}
 }
 
+// dial connects to address. If the server is retired, now or later, the dial fails or the
+// connection is closed.
 func (s *servers) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	used := s.periodOf(address, false).ctx
 	if used.Err() != nil {
@@ -57,14 +64,14 @@ func (s *servers) dial(ctx context.Context, network, address string) (net.Conn, 
 	conn, err := dial(ctx, network, address)
 	switch {
 	case err != nil && used.Err() != nil:
-		return nil, errRetired // the caller has not cancelled
+		return nil, errRetired // not context.Canceled: the caller has not canceled
 	case err != nil:
 		return nil, err
 	}
 	return usedConn{conn, context.AfterFunc(used, func() { _ = conn.Close() })}, nil
 }
 
-// usedConn is closed when its server is left.
+// usedConn is a connection that is closed when its server is retired.
 type usedConn struct {
 	net.Conn
 

@@ -10,26 +10,32 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// safeCommit is the value of synchronous_commit with which neither a crash nor a failover loses a
-// commit, whatever the server's default is. Only remote_apply is stronger than on, so it stays.
-// Setting NULL returns the default, even after [Writer.txAsync] has set another value.
+// safeCommit is an SQL expression for a value of synchronous_commit with which neither a
+// crash nor a failover loses a commit. The value is on, unless the server's default is the
+// stronger remote_apply. set_config with NULL resets the setting and returns the default,
+// even after [Writer.txAsync] has changed it.
 const safeCommit = `CASE set_config('synchronous_commit', NULL, true) WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END`
 
-// awaitStandby makes the commit of its transaction wait for the disk, and for the synchronous
-// standbys if there are any. They then have all that this server has shown before.
+// awaitStandby is an SQL statement that makes its transaction's commit wait for the disk,
+// and for the synchronous standbys if there are any. After that commit, the standbys have
+// everything that was visible on this server before.
 //
-// A row can be visible and not replicated: PostgreSQL shows it when the wait of its commit is
-// cancelled, and after a restart. Only a transaction that has written waits, so this one writes an
-// empty message to the write-ahead log, which locks nothing.
+// A row can be visible without being replicated: this happens if its commit's wait was
+// canceled, and after a restart. PostgreSQL waits only for a transaction that has written
+// something, so the statement writes an empty message to the write-ahead log, which takes
+// no locks.
 const awaitStandby = `
 	SELECT set_config('synchronous_commit', ` + safeCommit + `, true),
 	       CASE WHEN current_setting('synchronous_standby_names') <> '' THEN pg_logical_emit_message(true, 'reprosign', ''::text) END`
 
+// errNotReplicated reports a commit that succeeded on the primary, but that a failover
+// could lose.
 var errNotReplicated = fmt.Errorf("%w: the synchronous standby has not confirmed the commit; check pg_stat_replication", coordinator.ErrUnavailable)
 
-// txConfirmed is [Writer.txAsync] for a result that somebody signs on, or is told of. If do has found
-// one, confirmed returns only when no failover can lose it. Reading and waiting are one
-// transaction, because the next one may be at another server.
+// txConfirmed runs do like [Writer.txAsync], for a result that will be signed or reported
+// to a client. If do reports that it found a result, txConfirmed waits for the synchronous
+// standbys, so that a failover cannot lose that result. The read and the wait share one
+// transaction, because a second transaction could reach another server.
 func (w *Writer) txConfirmed(ctx context.Context, what string, do func(pgx.Tx) (found bool, err error)) error {
 	return w.txAsync(ctx, what, func(tx pgx.Tx) error {
 		found, err := do(tx)
@@ -40,7 +46,8 @@ func (w *Writer) txConfirmed(ctx context.Context, what string, do func(pgx.Tx) (
 	})
 }
 
-// confirmedRows is [Writer.txConfirmed] for the rows of one statement.
+// confirmedRows runs one query in [Writer.txConfirmed], and returns its rows. It waits for
+// the standbys if there are any rows.
 func confirmedRows[T any](ctx context.Context, w *Writer, what string, scan pgx.RowToFunc[T], sql string, args ...any) ([]T, error) {
 	var all []T
 	err := w.txConfirmed(ctx, what, func(tx pgx.Tx) (bool, error) {
@@ -54,11 +61,13 @@ func confirmedRows[T any](ctx context.Context, w *Writer, what string, scan pgx.
 	return all, nil
 }
 
-// waitCancelled is set in the custom data of a connection by [recordCancelledWait].
+// waitCancelled is the key that [recordCancelledWait] sets in a connection's custom data.
 const waitCancelled = "wait for the standby cancelled"
 
-// recordCancelledWait notes the only sign that a commit has stopped waiting for the standby:
-// PostgreSQL reports success, with a warning. Its text is translated, and it has no code of its own.
+// recordCancelledWait is a notice handler that marks c when a commit has stopped waiting
+// for the standby. PostgreSQL then reports success, and a warning is the only sign. The
+// warning's text is localized and it has no SQLSTATE of its own, so it is recognized by its
+// source file.
 func recordCancelledWait(c *pgconn.PgConn, n *pgconn.Notice) {
 	if n.SeverityUnlocalized == "WARNING" && n.File == "syncrep.c" {
 		c.CustomData()[waitCancelled] = true

@@ -14,24 +14,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timeouts is how long a server is waited for.
+// timeouts holds the time limits of a pool's connections.
 type timeouts struct {
-	connect    time.Duration // for a new connection, and for the answer to a ping
-	statement  time.Duration // until the server ends a statement
-	listenIdle time.Duration // until a connection that only listens is asked whether it still hears
-	lifetime   time.Duration // of a connection
-	probe      time.Duration // until a [watch] looks for another server
-	idleTx     time.Duration // until a transaction ends, with its locks, whose process says nothing
+	connect    time.Duration // for connecting, and for a ping
+	statement  time.Duration // the server's statement_timeout
+	listenIdle time.Duration // idle time after which a listening connection is pinged
+	lifetime   time.Duration // maximum age of a connection
+	probe      time.Duration // for a [watch]'s ping or connection attempt, before it tries other servers
+	idleTx     time.Duration // until the server ends a stalled client's transaction and frees its locks
 }
 
-// call bounds a call: what the server ended itself has arrived by then.
+// call returns the client-side timeout of a database call. It exceeds the statement
+// timeout, so that the server's own error arrives first.
 func (t timeouts) call() time.Duration { return t.statement + t.connect }
 
-// deadPeerTimeout is after how long without any sign of the other machine the kernel ends a
-// connection. It does not notice a server that hangs on a machine that does not.
+// deadPeerTimeout is how long the kernel keeps a TCP connection whose peer does not
+// respond. It does not detect a hung server process on a working machine.
 const deadPeerTimeout = 15 * time.Second
 
-// dial connects to a server, and notices when its machine is no longer there.
+// dial connects to a server. For TCP it sets keepalives and TCP_USER_TIMEOUT, so that the
+// connection fails if the peer's machine disappears.
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	d := net.Dialer{
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: deadPeerTimeout / 3, Interval: deadPeerTimeout / 3, Count: 2},
@@ -48,9 +50,9 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return d.DialContext(ctx, network, address)
 }
 
-// timeoutTracer ends every call that the server does not answer. pgx asks a tracer for the
-// context of each, BEGIN, COMMIT and ROLLBACK included, and closes the connection
-// if it ends.
+// timeoutTracer puts a timeout on every database call. It is a pgx tracer, because a tracer
+// supplies the context of each call, including BEGIN, COMMIT and ROLLBACK. pgx closes the
+// connection when that context ends.
 type timeoutTracer struct {
 	timeout time.Duration
 	pool    atomic.Pointer[pgxpool.Pool]
@@ -63,8 +65,8 @@ var (
 	_ pgx.CopyFromTracer = (*timeoutTracer)(nil)
 )
 
-// resetPool has all connections closed, those in use when they are given back, so that
-// the next ones go to whatever server answers then.
+// resetPool closes the pool's connections, so that new ones go to a server that responds.
+// Connections in use are closed when they are released.
 func (l *timeoutTracer) resetPool() {
 	if pool := l.pool.Load(); pool != nil {
 		pool.Reset()
@@ -73,11 +75,13 @@ func (l *timeoutTracer) resetPool() {
 
 type cancelKey struct{}
 
+// begin returns a context with the timeout for one call. end cancels it.
 func (l *timeoutTracer) begin(ctx context.Context) context.Context {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	return context.WithValue(ctx, cancelKey{}, cancel)
 }
 
+// end finishes a call. After a timeout it resets the pool, because the server may be dead.
 func (l *timeoutTracer) end(ctx context.Context, err error) {
 	if cancel, ok := ctx.Value(cancelKey{}).(context.CancelFunc); ok {
 		cancel()

@@ -11,34 +11,39 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// txTries bounds how often a transaction that lost against another is repeated at once.
+// txTries is the maximum number of attempts at a transaction that conflicts with others.
 const txTries = 4
 
-// asOf is the time by which queues are searched for what has fallen due: when the
-// transaction began. clock_timestamp() passes while a statement runs, so that no index
-// scan ends at it: all that waits would be read, to find that it is not due. What
-// fell due since the transaction began is found by the next round.
+// asOf is the SQL expression for the time with which queue queries compare due times: the
+// start of the transaction. clock_timestamp() is volatile and cannot bound an index scan,
+// so a query with it would read every waiting row. Rows that become due during the
+// transaction are found in the next round.
 //
-// Where up to a limit of rows is locked to be changed in the same statement, the
-// locking query stands in a WITH clause that is worked out once: the planner may run a
-// subquery anew for every row of the outer one, each time to lock as many others.
+// Queue queries that lock up to a limit of rows and update them in one statement put the
+// locking query in a materialized WITH clause. The planner may re-run a plain subquery for
+// every outer row, and each run would lock more rows.
 const asOf = `now()`
 
-// tx runs do in one transaction, repeating it when it lost against another one.
-// do must not keep anything of an earlier try. The synchronous standbys then have all that do has
-// read, even if it has written nothing.
+// tx runs do in a transaction with a synchronous commit. what describes the operation in
+// errors. After a serialization failure or deadlock, tx runs do again, so do must reset any
+// state from an earlier attempt.
+//
+// When tx succeeds, the synchronous standbys have everything that do has read, even if do
+// has written nothing.
 func (w *Writer) tx(ctx context.Context, what string, do func(pgx.Tx) error) error {
 	return w.txWithRetries(ctx, what, pgx.TxOptions{BeginQuery: "BEGIN; " + awaitStandby}, do)
 }
 
-// txAsync is tx for what can be worked out again after a crash of the database:
-// leases, verdicts that are not decisions, notes of what was published. It does
-// not wait for the disk. Whatever is stored on the strength of it waits, and
-// takes these earlier commits to the disk with it.
+// txAsync runs do in a transaction with synchronous_commit off, so a database crash can
+// lose the commit. Use it only for state that can be recomputed, such as leases and
+// evaluations that are not decisions. Any later synchronous commit also flushes this
+// commit, so durable state never depends on a lost one. do may run more than once, as in
+// [Writer.tx].
 func (w *Writer) txAsync(ctx context.Context, what string, do func(pgx.Tx) error) error {
 	return w.txWithRetries(ctx, what, pgx.TxOptions{BeginQuery: "BEGIN; SET LOCAL synchronous_commit TO off"}, do)
 }
 
+// txWithRetries runs do in a transaction with the options o, and retries after a conflict.
 func (w *Writer) txWithRetries(ctx context.Context, what string, o pgx.TxOptions, do func(pgx.Tx) error) error {
 	var err error
 	for range txTries {
@@ -51,7 +56,8 @@ func (w *Writer) txWithRetries(ctx context.Context, what string, o pgx.TxOptions
 	return wrap(what, err)
 }
 
-// txOnce runs a transaction once.
+// txOnce runs do in one transaction, without retries. It returns errNotReplicated if the
+// wait for the standby was canceled.
 func (w *Writer) txOnce(ctx context.Context, o pgx.TxOptions, do func(pgx.Tx) error) error {
 	conn, err := w.pool.Acquire(ctx)
 	if err != nil {
@@ -61,7 +67,8 @@ func (w *Writer) txOnce(ctx context.Context, o pgx.TxOptions, do func(pgx.Tx) er
 	notes := conn.Conn().PgConn().CustomData()
 	delete(notes, waitCancelled)
 	err = pgx.BeginTxFunc(ctx, conn, o, do)
-	// Callers acknowledge what exists already, and a rollback waits for nobody.
+	// Callers acknowledge data that already exists, so that data must be replicated. The
+	// transaction was rolled back, and a rollback does not wait for the standby.
 	if errors.Is(err, coordinator.ErrExists) {
 		if _, err := conn.Exec(ctx, awaitStandby); err != nil {
 			return err
@@ -73,7 +80,8 @@ func (w *Writer) txOnce(ctx context.Context, o pgx.TxOptions, do func(pgx.Tx) er
 	return err
 }
 
-// wrap says what was going on when err happened, and classes it.
+// wrap classifies err and prefixes it with what, the operation that failed. It returns nil
+// if err is nil.
 func wrap(what string, err error) error {
 	if err == nil {
 		return nil
@@ -81,7 +89,8 @@ func wrap(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, classify(err))
 }
 
-// notify announces topics when the transaction commits.
+// notify sends a notification for each topic. PostgreSQL delivers them when the transaction
+// commits.
 func notify(ctx context.Context, tx pgx.Tx, topics ...coordinator.Topic) error {
 	for _, t := range topics {
 		if _, err := tx.Exec(ctx, `SELECT pg_notify($1, $2)`, channel, string(t)); err != nil {
@@ -91,13 +100,13 @@ func notify(ctx context.Context, tx pgx.Tx, topics ...coordinator.Topic) error {
 	return nil
 }
 
-// exec queues a statement whose result nobody needs.
+// exec adds a statement to the batch b. [send] runs it and discards its result.
 func exec(b *pgx.Batch, sql string, args ...any) { b.Queue(sql, args...) }
 
 // send runs a batch and returns its first error.
 func send(ctx context.Context, tx pgx.Tx, b *pgx.Batch) error { return tx.SendBatch(ctx, b).Close() }
 
-// nullable returns the bytes of a digest, or null for zero.
+// nullable returns d as a query parameter, which is NULL if d is zero.
 func nullable(d attest.Digest) []byte {
 	if d.IsZero() {
 		return nil
@@ -105,7 +114,7 @@ func nullable(d attest.Digest) []byte {
 	return d[:]
 }
 
-// column returns the bytes of digests, as a bytea[] parameter.
+// column converts digests to a bytea[] query parameter.
 func column(digests []attest.Digest) [][]byte {
 	out := make([][]byte, len(digests))
 	for i := range digests {
@@ -114,7 +123,7 @@ func column(digests []attest.Digest) [][]byte {
 	return out
 }
 
-// collect reads rows into a slice.
+// collect scans rows into a slice. rows and err are the results of a Query call.
 func collect[T any](rows pgx.Rows, err error, scan func(pgx.CollectableRow) (T, error)) ([]T, error) {
 	if err != nil {
 		return nil, err

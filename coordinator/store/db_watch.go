@@ -16,25 +16,27 @@ import (
 )
 
 const (
-	// pingPause is the time between two questions whether the server is there.
+	// pingPause is the time between two pings of the current server.
 	pingPause = time.Second
 	// searchPause is the time between two searches for a server.
 	searchPause = 500 * time.Millisecond
 )
 
-// watch keeps a pool at a server that works. It has a connection of its own, on which nothing
-// waits for a lock, a disk or a standby, so it can tell a silent server from a long statement. It
-// leaves a server only when it has found another, so a lone one may be as slow as it likes.
+// watch directs a pool to a working server, and handles failover. It pings the server on a
+// dedicated connection, with statements that wait for no lock, disk or standby, so it can
+// distinguish an unresponsive server from a slow statement. It retires a server only after
+// it has found another, so a single server may be arbitrarily slow.
 type watch struct {
 	config   *pgconn.Config
 	settings settings
 	servers  servers
-	current  string                // the address that was chosen last
-	failure  atomic.Pointer[error] // of the last search
+	current  string                // address of the server that was chosen last
+	failure  atomic.Pointer[error] // result of the last search
 	stop     func()
 }
 
-// openWatched is [open] for a process that outlasts a failover.
+// openWatched is like [open], but also starts a watch, so that the pool survives a
+// failover. The caller must stop the watch.
 func openWatched(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, *watch, error) {
 	w := &watch{settings: s, servers: servers{periods: map[string]usePeriod{}}}
 	s.dial = w.servers.dial
@@ -55,16 +57,18 @@ func openWatched(ctx context.Context, dsn string, s settings) (*pgxpool.Pool, *w
 	return pool, w, nil
 }
 
+// fault returns the error of the last search for a server, or nil.
 func (w *watch) fault() error { return classify(*w.failure.Load()) }
 
-// follow chooses a server, and returns when it is time to choose again.
+// follow chooses a server and pings it until a ping fails or ctx ends. For a reader it also
+// returns after the connection lifetime, so that the choice is made again.
 func (w *watch) follow(ctx context.Context) {
 	conn, err := w.search(ctx)
 	w.failure.Store(&err)
 	if err != nil {
 		return
 	}
-	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }() // waits for no answer
+	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }() // Close does not wait for a response
 	if w.settings.readOnly {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, w.settings.timeouts.lifetime)
@@ -74,8 +78,9 @@ func (w *watch) follow(ctx context.Context) {
 	}
 }
 
-// search connects to a server. Readers keep to the order of the connection string. Writers return
-// to a server that they have left only if no other works: an old primary may wake up and not know.
+// search chooses a server and connects to it. A reader tries the servers in the order of
+// the connection string. A writer tries retired servers only if no other works, because a
+// former primary may come back without knowing that it was replaced.
 func (w *watch) search(ctx context.Context) (*pgconn.PgConn, error) {
 	if w.settings.readOnly {
 		return w.connect(ctx, func(string) bool { return false })
@@ -89,10 +94,12 @@ func (w *watch) search(ctx context.Context) (*pgconn.PgConn, error) {
 	return conn, err
 }
 
-// connect chooses the first server that fits the connection string, and leaves those before it
-// and the one that was chosen last.
+// connect connects to the first server that satisfies the connection string and that skip
+// does not exclude. It retires the servers that it tried before that one, and the
+// previously chosen server if it differs.
 func (w *watch) connect(ctx context.Context, skip func(address string) bool) (*pgconn.PgConn, error) {
-	// pgx also dials in the background, to cancel a statement, and then with a context of its own.
+	// pgx also dials in the background to cancel a statement, with a context of its own.
+	// This context key tells the two kinds of dial apart.
 	type searching struct{}
 	tried := []string{w.current}
 	config := w.config.Copy()
@@ -112,23 +119,26 @@ func (w *watch) connect(ctx context.Context, skip func(address string) bool) (*p
 	return conn, nil
 }
 
-// endAbandoned ends the transactions of a coordinator that froze while it sent or received. To
-// PostgreSQL they are not idle, so none of its time-outs frees their locks. A statement that
-// computes, or waits for a lock or the standby, is left alone.
+// endAbandoned is the format string of a statement that terminates the sessions of a
+// coordinator that froze while sending or receiving. PostgreSQL does not consider such
+// sessions idle, so none of its timeouts releases their locks. Statements that are
+// computing, or waiting for a lock or the standby, are not affected.
 const endAbandoned = `
 	SET LOCAL ROLE NONE; -- a login may end its own sessions
 	SELECT pg_terminate_backend(a.pid) FROM pg_stat_activity a
 	 WHERE a.datname = current_catalog AND a.usename = session_user AND a.application_name = '%s'
 	   AND a.state = 'active' AND a.wait_event_type = 'Client' AND a.state_change < now() - interval '%d ms'`
 
-// ping asks whether the server is there, and can still be written to if that matters.
+// ping checks that the server responds. For a writer, it also checks that the server is
+// still writable, and terminates abandoned sessions.
 func (w *watch) ping(ctx context.Context, conn *pgconn.PgConn) error {
 	ctx, cancel := context.WithTimeout(ctx, w.settings.timeouts.probe)
 	defer cancel()
 	if w.settings.readOnly {
 		return conn.Ping(ctx)
 	}
-	// A site may forbid this. If the server is silent, the next call fails too.
+	// Ignore the error: the database's administrator may forbid this, and an unresponsive
+	// server fails the next call too.
 	_ = conn.Exec(ctx, fmt.Sprintf(endAbandoned, w.settings.name, w.settings.timeouts.idleTx.Milliseconds())).Close()
 	return w.config.ValidateConnect(ctx, conn)
 }
