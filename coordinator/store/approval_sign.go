@@ -53,7 +53,7 @@ func (w *Writer) DecideApproved(ctx context.Context, j coordinator.ApprovedJob, 
 		if err != nil {
 			return err
 		}
-		if held.ended(d.Decision.PolicySerial, d.Expires) != "" {
+		if held.endReason(d.Decision.PolicySerial, d.Expires) != "" {
 			return coordinator.ErrSuperseded
 		}
 		if err := lockApprovals(ctx, tx); err != nil {

@@ -30,7 +30,7 @@ func (w *Writer) PublishFindings(ctx context.Context, findings []health.Finding)
 // Findings returns the findings that [Writer.PublishFindings] stored last.
 func (r *Reader) Findings(ctx context.Context) ([]health.Finding, error) {
 	const doing = "reading findings"
-	data, err := r.bytes(ctx, doing, `SELECT list FROM findings`)
+	data, err := r.queryBytes(ctx, doing, `SELECT list FROM findings`)
 	if err != nil {
 		return nil, err
 	}

@@ -200,7 +200,7 @@ func (w *Writer) DecideIndex(ctx context.Context, j coordinator.IndexJob, d coor
 		if err != nil {
 			return err
 		}
-		if held.ended(d.Decision.PolicySerial, d.Expires) != "" {
+		if held.endReason(d.Decision.PolicySerial, d.Expires) != "" {
 			return coordinator.ErrSuperseded
 		}
 		if err := indexLease(j).end(ctx, tx); err != nil {

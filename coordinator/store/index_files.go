@@ -26,7 +26,7 @@ func (w *Writer) StorePiece(ctx context.Context, publisher string, p bus.Piece) 
 	err = w.txAsync(ctx, "storing a piece of file "+p.File.SHA256.Short(), func(tx pgx.Tx) error {
 		err := tx.QueryRow(ctx, `SELECT whole FROM index_files WHERE sha256 = $1 AND size = $2 FOR KEY SHARE`, file...).Scan(&whole)
 		if errors.Is(err, pgx.ErrNoRows) {
-			err = beginFile(ctx, tx, publisher, p.File)
+			err = reserveFile(ctx, tx, publisher, p.File)
 		}
 		if err != nil || whole {
 			return err
@@ -39,18 +39,18 @@ func (w *Writer) StorePiece(ctx context.Context, publisher string, p bus.Piece) 
 		return false, err
 	}
 	// After the commit: of several that bring the last pieces at one time, the last sees all.
-	var there int
-	if err := w.pool.QueryRow(ctx, `SELECT count(*) FROM index_pieces WHERE sha256 = $1 AND size = $2`, file...).Scan(&there); err != nil {
+	var stored int
+	if err := w.pool.QueryRow(ctx, `SELECT count(*) FROM index_pieces WHERE sha256 = $1 AND size = $2`, file...).Scan(&stored); err != nil {
 		return false, wrap("counting the pieces of a file", err)
 	}
-	if there < p.File.Pieces() {
+	if stored < p.File.Pieces() {
 		return false, nil
 	}
-	return w.compare(ctx, p.File)
+	return w.verifyFile(ctx, p.File)
 }
 
-// beginFile makes room for a file that nobody has brought a piece of.
-func beginFile(ctx context.Context, tx pgx.Tx, publisher string, f bus.RepositoryFile) error {
+// reserveFile makes room for a file that nobody has brought a piece of.
+func reserveFile(ctx context.Context, tx pgx.Tx, publisher string, f bus.RepositoryFile) error {
 	// Serialises what one publisher begins, so that the bound is exact.
 	if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "files of "+publisher); err != nil {
 		return err
@@ -68,9 +68,9 @@ func beginFile(ctx context.Context, tx pgx.Tx, publisher string, f bus.Repositor
 	return err
 }
 
-// compare reads a file of which all pieces are there, piece by piece, and removes it
+// verifyFile reads a file of which all pieces are there, piece by piece, and removes it
 // if it has another digest than it was brought under.
-func (w *Writer) compare(ctx context.Context, f bus.RepositoryFile) (wrong bool, err error) {
+func (w *Writer) verifyFile(ctx context.Context, f bus.RepositoryFile) (wrong bool, err error) {
 	err = w.txAsync(ctx, "comparing file "+f.SHA256.Short()+" with its digest", func(tx pgx.Tx) error {
 		wrong = false
 		var whole bool
@@ -138,13 +138,13 @@ func missingFiles(ctx context.Context, tx pgx.Tx, files []bus.RepositoryFile) ([
 	if err != nil {
 		return nil, err
 	}
-	there := make(map[bus.RepositoryFile]bool, len(whole))
+	present := make(map[bus.RepositoryFile]bool, len(whole))
 	for _, f := range whole {
-		there[f] = true
+		present[f] = true
 	}
 	var missing []attest.Digest
 	for _, f := range files {
-		if !there[f] {
+		if !present[f] {
 			missing = append(missing, f.SHA256)
 		}
 	}

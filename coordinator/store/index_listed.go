@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// noticesAtOnce bounds the result of [Writer.Notices].
-const noticesAtOnce = 200
+// maxNotices bounds the result of [Writer.Notices].
+const maxNotices = 200
 
 // FileDecisions answers [bus.Conn.FileDecisions]. A release that was withdrawn after it was signed
 // comes after the others: its decision still covers the files that no withdrawal does.
@@ -107,7 +107,7 @@ func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]b
 		       UNION ALL
 		       SELECT e.approval, e.leaf FROM exempt_names e JOIN exempt_names lasting USING (suite, name)
 		        WHERE suite = ANY($1) AND lasting.ends_at > now() AND lasting.signed_at <= e.signed_at)
-		 ORDER BY 1 LIMIT $3`, suites, after, noticesAtOnce)
+		 ORDER BY 1 LIMIT $3`, suites, after, maxNotices)
 	notices, err := collect(rows, err, scanNotice)
 	return notices, wrap("reading withdrawals and exemptions", err)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// spansAtOnce bounds the spans in one statement, so that a large index does not run into the time limit.
-const spansAtOnce = 5000
+// spanBatchSize bounds the spans in one statement, so that a large index does not run into the time limit.
+const spanBatchSize = 5000
 
 // UnrecordedIndex returns the decision about the last signed version of an index. It returns nil if there
 // is no such version, or if the record has it.
@@ -59,7 +59,7 @@ func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed
 			return err
 		}
 		b := &pgx.Batch{}
-		for keys := range slices.Chunk(gone, spansAtOnce) {
+		for keys := range slices.Chunk(gone, spanBatchSize) {
 			exec(b, `UPDATE index_spans SET left_leaf = $3, keep = $4 WHERE record = $1 AND left_leaf = 0 AND key = ANY($2::bytea[])`,
 				step.record, column(keys), step.to, keep)
 		}
@@ -67,7 +67,7 @@ func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}
-		for spans := range slices.Chunk(changed, spansAtOnce) {
+		for spans := range slices.Chunk(changed, spanBatchSize) {
 			if err := upsertSpans(ctx, tx, step.record, entered, spans); err != nil {
 				return err
 			}

@@ -33,7 +33,7 @@ func (w *Writer) Integrate(ctx context.Context, limit int, grow coordinator.Grow
 			Scan(&old.Size, digest{(*attest.Digest)(&old.Root)}); err != nil {
 			return err
 		}
-		ids, leaves, err := takePending(ctx, tx, limit)
+		ids, leaves, err := readPending(ctx, tx, limit)
 		if err != nil || len(ids) == 0 {
 			return err
 		}
@@ -53,7 +53,7 @@ func (w *Writer) Integrate(ctx context.Context, limit int, grow coordinator.Grow
 	return n, nil
 }
 
-func takePending(ctx context.Context, tx pgx.Tx, limit int) ([]int64, []tlog.Hash, error) {
+func readPending(ctx context.Context, tx pgx.Tx, limit int) ([]int64, []tlog.Hash, error) {
 	rows, err := tx.Query(ctx, `SELECT leaf, leaf_hash FROM log_pending ORDER BY leaf LIMIT $1`, limit)
 	var leaves []tlog.Hash
 	ids, err := collect(rows, err, func(row pgx.CollectableRow) (int64, error) {

@@ -13,12 +13,12 @@ import (
 
 var _ coordinator.AnchorStore = (*Writer)(nil)
 
-// anchorScan bounds the log entries that one transaction looks through for decisions.
-const anchorScan = 10_000
+// anchorScanBatch bounds the log entries that one transaction looks through for decisions.
+const anchorScanBatch = 10_000
 
 // ClaimAnchors leases logged decisions that have no anchor, the longest waiting first.
 func (w *Writer) ClaimAnchors(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Unanchored, error) {
-	if err := w.findUnanchored(ctx); err != nil {
+	if err := w.queueUnanchored(ctx); err != nil {
 		return nil, err
 	}
 	var claimed []coordinator.Unanchored
@@ -43,10 +43,10 @@ func (w *Writer) ClaimAnchors(ctx context.Context, limit int, lease time.Duratio
 	return claimed, nil
 }
 
-// findUnanchored moves the mark to the end of the published log and puts the
+// queueUnanchored moves the mark to the end of the published log and puts the
 // decisions it passes into the outbox, but for those that led to nothing: they
 // were withdrawn before, or too late by the witnesses' time.
-func (w *Writer) findUnanchored(ctx context.Context) error {
+func (w *Writer) queueUnanchored(ctx context.Context) error {
 	for more := true; more; {
 		err := w.txAsync(ctx, "scanning the log for decisions", func(tx pgx.Tx) error {
 			var from, published int64
@@ -58,7 +58,7 @@ func (w *Writer) findUnanchored(ctx context.Context) error {
 			if err := tx.QueryRow(ctx, `SELECT COALESCE(max(size), 0) FROM log_checkpoints`).Scan(&published); err != nil {
 				return err
 			}
-			to := min(from+anchorScan, published)
+			to := min(from+anchorScanBatch, published)
 			more = to < published
 			if to <= from {
 				return nil

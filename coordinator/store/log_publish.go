@@ -25,7 +25,7 @@ func (w *Writer) Publish(ctx context.Context, tree coordinator.Tree, note []byte
 		if err != nil {
 			return err
 		}
-		return openLogged(ctx, tx, logged)
+		return markLogged(ctx, tx, logged)
 	})
 }
 
@@ -65,7 +65,7 @@ func (w *Writer) PublishSeen(ctx context.Context, tree coordinator.Tree, note []
 		if err := late.apply(ctx, tx); err != nil {
 			return err
 		}
-		return openLogged(ctx, tx, logged)
+		return markLogged(ctx, tx, logged)
 	})
 }
 
@@ -74,7 +74,7 @@ func (w *Writer) PublishSeen(ctx context.Context, tree coordinator.Tree, note []
 const newlyPublished = `i.index < $1 AND i.index >= (SELECT COALESCE(max(c.size), 0) FROM log_checkpoints c WHERE c.size < $1)`
 
 // publish stores a note and does what follows, unless it is stored already.
-func (w *Writer) publish(ctx context.Context, tree coordinator.Tree, note []byte, seen *time.Time, follows func(pgx.Tx) error) error {
+func (w *Writer) publish(ctx context.Context, tree coordinator.Tree, note []byte, seen *time.Time, onStored func(pgx.Tx) error) error {
 	return w.tx(ctx, fmt.Sprintf("storing the checkpoint of size %d", tree.Size), func(tx pgx.Tx) error {
 		var state coordinator.Tree
 		if err := tx.QueryRow(ctx, `SELECT size, root FROM log_state WHERE id = 1`).
@@ -90,18 +90,18 @@ func (w *Writer) publish(ctx context.Context, tree coordinator.Tree, note []byte
 			return err
 		}
 		if tag.RowsAffected() == 0 {
-			return sameTree(ctx, tx, tree, note)
+			return checkSameCheckpoint(ctx, tx, tree, note)
 		}
-		if err := follows(tx); err != nil {
+		if err := onStored(tx); err != nil {
 			return err
 		}
 		return notify(ctx, tx, coordinator.TopicLog)
 	})
 }
 
-// sameTree accepts a checkpoint that another replica stored first, if it says
+// checkSameCheckpoint accepts a checkpoint that another replica stored first, if it says
 // the same: witnesses may have cosigned it twice, at different times.
-func sameTree(ctx context.Context, tx pgx.Tx, tree coordinator.Tree, note []byte) error {
+func checkSameCheckpoint(ctx context.Context, tx pgx.Tx, tree coordinator.Tree, note []byte) error {
 	var stored []byte
 	if err := tx.QueryRow(ctx, `SELECT note FROM log_checkpoints WHERE size = $1`, tree.Size).Scan(&stored); err != nil {
 		return err
@@ -142,8 +142,8 @@ func lockDecided(ctx context.Context, tx pgx.Tx, size int64) ([]decided, error) 
 	})
 }
 
-// openLogged moves decided releases on to be signed, and makes the jobs for it.
-func openLogged(ctx context.Context, tx pgx.Tx, ids []attest.Digest) error {
+// markLogged moves decided releases on to be signed, and makes the jobs for it.
+func markLogged(ctx context.Context, tx pgx.Tx, ids []attest.Digest) error {
 	if len(ids) == 0 {
 		return nil
 	}

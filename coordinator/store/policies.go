@@ -79,8 +79,8 @@ func holdPolicy(ctx context.Context, tx pgx.Tx) (heldPolicy, error) {
 	return held, err
 }
 
-// ended says how a policy has ended, "" if it has not. A zero time never expires.
-func (h heldPolicy) ended(serial uint64, expires attest.Time) string {
+// endReason says how a policy has ended, "" if it has not. A zero time never expires.
+func (h heldPolicy) endReason(serial uint64, expires attest.Time) string {
 	switch {
 	case h.serial > serial:
 		return fmt.Sprintf("policy %d was superseded by policy %d", serial, h.serial)

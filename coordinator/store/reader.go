@@ -138,13 +138,13 @@ func artifactsOf(ctx context.Context, q querier, release attest.Digest) ([]coord
 
 // NewestOf returns the newest release of a request.
 func (r *Reader) NewestOf(ctx context.Context, request attest.Digest) (attest.Digest, error) {
-	return r.one(ctx, "looking for the newest release of request "+request.Short(),
+	return r.queryDigest(ctx, "looking for the newest release of request "+request.Short(),
 		`SELECT id FROM releases WHERE request = $1 ORDER BY attempt DESC LIMIT 1`, request[:])
 }
 
 // NewestOfSource returns the release of a source that was opened last.
 func (r *Reader) NewestOfSource(ctx context.Context, source string) (attest.Digest, error) {
-	return r.one(ctx, "looking for the newest release of a source", `SELECT id FROM openings_in_turn WHERE source = $1 ORDER BY turn DESC LIMIT 1`, source)
+	return r.queryDigest(ctx, "looking for the newest release of a source", `SELECT id FROM openings_in_turn WHERE source = $1 ORDER BY turn DESC LIMIT 1`, source)
 }
 
 // ByArtifact returns the release that decides the standing of an artifact with this SHA-256: the
@@ -153,7 +153,7 @@ func (r *Reader) NewestOfSource(ctx context.Context, source string) (attest.Dige
 // that has confirmed the artifact.
 func (r *Reader) ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error) {
 	const doing = "looking for an artifact"
-	release, err := r.one(ctx, doing, `SELECT release FROM artifacts a WHERE sha256 = $1 ORDER BY `+bestFirst+` LIMIT 1`, sha256[:])
+	release, err := r.queryDigest(ctx, doing, `SELECT release FROM artifacts a WHERE sha256 = $1 ORDER BY `+bestFirst+` LIMIT 1`, sha256[:])
 	if err != nil {
 		return release, err
 	}
@@ -173,7 +173,7 @@ func (r *Reader) ReleasesWith(ctx context.Context, file attest.Digest512, suite 
 	return r.ReleasesOf(ctx, ids)
 }
 
-func (r *Reader) one(ctx context.Context, what, sql string, args ...any) (attest.Digest, error) {
+func (r *Reader) queryDigest(ctx context.Context, what, sql string, args ...any) (attest.Digest, error) {
 	var d attest.Digest
 	err := r.pool.QueryRow(ctx, sql, args...).Scan(digest{&d})
 	return d, wrap(what, err)
@@ -181,10 +181,10 @@ func (r *Reader) one(ctx context.Context, what, sql string, args ...any) (attest
 
 // Evidence returns a signed release's bundle.
 func (r *Reader) Evidence(ctx context.Context, release attest.Digest) ([]byte, error) {
-	return r.bytes(ctx, "reading the evidence of release "+release.Short(), `SELECT bundle FROM evidence WHERE release = $1`, release[:])
+	return r.queryBytes(ctx, "reading the evidence of release "+release.Short(), `SELECT bundle FROM evidence WHERE release = $1`, release[:])
 }
 
-func (r *Reader) bytes(ctx context.Context, what, sql string, args ...any) ([]byte, error) {
+func (r *Reader) queryBytes(ctx context.Context, what, sql string, args ...any) ([]byte, error) {
 	var b []byte
 	err := r.pool.QueryRow(ctx, sql, args...).Scan(&b)
 	return b, wrap(what, err)

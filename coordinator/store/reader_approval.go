@@ -32,10 +32,10 @@ func scanApproved(row pgx.CollectableRow) (v coordinator.ApprovedView, err error
 
 // ApprovedSignature returns the binary signature of a signed approval, even if it is withdrawn.
 func (r *Reader) ApprovedSignature(ctx context.Context, approval attest.Digest) ([]byte, error) {
-	return r.bytes(ctx, "reading the signature of approval "+approval.Short(), `SELECT signature FROM approved_evidence WHERE approval = $1`, approval[:])
+	return r.queryBytes(ctx, "reading the signature of approval "+approval.Short(), `SELECT signature FROM approved_evidence WHERE approval = $1`, approval[:])
 }
 
 // ApprovedEvidence returns the evidence of a signed approval, even if it is withdrawn.
 func (r *Reader) ApprovedEvidence(ctx context.Context, approval attest.Digest) ([]byte, error) {
-	return r.bytes(ctx, "reading the evidence of approval "+approval.Short(), `SELECT evidence FROM approved_evidence WHERE approval = $1`, approval[:])
+	return r.queryBytes(ctx, "reading the evidence of approval "+approval.Short(), `SELECT evidence FROM approved_evidence WHERE approval = $1`, approval[:])
 }

@@ -13,7 +13,7 @@ import (
 // counts. It must be of the same suite, source, version and publisher. Another suite has other keys, a
 // later version may only share the file, and others must not take over its page by building the same bytes.
 func (r *Reader) decidingRelease(ctx context.Context, first, file attest.Digest) (attest.Digest, error) {
-	newest, err := r.one(ctx, "looking for the newest release with a file", `
+	newest, err := r.queryDigest(ctx, "looking for the newest release with a file", `
 		SELECT release FROM artifacts a
 		 WHERE sha256 = $2
 		   AND (SELECT (r.suite, r.source, r.version, r.publisher) FROM releases r WHERE r.id = a.release)

@@ -43,7 +43,7 @@ func (r *Reader) Builds(ctx context.Context, release attest.Digest) ([]coordinat
 
 // BuildLog returns the end of a rebuilder's build log.
 func (r *Reader) BuildLog(ctx context.Context, release attest.Digest, rebuilder string) ([]byte, error) {
-	return r.bytes(ctx, "reading a build log of release "+release.Short(),
+	return r.queryBytes(ctx, "reading a build log of release "+release.Short(),
 		`SELECT text FROM logs WHERE release = $1 AND rebuilder = $2`, release[:], rebuilder)
 }
 
@@ -65,7 +65,7 @@ func (r *Reader) Comparisons(ctx context.Context, release attest.Digest) ([]coor
 
 // Comparison returns the text of a comparison.
 func (r *Reader) Comparison(ctx context.Context, release attest.Digest, number int) ([]byte, error) {
-	return r.bytes(ctx, "reading a comparison of release "+release.Short(),
+	return r.queryBytes(ctx, "reading a comparison of release "+release.Short(),
 		`SELECT text FROM comparisons WHERE release = $1 AND number = $2 AND text IS NOT NULL`, release[:], number)
 }
 
@@ -102,7 +102,7 @@ func (r *Reader) OpenBuildFile(ctx context.Context, release, sha256 attest.Diges
 		return f, nil, wrap(doing, err)
 	}
 	return f, io.NewSectionReader(&pieceReader{piece: func(number int64) ([]byte, error) {
-		return r.bytes(ctx, doing, `SELECT data FROM build_pieces WHERE file = $1 AND number = $2`, id, number)
+		return r.queryBytes(ctx, doing, `SELECT data FROM build_pieces WHERE file = $1 AND number = $2`, id, number)
 	}}, 0, f.Size), nil
 }
 

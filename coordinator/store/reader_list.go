@@ -207,5 +207,5 @@ func (r *Reader) Sets(ctx context.Context, release attest.Digest) (map[attest.Di
 
 // Certificate returns a certificate that has signed, OpenPGP or X.509, in binary form.
 func (r *Reader) Certificate(ctx context.Context, fingerprint string) ([]byte, error) {
-	return r.bytes(ctx, "reading certificate "+fingerprint, `SELECT certificate FROM certificates WHERE fingerprint = $1`, fingerprint)
+	return r.queryBytes(ctx, "reading certificate "+fingerprint, `SELECT certificate FROM certificates WHERE fingerprint = $1`, fingerprint)
 }

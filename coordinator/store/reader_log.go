@@ -15,7 +15,7 @@ import (
 
 // Checkpoint returns the newest signed checkpoint.
 func (r *Reader) Checkpoint(ctx context.Context) ([]byte, error) {
-	return r.bytes(ctx, "reading the newest checkpoint", `SELECT note FROM checkpoints ORDER BY size DESC LIMIT 1`)
+	return r.queryBytes(ctx, "reading the newest checkpoint", `SELECT note FROM checkpoints ORDER BY size DESC LIMIT 1`)
 }
 
 // Tile returns a tile's bytes as C2SP tlog-tiles serves them, exactly as wide
@@ -26,7 +26,7 @@ func (r *Reader) Tile(ctx context.Context, t tlog.Tile) ([]byte, error) {
 		return r.entries(ctx, t.N, t.W)
 	}
 	what := fmt.Sprintf("reading tile %d of level %d", t.N, t.L)
-	data, err := r.bytes(ctx, what, `SELECT substring(data FOR $3) FROM tiles WHERE level = $1 AND n = $2`, t.L, t.N, t.W*hashSize)
+	data, err := r.queryBytes(ctx, what, `SELECT substring(data FOR $3) FROM tiles WHERE level = $1 AND n = $2`, t.L, t.N, t.W*hashSize)
 	if err == nil && len(data) != t.W*hashSize {
 		return nil, fmt.Errorf("%s: %w: the tile is not that wide yet", what, coordinator.ErrNotFound)
 	}
@@ -57,7 +57,7 @@ func (r *Reader) entries(ctx context.Context, n int64, width int) ([]byte, error
 // Body returns the envelope that the log refers to by digest, as canonical
 // JSON. ErrNotFound also while its release is under embargo.
 func (r *Reader) Body(ctx context.Context, d attest.Digest) ([]byte, error) {
-	return r.bytes(ctx, "reading body "+d.Short(), `SELECT envelope FROM bodies WHERE digest = $1 LIMIT 1`, d[:])
+	return r.queryBytes(ctx, "reading body "+d.Short(), `SELECT envelope FROM bodies WHERE digest = $1 LIMIT 1`, d[:])
 }
 
 // Checkpoints returns the newest published checkpoints, at most limit, newest first.
@@ -109,5 +109,5 @@ func (r *Reader) CheckpointsOver(ctx context.Context, index int64, limit int) ([
 
 // IndexEvidence returns the evidence of a signed index, by the digest of its request.
 func (r *Reader) IndexEvidence(ctx context.Context, request attest.Digest) ([]byte, error) {
-	return r.bytes(ctx, "reading the evidence of the index of request "+request.Short(), `SELECT evidence FROM index_evidence WHERE request = $1`, request[:])
+	return r.queryBytes(ctx, "reading the evidence of the index of request "+request.Short(), `SELECT evidence FROM index_evidence WHERE request = $1`, request[:])
 }

@@ -12,7 +12,7 @@ import (
 // There are none before its embargo is over.
 func (r *Reader) Statements(ctx context.Context, release attest.Digest) (opening *attest.Envelope, statements []*attest.Envelope, err error) {
 	doing := "reading the statements about release " + release.Short()
-	encoded, err := r.bytes(ctx, doing, `SELECT envelope FROM openings WHERE id = $1`, release[:])
+	encoded, err := r.queryBytes(ctx, doing, `SELECT envelope FROM openings WHERE id = $1`, release[:])
 	if err != nil {
 		return nil, nil, err
 	}

@@ -143,7 +143,7 @@ func lockDecidable(ctx context.Context, tx pgx.Tx, decisions []coordinator.Decis
 func expireIfPolicyEnded(ctx context.Context, tx pgx.Tx, held heldPolicy, due []pendingDecision) (timely []pendingDecision, refused []attest.Digest, err error) {
 	var ended transitions
 	for _, v := range due {
-		reason := held.ended(v.Decision.Decision.PolicySerial, v.Expires)
+		reason := held.endReason(v.Decision.Decision.PolicySerial, v.Expires)
 		if reason == "" {
 			timely = append(timely, v)
 			continue
