@@ -16,10 +16,14 @@ import (
 
 var _ coordinator.IndexStore = (*Writer)(nil)
 
-// StorePiece keeps a piece of a file. Whoever brings the last one has the file
-// compared with its digest. Nothing here waits for the disk: pieces that a crash
-// loses are missing when the index is requested, and a request that is stored takes
-// what it names to the disk with it.
+// StorePiece stores one piece of an uploaded file. The call that completes the file
+// verifies its digest; on a mismatch it deletes the file and returns wrong as true.
+// StorePiece returns [coordinator.ErrQuota] if a new file would exceed the publisher's
+// limits.
+//
+// The commits are asynchronous. If a crash loses pieces, the index request reports their
+// file as missing. Storing a request is a synchronous commit, which also flushes the
+// request's files.
 func (w *Writer) StorePiece(ctx context.Context, publisher string, p bus.Piece) (wrong bool, err error) {
 	file := []any{p.File.SHA256[:], p.File.Size}
 	var whole bool
@@ -38,7 +42,8 @@ func (w *Writer) StorePiece(ctx context.Context, publisher string, p bus.Piece) 
 	if err != nil || whole {
 		return false, err
 	}
-	// After the commit: of several that bring the last pieces at one time, the last sees all.
+	// Count after the commit, so that if the last pieces arrive concurrently, at least one
+	// call sees them all.
 	var stored int
 	if err := w.pool.QueryRow(ctx, `SELECT count(*) FROM index_pieces WHERE sha256 = $1 AND size = $2`, file...).Scan(&stored); err != nil {
 		return false, wrap("counting the pieces of a file", err)
@@ -49,9 +54,11 @@ func (w *Writer) StorePiece(ctx context.Context, publisher string, p bus.Piece) 
 	return w.verifyFile(ctx, p.File)
 }
 
-// reserveFile makes room for a file that nobody has brought a piece of.
+// reserveFile creates the row for a new file, or returns [coordinator.ErrQuota] if the
+// publisher has no room for it. A file is named once a request has referenced it; unnamed
+// files have a separate limit.
 func reserveFile(ctx context.Context, tx pgx.Tx, publisher string, f bus.RepositoryFile) error {
-	// Serialises what one publisher begins, so that the bound is exact.
+	// Serialize the publisher's new files, so that the limits are exact.
 	if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "files of "+publisher); err != nil {
 		return err
 	}
@@ -68,14 +75,14 @@ func reserveFile(ctx context.Context, tx pgx.Tx, publisher string, f bus.Reposit
 	return err
 }
 
-// verifyFile reads a file of which all pieces are there, piece by piece, and removes it
-// if it has another digest than it was brought under.
+// verifyFile hashes the stored pieces of f, which must be complete. If the digest matches,
+// it marks the file as whole. Otherwise it deletes the file and returns wrong as true.
 func (w *Writer) verifyFile(ctx context.Context, f bus.RepositoryFile) (wrong bool, err error) {
 	err = w.txAsync(ctx, "comparing file "+f.SHA256.Short()+" with its digest", func(tx pgx.Tx) error {
 		wrong = false
 		var whole bool
 		err := tx.QueryRow(ctx, `SELECT whole FROM index_files WHERE sha256 = $1 AND size = $2 FOR NO KEY UPDATE`, f.SHA256[:], f.Size).Scan(&whole)
-		if errors.Is(err, pgx.ErrNoRows) { // somebody else compared it, and removed it
+		if errors.Is(err, pgx.ErrNoRows) { // a concurrent call has verified and deleted it
 			wrong = true
 			return nil
 		}
@@ -87,7 +94,7 @@ func (w *Writer) verifyFile(ctx context.Context, f bus.RepositoryFile) (wrong bo
 			return err
 		}
 		hash := sha256.New()
-		var piece pgtype.DriverBytes // the one that was read last
+		var piece pgtype.DriverBytes // valid only until the next row
 		if _, err := pgx.ForEachRow(rows, []any{&piece}, func() error { _, err := hash.Write(piece); return err }); err != nil {
 			return err
 		}
@@ -102,8 +109,8 @@ func (w *Writer) verifyFile(ctx context.Context, f bus.RepositoryFile) (wrong bo
 	return wrong, err
 }
 
-// Piece returns a piece of a file that a publisher brought, or of an artifact that is to be
-// compared; ErrNotFound if it is not there.
+// Piece returns a piece of a file that a publisher has uploaded, or of an artifact that is
+// stored for a comparison. It returns [coordinator.ErrNotFound] if there is no such piece.
 func (w *Writer) Piece(ctx context.Context, p bus.PieceOf) ([]byte, error) {
 	var data []byte
 	err := w.pool.QueryRow(ctx, `SELECT data FROM index_pieces WHERE sha256 = $1 AND size = $2 AND number = $3`, p.File.SHA256[:], p.File.Size, p.Number).Scan(&data)
@@ -123,8 +130,8 @@ func (w *Writer) MissingFiles(ctx context.Context, files []bus.RepositoryFile) (
 	return missing, err
 }
 
-// missingFiles returns the files that are not there whole. The others stay until the
-// transaction ends.
+// missingFiles returns the digests of the files that are not completely stored. It locks
+// the other files against deletion until the transaction ends.
 func missingFiles(ctx context.Context, tx pgx.Tx, files []bus.RepositoryFile) ([]attest.Digest, error) {
 	if len(files) == 0 {
 		return nil, nil
@@ -151,7 +158,7 @@ func missingFiles(ctx context.Context, tx pgx.Tx, files []bus.RepositoryFile) ([
 	return missing, nil
 }
 
-// fileColumns returns files column by column.
+// fileColumns returns the digests and sizes of files as parallel arrays for unnest.
 func fileColumns(files []bus.RepositoryFile) (digests [][]byte, sizes []int64) {
 	for i := range files {
 		digests, sizes = append(digests, files[i].SHA256[:]), append(sizes, files[i].Size)
@@ -164,14 +171,16 @@ func scanFile(row pgx.CollectableRow) (f bus.RepositoryFile, err error) {
 	return f, err
 }
 
-// markNamed notes that requests name files: each goes when none does any more.
+// markNamed adds a statement to b that marks files as referenced by a request.
+// [Writer.DropFiles] deletes such a file as soon as no request references it.
 func markNamed(b *pgx.Batch, digests [][]byte, sizes []int64) {
 	exec(b, `
 		UPDATE index_files f SET named = true FROM unnest($1::bytea[], $2::bigint[]) AS u (sha256, size)
 		 WHERE f.sha256 = u.sha256 AND f.size = u.size AND NOT f.named`, digests, sizes)
 }
 
-// ReleaseIndexFiles has a request name only the files that are still needed. [Writer.DropFiles] removes the others.
+// ReleaseIndexFiles drops the request's references to all files except those in needed.
+// [Writer.DropFiles] later deletes the unreferenced files.
 func (w *Writer) ReleaseIndexFiles(ctx context.Context, request attest.Digest, needed []bus.RepositoryFile) error {
 	digests, _ := fileColumns(needed)
 	return w.txAsync(ctx, "releasing the packages of a signed index", func(tx pgx.Tx) error {
@@ -180,13 +189,14 @@ func (w *Writer) ReleaseIndexFiles(ctx context.Context, request attest.Digest, n
 	})
 }
 
-// DropFiles removes files that were named and no longer are, and those that nobody
-// has named for long.
+// DropFiles deletes uploaded files that no request references. A file that was never
+// referenced is kept for [coordinator.UnnamedFilesStay].
 func (w *Writer) DropFiles(ctx context.Context) error {
 	const unneeded = `
 		       NOT EXISTS (SELECT FROM index_request_files n WHERE n.sha256 = f.sha256 AND n.size = f.size OFFSET 0)
 		   AND NOT EXISTS (SELECT FROM request_files n WHERE n.sha256 = f.sha256 AND n.size = f.size OFFSET 0)`
 	return w.txAsync(ctx, "removing unused files", func(tx pgx.Tx) error {
+		// First drop the expired references of release requests that are no longer open.
 		if _, err := tx.Exec(ctx, `
 			DELETE FROM request_files n USING request_progress p
 			 WHERE n.until <= `+asOf+` AND p.request = n.request AND NOT p.open`); err != nil {
@@ -199,7 +209,8 @@ func (w *Writer) DropFiles(ctx context.Context) error {
 		if err != nil || len(files) == 0 {
 			return err
 		}
-		// Locked they cannot be named any more; what was named until then is seen now.
+		// The locks prevent new references. Check again in a new statement, which sees the
+		// references that were committed before the locks were taken.
 		digests, sizes := fileColumns(files)
 		_, err = tx.Exec(ctx, `
 			DELETE FROM index_files f USING unnest($1::bytea[], $2::bigint[]) AS u (sha256, size)

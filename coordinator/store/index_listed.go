@@ -9,11 +9,13 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// maxNotices bounds the result of [Writer.Notices].
+// maxNotices limits the number of results of [Writer.Notices].
 const maxNotices = 200
 
-// FileDecisions answers [bus.Conn.FileDecisions]. A release that was withdrawn after it was signed
-// comes after the others: its decision still covers the files that no withdrawal does.
+// FileDecisions serves [bus.Conn.FileDecisions]: it returns the published decisions about
+// files in the given suites, the best for each file first. A release that was withdrawn
+// after it was signed ranks after the others, but its decision still counts for the files
+// that no withdrawal covers.
 func (w *Writer) FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]bus.FileDecision, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT f.sha256, best.release, best.evidence
@@ -40,7 +42,9 @@ func (w *Writer) FileDecisions(ctx context.Context, suites []string, files []att
 	return found, wrap("looking for decisions about files", err)
 }
 
-// ChangedFiles answers [bus.Conn.ChangedFiles].
+// ChangedFiles serves [bus.Conn.ChangedFiles]: it returns the files affected by decisions,
+// withdrawals and lifts that were published after the log had the size since. It sets All
+// instead if since is out of range or there are too many files.
 func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64) (bus.Changes, error) {
 	const what = "looking for files with new decisions or withdrawals"
 	var size int64
@@ -50,6 +54,9 @@ func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64)
 	if since <= 0 || since > size {
 		return bus.Changes{All: true, LogSize: size}, nil
 	}
+	// added has the new log entries. The first branch finds the artifacts of releases that
+	// these entries decided or withdrew. The second finds the files of withdrawals that
+	// they added or lifted. lost_items are withdrawals of items that a restore has lost.
 	rows, err := w.pool.Query(ctx, `
 		WITH added AS NOT MATERIALIZED (SELECT leaf FROM log_entries WHERE index >= $2 AND index < $3)
 		SELECT a.sha256
@@ -75,10 +82,16 @@ func (w *Writer) ChangedFiles(ctx context.Context, suites []string, since int64)
 	return bus.Changes{Files: files, LogSize: size}, wrap(what, err)
 }
 
-// Notices answers [bus.Conn.Notices]. An exemption that has ended stays while another one of the same
-// file or name has not, because it may have shortened that one. The newest exemption of a file stays for
-// good, because an index with keep_exempted may still list the file.
+// Notices serves [bus.Conn.Notices]: it returns the next withdrawals, lifts and exemptions
+// after the position after, which is a leaf id.
+//
+// An exemption that has ended is still returned while another exemption of the same file or
+// name has not, because it may have shortened that other exemption. The newest exemption of
+// a file is always returned, because an index with keep_exempted may still list the file.
 func (w *Writer) Notices(ctx context.Context, suites []string, after int64) ([]bus.Notice, error) {
+	// The first branch returns withdrawals, with the release's opening and the published
+	// decisions about its request. The second returns the approvals of lifts and
+	// exemptions.
 	rows, err := w.pool.Query(ctx, `
 		SELECT w.leaf, NULL::bytea, w.envelope, named.envelope,
 		       ARRAY(SELECT b.envelope

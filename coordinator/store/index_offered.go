@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// OfferedIndexes returns the indexes that [Writer.NoteOffered] has noted.
+// OfferedIndexes returns the indexes whose contents [Writer.NoteOffered] has recorded.
 func (w *Writer) OfferedIndexes(ctx context.Context) ([]standing.Index, error) {
 	rows, err := w.pool.Query(ctx, `SELECT suite, index, decision FROM offered_indexes`)
 	indexes, err := collect(rows, err, func(row pgx.CollectableRow) (standing.Index, error) {
@@ -22,8 +22,10 @@ func (w *Writer) OfferedIndexes(ctx context.Context) ([]standing.Index, error) {
 	return indexes, wrap("reading which indexes are counted", err)
 }
 
-// NoteOffered replaces what an index is known to list. suites are those whose decisions count for
-// the index. It does nothing if the index is no longer the last signed version.
+// NoteOffered records that the index x lists files, and replaces its earlier contents. The
+// dashboard's ratings of published versions are computed from this record. suites are the
+// suites whose decisions count for the index. NoteOffered does nothing if x is not the last
+// signed version, or is already recorded.
 func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []string, files []standing.OfferedFile) error {
 	return w.txAsync(ctx, fmt.Sprintf("noting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
 		if err := lockOffered(ctx, tx, x.Suite); err != nil {
@@ -43,7 +45,7 @@ func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []str
 	})
 }
 
-// ForgetOffered removes what an index is known to list.
+// ForgetOffered deletes the recorded contents of the index x.
 func (w *Writer) ForgetOffered(ctx context.Context, x standing.Index) error {
 	return w.txAsync(ctx, fmt.Sprintf("forgetting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
 		if err := lockOffered(ctx, tx, x.Suite); err != nil {
@@ -59,21 +61,24 @@ func (w *Writer) ForgetOffered(ctx context.Context, x standing.Index) error {
 	})
 }
 
-// lockOffered lets one transaction at a time change what the indexes of a suite list.
+// lockOffered takes an advisory lock that serializes changes to the recorded contents of a
+// suite's indexes.
 func lockOffered(ctx context.Context, tx pgx.Tx, suite string) error {
 	_, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "offered versions of "+suite)
 	return err
 }
 
-// rateAgainIfWithoutIndex has all packages of a suite rated again if no index of the suite is noted.
-// The first index and the end of the last index also matter for the packages that no index lists.
+// rateAgainIfWithoutIndex queues all packages of suite for a new rating if no index of the
+// suite is recorded. Recording the first index, or deleting the last, also changes the
+// rating of packages that no index lists.
 func rateAgainIfWithoutIndex(ctx context.Context, tx pgx.Tx, suite string) error {
 	_, err := tx.Exec(ctx, `
 		INSERT INTO unrated SELECT release FROM standings WHERE suite = $1 AND NOT EXISTS (SELECT FROM offered_indexes WHERE suite = $1)`, suite)
 	return err
 }
 
-// replaceOffered stores only the differences, and has the packages that they concern rated again.
+// replaceOffered updates the recorded versions of the index x to match files. It writes
+// only the differences, and queues the affected packages for a new rating.
 func replaceOffered(ctx context.Context, tx pgx.Tx, x standing.Index, suites []string, files []standing.OfferedFile) error {
 	digests := make([]attest.Digest, len(files))
 	sources := make([]string, len(files))
@@ -85,7 +90,12 @@ func replaceOffered(ctx context.Context, tx pgx.Tx, x standing.Index, suites []s
 		versions[i] = f.Version
 		architectures[i] = f.Architecture
 	}
-	// A full join is never a nested loop, so a large index stays fast whatever the planner estimates.
+	// The CTE now has the versions that the index lists: those of the releases that built
+	// each file, or else the version from the index. before has the recorded versions, and
+	// changed has the difference between the two.
+	//
+	// PostgreSQL never runs a full join as a nested loop, so a large index stays fast
+	// whatever the planner estimates.
 	_, err := tx.Exec(ctx, `
 		WITH now AS (
 		     SELECT DISTINCT COALESCE(l.suite, $1) AS suite, COALESCE(l.source, u.source) AS source, COALESCE(l.version, u.version) AS version,
@@ -109,5 +119,5 @@ func replaceOffered(ctx context.Context, tx pgx.Tx, x standing.Index, suites []s
 	if err != nil {
 		return err
 	}
-	return notify(ctx, tx, coordinator.TopicEvents) // which wakes the ranking
+	return notify(ctx, tx, coordinator.TopicEvents) // wakes the loop that rates packages
 }

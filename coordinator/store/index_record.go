@@ -15,11 +15,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexrecord"
 )
 
-// spanBatchSize bounds the spans in one statement, so that a large index does not run into the time limit.
+// spanBatchSize limits the spans in one statement, so that a large index does not hit the
+// statement timeout.
 const spanBatchSize = 5000
 
-// UnrecordedIndex returns the decision about the last signed version of an index. It returns nil if there
-// is no such version, or if the record has it.
+// UnrecordedIndex returns the decision about the last signed version of an index, if
+// [Writer.RecordIndex] has not recorded that version yet. Otherwise it returns nil.
 func (w *Writer) UnrecordedIndex(ctx context.Context, name bus.IndexName) (decision *attest.Envelope, err error) {
 	err = w.pool.QueryRow(ctx, `
 		SELECT (SELECT b.envelope
@@ -32,12 +33,17 @@ func (w *Writer) UnrecordedIndex(ctx context.Context, name bus.IndexName) (decis
 	return decision, wrap(fmt.Sprintf("looking for an unrecorded version of index %s of %s", name.Index, name.Suite), err)
 }
 
-// RecordIndex adds a signed index to the record, unless the record has it. It writes only the differences.
-// keep is for the spans that end. ErrTooLate if a later version was signed first, because the caller may
-// then have missed lists that were deleted.
+// RecordIndex adds the signed index of decision to the index's record. The record is the
+// history that rollbacks use: it has a span for each period during which the index listed a
+// file. listed has the files of the new version. RecordIndex starts spans for new files,
+// and ends the spans of files that are gone, storing keep as their [indexrecord.Span.Keep].
 //
-// If the record has missed a signed version, it begins anew. Nobody knows what that version offered, so
-// the older spans would mislead a rollback.
+// It does nothing if this or a later version is already recorded. It returns
+// [coordinator.ErrTooLate] if a later version has been signed, because the caller may then
+// have missed package lists that were deleted.
+//
+// If a signed version is missing from the record, the record starts over. The contents of
+// that version are unknown, so the older spans would mislead a rollback.
 func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error {
 	return w.txAsync(ctx, "recording the index of decision "+decision.Short(), func(tx pgx.Tx) error {
 		step, err := lockRecord(ctx, tx, decision)
@@ -76,7 +82,8 @@ func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed
 	})
 }
 
-// recordStep leads from the newest index in a record to the index that is to be added.
+// recordStep describes the step from the newest index in a record to the index that is
+// being added.
 type recordStep struct {
 	record       int64
 	from, to     int64 // leaves of the two decisions; from is 0 in a new record
@@ -84,8 +91,10 @@ type recordStep struct {
 	isLastSigned bool
 }
 
-// lockRecord locks the record that a decision belongs to, and creates the record if necessary.
+// lockRecord locks the record of the index that decision is about, creating it if
+// necessary, and returns the step to that decision.
 func lockRecord(ctx context.Context, tx pgx.Tx, decision attest.Digest) (step recordStep, err error) {
+	// The update changes nothing, but locks and returns an existing row.
 	err = tx.QueryRow(ctx, `
 		INSERT INTO index_records AS r (suite, index, leaf) SELECT suite, index, 0 FROM index_decisions WHERE digest = $1
 		ON CONFLICT (suite, index) DO UPDATE SET leaf = r.leaf RETURNING id, leaf`, decision[:]).Scan(&step.record, &step.from)
@@ -101,8 +110,9 @@ func lockRecord(ctx context.Context, tx pgx.Tx, decision attest.Digest) (step re
 	return step, err
 }
 
-// spanKey identifies a span among the listed spans. It leaves out the relations and the file name, because
-// a change of these is neither a release nor a removal.
+// spanKey returns the key that identifies s among the currently listed spans. The key omits
+// the relations and the file name, because a change of these neither adds nor removes a
+// package.
 func spanKey(s *indexrecord.Span) attest.Digest {
 	const usualSize = 256 // bytes
 	data := append(make([]byte, 0, usualSize), s.SHA256[:]...)
@@ -113,8 +123,9 @@ func spanKey(s *indexrecord.Span) attest.Digest {
 	return attest.SHA256(data)
 }
 
-// compareSpans returns the listed spans that the record lacks or has in another form, and the keys of
-// the record's spans that are no longer listed.
+// compareSpans compares listed with the record's current spans. It returns the spans that
+// are new or whose relations or file name have changed, and the keys of the spans that are
+// no longer listed.
 func compareSpans(ctx context.Context, tx pgx.Tx, record int64, listed []*indexrecord.Span) (changed []*indexrecord.Span, gone []attest.Digest, err error) {
 	unmatched := make(map[attest.Digest]*indexrecord.Span, len(listed))
 	for _, s := range listed {
@@ -138,7 +149,8 @@ func compareSpans(ctx context.Context, tx pgx.Tx, record int64, listed []*indexr
 	return slices.Collect(maps.Values(unmatched)), gone, err
 }
 
-// upsertSpans begins spans. If a span is listed already, only its relations and its file name change.
+// upsertSpans inserts spans that start at the leaf entered. For a span that is already
+// listed, it updates only the relations and the file name.
 func upsertSpans(ctx context.Context, tx pgx.Tx, record, entered int64, spans []*indexrecord.Span) error {
 	var keys, files, relations []attest.Digest
 	var components, names, versions, architectures, sources, sourceVersions, fileNames []string
@@ -163,7 +175,8 @@ func upsertSpans(ctx context.Context, tx pgx.Tx, record, entered int64, spans []
 	return err
 }
 
-// IndexRecord returns a page of the record of an index.
+// IndexRecord returns one page of the spans in an index's record that match q's names or
+// files. The page is empty if the index has no record.
 func (w *Writer) IndexRecord(ctx context.Context, q bus.RecordRequest) (page bus.RecordPage, err error) {
 	oneSnapshot := pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}
 	err = pgx.BeginTxFunc(ctx, w.pool, oneSnapshot, func(tx pgx.Tx) error {

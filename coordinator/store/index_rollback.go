@@ -11,7 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// PermitRollback stores the admins' permission for an index to go back, with its log entry.
+// PermitRollback stores the admins' permission r to roll an index back, and its log entry.
+// d is the approval's digest. It returns [coordinator.ErrTooLate] if under is not the
+// newest policy, and [coordinator.ErrExists] if the approval is already stored.
 func (w *Writer) PermitRollback(ctx context.Context, d attest.Digest, r attest.Rollback, under *policy.Version, entry coordinator.Entry) error {
 	return w.tx(ctx, "permitting a rollback by approval "+d.Short(), func(tx pgx.Tx) error {
 		if err := underNewest(ctx, tx, under.Serial); err != nil {
@@ -39,7 +41,8 @@ func (w *Writer) PermitRollback(ctx context.Context, d attest.Digest, r attest.R
 	})
 }
 
-// Rollbacks returns the permissions of an index that have not ended, oldest first.
+// Rollbacks returns the unexpired rollback permissions of an index, oldest first. For a
+// permission that is not in the log's tree yet, LogIndex is the tree's current size.
 func (w *Writer) Rollbacks(ctx context.Context, name bus.IndexName) ([]coordinator.StoredRollback, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT b.envelope, r.policy, COALESCE(i.index, (SELECT max(index) + 1 FROM log_entries), 0)

@@ -11,7 +11,8 @@ import (
 
 // LastSignedIndexes returns the decision about the last signed version of each index.
 func (w *Writer) LastSignedIndexes(ctx context.Context) ([]*attest.Envelope, error) {
-	// Of the signed versions, only the last one keeps its files for the signer.
+	// The column reads is true while the signer may need a request's files. Among signed
+	// versions, that holds only for the last.
 	rows, err := w.pool.Query(ctx, `
 		SELECT b.envelope
 		  FROM index_progress p
@@ -30,11 +31,12 @@ func (w *Writer) IndexSigners(ctx context.Context, decision attest.Digest) (fing
 	return fingerprints, wrap("reading which keys have signed an index", err)
 }
 
-// WithdrawnSince returns, sorted, the files that were withdrawn after a decision about an index, and
-// that the next version of the index may not list.
+// WithdrawnSince returns the sorted digests of the files that were withdrawn after
+// decision, a decision about an index, and that the next version of the index may not list.
 //
-// The rule is the signer's, see [translog.Follower.WithdrawnFiles]. The withdrawal by another publisher
-// does not count for a file that also belongs to a release which is not withdrawn.
+// It applies the signer's rule; see [translog.Follower.WithdrawnFiles]. A withdrawal by a
+// publisher other than the index's does not count for a file that also belongs to a release
+// that is not withdrawn.
 func (w *Writer) WithdrawnSince(ctx context.Context, decision attest.Digest) ([]attest.Digest, error) {
 	rows, err := w.pool.Query(ctx, `
 		WITH decided AS MATERIALIZED (
@@ -67,7 +69,8 @@ func (w *Writer) WithdrawalsCovering(ctx context.Context, files []attest.Digest)
 	return withdrawals, wrap("reading the withdrawals of listed files", err)
 }
 
-// RevokedSince returns, sorted, the fingerprints of the certificates that were revoked after a decision about an index.
+// RevokedSince returns the sorted fingerprints of the certificates that were revoked after
+// decision, a decision about an index.
 func (w *Writer) RevokedSince(ctx context.Context, decision attest.Digest) ([]string, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT DISTINCT r.certificate

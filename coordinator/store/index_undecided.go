@@ -23,8 +23,10 @@ func (w *Writer) UnreadIndexes(ctx context.Context) ([]*attest.Envelope, error) 
 	return decisions, wrap("looking for signed indexes whose files are not noted", err)
 }
 
-// NoteListedFiles notes the files of a signed index that none of the suites has decided. It does nothing
-// if this index or a later version of it is noted already.
+// NoteListedFiles records which of files, the contents of the signed index of decision,
+// have no decision in any of suites. An index whose files are recorded is called a read
+// index. NoteListedFiles does nothing if this or a later version of the index is already
+// recorded.
 func (w *Writer) NoteListedFiles(ctx context.Context, decision attest.Digest, suites []string, files []search.ListedFile) error {
 	digests := make([][]byte, len(files))
 	names := make([]string, len(files))
@@ -52,7 +54,12 @@ func (w *Writer) NoteListedFiles(ctx context.Context, decision attest.Digest, su
 		if err != nil {
 			return err
 		}
-		// A full join is never a nested loop, so a large index stays fast whatever the planner estimates.
+		// The CTE now has the undecided files of this version, and before has those of the
+		// previous read version. The statement marks the files that are gone as unlisted,
+		// and inserts the new files.
+		//
+		// PostgreSQL never runs a full join as a nested loop, so a large index stays fast
+		// whatever the planner estimates.
 		_, err = tx.Exec(ctx, `
 			WITH now AS (
 			     SELECT u.* FROM unnest($5::bytea[], $6::text[], $7::text[]) AS u (sha256, name, package)
@@ -72,11 +79,13 @@ func (w *Writer) NoteListedFiles(ctx context.Context, decision attest.Digest, su
 }
 
 const (
-	// decidedSince says that the suite of the read index r now has a decision about the file f.
+	// decidedSince is the SQL condition that the suite of the read index r now has a
+	// decision about the file f.
 	decidedSince = `EXISTS (SELECT FROM artifacts a WHERE a.sha256 = f.sha256 AND a.name = f.name AND a.suite = r.suite)`
 
-	// undecidedFileColumns are the columns of [scanItem], after the position, for the file f that the
-	// decision d with the log entry i has brought into the read index r.
+	// undecidedFileColumns are the columns that [scanItem] expects after the position. They
+	// describe the file f, which entered the read index r through the decision d with the
+	// log entry i.
 	undecidedFileColumns = `f.sha256, f.sha256, 'file ' || f.name || ' of index ' || r.index, r.suite, '', '',
 	       CASE WHEN ` + adminWithdrew + ` THEN 'withdrawn'
 	            WHEN EXISTS (SELECT FROM undecided_files same WHERE same.sha256 = f.sha256 AND same.listed) THEN 'listed'
@@ -96,12 +105,17 @@ var undecidedFiles = itemQuery{
 		   AND f.leaf = (SELECT max(leaf) FROM undecided_files same WHERE same.sha256 = f.sha256)`,
 }
 
-// FilesBroughtIn returns the files without a decision that some indexes or exemptions by name have
-// brought in, in the order of their digests and after the given digest.
+// FilesBroughtIn returns up to limit files without a decision that entered an index through
+// the index requests or exemptions by name in by. The files are ordered by digest, starting
+// after the digest after.
 //
-// If signed indexes were never read, the files that are new in the next read index count for each of
-// them whose rule or exemptions could have let these files in.
+// Some signed versions of an index may never have been read. A file that is new in the next
+// read version is then attributed to each of those versions whose rule or exemptions could
+// have admitted it.
 func (w *Writer) FilesBroughtIn(ctx context.Context, by bus.BroughtBy, after []byte, limit int) ([]search.ItemRow, error) {
+	// The CTE requested maps the given index requests to the next read version of their
+	// index. brought lists each file with the decision that admitted it: first for those
+	// requests, then for the given exemptions.
 	rows, err := w.pool.Query(ctx, `
 		WITH requested AS (
 		     SELECT next.leaf AS read, max(d.leaf) AS last, max(d.leaf) FILTER (WHERE p.verdict ->> 'rule' = 'report') AS last_reporting

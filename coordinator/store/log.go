@@ -12,14 +12,17 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// integratorLock is the key of the advisory lock that keeps replicas from
-// queueing on the log's state row. Correctness is the row's, not the lock's.
+// integratorLock is the key of an advisory lock that lets a replica skip integration
+// instead of waiting for the log's state row. It is an optimization: the row lock provides
+// correctness.
 const integratorLock = 0x72657072_6f6c6f67
 
 // hashSize is the size of a node hash in a tile.
 const hashSize = 32
 
-// Integrate moves up to limit leaves from the outbox into the tree.
+// Integrate moves up to limit leaves from the outbox, the table log_pending, into the
+// Merkle tree, and returns their number. grow computes the new tree. Integrate returns 0 if
+// another replica is integrating.
 func (w *Writer) Integrate(ctx context.Context, limit int, grow coordinator.Grow) (int, error) {
 	n := 0
 	err := w.tx(ctx, "integrating log entries", func(tx pgx.Tx) error {
@@ -53,6 +56,8 @@ func (w *Writer) Integrate(ctx context.Context, limit int, grow coordinator.Grow
 	return n, nil
 }
 
+// readPending returns the ids and hashes of up to limit leaves in the outbox, in the order
+// of their ids.
 func readPending(ctx context.Context, tx pgx.Tx, limit int) ([]int64, []tlog.Hash, error) {
 	rows, err := tx.Query(ctx, `SELECT leaf, leaf_hash FROM log_pending ORDER BY leaf LIMIT $1`, limit)
 	var leaves []tlog.Hash
@@ -66,6 +71,8 @@ func readPending(ctx context.Context, tx pgx.Tx, limit int) ([]int64, []tlog.Has
 	return ids, leaves, err
 }
 
+// writeTree stores the growth from old to tree: it moves the leaves ids from the outbox to
+// the log, and writes the changed tiles and the new root.
 func writeTree(ctx context.Context, tx pgx.Tx, old, tree coordinator.Tree, ids []int64, tiles []coordinator.Tile) error {
 	levels := make([]int16, len(tiles))
 	numbers := make([]int64, len(tiles))
@@ -76,8 +83,8 @@ func writeTree(ctx context.Context, tx pgx.Tx, old, tree coordinator.Tree, ids [
 		data[i] = t.Data
 	}
 	b := &pgx.Batch{}
-	// By an array of keys: a subquery here costs a second per thousand rows
-	// while the table's statistics are stale.
+	// Delete by an array of keys. With stale table statistics, a subquery takes a second
+	// for every thousand rows.
 	exec(b, `DELETE FROM log_pending WHERE leaf = ANY($1)`, ids)
 	exec(b, `
 		INSERT INTO log_entries (index, leaf) SELECT $2::bigint + u.position - 1, u.leaf
@@ -100,18 +107,21 @@ func writeTree(ctx context.Context, tx pgx.Tx, old, tree coordinator.Tree, ids [
 	return nil
 }
 
-// Committed returns a tree that no failover can lose, and whether a checkpoint of its size is stored.
+// Committed returns the log's current tree, and reports whether a checkpoint of its size is
+// stored. A failover cannot lose the returned tree.
 func (w *Writer) Committed(ctx context.Context) (tree coordinator.Tree, published bool, err error) {
 	err = w.txConfirmed(ctx, "reading the log's state", func(tx pgx.Tx) (bool, error) {
 		err := tx.QueryRow(ctx, `
 			SELECT s.size, s.root, EXISTS (SELECT FROM log_checkpoints c WHERE c.size = s.size) FROM log_state s WHERE s.id = 1`).
 			Scan(&tree.Size, digest{(*attest.Digest)(&tree.Root)}, &published)
-		return !published, err // a published tree was confirmed before it was signed
+		return !published, err // a published tree was replicated before it was signed
 	})
 	return tree, published, err
 }
 
-// Tiles returns stored tiles, each at least as long as asked for.
+// Tiles returns the data of the tiles in want, in the same order. A result may be wider
+// than requested. The error wraps [coordinator.ErrNotFound] if a tile is missing or too
+// narrow.
 func (w *Writer) Tiles(ctx context.Context, want []tlog.Tile) ([][]byte, error) {
 	tiles, err := readTiles(ctx, w.pool, want)
 	return tiles, wrap("reading log tiles", err)

@@ -13,10 +13,12 @@ import (
 
 var _ coordinator.AnchorStore = (*Writer)(nil)
 
-// anchorScanBatch bounds the log entries that one transaction looks through for decisions.
+// anchorScanBatch limits the log entries that one transaction scans for decisions.
 const anchorScanBatch = 10_000
 
-// ClaimAnchors leases logged decisions that have no anchor, the longest waiting first.
+// ClaimAnchors leases up to limit logged decisions that have no anchor, starting with those
+// that have been due longest. An anchor proves that a decision is also included in an
+// external log.
 func (w *Writer) ClaimAnchors(ctx context.Context, limit int, lease time.Duration) ([]coordinator.Unanchored, error) {
 	if err := w.queueUnanchored(ctx); err != nil {
 		return nil, err
@@ -43,15 +45,15 @@ func (w *Writer) ClaimAnchors(ctx context.Context, limit int, lease time.Duratio
 	return claimed, nil
 }
 
-// queueUnanchored moves the mark to the end of the published log and puts the
-// decisions it passes into the outbox, but for those that led to nothing: they
-// were withdrawn before, or too late by the witnesses' time.
+// queueUnanchored scans the published log from the stored cursor to its end, and queues the
+// decisions for anchoring. It skips decisions whose release never became logged, because it
+// was withdrawn first or was too late by the witnesses' time.
 func (w *Writer) queueUnanchored(ctx context.Context) error {
 	for more := true; more; {
 		err := w.txAsync(ctx, "scanning the log for decisions", func(tx pgx.Tx) error {
 			var from, published int64
-			// The row is locked before the published size is read, by a statement
-			// of its own: a replica that waited must not move the mark back.
+			// Lock the cursor first, and read the published size in a separate statement. A
+			// replica that waited for the lock must not move the cursor back.
 			if err := tx.QueryRow(ctx, `SELECT next FROM anchor_progress WHERE id = 1 FOR UPDATE`).Scan(&from); err != nil {
 				return err
 			}
@@ -86,7 +88,7 @@ func scanUnanchored(row pgx.CollectableRow) (coordinator.Unanchored, error) {
 	return u, nil
 }
 
-// Anchored stores an anchor; of two the first stays.
+// Anchored stores the anchor a, unless its release already has one.
 func (w *Writer) Anchored(ctx context.Context, a coordinator.Anchor) error {
 	what := "storing the anchor of release " + a.Release.Short()
 	_, err := w.pool.Exec(ctx, `
@@ -95,7 +97,8 @@ func (w *Writer) Anchored(ctx context.Context, a coordinator.Anchor) error {
 	return wrap(what, err)
 }
 
-// RetryAnchor ends a lease without an anchor.
+// RetryAnchor records why anchoring the release's decision failed, and schedules a retry
+// after pause.
 func (w *Writer) RetryAnchor(ctx context.Context, release attest.Digest, reason string, pause time.Duration) error {
 	_, err := w.pool.Exec(ctx, `
 		UPDATE anchors SET claimable_at = clock_timestamp() + $2, reason = $3 WHERE release = $1 AND bundle IS NULL`,
@@ -103,14 +106,15 @@ func (w *Writer) RetryAnchor(ctx context.Context, release attest.Digest, reason 
 	return wrap("ending the lease of the anchor of release "+release.Short(), err)
 }
 
-// AnchorsWaiting counts the decisions in the outbox.
+// AnchorsWaiting returns the number of queued decisions that have no anchor yet.
 func (w *Writer) AnchorsWaiting(ctx context.Context) (int, error) {
 	var n int
 	err := w.pool.QueryRow(ctx, `SELECT count(*) FROM anchors WHERE bundle IS NULL`).Scan(&n)
 	return n, wrap("counting decisions without an anchor", err)
 }
 
-// Anchor returns the anchor of a release's decision; ErrNotFound if it has none yet.
+// Anchor returns the anchor of a release's decision, or [coordinator.ErrNotFound] if it has
+// none yet.
 func (r *Reader) Anchor(ctx context.Context, release attest.Digest) (*coordinator.Anchor, error) {
 	a := coordinator.Anchor{Release: release}
 	err := r.pool.QueryRow(ctx, `SELECT log, index, bundle, anchored_at FROM anchors WHERE release = $1`, release[:]).
@@ -121,8 +125,8 @@ func (r *Reader) Anchor(ctx context.Context, release attest.Digest) (*coordinato
 	return &a, nil
 }
 
-// RecallAnchors ends the waits of decisions that another log has refused: it is
-// another one now, or mended.
+// RecallAnchors makes the decisions whose anchoring has failed due at once, and resets
+// their attempts. The external log may have been replaced or repaired since.
 func (w *Writer) RecallAnchors(ctx context.Context) error {
 	_, err := w.pool.Exec(ctx, `
 		UPDATE anchors SET claimable_at = clock_timestamp(), attempts = 0 WHERE bundle IS NULL AND reason <> ''`)

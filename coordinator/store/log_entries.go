@@ -13,9 +13,10 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// appendEntries puts entries into the log's outbox with their bodies, in the
-// transaction of what they are about, and returns their leaf ids. embargoed,
-// unless zero, is the release whose digests the bodies hold.
+// appendEntries adds entries and their bodies to the log's outbox, and returns their leaf
+// ids in the same order. Callers use the transaction that stores the change that the
+// entries describe. If embargoed is not zero, the bodies contain digests of that release,
+// and are subject to its embargo.
 func appendEntries(ctx context.Context, tx pgx.Tx, entries []coordinator.Entry, embargoed attest.Digest) ([]int64, error) {
 	leaves, hashes := make([][]byte, len(entries)), make([][]byte, len(entries))
 	for i, e := range entries {
@@ -30,7 +31,7 @@ func appendEntries(ctx context.Context, tx pgx.Tx, entries []coordinator.Entry, 
 	if err != nil {
 		return nil, err
 	}
-	ids := make(map[tlog.Hash][]int64, len(entries)) // equal leaves may take each other's id
+	ids := make(map[tlog.Hash][]int64, len(entries)) // ids by leaf hash; equal leaves are interchangeable
 	var id int64
 	var raw []byte
 	if _, err := pgx.ForEachRow(rows, []any{&id, &raw}, func() error {
@@ -61,6 +62,7 @@ func appendEntries(ctx context.Context, tx pgx.Tx, entries []coordinator.Entry, 
 	return out, err
 }
 
+// appendEntry is [appendEntries] for one entry.
 func appendEntry(ctx context.Context, tx pgx.Tx, e coordinator.Entry, embargoed attest.Digest) (int64, error) {
 	ids, err := appendEntries(ctx, tx, []coordinator.Entry{e}, embargoed)
 	if err != nil {
@@ -69,9 +71,9 @@ func appendEntry(ctx context.Context, tx pgx.Tx, e coordinator.Entry, embargoed 
 	return ids[0], nil
 }
 
-// LogEntries returns the newest checkpoint, nil if there is none, and entries
-// below it from an index on: at most limit of them, and at most size bytes of
-// leaves and envelopes unless the first entry alone is larger.
+// LogEntries returns the newest checkpoint, and the entries that it covers from the index
+// from on. The checkpoint is nil if there is none. The result has at most limit entries,
+// and at most size bytes of leaves and envelopes, unless the first entry alone is larger.
 func (w *Writer) LogEntries(ctx context.Context, from int64, limit, size int) ([]byte, []translog.Entry, error) {
 	const what = "reading log entries"
 	tree, note, err := w.Checkpoint(ctx)
@@ -81,8 +83,8 @@ func (w *Writer) LogEntries(ctx context.Context, from int64, limit, size int) ([
 	if err != nil || tree.Size <= from {
 		return note, nil, err
 	}
-	// What is taken is settled by lengths alone, before an envelope is read. A leaf
-	// with several bodies counts with each.
+	// The query applies the size limit with a running sum of lengths, before it reads any
+	// envelope. A leaf with several bodies is counted once for each.
 	rows, err := w.pool.Query(ctx, `
 		SELECT index, leaf, digest, envelope
 		  FROM (SELECT i.index, l.leaf, b.digest, b.envelope,

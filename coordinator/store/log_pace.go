@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// BeginWitnessRound returns 0 to one caller in each interval, which may then ask the witnesses.
-// The others get how long to wait.
+// BeginWitnessRound lets one caller in each interval contact the witnesses. It returns 0 to
+// that caller, and the remaining time to all others.
 func (w *Writer) BeginWitnessRound(ctx context.Context, interval time.Duration) (time.Duration, error) {
 	const what = "checking the time since the last checkpoint"
 	// A round far in the future means that the clock was set back.
@@ -23,7 +23,8 @@ func (w *Writer) BeginWitnessRound(ctx context.Context, interval time.Duration) 
 	return max(wait, time.Millisecond), wrap(what, err)
 }
 
-// PauseWitness stores that the witness with this verifier key wants no requests for a while.
+// PauseWitness records that the witness with the verifier key key wants no requests for the
+// duration pause.
 func (w *Writer) PauseWitness(ctx context.Context, key string, pause time.Duration) error {
 	_, err := w.pool.Exec(ctx, `
 		INSERT INTO witness_pauses VALUES ($1, now() + $2::interval)
@@ -31,7 +32,8 @@ func (w *Writer) PauseWitness(ctx context.Context, key string, pause time.Durati
 	return wrap("storing the pause of a witness", err)
 }
 
-// WitnessPauses returns what is left of the pauses of [Writer.PauseWitness], by verifier key.
+// WitnessPauses returns the remaining time of each current pause that [Writer.PauseWitness]
+// has stored, by verifier key.
 func (w *Writer) WitnessPauses(ctx context.Context) (map[string]time.Duration, error) {
 	var key string
 	var left time.Duration

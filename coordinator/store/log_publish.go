@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Publish stores a signed checkpoint and, in the same transaction, what follows
-// from it: decisions below its size are logged, their signing jobs open.
+// Publish stores note, the signed checkpoint of tree. In the same transaction, it moves the
+// decided releases that the checkpoint newly covers to the state logged, and creates their
+// signing jobs.
 func (w *Writer) Publish(ctx context.Context, tree coordinator.Tree, note []byte) error {
 	return w.publish(ctx, tree, note, nil, func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, `
@@ -29,9 +30,10 @@ func (w *Writer) Publish(ctx context.Context, tree coordinator.Tree, note []byte
 	})
 }
 
-// PublishSeen is Publish for a checkpoint that witnesses cosigned: of the
-// decisions below its size those that hold by the witnesses' time are logged.
-// The others expire.
+// PublishSeen is like [Writer.Publish] for a checkpoint that witnesses have cosigned. It
+// checks each newly covered decision with seen.Confirm. If the decision is too late by the
+// witnesses' time, its release expires instead of becoming logged. Any other error of
+// Confirm aborts the publication.
 func (w *Writer) PublishSeen(ctx context.Context, tree coordinator.Tree, note []byte, seen coordinator.Seen) error {
 	at := seen.At.Time()
 	return w.publish(ctx, tree, note, &at, func(tx pgx.Tx) error {
@@ -69,11 +71,13 @@ func (w *Writer) PublishSeen(ctx context.Context, tree coordinator.Tree, note []
 	})
 }
 
-// newlyPublished holds for the entries i that a checkpoint of size $1 is the first
-// to cover. With each checkpoint that is stored, whatever waited for it has moved on.
+// newlyPublished is the SQL condition that a checkpoint of size $1 is the first to cover
+// the log entry i. Earlier entries were processed when their own checkpoint was stored.
 const newlyPublished = `i.index < $1 AND i.index >= (SELECT COALESCE(max(c.size), 0) FROM log_checkpoints c WHERE c.size < $1)`
 
-// publish stores a note and does what follows, unless it is stored already.
+// publish stores the checkpoint note and calls onStored in the same transaction. seen is
+// the witnesses' time, or nil. If the same checkpoint is already stored, publish does
+// nothing. It returns [coordinator.ErrForked] if tree or note contradicts the database.
 func (w *Writer) publish(ctx context.Context, tree coordinator.Tree, note []byte, seen *time.Time, onStored func(pgx.Tx) error) error {
 	return w.tx(ctx, fmt.Sprintf("storing the checkpoint of size %d", tree.Size), func(tx pgx.Tx) error {
 		var state coordinator.Tree
@@ -99,8 +103,9 @@ func (w *Writer) publish(ctx context.Context, tree coordinator.Tree, note []byte
 	})
 }
 
-// checkSameCheckpoint accepts a checkpoint that another replica stored first, if it says
-// the same: witnesses may have cosigned it twice, at different times.
+// checkSameCheckpoint returns [coordinator.ErrForked] unless the stored checkpoint of
+// tree's size has the same text as note. It ignores the signatures, because the witnesses
+// may have cosigned the checkpoint for two replicas at different times.
 func checkSameCheckpoint(ctx context.Context, tx pgx.Tx, tree coordinator.Tree, note []byte) error {
 	var stored []byte
 	if err := tx.QueryRow(ctx, `SELECT note FROM log_checkpoints WHERE size = $1`, tree.Size).Scan(&stored); err != nil {
@@ -113,15 +118,16 @@ func checkSameCheckpoint(ctx context.Context, tx pgx.Tx, tree coordinator.Tree, 
 	return nil
 }
 
-// decided is a release whose decision is in the tree and not logged yet.
+// decided is a release whose decision is in the tree, but not yet under a published
+// checkpoint.
 type decided struct {
 	release  attest.Digest
 	decision attest.Decision
-	opened   attest.Time // when the witnesses had seen its opening; zero if they have not
+	opened   attest.Time // time of the first cosigned checkpoint over its opening; zero if none
 }
 
-// lockDecided locks the decided releases below a size, in the order of their
-// ids, and reads what their witnesses' time is judged by.
+// lockDecided locks the releases in the state agreed whose decisions a checkpoint of the
+// given size newly covers, in the order of their ids, and returns them.
 func lockDecided(ctx context.Context, tx pgx.Tx, size int64) ([]decided, error) {
 	rows, err := tx.Query(ctx, `
 		SELECT r.id, v.envelope,
@@ -142,7 +148,8 @@ func lockDecided(ctx context.Context, tx pgx.Tx, size int64) ([]decided, error) 
 	})
 }
 
-// markLogged moves decided releases on to be signed, and makes the jobs for it.
+// markLogged moves the releases ids to the state logged, and creates a signing job for each
+// certificate of their decisions. The caller has locked the releases.
 func markLogged(ctx context.Context, tx pgx.Tx, ids []attest.Digest) error {
 	if len(ids) == 0 {
 		return nil
@@ -159,8 +166,8 @@ func markLogged(ctx context.Context, tx pgx.Tx, ids []attest.Digest) error {
 	return notify(ctx, tx, coordinator.TopicSign)
 }
 
-// Await shows a reason at every decided release that is not logged yet.
-// Releases that somebody else has locked are left out.
+// Await sets reason as the status text of every decided release that is waiting for a
+// checkpoint. It skips releases that another transaction has locked.
 func (w *Writer) Await(ctx context.Context, reason string) error {
 	return w.txAsync(ctx, "storing why decisions are waiting", func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `
@@ -177,8 +184,8 @@ func (w *Writer) Await(ctx context.Context, reason string) error {
 	})
 }
 
-// Renew stores the newest checkpoint cosigned again. An older renewal than the
-// one that is stored changes nothing.
+// Renew stores note, the checkpoint of the given size with new cosignatures from the time
+// at. It does nothing unless the renewal is newer than the stored one.
 func (w *Writer) Renew(ctx context.Context, size int64, note []byte, at attest.Time) error {
 	return w.tx(ctx, fmt.Sprintf("renewing the checkpoint of size %d", size), func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `
@@ -191,7 +198,8 @@ func (w *Writer) Renew(ctx context.Context, size int64, note []byte, at attest.T
 	})
 }
 
-// Checkpoint returns the newest stored checkpoint, as it was cosigned last.
+// Checkpoint returns the newest stored checkpoint, with its latest cosignatures. It returns
+// [coordinator.ErrNotFound] if there is none.
 func (w *Writer) Checkpoint(ctx context.Context) (tree coordinator.Tree, note []byte, err error) {
 	err = w.pool.QueryRow(ctx, `
 		SELECT c.size, c.root, COALESCE(n.note, c.note)
@@ -200,8 +208,9 @@ func (w *Writer) Checkpoint(ctx context.Context) (tree coordinator.Tree, note []
 	return tree, note, wrap("reading the newest checkpoint", err)
 }
 
-// Covering returns the smallest stored checkpoint above an index, as it was
-// cosigned first.
+// Covering returns the smallest stored checkpoint that covers the entry at index, with its
+// original cosignatures. If seen is true, it considers only checkpoints that witnesses had
+// cosigned when they were stored.
 func (w *Writer) Covering(ctx context.Context, index int64, seen bool) (tree coordinator.Tree, note []byte, err error) {
 	query := `SELECT size, root, note FROM log_checkpoints WHERE size > $1 ORDER BY size LIMIT 1`
 	if seen {

@@ -2,7 +2,8 @@ package store
 
 import "github.com/reprosign/reprosign/coordinator/internal/optional"
 
-// The sequencer and the dashboard look for these methods at run time, and would go on without them.
+// The sequencer and the dashboard detect these interfaces with type assertions, so a
+// missing method would otherwise go unnoticed.
 var (
 	_ optional.DisproofStore = (*Writer)(nil)
 	_ optional.PaceStore     = (*Writer)(nil)

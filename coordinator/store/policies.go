@@ -10,15 +10,17 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// AddPolicy stores a verified policy and its log entry. Every release that is
-// still open under another policy falls due, since it can only expire now.
+// AddPolicy stores a verified policy and its log entry. It schedules every release that is
+// still collecting votes for evaluation, because such a release must now expire. It returns
+// [coordinator.ErrExists] if the policy is already stored, and [coordinator.ErrTooLate] if
+// serial is not above the newest stored serial.
 func (w *Writer) AddPolicy(ctx context.Context, serial uint64, digest attest.Digest, e *attest.Envelope, entry coordinator.Entry) error {
 	encoded, err := e.Encode()
 	if err != nil {
 		return err
 	}
 	return w.tx(ctx, fmt.Sprintf("storing policy %d", serial), func(tx pgx.Tx) error {
-		// Two policies must not both find themselves the newest.
+		// The lock prevents two concurrent policies from both passing as the newest.
 		if err := lockPolicies(ctx, tx); err != nil {
 			return err
 		}
@@ -42,6 +44,7 @@ func (w *Writer) AddPolicy(ctx context.Context, serial uint64, digest attest.Dig
 		}
 		b := &pgx.Batch{}
 		exec(b, `INSERT INTO policies (serial, digest, envelope, leaf) VALUES ($1, $2::bytea, $3, $4)`, serial, digest[:], encoded, leaf)
+		// Lock the rows in the order of their ids before the update, to avoid deadlocks.
 		exec(b, `SELECT FROM releases WHERE state IN ('building', 'held') AND closed_at IS NULL ORDER BY id FOR NO KEY UPDATE`)
 		exec(b, `UPDATE releases SET due_at = now() WHERE state IN ('building', 'held') AND closed_at IS NULL`)
 		// A policy that declares a key stolen changes the states in the list of packages.
@@ -59,15 +62,17 @@ func newestPolicy(ctx context.Context, tx pgx.Tx) (serial uint64, err error) {
 	return serial, err
 }
 
-// heldPolicy is the newest policy, and the time from which it was held.
+// heldPolicy is the result of [holdPolicy]: the serial of the newest policy, and the
+// database's time after the lock was acquired.
 type heldPolicy struct {
 	serial uint64
 	at     attest.Time
 }
 
-// holdPolicy keeps newer policies from being stored until the transaction ends. What the
-// transaction logs thus gets a lower leaf id than the next policy, and is committed before it:
-// it precedes that policy in the log. Call it before any row is locked, as AddPolicy does.
+// holdPolicy takes the policy lock in shared mode, so that no newer policy can be stored
+// until the transaction ends. The transaction's log entries thus get lower leaf ids than
+// the next policy and are committed before it, so they precede it in the log. Call it
+// before locking any row, because [Writer.AddPolicy] locks in that order.
 func holdPolicy(ctx context.Context, tx pgx.Tx) (heldPolicy, error) {
 	var held heldPolicy
 	b := &pgx.Batch{}
@@ -79,7 +84,9 @@ func holdPolicy(ctx context.Context, tx pgx.Tx) (heldPolicy, error) {
 	return held, err
 }
 
-// endReason says how a policy has ended, "" if it has not. A zero time never expires.
+// endReason explains why the policy with the given serial and expiry time is no longer in
+// force. It returns "" if the policy is still in force. If expires is zero, the policy does
+// not expire.
 func (h heldPolicy) endReason(serial uint64, expires attest.Time) string {
 	switch {
 	case h.serial > serial:

@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Reader reads what is public. It works with the dashboard's role, which can
-// see the views of the schema public_face and nothing else: the embargo is
-// applied there, not here. It is safe for concurrent use.
+// Reader provides read-only access to public data. It uses the dashboard's database role,
+// which can see only the views of the schema public_face. These views enforce the embargo,
+// so the Go code does not. A Reader is safe for concurrent use.
 type Reader struct {
 	pool     *pgxpool.Pool
 	watch    *watch
@@ -24,8 +24,8 @@ type Reader struct {
 
 var _ coordinator.StatusReader = (*Reader)(nil)
 
-// OpenReader returns a reader on a migrated database, which may be a replica.
-// It connects in the background; the error is about dsn alone.
+// OpenReader returns a Reader for a migrated database, which may be a replica. It connects
+// in the background, so an error means that dsn is invalid.
 func OpenReader(ctx context.Context, dsn string) (*Reader, error) {
 	return openReader(ctx, dsn, readerTimeouts)
 }
@@ -41,12 +41,13 @@ func openReader(ctx context.Context, dsn string, p timeouts) (*Reader, error) {
 	return &Reader{pool: pool, watch: watch, timeouts: p}, nil
 }
 
-// Close ends all connections. It waits for those in use.
+// Close closes all connections. It waits until those in use are released.
 func (r *Reader) Close() {
 	r.watch.stop()
 	r.pool.Close()
 }
 
+// selectView is the start of a query for the columns that [scanView] expects.
 const selectView = `
 	SELECT id, request, attempt, attempts, newest, suite, source, version, architecture, publisher, state, final, ` + reasonWithPause + `,
 	       policy_serial, policy, threshold, operators, blind, claimed, opened_at, deadline, decided_at, logged_at, signed_at, ended_at,
@@ -65,10 +66,10 @@ func scanView(row pgx.CollectableRow) (*coordinator.View, error) {
 	return v, nil
 }
 
-// View returns all that may be known of a release.
+// View returns the public data of a release, including its votes and artifacts.
 func (r *Reader) View(ctx context.Context, release attest.Digest) (*coordinator.View, error) {
 	var view *coordinator.View
-	// One snapshot, so that votes, artifacts and state belong together.
+	// Use one snapshot, so that the votes, artifacts and state are consistent.
 	err := pgx.BeginTxFunc(ctx, r.pool, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, selectView+`WHERE id = $1`, release[:])
 		if err != nil {
@@ -101,6 +102,7 @@ func votesOf(ctx context.Context, q querier, release attest.Digest) ([]coordinat
 	})
 }
 
+// artifactsOf returns the public artifacts of a release, each with its detached signatures.
 func artifactsOf(ctx context.Context, q querier, release attest.Digest) ([]coordinator.ArtifactView, error) {
 	rows, err := q.Query(ctx, `
 		SELECT a.name, a.kind, a.size, a.sha256, a.sha512, s.certificate, s.kind, s.signature, s.release, s.made_at
@@ -147,10 +149,11 @@ func (r *Reader) NewestOfSource(ctx context.Context, source string) (attest.Dige
 	return r.queryDigest(ctx, "looking for the newest release of a source", `SELECT id FROM openings_in_turn WHERE source = $1 ORDER BY turn DESC LIMIT 1`, source)
 }
 
-// ByArtifact returns the release that decides the standing of an artifact with this SHA-256: the
-// newest signed one of the suite, version and publisher that had it first. It returns a withdrawn or
-// expired release only if all are. A release that needed a stolen key gives way to the release
-// that has confirmed the artifact.
+// ByArtifact returns the release that determines the status of the artifact with the given
+// SHA-256. That is the newest signed release with the same suite, source, version and
+// publisher as the release that first had the artifact. A withdrawn or expired release is
+// returned only if there is no other. If the release needed a stolen key and another
+// release has confirmed the artifact, the confirming release is returned.
 func (r *Reader) ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error) {
 	const doing = "looking for an artifact"
 	release, err := r.queryDigest(ctx, doing, `SELECT release FROM artifacts a WHERE sha256 = $1 ORDER BY `+bestFirst+` LIMIT 1`, sha256[:])
@@ -161,8 +164,9 @@ func (r *Reader) ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.D
 	return release, wrap(doing, err)
 }
 
-// ReleasesWith returns at most limit releases whose logged decision holds a file with this SHA-512,
-// newest first, without their votes and artifacts. Unless suite is empty, they are of that suite.
+// ReleasesWith returns up to limit releases whose logged decision includes the file with
+// the given SHA-512, newest first, without their votes and artifacts. A non-empty suite
+// restricts the result to that suite.
 func (r *Reader) ReleasesWith(ctx context.Context, file attest.Digest512, suite string, limit int) ([]*coordinator.View, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT release FROM artifacts WHERE sha512 = $1 AND ($2 = '' OR suite = $2) ORDER BY log_index DESC LIMIT $3`, file[:], suite, limit)
@@ -173,6 +177,7 @@ func (r *Reader) ReleasesWith(ctx context.Context, file attest.Digest512, suite 
 	return r.ReleasesOf(ctx, ids)
 }
 
+// queryDigest runs a query that returns one digest. what describes the query in errors.
 func (r *Reader) queryDigest(ctx context.Context, what, sql string, args ...any) (attest.Digest, error) {
 	var d attest.Digest
 	err := r.pool.QueryRow(ctx, sql, args...).Scan(digest{&d})
@@ -184,6 +189,7 @@ func (r *Reader) Evidence(ctx context.Context, release attest.Digest) ([]byte, e
 	return r.queryBytes(ctx, "reading the evidence of release "+release.Short(), `SELECT bundle FROM evidence WHERE release = $1`, release[:])
 }
 
+// queryBytes runs a query that returns one byte string. what describes the query in errors.
 func (r *Reader) queryBytes(ctx context.Context, what, sql string, args ...any) ([]byte, error) {
 	var b []byte
 	err := r.pool.QueryRow(ctx, sql, args...).Scan(&b)
