@@ -186,10 +186,10 @@ func (s *Store) use(digest attest.Digest) (r *root, release func()) {
 	}
 	r.users++
 	r.used = time.Now()
-	return r, sync.OnceFunc(func() { s.disuse(r) })
+	return r, sync.OnceFunc(func() { s.endUse(r) })
 }
 
-func (s *Store) disuse(r *root) {
+func (s *Store) endUse(r *root) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r.users--
@@ -251,16 +251,16 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wante
 
 // check refuses a list that the archives do not vouch for, or that is not what the source requires.
 func (s *Store) check(ctx context.Context, list buildenv.List, w Wanted) error {
-	var unopened error
+	var openErr error
 	open := func(f buildenv.File) (r io.ReadCloser, _ error) {
-		r, unopened = s.open(ctx, f, list, w.Archives)
-		return r, unopened
+		r, openErr = s.open(ctx, f, list, w.Archives)
+		return r, openErr
 	}
 	if err := list.Vouch(w.Archives, open); err != nil || w.Packages == nil {
 		return err
 	}
 	err := apt.CheckEnvironment(list, w.Packages, open)
-	if _, disk := errors.AsType[*os.PathError](err); err == nil || unopened != nil || disk {
+	if _, disk := errors.AsType[*os.PathError](err); err == nil || openErr != nil || disk {
 		return err
 	}
 	return &classified{err, ErrInstall}

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 )
 
-// Scripts for [overRoots]. Their arguments are the new root directory, and the one that it is made from.
+// Scripts for [runAsRoot]. Their arguments are the new root directory, and the one that it is made from.
 const (
 	copyRoot = `exec cp -a --reflink=auto -- "$2/." "$1"`
 	linkRoot = `exec cp -a --link -- "$2/." "$1"`
@@ -32,7 +32,7 @@ const (
 // If the disk is full, the error wraps [syscall.ENOSPC].
 func DeriveRoot(ctx context.Context, dir, base string, change func() error) error {
 	run := func(what, script string, input []byte) ([]byte, error) {
-		out, err := overRoots(ctx, input, "/bin/sh", "-c", script, "sh", dir, base)
+		out, err := runAsRoot(ctx, input, "/bin/sh", "-c", script, "sh", dir, base)
 		if err != nil {
 			return nil, fmt.Errorf("%s the files of a root directory: %w", what, err)
 		}
@@ -64,10 +64,10 @@ func DeriveRoot(ctx context.Context, dir, base string, change func() error) erro
 // unchanged returns the paths that have the same state in two outputs of listFiles. Each ends with a zero byte.
 func unchanged(before, after []byte) (paths []byte) {
 	states := map[string][]byte{}
-	for state, path := range listed(before) {
+	for state, path := range parseListing(before) {
 		states[string(path)] = state
 	}
-	for state, path := range listed(after) {
+	for state, path := range parseListing(after) {
 		if bytes.Equal(states[string(path)], state) {
 			paths = append(append(paths, path...), 0)
 		}
@@ -75,8 +75,8 @@ func unchanged(before, after []byte) (paths []byte) {
 	return paths
 }
 
-// listed yields the state and the path of each file in the output of listFiles.
-func listed(list []byte) iter.Seq2[[]byte, []byte] {
+// parseListing yields the state and the path of each file in the output of listFiles.
+func parseListing(list []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(state, path []byte) bool) {
 		for file := range slices.Chunk(bytes.Split(list, []byte{0}), 2) {
 			if len(file) < 2 || !yield(file[0], file[1]) {
@@ -86,23 +86,23 @@ func listed(list []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// overRoots runs a program of the host that may read and change root directories, and returns its output. Their files
+// runAsRoot runs a program of the host that may read and change root directories, and returns its output. Their files
 // belong to several users, so an ordinary user runs it in a user namespace.
-func overRoots(ctx context.Context, input []byte, argv ...string) ([]byte, error) {
+func runAsRoot(ctx context.Context, input []byte, argv ...string) ([]byte, error) {
 	argv = bubblewrap.AsRoot(argv...)
-	var said bytes.Buffer
+	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env, cmd.Dir = []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}, "/"
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &said
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &stderr
 	out, err := cmd.Output()
 	switch {
 	case err == nil:
 		return out, nil
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
-	case symptomIn(said.Bytes()) == attest.CauseDisk:
+	case symptomIn(stderr.Bytes()) == attest.CauseDisk:
 		err = syscall.ENOSPC
 	}
-	first, _, _ := bytes.Cut(said.Bytes(), []byte("\n"))
+	first, _, _ := bytes.Cut(stderr.Bytes(), []byte("\n"))
 	return nil, fmt.Errorf("%w: %q", err, first)
 }

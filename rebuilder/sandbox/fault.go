@@ -24,15 +24,15 @@ type Fault struct {
 }
 
 const (
-	// roomInterval is between two looks at the free space. A build that fails for want of it may clean up at once.
-	roomInterval = 50 * time.Millisecond
+	// diskPollInterval is between two looks at the free space. A build that fails for want of it may clean up at once.
+	diskPollInterval = 50 * time.Millisecond
 	// A file system with less than this is full: some refuse to write before nothing at all is left.
-	leastBytes  = 1 << 20
-	leastInodes = 16
+	minFreeBytes  = 1 << 20
+	minFreeInodes = 16
 )
 
-// witness watches the machine while a command runs.
-type witness struct {
+// machineWatch watches the machine while a command runs.
+type machineWatch struct {
 	slot   *Slot
 	limits Limits
 	full   chan string // receives what firstFull returns
@@ -41,8 +41,8 @@ type witness struct {
 	kills  int64 // by the kernel for want of memory, before the command
 }
 
-func (s *Slot) watch(ctx context.Context, spec Spec) *witness {
-	w := &witness{slot: s, limits: spec.Limits, full: make(chan string, 1), vmstat: s.box.vmstat}
+func (s *Slot) watch(ctx context.Context, spec Spec) *machineWatch {
+	w := &machineWatch{slot: s, limits: spec.Limits, full: make(chan string, 1), vmstat: s.box.vmstat}
 	w.kills = oomKills(w.vmstat)
 	dirs := spec.written()
 	if !namespaces(s.box.level) {
@@ -55,7 +55,7 @@ func (s *Slot) watch(ctx context.Context, spec Spec) *witness {
 
 // firstFull waits until one of the directories has no room, and returns it. When ctx ends it looks a last time.
 func firstFull(ctx context.Context, dirs []string) string {
-	ticker := time.NewTicker(roomInterval)
+	ticker := time.NewTicker(diskPollInterval)
 	defer ticker.Stop()
 	for {
 		last := ctx.Err() != nil
@@ -73,11 +73,11 @@ func firstFull(ctx context.Context, dirs []string) string {
 }
 
 // explain ends the watch and says what of the machine explains a result.
-func (w *witness) explain(r Result, heard attest.Cause) Fault {
+func (w *machineWatch) explain(r Result, symptom attest.Cause) Fault {
 	w.stop()
 	if full := <-w.full; full != "" {
 		// Also if the command did not mind: what it then wrote may be cut off.
-		return Fault{attest.CauseDisk, "free space or inodes on " + w.slot.place(full)}
+		return Fault{attest.CauseDisk, "free space or inodes on " + w.slot.displayDir(full)}
 	}
 	if r.OverDisk || r.ExitCode == 128+int(syscall.SIGXFSZ) {
 		return Fault{attest.CauseDisk, "build it where builds may write more than " + strconv.FormatInt(w.limits.DiskBytes, 10) +
@@ -87,25 +87,25 @@ func (w *witness) explain(r Result, heard attest.Cause) Fault {
 		return Fault{}
 	}
 	if oomKills(w.vmstat) > w.kills {
-		heard = attest.CauseMemory
+		symptom = attest.CauseMemory
 	}
-	if heard == "" && slices.Contains(endings, syscall.Signal(r.ExitCode-128)) {
-		heard = attest.CauseKilled
+	if symptom == "" && slices.Contains(killSignals, syscall.Signal(r.ExitCode-128)) {
+		symptom = attest.CauseKilled
 	}
-	return Fault{heard, map[attest.Cause]string{
+	return Fault{symptom, map[attest.Cause]string{
 		attest.CauseDisk:   "free space on " + w.slot.box.cfg.WorkDir + ", or on the disk that the build log names",
 		attest.CauseMemory: "give builds more memory, or a higher limit of the rebuilder's control group (MemoryMax)",
 		attest.CauseKilled: "find out what kills build processes, such as an out-of-memory daemon",
 		attest.CauseOther:  "let builds start more processes (TasksMax), or run fewer at one time",
-	}[heard]}
+	}[symptom]}
 }
 
-// endings are the signals by which people and programs end a process. Others, such as SIGSEGV, are its own doing.
-var endings = []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGKILL, syscall.SIGTERM}
+// killSignals are the signals by which people and programs end a process. Others, such as SIGSEGV, are its own doing.
+var killSignals = []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGKILL, syscall.SIGTERM}
 
-// place names a directory as the operator knows it. It returns the work directory in place of a
+// displayDir names a directory as the operator knows it. It returns the work directory in place of a
 // slot's directory, which is gone by the time the operator looks.
-func (s *Slot) place(dir string) string {
+func (s *Slot) displayDir(dir string) string {
 	if strings.HasPrefix(dir, s.dir) {
 		return s.box.cfg.WorkDir
 	}
@@ -118,7 +118,7 @@ func isFull(dir string) bool {
 		return false
 	}
 	// File systems without a fixed size, or a fixed number of inodes, say zero.
-	return fs.Blocks > 0 && fs.Bavail*uint64(fs.Bsize) < leastBytes || fs.Files > 0 && fs.Ffree < leastInodes
+	return fs.Blocks > 0 && fs.Bavail*uint64(fs.Bsize) < minFreeBytes || fs.Files > 0 && fs.Ffree < minFreeInodes
 }
 
 // oomKills is how many processes of the whole machine the kernel has killed for want of memory, also within the limits of a

@@ -166,9 +166,9 @@ func completeImage(dir string) error {
 }
 
 // startFailure explains why a command did not start, from the status of the programs before it and the symptom in their log.
-func startFailure(spec Spec, status int, heard attest.Cause) error {
+func startFailure(spec Spec, status int, symptom attest.Cause) error {
 	const notExecutable, notFound = 126, 127
-	if spec.Install && heard == "" {
+	if spec.Install && symptom == "" {
 		// The root directory was just unpacked, so no damage on this machine explains the lack.
 		for _, tool := range []string{rootTools.prlimit, rootTools.env, rootTools.setpriv} {
 			if _, err := os.Lstat(filepath.Join(spec.Root, tool)); errors.Is(err, os.ErrNotExist) {
@@ -176,7 +176,7 @@ func startFailure(spec Spec, status int, heard attest.Cause) error {
 			}
 		}
 	}
-	if spec.Image == nil || heard != "" || status != notExecutable && status != notFound {
+	if spec.Image == nil || symptom != "" || status != notExecutable && status != notFound {
 		return fmt.Errorf("setting up the sandbox ended with status %d before the command started; see the build log", status)
 	}
 	var disk unix.Statfs_t

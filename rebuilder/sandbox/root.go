@@ -30,10 +30,10 @@ var ownDirs = []string{"dev", "proc", "run", "sys", "tmp"}
 // Capabilities of the first program in a root directory. A build gives them up before it begins; an installation needs them
 // to make files of other users. Only CAP_SYS_ADMIN reaches beyond the root directory, and only programs of the host get it.
 var (
-	becomeUser    = []string{"CAP_SETUID", "CAP_SETGID", "CAP_SETPCAP"}
-	enteringImage = append([]string{"CAP_SYS_CHROOT"}, becomeUser...)
-	becomeUniform = append([]string{"CAP_SYS_ADMIN"}, becomeUser...)
-	installing    = append([]string{"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL", "CAP_SETFCAP", "CAP_SYS_CHROOT"}, becomeUser...)
+	userCaps    = []string{"CAP_SETUID", "CAP_SETGID", "CAP_SETPCAP"}
+	imageCaps   = append([]string{"CAP_SYS_CHROOT"}, userCaps...)
+	uniformCaps = append([]string{"CAP_SYS_ADMIN"}, userCaps...)
+	installCaps = append([]string{"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL", "CAP_SETFCAP", "CAP_SYS_CHROOT"}, userCaps...)
 )
 
 // inRoot composes the command line up to the command's own limits, for a command in a root directory.
@@ -55,14 +55,14 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	}
 	argv = append(argv, s.newNamespaces(spec)...)
 	argv = append(argv, "--cap-drop", "ALL")
-	capabilities := becomeUser
+	capabilities := userCaps
 	switch {
 	case spec.Install:
-		capabilities = installing
+		capabilities = installCaps
 	case spec.Uniform:
-		capabilities = becomeUniform
+		capabilities = uniformCaps
 	case spec.Image != nil:
-		capabilities = enteringImage
+		capabilities = imageCaps
 	}
 	for _, c := range capabilities {
 		argv = append(argv, "--cap-add", c)
@@ -140,7 +140,7 @@ func RemoveRoot(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := overRoots(ctx, nil, "/bin/rm", "-rf", "--", dir); err != nil {
+	if _, err := runAsRoot(ctx, nil, "/bin/rm", "-rf", "--", dir); err != nil {
 		return fmt.Errorf("removing %s: %w", dir, err)
 	}
 	return nil

@@ -24,7 +24,7 @@ func (b *Sandbox) checkSockets(spec Spec) error {
 		case b.level == attest.IsolationNone:
 			return fmt.Errorf("without isolation a build could connect to the socket %s and sign with its keys", socket)
 		case !namespaces(b.level):
-			if !enclosed(target) {
+			if !inPrivateDir(target) {
 				return fmt.Errorf("a build could connect to the socket %s; put it into a directory with mode 0700 that always exists", target)
 			}
 		default:
@@ -73,9 +73,9 @@ func resolve(path string) string {
 	return follow(filepath.Clean(path))
 }
 
-// enclosed reports whether a path is below a directory that no build's user can enter. An access
+// inPrivateDir reports whether a path is below a directory that no build's user can enter. An access
 // list shows as group bits.
-func enclosed(path string) bool {
+func inPrivateDir(path string) bool {
 	for dir := filepath.Dir(path); dir != "/"; dir = filepath.Dir(dir) {
 		if info, err := os.Stat(dir); err == nil && info.Mode()&0o011 == 0 {
 			return true
