@@ -12,9 +12,10 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// DecideApproved judges the approval of a file or a Git tag under the newest policy. state is the hash state
-// of the file, and is empty for a tag. If the approval holds, the reply contains the decision that the file
-// or tag may be signed, or names the logged decision on which the same bytes were signed.
+// DecideApproved verifies the approval of a file or a Git tag under the newest policy.
+// state is the hash state of the file, and is empty for a tag. If the approval is valid,
+// the reply contains a new decision that the file or tag may be signed. If the same bytes
+// were already signed, the reply names the logged decision of that signature instead.
 func (s *Signer) DecideApproved(ctx context.Context, approval *attest.Envelope, state attest.State) bus.SignReply {
 	var reply bus.SignReply
 	err := s.checkAgainstLog(ctx, nil, func(v ledger.View) (err error) {
@@ -37,13 +38,15 @@ func (s *Signer) refuseApproved(ctx context.Context, err error, about ...slog.At
 	return s.refuse(ctx, "approval", "approval refused", err, about...)
 }
 
-// decideApproved seals a decision about an approval, or names the decision on which its bytes were signed.
+// decideApproved signs a decision about the approval in envelope. If the approved bytes
+// were already signed, it returns the digest of that signature's decision instead.
 func (s *Signer) decideApproved(v ledger.View, envelope *attest.Envelope, state attest.State) (*bus.ApprovedAnswer, error) {
 	c, err := s.openApprovedCase(v, envelope, state)
 	if err != nil {
 		return nil, err
 	}
-	// This comes before the approval is verified, because the end of an approval does not undo its signature.
+	// This comes before the approval is verified, because a signature stays valid after its
+	// approval expires.
 	for _, d := range v.DecisionsOn(envelope.Digest()) {
 		if d.Signed {
 			return &bus.ApprovedAnswer{Signed: d.Statement}, checkNamedDecision(v, d)
@@ -93,7 +96,9 @@ type approvedCase struct {
 	at       attest.Time
 }
 
-// openApprovedCase makes the checks that apply even to an approval that was signed before.
+// openApprovedCase parses an approval, and runs the checks that apply even if its bytes
+// were already signed: state must match it, its suite must exist, it must not be withdrawn,
+// and the policy must be in force. It does not verify the approvers' signatures.
 func (s *Signer) openApprovedCase(v ledger.View, envelope *attest.Envelope, state attest.State) (*approvedCase, error) {
 	if envelope == nil {
 		return nil, refusal(bus.KindInvalid, "approval missing")
@@ -125,14 +130,15 @@ func (s *Signer) openApprovedCase(v ledger.View, envelope *attest.Envelope, stat
 	return c, nil
 }
 
-// verifyApproval refuses an approval that permits no new signature now: too few approvers have signed
-// it, it has ended, or the name of its tag is taken.
+// verifyApproval verifies that the approval permits a new signature now. It returns an
+// error if too few approvers have signed it, if it has expired, or if the name of its tag
+// is taken.
 func (s *Signer) verifyApproval(v ledger.View, c *approvedCase) (policy.Approved, error) {
 	approved, err := c.version.Approve(c.envelope, c.at)
 	if err != nil {
 		return approved, err
 	}
-	// Verifiers go by the witnesses' time, which may be ahead of the signer's clock.
+	// Verifiers use the witnesses' time, which may be ahead of the signer's clock.
 	if v.Seen > c.at {
 		if _, err := c.version.Approve(c.envelope, v.Seen); err != nil {
 			return approved, refusal(bus.KindDenied, "by the witnesses' time, %w", err)
@@ -141,7 +147,8 @@ func (s *Signer) verifyApproval(v ledger.View, c *approvedCase) (policy.Approved
 	return approved, s.checkTag(v, c.approval, c.at)
 }
 
-// approvedCertificate returns the certificate that signs by approval in a suite at a time.
+// approvedCertificate returns the certificate that signs the suite's approved files and
+// tags, for a decision made at the time at.
 func (s *Signer) approvedCertificate(suite *policy.Suite, at attest.Time) (Certificate, error) {
 	named := suite.ApprovedCertificates()
 	if len(named) == 0 {

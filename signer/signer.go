@@ -1,21 +1,23 @@
-// Package signer decides whether a release may be signed, and has a hardware device sign it.
+// Package signer decides whether a release may be signed, and signs it with a hardware
+// device.
 //
 // The signer does not trust the coordinator that sends it requests. It has its own pinned
 // policy and its own verified copy of the log (package ledger). For each release it checks
 // the request, the opening and every vote, evaluates the policy, and signs a decision with
-// its statement key. It asks the device for signatures only after that decision is in the
-// log. So every signature has a public reason.
+// its statement key. It requests signatures from the device only after that decision is in
+// the log. So every signature has a public reason.
 //
-// Repository indexes, and files and Git tags that enough people approved, go the same way.
+// Repository indexes, and files and Git tags that enough people approved, take the same
+// steps.
 //
-// docs/design/trusted-base.md lists the files in reading order. The steps of every signature are in
-// sign_execute.go.
+// docs/design/trusted-base.md lists the files in reading order. The steps of every
+// signature are in sign_execute.go.
 //
-// Open a ledger and a book of promises, then call [New].
+// Open a ledger and a [promise.Book], then call [New].
 //
-// Two signers that have read the same log give the same answers. A new signer learns
-// everything from the log, except which signatures were made but not logged, and which form the
-// signature of an rpm header has: both are in the file of package promise.
+// Two signers that have read the same log give the same replies. A new signer learns
+// everything from the log, except which signatures were made but not logged, and which form
+// the signature of an rpm header has: both are in the file of package promise.
 package signer
 
 import (
@@ -38,7 +40,8 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// MaxClockSkew is how far an opening may lie in the signer's future.
+// MaxClockSkew is how far the time of an opening, a decision or a witnessed checkpoint may
+// be ahead of the signer's clock.
 const MaxClockSkew = 5 * time.Minute
 
 // MaxCases bounds the cases in one request for decisions.
@@ -48,34 +51,36 @@ const MaxCases = 256
 type Certificate struct {
 	Certificate *openpgp.Certificate
 	Key         key.Key
-	// Revoked says that the certificate signs nothing more. Key may then be nil.
+	// Revoked is true if the certificate must not sign any more. Key may then be nil.
 	Revoked bool
 }
 
-// Config is what a signer needs.
+// Config configures a [Signer].
 type Config struct {
-	// Trust is the chain that starts with the pinned policy. The ledger extends
-	// it with those in the log.
+	// Trust is the policy chain that starts with the pinned policy. The ledger extends it
+	// with the policies in the log.
 	Trust *policy.Chain
-	// Ledger is what the signer knows of the log.
+	// Ledger is the signer's verified copy of the log.
 	Ledger Ledger
 	// Promises records which decision each of the signer's signatures names.
 	Promises *promise.Book
-	// State is the directory in which a restore leaves the names that the log has lost. They stay
-	// taken. It can be empty.
+	// State is the directory in which a restore records the file names that the log has
+	// lost. The signer treats these names as taken. If State is empty, it reads no such
+	// record.
 	State string
 	// Files provides the files of repositories whose indexes the signer signs. It is nil if there are none.
 	Files Files
-	// Key is the statement key; every policy it decides under must list it.
+	// Key is the statement key. The signer decides only under policies that list it.
 	Key attest.SigningKey
 	// LinkKey signs attestations for rebuilderd's clients if the policy names it. It can be zero.
 	LinkKey attest.SigningKey
-	// Certificates are the OpenPGP certificates it signs for.
+	// Certificates are the OpenPGP certificates that the signer signs with.
 	Certificates []Certificate
-	// ShortRPMSignaturesFrom is the time from which decisions give rpm headers a short signature, see
-	// evidence.ShortNotations. Zero means never. All signers of an installation need the same value.
+	// ShortRPMSignaturesFrom selects short signatures for rpm headers that are decided at
+	// or after this time, see evidence.ShortNotations. Zero means never. All signers of an
+	// installation need the same value.
 	ShortRPMSignaturesFrom attest.Time
-	// Now is the clock; its time becomes the time of decisions.
+	// Now returns the current time, which the signer also records in its decisions.
 	Now func() time.Time
 	Log *slog.Logger // nil discards
 }
@@ -142,7 +147,8 @@ func New(c Config) (*Signer, error) {
 // Signatures returns how many signatures the device has made for this signer.
 func (s *Signer) Signatures() uint64 { return s.signatures.Load() }
 
-// refuse logs and counts the refusal of a request, and returns the reply.
+// refuse logs the refusal of a request and returns the reply. It counts the refusal under
+// step, unless err is a deviceError, which it logs as a failure instead.
 func (s *Signer) refuse(ctx context.Context, step, message string, err error, about ...slog.Attr) bus.SignReply {
 	e := busError(err)
 	level := slog.LevelWarn
@@ -169,9 +175,10 @@ type kindError struct {
 func (e *kindError) Error() string { return e.err.Error() }
 func (e *kindError) Unwrap() error { return e.err }
 
-// busError turns an error into the answer to the coordinator. An error without a kind comes from a check
-// of the request, so the request is denied. The answer becomes public, so it names only the class of a
-// device's error, and none of the device's own words.
+// busError converts err to the error that is sent to the coordinator. An error without a
+// kind comes from a check of the request, so it means that the request is denied, or
+// invalid if it is malformed. The reply becomes public, so for a device's error it contains
+// only the class of the fault, and none of the device's own text.
 func busError(err error) *bus.Error {
 	var k *kindError
 	kind := bus.KindDenied

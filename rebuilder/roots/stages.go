@@ -13,19 +13,22 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// relations are what a package says about others. Versions are left out: the list has chosen them.
+// relations holds a package's dependencies and the names that it provides. Versions are
+// left out, because the list has already chosen them.
 type relations struct {
-	needs    []string // all alternatives
+	needs    []string // dependencies, including all alternatives
 	provides []string
-	// essential packages belong to the first stage. Of several that provide a name, a required one is preferred.
+	// An essential package belongs to the first stage. If several packages provide a name,
+	// a required package is preferred.
 	essential, required bool
 }
 
-// stages splits a list into the groups of packages that are installed one after the other. Each
-// but the last makes a base, which other lists can share. Only the last can be empty.
+// stages splits the list into groups of packages that are installed in order. Each stage
+// but the last produces a base, which other lists can share. Only the last stage can be
+// empty.
 //
-// The stages follow from the list alone, and all agents take all of them. So a root directory is
-// the same, whichever of its bases an agent had already.
+// The stages depend on the list alone, and no rebuilder merges or skips them. So a root
+// directory is the same regardless of which bases a rebuilder had cached.
 func (i *installation) stages() ([][]buildenv.Package, error) {
 	packages := i.list.Packages
 	all := make([]relations, len(packages))
@@ -44,6 +47,8 @@ func (i *installation) stages() ([][]buildenv.Package, error) {
 		return nil, err
 	}
 	satisfying := i.format.satisfying(packages, all)
+	// Every package starts in the last stage. Each base then takes its seed packages and
+	// their transitive dependencies, unless an earlier base has them.
 	stageOf := slices.Repeat([]int{len(seeds)}, len(packages))
 	for stage, wanted := range seeds {
 		for wanted = slices.Clone(wanted); len(wanted) > 0; wanted = wanted[1:] {
@@ -62,8 +67,8 @@ func (i *installation) stages() ([][]buildenv.Package, error) {
 	return append(slices.DeleteFunc(stages[:len(seeds)], func(s []buildenv.Package) bool { return s == nil }), rest), nil
 }
 
-// satisfying returns for each name the packages that a dependency on it takes into a stage, by
-// their number in the list.
+// satisfying maps each dependency name to the packages that such a dependency pulls into a
+// stage, as indexes into packages.
 func (f installer) satisfying(packages []buildenv.Package, all []relations) map[string][]int {
 	named, providing := map[string][]int{}, map[string][]int{}
 	for n, p := range packages {
@@ -74,9 +79,9 @@ func (f installer) satisfying(packages []buildenv.Package, all []relations) map[
 	}
 	for name, providers := range providing {
 		switch {
-		case f.checksVersions: // only one of them may have the right version
+		case f.checksVersions: // take all providers, since only one may have the right version
 			named[name] = append(named[name], providers...)
-		case named[name] == nil: // with all of them, gawk beside mawk would change the first base
+		case named[name] == nil: // take one provider, or gawk next to mawk would change the first base
 			best := max(0, slices.IndexFunc(providers, func(n int) bool { return all[n].required }))
 			named[name] = providers[best : best+1]
 		}
@@ -84,7 +89,8 @@ func (f installer) satisfying(packages []buildenv.Package, all []relations) map[
 	return named
 }
 
-// baseKey names the base that a stage makes of the base before it, which is zero for the first.
+// baseKey returns the cache key of the base that results from installing stage on the base
+// with the key before. For the first stage, before is zero.
 func baseKey(before attest.Digest, list buildenv.List, stage []buildenv.Package) attest.Digest {
 	text := fmt.Appendf(nil, "base %s %s %s", list.Format, list.Architecture, before)
 	for _, p := range stage {
@@ -93,8 +99,8 @@ func baseKey(before attest.Digest, list buildenv.List, stage []buildenv.Package)
 	return attest.SHA256(text)
 }
 
-// install makes the root directory of a list, and the missing root directories of the list's bases.
-// The caller holds r's lock.
+// install creates the root directory r for list, and any missing bases. The caller holds
+// r.making.
 func (s *Store) install(ctx context.Context, r *root, rules attest.Digest, format installer, list buildenv.List, log io.Writer) error {
 	i := &installation{format: format, list: list, store: s, log: log}
 	stages, err := i.stages()
@@ -113,7 +119,8 @@ func (s *Store) install(ctx context.Context, r *root, rules attest.Digest, forma
 	return s.makeRoot(ctx, r, rootMarker{Rules: rules, Base: before}, func(dir string) error { return i.fill(ctx, dir, before, stages[len(stages)-1]) })
 }
 
-// ensureBase makes a base unless it is there. If another installation is making it, it waits.
+// ensureBase creates base unless it is ready. If another installation is creating it,
+// ensureBase waits.
 func (i *installation) ensureBase(ctx context.Context, base *root, before attest.Digest, stage []buildenv.Package) error {
 	if err := base.making.Acquire(ctx, 1); err != nil {
 		return context.Cause(ctx)

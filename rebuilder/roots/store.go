@@ -25,31 +25,32 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// Defaults where a Config leaves zero.
+// Defaults for the zero fields of a [Config].
 const (
 	DefaultLimit     = 40 << 30 // bytes of packages
 	DefaultRoots     = 16       // root directories, of about 500 MB each unless they share a base
 	DefaultRootBytes = 32 << 30 // of one root directory
 )
 
-// Config says where a store keeps what, and where it gets packages from.
+// Config configures a store's directory, limits and package sources.
 type Config struct {
-	// Dir is the directory of this store alone. It must exist.
+	// Dir is the store's directory. It must exist, and must not be used for anything else.
 	Dir string
-	// Limit bounds the packages that are kept, in bytes; Roots the root directories of lists and
-	// images. Their bases do not count, and stay as long as one of them.
+	// Limit is the maximum size of the cached packages, in bytes. Roots is the maximum
+	// number of cached root directories of lists and images. Bases do not count, and are
+	// kept as long as a root directory is derived from them.
 	Limit int64
 	Roots int
 	// RootBytes bounds the size of one root directory.
 	RootBytes int64
-	// Sandbox runs what installs packages.
+	// Sandbox runs the installation commands.
 	Sandbox *sandbox.Sandbox
-	// Client makes the requests; nil is a client with Go's defaults.
+	// Client sends the HTTP requests. If it is nil, a client with Go's defaults is used.
 	Client *http.Client
 	// Open opens a file that the publisher gave to the coordinators: the signed indexes.
 	Open func(context.Context, buildenv.File) (io.ReadCloser, error)
-	// Peers are URLs of other stores of the same operator, see [Store.ServeHTTP]. They are
-	// asked before the archives, and may have versions that the archives have not any more.
+	// Peers are the URLs of the operator's other stores, see [Store.ServeHTTP]. They are
+	// tried before the archives, and may have versions that the archives have dropped.
 	Peers []string
 	// RegistryCredentials returns the content of a file as skopeo login and docker login write it.
 	// It is called before each download of an image. If it is nil, downloads are anonymous.
@@ -69,17 +70,19 @@ type Store struct {
 	roots map[attest.Digest]*root
 }
 
-// root is the root directory of one list, base or image. Its lock is held while it is made.
+// root is the store's entry for the root directory of one list, base or image.
 type root struct {
-	key    attest.Digest
+	key attest.Digest
+	// making is the entry's lock. It is held while the directory is checked or created.
 	making *semaphore.Weighted
-	users  int // builds and installations, and those that wait for it
+	users  int // builds and installations that use it or wait for it
 	used   time.Time
-	// These are changed only with this lock and the store's.
+	// ready, shared and base are changed only while both making and Store.mu are held.
 	ready  bool
 	shared bool          // it is a base
-	base   attest.Digest // what it was made from, if anything
-	// vouched is the digest of the rules that the list has passed: a policy may drop an archive.
+	base   attest.Digest // key of the base it was derived from, or zero
+	// vouched is the digest of the rules that the list has passed, see [Wanted.rules].
+	// Under other rules the list is checked again, because a policy may drop an archive.
 	vouched attest.Digest
 }
 
@@ -89,17 +92,18 @@ func newRootEntry(key attest.Digest) *root { return &root{key: key, making: sema
 type Wanted struct {
 	// List is the canonical JSON of a [buildenv.List].
 	List []byte
-	// Archives are those that the release's policy permits.
+	// Archives are the archives that the release's policy permits.
 	Archives []policy.Archive
-	// Packages are all that the source requires, as relations of Debian without versions. The list
-	// must have them, and nothing that they and the essential packages do not depend on. If it is
-	// nil, any list will do.
+	// Packages are the source's requirements, as Debian relations without versions. The
+	// list must contain them, and no package that neither they nor the essential packages
+	// depend on. If Packages is nil, any list is accepted.
 	Packages []string
-	// Keep is how long the packages stay after this use even if others are newer.
+	// Keep is how long the packages should be retained after this use. The cache evicts the
+	// packages whose retention ends first.
 	Keep time.Duration
 }
 
-// rules returns the digest of what the list is checked against.
+// rules returns a digest of the archives and requirements that the list is checked against.
 func (w Wanted) rules() (attest.Digest, error) {
 	permitted, err := attest.MarshalCanonical(w.Archives)
 	if w.Packages != nil {
@@ -154,12 +158,12 @@ func (s *Store) Close() error {
 	return s.lock.Close()
 }
 
-// Root returns the root directory for a list, and makes it if need be. What the installation
-// prints goes to log.
+// Root returns the root directory for the package list in w, and installs it if it is not
+// cached. It writes the installation's output to log. The caller must call [Root.Release].
 //
-// Errors that wrap [attest.ErrMalformed] or [buildenv.ErrUnvouched] are the list's fault, the
-// same on every machine; so is [ErrInstall]. Those that wrap [ErrFetch] name a package that
-// could not be downloaded. All others are this machine's.
+// An error that wraps [attest.ErrMalformed], [buildenv.ErrUnvouched] or [ErrInstall] is the
+// list's fault, and occurs on every machine. An error that wraps [ErrFetch] names a file
+// that could not be downloaded. Any other error is a fault of this machine.
 func (s *Store) Root(ctx context.Context, w Wanted, log io.Writer) (*Root, error) {
 	list, err := buildenv.Parse(w.List)
 	if err != nil {
@@ -175,7 +179,8 @@ func (s *Store) Root(ctx context.Context, w Wanted, log io.Writer) (*Root, error
 	return out, nil
 }
 
-// use keeps a root directory, there or not, until release is called.
+// use returns the entry for digest, which it creates if necessary, and protects it from
+// eviction until release is called. The directory need not exist yet.
 func (s *Store) use(digest attest.Digest) (r *root, release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,7 +204,8 @@ func (s *Store) endUse(r *root) {
 	}
 }
 
-// ensure makes a root directory unless it is there, and unless its archives are still permitted.
+// ensure verifies list against the rules of w, and downloads and installs it unless r is
+// ready. A ready directory is verified again only if the rules have changed.
 func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wanted, log io.Writer) error {
 	format, err := installerOf(list.Format)
 	if err != nil {
@@ -231,7 +237,7 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wante
 		}
 		r.vouched = rules
 	}
-	defer s.files.keep(list, w.Keep) // also the part that was downloaded, for the next attempt
+	defer s.files.keep(list, w.Keep) // also after a partial download, for the next attempt
 	if r.ready {
 		return nil
 	}
@@ -241,7 +247,7 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wante
 	}
 	fetched := time.Now()
 	if err := s.install(ctx, r, rules, format, list, log); err != nil {
-		return errors.Join(err, s.dropRoots(ctx)) // the bases that only this list needed
+		return errors.Join(err, s.dropRoots(ctx)) // drops the bases that only this list needed
 	}
 	s.metrics.made.Observe(time.Since(began).Seconds())
 	s.cfg.Log.InfoContext(ctx, "build environment installed", slog.Any("environment", r.key), slog.Int("packages", len(list.Packages)),
@@ -249,7 +255,8 @@ func (s *Store) ensure(ctx context.Context, r *root, list buildenv.List, w Wante
 	return s.dropRoots(ctx)
 }
 
-// check refuses a list that the archives do not vouch for, or that is not what the source requires.
+// check returns an error if the archives do not vouch for list, or if list does not match
+// the source's requirements.
 func (s *Store) check(ctx context.Context, list buildenv.List, w Wanted) error {
 	var openErr error
 	open := func(f buildenv.File) (r io.ReadCloser, _ error) {

@@ -11,8 +11,9 @@ import (
 	"strings"
 )
 
-// Account is how a command sees its user and its machine. Some builds write these into their
-// output, so each distribution's own are needed. Empty members have the sandbox's defaults.
+// Account is the user and host name that a command sees. Some builds write these into their
+// output, so they must match those of the distribution's own builders. Empty fields get the
+// sandbox's defaults.
 type Account struct {
 	Name  string // of the user and of the group; also USER and LOGNAME
 	Home  string // also HOME; the sandbox does not create it
@@ -31,7 +32,8 @@ func (a Account) validate() error {
 	return nil
 }
 
-// writeHostAccounts writes the lists of users, groups and hosts for a command without a root directory.
+// writeHostAccounts writes the passwd, group and hosts files for a command without a root
+// directory.
 func (s *Slot) writeHostAccounts(spec Spec) error {
 	spec.RootInside = false // root has a line of its own
 	id := strconv.FormatUint(uint64(s.seenID(spec)), 10)
@@ -56,7 +58,9 @@ func (s *Slot) writeEtc(spec Spec, name, content string) error {
 	return s.Lend(name)
 }
 
-// accountArgs mount copies of the root directory's lists of users, groups and hosts that also have the command's account.
+// accountArgs writes copies of the root directory's passwd, group and hosts files with the
+// command's account added. It returns the bubblewrap arguments that mount the copies below
+// top.
 func (s *Slot) accountArgs(top string, spec Spec) ([]string, error) {
 	a, id := spec.Account.withDefaults(), strconv.FormatUint(uint64(s.seenID(spec)), 10)
 	lines := map[string]string{
@@ -76,7 +80,8 @@ func (s *Slot) accountArgs(top string, spec Spec) ([]string, error) {
 			return nil, fmt.Errorf("reading the users of a build environment: %w", err)
 		}
 		content := string(known) + lines[name]
-		// The first line counts. Many images have a user with uid 1000, and a package may have added this name.
+		// The first matching line wins, so put ours first if there may be a conflict: many
+		// images have a user with uid 1000, and a package may have added this name.
 		if spec.Image != nil || strings.Contains("\n"+string(known), "\n"+a.Name+":") {
 			content = lines[name] + string(known)
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// advisedError is an error with what to do about it on this machine.
+// advisedError is an error with advice on how to fix it on this machine.
 type advisedError struct {
 	error
 	advice string
@@ -16,7 +16,7 @@ type advisedError struct {
 // Unwrap implements errors.Unwrap.
 func (e *advisedError) Unwrap() error { return e.error }
 
-// Advice is what commands print after the error. It may be empty.
+// Advice returns the text that commands print after the error. It may be empty.
 func (e *advisedError) Advice() string { return e.advice }
 
 // requireTool fails unless a program is installed.
@@ -30,8 +30,8 @@ func requireTool(program, pkg string) error {
 // packagedProfile is where reprosign's packages put deploy/apparmor/reprosign. AppArmor does not load it from there.
 const packagedProfile = "/usr/share/apparmor/extra-profiles/reprosign"
 
-// appArmorRemedy says how to install reprosign's AppArmor profile. The sandbox never works around the
-// confinement: only the machine's administrator may lift it.
+// appArmorRemedy returns instructions for installing reprosign's AppArmor profile. The
+// sandbox never works around the confinement: only the machine's administrator may lift it.
 func (h host) appArmorRemedy() string {
 	const manual = `docs/reference/rebuilder-machine.md, "AppArmor"`
 	if h.programDir == "/usr/bin" && h.exists(packagedProfile) {
@@ -41,8 +41,9 @@ func (h host) appArmorRemedy() string {
 	return "the machine's administrator can install reprosign's own profile for the programs in " + h.programDir + "; see " + manual
 }
 
-// capabilityAdvice names the profile without looking for it, because it also confines a privileged
-// container, which cannot see the host's profiles.
+// capabilityAdvice blames Ubuntu's AppArmor profile without checking that it exists,
+// because the profile also confines a privileged container, which cannot see the host's
+// profiles.
 func (h host) capabilityAdvice() string {
 	return "the usual cause is Ubuntu's AppArmor profile bwrap-userns-restrict: " + h.appArmorRemedy()
 }
@@ -55,7 +56,8 @@ func (h host) restrictedByAppArmor() bool {
 	return h.read("/proc/sys/kernel/apparmor_restrict_unprivileged_userns") == "1"
 }
 
-// namespaceAdvice is for the likeliest reason why bubblewrap ended with this message.
+// namespaceAdvice returns advice for the most likely reason why bubblewrap failed with
+// message.
 func (h host) namespaceAdvice(message string) string {
 	switch {
 	case strings.Contains(message, "Unknown option"):
@@ -75,7 +77,8 @@ func (h host) namespaceAdvice(message string) string {
 	return "this user may not create namespaces, as in most containers: run this as root"
 }
 
-// subordinateAdvice is for the likeliest reason why the user cannot use subordinate ids.
+// subordinateAdvice returns advice for the most likely reason why the user cannot use
+// subordinate ids.
 func (h host) subordinateAdvice() string {
 	example := idRange{1_000_000, 65_536}
 	switch {

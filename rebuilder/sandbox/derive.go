@@ -13,23 +13,26 @@ import (
 	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 )
 
-// Scripts for [runAsRoot]. Their arguments are the new root directory, and the one that it is made from.
+// Shell scripts for [runAsRoot]. $1 is the new root directory, and $2 is its base.
 const (
 	copyRoot = `exec cp -a --reflink=auto -- "$2/." "$1"`
 	linkRoot = `exec cp -a --link -- "$2/." "$1"`
-	// listFiles prints two strings for each regular file: its state and its path. Nobody can set the time of the last
-	// change of an inode. The other numbers show a change within one tick of the file system's clock.
+	// listFiles prints two NUL-terminated strings for each regular file: its state and its
+	// path. The state includes the inode's ctime, which no program can set. The other
+	// fields reveal a change within one tick of the file system's clock.
 	listFiles = `exec find "$1" -type f -printf '%i %C@ %T@ %s %m %U %G\0%P\0'`
 	linkFiles = `cd "$2" && exec xargs -0 -r cp --link --no-dereference --remove-destination --parents -t "$1" --`
 )
 
-// DeriveRoot fills the empty directory dir with the root directory base, and calls change, which may run commands with
-// Spec.Install in dir. Both paths are absolute, and on one file system.
+// DeriveRoot fills the empty directory dir with the contents of the root directory base,
+// and calls change, which may run commands with Spec.Install in dir. Both paths must be
+// absolute and on the same file system.
 //
-// change works on a copy, so nothing that it does reaches base. Afterwards the files that it has
-// left alone are hard links to the files in base, and take no space. Neither directory may be
-// changed any more, but each can be removed without the other. If change is nil, nothing is copied.
-// If the disk is full, the error wraps [syscall.ENOSPC].
+// change works on a copy, so it cannot affect base. Afterwards the files that it did not
+// modify are replaced by hard links to the files in base, to save space. From then on
+// neither directory may be modified, but each can be removed without the other. If change
+// is nil, all files are linked and nothing is copied. If the disk is full, the error wraps
+// [syscall.ENOSPC].
 func DeriveRoot(ctx context.Context, dir, base string, change func() error) error {
 	run := func(what, script string, input []byte) ([]byte, error) {
 		out, err := runAsRoot(ctx, input, "/bin/sh", "-c", script, "sh", dir, base)
@@ -56,7 +59,8 @@ func DeriveRoot(ctx context.Context, dir, base string, change func() error) erro
 	if err != nil {
 		return err
 	}
-	// find follows no link, so in both directories these paths lead through none.
+	// find does not follow symlinks, so these paths pass through no symlink in either
+	// directory.
 	_, err = run("linking", linkFiles, unchanged(before, after))
 	return err
 }
@@ -86,8 +90,9 @@ func parseListing(list []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// runAsRoot runs a program of the host that may read and change root directories, and returns its output. Their files
-// belong to several users, so an ordinary user runs it in a user namespace.
+// runAsRoot runs a program of the host with input as its standard input, and returns its
+// standard output. The program can read and change root directories. Their files belong to
+// several users, so for an unprivileged user it runs as root of a user namespace.
 func runAsRoot(ctx context.Context, input []byte, argv ...string) ([]byte, error) {
 	argv = bubblewrap.AsRoot(argv...)
 	var stderr bytes.Buffer

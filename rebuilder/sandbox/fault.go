@@ -14,31 +14,35 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Fault is what of the machine explains how a command ended. The zero value says that nothing does but the command.
+// Fault describes a problem of the machine that explains how a command ended. The zero
+// value means that no such problem was found.
 //
-// A failure of the source ends a release for everybody, a fault of the machine costs time. So whatever may be the
-// machine's counts as its. A source can pretend such faults: then it is built again until its own release has expired.
+// A failure of the source ends a release for everybody, whereas a fault of the machine only
+// costs time. So a doubtful case counts as a fault of the machine. A source can fake such a
+// fault, but is then only rebuilt until its own release expires.
 type Fault struct {
 	Cause  attest.Cause
 	Remedy string // what the operator has to do
 }
 
 const (
-	// diskPollInterval is between two looks at the free space. A build that fails for want of it may clean up at once.
+	// diskPollInterval is the time between two checks of the free space. It is short,
+	// because a build that runs out of space may clean up at once.
 	diskPollInterval = 50 * time.Millisecond
-	// A file system with less than this is full: some refuse to write before nothing at all is left.
+	// A file system with less free space or fewer free inodes counts as full, because some
+	// refuse writes before they reach zero.
 	minFreeBytes  = 1 << 20
 	minFreeInodes = 16
 )
 
-// machineWatch watches the machine while a command runs.
+// machineWatch watches for full disks and out-of-memory kills while a command runs.
 type machineWatch struct {
 	slot   *Slot
 	limits Limits
-	full   chan string // receives what firstFull returns
+	full   chan string // receives the result of firstFull
 	stop   context.CancelFunc
 	vmstat string
-	kills  int64 // by the kernel for want of memory, before the command
+	kills  int64 // the kernel's count of out-of-memory kills before the command
 }
 
 func (s *Slot) watch(ctx context.Context, spec Spec) *machineWatch {
@@ -53,7 +57,8 @@ func (s *Slot) watch(ctx context.Context, spec Spec) *machineWatch {
 	return w
 }
 
-// firstFull waits until one of the directories has no room, and returns it. When ctx ends it looks a last time.
+// firstFull polls dirs until one is on a full file system, and returns that directory. When
+// ctx is done, it checks once more, and returns "" if none is full.
 func firstFull(ctx context.Context, dirs []string) string {
 	ticker := time.NewTicker(diskPollInterval)
 	defer ticker.Stop()
@@ -72,11 +77,13 @@ func firstFull(ctx context.Context, dirs []string) string {
 	}
 }
 
-// explain ends the watch and says what of the machine explains a result.
+// explain stops the watch, and returns the fault of the machine that explains r, if any.
+// symptom is the cause that was found in the command's output, or "".
 func (w *machineWatch) explain(r Result, symptom attest.Cause) Fault {
 	w.stop()
 	if full := <-w.full; full != "" {
-		// Also if the command did not mind: what it then wrote may be cut off.
+		// This is a fault even if the command succeeded, because its output may be
+		// truncated.
 		return Fault{attest.CauseDisk, "free space or inodes on " + w.slot.displayDir(full)}
 	}
 	if r.OverDisk || r.ExitCode == 128+int(syscall.SIGXFSZ) {
@@ -100,11 +107,12 @@ func (w *machineWatch) explain(r Result, symptom attest.Cause) Fault {
 	}[symptom]}
 }
 
-// killSignals are the signals by which people and programs end a process. Others, such as SIGSEGV, are its own doing.
+// killSignals are the signals with which people and programs stop a process. Other signals,
+// such as SIGSEGV, are attributed to the process itself.
 var killSignals = []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGKILL, syscall.SIGTERM}
 
-// displayDir names a directory as the operator knows it. It returns the work directory in place of a
-// slot's directory, which is gone by the time the operator looks.
+// displayDir returns the name of dir for a message to the operator. It returns the work
+// directory in place of a slot's directory, which is gone by the time the operator looks.
 func (s *Slot) displayDir(dir string) string {
 	if strings.HasPrefix(dir, s.dir) {
 		return s.box.cfg.WorkDir
@@ -117,12 +125,14 @@ func isFull(dir string) bool {
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return false
 	}
-	// File systems without a fixed size, or a fixed number of inodes, say zero.
+	// File systems without a fixed size, or a fixed number of inodes, report a total of
+	// zero.
 	return fs.Blocks > 0 && fs.Bavail*uint64(fs.Bsize) < minFreeBytes || fs.Files > 0 && fs.Ffree < minFreeInodes
 }
 
-// oomKills is how many processes of the whole machine the kernel has killed for want of memory, also within the limits of a
-// control group.
+// oomKills returns the machine-wide count of out-of-memory kills from the file vmstat,
+// including kills for the limit of a control group. It returns 0 if the count cannot be
+// read.
 func oomKills(vmstat string) int64 {
 	data, err := os.ReadFile(vmstat)
 	if err != nil {

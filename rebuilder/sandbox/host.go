@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// host is what advice and the choice of uids depend on.
+// host provides the facts about this machine on which advice and the choice of uids depend.
 type host struct {
 	uid    int
 	user   string // the name, or else the uid
@@ -42,7 +42,8 @@ func thisHost() host {
 	return h
 }
 
-// table returns the lines of a file such as /etc/passwd that have at least three fields.
+// table splits the lines of a file such as /etc/passwd at colons, and returns the rows that
+// have at least three fields.
 func (h host) table(file string) [][]string {
 	var rows [][]string
 	for line := range strings.Lines(h.read(file)) {

@@ -26,11 +26,13 @@ var ErrNoShell = errors.New("the image has no /bin/sh that runs on this architec
 // ErrNoTool means that the packages of a build environment lack a program that starts each command.
 var ErrNoTool = errors.New("the build environment lacks a required program")
 
-// Image says that the root directory of a command is a container image, which [PrepareImage] has prepared. Nobody vouches
-// for its programs, so none of them runs before all privileges are gone. It needs only /bin/sh.
+// Image indicates that a command's root directory is a container image that
+// [Sandbox.PrepareImage] has prepared. Nobody vouches for the image's programs, so none of
+// them runs before all privileges are dropped. The image needs only /bin/sh.
 type Image struct {
-	// Env are the image's variables. The fixed environment, except PATH, and Spec.Env override them. Those whose name
-	// a shell does not accept are left out.
+	// Env holds the image's environment variables. The sandbox's fixed environment, except
+	// PATH, and Spec.Env override them. Variables whose name is not valid in a shell are
+	// left out.
 	Env map[string]string
 }
 
@@ -43,20 +45,25 @@ const (
 	maxTopLevel = 256
 )
 
-// exportVariables sets the variables among its arguments, up to "--". With "command", one that is read-only in this
-// shell, such as UID in bash, does not end it.
+// exportVariables is shell code that exports its NAME=VALUE arguments, up to "--". The
+// "command" prefix keeps the shell from exiting on a read-only variable, such as UID in
+// bash.
 const exportVariables = `while [ "$1" != -- ]; do command export "$1" 2>/dev/null; shift; done; shift; `
 
 var shellName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
-// enterImage composes the command line from the end of bubblewrap's to the image's shell.
+// enterImage returns the part of the command line between bubblewrap's arguments and the
+// command: it enters the image, drops privileges, and starts the image's shell.
 //
-// The host's programs cannot run inside the image while they have privileges: its /etc/ld.so.preload and nsswitch.conf would
-// load its libraries into them. So they run beside it, and the last one, unshare, changes the root directory and then the
-// uid, which takes away all capabilities. Three stay in the bounding set, where they grant nothing: no_new_privs is set.
-// Only the image's shell sets variables, so none reaches these programs.
+// The host's programs must not run inside the image while they have privileges, because its
+// /etc/ld.so.preload and nsswitch.conf would load its libraries into them. So they run
+// outside it. The last of them, unshare, changes the root directory and then the uid, which
+// drops all capabilities. Three stay in the bounding set, where they grant nothing because
+// no_new_privs is set. Only the image's shell sets environment variables, so none reaches
+// the host's programs.
 //
-// A uniform command enters every root directory in this way, but gives up its privileges as [Slot.uniformArgs] says.
+// A command with Spec.Uniform enters any root directory in this way, but drops its
+// privileges with [Slot.uniformArgs].
 func (s *Slot) enterImage(spec Spec) []string {
 	tools, id := s.box.tools, strconv.FormatUint(uint64(s.insideID()), 10)
 	argv := slices.Concat(
@@ -85,7 +92,8 @@ func (s *Slot) enterImage(spec Spec) []string {
 	return append(argv, "--")
 }
 
-// besideImage are the arguments of bubblewrap for what the host's programs need, and for an empty imageDir.
+// besideImage returns the bubblewrap arguments that mount the files that the host's
+// programs need, and an empty imageDir.
 func besideImage() []string {
 	return append(bubblewrap.SystemArgs(),
 		"--ro-bind-try", "/etc/ld.so.cache", "/etc/ld.so.cache",
@@ -94,14 +102,15 @@ func besideImage() []string {
 	)
 }
 
-// PrepareImage makes an unpacked container image fit to be a root directory, the same for every agent. It adds what a container
-// engine would, and gives all files to root; so only [RemoveRoot] can remove them. The directory may have no special files.
-// An error that wraps [ErrLayout] is the image's fault.
+// PrepareImage turns the unpacked container image in dir into a root directory that is the
+// same on every rebuilder. It adds the files that a container engine would add, and makes
+// root the owner of all files, so remove the directory with [RemoveRoot]. dir must contain
+// no special files. An error that wraps [ErrLayout] is the image's fault.
 func (b *Sandbox) PrepareImage(ctx context.Context, dir string) error {
 	if err := completeImage(dir); err != nil {
 		return err
 	}
-	// Directories have the time at which they were last written to, which differs between agents.
+	// Reset the modification times of directories, which differ between rebuilders.
 	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
 			return err
@@ -111,7 +120,7 @@ func (b *Sandbox) PrepareImage(ctx context.Context, dir string) error {
 	if err != nil || b.level == attest.IsolationBwrap {
 		return err
 	}
-	// In a user namespace the agent's files would seem to be the build's own.
+	// In a user namespace, the rebuilder's files would appear to belong to the build.
 	argv := bubblewrap.AsRoot("/bin/chown", "-hR", "0:0", "--", dir)
 	if out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
 		return fmt.Errorf("changing the owner of %s: %w: %s", dir, err, out)
@@ -122,7 +131,9 @@ func (b *Sandbox) PrepareImage(ctx context.Context, dir string) error {
 // imageTime is the time of an image's directories, and of the files that are added to it.
 var imageTime = time.Unix(0, 0)
 
-// completeImage adds the directories and files that the sandbox and builds expect, also in place of links.
+// completeImage adds the directories and files that the sandbox and builds expect, and
+// removes the image's ownDirs. It replaces symlinks at these paths, except that /etc and
+// /var must be real directories if they exist. It then checks the layout.
 func completeImage(dir string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -165,11 +176,14 @@ func completeImage(dir string) error {
 	return CheckLayout(dir)
 }
 
-// startFailure explains why a command did not start, from the status of the programs before it and the symptom in their log.
+// startFailure returns the error for a command that did not start. status is the exit
+// status of the programs that set up the sandbox, and symptom is the cause found in their
+// output, or "".
 func startFailure(spec Spec, status int, symptom attest.Cause) error {
 	const notExecutable, notFound = 126, 127
 	if spec.Install && symptom == "" {
-		// The root directory was just unpacked, so no damage on this machine explains the lack.
+		// The root directory was just unpacked, so a missing tool is the package list's
+		// fault and not this machine's.
 		for _, tool := range []string{rootTools.prlimit, rootTools.env, rootTools.setpriv} {
 			if _, err := os.Lstat(filepath.Join(spec.Root, tool)); errors.Is(err, os.ErrNotExist) {
 				return fmt.Errorf("%w: %s", ErrNoTool, tool)

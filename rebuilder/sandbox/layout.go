@@ -17,7 +17,7 @@ var ErrLayout = errors.New("unsafe root directory")
 // LayoutError names the entry that makes a root directory unsafe. It wraps [ErrLayout].
 type LayoutError struct {
 	Path string      // absolute, as a command in the root directory sees it
-	Type fs.FileMode // of what is there
+	Type fs.FileMode // the type of the entry that was found
 
 	want string
 }
@@ -33,10 +33,10 @@ func (*LayoutError) Unwrap() error { return ErrLayout }
 // maxUserFile bounds /etc/passwd, /etc/group and /etc/hosts of a root directory, in bytes.
 const maxUserFile = 1 << 20
 
-// CheckLayout refuses a root directory that has a link or a special file where the sandbox reads
-// or mounts something, or at one of dirs. The sandbox does both from outside, where a link that a
-// package made would lead to the host's files. What is missing is not refused. A refusal is
-// a [*LayoutError]. No command may change the directory meanwhile.
+// CheckLayout returns a [*LayoutError] if root has a symlink or a special file at a path
+// that the sandbox reads or mounts on, or at one of dirs. The sandbox accesses these paths
+// from outside, where a symlink from a package would lead to the host's files. Missing
+// entries are accepted. No command may modify root during the check.
 func CheckLayout(root string, dirs ...string) error {
 	for _, dir := range slices.Concat(ownDirs, []string{"etc", "var/tmp"}, dirs) {
 		at := "/"

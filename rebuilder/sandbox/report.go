@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Report is what a probe found.
+// Report is the result of probing the host for isolation levels.
 type Report struct {
 	// Level is the strongest level that works, or None.
 	Level attest.Isolation
@@ -31,7 +31,8 @@ func (r Report) Err() error {
 	return errors.Join(errs...)
 }
 
-// Cause says in one line why stronger levels were refused. It is empty when nothing was refused.
+// Cause returns one line that explains why stronger levels were refused. It is empty if
+// nothing was refused.
 func (r Report) Cause() string {
 	var causes []string
 	for _, f := range r.Refused {
@@ -41,7 +42,8 @@ func (r Report) Cause() string {
 	return strings.Join(causes, "; ")
 }
 
-// Advice says what to do on this machine to get a stronger level. It is empty if [Report.Cause] says all that is known.
+// Advice returns instructions for getting a stronger level on this machine. It is empty if
+// nothing is known beyond [Report.Cause].
 func (r Report) Advice() string {
 	if advised, ok := errors.AsType[*advisedError](r.Err()); ok {
 		return advised.advice
@@ -49,5 +51,5 @@ func (r Report) Advice() string {
 	return ""
 }
 
-// summary is the cause as an error with the advice.
+// summary returns Cause as an error that carries Advice.
 func (r Report) summary() error { return &advisedError{errors.New(r.Cause()), r.Advice()} }

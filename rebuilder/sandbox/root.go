@@ -21,14 +21,18 @@ var ErrNoRoots = errors.New("build environments cannot be installed on this mach
 // errNoNamespaces is an [ErrNoRoots].
 var errNoNamespaces = fmt.Errorf("%w: they require namespaces", ErrNoRoots)
 
-// rootTools are where every distribution has these programs.
+// rootTools are the paths of these programs inside a root directory, which are the same in
+// every distribution.
 var rootTools = tools{setpriv: "/usr/bin/setpriv", prlimit: "/usr/bin/prlimit", env: "/usr/bin/env"}
 
-// What is not taken from a root directory, but made for each command.
+// ownDirs are the top-level directories that the sandbox does not take from a root
+// directory.
 var ownDirs = []string{"dev", "proc", "run", "sys", "tmp"}
 
-// Capabilities of the first program in a root directory. A build gives them up before it begins; an installation needs them
-// to make files of other users. Only CAP_SYS_ADMIN reaches beyond the root directory, and only programs of the host get it.
+// The capabilities with which bubblewrap starts the first program, for each kind of command
+// in a root directory. A build drops them before it begins. An installation keeps them, to
+// create files of other users. Only CAP_SYS_ADMIN reaches beyond the root directory, and
+// only programs of the host get it.
 var (
 	userCaps    = []string{"CAP_SETUID", "CAP_SETGID", "CAP_SETPCAP"}
 	imageCaps   = append([]string{"CAP_SYS_CHROOT"}, userCaps...)
@@ -36,7 +40,8 @@ var (
 	installCaps = append([]string{"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL", "CAP_SETFCAP", "CAP_SYS_CHROOT"}, userCaps...)
 )
 
-// inRoot composes the command line up to the command's own limits, for a command in a root directory.
+// inRoot returns the start of the command line for a command in spec.Root: the part that
+// sets up namespaces, capabilities and mounts, before the command's resource limits.
 func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	if !namespaces(s.box.level) {
 		return nil, fmt.Errorf("isolation level %v: %w", s.box.level, errNoNamespaces)
@@ -46,10 +51,11 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	}
 	var argv []string
 	if s.box.level == attest.IsolationUserns {
-		// As --disable-userns of bubblewrap: a build has no use for further namespaces, but may attack the kernel with them.
+		// Forbid further user namespaces, as bubblewrap's --disable-userns does. A build
+		// does not need them, but could attack the kernel with them.
 		further := "0"
 		if spec.Uniform {
-			further = "1" // the one that it runs in
+			further = "1" // the namespace that the command runs in
 		}
 		argv = bubblewrap.AsRoot("/bin/sh", "-c", "echo "+further+` >/proc/sys/user/max_user_namespaces && exec "$@"`, "sh")
 	}
@@ -88,7 +94,9 @@ func (s *Slot) inRoot(spec Spec) ([]string, error) {
 	return append(argv, s.dropArgs(rootTools, s.insideID())...), nil
 }
 
-// rootArgs shows the directories of a root directory read-only, below a new root: mounts may lie anywhere else.
+// rootArgs returns the bubblewrap arguments that assemble spec.Root below top, with its
+// temporary directories and spec.Mounts. It mounts each top-level directory read-only and
+// separately, so that spec.Mounts can use paths that the root directory lacks.
 func (s *Slot) rootArgs(top string, spec Spec) ([]string, error) {
 	entries, err := os.ReadDir(spec.Root)
 	if err != nil {
@@ -130,8 +138,9 @@ func (s *Slot) rootArgs(top string, spec Spec) ([]string, error) {
 	return slices.Concat(args, account, processArgs(top), mountArgs(top, spec.Mounts)), nil
 }
 
-// RemoveRoot removes a directory in which commands with Spec.Install made files, or which holds an image. An ordinary user cannot do it otherwise:
-// some of them belong to subordinate uids.
+// RemoveRoot removes a directory that holds an image, or in which commands with
+// Spec.Install created files. An unprivileged user cannot remove it directly, because some
+// files belong to subordinate uids.
 func RemoveRoot(ctx context.Context, dir string) error {
 	if os.Geteuid() == 0 {
 		return workdir.Remove(dir)
@@ -146,8 +155,10 @@ func RemoveRoot(ctx context.Context, dir string) error {
 	return nil
 }
 
-// CheckRoots reports why commands cannot have a root directory of their own here, in one line. The error wraps
-// [ErrNoRoots], and an error whose method Advice says what the operator has to do.
+// CheckRoots returns an error if commands cannot have their own root directory on this
+// machine. The error has one line. It wraps [ErrNoRoots], and an error whose Advice method
+// tells the operator what to do. If ctx ends during the check, CheckRoots may return the
+// context's cause instead.
 func (b *Sandbox) CheckRoots(ctx context.Context) error {
 	if !namespaces(b.level) {
 		if len(b.report.Refused) == 0 {

@@ -8,18 +8,20 @@ import (
 	"path/filepath"
 )
 
-// Limits on scratch directories, which are in memory. Further ones stay read-only.
+// Limits on scratch directories, which are in memory. Directories beyond maxScratchDirs
+// stay read-only.
 const (
 	maxScratchDirs = 16
 	scratchBytes   = 64 << 20 // of each
 )
 
-// appendScratchDirs appends the empty directories at and below host in which everybody may write,
-// such as PHP's session directory. Builds see the directory host at the path inside.
+// appendScratchDirs appends to dirs the empty, world-writable directories at and below
+// host, such as PHP's session directory. It appends their paths as builds see them, with
+// host at the path inside.
 //
-// A build owns nothing in its root directory, so these are the places where an overlay would let
-// it make files. Mounting them singly needs no overlayfs, which bubblewrap 0.8 cannot mount and
-// which would expose more of the kernel to a build.
+// A build owns nothing in its root directory, so these are the places where an overlay
+// would let it create files. Mounting a tmpfs on each avoids overlayfs, which bubblewrap
+// 0.8 cannot mount and which would expose more of the kernel to a build.
 func appendScratchDirs(dirs []string, host, inside string) ([]string, error) {
 	const othersWrite, othersEnter = 0o002, 0o001
 	info, err := os.Lstat(host)
@@ -34,7 +36,7 @@ func appendScratchDirs(dirs []string, host, inside string) ([]string, error) {
 		return append(dirs, inside), nil
 	}
 	for _, e := range entries {
-		if !e.IsDir() { // nor a link to one, which could lead to the host's files
+		if !e.IsDir() { // also skips symlinks, which could lead to the host's files
 			continue
 		}
 		if dirs, err = appendScratchDirs(dirs, filepath.Join(host, e.Name()), path.Join(inside, e.Name())); err != nil {

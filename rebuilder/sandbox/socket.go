@@ -50,9 +50,10 @@ func (b *Sandbox) visible(spec Spec) []string {
 	return paths
 }
 
-// resolve follows the links in an absolute path, also those whose target is missing.
+// resolve resolves the symlinks in an absolute path, including symlinks whose target is
+// missing.
 func resolve(path string) string {
-	links := 40 // as the kernel
+	links := 40 // the kernel's limit
 	var follow func(string) string
 	follow = func(path string) string {
 		if filepath.Dir(path) == path {
@@ -73,8 +74,8 @@ func resolve(path string) string {
 	return follow(filepath.Clean(path))
 }
 
-// inPrivateDir reports whether a path is below a directory that no build's user can enter. An access
-// list shows as group bits.
+// inPrivateDir reports whether path is below a directory that only its owner can enter.
+// That also covers ACLs, whose mask appears in the group bits.
 func inPrivateDir(path string) bool {
 	for dir := filepath.Dir(path); dir != "/"; dir = filepath.Dir(dir) {
 		if info, err := os.Stat(dir); err == nil && info.Mode()&0o011 == 0 {

@@ -6,8 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// symptoms are what programs print when the machine fails them, in the locale that all builds have. Some begin with a capital
-// letter, some do not.
+// symptoms are the messages that programs print on a fault of the machine, in the locale
+// that all builds use. Most entries omit the first letter, because its case varies between
+// programs.
 var symptoms = []struct {
 	words string
 	cause attest.Cause
@@ -26,13 +27,14 @@ var symptoms = []struct {
 	{"ork: retry", attest.CauseOther},
 }
 
-// longestSymptom is more than any of the symptoms has bytes.
+// longestSymptom is an upper bound on the length of a symptom, in bytes.
 const longestSymptom = 64
 
-// listener looks for the first symptom in a stream.
+// symptomScanner finds the first symptom in a command's output, even if it spans two
+// writes.
 type listener struct {
 	heard attest.Cause
-	rest  []byte // the end of what came before, which may hold the beginning of a symptom
+	rest  []byte // the end of the earlier output, where a symptom may begin
 }
 
 func (l *listener) hear(p []byte) {
@@ -50,7 +52,9 @@ func (l *listener) hear(p []byte) {
 	l.rest = bytes.Clone(edge[max(0, len(edge)-longestSymptom):])
 }
 
-// symptomIn passes over words in quotation marks: they are a line of the source, which a compiler shows with its errors.
+// symptomIn returns the cause of a symptom in p, or "". It ignores a match that is followed
+// by a quotation mark or a backslash, which is probably a line of source code that a
+// compiler printed with an error.
 func symptomIn(p []byte) attest.Cause {
 	for _, s := range symptoms {
 		for rest, found := p, true; found; {

@@ -23,22 +23,24 @@ import (
 // claimGrace is more than the kernel needs to end the process that holds a dead agent's claim.
 const claimGrace = 2 * time.Second
 
-// errTaken means that a uid is in use by something that is not the caller's.
+// errTaken means that another claim holds the uid.
 var errTaken = errors.New("uid is in use")
 
-// uidClaim keeps a uid for one build, among all agents of the host.
+// uidClaim reserves a uid for one build, among all rebuilders on the host.
 //
-// Agents that share Config.LockDir see each other's lock files. Others may not have that directory in common, such as
-// agents in containers that share a process table, and would kill each other's builds. What they have in common is the
-// process table itself. So each claim also has a process in it: root's, which no build can end, with the uid as its group.
+// Rebuilders that share Config.LockDir see each other's lock files. But rebuilders in
+// different containers may share only the process table, and would kill each other's
+// builds. So each claim also runs a marker process, holder, whose group is the uid. It runs
+// as root, so no build can kill it.
 type uidClaim struct {
 	uid    uint32
 	lock   *durable.Locked
 	holder *exec.Cmd
-	hold   io.Closer // the holder's input; it ends with that, even when the agent is killed
+	hold   io.Closer // the holder's stdin; the holder exits when it closes, even if the rebuilder is killed
 }
 
-// claimUID fails with errTaken if another agent has the uid. A process of the uid without a claim does not matter here.
+// claimUID reserves uid, or returns errTaken if another claim holds it. It does not check
+// for processes that run under uid without a claim.
 func claimUID(lockDir string, uid uint32) (_ *uidClaim, err error) {
 	if err := os.MkdirAll(lockDir, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the directory of uid locks: %w", err)
@@ -67,7 +69,8 @@ func claimUID(lockDir string, uid uint32) (_ *uidClaim, err error) {
 		return nil, fmt.Errorf("reserving a build uid: %w", err)
 	}
 	c.holder = holder
-	// Two agents that come at the same moment see each other, and both go on to another uid.
+	// If two rebuilders claim at the same moment, they may see each other's holder, and
+	// then both move on to another uid.
 	rival := func(pid int) bool { return pid != holder.Process.Pid && gidOf(pid) == int64(uid) && uidOf(pid) == 0 }
 	if len(liveProcesses(rival)) > 0 {
 		return nil, errTaken
@@ -106,7 +109,9 @@ func (b *Sandbox) takeUID(ctx context.Context) (*uidClaim, error) {
 	return nil, fmt.Errorf("all %d build uids starting at %d are in use: raise uid_count or run fewer builds at once", count, first)
 }
 
-// endAbandoned kills what an agent that died left running of the build in dir, which has the build's uid as its group.
+// endAbandoned kills the processes that a dead rebuilder left running for the build in dir,
+// and removes their files from the shared temporary directories. The group of dir is the
+// build's uid.
 func endAbandoned(ctx context.Context, lockDir, dir string) error {
 	var stat unix.Stat_t
 	if err := unix.Stat(dir, &stat); err != nil {
@@ -122,7 +127,7 @@ func endAbandoned(ctx context.Context, lockDir, dir string) error {
 	for errors.Is(err, errTaken) {
 		select {
 		case <-grace.Done():
-			return ctx.Err() // taken by an agent that found nothing running under it
+			return ctx.Err() // another rebuilder took the uid, and so found nothing running under it
 		case <-time.After(killInterval):
 			c, err = claimUID(lockDir, stat.Gid)
 		}
@@ -133,8 +138,9 @@ func endAbandoned(ctx context.Context, lockDir, dir string) error {
 	return errors.Join(uidTree{stat.Gid}.kill(ctx), removeShared(stat.Gid), c.release())
 }
 
-// removeShared removes what a build left in directories of the host that everybody may write to, as at level uid it can. Else
-// one build could fill them for all that come after it. Nothing may run under the uid any more.
+// removeShared removes the entries that uid owns in the host's world-writable temporary
+// directories, which a build can write to at the isolation level uid. Otherwise one build
+// could fill them for all later builds. No process may run under uid any more.
 func removeShared(uid uint32) error {
 	var errs []error
 	for _, dir := range []string{"/tmp", "/var/tmp", "/dev/shm"} {

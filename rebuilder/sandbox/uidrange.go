@@ -11,14 +11,16 @@ type idRange struct{ first, count uint64 }
 
 // The ranges in which builds may have their uids.
 var (
-	// highUIDs are above the accounts of people and services. Some programs take still higher ones for negative.
+	// highUIDs are above the accounts of people and services. They end at 2^31, because
+	// some programs treat higher ids as negative.
 	highUIDs = idRange{1 << 16, 1<<31 - 1<<16}
 	// spareUIDs are for containers that have only 65,536 ids. They are above the uids that useradd
 	// gives out, in a gap between the ranges that systemd uses.
 	spareUIDs = idRange{60_800, 384}
 )
 
-// parseRange returns an empty range unless both are numbers.
+// parseRange parses the first id and the size of a range. It returns an empty range unless
+// both are numbers.
 func parseRange(first, count string) idRange {
 	f, firstErr := strconv.ParseUint(first, 10, 32)
 	c, countErr := strconv.ParseUint(count, 10, 32)
@@ -63,7 +65,7 @@ func (h host) maps(r idRange) bool {
 	return true
 }
 
-// defaultUIDBase is where count uids begin if the configuration does not say.
+// defaultUIDBase returns the first of count build uids, for a configuration that sets none.
 func (h host) defaultUIDBase(count uint32) uint32 {
 	if h.maps(idRange{DefaultUIDBase, uint64(count)}) {
 		return DefaultUIDBase
@@ -71,7 +73,8 @@ func (h host) defaultUIDBase(count uint32) uint32 {
 	return uint32(spareUIDs.first)
 }
 
-// checkUIDs says why builds cannot have the ids of r.
+// checkUIDs returns an error if builds cannot use the ids of r: they are not mapped in this
+// user namespace, or they are outside highUIDs and assigned to an account.
 func (h host) checkUIDs(r idRange) error {
 	if !h.maps(r) {
 		advice := "give the container at least 65536 user and group ids"
@@ -83,7 +86,8 @@ func (h host) checkUIDs(r idRange) error {
 	if r.within(highUIDs) {
 		return nil
 	}
-	// Only custom keeps the spare ids free. Whoever has one could change a build, and a build could read their files.
+	// Only convention keeps the spare ids free. An account with such an id could change a
+	// build, and a build could read that account's files.
 	for _, file := range []string{"/etc/passwd", "/etc/group", "/etc/subuid", "/etc/subgid"} {
 		for _, row := range h.table(file) {
 			given := parseRange(row[2], "1")

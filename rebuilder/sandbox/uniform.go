@@ -10,7 +10,7 @@ import (
 // of command lines, by which xargs and libtool divide their work.
 var uniformLimits = []string{"--nofile=1024:", "--stack=8388608:"}
 
-// seenID is the uid and gid that a command sees itself as.
+// seenID returns the uid and gid that a command sees as its own.
 func (s *Slot) seenID(spec Spec) uint32 {
 	switch {
 	case spec.Uniform && namespaces(s.box.level):
@@ -21,15 +21,17 @@ func (s *Slot) seenID(spec Spec) uint32 {
 	return s.insideID()
 }
 
-// uniformArgs give up root for the slot's uid, and enter a user namespace in which that uid is
-// unprivilegedUID and no other exists. options are further ones for unshare.
+// uniformArgs returns the command line that switches from root to the slot's uid, and then
+// enters a user namespace that maps only that uid, as unprivilegedUID. options are passed
+// to unshare.
 //
-// To the host the command still has the slot's uid, which also pays for what it uses. The user
-// namespace comes last, so it owns neither the mounts nor any other namespace.
+// On the host the command still has the slot's uid, to which its resources are charged. The
+// user namespace is created last, so it owns neither the mounts nor any other namespace.
 //
 // Only programs of the host run with CAP_SYS_ADMIN, without which some hosts allow no user
-// namespace. It ends on entering the namespace, and the capabilities in there end when unshare
-// starts the next program. No file brings them back: every mount is nosuid.
+// namespace. That capability is lost on entering the namespace, and the capabilities inside
+// are lost when unshare starts the next program. No executable can regain them, because
+// every mount is nosuid.
 func (s *Slot) uniformArgs(options ...string) []string {
 	tools := s.box.tools
 	outer := strconv.FormatUint(uint64(s.insideID()), 10)
@@ -42,8 +44,9 @@ func (s *Slot) uniformArgs(options ...string) []string {
 	return append(append(args, options...), "--")
 }
 
-// Lend makes a file of the agent seem to be the build's own, as it does anyway at level userns.
-// Commands must see the file only through a read-only mount. Without mounts, Lend does nothing.
+// Lend makes a file of the rebuilder appear to belong to the build, as it already does at
+// the level userns. Commands must see the file only through a read-only mount. At levels
+// without namespaces, Lend does nothing.
 func (s *Slot) Lend(file string) error {
 	if !namespaces(s.box.level) {
 		return nil
