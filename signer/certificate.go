@@ -54,9 +54,9 @@ func (s *Signer) certificate(fingerprint string) (Certificate, bool) {
 	return c, true
 }
 
-// obeyRevocations notes the revocations in the log. The signer calls it at each look at the log,
+// recordRevocations notes the revocations in the log. The signer calls it at each look at the log,
 // and so before and after each signature.
-func (s *Signer) obeyRevocations(v ledger.View) {
+func (s *Signer) recordRevocations(v ledger.View) {
 	for _, r := range v.Revocations() {
 		s.revokedInLog.Store(r.Certificate, true)
 		s.revokedInLog.Store(r.Key, true)

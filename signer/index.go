@@ -14,13 +14,13 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// indexTime limits the signer's work on one request about an index. Coordinators wait a little longer,
+// indexTimeout limits the signer's work on one request about an index. Coordinators wait a little longer,
 // so that they receive the refusal.
-const indexTime = 50 * time.Second
+const indexTimeout = 50 * time.Second
 
 // CheckIndex judges the repository index of a request, and decides nothing.
 func (s *Signer) CheckIndex(ctx context.Context, request *attest.Envelope) bus.SignReply {
-	return s.answerIndex(ctx, func(ctx context.Context) (reply bus.SignReply, err error) {
+	return s.handleIndexRequest(ctx, func(ctx context.Context) (reply bus.SignReply, err error) {
 		reply.Index, err = s.decideIndex(ctx, request, true)
 		return reply, err
 	})
@@ -29,7 +29,7 @@ func (s *Signer) CheckIndex(ctx context.Context, request *attest.Envelope) bus.S
 // DecideIndex judges the repository index of a request. If the index follows its rule, the reply
 // has the decision that it may be signed.
 func (s *Signer) DecideIndex(ctx context.Context, request *attest.Envelope) bus.SignReply {
-	return s.answerIndex(ctx, func(ctx context.Context) (reply bus.SignReply, err error) {
+	return s.handleIndexRequest(ctx, func(ctx context.Context) (reply bus.SignReply, err error) {
 		reply.Index, err = s.decideIndex(ctx, request, false)
 		return reply, err
 	})
@@ -38,12 +38,12 @@ func (s *Signer) DecideIndex(ctx context.Context, request *attest.Envelope) bus.
 // SignIndex has the device sign a repository index whose decision is in the log. Everything that
 // is signed follows from the decision, so the same call gives the same bytes again.
 func (s *Signer) SignIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) bus.SignReply {
-	return s.answerIndex(ctx, func(ctx context.Context) (bus.SignReply, error) { return s.signIndex(ctx, request, decision) })
+	return s.handleIndexRequest(ctx, func(ctx context.Context) (bus.SignReply, error) { return s.signIndex(ctx, request, decision) })
 }
 
-// answerIndex limits the time of the work on an index, and turns an error into a reply.
-func (s *Signer) answerIndex(ctx context.Context, work func(context.Context) (bus.SignReply, error)) bus.SignReply {
-	limited, cancel := context.WithTimeout(ctx, indexTime)
+// handleIndexRequest limits the time of the work on an index, and turns an error into a reply.
+func (s *Signer) handleIndexRequest(ctx context.Context, work func(context.Context) (bus.SignReply, error)) bus.SignReply {
+	limited, cancel := context.WithTimeout(ctx, indexTimeout)
 	defer cancel()
 	var reply bus.SignReply
 	err := s.recoverPanic(ctx, func() (err error) {
@@ -56,7 +56,7 @@ func (s *Signer) answerIndex(ctx context.Context, work func(context.Context) (bu
 	timedOut := limited.Err() != nil && ctx.Err() == nil
 	if timedOut {
 		// The coordinator would retry KindUnavailable for ever, and other requests would wait behind it.
-		err = refusal(bus.KindInternal, "timeout: the signer did not finish the index within %v; its lists are too long, or download too slowly: %w", indexTime, err)
+		err = refusal(bus.KindInternal, "timeout: the signer did not finish the index within %v; its lists are too long, or download too slowly: %w", indexTimeout, err)
 	}
 	return s.refuse(ctx, "index", "repository index refused", err)
 }

@@ -33,7 +33,7 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	if err := c.checkHeader(requested, earlier); err != nil {
 		return nil, err
 	}
-	if err := s.readDoubtfulVotes(ctx, c, requested); err != nil {
+	if err := s.downloadSuspectVotes(ctx, c, requested); err != nil {
 		return nil, err
 	}
 

@@ -90,7 +90,7 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	if err != nil {
 		return nil, err
 	}
-	if err := s.readDoubtfulVotes(ctx, c, requested); err != nil {
+	if err := s.downloadSuspectVotes(ctx, c, requested); err != nil {
 		return nil, err
 	}
 	named, err := c.certificatesOfBothPolicies(w.Policy)

@@ -16,9 +16,9 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// readVotesTime limits how long one request about an index downloads votes. After the theft of a key, a
+// readVotesTimeout limits how long one request about an index downloads votes. After the theft of a key, a
 // large index can need the votes of many thousand releases. The next request continues where this one ended.
-const readVotesTime = 20 * time.Second
+const readVotesTimeout = 20 * time.Second
 
 // agreements remembers who agreed on the releases whose votes the signer has read. A logged decision
 // never changes, so the signer reads its votes once after each start.
@@ -61,7 +61,7 @@ func (s *Signer) findStolenPackages(v ledger.View, c *indexCase, requested *repo
 	return stolen, unread
 }
 
-// stolenPackages is [Signer.findStolenPackages] after [Signer.readDoubtfulVotes]. It refuses the index if
+// stolenPackages is [Signer.findStolenPackages] after [Signer.downloadSuspectVotes]. It refuses the index if
 // the log has changed since, so that further votes matter.
 func (s *Signer) stolenPackages(v ledger.View, c *indexCase, requested *repository) (theft.Packages, error) {
 	stolen, unread := s.findStolenPackages(v, c, requested)
@@ -71,10 +71,10 @@ func (s *Signer) stolenPackages(v ledger.View, c *indexCase, requested *reposito
 	return stolen, nil
 }
 
-// readDoubtfulVotes downloads the votes of each release that decided a package of an index and that may
+// downloadSuspectVotes downloads the votes of each release that decided a package of an index and that may
 // have needed a stolen key. The log names votes only by their digests, and the coordinators store them.
 // A coordinator that withholds a vote gets no index signed.
-func (s *Signer) readDoubtfulVotes(ctx context.Context, c *indexCase, requested *repository) error {
+func (s *Signer) downloadSuspectVotes(ctx context.Context, c *indexCase, requested *repository) error {
 	if c.version.Stolen == nil {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (s *Signer) readDoubtfulVotes(ctx context.Context, c *indexCase, requested 
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, readVotesTime)
+	ctx, cancel := context.WithTimeout(ctx, readVotesTimeout)
 	defer cancel()
 	entries := slices.Sorted(maps.Keys(unread))
 	for len(entries) > 0 {

@@ -13,18 +13,18 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// logTimeout is how long a request waits for log entries that it needs. The coordinator can send a
+// entryWaitTimeout is how long a request waits for log entries that it needs. The coordinator can send a
 // request a moment before the checkpoint that covers them is published.
-const logTimeout = 500 * time.Millisecond
+const entryWaitTimeout = 500 * time.Millisecond
 
-// readLogTime limits one reading of the log. The coordinator gives up soon after that, and the device
+// readLogTimeout limits one reading of the log. The coordinator gives up soon after that, and the device
 // should not make a signature that nobody waits for.
-const readLogTime = 10 * time.Second
+const readLogTimeout = 10 * time.Second
 
 // Ledger is what the signer needs of its memory of the log.
 type Ledger interface {
 	// Ask calls use with everything that was published before; see [ledger.Ledger.Ask].
-	Ask(ctx context.Context, patience time.Duration, ready func(ledger.View) bool, use func(ledger.View) error) error
+	Ask(ctx context.Context, wait time.Duration, ready func(ledger.View) bool, use func(ledger.View) error) error
 	// Own notes a leaf whose signature need not be verified when it comes back.
 	Own(leaf []byte)
 }
@@ -32,15 +32,15 @@ type Ledger interface {
 // logView is a copy of what the log says about one release, at one moment.
 type logView struct {
 	translog.Release
-	status
+	logStatus
 
 	opened  bool  // the opening is in the log
 	stopErr error // why the admins, or a later attempt, forbid any decision and signature
 	nameErr error // why one of the artifacts may not have its name
 }
 
-// status is the part of the log that matters for every kind of signature, at one moment.
-type status struct {
+// logStatus is the part of the log that matters for every kind of signature, at one moment.
+type logStatus struct {
 	newest *policy.Version
 	// seen is when the witnesses saw the newest checkpoint. It is zero without witnesses.
 	seen attest.Time
@@ -48,22 +48,22 @@ type status struct {
 	contradiction string
 }
 
-func statusOf(v ledger.View) status {
-	return status{newest: v.Chain().Newest(), seen: v.Seen, contradiction: v.Contradiction()}
+func statusOf(v ledger.View) logStatus {
+	return logStatus{newest: v.Chain().Newest(), seen: v.Seen, contradiction: v.Contradiction()}
 }
 
 // errNoLog says that the ledger gave no answer.
 var errNoLog = refusal(bus.KindUnavailable, "signer does not know the log")
 
 // readLog brings the ledger up to the newest published checkpoint, and calls use while the ledger is
-// locked. If ready is not nil, readLog first waits up to [logTimeout] for it to become true.
+// locked. If ready is not nil, readLog first waits up to [entryWaitTimeout] for it to become true.
 //
 // If the ledger cannot answer, the signer neither decides nor signs.
 func (s *Signer) readLog(ctx context.Context, ready func(ledger.View) bool, use func(ledger.View)) error {
-	ctx, cancel := context.WithTimeout(ctx, readLogTime)
+	ctx, cancel := context.WithTimeout(ctx, readLogTimeout)
 	defer cancel()
-	err := s.ledger.Ask(ctx, logTimeout, ready, func(v ledger.View) error {
-		s.obeyRevocations(v)
+	err := s.ledger.Ask(ctx, entryWaitTimeout, ready, func(v ledger.View) error {
+		s.recordRevocations(v)
 		use(v)
 		return nil
 	})
@@ -84,7 +84,7 @@ func (s *Signer) checkAgainstLog(ctx context.Context, ready func(ledger.View) bo
 
 // viewLog copies from the log what concerns a release and its artifacts.
 func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts attest.Artifacts) *logView {
-	log := &logView{status: statusOf(v)}
+	log := &logView{logStatus: statusOf(v)}
 	if opening == nil {
 		return log
 	}
@@ -121,7 +121,7 @@ func (s *Signer) checkName(v ledger.View, id attest.Digest, r translog.Release, 
 
 // checkInForce refuses every decision and signature unless one policy is in force, and the witnesses
 // show that the signer's view of the log is recent.
-func (m status) checkInForce(suite *policy.Suite, at attest.Time) error {
+func (m logStatus) checkInForce(suite *policy.Suite, at attest.Time) error {
 	if m.contradiction != "" {
 		return refusal(bus.KindDenied, "%w (%s); they must sign one that follows", errContradictingPolicies, m.contradiction)
 	}

@@ -32,18 +32,18 @@ func (v *logView) witnessedTimes(req bus.SignRequest, coordinator, signer string
 
 // witnessedTime verifies that a leaf is in the log at an index, and returns the witnesses' time of the
 // checkpoint in the proof.
-func (v *logView) witnessedTime(what string, leaf []byte, index int64, shown bus.LogProof) (attest.Time, error) {
-	if shown.Index != index {
-		return 0, refusal(bus.KindDenied, "%s is at entry %d of the log, the proof is of entry %d", what, index, shown.Index)
+func (v *logView) witnessedTime(what string, leaf []byte, index int64, given bus.LogProof) (attest.Time, error) {
+	if given.Index != index {
+		return 0, refusal(bus.KindDenied, "%s is at entry %d of the log, the proof is of entry %d", what, index, given.Index)
 	}
-	proof := translog.Proof{Index: shown.Index, Checkpoint: shown.Checkpoint}
-	for _, h := range shown.Hashes {
+	proof := translog.Proof{Index: given.Index, Checkpoint: given.Checkpoint}
+	for _, h := range given.Hashes {
 		proof.Hashes = append(proof.Hashes, tlog.Hash(h))
 	}
 	if _, err := proof.Verify(leaf, v.Policy.Log.Key); err != nil {
 		return 0, refusal(bus.KindDenied, "%s in the log: %w", what, err)
 	}
-	at, _, err := translog.WitnessesOf(v.Policy.Witnesses).Time(shown.Checkpoint)
+	at, _, err := translog.WitnessesOf(v.Policy.Witnesses).Time(given.Checkpoint)
 	if err != nil {
 		return 0, refusal(bus.KindDenied, "%s in the log: %w", what, err)
 	}
