@@ -15,9 +15,10 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// SignApproved has the device sign an approved file or Git tag whose decision is in the log. The
-// same call gives the same bytes again. If the signer has promised an earlier decision about these
-// bytes, the signature and the statement about it name that one.
+// SignApproved signs an approved file or Git tag whose decision is in the log. Repeating
+// the call returns the same signature. If the signer has promised an earlier decision about
+// the same bytes, the signature and the statement that reports it name that earlier
+// decision.
 func (s *Signer) SignApproved(ctx context.Context, decision *attest.Envelope, state attest.State) bus.SignReply {
 	w, err := s.approvedWarrant(ctx, decision, state)
 	if err != nil {
@@ -55,8 +56,9 @@ type approvedWarrant struct {
 	state       attest.State
 }
 
-// approvedWarrant finds the decision in the signer's copy of the log, and judges the approval again.
-// Since the decision, an admin may have withdrawn the approval, or it may have ended.
+// approvedWarrant finds the decision sealed in the signer's copy of the log, checks its
+// approval again, and returns the warrant to sign. Since the decision, the approval may
+// have been withdrawn or may have expired.
 func (s *Signer) approvedWarrant(ctx context.Context, sealed *attest.Envelope, state attest.State) (w *approvedWarrant, err error) {
 	if sealed == nil {
 		return nil, refusal(bus.KindInvalid, "decision missing")
@@ -108,9 +110,10 @@ func (s *Signer) warrantForApprovedDecision(v ledger.View, c *approvedCase, d tr
 		return checkNamedDecision(v, w.named)
 	}
 
-	// The signer returns an existing signature again, so that the log can explain the device's count. It
-	// believes the log's report of a signature only if it has promised this decision itself, because the
-	// statement key of any earlier policy can write such a report.
+	// The signer returns an existing signature again, so that the log can account for the
+	// device's signature count. It trusts the log's report of a signature only if it has
+	// promised this decision itself, because the statement key of any earlier policy can
+	// write such a report.
 	own, _ := s.promises.Given(d.Decision.Certificate, c.approval.SHA512)
 	if own.Statement == d.Statement {
 		w.signed = d.Signed || s.cache.has(w.order().subject())
@@ -149,9 +152,10 @@ func (w *approvedWarrant) order() order {
 	}
 }
 
-// checkNamedDecision refuses the decision that the one signature over some bytes names, if that decision
-// is stopped or rests on a stolen key. A new approval cannot help, because the evidence of the signature
-// contains only this decision.
+// checkNamedDecision returns a refusal if d, the decision that the signature over some
+// bytes names, is stopped or depends on a stolen key. A new approval cannot help: a
+// certificate signs the same bytes only once, and the evidence of that signature contains
+// only d.
 func checkNamedDecision(v ledger.View, d translog.ApprovedState) error {
 	const advice = "a certificate signs the same bytes on only one decision, so approve other bytes, or rotate the key for approvals"
 	if err := stop.CheckApproval(v.Follower, d); err != nil {
@@ -176,8 +180,9 @@ func (s *Signer) certificateForExistingSignature(c *approvedCase, fingerprint st
 	return certificate, nil
 }
 
-// certificateForNewSignature returns the certificate of an unsigned decision, if the signer would make
-// the same decision now. A refusal of the kind conflict makes the coordinator ask for a new decision.
+// certificateForNewSignature returns the certificate for a decision that is not signed yet,
+// if the signer would make the same decision now. A refusal with [bus.KindConflict] makes
+// the coordinator request a new decision.
 func (s *Signer) certificateForNewSignature(v ledger.View, c *approvedCase, state translog.ApprovedState) (Certificate, error) {
 	if _, err := s.verifyApproval(v, c); err != nil {
 		return Certificate{}, err
@@ -199,8 +204,10 @@ func (s *Signer) certificateForNewSignature(v ledger.View, c *approvedCase, stat
 	return certificate, nil
 }
 
-// promisedApprovedDecision returns the decision that the signer has promised for a certificate's one
-// signature over the approved bytes, if there is such a promise.
+// promisedApprovedDecision returns the decision that the signer has promised for the
+// certificate's signature over the bytes that a approves. promised is false if there is no
+// promise, or if a restore has lost its decision. It returns a refusal if the promised
+// decision is not in the log, was logged late, or fails [checkNamedDecision].
 func (s *Signer) promisedApprovedDecision(v ledger.View, certificate string, a attest.SigningApproval) (d translog.ApprovedState, promised bool, _ error) {
 	p, promised := s.promises.Given(certificate, a.SHA512)
 	if !promised || v.Lost(p.Statement) {

@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// checkTag refuses a tag whose name already stands for another text.
+// checkTag returns an error if a approves a tag whose name is already taken by a different
+// tag text.
 func (s *Signer) checkTag(v ledger.View, a attest.SigningApproval, at attest.Time) error {
 	if err := v.CheckTag(a, at); err != nil {
 		return err
@@ -34,9 +35,9 @@ func (s *Signer) checkTag(v ledger.View, a attest.SigningApproval, at attest.Tim
 	return nil
 }
 
-// pendingTags holds the names of tags in decisions that are on their way into the log, as [pending] does
-// for files. Without it the signer could decide two texts of one tag, and monitors would report the second
-// decision as the signer's fault.
+// pendingTags reserves the names of tags whose decisions are not in the log yet, as
+// [pending] does for files. Without it the signer could decide two different texts for one
+// tag, and monitors would report the second decision as the signer's fault.
 type pendingTags struct {
 	mu    sync.Mutex
 	names map[tagName]pendingTag
@@ -49,7 +50,9 @@ type pendingTag struct {
 	until          attest.Time
 }
 
-// claim reserves the name of a tag until the log has the decision. An approved file reserves no name.
+// claim reserves the name of the tag that a approves until the log has decision, for at
+// most pendingTime. It returns a refusal if the name is reserved for a different text. It
+// does nothing for an approved file.
 func (p *pendingTags) claim(v ledger.View, a attest.SigningApproval, decision attest.Digest, at attest.Time) error {
 	if a.Kind != attest.ApprovedTag {
 		return nil

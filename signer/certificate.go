@@ -10,9 +10,10 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// Hold adds a certificate to those that the signer signs for, also while it runs. It returns
-// an error if the device's key is not the one in the certificate, or if the signer holds the
-// certificate already. Only the policy decides what a certificate signs.
+// Hold adds c to the signer's certificates. It may be called while the signer runs. It
+// returns an error if c.Key is not the certificate's key or also signs for Secure Boot, or
+// if the signer already holds the certificate. The policy alone determines what a
+// certificate may sign.
 func (s *Signer) Hold(c Certificate) error {
 	if err := s.checkKeyOfCertificate(c); err != nil {
 		return err
@@ -23,8 +24,9 @@ func (s *Signer) Hold(c Certificate) error {
 	return nil
 }
 
-// Replace is [Signer.Hold] for a certificate of which the signer may hold an earlier version. The
-// caller must have checked that signatures which verify with that one also verify with this one.
+// Replace is like [Signer.Hold], but replaces an earlier version of the certificate if the
+// signer holds one. The caller must have checked that signatures which verify with the
+// earlier version also verify with c.
 func (s *Signer) Replace(c Certificate) error {
 	if err := s.checkKeyOfCertificate(c); err != nil {
 		return err
@@ -54,8 +56,8 @@ func (s *Signer) certificate(fingerprint string) (Certificate, bool) {
 	return c, true
 }
 
-// recordRevocations notes the revocations in the log. The signer calls it at each look at the log,
-// and so before and after each signature.
+// recordRevocations adds the log's revocations to s.revokedInLog. [Signer.readLog] calls it
+// every time, so it runs before and after each signature.
 func (s *Signer) recordRevocations(v ledger.View) {
 	for _, r := range v.Revocations() {
 		s.revokedInLog.Store(r.Certificate, true)

@@ -7,9 +7,10 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// HoldSecureBoot adds an X.509 certificate to those that the signer signs for, also while it runs.
-// It may be called again for the same one. It returns an error if the device's key is not the one in
-// the certificate, or if an OpenPGP certificate has that key. Only the policy decides what it signs.
+// HoldSecureBoot adds an X.509 certificate to the signer's certificates. It may be called
+// while the signer runs, and repeatedly for the same certificate. It returns an error if k
+// is not the certificate's key, or if an OpenPGP certificate has that key. The policy alone
+// determines what the certificate may sign.
 func (s *Signer) HoldSecureBoot(c *authenticode.Certificate, k key.SHA256Key) error {
 	if !key.SamePublic(k.Public(), c.PublicKey()) {
 		return fmt.Errorf("certificate %s: the key in the device is not the key of this certificate", c.Fingerprint())

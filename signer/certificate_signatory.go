@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// signatory is a certificate with its key: OpenPGP or X.509.
+// signatory is a certificate with its key: a [Certificate] for OpenPGP, or a [secureBoot]
+// for X.509.
 type signatory interface {
 	fingerprint() string
 	encoded() []byte
@@ -26,7 +27,8 @@ func (s *Signer) signatory(fingerprint string) (signatory, error) {
 	return nil, s.refuseCertificate(fingerprint)
 }
 
-// Encoded returns a certificate as it comes with its signatures, or nil unless it is held and not revoked.
+// Encoded returns a certificate in the binary form in which replies include it, or nil if
+// the signer does not hold it or it is revoked.
 func (s *Signer) Encoded(fingerprint string) []byte {
 	held, err := s.signatory(fingerprint)
 	if err != nil {
@@ -35,8 +37,10 @@ func (s *Signer) Encoded(fingerprint string) []byte {
 	return held.encoded()
 }
 
-// dedicateKey refuses a key that an OpenPGP certificate and an X.509 certificate would share, so that a
-// signature for one purpose cannot serve the other.
+// dedicateKey records that the RSA key public belongs to the certificate fingerprint. It
+// returns an error if an OpenPGP certificate and an X.509 certificate would share the key,
+// so that a signature for one purpose cannot serve the other. It ignores keys other than
+// RSA.
 func (s *Signer) dedicateKey(public crypto.PublicKey, fingerprint string) error {
 	k, isRSA := public.(*rsa.PublicKey)
 	if !isRSA {

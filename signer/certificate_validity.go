@@ -11,7 +11,9 @@ import (
 
 var errNotYetValid = errors.New("is not valid yet")
 
-// checkValid refuses a certificate unless the signer holds it, and it is valid during a whole period.
+// checkValid returns a refusal unless the signer holds the certificate, and it is not
+// revoked and is valid at both from and until. The dates of an X.509 certificate are not
+// checked.
 func (s *Signer) checkValid(fingerprint string, from, until attest.Time) error {
 	held, err := s.signatory(fingerprint)
 	if err != nil {
@@ -32,7 +34,8 @@ func (s *Signer) checkValid(fingerprint string, from, until attest.Time) error {
 	return nil
 }
 
-// validFrom returns the earliest time of a certificate's signatures, or zero if none is known.
+// validFrom returns the start of an OpenPGP certificate's validity. It returns zero for an
+// X.509 certificate, and for a certificate that is not held or is revoked.
 func (s *Signer) validFrom(fingerprint string) attest.Time {
 	if c, usable := s.certificate(fingerprint); usable {
 		return attest.At(c.Certificate.ValidFrom())
@@ -40,12 +43,14 @@ func (s *Signer) validFrom(fingerprint string) attest.Time {
 	return 0
 }
 
-// checkValidForFiles refuses to decide a release now if it could never get its signatures, which will
-// carry the time of the decision.
+// checkValidForFiles returns a refusal if a release that is decided at the time at could
+// never be signed. Its signatures would carry that time, so the suite's certificates for
+// artifacts must be valid then.
 //
-// A fault that the operator can repair later does not prevent the decision, or releases would miss their
-// deadlines. The operator can add a missing certificate, and can extend an expired primary key, because
-// reprosign backdates that extension. Another program extends a subkey, and does not backdate.
+// A fault that the operator can repair later does not prevent the decision, because
+// releases would miss their deadlines. The operator can add a missing certificate, and can
+// extend an expired primary key, because reprosign backdates that extension. An expired
+// subkey is refused: another program extends it, and does not backdate.
 func (s *Signer) checkValidForFiles(suite *policy.Suite, at attest.Time) error {
 	for _, named := range suite.Certificates {
 		c, usable := s.certificate(named.Fingerprint)
@@ -64,12 +69,14 @@ func (s *Signer) checkValidForFiles(suite *policy.Suite, at attest.Time) error {
 	return nil
 }
 
-// usableCertificates returns the named certificates that can sign now, on a decision of the given time.
-// It returns at least one, and more only if several may sign. They keep their order.
+// usableCertificates returns the certificates in named that can sign now, on a decision
+// made at the time decided. They keep their order. On success it returns at least one, and
+// more than one only if several is true.
 //
-// It skips a certificate that has expired or is revoked. All clients have the first remaining
-// certificate, so the signature waits until the signer holds that certificate and it is valid. A fault of
-// a later certificate does not hold the signature back.
+// It skips certificates that have expired or are revoked. The first remaining certificate
+// is the one that all clients have, so if the signer does not hold it or it is not valid
+// yet, the result is a refusal and the signature waits. A problem with a later certificate
+// does not delay the signature.
 func (s *Signer) usableCertificates(named []policy.Certificate, several bool, decided attest.Time) ([]Certificate, error) {
 	var signing []Certificate
 	var ended []string

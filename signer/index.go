@@ -14,11 +14,12 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// indexTimeout limits the signer's work on one request about an index. Coordinators wait a little longer,
-// so that they receive the refusal.
+// indexTimeout limits the signer's work on one request about an index. Coordinators wait a
+// little longer, so that they receive the refusal.
 const indexTimeout = 50 * time.Second
 
-// CheckIndex judges the repository index of a request, and decides nothing.
+// CheckIndex checks the repository index of a request as [Signer.DecideIndex] does, but
+// makes no decision.
 func (s *Signer) CheckIndex(ctx context.Context, request *attest.Envelope) bus.SignReply {
 	return s.handleIndexRequest(ctx, func(ctx context.Context) (reply bus.SignReply, err error) {
 		reply.Index, err = s.decideIndex(ctx, request, true)
@@ -26,8 +27,8 @@ func (s *Signer) CheckIndex(ctx context.Context, request *attest.Envelope) bus.S
 	})
 }
 
-// DecideIndex judges the repository index of a request. If the index follows its rule, the reply
-// has the decision that it may be signed.
+// DecideIndex checks the repository index of a request against its rule. If the index
+// passes, the reply contains the decision that it may be signed.
 func (s *Signer) DecideIndex(ctx context.Context, request *attest.Envelope) bus.SignReply {
 	return s.handleIndexRequest(ctx, func(ctx context.Context) (reply bus.SignReply, err error) {
 		reply.Index, err = s.decideIndex(ctx, request, false)
@@ -35,13 +36,14 @@ func (s *Signer) DecideIndex(ctx context.Context, request *attest.Envelope) bus.
 	})
 }
 
-// SignIndex has the device sign a repository index whose decision is in the log. Everything that
-// is signed follows from the decision, so the same call gives the same bytes again.
+// SignIndex signs a repository index whose decision is in the log. The decision determines
+// everything that is signed, so repeating the call returns the same signatures.
 func (s *Signer) SignIndex(ctx context.Context, request *attest.Envelope, decision attest.Digest) bus.SignReply {
 	return s.handleIndexRequest(ctx, func(ctx context.Context) (bus.SignReply, error) { return s.signIndex(ctx, request, decision) })
 }
 
-// handleIndexRequest limits the time of the work on an index, and turns an error into a reply.
+// handleIndexRequest runs work with [indexTimeout], and turns its error or panic into a
+// refusal.
 func (s *Signer) handleIndexRequest(ctx context.Context, work func(context.Context) (bus.SignReply, error)) bus.SignReply {
 	limited, cancel := context.WithTimeout(ctx, indexTimeout)
 	defer cancel()
@@ -65,8 +67,8 @@ func (s *Signer) handleIndexRequest(ctx context.Context, work func(context.Conte
 // names the old decision.
 var errSignedBefore = refusal(bus.KindDenied, "an index with exactly these bytes was signed before, and others followed it; write it again so that it differs, as the hook repo-sign does")
 
-// indexCase is a publisher's verified request for an index, with what the newest policy and the log
-// say about that index.
+// indexCase is a publisher's verified request for an index, together with that index's
+// rules in the newest policy and its history in the log.
 type indexCase struct {
 	request attest.IndexRequest
 	digest  attest.Digest // of the request
@@ -77,7 +79,7 @@ type indexCase struct {
 	suite   *policy.Suite
 	rules   *policy.Index
 
-	policies []*policy.Version // all that the log has
+	policies []*policy.Version // all policies in the log
 
 	// newest is the newest decision about this index in the log. If there is none, decided is false.
 	newest  translog.IndexState
@@ -94,8 +96,9 @@ type indexCase struct {
 	isRevoked     func(fingerprint string) bool
 }
 
-// openIndexCase verifies a request by the newest log. Unless check is nil, it then calls check with
-// the same view of the log. ready is as for [Signer.readLog].
+// openIndexCase verifies the index request sealed against the newest log, and returns its
+// case. If check is not nil, it then calls check with the same view of the log, while the
+// ledger is locked. ready is passed to [Signer.readLog].
 func (s *Signer) openIndexCase(ctx context.Context, sealed *attest.Envelope, ready func(ledger.View) bool, check func(*indexCase, ledger.View) error) (*indexCase, error) {
 	if sealed == nil {
 		return nil, refusal(bus.KindInvalid, "request missing")
@@ -134,8 +137,9 @@ func (c *indexCase) verifyRequest(sealed *attest.Envelope, v ledger.View) error 
 	return c.findEarlierIndexes(v, c.newest.Statement)
 }
 
-// findEarlierIndexes sets the two files that the requested index is compared with. It walks back from
-// the previous decision, which is zero for the first index, to the last decision that was signed.
+// findEarlierIndexes sets c.before and c.signed, the two files that the requested index is
+// compared with. It walks back from the decision previous, which is zero for the first
+// index, to the last decision that was signed.
 func (c *indexCase) findEarlierIndexes(v ledger.View, previous attest.Digest) error {
 	c.previous = previous
 	c.before = nil
@@ -164,8 +168,9 @@ func (c *indexCase) findEarlierIndexes(v ledger.View, previous attest.Digest) er
 // indexName identifies an index among the indexes of all suites.
 type indexName struct{ suite, index string }
 
-// decidedIndex is an index file with the rules under which it was decided. The signer reads it again by
-// these rules and not by the newest ones: a list that they allowed to be missing may never have been uploaded.
+// decidedIndex is an index file with the rules under which it was decided. The signer reads
+// it again under these rules and not the newest ones, because a package list that these
+// rules allowed to be missing may never have been uploaded.
 type decidedIndex struct {
 	file  attest.IndexFile
 	rules *policy.Index
@@ -187,7 +192,8 @@ func decidedIndexOf(v ledger.View, d attest.IndexDecision) (*decidedIndex, error
 	return &decidedIndex{d.File, rules}, nil
 }
 
-// evaluate judges the packages of an index by what the log says now.
+// evaluate checks the packages of the requested index against the index's rule and the log
+// in v.
 func (c *indexCase) evaluate(v ledger.View, requested *repository, earlier earlierIndexes) coverage.Result {
 	q := coverage.Question{
 		Suite: c.suite.Name, Index: c.rules, Publisher: c.request.Publisher,

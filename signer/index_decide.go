@@ -14,10 +14,12 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// decideIndex judges an index. If the index follows its rule and checkOnly is false, the answer
-// contains the sealed decision that the index may be signed.
+// decideIndex checks an index against its rule, and returns the verdict. If the index
+// passes and checkOnly is false, the result also contains the signed decision. Refused
+// packages are reported in the verdict, not as an error.
 func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, checkOnly bool) (*bus.IndexAnswer, error) {
-	// The signer downloads nothing before it knows that a publisher of this index has asked.
+	// Verify the request first, so that only a publisher of this index can make the signer
+	// download files.
 	c, err := s.openIndexCase(ctx, request, nil, nil)
 	if err != nil {
 		return nil, err
@@ -37,7 +39,8 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 		return nil, err
 	}
 
-	// The download can take seconds, so the packages are judged by a new view of the log.
+	// The downloads can take seconds, so the packages are evaluated against a new view of
+	// the log.
 	var result coverage.Result
 	var stolen theft.Packages
 	previous := c.newest.Statement
@@ -73,7 +76,8 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	}
 	decision.Date, decision.ValidUntil = requested.index.Dates.Recorded()
 	if checkOnly {
-		// A decision lists the packages that left the index, and can be too long. A check must say so too.
+		// A decision lists the packages that left the index, and can be too long to encode.
+		// A check must report that too.
 		_, err := decision.Encode()
 		return out, err
 	}
@@ -91,10 +95,11 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 // isNewest reports whether the newest decision is about the requested file.
 func (c *indexCase) isNewest() bool { return c.decided && c.newest.Decision.File == c.request.File }
 
-// checkNotSignedBefore refuses a file that cannot get a signature any more.
+// checkNotSignedBefore returns an error if the requested file can no longer be signed,
+// usually because the same bytes were signed on an earlier decision.
 //
-// A publisher who only checks may name a file that is published now, and that is no fault. Such a file
-// is the newest index, or the pacman database that the newest index repeats with file lists.
+// With checkOnly, it accepts a file that is currently published: the newest index, or the
+// pacman database that the newest index repeats with file lists.
 func (c *indexCase) checkNotSignedBefore(v ledger.View, earlier earlierIndexes, checkOnly bool) error {
 	var published attest.Digest // the one decision on which the file may have been signed
 	if checkOnly {

@@ -13,14 +13,17 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Files gives what the signer needs to judge an index, and what the coordinators store: the files of
-// repositories, and the votes of earlier releases. The signer does not trust them: it compares a whole
-// file or vote with its digest before it decompresses or parses any of it.
+// Files fetches the data that the signer needs from the coordinators to check an index: the
+// files of repositories, and the votes of earlier releases. The signer does not trust the
+// results. It compares an index, a list or a vote with its digest before it decompresses or
+// parses any of it. The exception is the headers of a package, see [Signer.confirmEntry].
 type Files interface {
-	// Piece returns a piece of a file; its error is a [bus.KindNotFound] if the file
-	// is not there.
+	// Piece returns one piece of a file. If the file does not exist, the error must have
+	// the kind [bus.KindNotFound].
 	Piece(ctx context.Context, p bus.PieceOf) ([]byte, error)
-	// VotesOf returns the votes of the decisions at the first one or more of some log entries.
+	// VotesOf returns the votes of the decisions at the log indexes in entries, in the same
+	// order. It may return results for just a prefix of entries, but must return at least
+	// one.
 	VotesOf(ctx context.Context, entries []int64) ([]bus.DecidedVotes, error)
 }
 
@@ -30,7 +33,8 @@ const maxKeptBytes = 16 << 20
 
 var errOtherList = errors.New("the file has another size or digest than given in the Release file")
 
-// downloadIndex returns the index file of a request, if both digests in the request match it.
+// downloadIndex downloads the index file want, and returns it if its SHA-256 and SHA-512
+// both match.
 func downloadIndex(ctx context.Context, files Files, want attest.IndexFile) ([]byte, error) {
 	file := bus.RepositoryFile{SHA256: want.SHA256, Size: want.Size}
 	var content []byte
@@ -89,7 +93,8 @@ func downloadPiece(ctx context.Context, files Files, file bus.RepositoryFile, nu
 	return piece, err
 }
 
-// verifiedPiece is a piece of a list that has matched its digest: either the data, or their SHA-256.
+// verifiedPiece is a piece of a list that has matched its digest. It holds the piece's data
+// if kept is true, and otherwise the piece's SHA-256.
 type verifiedPiece struct {
 	kept   bool
 	data   []byte
@@ -135,7 +140,7 @@ func (r *listReader) takePiece(number int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The coordinator could answer honestly the first time, and with its own bytes now.
+	// The coordinator could send the right bytes the first time, and different bytes now.
 	if attest.SHA256(piece) != verified.sha256 {
 		return nil, errOtherList
 	}

@@ -36,8 +36,9 @@ type earlierIndexes struct {
 	signed  *repository // the last index that was signed
 }
 
-// readIndexes reads the requested index, and the indexes that it is compared with. It also reads the new
-// packages, if the format requires that.
+// readIndexes downloads and parses the requested index, and the indexes that it is compared
+// with. If the format requires it, it also compares new entries with their packages, see
+// [Signer.confirmEntries].
 func (s *Signer) readIndexes(ctx context.Context, c *indexCase) (requested *repository, earlier earlierIndexes, err error) {
 	if s.files == nil {
 		return nil, earlier, refusal(bus.KindUnavailable, "this signer reads no repositories")
@@ -113,8 +114,9 @@ func refuseIndex(err error) error {
 	return refusal(bus.KindDenied, "%w", err)
 }
 
-// listingCache remembers the repositories that the signer has parsed last. The signer needs each of
-// them three times: to decide it, to sign it, and to judge its successor. The cache holds no verdicts.
+// listingCache holds the most recently parsed repositories. The signer needs each of them
+// three times: to decide it, to sign it, and to check its successor. The cache holds no
+// verdicts.
 type listingCache struct {
 	mu    sync.Mutex
 	known []cachedListing // the newest is last

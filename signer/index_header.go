@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexfile"
 )
 
-// checkHeader checks what a file says about itself: which index it is, and its date. If the signer took
-// another repository's file for the next version of this index, every package of this index would count
-// as removed, and could not be listed again.
+// checkHeader checks that the requested file identifies itself as the next version of this
+// index, for example by its name and date. If the signer accepted another repository's
+// file, every package of this index would count as removed, and could not be listed again.
 func (c *indexCase) checkHeader(requested *repository, earlier earlierIndexes) error {
 	if err := c.checkIsNextVersion(requested, earlier); err != nil {
 		return refusal(bus.KindDenied, "index %s of %s: %w", c.rules.Name, c.suite.Name, err)
@@ -21,7 +21,8 @@ func (c *indexCase) checkHeader(requested *repository, earlier earlierIndexes) e
 	return nil
 }
 
-// checkIsNextVersion has the checks of [indexCase.checkHeader]. Each of them runs for every format.
+// checkIsNextVersion runs the checks of [indexCase.checkHeader]. Each of them runs for
+// every format.
 func (c *indexCase) checkIsNextVersion(requested *repository, earlier earlierIndexes) error {
 	index := requested.index
 	if err := index.CheckSignable(); err != nil {

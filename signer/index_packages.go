@@ -17,14 +17,17 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// maxConfirmed bounds [confirmedEntries]. A request can bring no more packages than a quarter of that.
+// maxConfirmed is the number of entries at which [confirmedEntries] is emptied. One request
+// can upload at most a quarter of that many packages.
 const maxConfirmed = 4 * bus.MaxRepositoryFiles
 
-// logDelay bounds the time in which the published log reports that an index was signed.
+// logDelay is how long after an index's decision the signer waits for the log to report its
+// signature.
 const logDelay = 10 * time.Minute
 
-// confirmedEntries remembers the entries that the signer has compared with their packages. So it reads a
-// package once, although it judges the index both to decide it and to sign it.
+// confirmedEntries caches the index entries that the signer has compared with their
+// packages. So it downloads a package once, although it checks the index both to decide it
+// and to sign it.
 type confirmedEntries struct {
 	mu    sync.Mutex
 	texts map[repoindex.TextID]bool
@@ -45,9 +48,9 @@ func (c *confirmedEntries) add(text repoindex.TextID) {
 	c.texts[text] = true
 }
 
-// confirmEntries compares each new entry of an index for dnf and zypper with its package. These clients
-// believe an entry, and never compare it themselves. The signer has confirmed the other entries before it
-// signed the last index.
+// confirmEntries compares each new entry of an rpm index with its package, because dnf and
+// zypper trust an entry and never compare it themselves. Entries that are already in the
+// last signed index were confirmed before that index was signed.
 func (s *Signer) confirmEntries(ctx context.Context, c *indexCase, requested *repository, earlier earlierIndexes) error {
 	for _, e := range requested.listing.Unconfirmed(earlier.signed.listing) {
 		if s.confirmed.has(e.Text) {
@@ -61,8 +64,12 @@ func (s *Signer) confirmEntries(ctx context.Context, c *indexCase, requested *re
 	return nil
 }
 
-// confirmEntry parses the headers of a package before it knows the package's digest, because it reads the
-// package only once. The parser is bounded, and no decompressor sees these bytes.
+// confirmEntry downloads the package of e and checks that it matches e. If the package's
+// path names a certificate that is not revoked, it also verifies the package's signature
+// with that certificate.
+//
+// The package is read only once, so its headers are parsed before its digest is verified.
+// The parser is bounded, and no decompressor sees these bytes.
 func (s *Signer) confirmEntry(ctx context.Context, c *indexCase, e repoindex.Entry) error {
 	file := &pieceReader{ctx: ctx, files: s.files, file: bus.RepositoryFile{SHA256: e.Served, Size: e.Size}}
 	scanned, err := rpmfile.ScanListed(e, file)
@@ -106,10 +113,11 @@ func (c *indexCase) refusePackage(e repoindex.Entry, err error) error {
 	return refusal(bus.KindDenied, "the entry of %s is new, but the package was not uploaded with the index; run the command again", rpmname.Abbreviate(e.File))
 }
 
-// refuseRevoked adds to a result the packages that contain the signature of a revoked key. Clients have to
-// drop that key, and could then not install them.
+// refuseRevoked returns result with a refusal added for each package that embeds the
+// signature of a revoked key. Clients must drop that key, and could then not install these
+// packages.
 func (c *indexCase) refuseRevoked(result coverage.Result, requested *repository) coverage.Result {
-	// Otherwise a package could be counted twice.
+	// Skip a result that already has refusals, so that no package is counted twice.
 	if !requested.index.Format.SignerReadsPackages || result.Refused > 0 {
 		return result
 	}

@@ -50,8 +50,9 @@ func (s *Signer) signIndex(ctx context.Context, request *attest.Envelope, decisi
 	return reply, nil
 }
 
-// sealIndexSignatures picks the signatures of one certificate, and seals the statement that reports
-// them to the log.
+// sealIndexSignatures selects the signatures of the certificate c from signatures, which
+// parallels w.orders. It returns them with the signed statement that reports them to the
+// log.
 func (s *Signer) sealIndexSignatures(w *indexWarrant, c Certificate, signatures [][]byte) (*bus.IndexSignatures, error) {
 	out := &bus.IndexSignatures{Certificate: c.encoded()}
 	made := attest.IndexSigned{Signer: s.key.Name(), Decision: w.decision.Statement, LogIndex: w.decision.Index, Certificate: c.fingerprint()}
@@ -70,9 +71,9 @@ func (s *Signer) sealIndexSignatures(w *indexWarrant, c Certificate, signatures 
 	return out, nil
 }
 
-// indexWarrant finds the decision about an index in the log, and reads the index again. The decision
-// alone is not enough, because a thief of the statement key could have forged it. So the warrant's
-// checkNotStopped judges all packages again.
+// indexWarrant finds decision in the log, reads its index again, and returns the warrant to
+// sign the index. The decision alone is not enough, because a thief of the statement key
+// could have forged it. So the warrant's checkNotStopped evaluates all packages again.
 func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, decision attest.Digest) (*indexWarrant, error) {
 	w := &indexWarrant{}
 	isPublished := func(v ledger.View) bool {
@@ -103,8 +104,9 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	w.checkMaySign = c.checkMaySign
 	w.promisedOther = errSignedBefore
 
-	// The first call always judges the packages. The call after the device has signed does so only if the
-	// log has grown, because judging a large index locks the ledger for a quarter of a second.
+	// The first call always evaluates the packages. The call after the device has signed
+	// does so only if the log has grown, because evaluating a large index locks the ledger
+	// for a quarter of a second.
 	var judgedLogSize int64
 	w.checkNotStopped = func(v ledger.View) error {
 		if v.Size() == judgedLogSize {
@@ -136,7 +138,8 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 	return w, nil
 }
 
-// addOrders orders, from each certificate, every signature that the format of the index has.
+// addOrders adds an order for each certificate and each kind of signature that the index's
+// format has.
 func (w *indexWarrant) addOrders(index *indexfile.Index) {
 	d, statement := w.decision.Decision, w.decision.Statement
 	for _, c := range w.certificates {
@@ -155,8 +158,9 @@ func (w *indexWarrant) addOrders(index *indexfile.Index) {
 	}
 }
 
-// findDecision returns a decision from the log, if it is about this request, is the newest decision
-// about the index, and is still valid. From then on the case compares with the indexes before that decision.
+// findDecision looks up decision in the log, and checks that it is about this request, is
+// the newest decision about the index, and is still valid. It also resets c.before and
+// c.signed to the indexes that precede the decision.
 func (c *indexCase) findDecision(v ledger.View, decision attest.Digest) (logged, error) {
 	state, found := v.IndexDecision(decision)
 	if !found {
@@ -179,8 +183,9 @@ func (c *indexCase) findDecision(v ledger.View, decision attest.Digest) (logged,
 	return c.validDecision(v, d)
 }
 
-// validDecision describes the newest decision about the index for a warrant. It refuses the decision if
-// its policy has ended, or if the newest policy has replaced its statement key or all its certificates.
+// validDecision checks d, the newest decision about the index, and returns its description
+// for a warrant. It returns a refusal if d fails checkDecision, if its policy has expired,
+// or if the newest policy names none of its certificates.
 func (c *indexCase) validDecision(v ledger.View, d attest.IndexDecision) (logged, error) {
 	decidedUnder, known := v.Chain().ByDigest(d.Policy)
 	if !known {
@@ -209,7 +214,8 @@ func (c *indexCase) validDecision(v ledger.View, d attest.IndexDecision) (logged
 	return l, nil
 }
 
-// checkDecisionMatchesIndex judges the index again, and compares the result with the newest decision.
+// checkDecisionMatchesIndex evaluates the index again. It returns a refusal if the index no
+// longer passes, or if the newest decision misstates its dates, counts or removed packages.
 func (c *indexCase) checkDecisionMatchesIndex(v ledger.View, requested *repository, earlier earlierIndexes) error {
 	result := c.evaluate(v, requested, earlier)
 	if result.Refused > 0 {
@@ -234,7 +240,7 @@ func (c *indexCase) checkDecisionMatchesIndex(v ledger.View, requested *reposito
 	return nil
 }
 
-// refuseFalseDecision returns the refusal of a decision that says something untrue about its index.
+// refuseFalseDecision returns the refusal of a decision that misdescribes its index.
 func (c *indexCase) refuseFalseDecision(fault string) error {
 	return refusal(bus.KindDenied, "the decision about index %s of %s %s; write the index again, and unless the policy changed or relations were voted on meanwhile, "+
 		"treat statement key %q as stolen", c.rules.Name, c.suite.Name, fault, c.newest.Decision.Signer)

@@ -20,8 +20,9 @@ import (
 // large index can need the votes of many thousand releases. The next request continues where this one ended.
 const readVotesTimeout = 20 * time.Second
 
-// agreements remembers who agreed on the releases whose votes the signer has read. A logged decision
-// never changes, so the signer reads its votes once after each start.
+// agreements caches, for each decision whose votes the signer has read, who agreed on the
+// release. A logged decision never changes, so the signer reads its votes only once after
+// each start.
 type agreements struct {
 	mu         sync.Mutex
 	byDecision map[attest.Digest]stop.Agreement
@@ -36,9 +37,9 @@ func (a *agreements) add(decision attest.Digest, agreement stop.Agreement) {
 	a.byDecision[decision] = agreement
 }
 
-// findStolenPackages returns the packages of an index whose quorum needed a stolen key. For some
-// packages, only votes that the signer has not read can tell. Their releases are in unread, by the log
-// entry of the decision.
+// findStolenPackages returns the packages of the requested index whose quorum needed a
+// stolen key. For some packages that depends on votes that the signer has not downloaded
+// yet. It returns their releases in unread, keyed by the log index of the decision.
 func (s *Signer) findStolenPackages(v ledger.View, c *indexCase, requested *repository) (stolen theft.Packages, unread map[int64]translog.Release) {
 	if v.InForce().Stolen == nil {
 		return nil, nil
@@ -61,8 +62,9 @@ func (s *Signer) findStolenPackages(v ledger.View, c *indexCase, requested *repo
 	return stolen, unread
 }
 
-// stolenPackages is [Signer.findStolenPackages] after [Signer.downloadSuspectVotes]. It refuses the index if
-// the log has changed since, so that further votes matter.
+// stolenPackages returns the packages whose quorum needed a stolen key. Call it after
+// [Signer.downloadSuspectVotes]. It returns a retryable refusal if the log has changed
+// since, so that further votes are needed.
 func (s *Signer) stolenPackages(v ledger.View, c *indexCase, requested *repository) (theft.Packages, error) {
 	stolen, unread := s.findStolenPackages(v, c, requested)
 	if len(unread) > 0 {
@@ -109,7 +111,8 @@ func (s *Signer) downloadSuspectVotes(ctx context.Context, c *indexCase, request
 	return nil
 }
 
-// refuseWithoutVotes makes an index wait after a download of votes has failed.
+// refuseWithoutVotes returns the retryable refusal for a failed download of votes. releases
+// is the number of releases whose votes are still missing.
 func refuseWithoutVotes(releases int, err error) error {
 	const waits = "%d releases of the index may depend on a stolen key, and the signer must first read their votes"
 	if bus.KindOf(err) == bus.KindInvalid {

@@ -13,33 +13,40 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// entryWaitTimeout is how long a request waits for log entries that it needs. The coordinator can send a
-// request a moment before the checkpoint that covers them is published.
+// entryWaitTimeout is how long a request waits for log entries that it needs. The
+// coordinator can send a request a moment before the checkpoint that covers them is
+// published.
 const entryWaitTimeout = 500 * time.Millisecond
 
-// readLogTimeout limits one reading of the log. The coordinator gives up soon after that, and the device
-// should not make a signature that nobody waits for.
+// readLogTimeout limits one call of [Signer.readLog]. The coordinator gives up soon after
+// that, and the device should not make a signature that nobody waits for.
 const readLogTimeout = 10 * time.Second
 
-// Ledger is what the signer needs of its memory of the log.
+// Ledger is the signer's verified copy of the log. [ledger.Ledger] implements it.
 type Ledger interface {
-	// Ask calls use with everything that was published before; see [ledger.Ledger.Ask].
+	// Ask calls use with a view that includes everything that was published before the
+	// call. If ready is not nil, Ask first waits up to wait for it to return true, and then
+	// calls use either way. The view must not change while use runs. Ask returns the error
+	// from use, or an error without calling use if it has no verified view. See
+	// [ledger.Ledger.Ask].
 	Ask(ctx context.Context, wait time.Duration, ready func(ledger.View) bool, use func(ledger.View) error) error
-	// Own notes a leaf whose signature need not be verified when it comes back.
+	// Own records the leaf of a statement that this signer has signed, so that the ledger
+	// can skip verifying the signature when it reads that leaf in the log.
 	Own(leaf []byte)
 }
 
-// logView is a copy of what the log says about one release, at one moment.
+// logView is a snapshot of one release's state in the log. Unlike a [ledger.View], it can
+// be used after the ledger is unlocked.
 type logView struct {
 	translog.Release
 	logStatus
 
 	opened  bool  // the opening is in the log
-	stopErr error // why the admins, or a later attempt, forbid any decision and signature
-	nameErr error // why one of the artifacts may not have its name
+	stopErr error // not nil if the release is stopped or a later attempt was opened
+	nameErr error // not nil if the name of an artifact is taken
 }
 
-// logStatus is the part of the log that matters for every kind of signature, at one moment.
+// logStatus is a snapshot of the log's state that applies to every kind of signature.
 type logStatus struct {
 	newest *policy.Version
 	// seen is when the witnesses saw the newest checkpoint. It is zero without witnesses.
@@ -52,13 +59,16 @@ func statusOf(v ledger.View) logStatus {
 	return logStatus{newest: v.Chain().Newest(), seen: v.Seen, contradiction: v.Contradiction()}
 }
 
-// errNoLog says that the ledger gave no answer.
+// errNoLog is wrapped by errors that mean that the ledger could not provide a verified view
+// of the log.
 var errNoLog = refusal(bus.KindUnavailable, "signer does not know the log")
 
-// readLog brings the ledger up to the newest published checkpoint, and calls use while the ledger is
-// locked. If ready is not nil, readLog first waits up to [entryWaitTimeout] for it to become true.
+// readLog brings the ledger up to the newest published checkpoint, and calls use while the
+// ledger is locked. If ready is not nil, readLog first waits up to [entryWaitTimeout] for
+// it to return true, and then calls use either way.
 //
-// If the ledger cannot answer, the signer neither decides nor signs.
+// If the ledger cannot provide a view, the error wraps [errNoLog], and the signer neither
+// decides nor signs.
 func (s *Signer) readLog(ctx context.Context, ready func(ledger.View) bool, use func(ledger.View)) error {
 	ctx, cancel := context.WithTimeout(ctx, readLogTimeout)
 	defer cancel()
@@ -73,7 +83,7 @@ func (s *Signer) readLog(ctx context.Context, ready func(ledger.View) bool, use 
 	return nil
 }
 
-// checkAgainstLog is [Signer.readLog] for a function that can refuse. It returns that refusal.
+// checkAgainstLog is like [Signer.readLog], but also returns the error from use.
 func (s *Signer) checkAgainstLog(ctx context.Context, ready func(ledger.View) bool, use func(ledger.View) error) error {
 	var refused error
 	if err := s.readLog(ctx, ready, func(v ledger.View) { refused = use(v) }); err != nil {
@@ -107,8 +117,8 @@ func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts atte
 	return log
 }
 
-// checkName refuses an artifact whose name stands for other content or belongs to another source, in
-// this log or in what a restore has lost.
+// checkName returns an error if the name of a is taken by different content or belongs to
+// another source, either in this log or in entries that a restore has lost.
 func (s *Signer) checkName(v ledger.View, id attest.Digest, r translog.Release, a attest.Artifact) error {
 	if err := s.lost.CheckName(v.Follower, r.Suite, r.Source, a.Name, a.SHA256); err != nil {
 		return err
@@ -119,8 +129,10 @@ func (s *Signer) checkName(v ledger.View, id attest.Digest, r translog.Release, 
 	return v.CheckSpelling(id, a.Name, a.SHA256)
 }
 
-// checkInForce refuses every decision and signature unless one policy is in force, and the witnesses
-// show that the signer's view of the log is recent.
+// checkInForce returns a refusal unless the policies are free of contradictions and the
+// newest is in force at the time at. If the policy has witnesses, their time must also show
+// that the signer's view of the log is recent, and that its clock is not behind. Every
+// decision and signature requires this check.
 func (m logStatus) checkInForce(suite *policy.Suite, at attest.Time) error {
 	if m.contradiction != "" {
 		return refusal(bus.KindDenied, "%w (%s); they must sign one that follows", errContradictingPolicies, m.contradiction)
@@ -144,7 +156,7 @@ func (m logStatus) checkInForce(suite *policy.Suite, at attest.Time) error {
 	return nil
 }
 
-// objections returns what the log holds against the release: equivocations and a withdrawal.
+// objections returns the log's objections to the release: equivocations and a withdrawal.
 func (v *logView) objections() []policy.Objection {
 	var out []policy.Objection
 	for _, rebuilder := range v.Equivocators {

@@ -8,7 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics are what an operator of the signer alarms on.
+// metrics counts the signer's decisions, refusals and signatures, for operators' alerts and
+// for monitors.
 type metrics struct {
 	*metric.Set
 

@@ -53,8 +53,9 @@ func (v *logView) openCase(request, opening *attest.Envelope, claim *attest.Clai
 	return k, suite, nil
 }
 
-// openVotes verifies every vote, and adds the votes to the case. One bad vote makes the signer refuse the
-// whole case, because an honest coordinator stores and sends only votes that it has verified.
+// openVotes verifies the votes in envelopes, and sets k.Votes to them without duplicates.
+// One bad vote makes the signer refuse the whole case, because an honest coordinator stores
+// and sends only votes that it has verified.
 func openVotes(k *policy.Case, envelopes []*attest.Envelope) error {
 	k.Votes = make([]policy.Vote, 0, len(envelopes))
 	seen := make(map[attest.Digest]bool, len(envelopes))
