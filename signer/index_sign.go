@@ -81,7 +81,7 @@ func (s *Signer) indexWarrant(ctx context.Context, request *attest.Envelope, dec
 		return found
 	}
 	c, err := s.openIndexCase(ctx, request, isPublished, func(c *indexCase, v ledger.View) (err error) {
-		w.logged, err = c.findDecision(v, decision)
+		w.loggedDecision, err = c.findDecision(v, decision)
 		return err
 	})
 	if err != nil {
@@ -161,24 +161,24 @@ func (w *indexWarrant) addOrders(index *indexfile.Index) {
 // findDecision looks up decision in the log, and checks that it is about this request, is
 // the newest decision about the index, and is still valid. It also resets c.before and
 // c.signed to the indexes that precede the decision.
-func (c *indexCase) findDecision(v ledger.View, decision attest.Digest) (logged, error) {
+func (c *indexCase) findDecision(v ledger.View, decision attest.Digest) (loggedDecision, error) {
 	state, found := v.IndexDecision(decision)
 	if !found {
-		return logged{}, refusal(bus.KindNotReady, "the published log has no valid decision %s about an index", decision.Short())
+		return loggedDecision{}, refusal(bus.KindNotReady, "the published log has no valid decision %s about an index", decision.Short())
 	}
 	d := state.Decision
 	if d.Request != c.digest || d.File != c.request.File {
-		return logged{}, refusal(bus.KindDenied, "decision %s is about another request", decision.Short())
+		return loggedDecision{}, refusal(bus.KindDenied, "decision %s is about another request", decision.Short())
 	}
 	// A signature on an older decision would let the repository move back.
 	if c.newest.Statement != decision {
-		return logged{}, refusal(bus.KindConflict, "a later decision about index %s of %s is in the log, at entry %d", c.rules.Name, c.suite.Name, c.newest.Index)
+		return loggedDecision{}, refusal(bus.KindConflict, "a later decision about index %s of %s is in the log, at entry %d", c.rules.Name, c.suite.Name, c.newest.Index)
 	}
 	if v.SignedIndex(c.suite.Name, c.rules.Name, c.request.File, decision) {
-		return logged{}, errSignedBefore
+		return loggedDecision{}, errSignedBefore
 	}
 	if err := c.findEarlierIndexes(v, d.Previous); err != nil {
-		return logged{}, err
+		return loggedDecision{}, err
 	}
 	return c.validDecision(v, d)
 }
@@ -186,29 +186,29 @@ func (c *indexCase) findDecision(v ledger.View, decision attest.Digest) (logged,
 // validDecision checks d, the newest decision about the index, and returns its description
 // for a warrant. It returns a refusal if d fails checkDecision, if its policy has expired,
 // or if the newest policy names none of its certificates.
-func (c *indexCase) validDecision(v ledger.View, d attest.IndexDecision) (logged, error) {
+func (c *indexCase) validDecision(v ledger.View, d attest.IndexDecision) (loggedDecision, error) {
 	decidedUnder, known := v.Chain().ByDigest(d.Policy)
 	if !known {
-		return logged{}, refusal(bus.KindDenied, "policy %d of the decision is not known", d.PolicySerial)
+		return loggedDecision{}, refusal(bus.KindDenied, "policy %d of the decision is not known", d.PolicySerial)
 	}
-	l := logged{
+	l := loggedDecision{
 		Decision: stop.Decision{Policy: decidedUnder, Entry: c.newest.Index, Signer: d.Signer, Publisher: c.request.Publisher},
 		late:     c.newest.Late,
 		advice:   indexformat.ErrLaterDate,
 	}
 	if err := l.checkDecision(c.version); err != nil {
-		return logged{}, err
+		return loggedDecision{}, err
 	}
 	// Verifiers judge the evidence of an index by the policy of its decision.
 	if err := decidedUnder.InForce(c.at); err != nil {
-		return logged{}, refusal(bus.KindDenied, "%w; %w", err, indexformat.ErrLaterDate)
+		return loggedDecision{}, refusal(bus.KindDenied, "%w; %w", err, indexformat.ErrLaterDate)
 	}
 	named, err := c.certificatesOfBothPolicies(decidedUnder)
 	if err != nil {
-		return logged{}, err
+		return loggedDecision{}, err
 	}
 	if len(named) == 0 {
-		return logged{}, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %w",
+		return loggedDecision{}, refusal(bus.KindDenied, "policy %d names another certificate for it than policy %d, under which it was decided; %w",
 			c.version.Serial, decidedUnder.Serial, indexformat.ErrLaterDate)
 	}
 	return l, nil

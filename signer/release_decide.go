@@ -51,7 +51,7 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 				if i >= len(req.Cases) {
 					return
 				}
-				reply.Results[i] = s.answerCase(ctx, req.Cases[i], log[i])
+				reply.Results[i] = s.handleCase(ctx, req.Cases[i], log[i])
 			}
 		})
 	}
@@ -59,8 +59,8 @@ func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideRe
 	return reply
 }
 
-// answerCase decides one case, and logs and counts the result.
-func (s *Signer) answerCase(ctx context.Context, c bus.DecideCase, log *logView) bus.DecideResult {
+// handleCase decides one case, and logs and counts the result.
+func (s *Signer) handleCase(ctx context.Context, c bus.DecideCase, log *logView) bus.DecideResult {
 	if ctx.Err() != nil {
 		return bus.DecideResult{Error: busError(refusal(bus.KindUnavailable, "signer is stopping"))}
 	}

@@ -21,18 +21,18 @@ const (
 // pending reserves the file names in decisions that are on their way into the log. The log refuses a
 // second content under a name, but only once it has the first decision. Until then, pending refuses it.
 type pending struct {
-	mu    sync.Mutex
-	names map[suiteName]claimed
-	last  attest.Time // the time of the last claim
-	sweep int         // the next sweep begins at this number of names
-	views int         // how many requests are between begin and end
+	mu             sync.Mutex
+	names          map[suiteName]reservation
+	last           attest.Time // the time of the last claim
+	sweepAt        int         // the next sweep begins at this number of names
+	activeRequests int         // how many requests are between begin and end
 
 	qualified map[spelling.Key][]string // the qualified names among names
 }
 
 type suiteName struct{ suite, name string }
 
-type claimed struct {
+type reservation struct {
 	sha256  attest.Digest
 	source  string
 	version string // of the source
@@ -52,20 +52,20 @@ type decidedNames interface {
 func (p *pending) begin(log decidedNames) (end func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.names) >= p.sweep {
-		maps.DeleteFunc(p.names, func(n suiteName, c claimed) bool {
+	if len(p.names) >= p.sweepAt {
+		maps.DeleteFunc(p.names, func(n suiteName, c reservation) bool {
 			_, logged := log.DecidedFile(n.suite, n.name)
 			expired := c.until <= p.last
-			return expired || (logged && p.views == 0)
+			return expired || (logged && p.activeRequests == 0)
 		})
 		p.sweepSpellings()
-		p.sweep = 2*len(p.names) + sweepEvery
+		p.sweepAt = 2*len(p.names) + sweepEvery
 	}
-	p.views++
+	p.activeRequests++
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.views--
+		p.activeRequests--
 	}
 }
 
@@ -86,8 +86,8 @@ func (p *pending) claim(suite, source, version string, artifacts attest.Artifact
 	}
 	p.last = at
 	for _, a := range artifacts {
-		p.names[suiteName{suite, a.Name}] = claimed{a.SHA256, source, version, at.Add(pendingTime)}
-		p.noteSpelling(suite, source, a.Name)
+		p.names[suiteName{suite, a.Name}] = reservation{a.SHA256, source, version, at.Add(pendingTime)}
+		p.recordSpelling(suite, source, a.Name)
 	}
 	return nil
 }

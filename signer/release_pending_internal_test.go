@@ -21,7 +21,7 @@ func TestLoggedNamesAreForgottenOnlyWhenNoEarlierViewOfTheLogIsInUse(t *testing.
 		artifacts[i].Name = strconv.Itoa(i)
 	}
 	for inUse, want := range map[bool]int{true: len(artifacts), false: 1} {
-		p := &pending{names: map[suiteName]claimed{}}
+		p := &pending{names: map[suiteName]reservation{}}
 		end := p.begin(allBut("0"))
 		testkit.Check(t, p.claim("stable", "source", "1.0", artifacts, 1))
 		if !inUse {

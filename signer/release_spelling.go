@@ -26,8 +26,8 @@ func (p *pending) checkSpelling(suite string, file spelling.File, at attest.Time
 	return nil
 }
 
-// noteSpelling lets checkSpelling find a pending name, if it is qualified. The caller holds the lock.
-func (p *pending) noteSpelling(suite, source, name string) {
+// recordSpelling lets checkSpelling find a pending name, if it is qualified. The caller holds the lock.
+func (p *pending) recordSpelling(suite, source, name string) {
 	if !outputname.IsQualified(name) {
 		return
 	}
@@ -44,6 +44,6 @@ func (p *pending) noteSpelling(suite, source, name string) {
 func (p *pending) sweepSpellings() {
 	clear(p.qualified)
 	for n, c := range p.names {
-		p.noteSpelling(n.suite, c.source, n.name)
+		p.recordSpelling(n.suite, c.source, n.name)
 	}
 }

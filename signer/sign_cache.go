@@ -71,8 +71,8 @@ func (c *signatureCache) has(subject string) bool {
 	return c.isFinished(subject)
 }
 
-// forget drops the finished signature with a subject, and reports whether there was one.
-func (c *signatureCache) forget(subject string) bool {
+// remove drops the finished signature with a subject, and reports whether there was one.
+func (c *signatureCache) remove(subject string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.isFinished(subject) {

@@ -142,7 +142,7 @@ func (s *Signer) signAndCount(ctx context.Context, o order) ([]byte, error) {
 // them and the log will never report them, so the metric explains the difference to monitors.
 func (s *Signer) discardSignatures(orders []order) {
 	for _, o := range orders {
-		if s.cache.forget(o.subject()) {
+		if s.cache.remove(o.subject()) {
 			s.metrics.repeated.Inc()
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // them, and an order for each. Releases, indexes and approvals each make a warrant by their own rules.
 // This file has the guards that apply to all three. [Signer.execute] runs them.
 type warrant struct {
-	logged
+	loggedDecision
 
 	suite   string
 	decided attest.Time
@@ -28,8 +28,8 @@ type warrant struct {
 	promisedOther error
 }
 
-// logged describes the decision in the log on which a warrant rests.
-type logged struct {
+// loggedDecision describes the decision in the log on which a warrant rests.
+type loggedDecision struct {
 	stop.Decision
 
 	// late is true if the decision's policy had already ended when the decision entered the log.
@@ -96,7 +96,7 @@ func (w *warrant) checkCertificate(newest *policy.Version, certificate string) e
 // checkDecision refuses a decision that the newest policy has made void. The end of the decision's own
 // policy does not do that: otherwise each renewal of the policy would strand every release that is
 // decided but not yet signed.
-func (d logged) checkDecision(newest *policy.Version) error {
+func (d loggedDecision) checkDecision(newest *policy.Version) error {
 	if err := d.CheckNotStolen(newest); err != nil {
 		return refusal(bus.KindDenied, "%w; %w", err, d.advice)
 	}
@@ -111,7 +111,7 @@ func (d logged) checkDecision(newest *policy.Version) error {
 
 // checkNotOutdated refuses a decision that was logged late, or whose statement key or log key the
 // newest policy has replaced.
-func (d logged) checkNotOutdated(newest *policy.Version) error {
+func (d loggedDecision) checkNotOutdated(newest *policy.Version) error {
 	keyThen, err := d.Policy.SignerKey(d.Signer)
 	if err != nil {
 		return err

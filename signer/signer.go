@@ -125,7 +125,7 @@ func New(c Config) (*Signer, error) {
 			slog.String("signer", c.Key.Name()), slog.Uint64("policy", newest.Serial))
 	}
 	s := &Signer{
-		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]claimed{}}, cache: newSignatureCache(), files: c.Files, key: c.Key,
+		ledger: c.Ledger, promises: c.Promises, pending: pending{names: map[suiteName]reservation{}}, cache: newSignatureCache(), files: c.Files, key: c.Key,
 		pendingTags: pendingTags{names: map[tagName]pendingTag{}}, linkKey: c.LinkKey, shortFrom: c.ShortRPMSignaturesFrom,
 		now: c.Now, logger: c.Log, metrics: newMetrics(),
 	}

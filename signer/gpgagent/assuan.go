@@ -43,7 +43,7 @@ type reply struct {
 type inquirer func(question string) ([]byte, error)
 
 // command sends one line and reads the answer. The error is the inquirer's if that failed, a
-// [refusal] if the agent sent one, and otherwise leaves the session unusable.
+// [agentError] if the agent sent one, and otherwise leaves the session unusable.
 func (s *session) command(line string, inquire inquirer) (reply, error) {
 	if _, err := io.WriteString(s.out, line+"\n"); err != nil {
 		return reply{}, err
@@ -69,7 +69,7 @@ func (s *session) read(inquire inquirer) (reply, error) {
 		case word == "OK":
 			return r, nil
 		case word == "ERR":
-			return reply{}, parseRefusal(rest)
+			return reply{}, parseAgentError(rest)
 		case word == "S":
 			keyword, value, _ := strings.Cut(rest, " ")
 			r.status[keyword] = value
@@ -82,7 +82,7 @@ func (s *session) read(inquire inquirer) (reply, error) {
 		case word == "INQUIRE":
 			var data []byte
 			if cancelled == nil {
-				data, cancelled = ask(inquire, rest)
+				data, cancelled = callInquirer(inquire, rest)
 			}
 			if err := s.respond(data, cancelled == nil); err != nil {
 				return reply{}, err
@@ -94,7 +94,7 @@ func (s *session) read(inquire inquirer) (reply, error) {
 	return reply{}, fmt.Errorf("%w: more than %d lines", errProtocol, maxLines)
 }
 
-func ask(inquire inquirer, question string) ([]byte, error) {
+func callInquirer(inquire inquirer, question string) ([]byte, error) {
 	if inquire == nil {
 		return nil, unexpected(question)
 	}
@@ -150,28 +150,28 @@ const (
 	sourcePinentry = 5
 )
 
-// refusal is a line ERR.
-type refusal struct {
+// agentError is a line ERR.
+type agentError struct {
 	source, code uint64
 	text         string
 }
 
 // Error implements error.
-func (r refusal) Error() string { return "gpg-agent says: " + r.text }
+func (r agentError) Error() string { return "gpg-agent says: " + r.text }
 
-func (r refusal) is(codes ...uint64) bool { return slices.Contains(codes, r.code) }
+func (r agentError) is(codes ...uint64) bool { return slices.Contains(codes, r.code) }
 
-func parseRefusal(line string) error {
+func parseAgentError(line string) error {
 	number, text, _ := strings.Cut(line, " ")
 	n, err := strconv.ParseUint(number, 10, 32)
 	if err != nil {
 		return fmt.Errorf("%w: error with the number %.20q", errProtocol, number)
 	}
-	return refusal{source: n >> 24 & 0x7f, code: n & 0xffff, text: words.Plain(text)}
+	return agentError{source: n >> 24 & 0x7f, code: n & 0xffff, text: words.Plain(text)}
 }
 
-// refusalIn returns the agent's refusal in an error. Its code is 0 if there is none.
-func refusalIn(err error) refusal {
-	r, _ := errors.AsType[refusal](err)
+// agentErrorIn returns the agent's refusal in an error. Its code is 0 if there is none.
+func agentErrorIn(err error) agentError {
+	r, _ := errors.AsType[agentError](err)
 	return r
 }

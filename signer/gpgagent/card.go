@@ -13,8 +13,8 @@ const unknownTries = -1
 
 var errBlocked = fmt.Errorf("%w: the card's PIN is blocked; unblock it with gpg --card-edit (admin, passwd)", key.ErrLocked)
 
-// holder says where the agent has a key, and what protects it.
-type holder struct {
+// keyStorage says where the agent has a key, and what protects it.
+type keyStorage struct {
 	token  bool // a card or a TPM, which locks after wrong PINs; otherwise the key is in a file
 	locked bool // it may ask for its PIN or passphrase
 	tries  int  // wrong PINs until the card locks, or unknownTries
@@ -23,14 +23,14 @@ type holder struct {
 
 // locate asks where a key is, and whether its card is there. Asked to sign without the card, the
 // agent would wait for a person.
-func (s *session) locate(grip string) (holder, error) {
+func (s *session) locate(grip string) (keyStorage, error) {
 	r, err := s.command("KEYINFO "+grip, nil)
 	if err != nil {
-		return holder{}, explainLookup(err)
+		return keyStorage{}, explainLookup(err)
 	}
 	f := strings.Fields(r.status["KEYINFO"])
 	if len(f) < 6 {
-		return holder{}, fmt.Errorf("%w: KEYINFO with %d fields", errProtocol, len(f))
+		return keyStorage{}, fmt.Errorf("%w: KEYINFO with %d fields", errProtocol, len(f))
 	}
 	kind := f[1]
 	serial := f[2]
@@ -38,9 +38,9 @@ func (s *session) locate(grip string) (holder, error) {
 	cached := f[4]
 	protection := f[5]
 	if kind != "T" {
-		return holder{locked: protection != "C" && cached != "1", tries: unknownTries}, nil
+		return keyStorage{locked: protection != "C" && cached != "1", tries: unknownTries}, nil
 	}
-	h := holder{token: true, locked: true, tries: unknownTries}
+	h := keyStorage{token: true, locked: true, tries: unknownTries}
 	if !isHex(serial) { // a TPM
 		return h, nil
 	}
@@ -61,10 +61,10 @@ func (s *session) locate(grip string) (holder, error) {
 // card that was inserted again. The errors name no serial number, because they become public.
 func (s *session) findCard(grip, serial string) error {
 	r, err := s.command("SCD SERIALNO --demand="+serial, nil)
-	if refusalIn(err).code != 0 {
+	if agentErrorIn(err).code != 0 {
 		r, err = s.command("SCD SERIALNO", nil)
 	}
-	switch code := refusalIn(err).code; {
+	switch code := agentErrorIn(err).code; {
 	case code == codeNoSCDaemon:
 		return fmt.Errorf("%w: the key is on a card, but gpg-agent cannot start scdaemon; install it (%w)", key.ErrUnavailable, err)
 	case code != 0:
@@ -77,7 +77,7 @@ func (s *session) findCard(grip, serial string) error {
 		return nil
 	}
 	// Since version 2.3, GnuPG uses any card that has the key.
-	if _, err := s.command("SCD KEYINFO "+grip, nil); refusalIn(err).code == 0 {
+	if _, err := s.command("SCD KEYINFO "+grip, nil); agentErrorIn(err).code == 0 {
 		return err
 	}
 	return fmt.Errorf("%w: another card is inserted; insert the card whose number gpg --list-secret-keys shows", key.ErrUnavailable)
@@ -100,7 +100,7 @@ func (s *session) tries(grip string) int {
 
 // explainLookup explains the error of a command that looks for a key.
 func explainLookup(err error) error {
-	switch refusalIn(err).code {
+	switch agentErrorIn(err).code {
 	case codeNoFile, codeNotFound, codeNoSecretKey:
 		return fmt.Errorf("%w: gpg-agent does not have this key; gpg --list-secret-keys --with-keygrip shows its keys, and gpg --card-status adds the keys of a card", key.ErrMisconfigured)
 	case codeForbidden:

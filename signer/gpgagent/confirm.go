@@ -13,9 +13,9 @@ func (d *Device) ConfirmPIN(ctx context.Context, id string) (confirmed bool, err
 	if d.pinAccepted.Load() {
 		return true, nil
 	}
-	err = d.talkAbout(ctx, id, func(ctx context.Context, s *session) error {
+	err = d.withKeySession(ctx, id, func(ctx context.Context, s *session) error {
 		r := &request{device: d, session: s, grip: strings.ToUpper(id)}
-		if err := r.prepare(ctx); err != nil || r.holder.token || !r.loopback {
+		if err := r.prepare(ctx); err != nil || r.storage.token || !r.loopback {
 			return err
 		}
 		_, err := r.command(ctx, "PASSWD --verify "+r.grip)

@@ -17,7 +17,7 @@ import (
 func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	grip := strings.ToUpper(id)
 	var count uint64
-	err := d.talkAbout(ctx, id, func(ctx context.Context, s *session) error {
+	err := d.withKeySession(ctx, id, func(ctx context.Context, s *session) error {
 		h, err := s.locate(grip)
 		if err != nil {
 			return err
@@ -38,7 +38,7 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 }
 
 // checkUnlockable returns why the next signature may lack its PIN or its touch.
-func (d *Device) checkUnlockable(ctx context.Context, h holder, grip string) error {
+func (d *Device) checkUnlockable(ctx context.Context, h keyStorage, grip string) error {
 	if !h.locked {
 		return nil
 	}
@@ -47,7 +47,7 @@ func (d *Device) checkUnlockable(ctx context.Context, h holder, grip string) err
 		return err
 	}
 	if err := d.guard.Check(ctx, secret); err != nil {
-		return withheld(err)
+		return classifyGuardError(err)
 	}
 	if h.tries == 1 && len(secret) > 0 {
 		return errLastTry

@@ -61,8 +61,8 @@ type Device struct {
 	closed atomic.Bool
 	// pinAccepted says that the agent has asked for the PIN of [Config], and it was right.
 	pinAccepted atomic.Bool
-	// turn is full during a signature. A card makes one at a time, and a person answers one question.
-	turn       chan struct{}
+	// signLock is full during a signature. A card makes one at a time, and a person answers one question.
+	signLock   chan struct{}
 	failures   sync.Map // of type failure, by keygrip
 	unanswered prometheus.Counter
 }
@@ -80,17 +80,17 @@ func Open(config Config) *Device {
 	if config.Waiting == nil {
 		config.Waiting = func(string) {}
 	}
-	return &Device{config: config, guard: pin.NewGuard(config.State), turn: make(chan struct{}, 1), unanswered: newUnanswered()}
+	return &Device{config: config, guard: pin.NewGuard(config.State), signLock: make(chan struct{}, 1), unanswered: newUnanswered()}
 }
 
 // Ping returns nil if the agent answers at a socket that is not restricted.
 func (d *Device) Ping(ctx context.Context) error {
-	return d.talk(ctx, func(_ context.Context, s *session) error {
+	return d.withSession(ctx, func(_ context.Context, s *session) error {
 		_, err := s.command("GETINFO restricted", nil)
 		if err == nil {
 			return errRestricted
 		}
-		if refusalIn(err).code != 0 { // which means no
+		if agentErrorIn(err).code != 0 { // which means no
 			return nil
 		}
 		return err
@@ -108,7 +108,7 @@ func (d *Device) Open(ctx context.Context, id string) (key.Key, error) {
 
 func (d *Device) open(ctx context.Context, id string) (*agentKey, error) {
 	k := &agentKey{device: d, grip: strings.ToUpper(id)}
-	err := d.talkAbout(ctx, id, func(_ context.Context, s *session) error {
+	err := d.withKeySession(ctx, id, func(_ context.Context, s *session) error {
 		r, err := s.command("READKEY "+k.grip, nil)
 		if err != nil {
 			return explainLookup(err)
@@ -129,14 +129,14 @@ func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, erro
 		return nil, err
 	}
 	return key.NewSHA256Key(id, k.public, func(ctx context.Context, digest []byte) ([]byte, error) {
-		return k.ask(ctx, sha256ID, digest)
+		return k.requestSignature(ctx, sha256ID, digest)
 	})
 }
 
 // Generate has the agent create a key in its own directory, not on a card, and returns its keygrip.
 // The key is RSA with this many bits, or Ed25519 for 0. The PIN, if there is one, is its passphrase.
 func (d *Device) Generate(ctx context.Context, rsaBits int) (id string, err error) {
-	secret, _, err := d.readPIN(holder{})
+	secret, _, err := d.readPIN(keyStorage{})
 	if err != nil {
 		return "", err
 	}
@@ -148,7 +148,7 @@ func (d *Device) Generate(ctx context.Context, rsaBits int) (id string, err erro
 		parameters = fmt.Sprintf("(genkey(rsa(nbits \"%d\")))", rsaBits)
 	}
 	var public crypto.PublicKey
-	err = d.talk(ctx, func(_ context.Context, s *session) error {
+	err = d.withSession(ctx, func(_ context.Context, s *session) error {
 		r, err := s.command(command, func(question string) ([]byte, error) {
 			switch question {
 			case "KEYPARAM":
@@ -179,7 +179,7 @@ func (d *Device) Close() error {
 
 // readPIN returns the PIN for a key, which is empty if a person enters it. A key in a file counts no
 // wrong tries, so it also gets the other passphrases that the text may mean.
-func (d *Device) readPIN(h holder) (secret []byte, others [][]byte, err error) {
+func (d *Device) readPIN(h keyStorage) (secret []byte, others [][]byte, err error) {
 	saved, err := d.config.PIN()
 	all := secrettext.Passphrases(saved)
 	if err == nil && h.token {
@@ -196,17 +196,17 @@ func (d *Device) readPIN(h holder) (secret []byte, others [][]byte, err error) {
 	return all[0], all[1:], nil
 }
 
-// talkAbout is talk, if id can be put into a command as a keygrip.
-func (d *Device) talkAbout(ctx context.Context, id string, f func(context.Context, *session) error) error {
+// withKeySession is talk, if id can be put into a command as a keygrip.
+func (d *Device) withKeySession(ctx context.Context, id string, f func(context.Context, *session) error) error {
 	if len(id) != keygripLength || !isHex(id) {
 		return fmt.Errorf("%w: the id of a key must be its keygrip, which gpg --list-secret-keys --with-keygrip shows", key.ErrMisconfigured)
 	}
-	return d.talk(ctx, f)
+	return d.withSession(ctx, f)
 }
 
-// talk calls f with a new connection, which ends with the device's patience. Its error wraps one
+// withSession calls f with a new connection, which ends with the device's patience. Its error wraps one
 // kind of package key, or the error of ctx.
-func (d *Device) talk(ctx context.Context, f func(context.Context, *session) error) error {
+func (d *Device) withSession(ctx context.Context, f func(context.Context, *session) error) error {
 	if d.closed.Load() {
 		return key.ErrClosed
 	}
@@ -225,7 +225,7 @@ func (d *Device) talk(ctx context.Context, f func(context.Context, *session) err
 		return err
 	case within.Err() != nil:
 		return fmt.Errorf("%w: gpg-agent has not answered in %v; %s", key.ErrUnavailable, d.config.Patience, causes)
-	case refusalIn(err).code != 0, errors.Is(err, errProtocol):
+	case agentErrorIn(err).code != 0, errors.Is(err, errProtocol):
 		return fmt.Errorf("%w: %w", key.ErrUnavailable, err)
 	default:
 		return fmt.Errorf("%w: gpg-agent has closed the connection; it may have been restarted: %w", key.ErrUnavailable, err)

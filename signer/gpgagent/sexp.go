@@ -17,9 +17,9 @@ import (
 // maxDepth bounds the nesting of an S-expression. Keys and signatures have three levels.
 const maxDepth = 8
 
-// parameters reads a canonical S-expression, and returns the first value of each list by the
+// parseSExpression reads a canonical S-expression, and returns the first value of each list by the
 // list's name: (public-key (rsa (n N) (e E))) gives n and e, and nothing for the outer two.
-func parameters(data []byte) (map[string][]byte, error) {
+func parseSExpression(data []byte) (map[string][]byte, error) {
 	malformed := fmt.Errorf("%w: malformed S-expression", errProtocol)
 	values := map[string][]byte{}
 	var open [][][]byte // the atoms of each list that has begun
@@ -60,7 +60,7 @@ func parameters(data []byte) (map[string][]byte, error) {
 // parsePublicKey reads the answer to READKEY or GENKEY. A key of another kind than Ed25519 or RSA
 // is key.ErrMisconfigured.
 func parsePublicKey(data []byte) (crypto.PublicKey, error) {
-	p, err := parameters(data)
+	p, err := parseSExpression(data)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func parsePublicKey(data []byte) (crypto.PublicKey, error) {
 // parseSignature reads the answer to PKSIGN. The agent writes numbers, which may lack their leading
 // zeros or have one more.
 func parseSignature(public crypto.PublicKey, data []byte) ([]byte, error) {
-	p, err := parameters(data)
+	p, err := parseSExpression(data)
 	if err != nil {
 		return nil, err
 	}

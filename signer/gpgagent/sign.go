@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// quietTime is how long a signature may take before [Config].Waiting is told.
-	quietTime = 2 * time.Second
-	// failureTime is how long a signature that needed a person counts against the key's health,
+	// waitNoticeDelay is how long a signature may take before [Config].Waiting is told.
+	waitNoticeDelay = 2 * time.Second
+	// failureLifetime is how long a signature that needed a person counts against the key's health,
 	// unless another one succeeds. The agent cannot be asked whether it would need one again.
-	failureTime = 10 * time.Minute
+	failureLifetime = 10 * time.Minute
 	// minCardPIN is the length below which scdaemon refuses a PIN without asking the card.
 	minCardPIN = 6
 	// sha512ID is the number of SHA-512 in libgcrypt. For Ed25519 the agent and the card take the
@@ -48,7 +48,7 @@ func (k *agentKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 	if err := key.CheckDigest(digest); err != nil {
 		return nil, err
 	}
-	signature, err := k.ask(ctx, sha512ID, digest)
+	signature, err := k.requestSignature(ctx, sha512ID, digest)
 	if err != nil {
 		return nil, err
 	}
@@ -58,13 +58,13 @@ func (k *agentKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 	return signature, nil
 }
 
-// ask returns the agent's signature over a digest. The caller verifies it.
-func (k *agentKey) ask(ctx context.Context, hashID int, digest []byte) (signature []byte, err error) {
+// requestSignature returns the agent's signature over a digest. The caller verifies it.
+func (k *agentKey) requestSignature(ctx context.Context, hashID int, digest []byte) (signature []byte, err error) {
 	d := k.device
-	err = d.talk(ctx, func(ctx context.Context, s *session) error {
+	err = d.withSession(ctx, func(ctx context.Context, s *session) error {
 		select {
-		case d.turn <- struct{}{}:
-			defer func() { <-d.turn }()
+		case d.signLock <- struct{}{}:
+			defer func() { <-d.signLock }()
 		case <-ctx.Done():
 			return errors.New("waiting for an earlier signature")
 		}
@@ -96,7 +96,7 @@ type failure struct {
 func (d *Device) recentFailure(grip string, hasPIN bool) error {
 	stored, _ := d.failures.Load(grip)
 	f, ok := stored.(failure)
-	if !ok || time.Since(f.time) > failureTime || hasPIN && errors.Is(f.err, errNeedsPIN) {
+	if !ok || time.Since(f.time) > failureLifetime || hasPIN && errors.Is(f.err, errNeedsPIN) {
 		return nil
 	}
 	return f.err
@@ -108,7 +108,7 @@ type request struct {
 	session *session
 	grip    string
 
-	holder   holder
+	storage  keyStorage
 	secret   []byte   // the PIN; empty if a person enters it
 	others   [][]byte // to try if a key in a file refuses secret
 	answered bool     // secret was sent
@@ -126,11 +126,11 @@ func (r *request) sign(ctx context.Context, hashID int, digest []byte) ([]byte, 
 			return nil, err
 		}
 	}
-	reason := r.waitsFor()
-	defer time.AfterFunc(min(quietTime, r.device.config.Patience/2), func() { r.device.config.Waiting(reason) }).Stop()
+	reason := r.waitReason()
+	defer time.AfterFunc(min(waitNoticeDelay, r.device.config.Patience/2), func() { r.device.config.Waiting(reason) }).Stop()
 	answer, err := r.command(ctx, "PKSIGN")
 	err = r.conclude(ctx, err)
-	if r.holder.counts && mayHaveSigned(err) {
+	if r.storage.counts && mayHaveSigned(err) {
 		r.device.unanswered.Inc()
 	}
 	return answer.data, err
@@ -140,7 +140,7 @@ func (r *request) sign(ctx context.Context, hashID int, digest []byte) ([]byte, 
 func (r *request) command(ctx context.Context, line string) (reply, error) {
 	for {
 		answer, err := r.session.command(line, func(question string) ([]byte, error) { return r.answer(ctx, question) })
-		if len(r.others) == 0 || !r.answered || !refusalIn(err).is(codeBadPassphrase) {
+		if len(r.others) == 0 || !r.answered || !agentErrorIn(err).is(codeBadPassphrase) {
 			return answer, err
 		}
 		r.secret = r.others[0]
@@ -151,23 +151,23 @@ func (r *request) command(ctx context.Context, line string) (reply, error) {
 
 // prepare finds the key, and decides who gives the PIN.
 func (r *request) prepare(ctx context.Context) (err error) {
-	if r.holder, err = r.session.locate(r.grip); err != nil {
+	if r.storage, err = r.session.locate(r.grip); err != nil {
 		return err
 	}
-	if r.secret, r.others, err = r.device.readPIN(r.holder); err != nil {
+	if r.secret, r.others, err = r.device.readPIN(r.storage); err != nil {
 		return err
 	}
 	if len(r.secret) == 0 {
-		if !r.holder.locked {
+		if !r.storage.locked {
 			return nil
 		}
 		// A pinentry may be a program that gives the same wrong PIN each time.
-		return withheld(r.device.guard.Check(ctx, nil))
+		return classifyGuardError(r.device.guard.Check(ctx, nil))
 	}
 	_, err = r.session.command("OPTION pinentry-mode=loopback", nil)
 	r.loopback = err == nil
-	if refusalIn(err).code == codeNotSupported {
-		if !r.holder.locked {
+	if agentErrorIn(err).code == codeNotSupported {
+		if !r.storage.locked {
 			return nil
 		}
 		return fmt.Errorf("%w: gpg-agent does not take a PIN from programs; remove no-allow-loopback-pinentry from its gpg-agent.conf", key.ErrLocked)
@@ -175,12 +175,12 @@ func (r *request) prepare(ctx context.Context) (err error) {
 	return err
 }
 
-func (r *request) waitsFor() string {
+func (r *request) waitReason() string {
 	var causes []string
-	if r.holder.locked && len(r.secret) == 0 {
+	if r.storage.locked && len(r.secret) == 0 {
 		causes = append(causes, "a PIN in its pinentry")
 	}
-	if r.holder.token {
+	if r.storage.token {
 		causes = append(causes, "a touch of the card")
 	}
 	if causes == nil {
@@ -199,17 +199,17 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 	case keyword != "PASSPHRASE" || len(r.secret) == 0:
 		return nil, unexpected(question)
 	case r.answered: // it asks again, so the first answer was wrong
-		return nil, refusal{code: codeBadPassphrase}
+		return nil, agentError{code: codeBadPassphrase}
 	}
-	if r.holder.tries == 1 {
-		if err := withheld(r.device.guard.Check(ctx, r.secret)); err != nil {
+	if r.storage.tries == 1 {
+		if err := classifyGuardError(r.device.guard.Check(ctx, r.secret)); err != nil {
 			return nil, err
 		}
 		return nil, errLastTry
 	}
 	if r.try == nil {
-		if r.try, err = r.device.guard.Begin(ctx, r.secret, r.holder.tries); err != nil {
-			return nil, withheld(err)
+		if r.try, err = r.device.guard.Begin(ctx, r.secret, r.storage.tries); err != nil {
+			return nil, classifyGuardError(err)
 		}
 	}
 	r.answered = true
@@ -223,8 +223,8 @@ func (r *request) conclude(ctx context.Context, failed error) (err error) {
 		r.device.pinAccepted.Store(true)
 	}
 	if r.try == nil && outcome == pin.Refused { // in the pinentry
-		if r.try, err = r.device.guard.Begin(context.WithoutCancel(ctx), nil, r.holder.tries); err != nil {
-			return withheld(err)
+		if r.try, err = r.device.guard.Begin(context.WithoutCancel(ctx), nil, r.storage.tries); err != nil {
+			return classifyGuardError(err)
 		}
 	}
 	if r.try != nil {
@@ -232,17 +232,17 @@ func (r *request) conclude(ctx context.Context, failed error) (err error) {
 			if outcome == pin.Unknown {
 				err = fmt.Errorf("%w (%s)", err, failed.Error())
 			}
-			return withheld(err)
+			return classifyGuardError(err)
 		}
 	}
-	switch said := refusalIn(failed); {
-	case said.code == codePINBlocked:
+	switch agentErr := agentErrorIn(failed); {
+	case agentErr.code == codePINBlocked:
 		return errBlocked
-	case said.source == sourcePinentry, len(r.secret) == 0 && said.is(codeNoPinentry, codePinentry, codeCancelled, codeNoPassphrase):
+	case agentErr.source == sourcePinentry, len(r.secret) == 0 && agentErr.is(codeNoPinentry, codePinentry, codeCancelled, codeNoPassphrase):
 		return fmt.Errorf("%w: %w; write it to the file of gpg_agent.pin (init: --hsm-pin), or sign once with gpg so that the agent has it (%w)", key.ErrLocked, errNeedsPIN, failed)
-	case r.holder.token && said.is(codeTimeout, codeBadPIN, codeConditions):
+	case r.storage.token && agentErr.is(codeTimeout, codeBadPIN, codeConditions):
 		return fmt.Errorf("%w: %w (%w)", key.ErrUnavailable, errNoTouch, failed)
-	case r.holder.token && said.code != 0:
+	case r.storage.token && agentErr.code != 0:
 		return fmt.Errorf("%w: the card did not sign; it may have been pulled out; check it with gpg --card-status (%w)", key.ErrUnavailable, failed)
 	default:
 		return failed
@@ -251,8 +251,8 @@ func (r *request) conclude(ctx context.Context, failed error) (err error) {
 
 // outcome says what the agent or the card did with a PIN, if it got one.
 func (r *request) outcome(failed error) pin.Outcome {
-	said := refusalIn(failed)
-	wrong := said.is(codeBadPassphrase, codeBadPIN)
+	agentErr := agentErrorIn(failed)
+	wrong := agentErr.is(codeBadPassphrase, codeBadPIN)
 	switch {
 	case failed == nil:
 		return pin.Accepted
@@ -262,8 +262,8 @@ func (r *request) outcome(failed error) pin.Outcome {
 		return pin.Refused
 	}
 	// The card's counter knows best: some cards say "Bad PIN" when nobody touches them.
-	if r.holder.tries != unknownTries && said.code != 0 {
-		if left := r.session.tries(r.grip); left >= r.holder.tries {
+	if r.storage.tries != unknownTries && agentErr.code != 0 {
+		if left := r.session.tries(r.grip); left >= r.storage.tries {
 			return pin.Unchecked
 		} else if left != unknownTries {
 			return pin.Refused
@@ -272,15 +272,15 @@ func (r *request) outcome(failed error) pin.Outcome {
 	switch {
 	case wrong:
 		return pin.Refused
-	case r.holder.token:
+	case r.storage.token:
 		return pin.Unknown
 	default: // a file does not count wrong passphrases
 		return pin.Unchecked
 	}
 }
 
-// withheld gives an error of package pin its kind. It returns nil for nil.
-func withheld(err error) error {
+// classifyGuardError gives an error of package pin its kind. It returns nil for nil.
+func classifyGuardError(err error) error {
 	switch {
 	case errors.Is(err, pin.ErrWithheld):
 		return fmt.Errorf("%w: %w", key.ErrUnauthorized, err)
