@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// Decide evaluates each case and seals a decision for those in which the
-// operators agree. The refusal of one case does not affect the others.
+// Decide evaluates each case, and signs a decision for each case in which enough operators
+// agree. The reply has one result per case, in the same order. The refusal of one case does
+// not affect the others.
 func (s *Signer) Decide(ctx context.Context, req bus.DecideRequest) bus.DecideReply {
 	reply := bus.DecideReply{Results: make([]bus.DecideResult, len(req.Cases))}
 	fail := func(err error) bus.DecideReply {
@@ -160,8 +161,8 @@ func (s *Signer) decide(c bus.DecideCase, log *logView) (*attest.Envelope, error
 	return decision, nil
 }
 
-// kindOf returns the kind of refusal for a verdict. The coordinator should ask again only if the release
-// still waits for votes.
+// kindOf returns the kind of refusal for a verdict. The coordinator should retry only if
+// the release still waits for votes.
 func kindOf(v policy.Verdict) bus.Kind {
 	if v.Outcome == policy.Waiting {
 		return bus.KindNotReady

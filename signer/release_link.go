@@ -8,10 +8,13 @@ import (
 	"github.com/reprosign/reprosign/attest/link"
 )
 
-// signLinks attests the files of a release for rebuilderd's clients, if the policy names a link key. That
-// key is in a file and not in the device. Call this only after [Signer.execute] has passed the warrant.
+// signLinks signs an attestation for rebuilderd's clients for each artifact of w, if the
+// policy names a link key. The result parallels w.artifacts, with nil for derived values.
+// The link key is in a file and not in the device. Call signLinks only after
+// [Signer.execute] has accepted the warrant.
 //
-// A missing key is only a warning, so that it does not hold up the OpenPGP signatures.
+// If the signer lacks the key, it logs a warning and returns nil, so that the OpenPGP
+// signatures are not delayed.
 func (s *Signer) signLinks(ctx context.Context, w *releaseWarrant) ([][]byte, error) {
 	if w.linkKey.IsZero() {
 		return nil, nil

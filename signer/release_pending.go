@@ -14,20 +14,22 @@ const (
 	// pendingTime is how long the signer reserves the names in a decision that has not reached the log.
 	// A decision arrives much sooner. If it got lost, its names must not block other releases for ever.
 	pendingTime = 10 * time.Minute
-	// sweepEvery is the least number of new names between two sweeps for old names.
+	// sweepEvery is the minimum number of new names between two sweeps, which delete old
+	// reservations.
 	sweepEvery = 1 << 12
 )
 
-// pending reserves the file names in decisions that are on their way into the log. The log refuses a
-// second content under a name, but only once it has the first decision. Until then, pending refuses it.
+// pending reserves the file names of decisions that are not in the log yet. The log
+// prevents a second content under a name, but only once it has the first decision. Until
+// then, pending prevents it.
 type pending struct {
 	mu             sync.Mutex
 	names          map[suiteName]reservation
 	last           attest.Time // the time of the last claim
-	sweepAt        int         // the next sweep begins at this number of names
+	sweepAt        int         // the number of names that triggers the next sweep
 	activeRequests int         // how many requests are between begin and end
 
-	qualified map[spelling.Key][]string // the qualified names among names
+	qualified map[spelling.Key][]string // the qualified names in names, for checkSpelling
 }
 
 type suiteName struct{ suite, name string }
@@ -39,16 +41,17 @@ type reservation struct {
 	until   attest.Time
 }
 
-// decidedNames is what pending needs of the log.
+// decidedNames is the part of a view of the log that pending uses.
 type decidedNames interface {
 	DecidedFile(suite, name string) (sha256 attest.Digest, ok bool)
 }
 
-// begin announces a request that will claim names by a view of the log. The request must call end after
-// its last claim.
+// begin registers a request that will reserve names based on the view log. The request must
+// call end after its last call of claim.
 //
-// From time to time, begin forgets the names that have expired. It also forgets the names that the log
-// has, but only if no other request is running, whose older view may lack them.
+// From time to time, begin deletes expired reservations. It also deletes the names that are
+// in the log, but only if no other request is active, because that request's older view may
+// lack them.
 func (p *pending) begin(log decidedNames) (end func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -69,7 +72,8 @@ func (p *pending) begin(log decidedNames) (end func()) {
 	}
 }
 
-// claim reserves the names of a release's artifacts, all or none.
+// claim reserves the names of a release's artifacts for pendingTime, all or none. It
+// returns a refusal if a name is reserved for different content or another source.
 func (p *pending) claim(suite, source, version string, artifacts attest.Artifacts, at attest.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -17,12 +17,13 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// againAdvice ends the refusal of a decision that will never be signed.
+// againAdvice is appended to the refusal of a decision that will never be signed.
 const againAdvice = "the release must be built and decided again"
 
-// Sign has the device sign artifacts of a decision that is in the log. A signature depends
-// only on the artifact, the certificate, the decision that it names and its form. The signer stores
-// the last two first (package promise), so the same request gives the same bytes again.
+// Sign signs the requested artifacts of a release whose decision is in the log. A signature
+// depends only on the artifact, the certificate, the decision that it names, and its form
+// (short or not). The signer stores the decision and the form before it signs (package
+// promise), so repeating the request returns the same signatures.
 func (s *Signer) Sign(ctx context.Context, req bus.SignRequest) bus.SignReply {
 	// Programs written for released versions pass indexes and approvals to this method too.
 	if req.Index != nil || req.Approved != nil {
@@ -60,7 +61,8 @@ type releaseWarrant struct {
 	artifacts   []attest.Artifact  // one for each order
 }
 
-// namedDecision says how the signature over one artifact names its decision. The error matters only if
+// namedDecision is the decision that the signature over one artifact names, and whether the
+// signature has the short form. err is set if no decision can be named, and matters only if
 // the artifact is to be signed.
 type namedDecision struct {
 	decision translog.Decided
@@ -68,7 +70,8 @@ type namedDecision struct {
 	err      error
 }
 
-// nameDecision chooses the decision and the form of a certificate's one signature over a.
+// nameDecision chooses the decision that the certificate's signature over a names, and the
+// signature's form.
 func (s *Signer) nameDecision(v ledger.View, certificate string, a attest.Artifact) namedDecision {
 	decision, err := s.decisionToName(v, certificate, a.SHA512)
 	if err != nil {
@@ -77,7 +80,8 @@ func (s *Signer) nameDecision(v ledger.View, certificate string, a attest.Artifa
 	return namedDecision{decision: decision, short: s.usesShortForm(certificate, a, decision)}
 }
 
-// releaseWarrant verifies a request for signatures, and orders one signature for each requested artifact.
+// releaseWarrant verifies a request for signatures, and returns a warrant with one order
+// for each requested artifact.
 func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*releaseWarrant, error) {
 	if req.Decision == nil || req.Opening == nil {
 		return nil, refusal(bus.KindInvalid, "decision or opening missing")
@@ -120,8 +124,9 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 		w.linkKey = log.Policy.LinkKey
 	}
 
-	// Signer.execute repeats these two checks. They also run here because their refusals are final, and
-	// name the real cause when the steps below would only miss a certificate or a decision.
+	// Signer.execute repeats these two checks. They also run here because their refusals
+	// are final and name the real cause, whereas the steps below would only report a
+	// missing certificate or decision.
 	if err := w.checkDecision(log.newest); err != nil {
 		return nil, err
 	}
@@ -138,8 +143,9 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 	return w, nil
 }
 
-// checkReleaseNotStopped refuses a release if its quorum needs a stolen key, if the log has stopped it,
-// or if one of its files may not have its name.
+// checkReleaseNotStopped returns a refusal if the release's quorum needs a stolen key, if
+// the log has stopped the release, or if the name of one of its files is taken. now is a
+// current view of the log.
 func (w *releaseWarrant) checkReleaseNotStopped(now *logView, k *policy.Case) error {
 	if err := w.Quorum(now.newest, *k, w.decision); err != nil {
 		return refusal(bus.KindDenied, "%w; %s", err, againAdvice)
@@ -150,7 +156,8 @@ func (w *releaseWarrant) checkReleaseNotStopped(now *logView, k *policy.Case) er
 	return now.nameErr
 }
 
-// verifySignRequest verifies everything that a request for signatures says, under the release's own policy.
+// verifySignRequest verifies the opening, decision, votes, artifacts and hash states in
+// req, under the release's own policy. It returns the case and the parsed decision.
 func (v *logView) verifySignRequest(req bus.SignRequest, at attest.Time) (k *policy.Case, d attest.Decision, err error) {
 	k, suite, err := v.openCase(req.Request, req.Opening, req.Claim, at)
 	if err != nil {
@@ -170,7 +177,8 @@ func (v *logView) verifySignRequest(req bus.SignRequest, at attest.Time) (k *pol
 	if err := suite.CheckRelease(k.Request.Source, req.Artifacts); err != nil {
 		return nil, d, err
 	}
-	// The device signs what the hash states say, so the states must belong to the decided artifacts.
+	// The signatures are computed from the hash states, so the states must belong to the
+	// decided artifacts.
 	if err := attest.CheckStates(req.Artifacts, req.States); err != nil {
 		return nil, d, err
 	}
@@ -218,7 +226,8 @@ func (v *logView) checkFollowsFromVotes(d attest.Decision, req bus.SignRequest, 
 	return nil
 }
 
-// addOrders orders a signature for each requested artifact, in the order of the artifact set.
+// addOrders adds an order for each requested artifact that this kind of certificate signs,
+// in the order of the artifact set. An empty req.Only requests all artifacts.
 func (w *releaseWarrant) addOrders(req bus.SignRequest, named map[attest.Digest512]namedDecision, signaturesLogged bool) error {
 	kind := attest.SignatureKindOf(req.Certificate)
 	for i, a := range req.Artifacts {
@@ -244,7 +253,8 @@ func (w *releaseWarrant) addOrders(req bus.SignRequest, named map[attest.Digest5
 	return nil
 }
 
-// artifactOrder describes a certificate's signature over an artifact, which names its decision as n says.
+// artifactOrder returns the order for the certificate's signature over a, with the decision
+// and the form in n.
 func artifactOrder(certificate string, a attest.Artifact, state attest.State, n namedDecision) (order, error) {
 	named := n.decision
 	o := order{

@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/spelling"
 )
 
-// checkSpelling refuses a file that has other content in a pending decision, under another spelling
-// of its name. The caller holds the lock.
+// checkSpelling returns a refusal if a pending decision has different content for file
+// under another spelling of its name, such as its qualified or its short name. The caller
+// holds p.mu.
 func (p *pending) checkSpelling(suite string, file spelling.File, at attest.Time) error {
 	qualified := p.qualified[spelling.KeyOf(suite, file.Source, file.Name)]
 	for _, name := range append(slices.Clone(qualified), outputname.Short(file.Name)) {
@@ -26,7 +27,8 @@ func (p *pending) checkSpelling(suite string, file spelling.File, at attest.Time
 	return nil
 }
 
-// recordSpelling lets checkSpelling find a pending name, if it is qualified. The caller holds the lock.
+// recordSpelling adds name to p.qualified if it is a qualified name, so that checkSpelling
+// finds it. The caller holds p.mu.
 func (p *pending) recordSpelling(suite, source, name string) {
 	if !outputname.IsQualified(name) {
 		return
@@ -40,7 +42,8 @@ func (p *pending) recordSpelling(suite, source, name string) {
 	}
 }
 
-// sweepSpellings forgets the spellings of names that are no longer pending. The caller holds the lock.
+// sweepSpellings rebuilds p.qualified from the names that are still pending. The caller
+// holds p.mu.
 func (p *pending) sweepSpellings() {
 	clear(p.qualified)
 	for n, c := range p.names {

@@ -11,11 +11,13 @@ import (
 // maxCachedSignatures limits the [signatureCache]. With RSA-4096, that many take about 3 MiB.
 const maxCachedSignatures = 1 << 12
 
-// signatureCache remembers the newest signatures. A coordinator asks again if the answer got lost or
-// came too late, or after its restart. The device counts every signature that it makes, but the log
-// reports each only once, so asking the device again would look like a secret signature.
+// signatureCache holds the most recent signatures. A coordinator repeats a request if the
+// reply was lost or late, or after a restart. The device counts every signature that it
+// makes, but the log reports each only once, so signing again would look like a secret
+// signature to monitors.
 //
-// The cache permits nothing. [Signer.execute] runs all guards before and after it uses the cache.
+// A cached signature grants no permission. [Signer.execute] runs all guards before and
+// after it uses the cache.
 type signatureCache struct {
 	mu         sync.Mutex
 	signatures map[string]*cachedSignature // by [order.subject]
@@ -30,15 +32,16 @@ type cachedSignature struct {
 	err       error
 }
 
-// errUnfinished is what waiting requests get if the request that was signing panics.
+// errUnfinished is returned to waiting requests if the request that was signing panics.
 var errUnfinished = refusal(bus.KindInternal, "making a signature was interrupted")
 
 func newSignatureCache() *signatureCache {
 	return &signatureCache{signatures: map[string]*cachedSignature{}, ring: make([]string, maxCachedSignatures)}
 }
 
-// signature returns the signature with a subject, and calls sign unless the cache has it. If another
-// request is making the same signature, this request waits for it.
+// signature returns the cached signature for subject, or calls sign and caches its result.
+// If another request is making the same signature, it waits for that result. Errors are not
+// cached.
 func (c *signatureCache) signature(ctx context.Context, subject string, sign func() ([]byte, error)) ([]byte, error) {
 	for {
 		s, isNew := c.findOrAdd(subject)
@@ -55,7 +58,8 @@ func (c *signatureCache) signature(ctx context.Context, subject string, sign fun
 		if !isContextError(s.err) {
 			return s.signature, s.err
 		}
-		// The other request was cancelled or timed out. This request still has time, so it tries itself.
+		// The other request was canceled or timed out. This request still has time, so it
+		// tries again.
 	}
 }
 
@@ -109,8 +113,8 @@ func (c *signatureCache) findOrAdd(subject string) (s *cachedSignature, isNew bo
 	return s, true
 }
 
-// finish wakes the waiting requests. A signature takes the place of the oldest one. A failure is
-// removed, so that the next request asks the device again.
+// finish wakes the requests that wait for s. If s succeeded, it evicts the oldest
+// signature. If s failed, it removes s, so that the next request calls the device again.
 func (c *signatureCache) finish(subject string, s *cachedSignature) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -21,16 +21,19 @@ type deviceError struct{ error }
 
 func (e deviceError) Unwrap() error { return e.error }
 
-// execute makes the signatures of a warrant, and returns one for each order. Every signature of a
-// running signer is made here, whether for a release, a repository index or an approval.
+// execute makes the signatures of a warrant, and returns one for each order. Every
+// signature that a running signer gets from the device is made here, whether for a release,
+// a repository index or an approval.
 //
-// Before this function, [Signer.releaseWarrant], [Signer.indexWarrant] or [Signer.approvedWarrant] has
-// found the decision in the signer's own copy of the log, and has judged its ground again. After it, the
-// caller seals a statement about the signatures, which the coordinator puts into the log.
+// Before this function, [Signer.releaseWarrant], [Signer.indexWarrant] or
+// [Signer.approvedWarrant] has found the decision in the signer's own copy of the log, and
+// has arranged for its ground (votes, coverage or approval) to be checked again. After it,
+// the caller signs a statement about the signatures, which the coordinator puts into the
+// log.
 //
-// IMPORTANT: a signature cannot be taken back. Package managers accept it without looking at the log,
-// and the coordinator that receives it may be an attacker. The steps must therefore stay in this order,
-// and no error may be returned together with a signature.
+// IMPORTANT: a signature cannot be taken back. Package managers accept it without looking
+// at the log, and the coordinator that receives it may be an attacker. The steps must
+// therefore stay in this order, and no error may be returned together with a signature.
 func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 	// Step 1: Check the warrant against the newest published log.
 	//
@@ -53,10 +56,11 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 		return nil, err
 	}
 
-	// Step 3: Have the device sign.
+	// Step 3: Sign with the device.
 	//
-	// From here on the signatures exist, and the device has counted them. Monitors compare that count with
-	// the log to detect secret signatures, so a repeated request is answered from a cache.
+	// From here on the signatures exist, and the device has counted them. Monitors compare
+	// that count with the log to detect secret signatures, so a repeated request is served
+	// from a cache.
 	signatures, err := s.signAll(ctx, w.orders)
 	if err != nil {
 		s.metrics.failed.Inc()
@@ -79,7 +83,8 @@ func (s *Signer) execute(ctx context.Context, w *warrant) ([][]byte, error) {
 	return signatures, nil
 }
 
-// storePromises returns once the promises of all orders are on disk.
+// storePromises writes the promises of all orders to disk. If some bytes are already
+// promised to another decision, the error wraps w.promisedOther.
 func (s *Signer) storePromises(w *warrant) error {
 	byCertificate := map[string][]promise.Promise{}
 	for _, o := range w.orders {
@@ -118,8 +123,8 @@ func (s *Signer) signAll(ctx context.Context, orders []order) ([][]byte, error) 
 	return signatures, group.Wait()
 }
 
-// signAndCount has the device make one signature, and updates the counts that monitors compare with the
-// device's own count.
+// signAndCount makes one signature with the device, and updates the counters that monitors
+// compare with the device's own count.
 func (s *Signer) signAndCount(ctx context.Context, o order) ([]byte, error) {
 	certificate, err := s.signatory(o.certificate)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/signer/promise"
 )
 
-// order describes one signature completely. It is plain data, so the code that judges a request and
-// writes orders never handles a key. Equal orders give equal signatures.
+// order describes one signature completely. It is plain data, so the code that checks a
+// request and creates orders never handles a key. Equal orders give equal signatures.
 type order struct {
 	name        string // what is signed, for error messages
 	certificate string // the fingerprint of the certificate that signs
@@ -28,7 +28,7 @@ type order struct {
 	// signer after another signer has answered it.
 	logged bool
 
-	// Exactly one of these three says what is signed.
+	// Exactly one of these three fields is set. It is the content to sign.
 	file    *hashedFile
 	index   []byte // the whole file of a repository index
 	program *efiProgram
@@ -41,22 +41,25 @@ type hashedFile struct {
 	size  int64
 }
 
-// efiProgram is what a signature for Secure Boot says.
+// efiProgram is the content of a Secure Boot signature.
 type efiProgram struct {
 	digest      attest.Digest // the program's Authenticode digest
 	description string        // tells the reader where the evidence is
 }
 
-// subject identifies the signature. All its other contents follow from these four values and the promise.
+// subject returns the key of the signature in the [signatureCache]: its certificate, signed
+// bytes, decision and kind. These four values and the promise determine the rest of the
+// signature.
 func (o order) subject() string {
 	return o.certificate + string(o.promise.SHA512[:]) + string(o.promise.Decision.Statement[:]) + string(o.kind)
 }
 
-// signWithKey has the device make the signature that an order describes.
+// signWithKey makes the signature that o describes with the certificate's key in the
+// device.
 //
-// IMPORTANT: this is the only function of a running signer that uses a key of the device, and it checks
-// no permission. Only step 3 of [Signer.execute] may lead here. TestOnlyListedFunctionsUseADeviceKey
-// enforces both rules.
+// IMPORTANT: this is the only function of a running signer that uses a key of the device,
+// and it checks no permission. Only step 3 of [Signer.execute] may lead here.
+// TestOnlyListedFunctionsUseADeviceKey enforces both rules.
 func signWithKey(ctx context.Context, certificate signatory, o order) ([]byte, error) {
 	switch c := certificate.(type) {
 	case Certificate:

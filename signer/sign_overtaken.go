@@ -5,9 +5,10 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// NoteEntry is a [ledger.Observer]. It counts the signatures that this signer had begun, and that
-// another signer has brought into the log. The device may have made each of them twice, with the same bytes.
-// Without this count, monitors would take the second for a secret signature (docs/design/invariants.md, 11).
+// NoteEntry implements [ledger.Observer]. It counts as repeated the signatures that this
+// signer has promised, but that another signer has reported to the log. The device may have
+// made each of them twice, with the same bytes. Without this count, monitors would take the
+// second for a secret signature (docs/design/invariants.md, 11).
 func (s *Signer) NoteEntry(log *translog.Follower, fact *translog.Fact, statement *attest.Envelope) {
 	countIfOvertaken := func(signer, certificate string, sha512 attest.Digest512, signatures int) {
 		_, begun := s.promises.Given(certificate, sha512)

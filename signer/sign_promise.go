@@ -7,18 +7,23 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// notInThisLog ends the refusal of bytes whose promised decision is in no log that the signer knows.
+// notInThisLog is appended to the refusal of bytes whose promised decision is in no log
+// that the signer knows.
 const notInThisLog = "which is not in this log, and another signature over the same bytes is never made; " +
 	"docs/operate/troubleshooting.md, \"The signer keeps another promise\", says what to do"
 
-// errBeingSigned says that another request has promised the same bytes since this request read the log.
+// errBeingSigned means that another request has promised the same bytes since this request
+// read the log.
 var errBeingSigned = refusal(bus.KindNotReady, "the same bytes are being signed on another decision")
 
-// decisionToName returns the decision that a certificate's one signature over some bytes must name.
+// decisionToName returns the decision that the certificate's signature over the bytes with
+// the digest sha512 must name.
 //
-// If the signer has promised a decision, it is that decision. Otherwise it is the first decision about
-// these bytes in the log, so that all signers choose alike. The signer refuses if the log lacks the
-// promised decision, because a signature must name a decision that everybody can find.
+// If the signer has promised a decision, it returns that decision. If there is no promise,
+// or a restore has lost its decision, it returns the first decision about these bytes in
+// the log that is not older than the certificate, so that all signers choose alike. It
+// returns a refusal if the log lacks the decision, because a signature must name a decision
+// that everybody can find.
 func (s *Signer) decisionToName(v ledger.View, certificate string, sha512 attest.Digest512) (translog.Decided, error) {
 	promised, given := s.promises.Given(certificate, sha512)
 	if !given || v.Lost(promised.Statement) {
@@ -36,9 +41,10 @@ func (s *Signer) decisionToName(v ledger.View, certificate string, sha512 attest
 	return *r.Decision, nil
 }
 
-// usesShortForm reports whether the certificate's one signature over a, which names the decision named,
-// is a short one. A promise takes precedence over the signer's setting, because the setting may have
-// changed since. Without a promise, all signers with the same setting choose alike.
+// usesShortForm reports whether the certificate's signature over a has the short form.
+// named is the decision that the signature names. A promise takes precedence over the
+// signer's setting, because the setting may have changed since. Without a promise, all
+// signers with the same setting choose alike.
 func (s *Signer) usesShortForm(certificate string, a attest.Artifact, named translog.Decided) bool {
 	promised, given := s.promises.Given(certificate, a.SHA512)
 	if given && promised.Statement == named.Statement {

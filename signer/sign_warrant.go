@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
-// warrant is what the signer concludes from a request for signatures: the logged decision that permits
-// them, and an order for each. Releases, indexes and approvals each make a warrant by their own rules.
-// This file has the guards that apply to all three. [Signer.execute] runs them.
+// warrant is a verified request for signatures: the logged decision that permits them, and
+// an order for each. Releases, indexes and approvals each create a warrant by their own
+// rules. This file has the guards that apply to all three. [Signer.execute] runs them.
 type warrant struct {
 	loggedDecision
 
@@ -41,8 +41,8 @@ type loggedDecision struct {
 	advice error
 }
 
-// checkWarrant refuses a warrant that permits no signature by the given view of the log, at the
-// signer's present time.
+// checkWarrant returns a refusal unless w still permits all of its signatures, according to
+// the log in v and the signer's current time. The ledger must be locked.
 func (s *Signer) checkWarrant(v ledger.View, w *warrant) error {
 	newest := v.Chain().Newest()
 	now := attest.At(s.now())
@@ -93,9 +93,10 @@ func (w *warrant) checkCertificate(newest *policy.Version, certificate string) e
 	return nil
 }
 
-// checkDecision refuses a decision that the newest policy has made void. The end of the decision's own
-// policy does not do that: otherwise each renewal of the policy would strand every release that is
-// decided but not yet signed.
+// checkDecision returns a refusal if the newest policy voids the decision: the decision
+// depends on a stolen key, or it is not signed yet and fails checkNotOutdated. The end of
+// the decision's own policy does not void it. Otherwise each renewal of the policy would
+// strand every release that is decided but not yet signed.
 func (d loggedDecision) checkDecision(newest *policy.Version) error {
 	if err := d.CheckNotStolen(newest); err != nil {
 		return refusal(bus.KindDenied, "%w; %w", err, d.advice)

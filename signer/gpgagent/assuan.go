@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Limits of what the agent sends.
+// Limits on the agent's responses.
 const (
 	maxLine  = 1002     // bytes with the line end, as in the Assuan protocol
 	maxLines = 256      // in the answer to one command
@@ -33,17 +33,19 @@ func newSession(conn io.ReadWriter) *session {
 	return &session{in: bufio.NewReaderSize(conn, maxLine), out: conn}
 }
 
-// reply is the answer to a command that succeeded.
+// reply is the response to a command that succeeded.
 type reply struct {
 	data   []byte
 	status map[string]string // the last line for each keyword
 }
 
-// inquirer answers a question of the agent, such as "PASSPHRASE". An error cancels the command.
+// inquirer returns the data for an inquiry from the agent, such as "PASSPHRASE". An error
+// cancels the command.
 type inquirer func(question string) ([]byte, error)
 
-// command sends one line and reads the answer. The error is the inquirer's if that failed, a
-// [agentError] if the agent sent one, and otherwise leaves the session unusable.
+// command sends line and reads the response, calling inquire for each inquiry. It returns
+// the error of inquire if that failed, or an [agentError] if the agent sent one. After any
+// other error the session is unusable.
 func (s *session) command(line string, inquire inquirer) (reply, error) {
 	if _, err := io.WriteString(s.out, line+"\n"); err != nil {
 		return reply{}, err
@@ -51,7 +53,7 @@ func (s *session) command(line string, inquire inquirer) (reply, error) {
 	return s.read(inquire)
 }
 
-// read reads an answer, or the greeting.
+// read reads the response to a command, or the agent's greeting.
 func (s *session) read(inquire inquirer) (reply, error) {
 	r := reply{status: map[string]string{}}
 	var cancelled error
@@ -105,7 +107,8 @@ func unexpected(question string) error {
 	return fmt.Errorf("%w: unexpected question %.40q", errProtocol, question)
 }
 
-// respond answers an inquiry with at most [MaxPIN] bytes, which fit in a line, or cancels it.
+// respond sends data in reply to an inquiry, or cancels the inquiry if agree is false. data
+// must have at most [MaxPIN] bytes, so that it fits in one line.
 func (s *session) respond(data []byte, agree bool) error {
 	text := bytes.NewBuffer(make([]byte, 0, maxLine))
 	if len(data) > 0 {
@@ -129,7 +132,7 @@ func (s *session) respond(data []byte, agree bool) error {
 	return err
 }
 
-// The codes of libgpg-error that change what happens next.
+// The libgpg-error codes, and one error source, that this package treats specially.
 const (
 	codeBadPassphrase = 11
 	codeNoSecretKey   = 17
@@ -150,7 +153,7 @@ const (
 	sourcePinentry = 5
 )
 
-// agentError is a line ERR.
+// agentError is an ERR line from the agent, with its libgpg-error source and code.
 type agentError struct {
 	source, code uint64
 	text         string
@@ -170,7 +173,8 @@ func parseAgentError(line string) error {
 	return agentError{source: n >> 24 & 0x7f, code: n & 0xffff, text: words.Plain(text)}
 }
 
-// agentErrorIn returns the agent's refusal in an error. Its code is 0 if there is none.
+// agentErrorIn returns the agentError that err wraps. The result's code is 0 if there is
+// none.
 func agentErrorIn(err error) agentError {
 	r, _ := errors.AsType[agentError](err)
 	return r

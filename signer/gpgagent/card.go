@@ -8,21 +8,22 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// unknownTries is the number of tries of a key whose PIN has no counter that can be read.
+// unknownTries stands for the remaining tries of a PIN whose retry counter cannot be read.
 const unknownTries = -1
 
 var errBlocked = fmt.Errorf("%w: the card's PIN is blocked; unblock it with gpg --card-edit (admin, passwd)", key.ErrLocked)
 
-// keyStorage says where the agent has a key, and what protects it.
+// keyStorage describes where the agent stores a key, and how the key is protected.
 type keyStorage struct {
 	token  bool // a card or a TPM, which locks after wrong PINs; otherwise the key is in a file
-	locked bool // it may ask for its PIN or passphrase
+	locked bool // signing may require a PIN or passphrase
 	tries  int  // wrong PINs until the card locks, or unknownTries
 	counts bool // it is the signing slot of an OpenPGP card; the other slots count no signatures
 }
 
-// locate asks where a key is, and whether its card is there. Asked to sign without the card, the
-// agent would wait for a person.
+// locate returns how the key grip is stored. It fails if the key's card is not inserted or
+// is blocked. Call it before signing, because without the card the agent would wait for a
+// person.
 func (s *session) locate(grip string) (keyStorage, error) {
 	r, err := s.command("KEYINFO "+grip, nil)
 	if err != nil {
@@ -86,7 +87,8 @@ func (s *session) findCard(grip, serial string) error {
 // tries returns how many wrong PINs an OpenPGP card accepts until it locks, or unknownTries.
 func (s *session) tries(grip string) int {
 	r, _ := s.command("SCD GETATTR CHV-STATUS "+grip, nil)
-	// Whether each signature needs the PIN, three lengths, and three counters.
+	// The seven fields are: whether each signature needs the PIN, three maximum lengths,
+	// and three retry counters.
 	f := strings.Fields(strings.ReplaceAll(r.status["CHV-STATUS"], "+", " "))
 	if len(f) != 7 {
 		return unknownTries
@@ -98,7 +100,8 @@ func (s *session) tries(grip string) int {
 	return int(n)
 }
 
-// explainLookup explains the error of a command that looks for a key.
+// explainLookup converts the agent's error for a missing key or a restricted socket into
+// key.ErrMisconfigured with advice. It returns other errors unchanged.
 func explainLookup(err error) error {
 	switch agentErrorIn(err).code {
 	case codeNoFile, codeNotFound, codeNoSecretKey:

@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// ConfirmPIN reports whether the PIN is known to be right. Call it after a signature, which proves
-// nothing if the key was unlocked. It has the agent check the passphrase of a key in a file, whatever
-// is in its cache. A card is not asked. A wrong PIN is an error, as for a signature.
+// ConfirmPIN reports whether the configured PIN is known to be right. Call it after a
+// signature, which does not prove that if the key was already unlocked. For a key in a
+// file, it makes the agent verify the passphrase regardless of its cache. It sends no PIN
+// to a card. A wrong PIN is an error, as for a signature.
 func (d *Device) ConfirmPIN(ctx context.Context, id string) (confirmed bool, err error) {
 	if d.pinAccepted.Load() {
 		return true, nil

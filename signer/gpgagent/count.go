@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// Signatures implements [key.Device]. It fails unless the key can sign, as far as that is known
-// without a signature, and sends no PIN. It returns the count from the card that is inserted now.
+// Signatures implements [key.Device]. It returns the signature counter of the card that is
+// inserted now. It fails if the key cannot sign, as far as that can be detected without
+// signing. It sends no PIN.
 func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	grip := strings.ToUpper(id)
 	var count uint64
@@ -37,7 +38,8 @@ func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	return count, nil
 }
 
-// checkUnlockable returns why the next signature may lack its PIN or its touch.
+// checkUnlockable returns an error if the next signature is likely to fail for lack of a
+// usable PIN or a touch.
 func (d *Device) checkUnlockable(ctx context.Context, h keyStorage, grip string) error {
 	if !h.locked {
 		return nil
@@ -55,8 +57,9 @@ func (d *Device) checkUnlockable(ctx context.Context, h keyStorage, grip string)
 	return d.recentFailure(grip, len(secret) > 0)
 }
 
-// count reads the counter that every OpenPGP card has; scdaemon does not cache it. A failure is never
-// [key.ErrNoCount], because monitors would then forget the count that they know.
+// count reads the signature counter that every OpenPGP card has; scdaemon does not cache
+// it. A failure is never [key.ErrNoCount], because monitors would then discard the count
+// that they know.
 func (s *session) count(grip string) (uint64, error) {
 	r, err := s.command("SCD GETATTR SIG-COUNTER "+grip, nil)
 	if err != nil {
@@ -69,7 +72,9 @@ func (s *session) count(grip string) (uint64, error) {
 	return n, nil
 }
 
-// newUnanswered has the name and the labels by which monitors know such requests to a NetHSM.
+// newUnanswered returns the counter of signature requests that a card may have counted
+// although no signature came back. It has the same name and labels as for a NetHSM, so that
+// monitors recognize it.
 func newUnanswered() prometheus.Counter {
 	return prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "reprosign_hsm_requests_total", ConstLabels: prometheus.Labels{"device": "gpg-agent", "request": "sign", "status": "none"},
@@ -80,8 +85,9 @@ func newUnanswered() prometheus.Counter {
 // Collectors returns the device's metrics.
 func (d *Device) Collectors() []prometheus.Collector { return []prometheus.Collector{d.unanswered} }
 
-// mayHaveSigned reports whether a card may have signed in spite of an error, as when it was touched too
-// late. A request without PIN or touch must not count: it would explain a secret signature.
+// mayHaveSigned reports whether a card may have signed in spite of err, for example because
+// it was touched too late. A request that lacked the PIN or the touch must not count,
+// because it could then mask a secret signature.
 func mayHaveSigned(err error) bool {
 	return err != nil && !errors.Is(err, errNoTouch) && !errors.Is(err, key.ErrLocked) && !errors.Is(err, key.ErrUnauthorized)
 }

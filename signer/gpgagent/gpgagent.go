@@ -30,27 +30,29 @@ const (
 	// MaxPIN is the length in bytes of the longest PIN or passphrase. gpg-agent accepts no more.
 	MaxPIN = 254
 
-	// DefaultPatience is more than a card waits for a touch, and less than the coordinator waits
-	// for the signer.
+	// DefaultPatience is the default timeout of a call. It is longer than a card waits for
+	// a touch, and shorter than the coordinator waits for the signer.
 	DefaultPatience = 40 * time.Second
 
 	keygripLength = 40
 )
 
-// Config says how to reach an agent.
+// Config configures the connection to an agent.
 type Config struct {
 	// Socket is the path that gpgconf --list-dirs agent-socket prints.
 	Socket string
-	// PIN returns the PIN of the card or the passphrase of the keys. It is called for each use, so
-	// the PIN can change. If it is nil or returns nothing, the agent asks a person with its pinentry.
-	// It may return a file as it was saved. A card gets its first line, unless that looks mistaken.
+	// PIN returns the PIN of the card or the passphrase of the keys. It is called for each
+	// use, so the PIN can change. If it is nil or returns nothing, the agent prompts a
+	// person with its pinentry. It may return the raw content of a file. A card is then
+	// sent the first line, unless that looks like a mistake.
 	PIN func() ([]byte, error)
 	// State is the directory for the file that stops further tries after a wrong PIN, usually the
 	// signer's state. If it is empty, only this Device remembers a wrong PIN.
 	State string
-	// Patience bounds each call. Zero means [DefaultPatience].
+	// Patience is the timeout of each call. Zero means [DefaultPatience].
 	Patience time.Duration
-	// Waiting is told why a signature takes long, from another goroutine. It may be nil.
+	// Waiting is called from another goroutine when a signature takes long, with the likely
+	// reason. It may be nil.
 	Waiting func(reason string)
 }
 
@@ -59,9 +61,10 @@ type Device struct {
 	config Config
 	guard  *pin.Guard
 	closed atomic.Bool
-	// pinAccepted says that the agent has asked for the PIN of [Config], and it was right.
+	// pinAccepted is set once the agent has requested the configured PIN and accepted it.
 	pinAccepted atomic.Bool
-	// signLock is full during a signature. A card makes one at a time, and a person answers one question.
+	// signLock is held during a signature, because a card makes one signature at a time,
+	// and a person answers one prompt at a time.
 	signLock   chan struct{}
 	failures   sync.Map // of type failure, by keygrip
 	unanswered prometheus.Counter
@@ -83,14 +86,14 @@ func Open(config Config) *Device {
 	return &Device{config: config, guard: pin.NewGuard(config.State), signLock: make(chan struct{}, 1), unanswered: newUnanswered()}
 }
 
-// Ping returns nil if the agent answers at a socket that is not restricted.
+// Ping returns nil if the agent responds and its socket is not restricted.
 func (d *Device) Ping(ctx context.Context) error {
 	return d.withSession(ctx, func(_ context.Context, s *session) error {
 		_, err := s.command("GETINFO restricted", nil)
 		if err == nil {
 			return errRestricted
 		}
-		if agentErrorIn(err).code != 0 { // which means no
+		if agentErrorIn(err).code != 0 { // an error reply means that the socket is not restricted
 			return nil
 		}
 		return err
@@ -133,8 +136,9 @@ func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, erro
 	})
 }
 
-// Generate has the agent create a key in its own directory, not on a card, and returns its keygrip.
-// The key is RSA with this many bits, or Ed25519 for 0. The PIN, if there is one, is its passphrase.
+// Generate creates a key in the agent's own directory, not on a card, and returns its
+// keygrip. The key is RSA with rsaBits bits, or Ed25519 if rsaBits is 0. The configured
+// PIN, if any, becomes its passphrase.
 func (d *Device) Generate(ctx context.Context, rsaBits int) (id string, err error) {
 	secret, _, err := d.readPIN(keyStorage{})
 	if err != nil {
@@ -177,8 +181,9 @@ func (d *Device) Close() error {
 	return nil
 }
 
-// readPIN returns the PIN for a key, which is empty if a person enters it. A key in a file counts no
-// wrong tries, so it also gets the other passphrases that the text may mean.
+// readPIN returns the configured PIN for a key stored in h. secret is empty if a person
+// must enter it. A key in a file has no limit on wrong tries, so for such a key others
+// holds the other possible readings of the configured text.
 func (d *Device) readPIN(h keyStorage) (secret []byte, others [][]byte, err error) {
 	saved, err := d.config.PIN()
 	all := secrettext.Passphrases(saved)
@@ -196,7 +201,8 @@ func (d *Device) readPIN(h keyStorage) (secret []byte, others [][]byte, err erro
 	return all[0], all[1:], nil
 }
 
-// withKeySession is talk, if id can be put into a command as a keygrip.
+// withKeySession is like withSession, but first checks that id is a keygrip, and so is safe
+// to put into a command.
 func (d *Device) withKeySession(ctx context.Context, id string, f func(context.Context, *session) error) error {
 	if len(id) != keygripLength || !isHex(id) {
 		return fmt.Errorf("%w: the id of a key must be its keygrip, which gpg --list-secret-keys --with-keygrip shows", key.ErrMisconfigured)
@@ -204,8 +210,9 @@ func (d *Device) withKeySession(ctx context.Context, id string, f func(context.C
 	return d.withSession(ctx, f)
 }
 
-// withSession calls f with a new connection, which ends with the device's patience. Its error wraps one
-// kind of package key, or the error of ctx.
+// withSession calls f with a new connection to the agent, which is closed after
+// Config.Patience at the latest. The returned error wraps one of the errors of package key,
+// or the error of ctx.
 func (d *Device) withSession(ctx context.Context, f func(context.Context, *session) error) error {
 	if d.closed.Load() {
 		return key.ErrClosed

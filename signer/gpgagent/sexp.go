@@ -17,8 +17,9 @@ import (
 // maxDepth bounds the nesting of an S-expression. Keys and signatures have three levels.
 const maxDepth = 8
 
-// parseSExpression reads a canonical S-expression, and returns the first value of each list by the
-// list's name: (public-key (rsa (n N) (e E))) gives n and e, and nothing for the outer two.
+// parseSExpression parses a canonical S-expression, and maps the name of each list to its
+// first value. For example, (public-key (rsa (n N) (e E))) gives entries for n and e, and
+// none for the two outer lists.
 func parseSExpression(data []byte) (map[string][]byte, error) {
 	malformed := fmt.Errorf("%w: malformed S-expression", errProtocol)
 	values := map[string][]byte{}
@@ -57,8 +58,8 @@ func parseSExpression(data []byte) (map[string][]byte, error) {
 	return nil, malformed
 }
 
-// parsePublicKey reads the answer to READKEY or GENKEY. A key of another kind than Ed25519 or RSA
-// is key.ErrMisconfigured.
+// parsePublicKey parses the response to READKEY or GENKEY. For a key that is neither
+// Ed25519 nor RSA, the error wraps key.ErrMisconfigured.
 func parsePublicKey(data []byte) (crypto.PublicKey, error) {
 	p, err := parseSExpression(data)
 	if err != nil {
@@ -80,8 +81,8 @@ func parsePublicKey(data []byte) (crypto.PublicKey, error) {
 	return public, key.CheckPublic(public)
 }
 
-// parseSignature reads the answer to PKSIGN. The agent writes numbers, which may lack their leading
-// zeros or have one more.
+// parseSignature parses the response to PKSIGN. The agent sends the parts as numbers, which
+// may lack leading zeros or have an extra one, so each is padded to its fixed size.
 func parseSignature(public crypto.PublicKey, data []byte) ([]byte, error) {
 	p, err := parseSExpression(data)
 	if err != nil {

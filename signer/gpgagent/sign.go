@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// waitNoticeDelay is how long a signature may take before [Config].Waiting is told.
+	// waitNoticeDelay is how long a signature may take before [Config].Waiting is called.
 	waitNoticeDelay = 2 * time.Second
-	// failureLifetime is how long a signature that needed a person counts against the key's health,
-	// unless another one succeeds. The agent cannot be asked whether it would need one again.
+	// failureLifetime is how long a key is reported as unhealthy after a signature failed
+	// for lack of a PIN or a touch, unless another signature succeeds. The agent cannot
+	// report whether the next signature would need a person too.
 	failureLifetime = 10 * time.Minute
 	// minCardPIN is the length below which scdaemon refuses a PIN without asking the card.
 	minCardPIN = 6
@@ -43,7 +44,8 @@ type agentKey struct {
 // Public implements [key.Key].
 func (k *agentKey) Public() crypto.PublicKey { return k.public }
 
-// Sign implements [key.Key]. It sends the PIN at most once, and only if the agent asks for it.
+// Sign implements [key.Key]. It sends the PIN only if the agent requests it, and to a card
+// at most once.
 func (k *agentKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 	if err := key.CheckDigest(digest); err != nil {
 		return nil, err
@@ -58,7 +60,8 @@ func (k *agentKey) Sign(ctx context.Context, digest []byte) ([]byte, error) {
 	return signature, nil
 }
 
-// requestSignature returns the agent's signature over a digest. The caller verifies it.
+// requestSignature returns the agent's signature over digest, with the libgcrypt hash
+// algorithm hashID. The caller must verify the signature.
 func (k *agentKey) requestSignature(ctx context.Context, hashID int, digest []byte) (signature []byte, err error) {
 	d := k.device
 	err = d.withSession(ctx, func(ctx context.Context, s *session) error {
@@ -86,13 +89,15 @@ func (k *agentKey) requestSignature(ctx context.Context, hashID int, digest []by
 	return signature, nil
 }
 
-// failure is a signature that a person has missed.
+// failure records a signature that failed because nobody entered the PIN or touched the
+// card.
 type failure struct {
 	err  error
 	time time.Time
 }
 
-// recentFailure returns why the last signature of a key failed, if the next one may fail so too.
+// recentFailure returns the key's recorded [failure] if the next signature may fail in the
+// same way, and otherwise nil. hasPIN is true if a PIN is configured now.
 func (d *Device) recentFailure(grip string, hasPIN bool) error {
 	stored, _ := d.failures.Load(grip)
 	f, ok := stored.(failure)
@@ -102,7 +107,7 @@ func (d *Device) recentFailure(grip string, hasPIN bool) error {
 	return f.err
 }
 
-// request is the conversation about one signature.
+// request is the state of one operation on a key that may need the PIN.
 type request struct {
 	device  *Device
 	session *session
@@ -112,11 +117,11 @@ type request struct {
 	secret   []byte   // the PIN; empty if a person enters it
 	others   [][]byte // to try if a key in a file refuses secret
 	answered bool     // secret was sent
-	loopback bool     // the agent asks this program, not a pinentry
+	loopback bool     // the agent requests the PIN from this program, not from a pinentry
 	try      *pin.Try // not nil once the PIN was sent
 }
 
-// sign returns the agent's answer.
+// sign signs digest, and returns the agent's response to PKSIGN, an S-expression.
 func (r *request) sign(ctx context.Context, hashID int, digest []byte) ([]byte, error) {
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
@@ -136,7 +141,8 @@ func (r *request) sign(ctx context.Context, hashID int, digest []byte) ([]byte, 
 	return answer.data, err
 }
 
-// command sends a line for which the agent may need the PIN.
+// command sends a command for which the agent may request the PIN. If the agent rejects the
+// passphrase, it repeats the command with each of r.others.
 func (r *request) command(ctx context.Context, line string) (reply, error) {
 	for {
 		answer, err := r.session.command(line, func(question string) ([]byte, error) { return r.answer(ctx, question) })
@@ -149,7 +155,8 @@ func (r *request) command(ctx context.Context, line string) (reply, error) {
 	}
 }
 
-// prepare finds the key, and decides who gives the PIN.
+// prepare locates the key and reads the configured PIN. If there is one, it switches the
+// session to loopback mode, so that the agent requests the PIN from this program.
 func (r *request) prepare(ctx context.Context) (err error) {
 	if r.storage, err = r.session.locate(r.grip); err != nil {
 		return err
@@ -189,7 +196,8 @@ func (r *request) waitReason() string {
 	return "gpg-agent has not signed yet; it may wait for " + strings.Join(causes, ", or for ")
 }
 
-// answer answers a question that the agent has during PKSIGN.
+// answer handles an inquiry from the agent. Before it returns the PIN, it records the try
+// with the device's guard. It never sends a PIN to a card that has only one try left.
 func (r *request) answer(ctx context.Context, question string) (data []byte, err error) {
 	switch keyword, _, _ := strings.Cut(question, " "); {
 	case keyword == "PINENTRY_LAUNCHED", question == "CONFIRM 0": // only notices, such as "touch the card"
@@ -216,13 +224,15 @@ func (r *request) answer(ctx context.Context, question string) (data []byte, err
 	return r.secret, nil
 }
 
-// conclude records what became of the PIN, and explains the error of PKSIGN.
+// conclude records with the guard whether the PIN was accepted. It returns failed, the
+// error of the command, converted to an error of package key where it recognizes the cause.
+// An error from the guard takes precedence.
 func (r *request) conclude(ctx context.Context, failed error) (err error) {
 	outcome := r.outcome(failed)
 	if r.try != nil && outcome == pin.Accepted {
 		r.device.pinAccepted.Store(true)
 	}
-	if r.try == nil && outcome == pin.Refused { // in the pinentry
+	if r.try == nil && outcome == pin.Refused { // a wrong PIN was entered in the pinentry
 		if r.try, err = r.device.guard.Begin(context.WithoutCancel(ctx), nil, r.storage.tries); err != nil {
 			return classifyGuardError(err)
 		}
@@ -249,7 +259,8 @@ func (r *request) conclude(ctx context.Context, failed error) (err error) {
 	}
 }
 
-// outcome says what the agent or the card did with a PIN, if it got one.
+// outcome infers from failed, the error of the command, whether the agent or the card
+// accepted the PIN, refused it, or did not check it.
 func (r *request) outcome(failed error) pin.Outcome {
 	agentErr := agentErrorIn(failed)
 	wrong := agentErr.is(codeBadPassphrase, codeBadPIN)
@@ -261,7 +272,8 @@ func (r *request) outcome(failed error) pin.Outcome {
 	case wrong && r.try != nil && len(r.secret) < minCardPIN:
 		return pin.Refused
 	}
-	// The card's counter knows best: some cards say "Bad PIN" when nobody touches them.
+	// Prefer the card's retry counter, because some cards report "Bad PIN" when nobody
+	// touches them.
 	if r.storage.tries != unknownTries && agentErr.code != 0 {
 		if left := r.session.tries(r.grip); left >= r.storage.tries {
 			return pin.Unchecked
@@ -279,7 +291,8 @@ func (r *request) outcome(failed error) pin.Outcome {
 	}
 }
 
-// classifyGuardError gives an error of package pin its kind. It returns nil for nil.
+// classifyGuardError wraps an error of package pin in the matching error of package key. It
+// returns nil and context errors unchanged.
 func classifyGuardError(err error) error {
 	switch {
 	case errors.Is(err, pin.ErrWithheld):

@@ -23,7 +23,8 @@ func dial(ctx context.Context, socket string) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", key.ErrUnavailable, err)
 	}
-	// A local socket never waits. The dialer would notice a deadline before ctx does, and blame the agent.
+	// Connecting to a local socket does not block. With ctx's deadline, the dialer could
+	// time out before ctx reports it, and the error would blame the agent.
 	conn, err := new(net.Dialer).DialContext(context.WithoutCancel(ctx), "unix", socket)
 	switch {
 	case err == nil:
@@ -37,8 +38,8 @@ func dial(ctx context.Context, socket string) (net.Conn, error) {
 	}
 }
 
-// redirected returns the socket that a path stands for. On file systems without sockets, GnuPG
-// keeps a file in its place that names the real one.
+// redirected returns the path of the real socket. On file systems without sockets, GnuPG
+// puts a regular file at path that names the socket. Otherwise the result is path itself.
 func redirected(path string) (string, error) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return path, nil //nolint:nilerr // connecting gives the reason
