@@ -41,12 +41,12 @@ func OpenSHA256(ctx context.Context, d Device, id string) (SHA256Key, error) {
 // NewSHA256Key is for implementations of [SHA256Device]. It returns a key that checks each digest
 // before it calls ask, and verifies each answer. The id is only for errors. It returns
 // ErrMisconfigured unless the key is RSA.
-func NewSHA256Key(id string, public crypto.PublicKey, ask func(ctx context.Context, digest []byte) ([]byte, error)) (SHA256Key, error) {
+func NewSHA256Key(id string, public crypto.PublicKey, sign func(ctx context.Context, digest []byte) ([]byte, error)) (SHA256Key, error) {
 	rsaPublic, ok := public.(*rsa.PublicKey)
 	if !ok {
 		return nil, fmt.Errorf("%w: key %q is not an RSA key, which Secure Boot requires; choose another key", ErrMisconfigured, id)
 	}
-	return &verifiedKey{id, rsaPublic, ask}, nil
+	return &verifiedKey{id, rsaPublic, sign}, nil
 }
 
 // SHA256DigestInfo returns what a device that only pads must be given for a SHA-256 digest (RFC 8017, section 9.2).
@@ -57,7 +57,7 @@ func SHA256DigestInfo(digest []byte) []byte {
 type verifiedKey struct {
 	id     string
 	public *rsa.PublicKey
-	ask    func(context.Context, []byte) ([]byte, error)
+	sign   func(context.Context, []byte) ([]byte, error)
 }
 
 // Public implements [SHA256Key].
@@ -68,7 +68,7 @@ func (k *verifiedKey) SignSHA256(ctx context.Context, digest []byte) ([]byte, er
 	if len(digest) != sha256.Size {
 		return nil, fmt.Errorf("%w: digest of %d bytes, expected %d (SHA-256)", ErrMisconfigured, len(digest), sha256.Size)
 	}
-	signature, err := k.ask(ctx, digest)
+	signature, err := k.sign(ctx, digest)
 	if err != nil {
 		return nil, fmt.Errorf("signing with key %q: %w", k.id, err)
 	}

@@ -93,7 +93,7 @@ func (l *Ledger) checkAwaited() error {
 	if l.follower.Confirmed().Size < a.reached.Size {
 		return fmt.Errorf("%w: %d entries are read again, %d were verified before", ErrShrunk, l.follower.Confirmed().Size, a.reached.Size)
 	}
-	if err := l.breakOn(l.clearAwaited()); err != nil {
+	if err := l.markBrokenOn(l.clearAwaited()); err != nil {
 		return err
 	}
 	return l.follower.Pending()

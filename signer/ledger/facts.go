@@ -18,7 +18,7 @@ import (
 // ReadFacts hands the facts of the ledger in a directory to take, oldest first, and stops at its
 // first error. It works while a signer holds the ledger. It verifies nothing, so use it only for
 // reports.
-func ReadFacts(directory string, take func(translog.Fact) error) error {
+func ReadFacts(directory string, visit func(translog.Fact) error) error {
 	f, err := os.Open(filepath.Join(directory, logName))
 	if err != nil {
 		return fmt.Errorf("reading the signer's copy of the log: %w", err)
@@ -35,7 +35,7 @@ func ReadFacts(directory string, take func(translog.Fact) error) error {
 			err = json.Unmarshal(data, &l)
 		}
 		if err == nil && l.Fact != nil {
-			err = take(*l.Fact)
+			err = visit(*l.Fact)
 		}
 		if err != nil {
 			return fmt.Errorf("reading %s, line %d: %w", f.Name(), n, err)

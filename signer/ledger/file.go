@@ -67,7 +67,7 @@ func openFile(path string) (*file, error) {
 
 // load calls take for each line up to the last proof, and cuts off the rest of the file.
 // It returns how many bytes it cut off.
-func (c *file) load(take func(line) error) (cut int64, err error) {
+func (c *file) load(visit func(line) error) (cut int64, err error) {
 	proven, _, err := c.lastProof()
 	if err != nil {
 		return 0, err
@@ -91,7 +91,7 @@ func (c *file) load(take func(line) error) (cut int64, err error) {
 		if l.Proof != nil && l.Proof.File != attest.Digest(c.sum.Sum(nil)) {
 			return 0, fmt.Errorf("line %d: the lines before it are not those that were written", n)
 		}
-		if err := take(l); err != nil {
+		if err := visit(l); err != nil {
 			return 0, fmt.Errorf("line %d: %w", n, err)
 		}
 		c.sum.Write(data)
@@ -126,7 +126,7 @@ func (c *file) lastProof() (proven int64, proof []byte, err error) {
 	}
 }
 
-// write appends a line. It is not on disk before [file.prove] returns.
+// write appends a line. It is not on disk before [file.commit] returns.
 func (c *file) write(l line) error {
 	data, err := json.Marshal(l, json.Deterministic(true))
 	if err != nil {
@@ -141,9 +141,9 @@ func (c *file) write(l line) error {
 	return err
 }
 
-// prove appends the checkpoint under which the ledger verified the facts before it, and
+// commit appends the checkpoint under which the ledger verified the facts before it, and
 // returns when the whole file is on disk.
-func (c *file) prove(checkpoint []byte) error {
+func (c *file) commit(checkpoint []byte) error {
 	p := proof{Checkpoint: checkpoint, File: attest.Digest(c.sum.Sum(nil))}
 	if err := c.write(line{Proof: &p}); err != nil {
 		return err

@@ -53,8 +53,8 @@ type Ledger struct {
 	metrics        *metrics
 	observer       Observer // may be nil
 
-	// turn is the lock for the fields below it. It is a channel so that a caller can stop waiting.
-	turn     chan struct{}
+	// sem is the lock for the fields below it. It is a channel so that a caller can stop waiting.
+	sem      chan struct{}
 	broken   error // the log is forked, or the file cannot be written any more
 	pinned   *policy.Version
 	head     head // zero until it is written
@@ -77,7 +77,7 @@ type Ledger struct {
 func Open(c Config) (*Ledger, error) {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	l := &Ledger{
-		directory: c.Directory, allowedNextLog: c.NextLog, reader: c.Reader, log: c.Log, metrics: newMetrics(), turn: make(chan struct{}, 1),
+		directory: c.Directory, allowedNextLog: c.NextLog, reader: c.Reader, log: c.Log, metrics: newMetrics(), sem: make(chan struct{}, 1),
 		pinned: c.Trust.Newest(), own: map[attest.Digest]struct{}{},
 	}
 	l.resetFollower(c.Trust)
@@ -240,7 +240,7 @@ func (l *Ledger) follow(ctx context.Context) error {
 	from := l.follower.Size()
 	l.unlock()
 	// The ledger is unlocked during this wait, so that callers of Ask get their answers.
-	served, err := l.fetch(ctx, from, followWait)
+	response, err := l.fetch(ctx, from, followWait)
 	if err != nil {
 		return err
 	}
@@ -248,7 +248,7 @@ func (l *Ledger) follow(ctx context.Context) error {
 		return err
 	}
 	defer l.unlock()
-	return l.catchUp(ctx, served)
+	return l.catchUp(ctx, response)
 }
 
 // View is what the ledger knows at a moment.
@@ -266,18 +266,18 @@ type View struct {
 // and returns false, Ask waits for further entries, until ready returns true or patience has
 // run out. The ledger is locked while use runs, so use must be quick and must not keep the view.
 // Ask returns the error from use, or an error that says why the ledger cannot answer, such as [ErrForked].
-func (l *Ledger) Ask(ctx context.Context, patience time.Duration, ready func(View) bool, use func(View) error) error {
-	deadline := time.Now().Add(patience)
+func (l *Ledger) Ask(ctx context.Context, wait time.Duration, ready func(View) bool, use func(View) error) error {
+	deadline := time.Now().Add(wait)
 	readyOrLate := func(v View) bool {
 		return ready == nil || ready(v) || !time.Now().Before(deadline)
 	}
-	var served *served
+	var response *readResponse
 	for {
-		from, done, err := l.askOnce(ctx, served, readyOrLate, use)
+		from, done, err := l.askOnce(ctx, response, readyOrLate, use)
 		if done || err != nil {
 			return err
 		}
-		served, err = l.fetch(ctx, from, time.Until(deadline))
+		response, err = l.fetch(ctx, from, time.Until(deadline))
 		if err != nil {
 			return err
 		}
@@ -286,12 +286,12 @@ func (l *Ledger) Ask(ctx context.Context, patience time.Duration, ready func(Vie
 
 // askOnce catches up with the log, and calls use if the view is ready. Otherwise it returns the
 // index of the next entry to wait for.
-func (l *Ledger) askOnce(ctx context.Context, served *served, ready func(View) bool, use func(View) error) (from int64, done bool, err error) {
+func (l *Ledger) askOnce(ctx context.Context, response *readResponse, ready func(View) bool, use func(View) error) (from int64, done bool, err error) {
 	if err := l.lock(ctx); err != nil {
 		return 0, false, err
 	}
 	defer l.unlock()
-	if err := l.catchUp(ctx, served); err != nil {
+	if err := l.catchUp(ctx, response); err != nil {
 		return 0, false, err
 	}
 	v := View{l.follower, l.seen, l.lost}
@@ -305,7 +305,7 @@ func (l *Ledger) askOnce(ctx context.Context, served *served, ready func(View) b
 // hold the lock: ctx has ended, or the ledger is broken.
 func (l *Ledger) lock(ctx context.Context) error {
 	select {
-	case l.turn <- struct{}{}:
+	case l.sem <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -316,10 +316,10 @@ func (l *Ledger) lock(ctx context.Context) error {
 	return nil
 }
 
-func (l *Ledger) unlock() { <-l.turn }
+func (l *Ledger) unlock() { <-l.sem }
 
 func (l *Ledger) brokenError() error {
-	l.turn <- struct{}{}
+	l.sem <- struct{}{}
 	defer l.unlock()
 	return l.broken
 }
@@ -336,7 +336,7 @@ func (l *Ledger) setHalted(err error) {
 	l.haltedMu.Lock()
 	defer l.haltedMu.Unlock()
 	l.halted = err
-	l.metrics.halt(err)
+	l.metrics.setHalted(err)
 }
 
 // Own notes that the signer itself has made the statement with this leaf. The ledger then

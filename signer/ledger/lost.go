@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// lostPause is the time between two looks for what only this signer knows.
-	lostPause = time.Second
-	// lostRetry is the pause after a report that has failed, as it does with an older coordinator.
-	lostRetry = 10 * time.Second
+	// lostPollInterval is the time between two looks for what only this signer knows.
+	lostPollInterval = time.Second
+	// lostRetryDelay is the pause after a report that has failed, as it does with an older coordinator.
+	lostRetryDelay = 10 * time.Second
 )
 
 // lost is what the ledger has verified in logs that have ended, and the present log lacks. Copies of
@@ -118,10 +118,10 @@ func lacksDecision(present *translog.Follower, f *translog.Fact) bool {
 // it reads them in the log. It returns when ctx ends.
 func (l *Ledger) KeepReportingLost(ctx context.Context, report func(context.Context, attest.Lost) error) error {
 	for {
-		pause := lostPause
+		pause := lostPollInterval
 		if err := l.reportLost(ctx, report); err != nil && ctx.Err() == nil {
 			l.log.WarnContext(ctx, "other signers do not know what a restore has lost; retrying, which requires an upgraded coordinator", slog.Any("reason", err))
-			pause = lostRetry
+			pause = lostRetryDelay
 		}
 		if retry.Sleep(ctx, pause) != nil {
 			return nil //nolint:nilerr // the end of ctx is no failure, as in Run

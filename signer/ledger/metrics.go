@@ -32,22 +32,22 @@ func newMetrics() *metrics {
 		problems:      set.CounterVec("log_problems_total", "Log entries that violate the log's rules, by kind. Alarm on any.", "kind"),
 		interruptions: set.Counter("log_interruptions_total", "Times that reading the log failed."),
 	}
-	for reason := range reasons {
+	for reason := range haltReasons {
 		m.halted.WithLabelValues(reason).Set(0)
 	}
 	return m
 }
 
-// reasons are the labels of halted.
-var reasons = map[string]error{
+// haltReasons are the labels of halted.
+var haltReasons = map[string]error{
 	"forked": ErrForked, "shrunk": ErrShrunk, "missing-body": ErrMissingBody, "old-policy": ErrOldPolicy,
 	"unwitnessed": ErrUnwitnessed, "bad-checkpoint": ErrBadCheckpoint, "unreadable-policy": ErrUnreadablePolicy,
 	"next-log": ErrNextLog, "other-chain": policy.ErrOtherChain, "pinned-policy-missing": translog.ErrPinNotLogged,
 }
 
-// halt shows why the ledger stands still, or with nil that it does not.
-func (m *metrics) halt(err error) {
-	for reason, is := range reasons {
+// setHalted shows why the ledger stands still, or with nil that it does not.
+func (m *metrics) setHalted(err error) {
+	for reason, is := range haltReasons {
 		value := 0.0
 		if errors.Is(err, is) {
 			value = 1

@@ -68,11 +68,11 @@ func (l *Ledger) changeLog(ctx context.Context, next *policy.Version) error {
 		return l.broken
 	}
 	kept := filepath.Join(l.directory, lostnames.EndedLog(ended.Origin))
-	if err := l.breakOn(l.keepCopy(kept)); err != nil {
+	if err := l.markBrokenOn(l.keepCopy(kept)); err != nil {
 		return err
 	}
 	// From now on the ledger refuses every log that lacks this policy, including the ended log.
-	if err := l.breakOn(l.storeAwaited(awaited{Policy: l.awaited.Policy, Serial: next.Serial})); err != nil {
+	if err := l.markBrokenOn(l.storeAwaited(awaited{Policy: l.awaited.Policy, Serial: next.Serial})); err != nil {
 		return err
 	}
 	l.log.WarnContext(ctx, "continuing in the next log, which lacks entries of the ended one",

@@ -11,7 +11,7 @@ import (
 // is its turn.
 func (l *Ledger) Revocations(ctx context.Context) ([]translog.RevocationFact, error) {
 	select {
-	case l.turn <- struct{}{}:
+	case l.sem <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

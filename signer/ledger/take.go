@@ -18,7 +18,7 @@ import (
 func (l *Ledger) prepare(ctx context.Context) error {
 	if l.head.Form == 0 {
 		l.head = head{Form: fileForm, Pinned: l.pinned.Digest}
-		if err := l.breakOn(l.file.write(line{Head: &l.head})); err != nil {
+		if err := l.markBrokenOn(l.file.write(line{Head: &l.head})); err != nil {
 			return err
 		}
 	}
@@ -46,25 +46,25 @@ func (l *Ledger) restart() error {
 	l.head = head{}
 	l.note = nil
 	l.seen = 0
-	return l.breakOn(l.file.empty())
+	return l.markBrokenOn(l.file.empty())
 }
 
-// served is one answer of the reader.
-type served struct {
+// readResponse is one answer of the reader.
+type readResponse struct {
 	from    int64
 	note    []byte
 	entries []translog.Entry
 }
 
 // fetch asks the reader for the newest checkpoint and for entries from an index on. It verifies nothing.
-func (l *Ledger) fetch(ctx context.Context, from int64, wait time.Duration) (*served, error) {
+func (l *Ledger) fetch(ctx context.Context, from int64, wait time.Duration) (*readResponse, error) {
 	note, entries, err := l.reader.Read(ctx, from, max(wait, 0))
-	return &served{from, note, entries}, err
+	return &readResponse{from, note, entries}, err
 }
 
 // catchUp takes in everything that is published. It begins with s, an earlier answer of the
 // reader, unless s is nil or another caller has moved the ledger on since.
-func (l *Ledger) catchUp(ctx context.Context, s *served) error {
+func (l *Ledger) catchUp(ctx context.Context, s *readResponse) error {
 	if err := l.prepare(ctx); err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (l *Ledger) catchUp(ctx context.Context, s *served) error {
 				return err
 			}
 		}
-		done, err := l.takeServed(ctx, s)
+		done, err := l.applyResponse(ctx, s)
 		if done || err != nil {
 			return err
 		}
@@ -90,10 +90,10 @@ func (l *Ledger) catchUp(ctx context.Context, s *served) error {
 	}
 }
 
-// takeServed verifies one answer of the reader, and halts the ledger if the answer shows a fault.
+// applyResponse verifies one answer of the reader, and halts the ledger if the answer shows a fault.
 // done says that the ledger now has every entry that the answer's checkpoint covers.
-func (l *Ledger) takeServed(ctx context.Context, s *served) (done bool, err error) {
-	done, err = l.verifyServed(ctx, s)
+func (l *Ledger) applyResponse(ctx context.Context, s *readResponse) (done bool, err error) {
+	done, err = l.verifyResponse(ctx, s)
 	if done && err == nil {
 		err = l.findLost()
 	}
@@ -119,7 +119,7 @@ func (l *Ledger) takeServed(ctx context.Context, s *served) (done bool, err erro
 	if isUnreadable && l.awaited.Policy == nil {
 		next := l.awaited
 		next.Policy = unreadable.Envelope
-		if err := l.breakOn(l.storeAwaited(next)); err != nil {
+		if err := l.markBrokenOn(l.storeAwaited(next)); err != nil {
 			return false, err
 		}
 	}
@@ -128,9 +128,9 @@ func (l *Ledger) takeServed(ctx context.Context, s *served) (done bool, err erro
 	return done, err
 }
 
-// verifyServed refuses a checkpoint that is smaller than an earlier checkpoint, or contradicts it.
+// verifyResponse refuses a checkpoint that is smaller than an earlier checkpoint, or contradicts it.
 // It then appends the served entries, and confirms the checkpoint once the ledger has all its entries.
-func (l *Ledger) verifyServed(ctx context.Context, s *served) (done bool, err error) {
+func (l *Ledger) verifyResponse(ctx context.Context, s *readResponse) (done bool, err error) {
 	known := l.follower.Confirmed()
 	reached := l.largestVerified().Size
 	if s.note == nil {
@@ -196,7 +196,7 @@ func (l *Ledger) appendEntries(ctx context.Context, size int64, entries []transl
 		if f.Late != "" {
 			l.log.WarnContext(ctx, "decision was logged after its policy ended, nothing is signed on it", slog.Int64("index", first+int64(i)), slog.String("reason", f.Late))
 		}
-		if err := l.breakOn(l.file.write(line{Fact: f})); err != nil {
+		if err := l.markBrokenOn(l.file.write(line{Fact: f})); err != nil {
 			return err
 		}
 	}
@@ -226,7 +226,7 @@ func (l *Ledger) confirmCheckpoint(c translog.Checkpoint, note []byte, before *p
 	if err := l.follower.Advance(c); err != nil {
 		return err
 	}
-	if err := l.breakOn(l.file.prove(note)); err != nil {
+	if err := l.markBrokenOn(l.file.commit(note)); err != nil {
 		return err
 	}
 	l.note = note
@@ -236,9 +236,9 @@ func (l *Ledger) confirmCheckpoint(c translog.Checkpoint, note []byte, before *p
 	return nil
 }
 
-// breakOn marks the ledger as broken if a write has failed. Memory and disk may then differ,
+// markBrokenOn marks the ledger as broken if a write has failed. Memory and disk may then differ,
 // and only a restart of the signer makes them equal again.
-func (l *Ledger) breakOn(err error) error {
+func (l *Ledger) markBrokenOn(err error) error {
 	if err == nil {
 		return nil
 	}
