@@ -2,38 +2,45 @@ package key
 
 import "errors"
 
-// The kinds of failure. Errors of this package's implementations wrap exactly one of them, or the context's error when
-// the caller gave up; test with [errors.Is]. The comment of each kind says how the caller should react.
+// The kinds of failure. An error from a [Device] or [Key] wraps exactly one of them, or the
+// context's error if the caller gave up; test with [errors.Is]. The comment of each kind
+// says how the caller should react.
 var (
-	// ErrUnavailable: the device cannot be reached, is unplugged or broke down while answering. Try again later, with growing pauses.
+	// ErrUnavailable means that the device is unreachable, is unplugged, or failed during a
+	// request. Retry with backoff.
 	ErrUnavailable = errors.New("device unavailable")
 
-	// ErrLocked: the device is locked, needs its PIN, is not provisioned or is without its store, and a person has to
-	// see to it. Alert; ask again now and then.
+	// ErrLocked means that the device is locked, needs its PIN, is not provisioned, or
+	// cannot reach its storage. A person must fix that. Alert, and retry occasionally.
 	ErrLocked = errors.New("device not operational")
 
-	// ErrThrottled: the device turns requests away because a log-in failed less than a second ago, perhaps not ours.
-	// Wait at least one second.
+	// ErrThrottled means that the device rejects requests because a login failed less than
+	// a second ago, perhaps that of another client. Wait at least one second.
 	ErrThrottled = errors.New("device throttled")
 
-	// ErrUnauthorized: the device refuses user name, passphrase or PIN. Alert. Ask again if you like. A refused PIN never
-	// goes to the device again by itself, since a few wrong ones block it. A NetHSM gets refused credentials once a minute at
-	// most, since each further try locks everybody with this address and user name out for a second.
+	// ErrUnauthorized means that the device refused the user name, passphrase or PIN.
+	// Alert. Retrying is safe: a refused PIN is not resent automatically, since a few wrong
+	// PINs block a device. Refused credentials are resent to a NetHSM at most once a
+	// minute, since each failed login locks out all clients with this address and user name
+	// for a second.
 	ErrUnauthorized = errors.New("credentials refused")
 
-	// ErrMisconfigured: the request can never succeed as configured: no such key, no permission, an unsuitable key, a
-	// malformed digest. Alert and correct the configuration.
+	// ErrMisconfigured means that the request can never succeed as configured, for example
+	// because of a missing or unsuitable key, a missing permission, or a malformed digest.
+	// Alert, and correct the configuration.
 	ErrMisconfigured = errors.New("device misconfigured")
 
-	// ErrWrongSignature: the device answered with a signature that its own public key does not verify: a faulty or
-	// replaced device, or NetHSM firmware 3.0. Stop using it. Nothing was released.
+	// ErrWrongSignature means that the device returned a signature that does not verify
+	// with its own public key. The device is faulty, was replaced, or runs NetHSM firmware
+	// 3.0. Stop using it. The bad signature is not passed on.
 	ErrWrongSignature = errors.New("signature does not verify")
 
-	// ErrNoCount: the device answers and holds the key, but does not count its signatures. Only [Device].Signatures
-	// returns it. Go on: nothing is wrong, but a signature made in secret cannot be found by counting.
+	// ErrNoCount means that the device responds and holds the key, but does not count its
+	// signatures. Only [Device].Signatures returns it. It is not a fault, but counting
+	// cannot detect a secret signature on this device.
 	ErrNoCount = errors.New("device does not count signatures")
 
-	// ErrClosed: the device was closed by this process.
+	// ErrClosed means that this process has closed the device.
 	ErrClosed = errors.New("device closed")
 )
 
@@ -51,8 +58,9 @@ var faults = []struct {
 	{ErrClosed, "the signer is stopping"},
 }
 
-// Fault returns a sentence about the kind of a device's failure, or "" if err is of no such kind. Everybody may read
-// it, whereas err itself can name paths, addresses and users of the signer's machine.
+// Fault returns a fixed sentence that describes the kind of device failure in err, or "" if
+// err is not such a failure. The sentence is safe to publish, whereas err itself can name
+// paths, addresses and users of the signer's machine.
 func Fault(err error) string {
 	for _, f := range faults {
 		if errors.Is(err, f.kind) {

@@ -5,9 +5,10 @@ import "fmt"
 // MaxIDBytes is the longest key id.
 const MaxIDBytes = 128
 
-// CheckID accepts the ids a NetHSM accepts, for every device, so that a configuration moves between devices unchanged:
-// 1 to [MaxIDBytes] ASCII letters, digits, '_', '.' and '-', beginning with a letter or digit. Such an id is also safe
-// inside a URL path and a file name. The error is ErrMisconfigured.
+// CheckID returns an error that wraps ErrMisconfigured unless id has 1 to [MaxIDBytes]
+// ASCII letters, digits, '_', '.' and '-', and begins with a letter or digit. These are the
+// ids that a NetHSM accepts. Other devices use the same rule, so that a configuration moves
+// between devices unchanged. Such an id is also safe in a URL path and a file name.
 func CheckID(id string) error {
 	if len(id) == 0 || len(id) > MaxIDBytes {
 		return fmt.Errorf("%w: id of %d bytes, expected 1 to %d", ErrMisconfigured, len(id), MaxIDBytes)

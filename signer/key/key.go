@@ -1,16 +1,20 @@
 // Package key is the interface between the signer and the devices that hold its keys.
 //
-// The signer opens a device once, and then opens each key in it by its id. A key makes one kind of signature, over
-// one size of digest: a [Key] signs for OpenPGP, and a [SHA256Key] for Secure Boot.
+// The signer opens a device once, and then opens each key in it by its id. A key makes one
+// kind of signature, over one size of digest: a [Key] signs for OpenPGP, and a [SHA256Key]
+// for Secure Boot.
 //
-// Get a [Device] from a package such as nethsm or softkey first. Then call its Open, and Sign of the [Key].
+// Get a [Device] from a package such as nethsm or softkey first. Then call its Open, and
+// Sign of the [Key].
 //
-// Only Ed25519 and RSA keys exist here, and RSA signs with PKCS#1 v1.5 (docs/design/invariants.md, 3): both are deterministic, so
-// asking twice for the same digest gives the same bytes and a request may be repeated after a crash. ECDSA and PSS
-// would give other bytes each time, so this package does not offer them.
+// The package supports only Ed25519, and RSA with PKCS#1 v1.5 (docs/design/invariants.md,
+// 3). Both are deterministic, so signing the same digest twice gives the same bytes, and a
+// request may be repeated after a crash. ECDSA and PSS would give different bytes each
+// time.
 //
-// Errors are of a few kinds, such as [ErrUnavailable] and [ErrLocked]. The kind tells the caller whether to wait, alert
-// or stop. Package keytest is the conformance suite that every device passes.
+// Errors are of a few kinds, such as [ErrUnavailable] and [ErrLocked]. The kind tells the
+// caller whether to wait, alert or stop. Package keytest is the conformance suite that
+// every device passes.
 package key
 
 import (
@@ -42,33 +46,36 @@ type Key interface {
 	// The caller must not change it.
 	Public() crypto.PublicKey
 
-	// Sign signs a digest of exactly [DigestSize] bytes and returns the signature: for Ed25519 the 64 bytes R‖S with
-	// the digest as the message (OpenPGP algorithm 22); for RSA the big-endian block, as long as the modulus, of PKCS#1
-	// v1.5 with the SHA-512 DigestInfo. The same digest gives the same bytes each time.
+	// Sign signs a digest of exactly [DigestSize] bytes. For Ed25519 the digest is the
+	// message (OpenPGP algorithm 22), and the result is the 64 bytes R‖S. For RSA the
+	// result is the big-endian PKCS#1 v1.5 signature with the SHA-512 DigestInfo, as long
+	// as the modulus. The same digest must give the same bytes each time.
 	//
-	// The device's answer has been verified with Public before it is returned; an answer that does not verify is
-	// ErrWrongSignature and is never handed out. Sign may ask the device more than once for one call; it changes
-	// nothing in the device but its count of signatures.
+	// Sign must verify the signature with Public. If it does not verify, Sign returns
+	// ErrWrongSignature and no signature. Sign may send more than one request to the
+	// device, but changes nothing in the device except its count of signatures.
 	Sign(ctx context.Context, digest []byte) ([]byte, error)
 }
 
 // Device opens keys and reports the device's own count of signatures. Implementations are safe for concurrent use.
 type Device interface {
-	// Open finds the key and reads its public half. It refuses, with ErrMisconfigured, keys that do not exist, may not
-	// sign, or are of a kind this package does not know.
+	// Open finds the key id and reads its public half. It returns ErrMisconfigured if the
+	// key does not exist, may not sign, or is of an unsupported kind.
 	Open(ctx context.Context, id string) (Key, error)
 
-	// Signatures returns the device's own count of the key's signatures. The signer does not control this number, so
-	// monitors can compare it with the log (docs/design/invariants.md, 11). It includes attempts whose answer was lost.
-	// It never falls while the device keeps its state.
+	// Signatures returns the device's own count of the key's signatures. The signer does
+	// not control this number, so monitors can compare it with the log
+	// (docs/design/invariants.md, 11). It includes signatures whose response was lost. It
+	// never decreases while the device keeps its state.
 	//
-	// It is also the signer's health check, so every call asks the device, and none makes a signature. Only a device
-	// without a count may reuse a recent answer. Such a device returns ErrNoCount, but only if it has answered,
-	// holds the key and knows of nothing that keeps it from signing.
+	// Signatures is also the signer's health check, so every call must query the device,
+	// and must not make a signature. Only a device without a count may reuse a recent
+	// result. Such a device returns ErrNoCount, but only if it has responded, holds the
+	// key, and knows of nothing that prevents signing.
 	Signatures(ctx context.Context, id string) (count uint64, err error)
 
-	// Close gives up connections. Calls made afterwards, on the device or on keys it opened, answer ErrClosed.
-	// Close may be called twice.
+	// Close releases the device's connections. Later calls, on the device or on keys that
+	// it opened, return ErrClosed. Close may be called twice.
 	Close() error
 }
 

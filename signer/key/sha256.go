@@ -8,15 +8,15 @@ import (
 	"fmt"
 )
 
-// SHA256Key is an RSA key in a device that signs for Secure Boot, where SHA-512 is not accepted
-// everywhere. It is no [Key], so that neither can be used in the place of the other. Implementations
-// are safe for concurrent use.
+// SHA256Key is an RSA key in a device that signs for Secure Boot, where SHA-512 is not
+// accepted everywhere. It is deliberately distinct from [Key], so that neither can be used
+// in place of the other. Implementations are safe for concurrent use.
 type SHA256Key interface {
 	// Public returns the key's public half, an *rsa.PublicKey. The caller must not change it.
 	Public() crypto.PublicKey
 
-	// SignSHA256 signs a digest of exactly 32 bytes by PKCS#1 v1.5 with the SHA-256 DigestInfo. All
-	// else is as for [Key].Sign.
+	// SignSHA256 signs a digest of exactly 32 bytes by PKCS#1 v1.5 with the SHA-256
+	// DigestInfo. Otherwise it has the same contract as [Key].Sign.
 	SignSHA256(ctx context.Context, digest []byte) ([]byte, error)
 }
 
@@ -38,9 +38,9 @@ func OpenSHA256(ctx context.Context, d Device, id string) (SHA256Key, error) {
 	return device.OpenSHA256(ctx, id)
 }
 
-// NewSHA256Key is for implementations of [SHA256Device]. It returns a key that checks each digest
-// before it calls ask, and verifies each answer. The id is only for errors. It returns
-// ErrMisconfigured unless the key is RSA.
+// NewSHA256Key is a helper for implementations of [SHA256Device]. It returns a key that
+// checks the length of each digest, calls sign, and verifies the signature with public. id
+// is used only in errors. It returns ErrMisconfigured unless public is an RSA key.
 func NewSHA256Key(id string, public crypto.PublicKey, sign func(ctx context.Context, digest []byte) ([]byte, error)) (SHA256Key, error) {
 	rsaPublic, ok := public.(*rsa.PublicKey)
 	if !ok {
@@ -49,7 +49,8 @@ func NewSHA256Key(id string, public crypto.PublicKey, sign func(ctx context.Cont
 	return &verifiedKey{id, rsaPublic, sign}, nil
 }
 
-// SHA256DigestInfo returns what a device that only pads must be given for a SHA-256 digest (RFC 8017, section 9.2).
+// SHA256DigestInfo returns the DER-encoded DigestInfo of a SHA-256 digest (RFC 8017,
+// section 9.2). It is the input for a device that applies only the PKCS#1 padding.
 func SHA256DigestInfo(digest []byte) []byte {
 	return append([]byte{0x30, 0x31, 0x30, 0x0d, 0x06, 0x09, 0x60, 0x86, 0x48, 0x01, 0x65, 0x03, 0x04, 0x02, 0x01, 0x05, 0x00, 0x04, 0x20}, digest...)
 }

@@ -19,9 +19,9 @@ import (
 // operator removes the ledger's file, [Open] removes this file too.
 const awaitedName = "awaited.json"
 
-// awaited is what the log has shown before, and the ledger's file does not hold. The ledger
-// gives no answers until the log shows it again. Otherwise a coordinator could make the
-// signer forget it by holding it back.
+// awaited records state that the ledger has seen in the log, but that the ledger's file
+// does not hold. The ledger provides no view until the log shows that state again.
+// Otherwise a coordinator could make the signer forget it by withholding it.
 type awaited struct {
 	// Checkpoint is the newest checkpoint of a file that the ledger has emptied. The log must continue it.
 	Checkpoint []byte `json:"checkpoint,omitzero"`
@@ -34,7 +34,8 @@ type awaited struct {
 	reached translog.Checkpoint // Checkpoint, parsed
 }
 
-// loadAwaited reads what an earlier run was waiting for. begun says whether the ledger's file existed.
+// loadAwaited loads l.awaited from its file. If begun is false, the ledger's file did not
+// exist, and loadAwaited deletes the file instead.
 func (l *Ledger) loadAwaited(begun bool) error {
 	path := filepath.Join(l.directory, awaitedName)
 	if !begun {
@@ -56,7 +57,7 @@ func (l *Ledger) loadAwaited(begun bool) error {
 	return nil
 }
 
-// storeAwaited replaces what the ledger waits for, in memory and on disk.
+// storeAwaited sets l.awaited to a, in memory and on disk.
 func (l *Ledger) storeAwaited(a awaited) error {
 	data, err := json.Marshal(a, json.Deterministic(true))
 	if err != nil {
@@ -66,8 +67,8 @@ func (l *Ledger) storeAwaited(a awaited) error {
 	return durable.Replace(filepath.Join(l.directory, awaitedName), data, fileMode)
 }
 
-// clearAwaited ends the wait. A crash may bring the removed file back. That does no harm,
-// because the ledger's file already holds what the removed file asks for.
+// clearAwaited resets l.awaited and removes its file. A crash may undo the removal. That
+// does no harm, because the ledger's file already holds the awaited state.
 func (l *Ledger) clearAwaited() error {
 	l.awaited = awaited{}
 	err := os.Remove(filepath.Join(l.directory, awaitedName))
@@ -77,8 +78,9 @@ func (l *Ledger) clearAwaited() error {
 	return err
 }
 
-// checkAwaited refuses a log that lacks the pinned policy or anything in [awaited]. Once the log
-// has shown everything in awaited, it ends that wait. The caller has read the log to its end.
+// checkAwaited returns an error if the log lacks the pinned policy or anything in
+// l.awaited. Once the log has everything in l.awaited, it clears l.awaited. The caller must
+// have read the log to its end.
 func (l *Ledger) checkAwaited() error {
 	a := l.awaited
 	if a.Checkpoint == nil && a.Policy == nil && a.Serial == 0 {
@@ -99,8 +101,9 @@ func (l *Ledger) checkAwaited() error {
 	return l.follower.Pending()
 }
 
-// checkAwaitedPolicy examines a policy that was once unreadable. It returns an error if this
-// program cannot read the policy either, or if the log now holds the policy back.
+// checkAwaitedPolicy checks e, a policy that was once unreadable, or nil. It returns an
+// error if this program cannot read the policy either, or if the log now withholds the
+// policy.
 func (l *Ledger) checkAwaitedPolicy(e *attest.Envelope) error {
 	if e == nil {
 		return nil

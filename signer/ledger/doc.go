@@ -1,28 +1,31 @@
 // Package ledger keeps the signer's verified copy of the evidence log.
 //
-// A [Ledger] reads entries through a [Reader], which it does not trust, and accepts only
-// what a signed checkpoint covers, cosigned by the policy's witnesses. It stores size and
-// root before it answers, so that nobody can show it a shorter or different log later.
+// A [Ledger] reads entries through a [Reader], which it does not trust. It accepts only
+// entries that a signed checkpoint covers, cosigned by the policy's witnesses. It stores
+// the log's size and root before it provides a view, so that nobody can show it a shorter
+// or different log later.
 //
-// Call [Open] first and keep [Ledger.Run] running. [Ledger.Ask] then gives a view of all
-// that was published before the call.
+// Call [Open] first and keep [Ledger.Run] running. [Ledger.Ask] then provides a view of
+// everything that was published before the call.
 //
 // # The file
 //
-// The directory holds an append-only file. The ledger writes one line for each entry, which
-// says what the entry means ([translog.Fact]), and then one line for the checkpoint that covers
-// those entries. [Open] cuts off the lines after the last checkpoint, because a crash may have
-// interrupted them. If the file is deleted, the ledger reads the log again from the first
-// entry, and no longer knows how long the log has been.
+// The directory holds an append-only file. The ledger writes one line for each entry, with
+// the entry's meaning ([translog.Fact]), and then one line for the checkpoint that covers
+// those entries. [Open] truncates the lines after the last checkpoint, because a crash may
+// have interrupted them. If the file is deleted, the ledger reads the log again from the
+// first entry, and no longer knows how long the log has been.
 //
 // A new version of this program may store more about an entry. It then reads the log again,
-// and gives no answer until the log is at least as long as it was before. A second file
+// and provides no view until the log is at least as long as it was before. A second file
 // records that length.
 //
-// What an entry means does not depend on the pinned policy, so the file stays when another
-// policy of the chain is pinned. [Open] refuses a policy that contradicts those in the file.
+// An entry's meaning does not depend on the pinned policy, so the file stays valid when
+// another policy of the chain is pinned. [Open] refuses a policy that contradicts the
+// policies in the file.
 //
-// Whoever can write to the file controls what the signer knows. Protect it like the keys.
+// Anyone who can write to the file controls the signer's view of the log. Protect it like
+// the keys.
 //
 // # When it halts
 //
@@ -30,10 +33,10 @@
 //     file, and the ledger halts until a person has removed that file.
 //   - The admins signed a policy that this program cannot read ([ErrUnreadablePolicy]). The
 //     ledger halts until a newer program runs.
-//   - The admins began a next log that lacks verified entries ([ErrNextLog]). The ledger halts
-//     until its operator names that log.
-//   - An envelope is not served ([ErrMissingBody]), the log has become shorter ([ErrShrunk]) or
-//     has not reached the pinned policy ([translog.ErrPinNotLogged]), or too few witnesses
-//     cosigned the checkpoint ([ErrUnwitnessed]). The ledger gives no answers until this ends,
-//     and continues by itself.
+//   - The admins began a next log that lacks verified entries ([ErrNextLog]). The ledger
+//     halts until its operator names that log.
+//   - An envelope is not served ([ErrMissingBody]), the log has become shorter
+//     ([ErrShrunk]) or has not reached the pinned policy ([translog.ErrPinNotLogged]), or
+//     too few witnesses cosigned the checkpoint ([ErrUnwitnessed]). The ledger provides no
+//     view while the condition lasts, and then resumes by itself.
 package ledger

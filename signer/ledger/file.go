@@ -24,8 +24,10 @@ const (
 	// fileForm is the version of the file's format. Raise it when facts gain members, or entries
 	// change their meaning. The ledger then discards older files and reads the log again.
 	fileForm = 7
-	// oldestKeptForm differs from fileForm only in that it knows fewer kinds of entries. Such a file
-	// is read anew only if it has a foreign entry: after a restore, it may be the only copy of the log.
+	// oldestKeptForm is the oldest format that is not discarded. It differs from fileForm
+	// only in knowing fewer kinds of entries. After a restore, such a file may be the only
+	// copy of the log, so its format forces a new reading of the log only if it has a
+	// foreign entry.
 	oldestKeptForm = 6
 )
 
@@ -65,8 +67,9 @@ func openFile(path string) (*file, error) {
 	return &file{f: f, w: bufio.NewWriterSize(f, 1<<20), sum: sha256.New()}, nil
 }
 
-// load calls take for each line up to the last proof, and cuts off the rest of the file.
-// It returns how many bytes it cut off.
+// load calls visit for each line up to the last proof, and verifies each proof's digest of
+// the lines before it. It then truncates the rest of the file, and returns how many bytes
+// it removed.
 func (c *file) load(visit func(line) error) (cut int64, err error) {
 	proven, _, err := c.lastProof()
 	if err != nil {
@@ -103,7 +106,8 @@ func (c *file) load(visit func(line) error) (cut int64, err error) {
 	return end - proven, c.f.Truncate(proven)
 }
 
-// lastProof returns the last whole line with a proof, and where it ends.
+// lastProof returns the offset at which the last complete proof line ends, and that line.
+// Both are zero if there is none.
 func (c *file) lastProof() (proven int64, proof []byte, err error) {
 	if _, err := c.f.Seek(0, io.SeekStart); err != nil {
 		return 0, nil, err
@@ -126,7 +130,7 @@ func (c *file) lastProof() (proven int64, proof []byte, err error) {
 	}
 }
 
-// write appends a line. It is not on disk before [file.commit] returns.
+// write appends a line to the buffer. The line is durable only after [file.commit] returns.
 func (c *file) write(l line) error {
 	data, err := json.Marshal(l, json.Deterministic(true))
 	if err != nil {
@@ -141,8 +145,8 @@ func (c *file) write(l line) error {
 	return err
 }
 
-// commit appends the checkpoint under which the ledger verified the facts before it, and
-// returns when the whole file is on disk.
+// commit appends a [proof] with the checkpoint under which the ledger verified the
+// preceding facts, and syncs the file to disk.
 func (c *file) commit(checkpoint []byte) error {
 	p := proof{Checkpoint: checkpoint, File: attest.Digest(c.sum.Sum(nil))}
 	if err := c.write(line{Proof: &p}); err != nil {

@@ -12,29 +12,32 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 )
 
-// Errors that say why the ledger has halted. The signer decides and signs
-// nothing meanwhile.
+// The reasons why the ledger halts. While it is halted, the signer neither decides nor
+// signs.
 var (
-	// ErrForked says that the log's key signed two histories, or signed one and
-	// another is served. It holds until a person has removed the file that says so.
+	// ErrForked means that the log's key signed two histories, or that the served entries
+	// do not match the signed history. The halt lasts until a person removes the file that
+	// records the fork.
 	ErrForked = translog.ErrForked
-	// ErrShrunk says that the newest published checkpoint is smaller than one
-	// that was verified before: its database was restored, or the log is dishonest.
+	// ErrShrunk means that the newest published checkpoint is smaller than one that was
+	// verified before: the log's database was restored, or the log is dishonest.
 	ErrShrunk = errors.New("log has become shorter")
-	// ErrMissingBody says that an envelope which an entry names is not served.
+	// ErrMissingBody means that the reader does not serve an entry, or the envelope that an
+	// entry names.
 	ErrMissingBody = translog.ErrMissingBody
-	// ErrOldPolicy says that entries are under policies older than any known.
+	// ErrOldPolicy means that the log has entries under a policy that is older than all
+	// known policies.
 	ErrOldPolicy = translog.ErrOldPolicy
-	// ErrNextLog says that the admins began a next log, which lacks entries that were verified
-	// before. It holds until [Config].NextLog names that log.
+	// ErrNextLog means that the admins began a next log that lacks entries which were
+	// verified before. The halt lasts until [Config].NextLog names that log.
 	ErrNextLog = errors.New("the log has ended")
-	// ErrUnreadablePolicy says that the admins signed a policy that this program
-	// cannot read. It holds until a later one is installed.
+	// ErrUnreadablePolicy means that the admins signed a policy that this program cannot
+	// read. The halt lasts until a newer version of the program is installed.
 	ErrUnreadablePolicy = policy.ErrUnreadable
-	// ErrUnwitnessed says that fewer witnesses than the policy wants have
-	// cosigned the newest checkpoint.
+	// ErrUnwitnessed means that fewer witnesses than the policy requires have cosigned the
+	// newest checkpoint.
 	ErrUnwitnessed = errors.New("checkpoint lacks cosignatures of the policy's witnesses")
-	// ErrBadCheckpoint says that the newest checkpoint is not one of the log's key.
+	// ErrBadCheckpoint means that the newest checkpoint is not signed by the log's key.
 	ErrBadCheckpoint = errors.New("checkpoint is not the log's")
 )
 

@@ -24,18 +24,19 @@ const (
 	// firstPause and longPause bound the pauses after a failed request.
 	firstPause = 100 * time.Millisecond
 	longPause  = 10 * time.Second
-	// maxOwn bounds the remembered leaves of the owner's own statements.
+	// maxOwn is the maximum number of leaves that [Ledger.Own] records.
 	maxOwn = 1 << 16
 
 	directoryMode = 0o700
 )
 
-// Config is what a ledger needs.
+// Config configures a [Ledger].
 type Config struct {
 	// Directory is where the ledger keeps its file. [Open] creates it if it is missing.
 	Directory string
-	// Trust is the chain whose newest policy is the pinned one. The ledger extends
-	// it from the log; nobody else may. It can be another policy of the chain at each start.
+	// Trust is the policy chain whose newest policy is the pinned one. The ledger extends
+	// it from the log, and no other code may. A different policy of the same chain can be
+	// pinned at each start.
 	Trust *policy.Chain
 	// NextLog is the origin of a next log that the ledger may follow, although that log lacks
 	// entries which the ledger has verified. See [ErrNextLog]. It can be empty.
@@ -44,7 +45,7 @@ type Config struct {
 	Log     *slog.Logger // nil discards
 }
 
-// Ledger is a verified copy of what the log says. It is safe for concurrent use.
+// Ledger is a verified copy of the log's state. It is safe for concurrent use.
 type Ledger struct {
 	directory      string
 	allowedNextLog string // [Config].NextLog
@@ -53,20 +54,21 @@ type Ledger struct {
 	metrics        *metrics
 	observer       Observer // may be nil
 
-	// sem is the lock for the fields below it. It is a channel so that a caller can stop waiting.
+	// sem is the lock for the fields below it. It is a channel so that a caller can stop
+	// waiting.
 	sem      chan struct{}
-	broken   error // the log is forked, or the file cannot be written any more
+	broken   error // permanent error: a fork, an unconfirmed next log, or a failed write
 	pinned   *policy.Version
 	head     head // zero until it is written
 	follower *translog.Follower
 	file     *file
 	note     []byte      // the newest verified checkpoint
 	seen     attest.Time // when its witnesses saw it; zero without witnesses
-	awaited  awaited     // what the log has to show before anybody gets an answer
+	awaited  awaited     // must appear in the log before Ask provides a view
 	lost     *lost       // nil until the log is read to its end
 
 	haltedMu sync.Mutex
-	halted   error // why the ledger gives no answers; nil if it does
+	halted   error // why the ledger has halted, or nil
 
 	ownMu sync.Mutex
 	own   map[attest.Digest]struct{}
@@ -125,8 +127,9 @@ func (l *Ledger) resetFollower(chain *policy.Chain) {
 	l.lost = nil
 }
 
-// Observer is told of each valid entry when it is read from the log, not from the ledger's file.
-// It must not call the ledger.
+// Observer is notified of each valid entry when the ledger reads it from the log, but not
+// when it loads the entry from its file. The entry's checkpoint is not confirmed yet at
+// that point. NoteEntry runs while the ledger is locked, and must not call the ledger.
 type Observer interface {
 	NoteEntry(log *translog.Follower, fact *translog.Fact, statement *attest.Envelope)
 }
@@ -137,7 +140,8 @@ func (l *Ledger) Observe(o Observer) { l.observer = o }
 // Close releases the file. Everything that the ledger has verified is on disk already.
 func (l *Ledger) Close() error { return l.file.close() }
 
-// loadState reads the files that earlier runs have left. begun says whether the ledger's file existed.
+// loadState reads the files that earlier runs have left. begun is true if the ledger's file
+// existed.
 func (l *Ledger) loadState(begun bool) error {
 	if err := l.loadAwaited(begun); err != nil {
 		return err
@@ -148,8 +152,8 @@ func (l *Ledger) loadState(begun bool) error {
 	return l.loadFile()
 }
 
-// loadFile puts the lines of the ledger's file into memory. If the file may have misread an
-// entry, loadFile empties it, so that the ledger reads the log again.
+// loadFile loads the ledger's file into memory. If an earlier run may have misinterpreted
+// an entry, loadFile empties the file, so that the ledger reads the log again.
 func (l *Ledger) loadFile() error {
 	began := time.Now()
 	var rejected, foreign, mayLackApproval bool
@@ -191,8 +195,8 @@ func (l *Ledger) loadFile() error {
 	return nil
 }
 
-// loadCheckpoint takes a checkpoint from the file. It does not check the log's signature,
-// because the ledger did so before it wrote the checkpoint.
+// loadCheckpoint applies a checkpoint from the ledger's file. It does not check the log's
+// signature, because the ledger did so before it wrote the checkpoint.
 func (l *Ledger) loadCheckpoint(note []byte) error {
 	c, err := translog.ReadForeign(note)
 	if err != nil {
@@ -206,9 +210,10 @@ func (l *Ledger) loadCheckpoint(note []byte) error {
 	return nil
 }
 
-// Run keeps up with the log until ctx ends or the file cannot be written any
-// more. After other errors it tries again. After a fork it waits for ctx to end, so that
-// metrics and readiness keep showing why the ledger has halted.
+// Run follows the log until ctx is done, and then returns nil. It returns an error if the
+// file cannot be written, and retries other errors with backoff. After [ErrForked],
+// [ErrNextLog] or [ErrUnreadablePolicy] it only waits for ctx, so that metrics and
+// readiness keep showing why the ledger has halted.
 func (l *Ledger) Run(ctx context.Context) error {
 	pauses := retry.Pauses{First: firstPause, Longest: longPause}
 	for ctx.Err() == nil {
@@ -232,14 +237,14 @@ func (l *Ledger) Run(ctx context.Context) error {
 	return nil
 }
 
-// follow waits for new entries and takes them in.
+// follow waits up to followWait for new entries, and then catches up with the log.
 func (l *Ledger) follow(ctx context.Context) error {
 	if err := l.lock(ctx); err != nil {
 		return err
 	}
 	from := l.follower.Size()
 	l.unlock()
-	// The ledger is unlocked during this wait, so that callers of Ask get their answers.
+	// The ledger is unlocked during this wait, so that it does not block callers of Ask.
 	response, err := l.fetch(ctx, from, followWait)
 	if err != nil {
 		return err
@@ -251,7 +256,8 @@ func (l *Ledger) follow(ctx context.Context) error {
 	return l.catchUp(ctx, response)
 }
 
-// View is what the ledger knows at a moment.
+// View is the ledger's state while it is locked. It is valid only inside the callbacks of
+// [Ledger.Ask].
 type View struct {
 	*translog.Follower
 
@@ -262,10 +268,13 @@ type View struct {
 	lost *lost
 }
 
-// Ask calls use with everything that was published before Ask was called. If ready is not nil
-// and returns false, Ask waits for further entries, until ready returns true or patience has
-// run out. The ledger is locked while use runs, so use must be quick and must not keep the view.
-// Ask returns the error from use, or an error that says why the ledger cannot answer, such as [ErrForked].
+// Ask calls use with a view of everything that was published before Ask was called. If
+// ready is not nil and returns false, Ask waits for further entries until ready returns
+// true or wait has passed, and then calls use either way.
+//
+// The ledger is locked while ready and use run, so they must be quick and must not keep the
+// view. Ask returns the error from use, or the reason why it has no verified view, such as
+// [ErrForked].
 func (l *Ledger) Ask(ctx context.Context, wait time.Duration, ready func(View) bool, use func(View) error) error {
 	deadline := time.Now().Add(wait)
 	readyOrLate := func(v View) bool {
@@ -301,8 +310,8 @@ func (l *Ledger) askOnce(ctx context.Context, response *readResponse, ready func
 	return 0, true, use(v)
 }
 
-// lock waits until the caller may use the ledger. If it returns an error, the caller does not
-// hold the lock: ctx has ended, or the ledger is broken.
+// lock acquires the ledger's lock. If ctx is done or the ledger is broken, it returns an
+// error, and the caller does not hold the lock.
 func (l *Ledger) lock(ctx context.Context) error {
 	select {
 	case l.sem <- struct{}{}:
@@ -331,7 +340,8 @@ func (l *Ledger) Ready(context.Context) error {
 	return l.halted
 }
 
-// setHalted records why the ledger gives no answers. A nil error ends the halt.
+// setHalted records why the ledger has halted, for Ready and the metrics. A nil err ends
+// the halt.
 func (l *Ledger) setHalted(err error) {
 	l.haltedMu.Lock()
 	defer l.haltedMu.Unlock()
@@ -339,8 +349,8 @@ func (l *Ledger) setHalted(err error) {
 	l.metrics.setHalted(err)
 }
 
-// Own notes that the signer itself has made the statement with this leaf. The ledger then
-// need not verify the statement's signature when it reads the statement in the log.
+// Own records the leaf of a statement that the signer itself has signed. The ledger can
+// then skip verifying the statement's signature when it reads that leaf in the log.
 func (l *Ledger) Own(leaf []byte) {
 	l.ownMu.Lock()
 	defer l.ownMu.Unlock()
@@ -351,6 +361,8 @@ func (l *Ledger) Own(leaf []byte) {
 	l.own[attest.Digest(translog.LeafHash(leaf))] = struct{}{}
 }
 
+// isOwn reports whether [Ledger.Own] has recorded the leaf with this hash, and deletes the
+// record.
 func (l *Ledger) isOwn(leaf attest.Digest) bool {
 	l.ownMu.Lock()
 	defer l.ownMu.Unlock()

@@ -16,15 +16,17 @@ import (
 )
 
 const (
-	// lostPollInterval is the time between two looks for what only this signer knows.
+	// lostPollInterval is the time between two checks for lost names and withdrawals that
+	// are not in the log yet.
 	lostPollInterval = time.Second
-	// lostRetryDelay is the pause after a report that has failed, as it does with an older coordinator.
+	// lostRetryDelay is the pause after a failed report. Reports fail with an older
+	// coordinator, for example.
 	lostRetryDelay = 10 * time.Second
 )
 
-// lost is what the ledger has verified in logs that have ended, and the present log lacks. Copies of
-// such logs exist only if the operator has confirmed a next log, so a coordinator alone cannot
-// have a decision count as lost.
+// lost holds the decisions, names and withdrawals that were in ended logs, and that the
+// present log lacks. The ledger has a copy of an ended log only if the operator has
+// confirmed a next log, so a coordinator alone cannot make a decision count as lost.
 type lost struct {
 	origin    string // of the present log
 	decisions map[attest.Digest]bool
@@ -45,8 +47,9 @@ func (v View) CheckLostTag(a attest.SigningApproval) error {
 	return lostnames.Set{}.CheckTag(v.Follower, a)
 }
 
-// findLost compares the copies of ended logs with the present one, which must be read to its end.
-// From then on the follower obeys their names and withdrawals, and those that a restore has left here.
+// findLost sets l.lost by comparing the copies of ended logs with the present log, which
+// must have been read to its end. From then on the follower enforces the lost names and
+// withdrawals, including those that a restore has recorded in the ledger's directory.
 func (l *Ledger) findLost() error {
 	present := l.follower.Confirmed()
 	if present.Size == 0 {
@@ -85,7 +88,8 @@ func (l *Ledger) findLost() error {
 	return nil
 }
 
-// leftByRestore returns what reprosign restore has found in evidence on this machine.
+// leftByRestore returns the lost names and withdrawals that reprosign restore has found in
+// evidence, and recorded in the ledger's directory.
 func (l *Ledger) leftByRestore() ([]attest.Lost, error) {
 	names, err := lostnames.Read(l.directory)
 	if err != nil {
@@ -114,8 +118,8 @@ func lacksDecision(present *translog.Follower, f *translog.Fact) bool {
 	return false
 }
 
-// KeepReportingLost gives report the lost names and withdrawals that only this signer knows, until
-// it reads them in the log. It returns when ctx ends.
+// KeepReportingLost periodically calls report with the lost names and withdrawals that this
+// signer knows, until it reads them in the log. It returns nil when ctx is done.
 func (l *Ledger) KeepReportingLost(ctx context.Context, report func(context.Context, attest.Lost) error) error {
 	for {
 		pause := lostPollInterval
@@ -138,7 +142,8 @@ func (l *Ledger) reportLost(ctx context.Context, report func(context.Context, at
 	return nil
 }
 
-// unlogged returns nothing while the ledger is halted or has not read the log to its end.
+// unlogged returns the lost names and withdrawals that are not in the log yet. It returns
+// none if the ledger is broken or has not read the log to its end.
 func (l *Ledger) unlogged(ctx context.Context) attest.Lost {
 	if l.lock(ctx) != nil {
 		return attest.Lost{}

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics are what an operator of the signer alarms on.
+// metrics reports the ledger's progress and halts, for operators' alerts.
 type metrics struct {
 	*metric.Set
 
@@ -38,14 +38,15 @@ func newMetrics() *metrics {
 	return m
 }
 
-// haltReasons are the labels of halted.
+// haltReasons maps each label value of the halted gauge to its error.
 var haltReasons = map[string]error{
 	"forked": ErrForked, "shrunk": ErrShrunk, "missing-body": ErrMissingBody, "old-policy": ErrOldPolicy,
 	"unwitnessed": ErrUnwitnessed, "bad-checkpoint": ErrBadCheckpoint, "unreadable-policy": ErrUnreadablePolicy,
 	"next-log": ErrNextLog, "other-chain": policy.ErrOtherChain, "pinned-policy-missing": translog.ErrPinNotLogged,
 }
 
-// setHalted shows why the ledger stands still, or with nil that it does not.
+// setHalted sets the halted gauge to 1 for each reason that err matches, and to 0 for the
+// others.
 func (m *metrics) setHalted(err error) {
 	for reason, is := range haltReasons {
 		value := 0.0

@@ -23,9 +23,9 @@ func (l *Ledger) largestVerified() translog.Checkpoint {
 	return l.awaited.reached
 }
 
-// nextLogPolicy returns the newest policy that the admins signed, if that policy replaces the
-// verified log by the log that signed the checkpoint in note. Otherwise it returns nil.
-// An error says why the ledger cannot tell yet.
+// nextLogPolicy returns the newest policy that the admins signed, if that policy replaces
+// the verified log by the log that signed the checkpoint in note. Otherwise it returns nil.
+// It returns an error if it found no such policy, but could not fetch or read all policies.
 func (l *Ledger) nextLogPolicy(ctx context.Context, note []byte) (*policy.Version, error) {
 	ended := l.largestVerified()
 	if ended.Size == 0 || note == nil || translog.Origin(note) == ended.Origin {
@@ -55,9 +55,13 @@ func (l *Ledger) lastPolicyOf(origin string) *policy.Version {
 	return l.follower.InForce()
 }
 
-// changeLog begins again with a next log that lacks verified entries, if the operator has
-// named it. The admins' signatures are not enough: a policy does not say which entries may be
-// lost, so a coordinator could drop withdrawals whenever the log changes.
+// changeLog switches to the next log that the policy next names, although that log lacks
+// verified entries. It keeps a copy of the ledger's file and restarts the ledger. If the
+// operator has not named the log in [Config].NextLog, it halts the ledger with [ErrNextLog]
+// instead.
+//
+// The admins' signatures are not enough: a policy does not say which entries may be lost,
+// so a coordinator could drop withdrawals whenever the log changes.
 func (l *Ledger) changeLog(ctx context.Context, next *policy.Version) error {
 	ended := l.largestVerified()
 	if next.Log.Origin != l.allowedNextLog {

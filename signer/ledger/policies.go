@@ -5,8 +5,9 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// RecallPolicies adds the policies of the ledger in a directory, if there is one, to a chain that
-// ends with the pinned policy. Like [ReadFacts], it is only for reports.
+// RecallPolicies adds the policies from the ledger in directory to trust, a chain that ends
+// with the pinned policy. It does nothing if there is no ledger. Like [ReadFacts], it is
+// only for reports.
 func RecallPolicies(directory string, trust *policy.Chain) error {
 	begun, err := Begun(directory)
 	if err != nil {

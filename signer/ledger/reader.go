@@ -20,13 +20,13 @@ type Reader interface {
 	Policies(ctx context.Context) ([]*attest.Envelope, error)
 }
 
-// Bus is what reading over the message bus needs.
+// Bus is the part of the message bus that [OverBus] uses.
 type Bus interface {
 	ReadLog(ctx context.Context, q bus.LogRequest) (bus.LogReply, error)
 	Policies(ctx context.Context, q bus.PolicyRequest) (bus.PolicyReply, error)
 }
 
-// OverBus returns the reader that asks the coordinators.
+// OverBus returns a [Reader] that reads the log from the coordinators through b.
 func OverBus(b Bus) Reader { return overBus{b} }
 
 type overBus struct{ Bus }

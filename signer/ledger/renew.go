@@ -46,7 +46,8 @@ func (l *Ledger) awaitProof(data []byte) error {
 	return l.awaitAgain(n.Proof.Checkpoint)
 }
 
-// awaitAgain makes the ledger give no answers until the log has reached a checkpoint again.
+// awaitAgain records that the ledger must provide no view until the log has reached the
+// checkpoint note again.
 func (l *Ledger) awaitAgain(note []byte) error {
 	reached, err := translog.ReadForeign(note)
 	if err != nil {
@@ -61,7 +62,8 @@ func (l *Ledger) awaitAgain(note []byte) error {
 	return l.storeAwaited(next)
 }
 
-// form returns the form that the first line names, zero if it names none.
+// form returns the format version in the file's first line, or zero if that line is missing
+// or unreadable.
 func (c *file) form() (int, error) {
 	if _, err := c.f.Seek(0, io.SeekStart); err != nil {
 		return 0, err

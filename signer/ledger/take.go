@@ -49,21 +49,24 @@ func (l *Ledger) restart() error {
 	return l.markBrokenOn(l.file.empty())
 }
 
-// readResponse is one answer of the reader.
+// readResponse is an unverified result of [Reader].Read for the index from. note is the
+// signed checkpoint.
 type readResponse struct {
 	from    int64
 	note    []byte
 	entries []translog.Entry
 }
 
-// fetch asks the reader for the newest checkpoint and for entries from an index on. It verifies nothing.
+// fetch requests the newest checkpoint and the entries from the index from on. It verifies
+// nothing.
 func (l *Ledger) fetch(ctx context.Context, from int64, wait time.Duration) (*readResponse, error) {
 	note, entries, err := l.reader.Read(ctx, from, max(wait, 0))
 	return &readResponse{from, note, entries}, err
 }
 
-// catchUp takes in everything that is published. It begins with s, an earlier answer of the
-// reader, unless s is nil or another caller has moved the ledger on since.
+// catchUp reads and verifies the log up to the newest published checkpoint. It starts with
+// the earlier response s, unless s is nil or the ledger has advanced since s was fetched.
+// The caller holds the ledger's lock.
 func (l *Ledger) catchUp(ctx context.Context, s *readResponse) error {
 	if err := l.prepare(ctx); err != nil {
 		return err
@@ -90,8 +93,9 @@ func (l *Ledger) catchUp(ctx context.Context, s *readResponse) error {
 	}
 }
 
-// applyResponse verifies one answer of the reader, and halts the ledger if the answer shows a fault.
-// done says that the ledger now has every entry that the answer's checkpoint covers.
+// applyResponse verifies and applies s. It halts the ledger if s reveals a fault, and
+// otherwise ends an earlier halt. done is true if the ledger now has every entry that the
+// checkpoint in s covers.
 func (l *Ledger) applyResponse(ctx context.Context, s *readResponse) (done bool, err error) {
 	done, err = l.verifyResponse(ctx, s)
 	if done && err == nil {
@@ -128,8 +132,9 @@ func (l *Ledger) applyResponse(ctx context.Context, s *readResponse) (done bool,
 	return done, err
 }
 
-// verifyResponse refuses a checkpoint that is smaller than an earlier checkpoint, or contradicts it.
-// It then appends the served entries, and confirms the checkpoint once the ledger has all its entries.
+// verifyResponse refuses a checkpoint that is smaller than an earlier checkpoint, or
+// contradicts it. It then appends the entries of s, and confirms the checkpoint once the
+// ledger has all its entries.
 func (l *Ledger) verifyResponse(ctx context.Context, s *readResponse) (done bool, err error) {
 	known := l.follower.Confirmed()
 	reached := l.largestVerified().Size
@@ -169,7 +174,8 @@ func (l *Ledger) verifyResponse(ctx context.Context, s *readResponse) (done bool
 	return true, l.checkAwaited()
 }
 
-// appendEntries gives the follower the entries whose index is below size, and writes their facts to the file.
+// appendEntries passes the entries whose index is below size to the follower, and writes
+// their facts to the file.
 func (l *Ledger) appendEntries(ctx context.Context, size int64, entries []translog.Entry) error {
 	first := l.follower.Size()
 	reached := l.awaited.reached
@@ -207,8 +213,9 @@ func (l *Ledger) appendEntries(ctx context.Context, size int64, entries []transl
 	return err
 }
 
-// confirmCheckpoint checks a checkpoint's signatures, compares its root with the entries that the
-// ledger has read, and puts both on disk. before is the newest policy before those entries.
+// confirmCheckpoint verifies the signatures of the checkpoint note, compares its root with
+// the entries that the ledger has read, and commits both to disk. c is note, parsed. before
+// is the newest policy that was known before the last batch of entries.
 func (l *Ledger) confirmCheckpoint(c translog.Checkpoint, note []byte, before *policy.Version) error {
 	seen, err := l.checkCheckpoint(note, l.follower.InForce())
 	if err != nil {
@@ -236,8 +243,9 @@ func (l *Ledger) confirmCheckpoint(c translog.Checkpoint, note []byte, before *p
 	return nil
 }
 
-// markBrokenOn marks the ledger as broken if a write has failed. Memory and disk may then differ,
-// and only a restart of the signer makes them equal again.
+// markBrokenOn marks the ledger as broken if err, the result of a write, is not nil, and
+// returns the wrapped error. Memory and disk may then differ, and only a restart of the
+// signer makes them equal again.
 func (l *Ledger) markBrokenOn(err error) error {
 	if err == nil {
 		return nil
@@ -305,9 +313,10 @@ func (l *Ledger) openNewest(ctx context.Context, note []byte) (translog.Checkpoi
 	return c, err
 }
 
-// chainsAhead fetches the reader's policies. It returns the chain that follows from the policy in
-// force, and the chain that follows from the pinned policy if that is later. The chains are valid
-// even with an error, which says why they may be incomplete.
+// chainsAhead fetches the reader's policies, which may include policies that the ledger has
+// not read in the log yet. It returns the chain that continues from the policy in force,
+// and the chain that continues from the newest known policy if that is later. The chains
+// are valid even if err is not nil, but may then be incomplete.
 func (l *Ledger) chainsAhead(ctx context.Context) (chains []*policy.Chain, err error) {
 	all, err := l.reader.Policies(ctx)
 	for _, from := range slices.Compact([]*policy.Version{l.follower.InForce(), l.follower.Chain().Newest()}) {

@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Verified returns the newest checkpoint that the ledger has verified, nil if there is none, and
-// the newest policy that it knows. It answers also while the ledger has halted, and fails only
-// if ctx ends while another caller holds the ledger's lock.
+// Verified returns the newest checkpoint that the ledger has verified, or nil if there is
+// none, and the newest policy that it knows. It also works while the ledger has halted, and
+// fails only if ctx ends before it gets the ledger's lock.
 func (l *Ledger) Verified(ctx context.Context) (checkpoint []byte, newest *policy.Version, err error) {
 	select {
 	case l.sem <- struct{}{}:

@@ -1,4 +1,5 @@
-// Package keytest is the conformance suite of package key: what the signer relies on, asked of every device.
+// Package keytest is the conformance suite of package key. It tests that a device has the
+// behavior that the signer relies on.
 //
 //	func TestDevice(t *testing.T) {
 //		keytest.Run(t, func(t *testing.T) keytest.Subject {
@@ -28,11 +29,11 @@ type Subject struct {
 	Ed25519 string // an Ed25519 key
 	RSA     string // an RSA key
 	Missing string // a well-formed id the device does not know
-	NoCount bool   // the device does not count signatures, and must answer key.ErrNoCount
+	NoCount bool   // the device does not count signatures, and must return key.ErrNoCount
 }
 
-// Run runs the suite. It calls open for each part, so that parts do not see each other's counts; open registers its own
-// clean-up with t.
+// Run runs the suite. It calls open for each subtest, so that subtests do not see each
+// other's signature counts. open must register its own cleanup with t.
 func Run(t *testing.T, open func(t *testing.T) Subject) {
 	t.Helper()
 	parts := map[string]func(*testing.T, Subject){
