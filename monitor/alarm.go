@@ -241,8 +241,8 @@ func alarm(kind Kind, cause, format string, args ...any) Alarm {
 	return Alarm{Kind: kind, Cause: cause, What: attest.CleanReason(fmt.Sprintf(format, args...)), Next: kind.Next()}
 }
 
-// at says which entry and release an alarm is about.
-func (a Alarm) at(entry int64, release attest.Digest) Alarm {
+// withEntry says which entry and release an alarm is about.
+func (a Alarm) withEntry(entry int64, release attest.Digest) Alarm {
 	a.Entry, a.Release = &entry, release
 	return a
 }

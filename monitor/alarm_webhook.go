@@ -16,7 +16,7 @@ import (
 
 // Bounds of the webhook.
 const (
-	webhookTime     = 10 * time.Second
+	webhookTimeout  = 10 * time.Second
 	webhookAttempts = 3
 )
 
@@ -40,17 +40,17 @@ func (w *webhook) post(ctx context.Context, a Alarm) error {
 	if err != nil {
 		return fmt.Errorf("posting an alarm: %w", err)
 	}
-	pauses := retry.Pauses{First: w.pause, Longest: webhookTime}
+	pauses := retry.Pauses{First: w.pause, Longest: webhookTimeout}
 	for attempt := 1; ; attempt++ {
-		err := w.try(ctx, body)
+		err := w.postOnce(ctx, body)
 		if err == nil || attempt == webhookAttempts || pauses.Wait(ctx) != nil {
 			return err
 		}
 	}
 }
 
-func (w *webhook) try(ctx context.Context, body []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, webhookTime)
+func (w *webhook) postOnce(ctx context.Context, body []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, webhookTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url, bytes.NewReader(body))
 	if err != nil {

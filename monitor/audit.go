@@ -68,13 +68,13 @@ func (a *auditor) halted(err error) (Alarm, bool) {
 	cause := fmt.Sprintf("entry %d", at)
 	switch {
 	case errors.Is(err, translog.ErrMissingBody):
-		return alarm(MissingBody, cause, "%v", err).at(at, attest.Digest{}), true
+		return alarm(MissingBody, cause, "%v", err).withEntry(at, attest.Digest{}), true
 	case errors.Is(err, translog.ErrOldPolicy):
-		return alarm(OldPolicy, cause, "%v", err).at(at, attest.Digest{}), true
+		return alarm(OldPolicy, cause, "%v", err).withEntry(at, attest.Digest{}), true
 	case errors.Is(err, policy.ErrOtherChain):
-		return alarm(OtherChain, cause, "%v", err).at(at, attest.Digest{}), true
+		return alarm(OtherChain, cause, "%v", err).withEntry(at, attest.Digest{}), true
 	case errors.Is(err, policy.ErrUnreadable):
-		return alarm(UnreadablePolicy, cause, "%v", err).at(at, attest.Digest{}), true
+		return alarm(UnreadablePolicy, cause, "%v", err).withEntry(at, attest.Digest{}), true
 	}
 	return Alarm{}, false
 }
@@ -90,7 +90,7 @@ func (a *auditor) examine(index int64, fact *translog.Fact) []Alarm {
 	}
 	cause := fmt.Sprintf("entry %d", index)
 	about := func(kind Kind, release attest.Digest, format string, args ...any) []Alarm {
-		return []Alarm{alarm(kind, cause, format, args...).at(index, release)}
+		return []Alarm{alarm(kind, cause, format, args...).withEntry(index, release)}
 	}
 	if fact.Problem == "" {
 		return slices.Concat(a.examineIndex(index, fact), a.examineSpellings(index, fact.Decision), a.announce(fact, about))

@@ -73,7 +73,7 @@ func (a *auditor) suite(digest attest.Digest, name string) (*policy.Version, *po
 
 // alarm returns an alarm about the decision.
 func (d *decision) alarm(kind Kind, format string, args ...any) Alarm {
-	a := alarm(kind, d.cause(), format, args...).at(d.entry, d.Release)
+	a := alarm(kind, d.cause(), format, args...).withEntry(d.entry, d.Release)
 	a.Approval = d.approval
 	return a
 }

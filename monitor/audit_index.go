@@ -112,7 +112,7 @@ func (a *auditor) examineIndex(entry int64, fact *translog.Fact) []Alarm {
 	if err == nil {
 		return nil
 	}
-	return []Alarm{alarm(ForbiddenIndex, fmt.Sprintf("entry %d", entry), "log entry %d: %v", entry, err).at(entry, attest.Digest{})}
+	return []Alarm{alarm(ForbiddenIndex, fmt.Sprintf("entry %d", entry), "log entry %d: %v", entry, err).withEntry(entry, attest.Digest{})}
 }
 
 // checkIndex returns an error if the numbers or dates in a decision break the rules of its index.

@@ -56,7 +56,7 @@ func (a *auditor) examineSignatures(entry int64, fact *translog.Fact) []Alarm {
 	if !on.Release.IsZero() {
 		what += " for " + a.name(on.Release)
 	}
-	return []Alarm{alarm(kind, fmt.Sprintf("entry %d", entry), "log entry %d: %s: %v", entry, what, err).at(entry, on.Release)}
+	return []Alarm{alarm(kind, fmt.Sprintf("entry %d", entry), "log entry %d: %s: %v", entry, what, err).withEntry(entry, on.Release)}
 }
 
 // checkAllowed returns an error unless a fact's signatures are on a valid decision, and by a certificate

@@ -59,13 +59,13 @@ func (a *auditor) judgeComplaint(ctx context.Context, c complaint) (Alarm, error
 	} else if err != nil {
 		return Alarm{}, err
 	}
-	return alarm(kind, c.cause(), "rebuilder %s complains about the decision on %s: %s", c.By, a.name(c.Release), what).at(c.Entry, c.Release), nil
+	return alarm(kind, c.cause(), "rebuilder %s complains about the decision on %s: %s", c.By, a.name(c.Release), what).withEntry(c.Entry, c.Release), nil
 }
 
 // unjudged says that nobody can tell whether a complaint is justified.
 func (a *auditor) unjudged(c complaint, err error) Alarm {
 	return alarm(Complaint, c.cause(), "rebuilder %s complains about the decision on %s; the complaint cannot be checked: %v", c.By, a.name(c.Release), err).
-		at(c.Entry, c.Release)
+		withEntry(c.Entry, c.Release)
 }
 
 func (c complaint) cause() string { return fmt.Sprintf("entry %d", c.Entry) }

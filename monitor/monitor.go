@@ -111,7 +111,7 @@ func New(c Config) (*Monitor, error) {
 		m.hook = &webhook{url: c.Webhook, client: newClient(), pause: firstPause}
 	}
 	for _, l := range c.Logs {
-		w, err := m.open(l)
+		w, err := m.newWatch(l)
 		if err != nil {
 			return nil, errors.Join(err, m.Close())
 		}
@@ -120,17 +120,17 @@ func New(c Config) (*Monitor, error) {
 	return m, nil
 }
 
-func (m *Monitor) open(l Watched) (*watch, error) {
+func (m *Monitor) newWatch(l Watched) (*watch, error) {
 	pinned, _, err := l.Trust.Pinned()
 	if err != nil {
 		return nil, fmt.Errorf("trust file for %s: %w", l.Source, err)
 	}
-	place := attest.SHA256([]byte(l.Source.String()))
+	sourceDigest := attest.SHA256([]byte(l.Source.String()))
 	w := &watch{
 		Watched: l, hook: m.hook, log: NewLog(l.Source), origin: pinned.Log.Origin,
 		patience: m.config.Patience, now: m.config.Now, logger: m.config.Logger.With(slog.String("log", l.Source.String())), metrics: m.metrics,
 	}
-	return w, w.open(memoryDir(m.config.Dir, pinned.Log.Origin, place))
+	return w, w.open(memoryDir(m.config.Dir, pinned.Log.Origin, sourceDigest))
 }
 
 // Close releases the directory for other processes.
@@ -166,11 +166,11 @@ func (p Pass) Alarming() bool {
 // of the monitor's own memory, or of the context.
 func (m *Monitor) Once(ctx context.Context) (Pass, error) {
 	passes, errs := make([]Pass, len(m.watches)), make([]error, len(m.watches))
-	var looks sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, w := range m.watches {
-		looks.Go(func() { passes[i], errs[i] = m.look(ctx, w) })
+		wg.Go(func() { passes[i], errs[i] = m.checkLog(ctx, w) })
 	}
-	looks.Wait()
+	wg.Wait()
 	var all Pass
 	for _, p := range passes {
 		all.Raised, all.Standing = append(all.Raised, p.Raised...), append(all.Standing, p.Standing...)
@@ -188,7 +188,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 			ticker := time.NewTicker(m.config.Every)
 			defer ticker.Stop()
 			for {
-				if _, err := m.look(ctx, w); err != nil {
+				if _, err := m.checkLog(ctx, w); err != nil {
 					return err
 				}
 				select {
@@ -202,9 +202,9 @@ func (m *Monitor) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// look passes over one log and tells what it raised, also what its webhook has
+// checkLog passes over one log and tells what it raised, also what its webhook has
 // not taken before.
-func (m *Monitor) look(ctx context.Context, w *watch) (Pass, error) {
+func (m *Monitor) checkLog(ctx context.Context, w *watch) (Pass, error) {
 	pass, err := w.pass(ctx)
 	if err != nil {
 		return pass, err

@@ -116,7 +116,7 @@ func TestWhatCannotSignIsRefusedBeforeTheDeviceIsTouched(t *testing.T) {
 
 	expired := signertest.OldKey{Home: signertest.GPGHome(t)}
 	signertest.GPG(t, expired.Home, "--faked-system-time", "20200101T000000", "--passphrase", "", "--quick-generate-key", "Old <old@example.org>", "ed25519", "sign", "1y")
-	expired.Find(t)
+	expired.ReloadFingerprints(t)
 
 	revoked := signertest.NewOldKey(t, "", "ed25519", "sign")
 	revocation, err := os.ReadFile(filepath.Join(revoked.Home, "openpgp-revocs.d", revoked.Fingerprints[0]+".rev"))

@@ -225,7 +225,7 @@ func renewal(t *testing.T, lifetime, newLifetime string) string {
 	in := func(name string) string { return filepath.Join(k.Home, name) }
 	then := []string{"--passphrase", "", "--faked-system-time", strconv.FormatInt(time.Now().Add(-year).Unix(), 10) + "!"}
 	signertest.GPG(t, k.Home, append(then, "--quick-generate-key", "Old <old@example.org>", "ed25519", "sign", lifetime)...)
-	k.Find(t)
+	k.ReloadFingerprints(t)
 	signertest.Write(t, in("signed"), "a package")
 	signertest.GPG(t, k.Home, append(then, "--detach-sign", in("signed"))...)
 	signertest.GPG(t, k.Home, "--armor", "--output", in("before.asc"), "--export")
@@ -274,7 +274,7 @@ func TestThePrintedCommandsExtendAnExpiredCertificateWithAnOfflinePrimaryKey(t *
 	in := &signertest.Installation{Dir: k.Home}
 	then := []string{"--passphrase", "", "--faked-system-time", strconv.FormatInt(time.Now().Add(-year).Unix(), 10) + "!"}
 	signertest.GPG(t, k.Home, append(then, "--quick-generate-key", "Old <old@example.org>", "ed25519", "cert", "60d")...)
-	k.Find(t)
+	k.ReloadFingerprints(t)
 	signertest.GPG(t, k.Home, append(then, "--quick-add-key", k.Fingerprints[0], "ed25519", "sign", "30d")...)
 	signertest.Write(t, in.Path("signed"), "a package")
 	signertest.GPG(t, k.Home, append(then, "--detach-sign", in.Path("signed"))...)
@@ -310,7 +310,7 @@ func TestTheAdviceForAnOfflinePrimaryKeyShortensNoValidity(t *testing.T) {
 		k := signertest.OldKey{Home: signertest.GPGHome(t)}
 		file := filepath.Join(k.Home, "old.pgp")
 		signertest.GPG(t, k.Home, "--passphrase", "", "--quick-generate-key", "Old <old@example.org>", "ed25519", "cert", c.primary)
-		k.Find(t)
+		k.ReloadFingerprints(t)
 		signertest.GPG(t, k.Home, "--passphrase", "", "--quick-add-key", k.Fingerprints[0], "ed25519", "sign", c.subkey)
 		signertest.GPG(t, k.Home, "--output", file, "--export")
 		_, advice := command(t, "key", "extend", file, "--until", inYears(5))

@@ -35,7 +35,7 @@ func newVendor(t *testing.T, history string) vendor {
 	v := vendor{signertest.OldKey{Home: signertest.GPGHome(t)}}
 	signertest.Write(t, v.path("gpg.conf"), "disable-dirmngr\nbatch\nno-tty\npinentry-mode loopback\npassphrase-file /dev/null\n")
 	testkit.Check(t, v.shell(t, repositories+"\n"+inThePast+history+"\ngpg --armor --export >old.asc"))
-	v.Find(t)
+	v.ReloadFingerprints(t)
 	return v
 }
 

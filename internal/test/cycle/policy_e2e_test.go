@@ -114,7 +114,7 @@ func TestE2EPoliciesThatDoNotFollowAreDenied(t *testing.T) {
 	} {
 		var err error
 		testkit.Eventually(t, "answer about a policy", func() bool {
-			ctx, cancel := context.WithTimeout(t.Context(), harness.AnswerPatience)
+			ctx, cancel := context.WithTimeout(t.Context(), harness.RequestTimeout)
 			defer cancel()
 			_, err = h.PublisherConn.Submit(ctx, h.Publisher.Name(), bus.SubmitRequest{Policy: e})
 			return bus.KindOf(err) != bus.KindUnavailable // the bus is learning the policy before

@@ -50,7 +50,7 @@ func (h *Installation) Submit(t *testing.T, r bus.SubmitRequest) attest.Digest {
 func (h *Installation) Ask(t *testing.T, r bus.SubmitRequest) (reply bus.SubmitReply) {
 	t.Helper()
 	testkit.Await(t, "submitted", func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), AnswerPatience)
+		ctx, cancel := context.WithTimeout(t.Context(), RequestTimeout)
 		defer cancel()
 		var err error
 		reply, err = h.PublisherConn.Submit(ctx, h.Publisher.Name(), r)

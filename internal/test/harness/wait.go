@@ -15,15 +15,15 @@ import (
 // Status is what the bus tells of a release.
 type Status = bus.ReleaseStatus
 
-// AnswerPatience bounds the wait for one answer before asking again.
-const AnswerPatience = 3 * time.Second
+// RequestTimeout bounds the wait for one answer before asking again.
+const RequestTimeout = 3 * time.Second
 
 // Await polls the status of a release, as the bus answers it, until ok.
 func (h *Installation) Await(t *testing.T, release attest.Digest, what string, ok func(*Status) bool) *Status {
 	t.Helper()
 	var status *Status
 	testkit.Await(t, "release "+what, func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), AnswerPatience)
+		ctx, cancel := context.WithTimeout(t.Context(), RequestTimeout)
 		defer cancel()
 		reply, err := h.PublisherConn.Status(ctx, bus.StatusRequest{Release: release})
 		if bus.KindOf(err) == bus.KindUnavailable { // somebody is being restarted

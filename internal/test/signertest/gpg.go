@@ -70,16 +70,16 @@ func NewOldKey(t *testing.T, passphrase, algorithm, usage string, subkeys ...[2]
 	t.Helper()
 	k := OldKey{Home: GPGHome(t), Passphrase: passphrase}
 	GPG(t, k.Home, "--passphrase", passphrase, "--quick-generate-key", "Old <old@example.org>", algorithm, usage, "1y")
-	k.Find(t)
+	k.ReloadFingerprints(t)
 	for _, s := range subkeys {
 		GPG(t, k.Home, "--passphrase", passphrase, "--quick-add-key", k.Fingerprints[0], s[0], s[1], "1y")
 	}
-	k.Find(t)
+	k.ReloadFingerprints(t)
 	return k
 }
 
-// Find reads the fingerprints again.
-func (k *OldKey) Find(t *testing.T) {
+// ReloadFingerprints reads the fingerprints again.
+func (k *OldKey) ReloadFingerprints(t *testing.T) {
 	t.Helper()
 	k.Fingerprints = nil
 	for line := range strings.Lines(GPG(t, k.Home, "--with-colons", "--list-keys")) {

@@ -207,7 +207,7 @@ func (u *upgraded) get(t *testing.T, path string) []byte {
 // fetch asks for something until it is there.
 func (u *upgraded) fetch(t *testing.T, url string) (data []byte) {
 	t.Helper()
-	client := &http.Client{Timeout: harness.AnswerPatience}
+	client := &http.Client{Timeout: harness.RequestTimeout}
 	defer client.CloseIdleConnections()
 	testkit.Await(t, "an answer over HTTP", func() error {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, http.NoBody)
