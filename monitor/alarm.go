@@ -6,61 +6,76 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Kind says what kind of thing happened.
+// Kind is the kind of an [Alarm].
 type Kind string
 
-// The kinds of alarms. The comments say how each ends: with its condition, by
-// itself, or never, because it happened.
+// The kinds of alarms. Some report a condition, and end when it no longer holds. The others
+// report an event, and never end.
 const (
-	// Fork: the log's key signed two histories. It stands until a person has looked.
+	// Fork: the log's key signed two different histories. The alarm stands until a person
+	// has dealt with it.
 	Fork Kind = "fork"
-	// Shrunk: the log serves fewer entries than before. It ends when it serves them again.
+	// Shrunk: the log serves fewer entries than before. The alarm ends when it serves them
+	// again.
 	Shrunk Kind = "shrunk-log"
-	// NextLog: the admins ended the log, and the next one lacks entries of it. The monitor follows the next one.
+	// NextLog: the admins ended the log, and the next log lacks some of its entries. The
+	// monitor follows the next log.
 	NextLog Kind = "next-log"
-	// Damaged: files do not fit the signed checkpoint, or are not there. It ends when they do.
+	// Damaged: files of the log are missing or do not match the signed checkpoint. The
+	// alarm ends when they match.
 	Damaged Kind = "damaged-log"
-	// Unsigned: the checkpoint does not carry the log's signature. It ends when it does.
+	// Unsigned: the checkpoint lacks the log's signature. The alarm ends with a signed
+	// checkpoint.
 	Unsigned Kind = "unsigned-checkpoint"
-	// Unwitnessed: fewer witnesses than the trust asks for cosigned the checkpoint. It ends when they do.
+	// Unwitnessed: fewer witnesses have cosigned the checkpoint than the trust file
+	// requires. The alarm ends when enough have.
 	Unwitnessed Kind = "unwitnessed-checkpoint"
-	// Stale: no new checkpoint for too long. It ends with a new one.
+	// Stale: the checkpoint is older than [Patience.Stale] allows. The alarm ends with a
+	// new checkpoint.
 	Stale Kind = "stale-checkpoint"
-	// Unreachable: the log does not answer, for too long. It ends with an answer.
+	// Unreachable: the log has not responded for [Patience.Unreachable]. The alarm ends
+	// with a response.
 	Unreachable Kind = "unreachable-log"
-	// MissingBody: an envelope that an entry names is not served. Nothing behind
-	// the entry is read until it is.
+	// MissingBody: an envelope that an entry refers to is not served. Later entries are not
+	// read until it is.
 	MissingBody Kind = "missing-body"
-	// OldPolicy: entries are under a policy older than the pinned one, which the
-	// log does not serve. Nothing behind them is read until a policy is pinned that is old enough.
+	// OldPolicy: entries were logged under a policy that is older than the pinned policy
+	// and that the log does not serve. Later entries are not read until a sufficiently old
+	// policy is pinned.
 	OldPolicy Kind = "old-policy"
-	// OtherChain: a policy in the log contradicts the pinned one. Nothing behind it is read until another one is pinned.
+	// OtherChain: a policy in the log contradicts the pinned policy. Later entries are not
+	// read until another policy is pinned.
 	OtherChain Kind = "other-chain"
-	// PinMissing: the log has not reached the pinned policy. It ends when it does.
+	// PinMissing: the pinned policy is not in the log yet. The alarm ends when it is.
 	PinMissing Kind = "pinned-policy-missing"
-	// UnreadablePolicy: the admins signed a policy that this program cannot read. It
-	// ends with a newer program; until then no entry after it is read.
+	// UnreadablePolicy: the admins signed a policy that this program cannot read. Later
+	// entries are not read until the program is upgraded.
 	UnreadablePolicy Kind = "unreadable-policy"
-	// ForeignEntry: an entry that violates the log's rules; coordinators and signers log none.
+	// ForeignEntry: an entry violates the log's rules. Coordinators and signers do not log
+	// such entries.
 	ForeignEntry Kind = "foreign-entry"
-	// LoneSignature: signatures were made without a decision in the log, on an invalid one, or by a
-	// certificate that was not allowed or not valid.
+	// LoneSignature: signatures were made without a decision in the log, for an invalid
+	// decision, or by a certificate that was not allowed or not valid.
 	LoneSignature Kind = "signature-without-decision"
-	// SignedAfterStop: signatures were logged after the admins had stopped what they rest on. They may
-	// have been made a moment before, so it does not count as a violation.
+	// SignedAfterStop: signatures were logged after the admins had stopped something that
+	// they depend on. They may have been made just before the stop, so this does not count
+	// as a violation.
 	SignedAfterStop Kind = "signed-after-stop"
-	// LoneDecision: a decision that does not follow from its votes.
+	// LoneDecision: a decision does not follow from its votes.
 	LoneDecision Kind = "decision-without-votes"
 	// ForbiddenIndex: the numbers or dates in a decision about an index break the policy's rules.
 	ForbiddenIndex Kind = "index-against-rules"
-	// Approved: a file or a Git tag may be signed because people approved it; nobody rebuilt it. An announcement.
+	// Approved: a file or a Git tag may be signed because people approved it; nobody
+	// rebuilt it. This is an announcement.
 	Approved Kind = "approved"
-	// Unapproved: a decision by approval that its policy does not allow, or about a tag name that is taken.
+	// Unapproved: a decision by approval is not allowed by its policy, or is about a tag
+	// name that is already taken.
 	Unapproved Kind = "decision-without-approval"
 	// Repurposed: a policy lets a certificate sign by approval that had another use before, or the reverse.
 	Repurposed Kind = "certificate-repurposed"
-	// LateDecision: a decision was logged after its policy had ended. Released coordinators could do
-	// that by accident, so it does not count as a violation; no signer signs on it.
+	// LateDecision: a decision was logged after its policy had ended. Released coordinators
+	// could do that by accident, so it does not count as a violation. Signers do not sign
+	// for such a decision.
 	LateDecision Kind = "late-decision"
 	// NameTwice: a file name was decided again, with other content or for another source.
 	NameTwice Kind = "name-decided-twice"
@@ -72,18 +87,20 @@ const (
 	// Complaint: a rebuilder published proof that a decision omits one of its counted
 	// statements, or a complaint whose evidence is not served.
 	Complaint Kind = "complaint"
-	// UnjustifiedComplaint: a rebuilder's complaint in the log that its evidence does
-	// not support. Coordinators must not accept such a complaint.
+	// UnjustifiedComplaint: the log has a rebuilder's complaint that the evidence does not
+	// support. Coordinators must not accept such a complaint.
 	UnjustifiedComplaint Kind = "unjustified-complaint"
-	// NewPolicy: the admins put another policy into force. An announcement.
+	// NewPolicy: the admins put another policy into force. This is an announcement.
 	NewPolicy Kind = "new-policy"
-	// UnexpectedPolicy: a policy with a serial above the highest expected one.
+	// UnexpectedPolicy: a policy has a serial above [Watched.MaxSerial].
 	UnexpectedPolicy Kind = "unexpected-policy"
 	// TwoPolicies: the admins signed two policies with one serial.
 	TwoPolicies Kind = "two-policies"
-	// PolicyExpires: the newest policy ends soon, or has. It ends with a newer one.
+	// PolicyExpires: the newest policy expires soon, or has expired. The alarm ends with a
+	// newer policy.
 	PolicyExpires Kind = "policy-expires"
-	// KeyExpires: a rebuilder's key or a certificate ends soon, or has. It ends with another policy.
+	// KeyExpires: a rebuilder's key or a certificate expires soon, or has expired. The
+	// alarm ends when it is replaced or extended.
 	KeyExpires Kind = "key-expires"
 	// LooserIndex: a policy permits more for a repository index than the one before.
 	LooserIndex Kind = "looser-index"
@@ -94,25 +111,29 @@ const (
 	// IndexDiffers: the packages of a published index differ from its decision, or may
 	// not be listed.
 	IndexDiffers Kind = "index-differs"
-	// IndexUnknown: for too long, a published index is in no decision or cannot be read
-	// completely. It ends with one that can be compared.
+	// IndexUnknown: for too long, a published index has matched no decision or could not be
+	// read completely. The alarm ends with an index that can be compared.
 	IndexUnknown Kind = "index-unknown"
 	// DeviceCount: a device counts more signatures than the log explains.
 	DeviceCount Kind = "hsm-count"
-	// DeviceUnreachable: the device's count cannot be read. It ends with an answer.
+	// DeviceUnreachable: the device's signature count cannot be read. The alarm ends when
+	// it can.
 	DeviceUnreachable Kind = "hsm-count-unreachable"
-	// DeviceUncounted: a certificate's key is in a device that does not count signatures. An announcement.
+	// DeviceUncounted: a certificate's key is in a device that does not count signatures.
+	// This is an announcement.
 	DeviceUncounted Kind = "hsm-without-count"
-	// DeviceCountLost: a certificate that had a count is now said to be in a device without one.
+	// DeviceCountLost: the signer reports that a certificate, which had a signature count,
+	// is now in a device that does not count.
 	DeviceCountLost Kind = "hsm-count-lost"
-	// DeviceRestored: the signer has recorded that its device was restored from a backup. An announcement.
+	// DeviceRestored: the signer has recorded that its device was restored from a backup.
+	// This is an announcement.
 	DeviceRestored Kind = "hsm-restored"
-	// RestoreUnfinished: a restore of the device began long ago. It ends when the restore does.
+	// RestoreUnfinished: a restore of the device is taking too long. The alarm ends when
+	// the restore finishes.
 	RestoreUnfinished Kind = "hsm-restore-unfinished"
 )
 
-// Breaks reports whether alarms of this kind are violations of the log's rules. The
-// others are announcements, or about conditions that end.
+// Breaks reports whether an alarm of this kind means that the log's rules were violated.
 func (k Kind) Breaks() bool {
 	switch k {
 	case Fork, Damaged, Unsigned, Unwitnessed, MissingBody, OldPolicy, OtherChain, ForeignEntry, LoneSignature, LoneDecision, Unapproved,
@@ -128,7 +149,7 @@ func (k Kind) Announces() bool {
 	return k == NewPolicy || k == Approved || k == DeviceUncounted || k == DeviceRestored
 }
 
-// Next says what to do about it.
+// Next returns advice on what to do about an alarm of this kind.
 func (k Kind) Next() string {
 	switch k {
 	case Fork:
@@ -218,30 +239,32 @@ func (k Kind) Next() string {
 	return "inspect the log"
 }
 
-// Alarm is one thing that happened, in words for a person.
+// Alarm describes a problem or a noteworthy event in a log, for a person to read.
 type Alarm struct {
 	Kind Kind   `json:"kind"`
-	Log  string `json:"log"` // where the log was read
-	// Cause names what it is about within its kind: one cause is told once.
+	Log  string `json:"log"` // the source from which the log was read
+	// Cause identifies the alarm among those of its kind. It is used to avoid reporting the
+	// same alarm twice.
 	Cause   string        `json:"cause"`
 	Release attest.Digest `json:"release,omitzero"`
 	// Approval is the digest of the approval of a file or Git tag.
 	Approval attest.Digest `json:"approval,omitzero"`
 	Entry    *int64        `json:"entry,omitzero"` // index in the log
-	What     string        `json:"what"`           // happened, and to which release
+	What     string        `json:"what"`           // what happened
 	Next     string        `json:"next"`           // what to do
 	At       attest.Time   `json:"at"`
 }
 
-// String is the alarm in one sentence.
+// String returns the alarm as one sentence.
 func (a Alarm) String() string { return fmt.Sprintf("%s: %s; %s", a.Kind, a.What, a.Next) }
 
-// alarm makes one of a kind. Its time and log are set where it is raised.
+// alarm returns an alarm with a formatted description. Its At and Log are set when it is
+// raised.
 func alarm(kind Kind, cause, format string, args ...any) Alarm {
 	return Alarm{Kind: kind, Cause: cause, What: attest.CleanReason(fmt.Sprintf(format, args...)), Next: kind.Next()}
 }
 
-// withEntry says which entry and release an alarm is about.
+// withEntry returns a copy of a that refers to the given log entry and release.
 func (a Alarm) withEntry(entry int64, release attest.Digest) Alarm {
 	a.Entry, a.Release = &entry, release
 	return a

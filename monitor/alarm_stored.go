@@ -2,8 +2,9 @@ package monitor
 
 import "github.com/reprosign/reprosign/attest"
 
-// StoredAlarms reads the alarms about a log from a monitor's directory, oldest first: those whose
-// condition held at the last pass, and those about things that happened. The monitor may be running.
+// StoredAlarms reads the alarms about log from the monitor's state directory dir, oldest
+// first. standing are the alarms whose condition held at the last pass, and happened are
+// the alarms about events. It may be called while the monitor is running.
 func StoredAlarms(dir string, log Source) (standing, happened []Alarm, err error) {
 	memory := stateDir{dir: memoryDir(dir, "", attest.SHA256([]byte(log.String())))}
 	s, err := memory.load(attest.Digest{})

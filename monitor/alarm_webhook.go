@@ -14,24 +14,24 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// Bounds of the webhook.
+// Limits for posting an alarm to the webhook.
 const (
 	webhookTimeout  = 10 * time.Second
 	webhookAttempts = 3
 )
 
-// webhookSchema names the form of what is posted.
+// webhookSchema identifies the format of the posted JSON.
 const webhookSchema = "reprosign/alarm/v1"
 
 // webhook posts alarms as JSON, one at a time.
 type webhook struct {
 	url    string
 	client *http.Client
-	pause  time.Duration // before the second attempt
+	pause  time.Duration // delay before the second attempt
 }
 
-// post hands over an alarm. Any status of the 200s says that it was taken. What
-// goes wrong is said without the URL, which may hold a secret.
+// post sends a to the webhook, with up to webhookAttempts attempts. Any 2xx status counts
+// as success. Errors omit the URL, which may contain a secret.
 func (w *webhook) post(ctx context.Context, a Alarm) error {
 	body, err := json.Marshal(struct {
 		Schema string `json:"schema"`

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 )
 
-// Defaults of the settings.
+// Defaults for [Config.Every] and the fields of [Patience].
 const (
 	DefaultEvery       = time.Minute
 	DefaultUnreachable = 15 * time.Minute
@@ -24,48 +24,50 @@ const (
 	DefaultExpiry      = 30 * 24 * time.Hour
 )
 
-// Config is what a monitor is made of.
+// Config configures a [Monitor].
 type Config struct {
-	// Dir holds the memory of each log, in a directory of its own.
+	// Dir is the state directory. Each log gets a subdirectory.
 	Dir string
-	// Logs are those to follow. Several may be copies of one log.
+	// Logs lists the logs to follow. Several of them may be copies of the same log.
 	Logs []Watched
-	// Every is how long to wait between two passes; zero means the default.
+	// Every is the interval between passes over a log. Zero means [DefaultEvery].
 	Every time.Duration
-	// Patience says what may take how long.
+	// Patience sets how long problems may last before they raise alarms.
 	Patience Patience
-	// Webhook is where alarms are posted; empty means nowhere.
+	// Webhook is the URL to which alarms are posted. If it is empty, they are not posted.
 	Webhook string
-	// Now is the clock; nil means the machine's.
+	// Now returns the current time. If it is nil, [time.Now] is used.
 	Now    func() time.Time
-	Logger *slog.Logger // nil discards
+	Logger *slog.Logger // if nil, nothing is logged
 }
 
 // Watched is one log to follow.
 type Watched struct {
 	Source Source
 	Trust  evidence.Trust
-	// MaxSerial is the highest serial that a policy is expected to have; zero
-	// expects any. Each new policy is announced all the same.
+	// MaxSerial is the highest policy serial that is expected. Zero means no limit. New
+	// policies are announced regardless of it.
 	MaxSerial uint64
-	// Device gives the metrics of the log's signer; nil leaves the count alone.
+	// Device serves the metrics of the log's signer. If it is nil, the HSM's signature
+	// count is not checked.
 	Device Source
-	// FurtherSigners give the metrics of other signers that use the same device.
+	// FurtherSigners serve the metrics of other signers that use the same HSM.
 	FurtherSigners []Source
 	// Repositories are published indexes to compare with the log.
 	Repositories []Repository
 }
 
-// Patience says how long something may last before it is an alarm. Zero means
+// Patience sets how long a problem may last before it raises an alarm. A zero field means
 // the default.
 type Patience struct {
-	Unreachable time.Duration // the log does not answer
-	Evidence    time.Duration // evidence is not there after a decision or its signatures were seen
-	Device      time.Duration // the log does not explain what a device counts
-	Expiry      time.Duration // before a policy or a key ends
-	// Stale is how old the checkpoint may be: by its witnesses' time, else since it
-	// was first seen. Zero means twice what the policy allows its signers if there
-	// are witnesses, and for ever if there are none: an idle log is no fault.
+	Unreachable time.Duration // how long the log may fail to respond
+	Evidence    time.Duration // how long evidence may be missing after a decision or its signatures are seen
+	Device      time.Duration // how long the HSM's signature count may be ahead of the log
+	Expiry      time.Duration // how long before a policy or key expires the alarm is raised
+	// Stale is the maximum age of the checkpoint, measured by its witnesses' timestamps, or
+	// else from when it was first seen. Zero means twice the age that the policy allows its
+	// signers if there are witnesses, and no limit if there are none, because an idle log
+	// is not a fault.
 	Stale time.Duration
 }
 
@@ -142,17 +144,17 @@ func (m *Monitor) Close() error {
 	return errors.Join(errs...)
 }
 
-// Pass is what one pass over the logs found.
+// Pass is the result of checking the logs once.
 type Pass struct {
-	Raised   []Alarm // for the first time
-	Standing []Alarm // raised before, and still so
-	// Missed says of each log what was not reached, and why: nothing is known of what is
-	// there. It becomes an alarm when it lasts.
+	Raised   []Alarm // alarms that this pass raised
+	Standing []Alarm // alarms that were raised earlier and whose condition still holds
+	// Missed reports what could not be fetched, and so was not checked. If such a failure
+	// persists, it becomes an alarm.
 	Missed []error
 }
 
-// Alarming reports whether a person has to look: something was raised that is no
-// mere announcement, or stands.
+// Alarming reports whether the pass needs a person's attention: it raised an alarm that is
+// not just an announcement, or an earlier alarm is still standing.
 func (p Pass) Alarming() bool {
 	for _, a := range p.Raised {
 		if !a.Kind.Announces() {
@@ -162,8 +164,9 @@ func (p Pass) Alarming() bool {
 	return len(p.Standing) > 0
 }
 
-// Once checks all logs once, in parallel, and returns what it found. What is wrong with one log keeps it from none of the others; errors are
-// of the monitor's own memory, or of the context.
+// Once checks all logs once, in parallel, and returns what it found. Problems of a log are
+// reported in the Pass, and do not affect the other logs. An error means that the monitor's
+// own state could not be read or written, or that ctx ended.
 func (m *Monitor) Once(ctx context.Context) (Pass, error) {
 	passes, errs := make([]Pass, len(m.watches)), make([]error, len(m.watches))
 	var wg sync.WaitGroup
@@ -179,8 +182,9 @@ func (m *Monitor) Once(ctx context.Context) (Pass, error) {
 	return all, errors.Join(errs...)
 }
 
-// Run takes one look at each log after another until ctx ends or the memory
-// fails. A log that is slow slows none of the others.
+// Run checks each log repeatedly, at the interval [Config.Every], until ctx ends or the
+// monitor's own state cannot be read or written. Each log has its own goroutine, so a slow
+// log does not delay the others.
 func (m *Monitor) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, w := range m.watches {
@@ -202,8 +206,8 @@ func (m *Monitor) Run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// checkLog passes over one log and tells what it raised, also what its webhook has
-// not taken before.
+// checkLog runs one pass over w's log. It then delivers the new alarms, and any earlier
+// alarms that the webhook has not yet accepted.
 func (m *Monitor) checkLog(ctx context.Context, w *watch) (Pass, error) {
 	pass, err := w.pass(ctx)
 	if err != nil {

@@ -72,7 +72,7 @@ func (d Decision) checkKeyNotStolen(newest *policy.Version, role string, key att
 		d.Entry, role, key.Name(), newest.Serial, s.Since)
 }
 
-// CheckQuorum returns an error if, without the rebuilders whose keys are stolen, too few
+// Quorum returns an error if, without the rebuilders whose keys are stolen, too few
 // operators agree on the decided artifact set. c must hold the verified votes of the
 // decision.
 func (d Decision) Quorum(newest *policy.Version, c policy.Case, decided attest.Decision) error {

@@ -12,13 +12,14 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Status is what the bus tells of a release.
+// Status is the status of a release, as reported over the bus.
 type Status = bus.ReleaseStatus
 
-// RequestTimeout bounds the wait for one answer before asking again.
+// RequestTimeout limits the wait for one response, after which the request is retried.
 const RequestTimeout = 3 * time.Second
 
-// Await polls the status of a release, as the bus answers it, until ok.
+// Await polls the status of release over the bus until ok accepts it, and returns that
+// status. what describes the awaited condition in a failure message.
 func (h *Installation) Await(t *testing.T, release attest.Digest, what string, ok func(*Status) bool) *Status {
 	t.Helper()
 	var status *Status
@@ -26,7 +27,7 @@ func (h *Installation) Await(t *testing.T, release attest.Digest, what string, o
 		ctx, cancel := context.WithTimeout(t.Context(), RequestTimeout)
 		defer cancel()
 		reply, err := h.PublisherConn.Status(ctx, bus.StatusRequest{Release: release})
-		if bus.KindOf(err) == bus.KindUnavailable { // somebody is being restarted
+		if bus.KindOf(err) == bus.KindUnavailable { // a party is being restarted
 			return err
 		}
 		testkit.Check(t, err)
@@ -45,7 +46,7 @@ func (h *Installation) AwaitState(t *testing.T, release attest.Digest, state coo
 	return h.Await(t, release, string(state), func(s *bus.ReleaseStatus) bool { return s.State == string(state) })
 }
 
-// AwaitCounted waits until the coordinator has committed a statement.
+// AwaitCounted waits until a receipt confirms that the coordinator has counted v.
 func (h *Installation) AwaitCounted(t *testing.T, rebuilder string, v bus.Vote) {
 	t.Helper()
 	testkit.Eventually(t, "vote of "+rebuilder+" counted", func() bool {
@@ -54,7 +55,8 @@ func (h *Installation) AwaitCounted(t *testing.T, rebuilder string, v bus.Vote) 
 	})
 }
 
-// WantAllSigned waits until all are signed, and checks that each artifact was signed once.
+// WantAllSigned waits until all releases are signed, and checks that the device made as
+// many signatures as builds has files.
 func (h *Installation) WantAllSigned(t *testing.T, releases []attest.Digest, builds []Built) {
 	t.Helper()
 	files := 0

@@ -18,14 +18,16 @@ import (
 	"github.com/reprosign/reprosign/witness"
 )
 
-// Witness is a real witness over HTTP, which can go away and whose clock can differ.
+// Witness is a real witness that is served over HTTP. A test can make it unreachable, and
+// skew its clock.
 type Witness struct {
 	Name, URL string
 	Away      atomic.Bool
-	Skew      atomic.Int64 // nanoseconds
+	Skew      atomic.Int64 // offset of its clock, in nanoseconds
 }
 
-// StartWitness starts a witness that knows the log's present and later keys.
+// StartWitness starts a witness that accepts the log's current key, and the keys from
+// [LaterKey].
 func (h *Installation) StartWitness(t *testing.T, key attest.SigningKey) *Witness {
 	t.Helper()
 	c := &Witness{Name: key.Name()}
@@ -60,15 +62,17 @@ func (h *Installation) StartWitness(t *testing.T, key attest.SigningKey) *Witnes
 	return c
 }
 
-// LaterKey is what a log of this name may come to be signed with.
+// LaterKey returns the deterministic key that the log with the given name uses after a key
+// change.
 func LaterKey(name string) (attest.SigningKey, error) {
 	return attest.NewSigningKey(name, evidencetest.Ed25519("later log "+name))
 }
 
-// NextOrigin is the name of the log that may come after the installation's.
+// NextOrigin is the origin for tests in which a next log continues the installation's log.
 const NextOrigin = "next.example.org"
 
-// logConfig is how a coordinator keeps the installation's log. The later keys are at hand.
+// logConfig returns the sequencer's configuration for the installation's log. The sequencer
+// can also sign with the keys from [LaterKey].
 func (h *Installation) logConfig(s sequencer.Store, trust *policy.Chain, log *slog.Logger) sequencer.Config {
 	c := sequencer.Config{Store: s, Key: h.Log.Key, Trust: trust, Log: log, KeyOf: func(want attest.VerifierKey) (attest.SigningKey, error) {
 		key, err := LaterKey(want.Name())

@@ -30,7 +30,8 @@ func (a *Repository) NewWorkspace(t *testing.T) *Workspace {
 	return w
 }
 
-// PrepareWorkspace returns a workspace that lacks only the command.
+// PrepareWorkspace is like [Repository.NewWorkspace], but does not build the reprosign
+// command.
 func (a *Repository) PrepareWorkspace(t *testing.T) *Workspace {
 	t.Helper()
 	w := &Workspace{Dir: t.TempDir()}
@@ -57,7 +58,8 @@ func (w *Workspace) Write(t *testing.T, name, text string) {
 	testkit.Check(t, err)
 }
 
-// Run runs a program and wants this exit status.
+// Run runs a program in the workspace and returns its combined output. It fails the test
+// unless the program exits with status.
 func (w *Workspace) Run(t *testing.T, status int, args ...string) string {
 	t.Helper()
 	program := args[0]
@@ -73,7 +75,8 @@ func (w *Workspace) Run(t *testing.T, status int, args ...string) string {
 	return string(out)
 }
 
-// KillAt starts the command, and kills it when it prints a text.
+// KillAt runs reprosign with args, and kills it once it has printed text on its standard
+// error.
 func (w *Workspace) KillAt(t *testing.T, text string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), filepath.Join(w.Dir, "reprosign"), append(args, "--timeout="+testkit.Patience.String())...)
@@ -84,7 +87,7 @@ func (w *Workspace) KillAt(t *testing.T, text string, args ...string) {
 	for lines := bufio.NewScanner(stderr); !strings.Contains(said, text) && lines.Scan(); {
 		said += lines.Text() + "\n"
 	}
-	_, _ = cmd.Process.Kill(), cmd.Wait() // it may have ended, and else its status is the signal
+	_, _ = cmd.Process.Kill(), cmd.Wait() // it has exited already, or Wait reports the signal
 	if !strings.Contains(said, text) || strings.Contains(said, "error:") {
 		t.Fatalf("%s did not wait with %q:\n%s", args[0], text, said)
 	}

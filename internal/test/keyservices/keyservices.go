@@ -17,10 +17,12 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Shell prepares a script. [harness.Machine.Command] is the shell of a machine, and [Local] the shell of the test.
+// Shell returns a command that runs script. [harness.Machine.Command] runs it on a
+// simulated machine, and [Local] on the test's own machine.
 type Shell func(script string) *exec.Cmd
 
-// Local is a [Shell] that inherits no login or proxy.
+// Local is a [Shell] with a minimal environment, so that it inherits no credentials or
+// proxy settings.
 func Local(script string) *exec.Cmd {
 	shell := exec.Command("sh", "-ec", script)
 	shell.Env = []string{"PATH=/usr/bin:/bin"}

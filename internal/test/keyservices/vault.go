@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// vaultSettings make a server that can be sealed and restarted, which a server in dev mode cannot.
+// vaultSettings configures a server that can be sealed and restarted, which a server in dev
+// mode cannot.
 const vaultSettings = `storage "file" { path = %q }
 listener "tcp" {
   address     = "127.0.0.1:%d"
@@ -20,15 +21,16 @@ listener "tcp" {
 disable_mlock = true
 `
 
-// Vault is a running Vault server behind the proxy in vault_standby.py, which shows new keys late.
-// Its policy default grants nothing, so a token has only the rights that the manual gives it.
+// Vault is a running Vault server behind the proxy in vault_standby.py, which makes new
+// keys visible only after a delay. The Vault policy "default" grants nothing, so a token
+// has only the rights that the manual gives it.
 type Vault struct {
 	Address   string
 	UnsealKey string
 
 	shell              Shell
 	program, dir, root string
-	port               int // of the server itself
+	port               int // port of the server, behind the proxy
 	stop               func()
 }
 
@@ -81,7 +83,8 @@ func (v *Vault) Admin(t *testing.T, script string) string {
 	return v.shell.Run(t, fmt.Sprintf("export HOME=%s VAULT_ADDR=%s VAULT_TOKEN=%s PATH=%s:$PATH\n%s", v.dir, v.Address, v.root, filepath.Dir(v.program), script))
 }
 
-// LogIn gives all shells of a machine the program vault, logged in as an administrator.
+// LogIn makes the vault command available in all shells of m, logged in as an
+// administrator.
 func (v *Vault) LogIn(t *testing.T, m *harness.Machine) {
 	t.Helper()
 	testkit.Check(t, os.Symlink(v.program, filepath.Join(m.Guide.Dir, "bin", "vault")))

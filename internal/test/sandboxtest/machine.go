@@ -11,13 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// Machine is another kind of machine, made of namespaces of this one.
+// Machine simulates another kind of machine, using namespaces on the real one.
 type Machine struct {
-	// UID is the user who runs commands, as this machine sees it.
+	// UID is the user who runs commands, as seen from the real machine.
 	UID int
 
 	container bool   // has 65,536 ids and its own processes
-	script    string // runs as root with mounts of its own, and ends by running its arguments
+	script    string // runs as root in a new mount namespace, and finally runs its arguments
 }
 
 const (
@@ -43,13 +43,15 @@ var (
 	SmallContainer = Machine{UID: containerRoot, container: true, script: `"$@"`}
 	// RootWithoutNamespaces is root in a container of Docker.
 	RootWithoutNamespaces = Machine{script: `exec setpriv --bounding-set -sys_admin,-net_admin,-sys_ptrace "$@"`}
-	// RootWithoutUserNamespaces has all other namespaces. The limit is the container's own.
+	// RootWithoutUserNamespaces is root with all kinds of namespaces except user
+	// namespaces. The limit is set only inside the container.
 	RootWithoutUserNamespaces = Machine{UID: containerRoot, container: true, script: `echo 0 >/proc/sys/user/max_user_namespaces; "$@"`}
 	// User is an ordinary user with subordinate ids.
 	User = Machine{UID: nobody, script: `echo nobody:1000000:65536 >ids; mount --bind ids /etc/subuid; mount --bind ids /etc/subgid; ` + asNobody}
 	// UserWithoutSubordinateIDs is a system user.
 	UserWithoutSubordinateIDs = Machine{UID: nobody, script: `mount --bind /dev/null /etc/subuid; ` + asNobody}
-	// UserWithoutNamespaces has no sandbox at all. The limit is the container's own.
+	// UserWithoutNamespaces is a user who can open no sandbox at all. The limit on
+	// namespaces is set only inside the container.
 	UserWithoutNamespaces = Machine{UID: containerRoot + nobody, container: true, script: `echo 0 >/proc/sys/user/max_user_namespaces; ` + asNobody}
 	// ConfinedRoot is root on Ubuntu 25.04 or newer.
 	ConfinedRoot = Machine{script: confineBubblewrap + `exec "$@"`}
@@ -66,13 +68,15 @@ END
 chmod +x wrapper; mount --bind wrapper /usr/bin/bwrap; exec "$@"`}
 )
 
-// Command runs a copy of the test binary under a name on the machine. Everybody may write in its working directory.
+// Command returns a command that runs a copy of the test binary, called name, on the
+// machine. Its working directory is writable for all users.
 func (m Machine) Command(t testing.TB, name string, args ...string) *exec.Cmd {
 	t.Helper()
 	testkit.Require(t, testkit.Mount)
 	dir := Dir(t)
 	program := filepath.Join(dir, name)
-	// Another process copies: a file that this one has open for writing cannot be run while a parallel test forks.
+	// Copy in a subprocess. If this process had the file open for writing while a parallel
+	// test forks, executing the file would fail.
 	testkit.Check(t, exec.Command("install", testkit.Must(os.Executable()), program).Run(), os.Chmod(dir, os.ModeSticky|0o777))
 	script := "umask 022; " + m.script
 	attr := &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
@@ -91,7 +95,8 @@ func (m Machine) Command(t testing.TB, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// RunTests runs the short tests of this package that match a pattern on the machine. Each of mustPass may not be skipped.
+// RunTests runs this package's short tests that match pattern on the machine. The tests
+// named in mustPass must pass rather than be skipped.
 func (m Machine) RunTests(t testing.TB, pattern string, mustPass ...string) {
 	t.Helper()
 	out, err := m.Command(t, "tests", "-test.v", "-test.run", pattern, "-test.skip", "^Test(E2E|Long|Bench)").CombinedOutput()

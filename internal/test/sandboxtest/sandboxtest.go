@@ -1,4 +1,5 @@
-// Package sandboxtest gives tests the sandbox that their machine allows, and runs them as on other machines.
+// Package sandboxtest opens the strongest sandbox that the test's machine allows, and can
+// run tests as if on other kinds of machines.
 package sandboxtest
 
 import (
@@ -17,13 +18,14 @@ import (
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
-// The build uids of tests exist also in a container with 65,536 ids. No agent with default settings takes them.
+// The uids that tests use for builds. They also exist in a container with only 65,536 ids,
+// and a rebuilder with default settings does not use them.
 const (
 	firstSharedUID   = 60_864
 	firstReservedUID = 61_120
 	endOfUIDs        = 61_184
 
-	// ReservedUIDs is the number of uids that [ReserveUIDs] gives.
+	// ReservedUIDs is the number of uids that [ReserveUIDs] reserves.
 	ReservedUIDs = 2
 )
 
@@ -41,7 +43,8 @@ func RequireEnvironments(t testing.TB) {
 	testkit.Require(t, testkit.Capabilities)
 }
 
-// Dir is a temporary directory that the users of builds can read. It may hold build environments.
+// Dir returns a temporary directory that the build users can read. It is removed when the
+// test ends, even if it contains build environments.
 func Dir(t testing.TB) string {
 	t.Helper()
 	dir := newDir()
@@ -60,12 +63,14 @@ func newDir() string {
 	return testkit.Must(dir, os.Chmod(dir, 0o755))
 }
 
-// Config is for the strongest level, with uids that all tests share as agents do.
+// Config returns a configuration for the strongest available isolation. All tests share its
+// uid range, as the rebuilders on one machine do.
 func Config(workDir string) sandbox.Config {
 	return sandbox.Config{WorkDir: workDir, UIDBase: firstSharedUID, UIDCount: firstReservedUID - firstSharedUID}
 }
 
-// ReserveUIDs returns the first of [ReservedUIDs] build uids that no other test has, of this process or another.
+// ReserveUIDs reserves [ReservedUIDs] consecutive build uids until the test ends, and
+// returns the first. The reservation also excludes tests in other processes.
 func ReserveUIDs(t testing.TB) uint32 {
 	t.Helper()
 	testkit.Require(t, testkit.Root)
@@ -102,7 +107,8 @@ func Run(m *testing.M) int {
 	return m.Run()
 }
 
-// Shared is one sandbox for all tests that need none of their own, since opening one runs a probe.
+// Shared returns a sandbox that the tests of a package share, because opening a sandbox
+// runs a probe. TestMain must call [Run].
 func Shared(t testing.TB) *sandbox.Sandbox {
 	t.Helper()
 	RequireIsolation(t)

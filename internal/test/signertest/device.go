@@ -18,8 +18,8 @@ const (
 	AdministratorPassphrase = "another passphrase for tests"
 )
 
-// HSM starts a soft HSM with one key and returns it with the settings of a
-// signer before it, whose passphrase is a systemd credential.
+// HSM starts a soft HSM with one key. It returns the device, and the path of a signer's
+// settings file that uses it. The passphrase is provided as a systemd credential.
 func HSM(t *testing.T) (device *nethsmtest.Server, settings string) {
 	t.Helper()
 	device, err := nethsmtest.Provisioned(nethsmtest.Setup{
@@ -42,7 +42,7 @@ func HSM(t *testing.T) (device *nethsmtest.Server, settings string) {
 	return device, settings
 }
 
-// Signatures returns the sum of the device's counts.
+// Signatures returns the total number of signatures that device has made.
 func Signatures(device *nethsmtest.Server) (n uint64) {
 	for count := range maps.Values(device.Signatures()) {
 		n += count
@@ -50,8 +50,9 @@ func Signatures(device *nethsmtest.Server) (n uint64) {
 	return n
 }
 
-// WithRSAKey writes the settings of a signer whose device has one RSA key under the ids boot and
-// alias, and enters their directory.
+// WithRSAKey changes to a new temporary directory, and writes signer.toml there, with
+// tables appended. The signer's soft device has the same RSA key under the ids boot and
+// alias.
 func WithRSAKey(t *testing.T, tables string) {
 	t.Helper()
 	t.Chdir(t.TempDir())

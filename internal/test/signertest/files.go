@@ -1,5 +1,5 @@
-// Package signertest has the devices, files and keys of gpg that the tests of reprosign-signer
-// and of package signerd share.
+// Package signertest provides the devices, files and gpg keys that the tests of
+// reprosign-signer and of package signerd share.
 package signertest
 
 import (
@@ -17,13 +17,13 @@ func Write(t *testing.T, path, text string) {
 	testkit.Check(t, os.WriteFile(path, []byte(text), 0o600))
 }
 
-// Content returns what a file contains.
+// Content returns the content of file. It panics if the file cannot be read.
 func Content(file string) string { return string(testkit.Must(os.ReadFile(file))) }
 
 // Certificate reads an OpenPGP certificate.
 func Certificate(file string) signingkey.Certificate { return testkit.Must(signingkey.Read(file)) }
 
-// WantText checks that a text contains all wanted ones.
+// WantText checks that got contains each of wanted.
 func WantText(t *testing.T, got string, wanted ...string) {
 	t.Helper()
 	for _, text := range wanted {

@@ -11,10 +11,11 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// KeyPassphrase protects the keys that gpg makes here with one.
+// KeyPassphrase is the passphrase for tests that need a protected gpg key.
 const KeyPassphrase = "correct horse battery"
 
-// Tool runs a program of a Debian package.
+// Tool runs the program name with GNUPGHOME set to home, and returns its combined output.
+// If the program is missing, the test fails with advice to install the Debian package pkg.
 func Tool(t *testing.T, pkg, home, name string, arguments ...string) (string, error) {
 	t.Helper()
 	path, err := exec.LookPath(name)
@@ -32,7 +33,7 @@ func GPGHome(t *testing.T) string {
 	t.Helper()
 	home, err := os.MkdirTemp("/tmp", "pgp") //nolint:usetesting // t.TempDir is too long for a socket
 	testkit.Check(t, err)
-	// Without it the agent takes seconds to find out how long to hash passphrases.
+	// Without this setting, gpg-agent takes seconds to calibrate its passphrase hashing.
 	Write(t, filepath.Join(home, "gpg-agent.conf"), "s2k-count 65536\n")
 	Write(t, filepath.Join(home, "gpg.conf"), "disable-dirmngr\n")
 	t.Cleanup(func() {
@@ -58,14 +59,14 @@ func GPG(t *testing.T, home string, arguments ...string) string {
 	return out
 }
 
-// OldKey is a key that users trust already: gpg's directory, where it lies, and
-// the fingerprints of primary key and subkeys.
+// OldKey is an existing gpg key that users already trust. Home is the gpg directory that
+// holds it. Fingerprints lists the primary key first, then the subkeys.
 type OldKey struct {
 	Home, Passphrase string
 	Fingerprints     []string
 }
 
-// NewOldKey has gpg make a key, with subkeys given as algorithm and usage.
+// NewOldKey generates a key with gpg. Each of subkeys is a pair of algorithm and usage.
 func NewOldKey(t *testing.T, passphrase, algorithm, usage string, subkeys ...[2]string) OldKey {
 	t.Helper()
 	k := OldKey{Home: GPGHome(t), Passphrase: passphrase}
@@ -78,7 +79,7 @@ func NewOldKey(t *testing.T, passphrase, algorithm, usage string, subkeys ...[2]
 	return k
 }
 
-// ReloadFingerprints reads the fingerprints again.
+// ReloadFingerprints reads k.Fingerprints from gpg again.
 func (k *OldKey) ReloadFingerprints(t *testing.T) {
 	t.Helper()
 	k.Fingerprints = nil
@@ -89,7 +90,8 @@ func (k *OldKey) ReloadFingerprints(t *testing.T) {
 	}
 }
 
-// Export returns a new file with what gpg writes for the key.
+// Export runs gpg with arguments, such as --export, on the key, and returns the path of the
+// output file.
 func (k OldKey) Export(t *testing.T, arguments ...string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "exported")
@@ -107,7 +109,7 @@ func (k OldKey) Revocation(t *testing.T) string {
 	return file
 }
 
-// RevokeSubkey has gpg revoke a subkey, counted from 1.
+// RevokeSubkey revokes the n-th subkey, counting from 1.
 func (k OldKey) RevokeSubkey(t *testing.T, n int) {
 	t.Helper()
 	answers := filepath.Join(t.TempDir(), "answers")

@@ -17,18 +17,19 @@ import (
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 
-// Installation is a signer's part of what reprosign init makes for systemd. Its certificate stable
-// is valid; lapsed has expired. Each has signed the file "signed", a day after its creation.
+// Installation is the signer's part of what reprosign init creates for systemd. It has two
+// certificates: "stable" is valid, and "lapsed" has expired. Each has signed the file
+// "signed", a day after the certificate was created.
 type Installation struct {
 	Dir, Settings  string
 	Stable, Lapsed string // files of the certificates
 	Device         *nethsmtest.Server
-	Certified      uint64 // signatures that the device made for the above
+	Certified      uint64 // signatures that the device made during Install
 
 	client key.Device
 }
 
-// Install starts a device, and writes the files.
+// Install starts a soft HSM and writes the files of an [Installation].
 func Install(t *testing.T) *Installation {
 	t.Helper()
 	device, err := nethsmtest.Provisioned(nethsmtest.Setup{
@@ -97,7 +98,8 @@ func (in *Installation) Sqv(t *testing.T, id, certificate string) error {
 	return nil
 }
 
-// WantRecorded checks that commands had the device sign n times, and recorded each.
+// WantRecorded checks that the device has made n signatures since [Install], and that the
+// signer's state records n as well.
 func (in *Installation) WantRecorded(t *testing.T, n int) {
 	t.Helper()
 	recorded, err := signingkey.State(in.Path("state")).Recorded()

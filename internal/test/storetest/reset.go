@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// reset gives a borrowed database the rows of a new one.
+// reset restores the rows that a borrowed database had when it was new.
 func (db Database) reset(t testing.TB) {
 	t.Helper()
 	ctx := context.WithoutCancel(t.Context())
@@ -28,8 +28,10 @@ func (db Database) reset(t testing.TB) {
 	testkit.Check(t, err)
 }
 
-// defineReset defines a procedure that restores every table and sequence to what it is now. As a
-// replica it fires no triggers, so neither append-only tables nor foreign keys refuse.
+// defineReset defines the procedure pristine.reset, which restores every table and sequence
+// to its state at the time of the definition. The procedure runs with
+// session_replication_role = replica, so the triggers of append-only tables and foreign
+// keys do not fire.
 const defineReset = `
 	CREATE SCHEMA pristine;
 	DO $$

@@ -42,7 +42,7 @@ func NewPair(t *testing.T) *Pair {
 	testkit.Check(t, p.standby.Crash())
 	testkit.Check(t, os.RemoveAll(to))
 	testkit.Check(t, exec.Command("cp", "-a", from, to).Run())
-	testkit.Check(t, exec.Command("cp", "-a", filepath.Join(to, "PG_VERSION"), filepath.Join(to, "standby.signal")).Run()) // for its owner
+	testkit.Check(t, exec.Command("cp", "-a", filepath.Join(to, "PG_VERSION"), filepath.Join(to, "standby.signal")).Run()) // cp -a gives the file the right owner
 	testkit.Check(t, p.primary.Restart(t.Context()))
 	testkit.Check(t, p.standby.Restart(t.Context()))
 	query(t, p.primary, `ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()`)
@@ -63,8 +63,9 @@ func query(t *testing.T, server *box.Postgres, sql string) string {
 	return out
 }
 
-// CutOff kills the standby. From then on each commit that waits for it is cancelled, as by a
-// time-out. PostgreSQL then shows its rows, which only the primary has.
+// CutOff kills the standby, and from then on cancels each commit that waits for it, as a
+// timeout would. PostgreSQL then makes the commit's rows visible, although only the primary
+// has them.
 func (p *Pair) CutOff(t *testing.T) {
 	t.Helper()
 	p.KillStandby(t)
@@ -86,13 +87,13 @@ func (p *Pair) FailOver(t *testing.T) {
 	p.Promote(t)
 }
 
-// Promote makes the standby a primary. The old one is not told.
+// Promote makes the standby a primary, without stopping or notifying the old primary.
 func (p *Pair) Promote(t *testing.T) {
 	t.Helper()
 	query(t, p.standby, `SELECT pg_promote()`)
 }
 
-// KillStandby makes all commits wait.
+// KillStandby kills the standby, which makes synchronous commits on the primary block.
 func (p *Pair) KillStandby(t *testing.T) {
 	t.Helper()
 	testkit.Check(t, p.standby.Crash())

@@ -1,7 +1,9 @@
-// Package storetest gives tests a database with the coordinator's schema, and open connections.
+// Package storetest gives tests a database with the coordinator's schema, and open
+// connections.
 //
-// To copy a database and to plan every query in new sessions takes three times as long as most
-// tests. So tests [Borrow] a database, and only those that change more than rows need a [New] one.
+// Copying a database and planning every query in new sessions takes three times as long as
+// most tests. So tests should [Borrow] a database, and call [New] only if they change more
+// than rows.
 package storetest
 
 import (
@@ -21,10 +23,10 @@ type Database struct {
 	DSN    string
 	Writer *store.Writer
 	Reader *store.Reader
-	Owner  *pgxpool.Pool // may do what no program does
+	Owner  *pgxpool.Pool // connects as the owner, with privileges that the programs lack
 }
 
-// idle are the databases that no test has borrowed now.
+// idle holds the databases that are available for [Borrow].
 var idle struct {
 	sync.Mutex
 
@@ -48,7 +50,7 @@ func (c closingIdle) Run() int {
 // Migrate creates the schema. It is an argument for [boxtest.Database].
 func Migrate(dsn string) error { return store.Migrate(context.Background(), dsn) }
 
-// New returns a new database that ends with the test.
+// New returns a new database that lasts until the test ends.
 func New(t testing.TB) Database {
 	t.Helper()
 	return Open(t, boxtest.Database(t, Migrate))
@@ -74,8 +76,9 @@ func (db Database) close() {
 	db.Writer.Close()
 }
 
-// Borrow returns a database with the rows of a new one, for this test alone. A later test gets it
-// again, so the test must not change its schema or settings, or close its connections.
+// Borrow returns a database for the exclusive use of this test, with the same rows as a new
+// database. A later test will reuse it, so the test must not change its schema or settings,
+// or close its connections.
 func Borrow(t testing.TB) Database {
 	t.Helper()
 	db, ok := takeIdle()
@@ -86,7 +89,7 @@ func Borrow(t testing.TB) Database {
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			return // it may have left anything behind
+			return // a failed test may have left it in any state
 		}
 		db.reset(t)
 		idle.Lock()
@@ -108,7 +111,7 @@ func takeIdle() (Database, bool) {
 	return db, true
 }
 
-// withoutCleanup is a test whose resources outlast it.
+// withoutCleanup wraps a test and ignores its cleanups, so that resources outlive the test.
 type withoutCleanup struct{ testing.TB }
 
 func (withoutCleanup) Cleanup(func()) {}

@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// Background runs work until the test ends or stop is called, and waits for it then.
-// An earlier error of work fails the test.
+// Background runs work in a goroutine until the test ends or stop is called. Both cancel
+// its context and wait for it to return. If work returns an error before that, the test
+// fails.
 func Background(t testing.TB, work func(context.Context) error) (stop func()) {
 	t.Helper()
 	// Not the test's context: cleanups that were registered later may still need the work.

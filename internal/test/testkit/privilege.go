@@ -11,13 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/base/bubblewrap"
 )
 
-// Privilege is something that a machine may not allow the user who runs the tests.
+// Privilege is a permission that the user who runs the tests may lack on some machines.
 type Privilege struct {
 	name    string
 	granted func() bool
 }
 
-// Each privilege is tried out, because root in a container lacks most of them.
+// The privileges are detected by probing, because root in a container lacks most of them.
 var (
 	// Root is the right to act as another user.
 	Root = Privilege{"root", isRoot}
@@ -44,8 +44,8 @@ const seeNeeds = ` (docs/develop/tests.md, "Other machines")`
 
 func isRoot() bool { return os.Geteuid() == 0 }
 
-// requireProgram returns the path of a program. Without the program nothing is known about a
-// privilege, and no test may be skipped.
+// requireProgram returns the path of a program, and panics if it is missing. A missing
+// program must not look like a missing privilege, which would skip tests.
 func requireProgram(name string) string { return Must(exec.LookPath(name)) }
 
 func succeeds(command ...string) bool {
@@ -61,7 +61,8 @@ func Require(t testing.TB, p Privilege) {
 	if p.Granted() {
 		return
 	}
-	// go test shows a skip only with -v. .ci/test reports those in this file.
+	// go test shows skipped tests only with -v, so record the skip in a file that .ci/test
+	// reports.
 	if path := os.Getenv("TEST_SKIPS"); path != "" {
 		file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 		Check(t, err)

@@ -16,8 +16,8 @@ func Check(t testing.TB, errs ...error) {
 	}
 }
 
-// Must returns value, and panics if err is not nil. It is for preparing a test, where an error
-// is a fault of the test.
+// Must returns value, and panics if err is not nil. Use it in a test's setup, where an
+// error means that the test itself is broken.
 func Must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Patience limits every wait. It ends a test that hangs, and says nothing about speed.
+// Patience is the timeout for waits in tests. It exists to end a test that hangs, and is
+// not a requirement on speed.
 const Patience = 3 * time.Minute
 
 // The pause between two checks grows, so that a short wait ends soon and a long one leaves the
@@ -16,8 +17,8 @@ const (
 	maxPause   = 100 * time.Millisecond
 )
 
-// Await calls check until it returns nil. After [Patience] it ends the test with the last error,
-// which should say what check saw instead.
+// Await calls check until it returns nil. After [Patience] it fails the test with the last
+// error, which should describe the state that check found. what names the awaited event.
 func Await(t testing.TB, what string, check func() error) {
 	t.Helper()
 	deadline := time.Now().Add(Patience)
@@ -33,7 +34,7 @@ func Await(t testing.TB, what string, check func() error) {
 	}
 }
 
-// Eventually is [Await] for a condition that has nothing more to report.
+// Eventually is like [Await] for a boolean condition.
 func Eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	Await(t, what, func() error {

@@ -1,5 +1,5 @@
-// Package wiretest compares today's messages and answers, with every member that they can have,
-// with the messages and answers of released versions.
+// Package wiretest checks that the current messages and responses, with all members set,
+// are compatible with those of released versions.
 package wiretest
 
 import (
@@ -62,8 +62,8 @@ func fill(v reflect.Value) {
 	}
 }
 
-// Members returns the members of a JSON text by dotted path, with the kind of
-// each value: "release.votes[].view" is a string.
+// Members maps the dotted path of each member of a JSON text to the kind of its value. For
+// example, "release.votes[].view" maps to "string".
 func Members(text []byte) (map[string]string, error) {
 	var value any
 	if err := json.Unmarshal(text, &value); err != nil {

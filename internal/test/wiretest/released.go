@@ -13,9 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// EachReleased runs a test on the lines of a file that each released version has
-// in internal/test/testdata/released; files is their pattern. What the file would be today
-// is kept with the artifacts of the test, for the next version.
+// EachReleased runs test as a subtest for each file that matches the glob pattern files,
+// and passes it the file's lines. Each released version has such a file in
+// internal/test/testdata/released. today is the content that the current version would
+// record; it is saved in the test's artifact directory, for the next release.
 func EachReleased(t *testing.T, files, today string, test func(t *testing.T, then []string)) {
 	t.Helper()
 	testkit.Check(t, os.WriteFile(filepath.Join(t.ArtifactDir(), filepath.Base(files)), []byte(today), 0o644))
@@ -30,9 +31,9 @@ func EachReleased(t *testing.T, files, today string, test func(t *testing.T, the
 	}
 }
 
-// WantAnswers checks that answers, given with all members set, have those that
-// they had in each released version. There may be more: their readers ignore
-// what they do not know.
+// WantAnswers checks that the responses in answers, which must have all members set, still
+// have the members that they had in each released version. New members are allowed, because
+// readers of responses ignore unknown members.
 func WantAnswers(t *testing.T, files string, answers ...any) {
 	t.Helper()
 	now := map[string][]byte{}
@@ -52,7 +53,8 @@ func WantAnswers(t *testing.T, files string, answers ...any) {
 	})
 }
 
-// WantMembers checks that a JSON text has the members that it had, of the same kinds.
+// WantMembers checks that the JSON text now has every member of then, with the same kind of
+// value.
 func WantMembers(t *testing.T, name string, then, now []byte) {
 	t.Helper()
 	had, err := Members(then)
