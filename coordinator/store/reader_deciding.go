@@ -26,5 +26,5 @@ func (r *Reader) decidingRelease(ctx context.Context, first, file attest.Digest)
 	if err != nil {
 		return first, err
 	}
-	return r.confirming(ctx, newest, file)
+	return r.confirmingRelease(ctx, newest, file)
 }

@@ -90,15 +90,15 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 	if f.Rebuilder != "" {
 		c.add("EXISTS (SELECT FROM invited_to t WHERE t.rebuilder = $%d AND $%d IN ('', t.suite) AND $%d IN ('', t.architecture))",
 			f.Rebuilder, f.Suite, f.Architecture)
-		way := invitationsFirst
+		format := invitationsFirst
 		if narrowed {
-			way = listingFirst
+			format = listingFirst
 		}
 		c.args = append(c.args, f.Rebuilder)
-		from = fmt.Sprintf(way, len(c.args), from)
+		from = fmt.Sprintf(format, len(c.args), from)
 	}
 	c.args = append(c.args, limit)
-	return r.listed(ctx, fmt.Sprintf("%s%s ORDER BY opened_at DESC, id DESC LIMIT $%d", from, c.where(), len(c.args)), c.args...)
+	return r.queryListed(ctx, fmt.Sprintf("%s%s ORDER BY opened_at DESC, id DESC LIMIT $%d", from, c.where(), len(c.args)), c.args...)
 }
 
 // Two ways to the releases of the rebuilder that a parameter names, in a list. Other filters need
@@ -133,10 +133,10 @@ func (r *Reader) Parts(ctx context.Context, releases []attest.Digest) (map[attes
 
 // NextDeadlines lists at most limit releases that are open, in the order of their deadlines.
 func (r *Reader) NextDeadlines(ctx context.Context, limit int) ([]coordinator.Listed, error) {
-	return r.listed(ctx, `listing WHERE state IN ('building', 'held') ORDER BY deadline LIMIT $1`, limit)
+	return r.queryListed(ctx, `listing WHERE state IN ('building', 'held') ORDER BY deadline LIMIT $1`, limit)
 }
 
-func (r *Reader) listed(ctx context.Context, from string, args ...any) ([]coordinator.Listed, error) {
+func (r *Reader) queryListed(ctx context.Context, from string, args ...any) ([]coordinator.Listed, error) {
 	// Planned each time: the best index depends on how common the values are.
 	args = append([]any{pgx.QueryExecModeCacheDescribe}, args...)
 	rows, err := r.pool.Query(ctx, `

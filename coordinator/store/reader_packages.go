@@ -60,12 +60,12 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 	if f.Published {
 		c.add(publishedRating + " <> ''")
 	}
-	order, behind := "package, id", ">"
+	order, comparison := "package, id", ">"
 	if f.Reverse {
-		order, behind = "package DESC, id DESC", "<"
+		order, comparison = "package DESC, id DESC", "<"
 	}
 	if f.After != (coordinator.PackagePosition{}) {
-		c.add("(package, id) "+behind+" ($%d, $%d)", f.After.Name, f.After.ID)
+		c.add("(package, id) "+comparison+" ($%d, $%d)", f.After.Name, f.After.ID)
 	}
 	where := c.where()
 	c.args = append(c.args, limit)

@@ -12,7 +12,7 @@ import (
 // which they will be opened.
 func (r *Reader) Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
 	if f.Ended {
-		return r.ended(ctx, f, limit)
+		return r.endedRequests(ctx, f, limit)
 	}
 	// The positions cost a sort of the whole queue, so they are worked out once, and only if a request matches.
 	// The full join keeps the planner from a nested loop over two long lists, and the statement is planned for its arguments.
@@ -33,8 +33,8 @@ func (r *Reader) Queued(ctx context.Context, f backlog.Filter, limit int) ([]bac
 	return found, wrap("reading the queue", err)
 }
 
-// ended returns requests that have ended without a release, newest first.
-func (r *Reader) ended(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
+// endedRequests returns requests that have ended without a release, newest first.
+func (r *Reader) endedRequests(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT request, suite, source, version, architecture, publisher, build, stored_at, wanted, withdrawn, paused, reason, 0, 0
 		  FROM unopened

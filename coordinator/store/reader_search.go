@@ -17,11 +17,11 @@ var _ search.Index = (*Reader)(nil)
 // MatchDigests returns the releases with an id from first to last. If there are none, it returns
 // one row for each public digest of a request or of a file in that range; at most limit of each kind.
 func (r *Reader) MatchDigests(ctx context.Context, first, last attest.Digest, limit int) ([]search.Row, error) {
-	found, err := r.matches(ctx, `SELECT 'release', id, id, '', '', '' FROM listing WHERE id BETWEEN $1::bytea AND $2::bytea LIMIT $3`, first[:], last[:], limit)
+	found, err := r.queryMatches(ctx, `SELECT 'release', id, id, '', '', '' FROM listing WHERE id BETWEEN $1::bytea AND $2::bytea LIMIT $3`, first[:], last[:], limit)
 	if err != nil || len(found) > 0 {
 		return found, err
 	}
-	return r.matches(ctx, `
+	return r.queryMatches(ctx, `
 		SELECT DISTINCT ON (digest) kind, release, digest, file, '', '' FROM (
 			(SELECT DISTINCT ON (request) 1 AS rank, 'request' AS kind, id::bytea AS release, request::bytea AS digest, '' AS file
 			   FROM releases WHERE request BETWEEN $1::bytea AND $2::bytea ORDER BY request, attempt DESC LIMIT $3)
@@ -41,7 +41,7 @@ func (r *Reader) MatchDigests(ctx context.Context, first, last attest.Digest, li
 // MatchName returns the newest releases of a source with a name, and those with a package of that
 // name; at most limit of each kind. An empty version matches all.
 func (r *Reader) MatchName(ctx context.Context, name, version string, limit int) ([]search.Row, error) {
-	return r.matches(ctx, `
+	return r.queryMatches(ctx, `
 		(SELECT 'package', release::bytea, NULL::bytea, file, kind, architecture
 		   FROM packages WHERE package = $1 AND ($2 = '' OR version = $2) ORDER BY id DESC LIMIT $3)
 		UNION ALL
@@ -49,7 +49,7 @@ func (r *Reader) MatchName(ctx context.Context, name, version string, limit int)
 		   FROM listing WHERE source = $1 AND ($2 = '' OR version = $2) ORDER BY opened_at DESC, id DESC LIMIT $3)`, name, version, limit)
 }
 
-func (r *Reader) matches(ctx context.Context, sql string, args ...any) ([]search.Row, error) {
+func (r *Reader) queryMatches(ctx context.Context, sql string, args ...any) ([]search.Row, error) {
 	const doing = "searching for releases"
 	// Planned each time: only the values tell the planner how few rows match.
 	rows, err := r.pool.Query(ctx, sql, append([]any{pgx.QueryExecModeCacheDescribe}, args...)...)

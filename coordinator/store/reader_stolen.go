@@ -246,9 +246,9 @@ func (r *Reader) countStolen(ctx context.Context, counts map[string]map[coordina
 	return err
 }
 
-// confirming returns the release that has confirmed a file of a release that needed a stolen key.
+// confirmingRelease returns the release that has confirmed a file of a release that needed a stolen key.
 // Otherwise it returns the given release.
-func (r *Reader) confirming(ctx context.Context, release, file attest.Digest) (attest.Digest, error) {
+func (r *Reader) confirmingRelease(ctx context.Context, release, file attest.Digest) (attest.Digest, error) {
 	t, err := r.currentThefts(ctx, r.pool)
 	if err != nil {
 		return release, err

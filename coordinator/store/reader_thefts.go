@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/theft"
 )
 
-// judgedAtOnce bounds the decisions that one query reads.
-const judgedAtOnce = 500
+// judgeBatchSize bounds the decisions that one query reads.
+const judgeBatchSize = 500
 
 // thefts finds the releases that needed a key which one policy declares stolen. The database stores
 // nothing about that. A logged decision never changes, so thefts judges each only once, and a request
@@ -75,7 +75,7 @@ func (t *thefts) causes(ctx context.Context, q querier, releases []attest.Digest
 		_, known := t.judged.Load(release)
 		return known
 	})
-	for some := range slices.Chunk(unknown, judgedAtOnce) {
+	for some := range slices.Chunk(unknown, judgeBatchSize) {
 		if err := t.judge(ctx, q, some); err != nil {
 			return nil, err
 		}
@@ -144,7 +144,7 @@ func (t *thefts) judge(ctx context.Context, q querier, releases []attest.Digest)
 	var decision attest.Decision
 	_, err = pgx.ForEachRow(rows, []any{digest{&body}, asPayload(&decision, attest.ParseDecision)}, func() error {
 		r := byBody[body]
-		t.judged.Store(r.id, r.with(decision).NeededKey(t.newest))
+		t.judged.Store(r.id, r.theftDecision(decision).NeededKey(t.newest))
 		return nil
 	})
 	return err
@@ -178,8 +178,8 @@ func (t *thefts) scanDecided(row pgx.CollectableRow) (decidedRelease, error) {
 	return r, err
 }
 
-// with adds what only the decision says. A vote that came after the decision does not count, because no evidence has it.
-func (r decidedRelease) with(decision attest.Decision) theft.Decision {
+// theftDecision adds what only the decision says. A vote that came after the decision does not count, because no evidence has it.
+func (r decidedRelease) theftDecision(decision attest.Decision) theft.Decision {
 	d := r.known
 	d.Threshold = decision.Threshold
 	d.Signer = decision.Signer

@@ -34,9 +34,9 @@ func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) e
 	if err != nil {
 		return err
 	}
-	standing := make(map[attest.Digest]covered, len(found))
+	inForce := make(map[attest.Digest]covered, len(found))
 	for _, c := range found {
-		standing[c.release] = c
+		inForce[c.release] = c
 	}
 	rows, err = q.Query(ctx, `
 		SELECT DISTINCT ON (release) release, reason
@@ -54,18 +54,18 @@ func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) e
 		return err
 	}
 	for _, v := range views {
-		c, stands := standing[v.Release]
+		c, isCovered := inForce[v.Release]
 		why, isLifted := lifted[v.Release]
 		switch {
-		case stands && (v.State == coordinator.Logged || v.State == coordinator.Signed),
-			stands && isLifted && v.State == coordinator.Withdrawn: // and withdrawn again
+		case isCovered && (v.State == coordinator.Logged || v.State == coordinator.Signed),
+			isCovered && isLifted && v.State == coordinator.Withdrawn: // and withdrawn again
 			v.State = coordinator.Withdrawn
 			v.Final = true
 			v.Withdrawn = c.String()
 			v.Reason = c.String()
 		case isLifted && v.State == coordinator.Withdrawn:
-			said := "; the admins lifted this, its files may be signed in new releases: " + why
-			v.Withdrawn, v.Reason = v.Withdrawn+said, v.Reason+said
+			suffix := "; the admins lifted this, its files may be signed in new releases: " + why
+			v.Withdrawn, v.Reason = v.Withdrawn+suffix, v.Reason+suffix
 		}
 		if v.State == coordinator.Withdrawn { // the reason is in a person's words
 			v.Code = policy.ReasonCode{Kind: policy.ReasonOther}
