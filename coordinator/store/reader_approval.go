@@ -9,9 +9,10 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Approved lists at most limit approvals whose decision is in the published log, newest first.
+// Approved returns up to limit approvals that match f and whose decision is in the
+// published log, newest first.
 func (r *Reader) Approved(ctx context.Context, f coordinator.ApprovedFilter, limit int) ([]coordinator.ApprovedView, error) {
-	// Planned each time: only the values tell the planner how few rows match.
+	// Plan the query for each call, because its selectivity depends on the argument values.
 	rows, err := r.pool.Query(ctx, `
 		SELECT approval, kind, suite, name, source, tag_text, size, sha256, reason, approved_at, ends_at, state, state_reason,
 		       decision, approvers, threshold, eligible, certificate, policy, log_index, decided_at, signed_at, signed_for

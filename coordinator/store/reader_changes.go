@@ -12,17 +12,21 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// fileIsReproduced is the condition that two builds agree on a row of packages. It takes the row's alias.
+// fileIsReproduced is the format string of an SQL condition that two builds agree on the
+// file in a row of packages. Its argument is the row's alias.
 const fileIsReproduced = `(
 	SELECT c.comparison = 'reproduced' OR c.comparison = 'partly-compared' AND %[1]s.file <> ALL (c.unclaimed)
 	  FROM reproductions c WHERE c.release = %[1]s.release)`
 
-// ExemptButReproduced lists at most limit exempt packages whose newest version is signed and reproduced. The package of an
-// exempt file is known only if it was submitted. Its release must be younger than the exemption, because the
-// admins also exempt reproduced files, to roll back.
+// ExemptButReproduced returns up to limit exempt packages whose newest version is signed
+// and reproduced, and their total number. An exempt file can be attributed to a package
+// only if it was submitted. For such a file, the newest release must be more recent than
+// the exemption, because admins also exempt reproduced files in order to roll back.
 func (r *Reader) ExemptButReproduced(ctx context.Context, p *policy.Policy, limit int) (coordinator.ChangedPackages, error) {
 	const what = "listing exempt packages that reproduce"
 	exempting, building := countedSuites(p)
+	// The CTE exempt has the packages that are exempt by name, by an agreed file, and by a
+	// file that differed.
 	rows, err := r.pool.Query(ctx, `
 		WITH files AS MATERIALIZED (SELECT sha256, stored_at FROM index_exemptions WHERE ends_at > now()),
 		     exempt (suite, package, since) AS MATERIALIZED (
@@ -52,7 +56,7 @@ func (r *Reader) ExemptButReproduced(ctx context.Context, p *policy.Policy, limi
 	if err == nil {
 		err = markStolen(ctx, r, found, func(s *signed) (attest.Digest, *coordinator.State) { return s.Release, &s.state })
 	}
-	// A release that needed a stolen key shows nothing about its package.
+	// A release that needed a stolen key is no evidence that its package reproduces.
 	found = slices.DeleteFunc(found, func(s signed) bool { return s.state != coordinator.Signed })
 	list := coordinator.ChangedPackages{Count: len(found)}
 	for _, s := range found[:min(len(found), limit)] {
@@ -61,7 +65,8 @@ func (r *Reader) ExemptButReproduced(ctx context.Context, p *policy.Policy, limi
 	return list, wrap(what, err)
 }
 
-// countedSuites returns pairs: a suite with an index, and a suite whose decisions count for that index.
+// countedSuites returns pairs of suites as parallel slices: exempting[i] has an index for
+// which the decisions of building[i] count.
 func countedSuites(p *policy.Policy) (exempting, building []string) {
 	for _, s := range p.Suites {
 		for _, x := range s.Indexes {
@@ -74,8 +79,8 @@ func countedSuites(p *policy.Policy) (exempting, building []string) {
 	return exempting, building
 }
 
-// NoLongerReproduced lists at most limit packages whose newest version differs, although an earlier
-// version was signed and reproduced.
+// NoLongerReproduced returns up to limit packages whose newest version differs although an
+// earlier version was signed and reproduced, and their total number.
 func (r *Reader) NoLongerReproduced(ctx context.Context, limit int) (coordinator.ChangedPackages, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT p.suite, p.package, p.architecture, p.version, p.release, p.opened_at, earlier.version, count(*) OVER ()

@@ -6,13 +6,16 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// decidingRelease returns the release that decides the standing of a file today. first is the
-// release that [bestFirst] has found.
+// decidingRelease returns the release that currently determines the status of file. first
+// is the release that sorts first by [bestFirst].
 //
-// A publisher submits a source again to replace its votes or its signatures, so the newest release
-// counts. It must be of the same suite, source, version and publisher. Another suite has other keys, a
-// later version may only share the file, and others must not take over its page by building the same bytes.
+// A publisher submits a source again to replace its votes or signatures, so the newest
+// release counts. It must have the same suite, source, version and publisher as first.
+// Another suite has other keys, a later version may merely share the file, and another
+// publisher must not take over the file's page by building the same bytes.
 func (r *Reader) decidingRelease(ctx context.Context, first, file attest.Digest) (attest.Digest, error) {
+	// Withdrawn releases sort last, before them expired ones, and before those the logged
+	// but unsigned ones.
 	newest, err := r.queryDigest(ctx, "looking for the newest release with a file", `
 		SELECT release FROM artifacts a
 		 WHERE sha256 = $2

@@ -11,8 +11,8 @@ import (
 
 var _ coordinator.LateDissentReader = (*Reader)(nil)
 
-// LateDissent returns at most limit releases that got late or tolerated dissent within a time before now,
-// the newest dissent first, and how many such releases there are.
+// LateDissent returns up to limit releases that received late or tolerated dissent during
+// the last period within, most recent first, and the total number of such releases.
 func (r *Reader) LateDissent(ctx context.Context, within time.Duration, limit int) (newest []coordinator.LateDissent, count int, err error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT release, source, version, architecture, array_agg(rebuilder ORDER BY rebuilder), count(*) OVER ()

@@ -14,7 +14,8 @@ import (
 
 var _ coordinator.BuildFileReader = (*Reader)(nil)
 
-// Builds returns the statements of a release whose embargo is over, by rebuilder.
+// Builds returns the rebuilders' statements about a release, ordered by rebuilder. It
+// returns none while the release is under embargo.
 func (r *Reader) Builds(ctx context.Context, release attest.Digest) ([]coordinator.BuildView, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT v.rebuilder, v.operator, v.class, v.statement, b.payload, l.sha256, l.size
@@ -47,7 +48,7 @@ func (r *Reader) BuildLog(ctx context.Context, release attest.Digest, rebuilder 
 		`SELECT text FROM logs WHERE release = $1 AND rebuilder = $2`, release[:], rebuilder)
 }
 
-// Comparisons returns the comparisons of a release, by number.
+// Comparisons returns the diffoscope comparisons of a release, ordered by number.
 func (r *Reader) Comparisons(ctx context.Context, release attest.Digest) ([]coordinator.ComparisonView, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT c.number, name, first, second, COALESCE(made_by, ''), COALESCE(outcome, ''), size, head, COALESCE(cause, ''), COALESCE(cause_kind, '')
@@ -55,7 +56,7 @@ func (r *Reader) Comparisons(ctx context.Context, release attest.Digest) ([]coor
 		 WHERE c.release = $1 ORDER BY c.number`, release[:])
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (c coordinator.ComparisonView, err error) {
 		err = row.Scan(&c.Number, &c.Name, digest{&c.First}, digest{&c.Second}, &c.MadeBy, &c.Outcome, &c.Size, &c.Head, &c.Cause.Sentence, &c.Cause.Kind)
-		if c.Cause.Sentence == "" && c.Size > 0 { // it was stored by an earlier version
+		if c.Cause.Sentence == "" && c.Size > 0 { // an older coordinator stored no cause
 			c.Cause = diffoscope.CauseOf(c.Head, diffoscope.Options{Cut: c.Size > int64(len(c.Head))})
 		}
 		return c, err
@@ -76,7 +77,9 @@ func scanBuildFile(row pgx.Row, id *int64) (f coordinator.BuildFileView, err err
 	return f, err
 }
 
-// Explained returns what is stored and requested for a release; nothing under its embargo.
+// Explained returns the state of the files that explain why a release's builds differ or
+// failed, whether stored or still requested. It returns the zero value while the release is
+// under embargo.
 func (r *Reader) Explained(ctx context.Context, release attest.Digest) (coordinator.Explained, error) {
 	doing := "reading which files explain release " + release.Short()
 	rows, err := r.pool.Query(ctx, `SELECT listed, ended, comparing FROM explained WHERE release = $1`, release[:])
@@ -93,7 +96,9 @@ func (r *Reader) Explained(ctx context.Context, release attest.Digest) (coordina
 	return x, wrap(doing, err)
 }
 
-// OpenBuildFile returns a public file that is stored. Its content is not safe for concurrent use.
+// OpenBuildFile returns the metadata and content of a completely stored, public build file
+// of release. The returned reader queries the database with ctx, and is not safe for
+// concurrent use.
 func (r *Reader) OpenBuildFile(ctx context.Context, release, sha256 attest.Digest) (coordinator.BuildFileView, io.ReaderAt, error) {
 	doing := "reading file " + sha256.Short() + " of release " + release.Short()
 	var id int64
@@ -106,12 +111,12 @@ func (r *Reader) OpenBuildFile(ctx context.Context, release, sha256 attest.Diges
 	}}, 0, f.Size), nil
 }
 
-// pieceReader reads a file that is stored in pieces. It holds no connection between two of
-// them, so a slow download blocks nobody.
+// pieceReader reads a file that is stored in pieces. It holds no connection between two
+// pieces, so a slow download does not tie up the pool.
 type pieceReader struct {
 	piece func(number int64) ([]byte, error)
 
-	number int64 // of data
+	number int64 // number of the piece in data
 	data   []byte
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Days returns how many of the releases that were opened since a day are in which state, in
-// the order of days, suites and states.
+// Days counts the releases that were opened on or after the day since, grouped and ordered
+// by day, suite and state.
 func (r *Reader) Days(ctx context.Context, since time.Time) ([]coordinator.DayCount, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, day, state, sum(n)::bigint FROM release_counts WHERE day >= $1::date
@@ -24,7 +24,8 @@ func (r *Reader) Days(ctx context.Context, since time.Time) ([]coordinator.DayCo
 	return found, wrap("counting releases by day", err)
 }
 
-// VotesOf returns the views of several releases: of every invited rebuilder, or only of those named.
+// VotesOf returns, for each of releases, the public status of each invited rebuilder's
+// vote. If only is not empty, it includes just the rebuilders in only.
 func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, only ...string) (map[attest.Digest][]coordinator.VoteView, error) {
 	var c conditions
 	c.add("release = ANY($%d)", column(releases))
@@ -46,8 +47,8 @@ func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, only ...
 	return votes, wrap("reading votes", err)
 }
 
-// EndedLast returns the releases of a suite that were signed or ended last, at most limit, without their
-// votes and artifacts. It knows only the releases that were signed or ended in the last month.
+// EndedLast returns up to limit releases of suite that were most recently signed or ended,
+// without their votes and artifacts. It covers only the last month.
 func (r *Reader) EndedLast(ctx context.Context, suite string, limit int) ([]*coordinator.View, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT release FROM release_updates

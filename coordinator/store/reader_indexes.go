@@ -24,7 +24,8 @@ func (r *Reader) Indexes(ctx context.Context, limit int) ([]coordinator.IndexVie
 	return found, wrap("listing repository indexes", err)
 }
 
-// Exemptions lists what is exempt from the rules of indexes now, by when it ends.
+// Exemptions returns the files that are currently exempt from the rules of indexes, ordered
+// by the end of their exemption.
 func (r *Reader) Exemptions(ctx context.Context) ([]coordinator.Exemption, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT sha256, reason, ends_at, log_index FROM index_exemptions WHERE ends_at > now() ORDER BY ends_at, log_index, sha256`)

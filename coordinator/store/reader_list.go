@@ -12,11 +12,12 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// MaxPage bounds the releases on one page.
+// MaxPage is the maximum number of releases on one page.
 const MaxPage = 200
 
-// Releases lists at most limit releases, newest first, without their votes and artifacts.
-// It returns at most one more than [MaxPage], which tells that there are more.
+// Releases returns up to limit releases that match f, newest first, without their votes and
+// artifacts. limit is clamped to the range from 1 to [MaxPage]+1. The extra release lets a
+// caller detect a further page.
 func (r *Reader) Releases(ctx context.Context, f coordinator.Filter, limit int) ([]*coordinator.View, error) {
 	listed, err := r.Listing(ctx, f, min(max(limit, 1), MaxPage+1))
 	if err != nil || len(listed) == 0 {
@@ -44,8 +45,9 @@ func (r *Reader) ReleasesOf(ctx context.Context, ids []attest.Digest) ([]*coordi
 	return found, wrap(doing, r.showStolen(ctx, r.pool, found...))
 }
 
-// Listing looks for releases in the narrow list, newest first, at most limit. The view of a
-// release joins a dozen tables, so it is made only for those that are shown.
+// Listing returns summaries of up to limit releases that match f, newest first. It reads
+// the narrow table listing. The full view of a release joins a dozen tables, so callers
+// load it only for the releases that they show.
 func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) ([]coordinator.Listed, error) {
 	var c conditions
 	if !f.Request.IsZero() {
@@ -62,6 +64,8 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 		return nil, wrap("looking for releases", err)
 	}
 	narrowed := len(c.args) > 0
+	// The filter determines which view to read. The column followed is true if a later try
+	// of the same version exists.
 	from := "listing"
 	switch {
 	case f.Published == standing.Refused:
@@ -74,7 +78,7 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 		from = "standings"
 	case !f.LastTries || f.State.Decided() || f.State == coordinator.Stolen:
 	case f.State != "":
-		c.add("NOT followed") // as the index listing_last_in_state says it
+		c.add("NOT followed") // matches the predicate of the index listing_last_in_state
 	default:
 		c.add("(NOT followed OR state IN ('agreed', 'logged', 'signed'))")
 	}
@@ -101,8 +105,10 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 	return r.queryListed(ctx, fmt.Sprintf("%s%s ORDER BY opened_at DESC, id DESC LIMIT $%d", from, c.where(), len(c.args)), c.args...)
 }
 
-// Two ways to the releases of the rebuilder that a parameter names, in a list. Other filters need
-// the indexes of that list. If the planner may choose, it reads all of a rebuilder's invitations.
+// Two query plans for the releases that one rebuilder was invited to. The format arguments
+// are the number of the rebuilder's parameter and the view to read. With other filters, the
+// query must start from that view to use its indexes. Left to choose, the planner would
+// read all of the rebuilder's invitations.
 const (
 	invitationsFirst = `(
 		SELECT i.release AS id, l.suite, l.source, l.version, l.architecture, l.state, i.opened_at, l.deadline, l.followed
@@ -136,8 +142,9 @@ func (r *Reader) NextDeadlines(ctx context.Context, limit int) ([]coordinator.Li
 	return r.queryListed(ctx, `listing WHERE state IN ('building', 'held') ORDER BY deadline LIMIT $1`, limit)
 }
 
+// queryListed returns summaries of releases. from is the query's text after FROM.
 func (r *Reader) queryListed(ctx context.Context, from string, args ...any) ([]coordinator.Listed, error) {
-	// Planned each time: the best index depends on how common the values are.
+	// Plan the query for each call, because the best index depends on the argument values.
 	args = append([]any{pgx.QueryExecModeCacheDescribe}, args...)
 	rows, err := r.pool.Query(ctx, `
 		SELECT id, suite, source, version, architecture, state, opened_at, deadline, (SELECT policy FROM release_policies WHERE release = id)
@@ -158,6 +165,8 @@ func (r *Reader) Counts(ctx context.Context) (map[string]map[coordinator.State]i
 	return r.counts(ctx, "release_counts")
 }
 
+// counts sums the counts in the relation from by suite and state. It counts releases that
+// needed a stolen key under [coordinator.Stolen].
 func (r *Reader) counts(ctx context.Context, from string) (map[string]map[coordinator.State]int, error) {
 	rows, err := r.pool.Query(ctx, `SELECT suite, state, sum(n)::bigint FROM `+from+` GROUP BY suite, state HAVING sum(n) <> 0`)
 	if err != nil {
@@ -185,8 +194,8 @@ func (r *Reader) Policies(ctx context.Context) ([]*attest.Envelope, error) {
 	return found, wrap("reading policies", err)
 }
 
-// Sets returns the artifact lists that were built in a release whose embargo
-// is over, by set digest.
+// Sets returns the artifact lists that were built for a release, by set digest. It returns
+// none while the release is under embargo.
 func (r *Reader) Sets(ctx context.Context, release attest.Digest) (map[attest.Digest]attest.Artifacts, error) {
 	doing := "reading the artifact sets of release " + release.Short()
 	rows, err := r.pool.Query(ctx, `SELECT list FROM sets WHERE release = $1`, release[:])
@@ -205,7 +214,8 @@ func (r *Reader) Sets(ctx context.Context, release attest.Digest) (map[attest.Di
 	return sets, nil
 }
 
-// Certificate returns a certificate that has signed, OpenPGP or X.509, in binary form.
+// Certificate returns the binary form of the OpenPGP or X.509 signing certificate with the
+// given fingerprint.
 func (r *Reader) Certificate(ctx context.Context, fingerprint string) ([]byte, error) {
 	return r.queryBytes(ctx, "reading certificate "+fingerprint, `SELECT certificate FROM certificates WHERE fingerprint = $1`, fingerprint)
 }

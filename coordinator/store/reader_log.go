@@ -18,9 +18,9 @@ func (r *Reader) Checkpoint(ctx context.Context) ([]byte, error) {
 	return r.queryBytes(ctx, "reading the newest checkpoint", `SELECT note FROM checkpoints ORDER BY size DESC LIMIT 1`)
 }
 
-// Tile returns a tile's bytes as C2SP tlog-tiles serves them, exactly as wide
-// as asked for: hashes, or an entry bundle for the level
-// translog.EntriesLevel. ErrNotFound if the published log does not fill it.
+// Tile returns the tile t in the C2SP tlog-tiles format, with exactly the requested width.
+// The data are hashes, or an entry bundle if the level is [translog.EntriesLevel]. The
+// error wraps [coordinator.ErrNotFound] if the published log is too short for t.
 func (r *Reader) Tile(ctx context.Context, t tlog.Tile) ([]byte, error) {
 	if t.L == translog.EntriesLevel {
 		return r.entries(ctx, t.N, t.W)
@@ -33,8 +33,8 @@ func (r *Reader) Tile(ctx context.Context, t tlog.Tile) ([]byte, error) {
 	return data, err
 }
 
-// entries returns an entry bundle: width leaves from n times 256 on, each
-// behind its length in two bytes.
+// entries returns the entry bundle n: width leaves starting at index n*256, each prefixed
+// with its length as a big-endian uint16.
 func (r *Reader) entries(ctx context.Context, n int64, width int) ([]byte, error) {
 	what := fmt.Sprintf("reading entry bundle %d", n)
 	first := n << translog.TileHeight
@@ -54,8 +54,8 @@ func (r *Reader) entries(ctx context.Context, n int64, width int) ([]byte, error
 	return bundle, nil
 }
 
-// Body returns the envelope that the log refers to by digest, as canonical
-// JSON. ErrNotFound also while its release is under embargo.
+// Body returns the envelope that the log refers to by the digest d, as canonical JSON. It
+// returns [coordinator.ErrNotFound] if there is none, or if its release is under embargo.
 func (r *Reader) Body(ctx context.Context, d attest.Digest) ([]byte, error) {
 	return r.queryBytes(ctx, "reading body "+d.Short(), `SELECT envelope FROM bodies WHERE digest = $1 LIMIT 1`, d[:])
 }
@@ -65,7 +65,8 @@ func (r *Reader) Checkpoints(ctx context.Context, limit int) ([]coordinator.Chec
 	return r.checkpoints(ctx, `SELECT size, note, stored_at FROM checkpoints ORDER BY size DESC LIMIT $1`, limit)
 }
 
-// LastOfDays returns the last checkpoint of each of the last days (UTC), newest first.
+// LastOfDays returns, for each of the last days (UTC), the checkpoint that was newest at
+// the end of that day. The result starts with today.
 func (r *Reader) LastOfDays(ctx context.Context, days int) ([]coordinator.CheckpointView, error) {
 	return r.checkpoints(ctx, `
 		SELECT c.size, c.note, c.stored_at
@@ -88,7 +89,8 @@ func (r *Reader) checkpoints(ctx context.Context, sql string, args ...any) ([]co
 
 var _ coordinator.ProofReader = (*Reader)(nil)
 
-// PoliciesAfter returns the published policies that were logged after an entry, oldest first.
+// PoliciesAfter returns the published policies that were logged after the entry at index,
+// oldest first.
 func (r *Reader) PoliciesAfter(ctx context.Context, index int64) ([]coordinator.PolicyEntry, error) {
 	rows, err := r.pool.Query(ctx, `SELECT envelope, record, log_index FROM policy_entries WHERE log_index > $1 ORDER BY log_index`, index)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (e coordinator.PolicyEntry, err error) {
@@ -98,7 +100,8 @@ func (r *Reader) PoliciesAfter(ctx context.Context, index int64) ([]coordinator.
 	return found, wrap("reading the log entries of policies", err)
 }
 
-// CheckpointsOver returns the first checkpoints that cover an entry, at most limit, and then the newest one.
+// CheckpointsOver returns the first limit checkpoints that cover the entry at index,
+// followed by the newest checkpoint that covers it.
 func (r *Reader) CheckpointsOver(ctx context.Context, index int64, limit int) ([]coordinator.CheckpointView, error) {
 	return r.checkpoints(ctx, `
 		(SELECT size, note, stored_at FROM checkpoints WHERE size > $1 ORDER BY size LIMIT $2)

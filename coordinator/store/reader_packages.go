@@ -18,7 +18,8 @@ type conditions struct {
 	args  []any
 }
 
-// add adds a condition; each %d in it stands for the number of the next argument.
+// add adds a condition with its arguments. Each %d in condition is replaced by the
+// placeholder number of the corresponding argument.
 func (c *conditions) add(condition string, args ...any) {
 	numbers := make([]any, len(args))
 	for i, a := range args {
@@ -28,7 +29,8 @@ func (c *conditions) add(condition string, args ...any) {
 	c.parts = append(c.parts, fmt.Sprintf(condition, numbers...))
 }
 
-// equal adds a condition for each column with a value.
+// equal adds an equality condition for each pair of column name and value. It skips pairs
+// whose value is empty.
 func (c *conditions) equal(columns ...[2]string) {
 	for _, column := range columns {
 		if column[1] != "" {
@@ -37,7 +39,7 @@ func (c *conditions) equal(columns ...[2]string) {
 	}
 }
 
-// where returns the clause, empty without conditions.
+// where returns the WHERE clause, or "" if there are no conditions.
 func (c *conditions) where() string {
 	if len(c.parts) == 0 {
 		return ""
@@ -45,11 +47,12 @@ func (c *conditions) where() string {
 	return " WHERE " + strings.Join(c.parts, " AND ")
 }
 
-// publishedRating is the rating of the source of a package p if p belongs to its published version, and else empty.
+// publishedRating is an SQL expression for the rating of the published version of package
+// p's source. It is empty if p does not belong to that version.
 const publishedRating = `COALESCE((SELECT v.rated FROM published_versions v
 	WHERE (v.source, v.suite) = (p.source, p.suite) AND (p.release = v.release OR p.release = ANY(v.releases))), '')`
 
-// Packages lists at most limit packages by name and id.
+// Packages returns up to limit packages that match f, ordered by name and id.
 func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limit int) ([]coordinator.PackageView, error) {
 	var c conditions
 	c.equal([2]string{"suite", f.Suite}, [2]string{"source", f.Source}, [2]string{"file", f.File}, [2]string{"package", f.Name},
@@ -87,8 +90,9 @@ func (r *Reader) Packages(ctx context.Context, f coordinator.PackageFilter, limi
 	return found, wrap("listing packages", err)
 }
 
-// DifferingFile returns where a file was built or published that is not the agreed one;
-// ErrNotFound if there is no such file, or if that may not be told yet.
+// DifferingFile returns the newest release in which a file with the given SHA-256 was built
+// or published although it is not the agreed file. It returns [coordinator.ErrNotFound] if
+// there is no such file, or if it is not public yet.
 func (r *Reader) DifferingFile(ctx context.Context, sha256 attest.Digest) (coordinator.FoundFile, error) {
 	var f coordinator.FoundFile
 	err := r.pool.QueryRow(ctx, `
@@ -97,8 +101,9 @@ func (r *Reader) DifferingFile(ctx context.Context, sha256 attest.Digest) (coord
 	return f, wrap("looking for a file that differs", err)
 }
 
-// Published returns the files that the request of a release claims. It returns none under the
-// embargo, if the claim is blind, or if it names no single files.
+// Published returns the files that the request of a release claims. It returns none if the
+// release is under embargo, if the claim is blind, or if the claim does not list individual
+// files.
 func (r *Reader) Published(ctx context.Context, release attest.Digest) (attest.Artifacts, error) {
 	doing := "reading the published files of release " + release.Short()
 	rows, err := r.pool.Query(ctx, `SELECT files FROM published WHERE release = $1`, release[:])
@@ -110,9 +115,9 @@ func (r *Reader) Published(ctx context.Context, release attest.Digest) (attest.A
 	return files.Files(), wrap(doing, err)
 }
 
-// NamesLike returns names of packages that begin with a text, in any case, at most limit.
+// NamesLike returns up to limit package names that begin with start, ignoring case.
 func (r *Reader) NamesLike(ctx context.Context, start string, limit int) ([]string, error) {
-	const each = 8 // suites and architectures that a package is usually in, at most
+	const each = 8 // a package has a row for each suite and architecture, usually at most this many
 	rows, err := r.pool.Query(ctx, `
 		SELECT package FROM packages
 		 WHERE newest AND lower(package) COLLATE "C" >= lower($1) COLLATE "C" AND lower(package) COLLATE "C" < (lower($1) || chr(1114111)) COLLATE "C"

@@ -12,8 +12,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// PublishedCounts counts the packages by suite and by the rating of their published version, and from
-// a day on also by day. A package that has only a refused release has no rating.
+// PublishedCounts counts the packages by suite and by the rating of their published
+// version. Counts for the day since and later are also split by day; earlier ones have a
+// zero Day. A package that has only a refused release has no rating.
 func (r *Reader) PublishedCounts(ctx context.Context, since time.Time) ([]standing.Count, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, CASE WHEN day >= $1::date THEN day END, rated, refused, insecure, sum(n)::bigint
@@ -35,7 +36,8 @@ func (r *Reader) PublishedHistory(ctx context.Context, steps int) ([]standing.Ra
 	return r.rateHistory(ctx, "published_history", steps)
 }
 
-// PublishedVersions lists at most limit packages with their published versions, by source, suite and architecture.
+// PublishedVersions returns up to limit packages with their published versions, ordered by
+// source, suite and architecture.
 func (r *Reader) PublishedVersions(ctx context.Context, f standing.PublishedFilter, limit int) ([]standing.PublishedVersion, error) {
 	const doing = "listing the published versions of packages"
 	var c conditions

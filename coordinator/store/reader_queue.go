@@ -8,14 +8,17 @@ import (
 	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
-// Queued returns at most limit requests that have no release, by architecture and in the order in
-// which they will be opened.
+// Queued returns up to limit requests that match f and have no release yet. They are
+// ordered by architecture, and then in the order in which they will be opened. If f.Ended
+// is set, it returns requests that ended without a release instead.
 func (r *Reader) Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
 	if f.Ended {
 		return r.endedRequests(ctx, f, limit)
 	}
-	// The positions cost a sort of the whole queue, so they are worked out once, and only if a request matches.
-	// The full join keeps the planner from a nested loop over two long lists, and the statement is planned for its arguments.
+	// Computing the positions sorts the whole queue, so the query does it once, and only if
+	// a request matches. The full join prevents a nested loop over two long lists; the
+	// condition on suite then drops the positions of requests that do not match. The query
+	// is planned for each call.
 	rows, err := r.pool.Query(ctx, `
 		WITH found AS MATERIALIZED (
 		     SELECT * FROM unopened
@@ -33,7 +36,8 @@ func (r *Reader) Queued(ctx context.Context, f backlog.Filter, limit int) ([]bac
 	return found, wrap("reading the queue", err)
 }
 
-// endedRequests returns requests that have ended without a release, newest first.
+// endedRequests returns up to limit requests that match f and have ended without a release,
+// newest first.
 func (r *Reader) endedRequests(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT request, suite, source, version, architecture, publisher, build, stored_at, wanted, withdrawn, paused, reason, 0, 0
@@ -53,7 +57,8 @@ func scanUnopened(row pgx.CollectableRow) (q backlog.Request, err error) {
 	return q, err
 }
 
-// Queues describes the queue of each architecture that has one. Paused requests are left out.
+// Queues returns a summary of each architecture's queue that is not empty. It ignores
+// paused requests.
 func (r *Reader) Queues(ctx context.Context) ([]backlog.Summary, error) {
 	rows, err := r.pool.Query(ctx, `SELECT architecture, count(*), min(stored_at) FROM unopened WHERE wanted AND NOT paused GROUP BY 1 ORDER BY 1`)
 	queues, err := collect(rows, err, func(row pgx.CollectableRow) (s backlog.Summary, err error) {

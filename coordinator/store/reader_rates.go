@@ -10,7 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// Reproductions returns the comparison of each given release whose decision is public.
+// Reproductions returns whether each of releases was reproduced. It omits releases whose
+// decision is not public.
 func (r *Reader) Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error) {
 	const doing = "reading whether releases were reproduced"
 	rows, err := r.pool.Query(ctx, `SELECT release, comparison, unclaimed FROM reproductions WHERE release = ANY($1)`, column(releases))
@@ -27,7 +28,8 @@ func (r *Reader) Reproductions(ctx context.Context, releases []attest.Digest) (m
 	return all, wrap(doing, err)
 }
 
-// RatedCounts is [Reader.StandingCounts], and also says how the rate counts the packages.
+// RatedCounts is like [Reader.StandingCounts], but also splits the counts by how the
+// packages are rated for the reproducibility rate.
 func (r *Reader) RatedCounts(ctx context.Context, since time.Time) ([]standing.Count, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, CASE WHEN day >= $1::date THEN day END, result, rated, signed, insecure, sum(n)::bigint
@@ -44,12 +46,14 @@ func (r *Reader) RatedCounts(ctx context.Context, since time.Time) ([]standing.C
 	return found, wrap("counting packages", err)
 }
 
-// RateHistory returns the rates that held at even steps from the first change to the last, oldest
-// first. It reads one row for each step, however long the history is.
+// RateHistory samples the reproducibility rate at evenly spaced times from its first change
+// to its last, oldest first. steps is the number of intervals. It reads one row for each
+// sample, however long the history is.
 func (r *Reader) RateHistory(ctx context.Context, steps int) ([]standing.Rate, error) {
 	return r.rateHistory(ctx, "rate_history", steps)
 }
 
+// rateHistory implements [Reader.RateHistory] for the view named history.
 func (r *Reader) rateHistory(ctx context.Context, history string, steps int) ([]standing.Rate, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT DISTINCT h.at, h.reproduced, h.packages

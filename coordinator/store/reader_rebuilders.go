@@ -9,10 +9,11 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Work returns what the agents of each rebuilder do. A missing agent builds nothing.
+// Work returns the current activity of each rebuilder's processes (agents), by rebuilder
+// name. An agent without a recent heartbeat is missing, and is reported with no builds.
 //
-// Agents of earlier versions take a new name at each start. So one that is missing is left out if
-// another agent of its rebuilder was seen after it.
+// Agents of older versions take a new name at each start. Such an agent is omitted if it is
+// missing and another agent of its rebuilder was seen later.
 func (r *Reader) Work(ctx context.Context) (map[string]coordinator.WorkView, error) {
 	const doing = "reading what rebuilders build"
 	rows, err := r.pool.Query(ctx, `

@@ -10,15 +10,15 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// PackagesChanged returns when the list of packages changed last. Each change has another
-// second.
+// PackagesChanged returns the time of the last change to the list of packages. Every change
+// advances this time by at least one second.
 func (r *Reader) PackagesChanged(ctx context.Context) (time.Time, error) {
 	var at time.Time
 	err := r.pool.QueryRow(ctx, `SELECT changed_at FROM package_list`).Scan(&at)
 	return at, wrap("asking when packages changed", err)
 }
 
-// Rebuilds returns the newest file of every package of a distribution, by name and id.
+// Rebuilds returns the newest file of every distribution package, ordered by name and id.
 func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT id, build, release, suite, source, source_version, built_for, kind, package, version, architecture, result, state, opened_at, built_at,
@@ -41,14 +41,15 @@ func (r *Reader) Rebuilds(ctx context.Context) ([]coordinator.Rebuild, error) {
 	return found, wrap("listing the newest packages", err)
 }
 
-// Link returns the attestation of a package in rebuilderd's format; ErrNotFound if it has none.
+// Link returns the attestation of a package in rebuilderd's format, or
+// [coordinator.ErrNotFound] if it has none.
 func (r *Reader) Link(ctx context.Context, id int32) ([]byte, error) {
 	var link []byte
 	err := r.pool.QueryRow(ctx, `SELECT link FROM links WHERE package = $1`, id).Scan(&link)
 	return link, wrap("reading the attestation of a package", err)
 }
 
-// OpenReleases returns the releases that rebuilders still build, oldest first.
+// OpenReleases returns the releases that are still being built, oldest first.
 func (r *Reader) OpenReleases(ctx context.Context) ([]coordinator.OpenRelease, error) {
 	rows, err := r.pool.Query(ctx, `SELECT build, release, suite, source, version, architecture, opened_at FROM open_releases ORDER BY build`)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.OpenRelease, error) {

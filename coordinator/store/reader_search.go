@@ -14,13 +14,16 @@ import (
 
 var _ search.Index = (*Reader)(nil)
 
-// MatchDigests returns the releases with an id from first to last. If there are none, it returns
-// one row for each public digest of a request or of a file in that range; at most limit of each kind.
+// MatchDigests returns the releases whose id is in the range from first to last. If there
+// are none, it returns one row for each public digest of a request or file in that range.
+// limit applies to each kind of match.
 func (r *Reader) MatchDigests(ctx context.Context, first, last attest.Digest, limit int) ([]search.Row, error) {
 	found, err := r.queryMatches(ctx, `SELECT 'release', id, id, '', '', '' FROM listing WHERE id BETWEEN $1::bytea AND $2::bytea LIMIT $3`, first[:], last[:], limit)
 	if err != nil || len(found) > 0 {
 		return found, err
 	}
+	// If a digest matches in several ways, the lowest rank wins: request, decided file,
+	// withdrawn file, differing file.
 	return r.queryMatches(ctx, `
 		SELECT DISTINCT ON (digest) kind, release, digest, file, '', '' FROM (
 			(SELECT DISTINCT ON (request) 1 AS rank, 'request' AS kind, id::bytea AS release, request::bytea AS digest, '' AS file
@@ -38,8 +41,9 @@ func (r *Reader) MatchDigests(ctx context.Context, first, last attest.Digest, li
 		) found ORDER BY digest, rank`, first[:], last[:], limit)
 }
 
-// MatchName returns the newest releases of a source with a name, and those with a package of that
-// name; at most limit of each kind. An empty version matches all.
+// MatchName returns the newest releases whose source is called name, and those that have a
+// package called name. limit applies to each kind of match. An empty version matches all
+// versions.
 func (r *Reader) MatchName(ctx context.Context, name, version string, limit int) ([]search.Row, error) {
 	return r.queryMatches(ctx, `
 		(SELECT 'package', release::bytea, NULL::bytea, file, kind, architecture
@@ -49,9 +53,11 @@ func (r *Reader) MatchName(ctx context.Context, name, version string, limit int)
 		   FROM listing WHERE source = $1 AND ($2 = '' OR version = $2) ORDER BY opened_at DESC, id DESC LIMIT $3)`, name, version, limit)
 }
 
+// queryMatches runs a search query, and completes its rows with the details of their
+// releases. For a file, it substitutes the release that determines the file's status.
 func (r *Reader) queryMatches(ctx context.Context, sql string, args ...any) ([]search.Row, error) {
 	const doing = "searching for releases"
-	// Planned each time: only the values tell the planner how few rows match.
+	// Plan the query for each call, because its selectivity depends on the argument values.
 	rows, err := r.pool.Query(ctx, sql, append([]any{pgx.QueryExecModeCacheDescribe}, args...)...)
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (m search.Row, err error) {
 		err = row.Scan(&m.By, digest{&m.Release}, digest{&m.Digest}, &m.File, &m.Package.Kind, &m.Package.Architecture)
@@ -74,8 +80,9 @@ func (r *Reader) queryMatches(ctx context.Context, sql string, args ...any) ([]s
 	return found, wrap(doing, markStolen(ctx, r, found, func(m *search.Row) (attest.Digest, *string) { return m.Release, &m.State }))
 }
 
-// describeMatches adds a description of its release to each match, and sorts the matches. It sorts
-// them in log order, because a further attempt may be opened in the same second.
+// describeMatches fills in the release's details for each match, and sorts the matches
+// newest first. It sorts by log order instead of by time, because two attempts can be
+// opened in the same second.
 func (r *Reader) describeMatches(ctx context.Context, found []search.Row) error {
 	ids := make([]attest.Digest, len(found))
 	for i, m := range found {

@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// StandingCounts counts all packages by suite and result, and from a day on also by day.
+// StandingCounts counts all packages by suite and result. Counts for the day since and
+// later are also split by day; earlier ones have a zero Day.
 func (r *Reader) StandingCounts(ctx context.Context, since time.Time) ([]coordinator.StandingCount, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, CASE WHEN day >= $1::date THEN day END, result, signed, insecure, sum(n)::bigint
@@ -28,8 +29,9 @@ func (r *Reader) StandingCounts(ctx context.Context, since time.Time) ([]coordin
 	return found, wrap("counting packages", err)
 }
 
-// Standings lists at most limit standings, those whose release was opened last first. Of the
-// filter it uses Suite, Source, Architecture and Result.
+// Standings returns the standing (the current result) of up to limit packages, most
+// recently opened release first. It uses only the fields Suite, Source, Architecture and
+// Result of f.
 func (r *Reader) Standings(ctx context.Context, f coordinator.Filter, limit int) ([]coordinator.Standing, error) {
 	var c conditions
 	c.equal([2]string{"suite", f.Suite}, [2]string{"source", f.Source}, [2]string{"architecture", f.Architecture}, [2]string{"result", string(f.Result)})
@@ -52,8 +54,9 @@ func (r *Reader) Standings(ctx context.Context, f coordinator.Filter, limit int)
 	return found, wrap("listing the newest versions of packages", err)
 }
 
-// Tries returns for each of some releases all releases of the same suite, source, version,
-// architecture and part, itself included, in the order of their openings.
+// Tries returns, for each of releases, all releases with the same suite, source, version,
+// architecture and part, in the order in which they were opened. Each list includes the
+// release itself.
 func (r *Reader) Tries(ctx context.Context, releases []attest.Digest) (map[attest.Digest][]attest.Digest, error) {
 	const doing = "looking for other tries of releases"
 	rows, err := r.pool.Query(ctx, `

@@ -15,21 +15,24 @@ import (
 	"github.com/reprosign/reprosign/internal/status/theft"
 )
 
-// doubtfulFile is a file of a release that needed a stolen key.
+// doubtfulFile is a file of a release whose decision needed a key that the policy now
+// declares stolen. Another logged release confirms the file if it has the same bytes and
+// needed no stolen key.
 type doubtfulFile struct {
-	theft.File // ConfirmedIn may have the file's own suite too
+	theft.File // ConfirmedIn may include the file's own suite
 
 	release attest.Digest
 	suite   string
-	// confirmedBy is a release of the same suite with the same bytes that needed no stolen key, or zero.
+	// confirmedBy is a confirming release in the same suite, or zero if there is none.
 	confirmedBy attest.Digest
 }
 
-// doubtfulFiles returns the files of releases that needed a stolen key, and who has confirmed each.
+// doubtfulFiles returns the files of the releases in causes, each with its confirmations.
 func (t *thefts) doubtfulFiles(ctx context.Context, q querier, causes map[attest.Digest]*theft.Cause) ([]doubtfulFile, error) {
 	if len(causes) == 0 {
 		return nil, nil
 	}
+	// For each file, find the other logged releases (holders) that have the same bytes.
 	rows, err := q.Query(ctx, `
 		SELECT a.release, a.suite, a.sha256, same.releases, same.suites
 		  FROM unnest($1::bytea[]) AS u (id)
@@ -65,6 +68,7 @@ func (t *thefts) doubtfulFiles(ctx context.Context, q querier, causes map[attest
 	if err != nil {
 		return nil, err
 	}
+	// A holder confirms the file only if it needed no stolen key itself.
 	alsoDoubtful, err := t.causes(ctx, q, others)
 	if err != nil {
 		return nil, err
@@ -82,8 +86,8 @@ func (t *thefts) doubtfulFiles(ctx context.Context, q querier, causes map[attest
 	return files, nil
 }
 
-// doubtsAbout returns a file of each of some releases that needed a stolen key. The file is
-// confirmed only if all files of its release are.
+// doubtsAbout returns one representative file for each of releases that needed a stolen
+// key; see [byRelease].
 func (r *Reader) doubtsAbout(ctx context.Context, q querier, releases []attest.Digest) (map[attest.Digest]doubtfulFile, error) {
 	t, err := r.currentThefts(ctx, q)
 	if err != nil {
@@ -97,6 +101,8 @@ func (r *Reader) doubtsAbout(ctx context.Context, q querier, releases []attest.D
 	return byRelease(files), err
 }
 
+// byRelease picks one file for each release, and prefers an unconfirmed file. So the picked
+// file is confirmed only if all files of its release are.
 func byRelease(files []doubtfulFile) map[attest.Digest]doubtfulFile {
 	found := map[attest.Digest]doubtfulFile{}
 	for _, f := range files {
@@ -121,8 +127,9 @@ func (r *Reader) allDoubtfulFiles(ctx context.Context) ([]doubtfulFile, uint64, 
 	return files, t.serial, err
 }
 
-// showStolen gives the state [coordinator.Stolen] to the finished releases that needed a stolen key.
-// Once other keys have confirmed a release, only its reason tells of the key. Call it after [showWithdrawn].
+// showStolen sets the state [coordinator.Stolen] in the views of finished releases that
+// needed a stolen key. If other releases have confirmed all files, the state stays, and
+// only the reason mentions the key. Call it after [showWithdrawn].
 func (r *Reader) showStolen(ctx context.Context, q querier, views ...*coordinator.View) error {
 	var finished []attest.Digest
 	for _, v := range views {
@@ -158,7 +165,9 @@ type stolenRelease struct {
 	stored coordinator.State // logged or signed
 }
 
-// stolenAmong returns the releases of doubts to which [Reader.showStolen] gives the state.
+// stolenAmong returns the releases in doubts that are shown as [coordinator.Stolen]: those
+// that are finished, not withdrawn and not confirmed. It deletes the confirmed releases
+// from doubts.
 func (r *Reader) stolenAmong(ctx context.Context, doubts map[attest.Digest]doubtfulFile) (map[attest.Digest]stolenRelease, error) {
 	maps.DeleteFunc(doubts, func(_ attest.Digest, f doubtfulFile) bool { return !f.confirmedBy.IsZero() })
 	if len(doubts) == 0 {
@@ -190,7 +199,8 @@ func (r *Reader) allStolen(ctx context.Context) (map[attest.Digest]stolenRelease
 	return r.stolenAmong(ctx, byRelease(files))
 }
 
-// markStolen is [Reader.showStolen] for the rows of a list. fields returns the release of a row, and its state.
+// markStolen is like [Reader.showStolen] for the rows of a list, and changes only the
+// state. fields returns a row's release and a pointer to its state.
 func markStolen[Row any, State ~string](ctx context.Context, r *Reader, rows []Row, fields func(*Row) (attest.Digest, *State)) error {
 	var decided []attest.Digest
 	for i := range rows {
@@ -215,7 +225,9 @@ func markStolen[Row any, State ~string](ctx context.Context, r *Reader, rows []R
 	return err
 }
 
-// addState adds the condition that a release is in a state. The lists in the database do not know [coordinator.Stolen].
+// addState adds to c the condition that a release is shown in the given state. The database
+// does not store [coordinator.Stolen], so such releases are included or excluded by id. An
+// empty state adds no condition.
 func (r *Reader) addState(ctx context.Context, c *conditions, state coordinator.State) error {
 	if state != coordinator.Stolen {
 		c.equal([2]string{"state", string(state)})
@@ -234,11 +246,12 @@ func (r *Reader) addState(ctx context.Context, c *conditions, state coordinator.
 	return err
 }
 
-// countStolen moves the releases in the state [coordinator.Stolen] out of the counts of their stored states.
+// countStolen moves the releases that are shown as [coordinator.Stolen] from the counts of
+// their stored states to the count of that state.
 func (r *Reader) countStolen(ctx context.Context, counts map[string]map[coordinator.State]int) error {
 	stolen, err := r.allStolen(ctx)
 	for _, s := range stolen {
-		if of := counts[s.suite]; of[s.stored] > 0 { // it may have been signed after the counting
+		if of := counts[s.suite]; of[s.stored] > 0 { // its state may have changed since the count
 			of[s.stored]--
 			of[coordinator.Stolen]++
 		}
@@ -246,8 +259,8 @@ func (r *Reader) countStolen(ctx context.Context, counts map[string]map[coordina
 	return err
 }
 
-// confirmingRelease returns the release that has confirmed a file of a release that needed a stolen key.
-// Otherwise it returns the given release.
+// confirmingRelease returns the release that confirms file, if release needed a stolen key
+// and there is such a confirmation. Otherwise it returns release.
 func (r *Reader) confirmingRelease(ctx context.Context, release, file attest.Digest) (attest.Digest, error) {
 	t, err := r.currentThefts(ctx, r.pool)
 	if err != nil {
@@ -266,8 +279,9 @@ func (r *Reader) confirmingRelease(ctx context.Context, release, file attest.Dig
 	return release, err
 }
 
-// StolenFiles returns the files whose quorum needed a stolen key, and that other keys have not confirmed
-// in their suite. The error is of [bus.KindNotReady] if the database lacks the policy with this serial.
+// StolenFiles returns the files whose quorum needed a stolen key, and that no release of
+// their suite has confirmed. It returns a [bus.KindNotReady] error if the database does not
+// have the policy with the given serial yet.
 func (r *Reader) StolenFiles(ctx context.Context, serial uint64) ([]theft.File, error) {
 	files, newest, err := r.allDoubtfulFiles(ctx)
 	if err != nil {

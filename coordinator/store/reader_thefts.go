@@ -15,22 +15,24 @@ import (
 	"github.com/reprosign/reprosign/internal/status/theft"
 )
 
-// judgeBatchSize bounds the decisions that one query reads.
+// judgeBatchSize limits the decisions that one query reads.
 const judgeBatchSize = 500
 
-// thefts finds the releases that needed a key which one policy declares stolen. The database stores
-// nothing about that. A logged decision never changes, so thefts judges each only once, and a request
-// that runs out of time leaves its results to the next one. It is safe for concurrent use.
+// thefts finds the releases whose decisions needed a key that the policy with the given
+// serial declares stolen. The database does not store this, so thefts computes it from the
+// decisions. A logged decision never changes, so the results are cached, and a request that
+// times out leaves its progress to the next one. thefts is safe for concurrent use.
 type thefts struct {
 	serial   uint64
 	newest   *policy.Policy
-	affected map[attest.Digest]*policy.Policy // the policies that have one of the stolen keys
+	affected map[attest.Digest]*policy.Policy // the policies that contain a stolen key, by digest
 
-	judged sync.Map                                       // *theft.Cause by release; nil if it needed no stolen key
-	all    atomic.Pointer[map[attest.Digest]*theft.Cause] // once no further release can need one
+	judged sync.Map                                       // cache of *theft.Cause by release; nil if it needed no stolen key
+	all    atomic.Pointer[map[attest.Digest]*theft.Cause] // cached result of allCauses, once it is final
 }
 
-// currentThefts returns the thefts that the newest stored policy declares.
+// currentThefts returns the thefts for the newest stored policy. It reuses the previous
+// value until that policy changes.
 func (r *Reader) currentThefts(ctx context.Context, q querier) (*thefts, error) {
 	serial, err := oneValue[uint64](ctx, q, `SELECT COALESCE(max(serial), 0) FROM policies`)
 	if err != nil {
@@ -48,7 +50,9 @@ func (r *Reader) currentThefts(ctx context.Context, q querier) (*thefts, error) 
 	for _, e := range envelopes {
 		p, err := policy.Parse(e.Payload)
 		if err != nil {
-			continue // A coordinator halts at a policy of a later format, but a dashboard shows what it knows.
+			// A coordinator halts at a policy in a newer format, but a dashboard continues
+			// with the policies that it can parse.
+			continue
 		}
 		if t.newest == nil {
 			t.newest = &p
@@ -66,7 +70,7 @@ func (r *Reader) currentThefts(ctx context.Context, q querier) (*thefts, error) 
 
 func (t *thefts) affectedPolicies() []attest.Digest { return slices.Collect(maps.Keys(t.affected)) }
 
-// causes returns the stolen key of each of some releases whose logged decision needed one.
+// causes returns the stolen key for each of releases whose logged decision needed one.
 func (t *thefts) causes(ctx context.Context, q querier, releases []attest.Digest) (map[attest.Digest]*theft.Cause, error) {
 	if len(t.affected) == 0 {
 		return nil, nil
@@ -98,8 +102,8 @@ func (t *thefts) allCauses(ctx context.Context, q querier) (map[attest.Digest]*t
 	if all := t.all.Load(); all != nil {
 		return *all, nil
 	}
-	// The decisions under earlier policies precede the newest policy in the log. So all of them are
-	// logged when that policy is published.
+	// Decisions under earlier policies precede the newest policy in the log. Once that
+	// policy is published, they are all logged, so the result is final and can be cached.
 	published, err := oneValue[bool](ctx, q, `
 		SELECT EXISTS (SELECT FROM policy_entries WHERE envelope = (SELECT envelope FROM policies WHERE serial = $1))`, t.serial)
 	if err != nil {
@@ -119,7 +123,9 @@ func (t *thefts) allCauses(ctx context.Context, q querier) (map[attest.Digest]*t
 	return all, err
 }
 
-// judge reads the decisions about some releases, and notes which of them needed a stolen key.
+// judge determines for each of releases whether its decision needed a stolen key, and
+// caches the result in t.judged. It skips releases that are not logged or whose policy is
+// not affected.
 func (t *thefts) judge(ctx context.Context, q querier, releases []attest.Digest) error {
 	rows, err := q.Query(ctx, `
 		SELECT r.id, r.policy, r.publisher, r.log_index, (SELECT envelope FROM openings o WHERE o.id = r.id),
@@ -150,11 +156,13 @@ func (t *thefts) judge(ctx context.Context, q querier, releases []attest.Digest)
 	return err
 }
 
-// decidedRelease is what the database says about a logged decision, without the decision itself.
+// decidedRelease holds the facts about a logged decision that are stored outside the
+// decision's statement.
 type decidedRelease struct {
 	id    attest.Digest
-	body  attest.Digest            // under which the log serves the decision
-	votes map[attest.Digest]string // the rebuilder of each vote for the decided files
+	body  attest.Digest            // digest under which the log serves the decision
+	votes map[attest.Digest]string // the rebuilder of each vote for the decided files, by statement digest
+	// incomplete; see theftDecision
 	known theft.Decision
 }
 
@@ -178,7 +186,8 @@ func (t *thefts) scanDecided(row pgx.CollectableRow) (decidedRelease, error) {
 	return r, err
 }
 
-// theftDecision adds what only the decision says. A vote that came after the decision does not count, because no evidence has it.
+// theftDecision completes r.known with the contents of the decision's statement. Only the
+// votes that the statement lists count, because no evidence contains a later vote.
 func (r decidedRelease) theftDecision(decision attest.Decision) theft.Decision {
 	d := r.known
 	d.Threshold = decision.Threshold

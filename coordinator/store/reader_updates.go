@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// UpdatesAfter returns at most limit updates with a higher number, oldest first. Updates
-// stay for a month.
+// UpdatesAfter returns up to limit updates of releases with a sequence number above
+// sequence, oldest first. Updates are kept for a month.
 func (r *Reader) UpdatesAfter(ctx context.Context, sequence int64, limit int) ([]coordinator.Update, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT sequence, release, state, at, progress, suite, source, version, architecture,
@@ -23,7 +23,7 @@ func (r *Reader) UpdatesAfter(ctx context.Context, sequence int64, limit int) ([
 	return found, wrap("reading updates of releases", err)
 }
 
-// LastUpdate returns the number of the newest update, 0 if there is none.
+// LastUpdate returns the sequence number of the newest update, or 0 if there is none.
 func (r *Reader) LastUpdate(ctx context.Context) (int64, error) {
 	var last int64
 	err := r.pool.QueryRow(ctx, `SELECT COALESCE((SELECT sequence FROM release_updates ORDER BY sequence DESC LIMIT 1), 0)`).Scan(&last)

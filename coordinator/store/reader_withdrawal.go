@@ -10,18 +10,21 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// isWithdrawn holds for an artifact a of a release that [showWithdrawn] shows as withdrawn.
+// isWithdrawn is the SQL condition that the release of the artifact a is withdrawn, or has
+// a file that a withdrawal covers; compare [showWithdrawn].
 const isWithdrawn = `(EXISTS (SELECT FROM withdrawn_files w WHERE w.release = a.release)
 	OR (SELECT r.state = 'withdrawn' FROM releases r WHERE r.id = a.release))`
 
-// bestFirst orders artifacts (alias a) that have the same bytes. Artifacts of releases that are
-// signed or can still be signed come first, and withdrawn artifacts come last.
+// bestFirst is an ORDER BY list for artifacts (alias a) with the same bytes. Artifacts of
+// withdrawn releases come last, and those of expired releases before them. Within each
+// group, the earliest in the log comes first.
 const bestFirst = isWithdrawn + `, (SELECT l.state = 'expired' FROM listing l WHERE l.id = a.release), log_index`
 
-// showWithdrawn puts into views what withdrawals of other releases mean for them: a
-// decided release with a file that one covers is shown as withdrawn, though its own
-// state stays, for as long as the withdrawal is not lifted. Of a withdrawn release it
-// tells whether that was lifted.
+// showWithdrawn updates views with the effects of withdrawals and lifts. A withdrawal
+// covers files, so it also affects other releases with the same files. A logged or signed
+// release with a covered file is shown as withdrawn until the withdrawal is lifted,
+// although its stored state does not change. If the withdrawal of a withdrawn release was
+// lifted, its reason says so.
 func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) error {
 	ids := make([]attest.Digest, len(views))
 	for i, v := range views {
@@ -58,7 +61,7 @@ func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) e
 		why, isLifted := lifted[v.Release]
 		switch {
 		case isCovered && (v.State == coordinator.Logged || v.State == coordinator.Signed),
-			isCovered && isLifted && v.State == coordinator.Withdrawn: // and withdrawn again
+			isCovered && isLifted && v.State == coordinator.Withdrawn: // lifted, and then withdrawn again
 			v.State = coordinator.Withdrawn
 			v.Final = true
 			v.Withdrawn = c.String()
@@ -67,15 +70,16 @@ func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) e
 			suffix := "; the admins lifted this, its files may be signed in new releases: " + why
 			v.Withdrawn, v.Reason = v.Withdrawn+suffix, v.Reason+suffix
 		}
-		if v.State == coordinator.Withdrawn { // the reason is in a person's words
+		if v.State == coordinator.Withdrawn { // the reason is free text
 			v.Code = policy.ReasonCode{Kind: policy.ReasonOther}
 		}
 	}
 	return nil
 }
 
-// FileWithdrawals lists at most limit withdrawals that name a file and are not lifted, newest
-// first. If only is not zero, it lists just the withdrawals of the file with that digest.
+// FileWithdrawals returns up to limit withdrawals that name a file and are not lifted,
+// newest first. If only is not zero, it returns just the withdrawals of the file with that
+// digest.
 func (r *Reader) FileWithdrawals(ctx context.Context, only attest.Digest, limit int) ([]coordinator.FileWithdrawal, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT sha256, author, reason, log_index FROM file_withdrawals WHERE $1 OR sha256 = $2 ORDER BY log_index DESC LIMIT $3`, only.IsZero(), only[:], limit)

@@ -9,19 +9,22 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// maxAgents bounds the agents of one rebuilder that are remembered. Without it, one that makes
-// up names could fill the database, and slow down every page that reads them.
+// maxAgents limits the agents (processes) that are stored for one rebuilder. Without it, a
+// rebuilder that invents agent names could fill the database and slow down the dashboard.
 const maxAgents = 64
 
-// caughtUpAfter is how long an agent must have had a free slot, until the queue assumes that it
-// will not take the older tasks that it has left.
+// caughtUpAfter is how long an agent must have had a free slot before the queue assumes
+// that the agent has refused its older unanswered tasks.
 const caughtUpAfter = time.Minute
 
-// NoteWork implements coordinator.ExplainStore. An agent is forgotten a day after it was seen or
-// expected last, unless it is the last one of its rebuilder.
+// NoteWork stores the heartbeat of one of rebuilder's agents, for
+// [coordinator.ExplainStore]. It also deletes that rebuilder's agents that were last seen
+// or expected more than a day ago, and the oldest agents beyond maxAgents.
 func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Working) error {
 	return w.txAsync(ctx, "storing the heartbeat of "+rebuilder, func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
+		// A gap between heartbeats resets idle_since, because the agent was not available
+		// then.
 		exec(b, `
 			INSERT INTO agents (rebuilder, agent, releases) VALUES ($1, $2, $3)
 			ON CONFLICT (rebuilder, agent) DO UPDATE SET releases = EXCLUDED.releases, seen_at = now(), stopped = false,
@@ -30,10 +33,13 @@ func (w *Writer) NoteWork(ctx context.Context, rebuilder string, work bus.Workin
 		if s := work.State; s != nil {
 			slots := s.Slots
 			if s.WrongKey {
-				slots = 0 // it can use none, and no other agent has none
+				slots = 0 // zero slots marks an agent with the wrong key
 			}
 			exec(b, `UPDATE agents SET version = $3, slots = $4, free_bytes = $5, stopped = $6, frequent = $7 WHERE rebuilder = $1 AND agent = $2`,
 				rebuilder, work.Agent, s.Version, slots, s.FreeBytes, s.Stopped, s.Frequent)
+			// idle_since is the time since which the agent has had a free slot. Once that
+			// has lasted for caughtUpAfter, caught_up_at advances, and the queue stops
+			// counting the tasks from before that time.
 			exec(b, `
 				UPDATE agents SET idle_since = CASE WHEN cardinality(releases) < slots AND NOT stopped THEN COALESCE(idle_since, now()) END,
 				       caught_up_at = CASE WHEN cardinality(releases) < slots AND idle_since < now() - $3::interval THEN now() - $3::interval ELSE caught_up_at END
