@@ -18,11 +18,14 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// offerTimeout is how long rebuilders have to begin an upload, before that is told as a reason to
-// wait, or lets the deadline count. An upload that advances is not cut off.
+// offerTimeout is how long a download waits for a rebuilder to begin an upload. After that,
+// the download reports a stall, or fails if its deadline has passed. An upload that makes
+// progress is not cut off.
 const offerTimeout = 2 * time.Second
 
-// saveFiles completes the results of verified releases with their files in o.OutDir.
+// saveFiles writes the files of each verified release in results to o.OutDir. It updates
+// the results in place, by setting Files or Err. A release that occurs in several results
+// is saved once.
 func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOptions) {
 	local := slices.Clone(o.Local)
 	for _, r := range results {
@@ -49,8 +52,10 @@ func (c *Client) saveFiles(ctx context.Context, results []WaitResult, o WaitOpti
 	}
 }
 
-// saveRelease returns the paths of the artifacts. The evidence comes last, so a directory that has
-// it has all files.
+// saveRelease writes the artifacts, signatures and evidence of r's release to o.OutDir, and
+// returns the paths of the artifacts. It copies an artifact from one of the files in local
+// if it can, and downloads it otherwise. The evidence is written last, so its presence
+// shows that the release is complete.
 func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, local []string) ([]string, error) {
 	out, err := openOutDir(o, r.Report, r.bundle, r.preferred, c.Progress)
 	if err != nil {
@@ -60,7 +65,8 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, 
 	if err != nil {
 		return nil, err
 	}
-	// Files that are here already must not get their signatures either, if they are withdrawn.
+	// A request without names only checks for withdrawals. Withdrawn files must not get
+	// their signatures, even if nothing has to be downloaded.
 	if _, err := c.requestArtifacts(ctx, out, nil); err != nil && bus.KindOf(err) != bus.KindInvalid {
 		return nil, err
 	}
@@ -88,7 +94,9 @@ func (c *Client) saveRelease(ctx context.Context, r *WaitResult, o WaitOptions, 
 	return paths, nil
 }
 
-// download has rebuilders upload the artifacts, and downloads each when the coordinators have it.
+// download requests that rebuilders upload the missing artifacts to the coordinators, and
+// downloads each artifact into out once it is stored there. It fails with [ErrPending] if
+// the upload is stalled after deadline.
 func (c *Client) download(ctx context.Context, deadline time.Time, out *outDir, missing []attest.Artifact) error {
 	pauses := retry.Pauses{First: 20 * time.Millisecond, Longest: 500 * time.Millisecond}
 	var uploaded int64
@@ -107,7 +115,9 @@ func (c *Client) download(ctx context.Context, deadline time.Time, out *outDir, 
 			uploaded = 0
 			pauses.Reset()
 			continue
-		case d.Uploaded >= uploaded+bus.MaxPiece && d.Uploaded <= sizeOf(missing): // so no answer can postpone the deadline for ever
+		// The upload has advanced by at least one piece. The upper bound keeps a
+		// coordinator from postponing the deadline forever.
+		case d.Uploaded >= uploaded+bus.MaxPiece && d.Uploaded <= sizeOf(missing):
 			lastProgress = time.Now()
 			uploaded = d.Uploaded
 			fallthrough
@@ -125,7 +135,8 @@ func (c *Client) download(ctx context.Context, deadline time.Time, out *outDir, 
 	return nil
 }
 
-// reportStall tells why nothing arrives. After the deadline that is an error.
+// reportStall reports why no files arrive. Before deadline it sends a [Waiting] event and
+// returns nil. After deadline it returns an error that wraps [ErrPending].
 func (c *Client) reportStall(out *outDir, d bus.Delivery, deadline time.Time) error {
 	reason := "the upload of the files is making no progress"
 	if len(d.Asked) > 0 {
@@ -140,7 +151,8 @@ func (c *Client) reportStall(out *outDir, d bus.Delivery, deadline time.Time) er
 	return failure.Advise(err, "if a rebuilder still has the files, its operator must start or upgrade it; --timeout sets how long this command waits")
 }
 
-// downloadStored returns the artifacts that are still missing afterwards.
+// downloadStored downloads the artifacts whose names are in stored, and returns the
+// artifacts that are still missing.
 func (c *Client) downloadStored(ctx context.Context, out *outDir, artifacts []attest.Artifact, stored []string) (missing []attest.Artifact, err error) {
 	for _, a := range artifacts {
 		if !slices.Contains(stored, a.Name) {
@@ -148,7 +160,7 @@ func (c *Client) downloadStored(ctx context.Context, out *outDir, artifacts []at
 			continue
 		}
 		switch err := c.downloadArtifact(ctx, out, a); {
-		case bus.KindOf(err) == bus.KindNotFound: // removed or withdrawn meanwhile; the next request says which
+		case bus.KindOf(err) == bus.KindNotFound: // removed or withdrawn meanwhile; the next request shows which
 			missing = append(missing, a)
 		case bus.KindOf(err) == bus.KindUnavailable:
 			return nil, failure.Advise(fmt.Errorf("downloading %s: %w", outputname.Short(a.Name), err), "run the command again to continue")
@@ -168,7 +180,8 @@ func (c *Client) downloadArtifact(ctx context.Context, out *outDir, a attest.Art
 	return out.putArtifact(a, c.Progress.Reading(ctx, "downloading "+outputname.Short(a.Name), a.Size, from))
 }
 
-// requestArtifacts adds to a refusal what the publisher can do.
+// requestArtifacts requests the delivery of artifacts from the coordinators. If they
+// refuse, it adds advice for the user to the error.
 func (c *Client) requestArtifacts(ctx context.Context, out *outDir, artifacts []attest.Artifact) (bus.Delivery, error) {
 	q := bus.DeliveryRequest{Release: out.report.Release}
 	for _, a := range artifacts {
@@ -187,7 +200,8 @@ func (c *Client) requestArtifacts(ctx context.Context, out *outDir, artifacts []
 	return d, err
 }
 
-// ownCopyAdvice is the way out when files cannot be downloaded.
+// ownCopyAdvice returns advice on how the user can supply the files if they cannot be
+// downloaded.
 func (o *outDir) ownCopyAdvice() string {
 	get := "get them from a rebuilder's operator or build them yourself"
 	if _, ok := o.report.Request.Recipe.Git(); ok {
@@ -199,7 +213,9 @@ func (o *outDir) ownCopyAdvice() string {
 	return fmt.Sprintf("%s, put them into %s, and run this command again: it checks them and adds the rest", get, o.path)
 }
 
-// copyFrom takes an artifact from one of some local files, whatever its name is there.
+// copyFrom looks in local for a file with the content of a, under any name, and copies it
+// into the directory. It reports whether the artifact was written. An empty artifact needs
+// no local file.
 func (o *outDir) copyFrom(ctx context.Context, a attest.Artifact, local []string) (copied bool, err error) {
 	if a.Size == 0 {
 		return true, o.putArtifact(a, strings.NewReader(""))
@@ -210,7 +226,7 @@ func (o *outDir) copyFrom(ctx context.Context, a attest.Artifact, local []string
 		}
 		f, err := os.Open(path)
 		if err != nil {
-			continue // it is downloaded
+			continue // Try another file, or fall back to the download.
 		}
 		err = o.putArtifact(a, o.progress.Reading(ctx, "copying "+path, a.Size, io.LimitReader(f, a.Size)))
 		_ = f.Close() // it was only read
@@ -228,7 +244,8 @@ func sizeOf(artifacts []attest.Artifact) (total int64) {
 	return total
 }
 
-// progressReader reports how much of a file was read, and ends with its context.
+// progressReader is a reader that sends a [Transfer] event every 4 MiB, and fails once its
+// context is done.
 type progressReader struct {
 	ctx        context.Context //nolint:containedctx // an io.Reader knows no contexts
 	from       io.Reader

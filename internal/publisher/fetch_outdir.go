@@ -35,13 +35,15 @@ type outDir struct {
 	path      string
 	report    *evidence.Report
 	artifacts attest.Artifacts
-	sidecars  []export.File   // the signatures, and last the evidence
-	attached  map[string]bool // the artifacts that are there with their signatures in them
+	sidecars  []export.File   // the signature files, followed by the evidence files
+	attached  map[string]bool // names of the artifacts on disk that have embedded signatures
 	progress  Progress
 	temporary bool // the user cannot put files into the directory
 }
 
-// openOutDir creates the directory, and removes what killed commands have left in it.
+// openOutDir prepares to write a verified release to to.OutDir. It creates the directory,
+// and removes the partial files of interrupted commands. data is the release's evidence
+// bundle, and preferred lists the certificates whose signatures to use, best first.
 func openOutDir(to WaitOptions, report *evidence.Report, data []byte, preferred []string, progress Progress) (*outDir, error) {
 	bundle, err := evidence.Parse(data)
 	if err != nil {
@@ -108,8 +110,9 @@ func signatureFiles(b *evidence.Bundle, preferred []string, binary bool) ([]expo
 	return files, nil
 }
 
-// missingArtifacts returns the artifacts that the directory does not have. It fails if another file is in
-// the place of anything that is to be written, so that this is known before a long download.
+// missingArtifacts returns the artifacts that are not in the directory yet. It fails if an
+// unrelated file has the name of an artifact or a sidecar, so that the conflict is detected
+// before a long download.
 func (o *outDir) missingArtifacts() (missing []attest.Artifact, err error) {
 	for _, a := range o.artifacts {
 		there, err := o.hasArtifact(a)
@@ -128,6 +131,8 @@ func (o *outDir) missingArtifacts() (missing []attest.Artifact, err error) {
 	return missing, nil
 }
 
+// hasArtifact reports whether the directory already has a, possibly with embedded
+// signatures. It returns an error if a different file has that name.
 func (o *outDir) hasArtifact(a attest.Artifact) (bool, error) {
 	path := filepath.Join(o.path, outputname.Short(a.Name))
 	if there, err := isFile(path); err != nil || !there {
@@ -147,8 +152,9 @@ func (o *outDir) hasArtifact(a attest.Artifact) (bool, error) {
 	return true, nil
 }
 
-// keepAttached accepts a file that differs from an artifact only by signatures of this release. It
-// gets no detached signature, which would not be valid for it.
+// keepAttached accepts f in place of a if f differs only by embedded signatures of this
+// release, and returns an error otherwise. It drops the artifact's detached signatures from
+// o.sidecars, because they would not be valid for f.
 func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
 	file, err := derive.ReadSigned(f)
 	if err == nil {
@@ -163,19 +169,22 @@ func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
 	return nil
 }
 
-// checkArtifact compares an artifact with the decision and its signatures. When from has been read, its
-// content is in the file at path.
+// checkArtifact reads the content of a from the reader from, and verifies it against the
+// decision and its signatures. It returns [errContentMismatch] if the digest differs. The
+// file at path must hold the same content once the reader has been read.
 func (o *outDir) checkArtifact(a attest.Artifact, from io.Reader, path string) error {
 	_, err := o.report.CheckFile(a.Name, from)
 	if errors.Is(err, evidence.ErrNotVerified) {
-		if digest, _ := userfile.Digest(path); digest != a.SHA256 { // else a signature is wrong
+		// If the digest matches, a signature is wrong.
+		if digest, _ := userfile.Digest(path); digest != a.SHA256 {
 			return errContentMismatch
 		}
 	}
 	return err
 }
 
-// isFile reports whether a regular file is at a path. Anything else there is an error.
+// isFile reports whether a regular file exists at path. It returns an error if path is
+// anything else, such as a symlink.
 func isFile(path string) (bool, error) {
 	info, err := os.Lstat(path)
 	switch {
@@ -191,8 +200,9 @@ func fileExistsError(path string) error {
 	return failure.Advise(fmt.Errorf("%s exists, is not the file of this release, and is not replaced", path), "remove it, or choose another directory with --out")
 }
 
-// compareSidecar reports whether a signature file or the evidence is there, and whether it is outdated.
-// Only what an earlier download may have written counts as outdated; other content is an error.
+// compareSidecar reports whether the signature or evidence file f exists in the directory,
+// and whether it is outdated and must be replaced. A file counts as outdated only if an
+// earlier download may have written it. Any other content is an error.
 func (o *outDir) compareSidecar(f export.File) (there, outdated bool, err error) {
 	path := filepath.Join(o.path, f.Name)
 	if there, err := isFile(path); err != nil || !there {
@@ -210,7 +220,8 @@ func (o *outDir) compareSidecar(f export.File) (there, outdated bool, err error)
 	return false, false, fileExistsError(path)
 }
 
-// hasOnlyDecisionSignatures reports whether a file has only signatures that were made on decisions.
+// hasOnlyDecisionSignatures reports whether data consists of OpenPGP signatures that each
+// name a decision, as the signer's signatures do.
 func hasOnlyDecisionSignatures(data []byte) bool {
 	data, err := openpgp.ReadSignature(data)
 	if err != nil {
@@ -225,7 +236,8 @@ func isEvidenceOf(data []byte, release attest.Digest) bool {
 	return err == nil && b.Opening.Digest() == release
 }
 
-// putArtifact stores an artifact, unless its content is another: [errContentMismatch].
+// putArtifact verifies the content that it reads from the reader from, and stores it as the
+// artifact a. It returns [errContentMismatch] if the content is not that of a.
 func (o *outDir) putArtifact(a attest.Artifact, from io.Reader) error {
 	mode := fs.FileMode(userfile.Mode)
 	if a.Kind == packaging.Executable {
@@ -264,13 +276,15 @@ func (o *outDir) finish() (paths []string, err error) {
 	return paths, durable.SyncDirectory(o.path)
 }
 
-// isSignedByPublish reports whether a file is an rpm package of a suite with an index for such packages.
+// isSignedByPublish reports whether a is an rpm package whose suite has an rpm index.
+// reprosign publish embeds the signature in such a package, so the user need not attach it.
 func (o *outDir) isSignedByPublish(a attest.Artifact) bool {
 	indexes := targetsOf(&o.report.Policy.Policy, policy.IndexRPM).filter(IndexName{Suite: o.report.Request.Suite}.matches)
 	return filepath.Ext(a.Name) == ".rpm" && len(indexes) > 0
 }
 
-// writeFile gives a file its name when fill has succeeded and the content is on the disk.
+// put writes the file name atomically: the file appears only after fill has succeeded and
+// the content is on disk.
 func (o *outDir) writeFile(name string, mode fs.FileMode, fill func(*os.File) error) error {
 	err := durable.File{Path: filepath.Join(o.path, name), Fill: fill, Mode: mode}.Write()
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {

@@ -16,13 +16,16 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// ErrNoCopy says that the server cannot deliver a package file. The error's text says why.
+// ErrNoCopy means that the server cannot deliver a package file. An error that matches it
+// has the reason as its text.
 var ErrNoCopy = errors.New("the server does not have the file")
 
-// FetchPackage downloads the package file with a digest into dir, and returns its path. The file must
-// belong to a signed release whose decision counts for the index. A pacman package also gets its
-// signature. The error is [ErrNoCopy] if there is no such release, or if no rebuilder has begun to
-// upload the file by the deadline, or by the client's deadline if that is earlier.
+// FetchPackage downloads the package whose SHA-256 is file into dir, and returns its path.
+// The package must belong to a signed release whose decision counts for the index t. For a
+// pacman package it also writes the signature file.
+//
+// It returns [ErrNoCopy] if there is no such release, or if no rebuilder has begun to
+// upload the file by deadline or by c.Deadline, whichever is earlier.
 func (c *Client) FetchPackage(ctx context.Context, deadline time.Time, t IndexTarget, file attest.Digest, dir string) (string, error) {
 	if c.Deadline.Before(deadline) {
 		deadline = c.Deadline
@@ -46,7 +49,8 @@ func (c *Client) FetchPackage(ctx context.Context, deadline time.Time, t IndexTa
 	return "", failure.Mark(errors.New(reason), ErrNoCopy)
 }
 
-// whyUndeliverable returns the reason in an error, without its status and its advice, which are for reprosign fetch.
+// whyUndeliverable returns the reason in err as plain text. It drops the error's status and
+// advice, which apply to reprosign fetch.
 func whyUndeliverable(err error) string {
 	if answer, ok := errors.AsType[*bus.Error](err); ok {
 		return answer.Message
@@ -57,7 +61,8 @@ func whyUndeliverable(err error) string {
 	return err.Error()
 }
 
-// isUndeliverable reports whether an error is about one release, so that other files may still arrive.
+// isUndeliverable reports whether err concerns only one release, so that downloads from
+// other releases may still succeed.
 func isUndeliverable(err error) bool {
 	switch bus.KindOf(err) {
 	case bus.KindNotFound, bus.KindConflict, bus.KindDenied, bus.KindNotReady:
@@ -67,7 +72,8 @@ func isUndeliverable(err error) bool {
 	}
 }
 
-// verifyReleaseOf returns the verified evidence of a signed release that has a file.
+// verifyReleaseOf downloads and verifies the evidence of a signed release that contains the
+// file with the digest file. It returns the report and the encoded evidence bundle.
 func (c *Client) verifyReleaseOf(ctx context.Context, release, file attest.Digest) (*evidence.Report, []byte, error) {
 	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Release: release})
 	if err != nil {
@@ -79,7 +85,8 @@ func (c *Client) verifyReleaseOf(ctx context.Context, release, file attest.Diges
 	return c.verifyRelease(ctx, query.Target{Digest: file}, reply.Release)
 }
 
-// fetchFromRelease downloads one artifact of a release, after it has verified the release's evidence.
+// fetchFromRelease verifies the evidence of release, downloads its artifact with the digest
+// file into dir, and returns the artifact's path.
 func (c *Client) fetchFromRelease(ctx context.Context, deadline time.Time, release, file attest.Digest, dir string) (string, error) {
 	report, bundle, err := c.verifyReleaseOf(ctx, release, file)
 	if err != nil {
@@ -113,8 +120,9 @@ func (c *Client) fetchFromRelease(ctx context.Context, deadline time.Time, relea
 	return filepath.Join(dir, name), nil
 }
 
-// IsStoppedByTheft reports whether a file was signed for the index, and a key that is declared stolen keeps the
-// evidence of all its releases from verifying with the newest policy.
+// IsStoppedByTheft reports whether a stolen key has invalidated a file that was signed for
+// the index t. That is the case if the policy declares a key stolen, the file has at least
+// one release with evidence, and none of this evidence verifies with the newest policy.
 func (c *Client) IsStoppedByTheft(ctx context.Context, t IndexTarget, file attest.Digest) (bool, error) {
 	if len(c.Policy.Stolen) == 0 {
 		return false, nil

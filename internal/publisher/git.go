@@ -23,7 +23,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
-// gitTarget returns the tag that the source names.
+// gitTarget parses s.Name as a Git tag. It returns a usage error if s has Debian options or
+// invalid rules.
 func (s Source) gitTarget() (*gitsource.Target, error) {
 	if s.Debian != (recipe.DebianOptions{}) {
 		return nil, failure.Usagef("--url-base, --build and --build-options are for a .dsc; a repository says in %s how it is built", project.FileName)
@@ -35,8 +36,9 @@ func (s Source) gitTarget() (*gitsource.Target, error) {
 	return &t, failure.New(failure.Usage, err)
 }
 
-// submitGit requests the release of a tag, unless there is one already. First it makes the checks
-// that the rebuilders will make, so that nothing is uploaded for a request that they would refuse.
+// submitGit requests the release of the tag t, or returns an earlier release of the same
+// commit that can be reused. It first runs the checks that the rebuilders will run, so that
+// nothing is uploaded for a request that they would refuse.
 func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (Submitted, error) {
 	suite, err := c.gitSuite(s.Statement.Suite)
 	if err != nil {
@@ -72,7 +74,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	if err := c.repeatClaim(ctx, s, q); err != nil {
 		return Submitted{}, err
 	}
-	if err := c.addDerivations(&r); err != nil { // it may change the claim, by which an earlier release is found
+	// This may change the claim, so it must precede the search for an earlier release.
+	if err := c.addDerivations(&r); err != nil {
 		return Submitted{}, err
 	}
 	withPackages := g.Image == "" && !s.NoEnvironment
@@ -104,7 +107,8 @@ func (c *Client) submitGit(ctx context.Context, s Source, t gitsource.Target) (S
 	return submitted, err
 }
 
-// gitSuite returns a suite of the policy, if it builds from Git.
+// gitSuite returns the policy's suite with the given name. If that suite does not exist or
+// lacks the Git back-end, it returns an error with advice.
 func (c *Client) gitSuite(name string) (*policy.Suite, error) {
 	suite, err := c.Policy.Suite(name)
 	switch {
@@ -130,7 +134,8 @@ func (c *Client) gitSuite(name string) (*policy.Suite, error) {
 
 func (c *Client) gitOptions(s Source, suite *policy.Suite) recipe.GitOptions {
 	q := s.Statement
-	// Files for all architectures are built on some machine too, and the request names that.
+	// Even architecture-independent files are built on a concrete architecture, which the
+	// request must name.
 	if q.Architecture == "" || packaging.Architecture(q.Architecture) == packaging.Independent {
 		q.Architecture = project.Architecture(&c.Policy.Policy, suite, packaging.Architecture(runtime.GOARCH))
 	}
@@ -140,7 +145,7 @@ func (c *Client) gitOptions(s Source, suite *policy.Suite) recipe.GitOptions {
 	}
 }
 
-// waitingWriter reports each line that is written to it as a reason to wait.
+// waitingWriter is an [io.Writer] that sends each line as a [Waiting] event.
 type waitingWriter Progress
 
 // Write implements [io.Writer].
@@ -151,7 +156,9 @@ func (w waitingWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// admitGit says what will be built, and refuses it if the policy does.
+// admitGit reports to the user what will be built, and returns an error if the policy does
+// not allow the request q. If the suite has tag keys for the source, it verifies the tag's
+// signature. It also checks the size of the upload.
 func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.Suite, g *recipe.Git, s Source) error {
 	source := g.Checked
 	c.Progress.Notef("repository %s, tag %s, commit %s", source.Repository, source.Tag, source.Commit)
@@ -167,7 +174,9 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 	for _, warning := range g.Warnings() {
 		c.Progress.Warnf("%s", warning)
 	}
-	q.Claim = attest.Digest{1} // the claim is added later, and SubmitSource has checked whether the suite requires one
+	// This is a placeholder. The claim is added later, and SubmitSource has checked whether
+	// the suite requires one.
+	q.Claim = attest.Digest{1}
 	if err := c.Policy.Admit(q); err != nil {
 		err = failure.New(failure.Denied, err)
 		if c.isLeftOutOf(suite.Name) {
@@ -180,7 +189,8 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 		if err != nil {
 			err = failure.Newf(failure.Denied, "suite %s requires a signed tag for %s: %w", suite.Name, q.Source, err)
 			if errors.Is(err, openpgp.ErrNotValidThen) {
-				// With SOURCE= it could become a narrower rule, which takes the source from the other keys.
+				// The advice omits SOURCE=, which could create a narrower tag rule. The
+				// other keys would then no longer be valid for this source.
 				return failure.Advise(err, "for a renewed key, export it, and have the admins run: reprosign policy edit --suite %s --tag-key FILE --key KEY; "+
 					"otherwise sign the tag with a key that is valid", suite.Name)
 			}
@@ -199,13 +209,15 @@ func (c *Client) admitGit(ctx context.Context, q attest.Request, suite *policy.S
 			return failure.Newf(failure.Denied, "suite %s has tag keys for %s: %w", suite.Name, q.Source, err)
 		}
 	}
-	if len(s.Claim) == 0 { // Whoever claims files knows what the tag builds.
+	if len(s.Claim) == 0 { // A user who claims files already knows what the tag builds.
 		c.Progress.Notef("%s %s: rebuilders for %s build %s", q.Source, q.Version, q.Architecture, g.Builds)
 	}
 	return checkUploadSize(source.Packs)
 }
 
-// checkChoices applies the rules for a source with tag keys, and says what they keep from the build.
+// checkChoices checks chosen against the restrictions for a source with tag keys. It
+// reports the earlier tags that these restrictions hide from the build, in whole or in
+// part.
 func (c *Client) checkChoices(ctx context.Context, suite *policy.Suite, g *recipe.Git, chosen project.Choices) error {
 	if err := project.CheckSignedRelease(chosen, c.Policy.SuiteArchives(suite)); err != nil {
 		return err
@@ -228,7 +240,8 @@ func describeTagKeys(keys []policy.TagKey) string {
 	return words.Or(names)
 }
 
-// addPackages pins the build environment, from the archives of the suite.
+// addPackages adds a build environment to g, with packages pinned from the suite's
+// archives.
 func (c *Client) addPackages(ctx context.Context, s Source, q attest.Request, g *recipe.Git) error {
 	conf, err := c.ArchiveConfig(q, s.Archives)
 	if errors.Is(err, ErrNoArchives) {

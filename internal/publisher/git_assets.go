@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
-// WarnOfRenamedAssets warns of the files of a Git tag that a release on GitHub would offer under
-// other names. A signed list of checksums then no longer fits the downloads.
+// WarnOfRenamedAssets warns about each of files that GitHub would rename when it is
+// uploaded as a release asset, because a signed list of checksums would then not match the
+// download. It does nothing unless recipe builds from Git.
 func (p Progress) WarnOfRenamedAssets(recipe attest.Recipe, files attest.Artifacts) {
 	if recipe.Backend != attest.GitBackend {
 		return
@@ -34,7 +35,8 @@ func (p Progress) WarnOfRenamedAssets(recipe attest.Recipe, files attest.Artifac
 	}
 }
 
-// warnOfRenamedAssets warns once for each release that was verified.
+// warnOfRenamedAssets calls [Progress.WarnOfRenamedAssets] once for each verified release
+// in results.
 func (c *Client) warnOfRenamedAssets(results []WaitResult) {
 	seen := map[attest.Digest]bool{}
 	for _, r := range results {

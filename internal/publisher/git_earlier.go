@@ -21,15 +21,17 @@ import (
 type earlierRelease struct {
 	status   *bus.ReleaseStatus
 	request  attest.Request
-	envelope *attest.Envelope // the request
+	envelope *attest.Envelope // the signed envelope of request
 }
 
+// hasPackages reports whether the release's recipe pins a build environment.
 func (e earlierRelease) hasPackages() bool {
 	return slices.ContainsFunc(e.request.Recipe.Sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
 }
 
-// mayProceed reports whether a release is unfinished and can still be signed. A request that is signed with a
-// replaced key cannot, although it stays in the queue until its turn comes.
+// mayProceed reports whether the release is unfinished and its request is signed with key,
+// the publisher's current key. A request that is signed with a replaced key can never be
+// signed, although it stays in the queue until its turn comes.
 func (e earlierRelease) mayProceed(key attest.SigningKey) bool {
 	return !e.status.Final && e.isSignedWith(key)
 }
@@ -38,12 +40,16 @@ func (e earlierRelease) isSignedWith(key attest.SigningKey) bool {
 	return len(e.envelope.SignedBy([]attest.VerifierKey{key.VerifierKey})) > 0
 }
 
-// continueGit returns the release that stands for a request already, or nil.
+// continueGit returns an earlier release of the same commit to use in place of r, or nil if
+// r must be submitted. withPackages is true if r will get a build environment.
 //
-// The same command does not always make the same request: packs differ between machines, and the
-// archives change. A second release could get other bytes, and would then conflict with the first
-// over their names. If all earlier releases have failed or are outdated, continueGit makes the request
-// differ from theirs, so that it opens a new one.
+// The same command does not always produce the same request, because Git packs differ
+// between machines and the archives change. A second release could produce different files,
+// which would conflict with the first release's files of the same names.
+//
+// If no earlier release can be reused, continueGit changes r.Statement.Inputs where
+// necessary, so that r differs from the failed and outdated requests and opens a new
+// release.
 func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool) (*Submitted, error) {
 	all, err := c.earlierReleases(ctx, r.Statement)
 	if err != nil {
@@ -70,15 +76,17 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	tries := inputsOfTries(given, len(all)+len(outdated)+1)
 	decided := func(e earlierRelease) bool { return bus.Reached(e.status.State, "agreed") }
 	isEquivalent := func(e earlierRelease) bool {
-		// Other inputs ask for another release.
+		// A user who passes different inputs wants a different release.
 		otherInputs := !given.IsZero() && !slices.Contains(tries, e.request.Inputs)
 		return e.request.Publisher == c.Name && e.request.Claim == claim && e.hasPackages() == withPackages && !otherInputs
 	}
+	// Look for a release to reuse. The conditions are in order of preference.
 	for _, isReusable := range []func(earlierRelease) bool{
 		func(e earlierRelease) bool { return decided(e) && (r.Claim == nil || e.request.Claim == claim) },
 		func(e earlierRelease) bool { return e.status.State == "signed" }, // with another claim, which resume compares
 		func(e earlierRelease) bool { return e.mayProceed(c.Key) && isEquivalent(e) },
-		// A job that is restarted must not undo a withdrawal, unless the job has made it.
+		// A restarted job must not undo a withdrawal. The exception is a held release,
+		// which the job may have withdrawn itself before any decision.
 		func(e earlierRelease) bool {
 			return e.status.State == "withdrawn" && (isEquivalent(e) && !reason.WasHeld(e.status.Reason) || e.status.LogIndex != nil)
 		},
@@ -96,6 +104,7 @@ func (c *Client) continueGit(ctx context.Context, r *Request, withPackages bool)
 	} else if len(outdated) > 0 {
 		c.Progress.Notef("release %v of this commit lacks a derived value or a signature that the policy now has; requesting a new release", outdated[0].status.Release)
 	}
+	// Use the first inputs that no failed or outdated request has used.
 	replaced := slices.Concat(failed, outdated)
 	r.Statement.Inputs = tries[slices.IndexFunc(tries, func(inputs attest.Digest) bool {
 		return !slices.ContainsFunc(replaced, func(e earlierRelease) bool { return e.request.Inputs == inputs })
@@ -112,8 +121,9 @@ func (c *Client) warnOfChangedTag(earlier, now attest.Request) {
 	}
 }
 
-// commitPackOf returns the digest of the pack with a request's commit and tag. Unlike the history, that
-// pack is the same on every machine.
+// commitPackOf returns the digest of the Git pack that holds the commit and the tag of q,
+// or zero if there is none. Unlike a pack of the history, that pack is identical on every
+// machine.
 func commitPackOf(q attest.Request) attest.Digest {
 	origin, _ := q.Recipe.Git()
 	for _, s := range q.Recipe.Sources {
@@ -124,7 +134,9 @@ func commitPackOf(q attest.Request) attest.Digest {
 	return attest.Digest{}
 }
 
-// resume returns an earlier release as the result of a request, unless it contradicts the claim.
+// resume returns the earlier release e as the result of the current request. It fails if e
+// was signed with files that contradict claim, which may be nil. If c.Urgent is set and e
+// is an unfinished release of this publisher, resume submits it again as urgent.
 func (c *Client) resume(ctx context.Context, e earlierRelease, claim *attest.Claim) (*Submitted, error) {
 	s := e.status
 	if claim != nil && e.request.Claim != claim.Digest() && s.State == "signed" {
@@ -145,9 +157,12 @@ func (c *Client) resume(ctx context.Context, e earlierRelease, claim *attest.Cla
 	return &Submitted{Statement: e.request, Request: s.Request, Release: s.Release, Attempt: s.Attempt, Earlier: true}, nil
 }
 
-// earlierReleases returns the newest attempt at each request for the same release and source, newest first.
+// earlierReleases returns the releases that build the same source and version as q in the
+// same suite, on any architecture. It returns only the newest attempt of each request, and
+// lists newer requests first.
 func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earlierRelease, error) {
-	// The queue comes first, so that a request that is opened meanwhile is not missed.
+	// List the queue first, so that a request that is opened between the two queries is not
+	// missed.
 	queued, err := c.earlierInState(ctx, q, bus.StateQueued)
 	if err != nil {
 		return nil, err
@@ -156,7 +171,8 @@ func (c *Client) earlierReleases(ctx context.Context, q attest.Request) ([]earli
 	return append(queued, opened...), err
 }
 
-// earlierInState is [Client.earlierReleases] for one state, or with "" for all that are opened.
+// earlierInState is like [Client.earlierReleases], but returns only the releases in state.
+// An empty state selects all releases that have been opened.
 func (c *Client) earlierInState(ctx context.Context, q attest.Request, state string) ([]earlierRelease, error) {
 	var all []earlierRelease
 	for page := (bus.ListRequest{Suite: q.Suite, Source: q.Source, State: state}); ; {
@@ -178,7 +194,7 @@ func (c *Client) earlierInState(ctx context.Context, q attest.Request, state str
 			if e.request, err = attest.ParseRequest(o.request.Payload); err != nil {
 				return nil, err
 			}
-			e.status.Request = o.request.Digest() // what the evidence must be about
+			e.status.Request = o.request.Digest() // Evidence is later checked against this digest.
 			if o.status.Newest == s.Release && sameSource(e.request, q) {
 				all = append(all, e)
 			}
@@ -189,14 +205,16 @@ func (c *Client) earlierInState(ctx context.Context, q attest.Request, state str
 	}
 }
 
-// sameCommit reports whether two requests are for the same release of the same commit, on any architecture.
+// sameCommit reports whether a and b build the same commit and subdirectory under the same
+// suite, source name and version. It ignores the architecture.
 func sameCommit(a, b attest.Request) bool {
 	x, ok := a.Recipe.Git()
 	y, _ := b.Recipe.Git()
 	return ok && x.Commit == y.Commit && a.Suite == b.Suite && a.Source == b.Source && a.Version == b.Version && x.Subdirectory == y.Subdirectory
 }
 
-// checkClaimMatches compares a claim with the verified evidence of a release that was signed without it.
+// checkClaimMatches verifies the evidence of the release s, which was signed without claim,
+// and returns an error if its files do not match claim.
 func (c *Client) checkClaimMatches(ctx context.Context, s *bus.ReleaseStatus, claim *attest.Claim) error {
 	report, _, err := c.verifyRelease(ctx, query.Submitted(s.Release, s.Request), s)
 	if err != nil {
@@ -216,9 +234,10 @@ func (c *Client) checkClaimMatches(ctx context.Context, s *bus.ReleaseStatus, cl
 	return nil
 }
 
-// inputsOfTries returns the inputs of the first n requests that one command makes: the given ones,
-// and then each the digest of the one before. They depend on nothing else, so a second run finds
-// the releases of the first.
+// inputsOfTries returns the values of Inputs for the first n requests that one command may
+// make. The first value is given, and each later value is a hash of the previous one. The
+// sequence is deterministic, so a second run of the command finds the releases of the first
+// run.
 func inputsOfTries(given attest.Digest, n int) []attest.Digest {
 	tries := []attest.Digest{given}
 	for len(tries) < n {

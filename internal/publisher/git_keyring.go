@@ -21,9 +21,11 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
-// checkKeyring refuses the request q for a new tag if the project's keyring/ would give customers a
-// key that the installation does not vouch for, and warns if keyring/ is outdated. A commit that was
-// requested before passes, so that old tags can be signed again after a revocation.
+// checkKeyring checks the keyring/ directory in tree, the project's files, from which the
+// keyring package is built. It refuses the request q if keyring/ would give customers a key
+// that the installation does not vouch for, and warns if keyring/ is outdated. It skips a
+// commit that was requested before, so that old tags can be signed again after a
+// revocation.
 func (c *Client) checkKeyring(ctx context.Context, q attest.Request, tree fs.FS) error {
 	if !hasExportedKeyring(tree) {
 		return nil
@@ -80,8 +82,9 @@ func keyringOwner(tree fs.FS) (owner string, hasScript bool) {
 	return "", true
 }
 
-// warnOfRivalKeyrings is for a keyring/build without an owner. It warns if the suite has several products,
-// because the signer refuses the second product that builds the same version of the keyring package.
+// warnOfRivalKeyrings warns if the suite has several products. Call it if keyring/build
+// names no owner: each product then builds the keyring package, and the signer refuses the
+// second product that builds the same version of it.
 func (p Progress) warnOfRivalKeyrings(current *policy.Version, suiteName string) {
 	suite, err := current.Suite(suiteName)
 	if err != nil {
@@ -100,8 +103,9 @@ func (p Progress) warnOfRivalKeyrings(current *policy.Version, suiteName string)
 	p.Hintf("have an admin run reprosign trust export, and commit its keyring/ in each project")
 }
 
-// warnOfMissingKeyringRPM warns if keyring/ can make an rpm, but the build file does not ask for it. A
-// rotation would then look complete, although no customer of dnf or zypper has got the new key.
+// warnOfMissingKeyringRPM warns if keyring/ can build an rpm, but the project's build file
+// has no step for it. A key rotation would then look complete, although no user of dnf or
+// zypper has received the new key.
 func (p Progress) warnOfMissingKeyringRPM(tree fs.FS) {
 	if _, err := fs.Stat(tree, scaffold.KeyringSpec); err != nil {
 		return
@@ -114,7 +118,8 @@ func (p Progress) warnOfMissingKeyringRPM(tree fs.FS) {
 	p.Hintf("add `%s` to its command, OUTDIR/*.rpm to its outputs, and rpm to its packages; then release another version", scaffold.KeyringRPMCommand("OUTDIR"))
 }
 
-// hasExportedKeyring tells the keyring/ of reprosign trust export from a project's own directory of that name.
+// hasExportedKeyring reports whether tree has a keyring/ that reprosign trust export wrote,
+// as opposed to an unrelated directory of that name.
 func hasExportedKeyring(tree fs.FS) bool {
 	if _, err := readCommittedPolicy(tree); err == nil {
 		return true
@@ -129,8 +134,10 @@ func refuseKeyring(err error) error {
 			"then have an admin run reprosign trust export, delete keyring/, commit the exported keyring/, and tag that commit")
 }
 
-// signingKeys requests the policies and the revocations from the coordinator. The policies are
-// verified from Client.Trust, forwards and backwards.
+// signingKeys returns the certificates that any policy has named, and the revocations. It
+// requests both from the coordinator, and verifies the chain of older and newer policies
+// against c.Trust. If the coordinator is too old to return revocations, it warns and
+// returns none.
 func (c *Client) signingKeys(ctx context.Context) (keyringdir.Installation, error) {
 	in := keyringdir.Installation{Named: map[string]bool{}}
 	trust, err := c.followPolicies(ctx)
@@ -204,8 +211,9 @@ func (p Progress) warnOfOldKeyring(reason string) {
 	p.Hintf("have an admin run reprosign trust export, commit its keyring/, and release another version")
 }
 
-// WarnOfMissingTagKey warns if the policy in a project's keyring would refuse the project because of its name.
-// That name may come from a Go module or from goreleaser, while the admin has named the repository.
+// WarnOfMissingTagKey warns if the policy in tree's keyring/ requires signed tags, and has
+// tag keys only for sources other than source. This happens when the name comes from a Go
+// module or from goreleaser, but the admin used the name of the repository.
 func (p Progress) WarnOfMissingTagKey(tree fs.FS, source string) {
 	exported, err := readCommittedPolicy(tree)
 	if err != nil {
@@ -231,7 +239,8 @@ func (p Progress) WarnOfMissingTagKey(tree fs.FS, source string) {
 		"and run trust export with a new directory", words.Shell(source))
 }
 
-// readCommittedPolicy does not verify the policy, so no key is accepted because of it.
+// readCommittedPolicy parses the policy of the trust file in tree's keyring/. The policy is
+// not verified, so callers must not accept a key because of it.
 func readCommittedPolicy(tree fs.FS) (policy.Policy, error) {
 	file, err := tree.Open(keyringdir.TrustFile)
 	if err != nil {

@@ -11,9 +11,13 @@ import (
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
-// reviewGit says what is likely to be wrong with a new release, and asks before its names are spent.
-// packageWarnings is the number of warnings that the claimed packages have got. Whoever repeats a release has
-// decided already, and so has the author of a build file, unless its packages have faults.
+// reviewGit warns about likely mistakes in a new release. Because signed file names cannot
+// be reused, it then calls s.Confirm if the release is doubtful, and returns an error if
+// the user declines.
+//
+// A release is doubtful if packageWarnings, the number of warnings about the claimed
+// packages, is positive, or if the project has no build file and the review finds it
+// doubtful. A release that is repeated with s.Again needs no confirmation.
 func (c *Client) reviewGit(ctx context.Context, s Source, t gitsource.Target, g *recipe.Git, packageWarnings int) error {
 	source := scaffold.SourceOf(g.Checked)
 	source.Version = g.Version
@@ -36,7 +40,8 @@ func (c *Client) reviewGit(ctx context.Context, s Source, t gitsource.Target, g 
 	return err
 }
 
-// Report warns of findings. Advice that neighbours share is given once.
+// Report sends a warning and a hint for each finding. Consecutive findings with the same
+// advice share one hint.
 func (p Progress) Report(findings []scaffold.Finding) {
 	for i, f := range findings {
 		p.Warnf("%s", f.Text)

@@ -16,9 +16,12 @@ import (
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
-// planGit packs a tag below dir and makes its recipe. Unless the source names the rules, they are
-// those under which the commit was released before, or else those that the tree requires: other rules
-// could give other bytes for names that are taken.
+// planGit packs the tag t into a directory below dir, and builds its recipe. The caller
+// must close the result.
+//
+// If s.Rules is zero, planGit uses the version of the built-in rules under which the commit
+// was released before, or else the version that the tree requires. Other rules could
+// produce different files under names that are already taken.
 func (c *Client) planGit(ctx context.Context, s Source, suite *policy.Suite, t gitsource.Target, dir string) (*recipe.Git, error) {
 	packs, err := os.MkdirTemp(dir, "")
 	if err != nil {
@@ -40,8 +43,9 @@ func (c *Client) planGit(ctx context.Context, s Source, suite *policy.Suite, t g
 	return c.planGit(ctx, s, suite, t, dir)
 }
 
-// earlierRules returns the rules of the last release of a commit that has taken its names or may
-// still do so, or else the rules of q. Architectures share files such as the sdist, so every architecture counts.
+// earlierRules returns the rules of the newest release of q's commit that has taken its
+// file names or may still take them. If there is no such release, it returns the rules of
+// q. It considers all architectures, because they share files such as the sdist.
 func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Rules, error) {
 	all, err := c.earlierReleases(ctx, q)
 	if err != nil {
@@ -56,8 +60,9 @@ func (c *Client) earlierRules(ctx context.Context, q attest.Request) (project.Ru
 	return project.RulesOf(q.Recipe), nil
 }
 
-// checkOpenRules refuses a request while the publisher has the commit built under other rules. To continue
-// that release would ignore --rules, and a second one would compete with it for the names.
+// checkOpenRules returns an error if all contains an open release of this publisher that
+// uses rules other than wanted. Continuing that release would ignore --rules, and a second
+// release would compete with it for the file names.
 func (c *Client) checkOpenRules(all []earlierRelease, wanted project.Rules) error {
 	for _, e := range all {
 		s := e.status

@@ -28,21 +28,23 @@ import (
 // Index is an index file, such as a Release file or a pacman database, with the files that its
 // signer reads.
 type Index struct {
-	// Root is the directory at the base URL of the repository, which gets the evidence for users'
-	// machines. [ReadIndex] sets it for a file that is in its usual place.
+	// Root is the directory that is served at the repository's base URL. The evidence for
+	// users' machines is written below it. [ReadIndex] derives it from the usual layout of
+	// a repository.
 	Root string
 
 	path    string
 	format  *indexformat.Format
 	parsed  *indexfile.Index
-	files   []File                            // the index first
-	listing *coverage.Listing                 // once it was read
-	digests func() ([]attest.Digest, error)   // of its packages, read once
-	entries func() ([]repoindex.Entry, error) // read once
-	pathOf  func(file string) string          // where a listed package is on this machine
+	files   []File                            // the index file, followed by its package lists
+	listing *coverage.Listing                 // cached by readListing
+	digests func() ([]attest.Digest, error)   // returns the digests of the packages; cached
+	entries func() ([]repoindex.Entry, error) // returns the entries of the packages; cached
+	pathOf  func(file string) string          // returns the local path of a listed package
 
-	// stored is the file at path. It is another one than the first of files if that is to replace
-	// it, for the reason in renewedBecause.
+	// stored has the digest and size of the file at path. It differs from files[0] if the
+	// index was renewed: files[0] is then the replacement, and renewedBecause is the
+	// reason.
 	stored         bus.RepositoryFile
 	renewedBecause string
 }
@@ -71,9 +73,10 @@ func ReadIndex(path string) (*Index, error) {
 	return x, x.findLists()
 }
 
-// findLists finds every form of every list of packages that is there.
+// findLists adds to x.files the package lists that the index names and that exist on disk,
+// compressed or not. It adds lists with equal content once.
 func (x *Index) findLists() error {
-	known := map[bus.RepositoryFile]string{} // paths
+	known := map[bus.RepositoryFile]string{} // path by content
 	for _, f := range x.parsed.Lists {
 		content := bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size}
 		path, err := x.findList(f, known[content])
@@ -92,9 +95,12 @@ func (x *Index) findLists() error {
 	return nil
 }
 
-// findList returns the path of a file that the Release file names, "" if it is not there
-// or holds nothing. While reprepro has an index signed, its new lists end in .new.
-// checked is empty, or the path of a file with the right content. A link to that file is not read again.
+// findList returns the path of the list f, or "" if the list is empty or does not exist. It
+// returns an error if the file exists but does not match f. It first tries the name with
+// the suffix .new, which reprepro gives to new lists until their index is signed.
+//
+// checked is empty, or the path of a file that is known to match f. A link to that file is
+// not hashed again.
 func (x *Index) findList(f repoindex.File, checked string) (string, error) {
 	if f.Size == 0 {
 		return "", nil
@@ -122,7 +128,8 @@ func (x *Index) findList(f repoindex.File, checked string) (string, error) {
 	return "", nil
 }
 
-// fileMatches reports whether the file at a path has this size and digest.
+// fileMatches reports whether path is a regular file with the size and digest of want. A
+// missing file is an error.
 func fileMatches(path string, want bus.RepositoryFile) (bool, error) {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() != want.Size {
@@ -132,8 +139,9 @@ func fileMatches(path string, want bus.RepositoryFile) (bool, error) {
 	return digest == want.SHA256, err
 }
 
-// Packages calls each for the entries of the index. It leaves out lists that are not there, and lists that
-// are equal to an earlier list. A package that is in several different lists still comes several times.
+// Packages calls each for every entry of the index. It skips lists that are missing, and
+// lists that equal an earlier list. A package that occurs in several different lists is
+// passed once for each.
 func (x *Index) Packages(each func(repoindex.Entry) error) error {
 	if err := x.parsed.ReadDistinct(x.open, func(string) bool { return true }, each); err != nil {
 		return fmt.Errorf("%s: %w", x.path, err)
@@ -155,8 +163,8 @@ func (x *Index) readDigests() ([]attest.Digest, error) {
 	return digests, err
 }
 
-// readListing reads the packages as the signer does. It cannot be interrupted, so an error is always one
-// of the index.
+// readListing parses the packages with the code that the signer uses, and caches the
+// result. It cannot be canceled, so an error always concerns the index itself.
 func (x *Index) readListing() (listing *coverage.Listing, err error) {
 	if x.listing == nil {
 		x.listing, err = new(coverage.Listing).ReadNext(context.Background(), &policy.Index{Format: x.format.Name}, x.parsed.Content, x.open)
@@ -164,7 +172,8 @@ func (x *Index) readListing() (listing *coverage.Listing, err error) {
 	return x.listing, err
 }
 
-// open opens a list that the Release file names. As for the signer, any file with its digest will do.
+// open opens the list f, or returns [repoindex.ErrMissing]. Like the signer, it finds the
+// list by its digest and not by its name.
 func (x *Index) open(f repoindex.File) (io.ReadCloser, error) {
 	if f.Size == 0 {
 		return io.NopCloser(strings.NewReader("")), nil
@@ -176,7 +185,8 @@ func (x *Index) open(f repoindex.File) (io.ReadCloser, error) {
 	return os.Open(x.files[at].Path)
 }
 
-// request returns what a publisher asks to have the file signed as an index.
+// request returns the unsigned request with which publisher gets x signed as the index
+// name.
 func (x *Index) request(publisher string, name IndexName) attest.IndexRequest {
 	return attest.IndexRequest{Publisher: publisher, Suite: name.Suite, Index: name.Index, File: attest.IndexFile{
 		SHA256: x.files[0].SHA256, SHA512: sha512.Sum512(x.parsed.Content), Size: x.files[0].Size,

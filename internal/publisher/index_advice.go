@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// targetsOf returns the indexes of a policy that have a format. An empty format allows any.
+// targetsOf returns the indexes of p that have the given format, or all indexes if format
+// is empty.
 func targetsOf(p *policy.Policy, format policy.IndexFormat) indexTargets {
 	var all indexTargets
 	for i := range p.Suites {
@@ -24,12 +25,14 @@ func targetsOf(p *policy.Policy, format policy.IndexFormat) indexTargets {
 	return all.filter(func(t IndexTarget) bool { return format == "" || t.Index.Format == format })
 }
 
-// countsSuite reports whether the decisions of a suite cover packages in the index.
+// countsSuite reports whether decisions in suite count for the index, that is, whether they
+// can cover its packages.
 func (t IndexTarget) countsSuite(suite string) bool {
 	return t.Suite.Name == suite || slices.Contains(t.Index.Also, suite)
 }
 
-// publishingAdvice says how the packages of a suite get into a repository without a second release.
+// publishingAdvice returns advice on how to publish the packages of suite without releasing
+// them again in another suite.
 func publishingAdvice(p *policy.Policy, suite string, format policy.IndexFormat) string {
 	counting := targetsOf(p, format).filter(func(t IndexTarget) bool { return t.countsSuite(suite) })
 	if len(counting) > 0 {
@@ -44,7 +47,8 @@ func publishingAdvice(p *policy.Policy, suite string, format policy.IndexFormat)
 	return fmt.Sprintf("publish with --suite %s after the admins have given that suite an index: %s", suite, strings.Join(command, " "))
 }
 
-// missingIndexAdvice is for a publisher who may request no index that fits a name and a format.
+// missingIndexAdvice returns the advice for a publisher who may not request any index that
+// matches format and n.
 func (c *Client) missingIndexAdvice(format policy.IndexFormat, n IndexName) string {
 	all := targetsOf(&c.Policy.Policy, format)
 	// Another index would refuse the packages of a suite that it does not count.
@@ -68,7 +72,8 @@ func (c *Client) missingIndexAdvice(format policy.IndexFormat, n IndexName) stri
 	return strings.Join(advice, "; ")
 }
 
-// otherSuiteAdvice is for a package that was decided in a suite that the index does not count.
+// otherSuiteAdvice returns the advice for a package that was decided in the suite
+// decidedIn, which does not count for the index t.
 func otherSuiteAdvice(p *policy.Policy, t IndexTarget, decidedIn *policy.Suite) string {
 	if !canBuildSourcesOf(t.Suite, decidedIn) {
 		return publishingAdvice(p, decidedIn.Name, t.Index.Format)
@@ -77,7 +82,7 @@ func otherSuiteAdvice(p *policy.Policy, t IndexTarget, decidedIn *policy.Suite) 
 		t.Suite.Name, decidedIn.Name)
 }
 
-// canBuildSourcesOf reports whether a suite has a back-end for the sources of another suite.
+// canBuildSourcesOf reports whether s has a back-end for the sources of the suite other.
 func canBuildSourcesOf(s, other *policy.Suite) bool {
 	if slices.Contains(other.Backends, attest.GitBackend) {
 		return slices.Contains(s.Backends, attest.GitBackend)
@@ -85,8 +90,9 @@ func canBuildSourcesOf(s, other *policy.Suite) bool {
 	return slices.ContainsFunc(other.Backends, func(backend string) bool { return slices.Contains(s.Backends, backend) })
 }
 
-// ExplainUncounted names the indexes for which a package that a suite has signed does not count as rebuilt,
-// and says how to publish the package. It returns "" if there is no such index.
+// ExplainUncounted returns a message that names the indexes of file's format for which
+// releases of suite do not count, with advice on how to publish file. It returns "" if
+// there is no such index.
 func ExplainUncounted(p *policy.Policy, suite, file string) string {
 	for _, format := range indexformat.All() {
 		if repository.EndingOf(format, file) == "" {

@@ -20,7 +20,8 @@ import (
 const ownIndexAdvice = "each %s needs an index of its own, which the admins add with reprosign index add; " +
 	"that makes a new key, unless --import-key FILE --shared names the key that users already trust"
 
-// IndexName names an index of the policy. When an index is chosen, either part may be empty.
+// IndexName names an index of the policy. When it is used to select indexes, an empty field
+// matches any value.
 type IndexName struct{ Suite, Index string }
 
 // Flags returns the flags with which a command chooses the index.
@@ -35,10 +36,10 @@ func (n IndexName) Flags() []string {
 	return flags
 }
 
-// String names the index for people.
+// String returns the name as it appears in messages.
 func (n IndexName) String() string { return fmt.Sprintf("index %s of suite %s", n.Index, n.Suite) }
 
-// matches reports whether an index has those parts of the name that are not empty.
+// matches reports whether t has the name n. An empty field of n matches any value.
 func (n IndexName) matches(t IndexTarget) bool {
 	return IndexName{cmp.Or(n.Suite, t.Suite.Name), cmp.Or(n.Index, t.Index.Name)} == t.Name()
 }
@@ -54,15 +55,16 @@ type IndexTarget struct {
 // Name returns the complete name of the index.
 func (t IndexTarget) Name() IndexName { return IndexName{t.Suite.Name, t.Index.Name} }
 
-// indexTargets are the indexes that a file may be.
+// indexTargets is a list of candidate indexes. Its methods narrow the list down, and
+// describe it in messages.
 type indexTargets []IndexTarget
 
-// filter returns those that fit.
+// filter returns a new list with the indexes for which fits returns true.
 func (ts indexTargets) filter(fits func(IndexTarget) bool) indexTargets {
 	return slices.DeleteFunc(slices.Clone(ts), func(t IndexTarget) bool { return !fits(t) })
 }
 
-// prefer returns those that fit, or all if none does.
+// prefer is like filter, but returns ts unchanged if no index fits.
 func (ts indexTargets) prefer(fits func(IndexTarget) bool) indexTargets {
 	if some := ts.filter(fits); len(some) > 0 {
 		return some
@@ -70,7 +72,8 @@ func (ts indexTargets) prefer(fits func(IndexTarget) bool) indexTargets {
 	return ts
 }
 
-// describeFlags says how a person names one of them.
+// describeFlags returns the command-line flags that select each index, as alternatives for
+// a message.
 func (ts indexTargets) describeFlags() string {
 	var all []string
 	for _, t := range ts {
@@ -79,7 +82,8 @@ func (ts indexTargets) describeFlags() string {
 	return strings.Join(all, ", or ")
 }
 
-// describeExpected says which file the policy expects for each of them.
+// describeExpected returns the published name and the architecture that the policy sets for
+// each index, for a message.
 func (ts indexTargets) describeExpected() string {
 	var all []string
 	for _, t := range ts {
@@ -95,7 +99,8 @@ func (ts indexTargets) describeExpected() string {
 	return strings.Join(all, ", ")
 }
 
-// single returns the only index, of at least one, that a file or directory may be.
+// single returns the only index in ts, which must not be empty. If there are several, it
+// returns a usage error in which what names the file or directory.
 func (ts indexTargets) single(what string) (IndexTarget, error) {
 	if len(ts) > 1 {
 		return IndexTarget{}, failure.Advise(failure.Usagef("%s could be any of %d indexes", what, len(ts)), "choose one: %s", ts.describeFlags())
@@ -105,8 +110,9 @@ func (ts indexTargets) single(what string) (IndexTarget, error) {
 
 func (c *Client) mayRequest(t IndexTarget) bool { return slices.Contains(t.Index.Publishers, c.Name) }
 
-// allowedIndexes returns the indexes that the publisher may request and that a name allows: at least
-// one. An empty format allows any.
+// allowedIndexes returns the indexes that match format and n, and that the publisher may
+// request. An empty format matches any index. If there is no such index, it returns an
+// error with advice.
 func (c *Client) allowedIndexes(format policy.IndexFormat, n IndexName) (indexTargets, error) {
 	if key, err := c.Policy.PublisherKey(c.Name); err != nil || key.Fingerprint() != c.Key.Fingerprint() {
 		return nil, failure.Advise(failure.Newf(failure.Denied, "policy %d has no publisher %s with this key", c.Policy.Serial, c.Name), "check the settings name and key")
@@ -135,9 +141,12 @@ func (c *Client) allowedIndexes(format policy.IndexFormat, n IndexName) (indexTa
 		"%s", c.missingIndexAdvice(format, n))
 }
 
-// ChooseIndex returns the index of the policy that a file is. Of those that the name allows, it is
-// the one that the file itself names, or else the one that the evidence beside it is about. Errors
-// do not name the path, because hooks pass the path of a temporary copy.
+// ChooseIndex returns the index of the policy as which x is to be signed. Among the indexes
+// that match n, it prefers the index that x itself names, and then the index that the
+// evidence beside x is about. It returns an error if no index fits, or more than one.
+//
+// Its errors refer to x by name rather than by path, because hooks pass the path of a
+// temporary copy.
 func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 	all, err := c.allowedIndexes(x.format.Name, n)
 	if err != nil {
@@ -152,6 +161,8 @@ func (c *Client) ChooseIndex(x *Index, n IndexName) (IndexTarget, error) {
 	return chooseForRelease(x, all)
 }
 
+// chooseForRelease selects from all the index for the apt Release file x, by its Codename
+// and Suite.
 func chooseForRelease(x *Index, all indexTargets) (IndexTarget, error) {
 	codename := x.parsed.Codename
 	suite := x.parsed.Suite
@@ -159,8 +170,9 @@ func chooseForRelease(x *Index, all indexTargets) (IndexTarget, error) {
 	found := all.filter(func(t IndexTarget) bool { return isCalled(t.Index.PublishedAs) }).
 		prefer(func(t IndexTarget) bool { return t.Index.PublishedAs == codename })
 	if len(found) == 0 {
-		// One whose names do not fit may be tried: the signer refuses a Release file that has
-		// another name than the one before it.
+		// Fall back to the indexes without published_as, even if their names do not match.
+		// A wrong guess is safe, because the signer refuses a Release file whose name
+		// differs from that of its predecessor.
 		found = all.filter(func(t IndexTarget) bool { return t.Index.PublishedAs == "" }).
 			prefer(func(t IndexTarget) bool { return isCalled(t.Suite.Name) }).
 			prefer(func(t IndexTarget) bool { return isCalled(t.Index.Name) }).
@@ -173,8 +185,9 @@ func chooseForRelease(x *Index, all indexTargets) (IndexTarget, error) {
 	return found.prefer(x.wasSignedAs()).single(fmt.Sprintf("the Release file of %q", cmp.Or(codename, suite)))
 }
 
-// chooseForDatabase does not guess, because the signer cannot see the name of a database. named
-// says that a person gave the name of the index.
+// chooseForDatabase selects from all the index for the pacman database x. It does not
+// guess, because the signer cannot see the name of a database and would not detect a
+// mistake. named is true if the user has passed the name of the index.
 func chooseForDatabase(x *Index, all indexTargets, named bool) (IndexTarget, error) {
 	listing, err := x.readDatabase()
 	if err != nil {
@@ -203,7 +216,8 @@ func chooseForDatabase(x *Index, all indexTargets, named bool) (IndexTarget, err
 		prefer(wasSignedAs).prefer(func(t IndexTarget) bool { return t.Index.PublishedAs != "" }).single(description)
 }
 
-// wasSignedAs returns a test for the index that the evidence beside the file is about.
+// wasSignedAs returns a predicate that reports whether evidence stored beside x is about
+// the given index.
 func (x *Index) wasSignedAs() func(IndexTarget) bool {
 	dir, name, ending := splitName(x.path, packagesKind)
 	places := []string{x.format.EvidencePath(x.path)}
@@ -225,7 +239,8 @@ func (x *Index) wasSignedAs() func(IndexTarget) bool {
 	return func(t IndexTarget) bool { return slices.Contains(names, t.Name()) }
 }
 
-// readEvidence reads evidence that was verified when it was written.
+// readEvidence parses the index evidence at path, and the request in it. It verifies
+// nothing: the evidence was verified when it was written.
 func readEvidence(path string) (*evidence.IndexBundle, attest.IndexRequest, error) {
 	data, err := userfile.ReadFile(path, evidence.MaxBundle)
 	if err != nil {

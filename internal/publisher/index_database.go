@@ -13,14 +13,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// The kinds of pacman databases, as their file names have them.
+// The two kinds of pacman databases, as they appear in file names.
 const (
 	packagesKind = ".db"
 	filesKind    = ".files"
 )
 
-// splitName splits the path of a database, such as dir/core.db.tar.gz, around its kind. If the
-// path does not have the kind, all of the file's name is the name.
+// splitName splits the path of a pacman database around kind. For dir/core.db.tar.gz and
+// ".db", it returns "dir/", "core" and ".tar.gz". If the base name does not contain kind,
+// name is the whole base name.
 func splitName(path, kind string) (dir, name, ending string) {
 	dir, base := filepath.Split(path)
 	if i := strings.LastIndex(base, kind); i >= 0 {
@@ -29,7 +30,8 @@ func splitName(path, kind string) (dir, name, ending string) {
 	return dir, base, ""
 }
 
-// readDatabase is [Index.readListing] for a database that the user has named.
+// readDatabase is like [Index.readListing], but turns an error into a refusal that names
+// the file.
 func (x *Index) readDatabase() (*coverage.Listing, error) {
 	listing, err := x.readListing()
 	if err != nil {
@@ -38,14 +40,17 @@ func (x *Index) readDatabase() (*coverage.Listing, error) {
 	return listing, nil
 }
 
-// filesDatabase is NAME.files beside NAME.db.
+// filesDatabase is pacman's NAME.files, which is stored beside NAME.db and also lists the
+// files of each package.
 type filesDatabase struct {
 	path       string
 	index      *Index // nil if it cannot be read
 	unreadable error
 }
 
-// readFilesDatabase returns the files database that belongs to a database, nil if there is none.
+// readFilesDatabase returns the files database that belongs to x, or nil if there is none.
+// An unreadable files database is not an error, and is recorded in the result. It fails if
+// x is itself a files database, or if the two databases list different packages.
 func (x *Index) readFilesDatabase() (*filesDatabase, error) {
 	if !x.format.FilesDatabase {
 		return nil, nil
@@ -81,8 +86,10 @@ func (x *Index) readFilesDatabase() (*filesDatabase, error) {
 	return f, nil
 }
 
-// aliasPaths returns all paths under which an index is stored in its directory. pacman asks for
-// NAME.db.sig, and repo-add writes NAME.db.tar.gz, with NAME.db as a link to it or a copy.
+// aliasPaths returns x.path, followed by the other paths in its directory that hold the
+// same database. Each path needs a signature, because repo-add writes NAME.db.tar.gz with
+// NAME.db as a symlink or a copy, and pacman requests NAME.db.sig. kind is packagesKind or
+// filesKind.
 func (x *Index) aliasPaths(kind string) []string {
 	if !x.format.FilesDatabase {
 		return []string{x.path}
@@ -104,9 +111,10 @@ func (x *Index) aliasPaths(kind string) []string {
 	return paths
 }
 
-// inCopyOfOldHook reports whether a database is stored in the directory that the script repo-sign of
-// earlier versions makes with mktemp. Installed copies of the script must keep working: they
-// make the link NAME.db.sig themselves, and fail if it is there.
+// inCopyOfOldHook reports whether the database at path is in the temporary directory that
+// earlier versions of the repo-sign script create with mktemp. Installed copies of that
+// script must keep working. They create the symlink NAME.db.sig themselves, and fail if it
+// already exists.
 func inCopyOfOldHook(path string) bool {
 	dir, name, _ := splitName(path, packagesKind)
 	dir = filepath.Clean(dir)
