@@ -11,8 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
 )
 
-// withEvidenceWriter calls sign with a writer that puts evidence into the repository at root. Withdrawals and
-// policies get there first, because the index may have to wait, or be refused for them.
+// withEvidenceWriter calls sign with a writer for the evidence directory of the repository
+// at root. It first updates the withdrawals and policies there, because clients need them
+// even if the index is delayed or refused. At the end it warns about indexes that a restore
+// from backup has lost.
 func (c *Client) withEvidenceWriter(ctx context.Context, root, suite string, sign func(context.Context, *evidencedir.Writer) (*IndexResult, error)) (*IndexResult, error) {
 	served := c.newEvidenceWriter(root)
 	defer served.WarnOfLostIndexes()
@@ -23,16 +25,20 @@ func (c *Client) newEvidenceWriter(root string) *evidencedir.Writer {
 	return &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress, Invocation: c.Invocation}
 }
 
-// refreshAndSign is like [Client.withEvidenceWriter], but does not warn of the indexes that are left to publish after a restore.
+// refreshAndSign is like [Client.withEvidenceWriter], but uses the writer served and does
+// not warn about lost indexes.
 func (c *Client) refreshAndSign(ctx context.Context, served *evidencedir.Writer, suite string, sign func(context.Context, *evidencedir.Writer) (*IndexResult, error)) (*IndexResult, error) {
-	// Until the log has published a new policy, there are no proofs. The index waits for that, and says why.
+	// There are no proofs until the log has published a new policy. Do not wait for that
+	// here: the index request waits for it, and reports the reason.
 	served.Prove = c.prover(time.Now()).WithProof
 	if err := served.Refresh(ctx, suite); err != nil && !errors.Is(err, ErrPending) {
 		return nil, AdviseRetry(err)
 	}
 	served.Prove = c.prover(c.Deadline).WithProof
 	result, err := sign(ctx, served)
-	if errors.Is(err, ErrRefused) && ctx.Err() == nil { // the reason may be newer than the request
+	// The refusal may be due to a withdrawal or policy that arrived after the refresh
+	// above.
+	if errors.Is(err, ErrRefused) && ctx.Err() == nil {
 		if err := served.RefreshAndWarn(ctx, suite); err != nil {
 			c.Progress.Warnf("%v", err)
 		}
@@ -40,12 +46,15 @@ func (c *Client) refreshAndSign(ctx context.Context, served *evidencedir.Writer,
 	return result, err
 }
 
-// prover returns a client that waits for proofs by the witnesses of the policy, not by our own.
+// prover returns a client for [Client.WithProof] that waits until deadline. It has no
+// Trust, so it requests proofs for the policy's witnesses, and not for witnesses that the
+// publisher has chosen.
 func (c *Client) prover(deadline time.Time) *Client {
 	return &Client{Conn: c.Conn, Deadline: deadline, Progress: c.Progress}
 }
 
-// serveEvidence puts the evidence of a signed index and of its packages into the repository.
+// serveEvidence writes bundle, the evidence of the signed index, and the evidence of its
+// packages into the repository.
 func (q *indexRequest) serveEvidence(ctx context.Context, bundle []byte) error {
 	x := q.index
 	packages, err := x.digests()
@@ -56,14 +65,16 @@ func (q *indexRequest) serveEvidence(ctx context.Context, bundle []byte) error {
 	return AdviseRetry(q.evidenceWriter.Add(ctx, signed))
 }
 
-// repairEvidenceAhead does the part of [indexRequest.serveEvidence] that examines the evidence of every package. It
-// needs no signature, so it can run while the signer works.
+// repairEvidenceAhead repairs the file modes of the packages' evidence, which
+// [indexRequest.serveEvidence] would otherwise do. It needs no signature, so it can run
+// while the signer works.
 func (q *indexRequest) repairEvidenceAhead() {
-	packages, _ := q.index.digests() // serve reports this error.
+	packages, _ := q.index.digests() // serveEvidence reports this error.
 	q.evidenceWriter.RepairModes(q.indexName.Suite, packages)
 }
 
-// servePublished completes the evidence of an index that needs no new signature.
+// servePublished calls serveEvidence for an index that is already signed, with the evidence
+// that is stored beside it.
 func (q *indexRequest) servePublished(ctx context.Context) error {
 	bundle, err := userfile.ReadFile(q.index.format.EvidencePath(q.index.path), evidence.MaxBundle)
 	if err != nil {

@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/readable"
 )
 
-// findFaults returns the fields that clients refuse, each once, and the lowest version of a package first.
-// It keeps the digests of the packages, so that signing reads the lists only once.
+// findFaults returns the package fields in x that clients reject, without duplicates,
+// sorted by package name and version. As a side effect it caches the digests of the
+// packages, so that signing need not read the lists again.
 func (x *Index) findFaults() ([]readable.Finding, error) {
 	report, err := inspectIndex(x.format, x.parsed.Content, x.open)
 	if err != nil {
@@ -29,7 +30,9 @@ func (x *Index) findFaults() ([]readable.Finding, error) {
 	return slices.Compact(report.Findings), nil
 }
 
-// inspectIndex reads one form of each list. The signer checks that the other forms have the same content.
+// inspectIndex checks the entries of the index file content for fields that clients reject.
+// It reads only one form (plain or compressed) of each list, because the signer checks that
+// the other forms have the same content.
 func inspectIndex(format *indexformat.Format, content []byte, open repository.OpenList) (all readable.Report, _ error) {
 	if format.SelfContained {
 		return readable.InDatabase(bytes.NewReader(content))

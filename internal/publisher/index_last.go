@@ -18,19 +18,21 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// ErrIndexUnavailable says that the coordinator is too old to give out the last signed index.
+// ErrIndexUnavailable means that the coordinator is too old to return the last signed
+// index.
 var ErrIndexUnavailable = errors.New("the coordinator is too old to say what the last signed index lists")
 
-// SignedIndex is the last signed version of an index, as the coordinator has it. It is good enough for
-// messages. Call [Client.VerifySigned] before you sign or write anything because of it.
+// SignedIndex is the last signed version of an index, as downloaded from the coordinator.
+// It is not verified, which is good enough for messages. Call [Client.VerifySigned] before
+// you sign or write anything that is based on it.
 type SignedIndex struct {
-	Packages []repoindex.Entry // each file once
+	Packages []repoindex.Entry // one entry per file
 
 	name     IndexName
 	request  attest.Digest
 	content  []byte
 	evidence []byte
-	cache    repository.Cache // has the packages of an rpm index, for the repository that continues it
+	cache    repository.Cache // parsed packages of an rpm index, reused when the next index is written
 }
 
 // LastSigned downloads the last signed version of an index. It returns nil if none was signed.
@@ -76,7 +78,8 @@ func (c *Client) isReplaced(ctx context.Context, x *SignedIndex) bool {
 	return err == nil && last != nil && last.Request != x.request
 }
 
-// downloadIndexFile gets the evidence, which has the digest and the size of the index file, and then that file.
+// downloadIndexFile sets x.evidence and x.content. It downloads the evidence first, because
+// that has the digest and the size of the index file.
 func (c *Client) downloadIndexFile(ctx context.Context, x *SignedIndex) (err error) {
 	x.evidence, err = c.Conn.IndexEvidence(ctx, x.request)
 	if err != nil {
@@ -110,7 +113,7 @@ func (c *Client) readPackages(ctx context.Context, x *SignedIndex, t IndexTarget
 	}
 	seen := map[attest.Digest]bool{}
 	return x.cache.Read(parsed, c.listOpener(ctx, x), t.Index.MayMiss, func(e repoindex.Entry) error {
-		if !seen[e.SHA256] { // Other tools list a package for all architectures in each list.
+		if !seen[e.SHA256] { // Other tools repeat an architecture-independent package in every list.
 			seen[e.SHA256] = true
 			x.Packages = append(x.Packages, e)
 		}
@@ -118,7 +121,8 @@ func (c *Client) readPackages(ctx context.Context, x *SignedIndex, t IndexTarget
 	})
 }
 
-// listOpener returns a function that downloads a list of a signed index. The bus compares the list with its digest.
+// listOpener returns a function that downloads a package list of x. The bus client verifies
+// the download against the list's digest.
 func (c *Client) listOpener(ctx context.Context, x *SignedIndex) repository.OpenList {
 	return func(f repoindex.File) (io.ReadCloser, error) {
 		list, err := c.Conn.OpenIndexFile(ctx, c.Name, x.request, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
@@ -129,8 +133,9 @@ func (c *Client) listOpener(ctx context.Context, x *SignedIndex) repository.Open
 	}
 }
 
-// VerifySigned verifies against Client.Trust that the signer has signed this file as this index, and
-// returns the decision. Only the coordinator says that no later index was signed.
+// VerifySigned verifies against c.Trust that the signer has signed x's file under x's name,
+// and returns the decision. It cannot verify that x is the latest signed version; for that
+// the coordinator is trusted.
 func (c *Client) VerifySigned(ctx context.Context, x *SignedIndex) (attest.IndexDecision, error) {
 	var report *evidence.IndexReport
 	_, err := c.WithProof(ctx, x.evidence, func(data []byte) (err error) {
@@ -146,7 +151,8 @@ func (c *Client) VerifySigned(ctx context.Context, x *SignedIndex) (attest.Index
 	return report.Decision, nil
 }
 
-// findWithdrawals returns the withdrawals that keep some of these packages out of an index, by the SHA-256 of the file.
+// findWithdrawals returns the withdrawals that bar any of packages from the index n, keyed
+// by the SHA-256 of the file.
 func (c *Client) findWithdrawals(ctx context.Context, n IndexName, packages []repoindex.Entry) (map[attest.Digest]repoevidence.Withdrawn, error) {
 	files := make([]attest.Digest, len(packages))
 	for i, e := range packages {

@@ -9,11 +9,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Listed holds the files that an index lists, by the keys that decisions use.
+// Listed is the set of files that an index lists. It maps the key by which decisions
+// identify a file to the file's path in the repository.
 type Listed map[attest.Key]string
 
-// ReadListed returns the files that the index at a path lists. It serves only for messages, so an
-// index that is missing or damaged lists nothing.
+// ReadListed returns the files that the index at path lists. The result is only used for
+// messages, so a missing or damaged index is not an error.
 func ReadListed(path string) Listed {
 	x, err := ReadIndex(path)
 	if err != nil {
@@ -56,8 +57,10 @@ func listedOf(entries []repoindex.Entry) Listed {
 	return files
 }
 
-// Left returns the files that the signed index at a path no longer lists, sorted. It warns if the
-// signer saw other files leave too, as it does after a hook has run on a stale copy.
+// Left returns the sorted paths of the files in before that the signed index at path no
+// longer lists. It calls warn if the index's decision also records the removal of files
+// that are not in before, which happens when a hook has run on a stale copy of the
+// repository.
 func (before Listed) Left(path string, warn func(format string, args ...any)) []string {
 	x, err := ReadIndex(path)
 	if err != nil {
@@ -66,7 +69,8 @@ func (before Listed) Left(path string, warn func(format string, args ...any)) []
 	return before.leftOut(x, path, warn)
 }
 
-// leftOut is [Listed.Left] for an index that was read before it was moved to the path.
+// leftOut is like [Listed.Left], for an index x that was parsed before it was moved to
+// path.
 func (before Listed) leftOut(x *Index, path string, warn func(format string, args ...any)) []string {
 	if n := before.countUnknownRemovals(x.format.EvidencePath(path)); n > 0 {
 		warn("the new index lacks at least %s that another run had added; publish the packages of that run again if clients need them", words.Count(n, "package"))
@@ -82,8 +86,9 @@ func (before Listed) leftOut(x *Index, path string, warn func(format string, arg
 	return slices.Sorted(maps.Values(left))
 }
 
-// countUnknownRemovals counts the files that left a signed index according to its decision, and that
-// were not listed before. A decision leaves out a file that was removed once before, so the count can be too low.
+// countUnknownRemovals returns the number of files that the decision in the evidence at
+// evidencePath records as removed, and that are not in before. A decision omits a file that
+// was already removed once, so the count can be too low.
 func (before Listed) countUnknownRemovals(evidencePath string) int {
 	bundle, _, err := readEvidence(evidencePath)
 	if err != nil {

@@ -45,12 +45,14 @@ func (q *indexRequest) findNewPackages(ctx context.Context) ([]File, error) {
 	if q.publication == nil {
 		return packages, nil
 	}
-	// A served package is among them if the last signed index has dropped it, and was never uploaded.
+	// The signer may need a package that is only on the remote. That happens if the last
+	// signed index dropped the package, but that index was never uploaded.
 	return packages, q.publication.site.fetch(ctx, paths)
 }
 
-// lastSignedRPMs returns the entries of the last signed version of an index. A publication asks several times,
-// so the client keeps the last download. Nothing is verified: a wrong answer only makes the signer miss a package.
+// lastSignedRPMs returns the entries of the last signed version of the rpm index t. It
+// caches the last download in c, because a publication calls it several times. The index is
+// not verified: a wrong response can only cause the signer to lack a package.
 func (c *Client) lastSignedRPMs(ctx context.Context, t IndexTarget) ([]repoindex.Entry, error) {
 	last, err := c.lastStatus(ctx, t.Name())
 	if err != nil || last == nil {

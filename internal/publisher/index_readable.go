@@ -17,8 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/readable"
 )
 
-// checkReadable refuses an index with a new entry that clients cannot use. It only warns of such an entry
-// that is listed already, because a refusal would also hold back every fix.
+// checkReadable refuses the index if it has a new entry that clients cannot use. If all
+// such entries were in a signed index before, it only warns, because a refusal would also
+// block every fix.
 func (q *indexRequest) checkReadable(ctx context.Context) error {
 	if q.index.format.SignerReadsPackages {
 		return nil // The signer refuses an entry that clients cannot read.
@@ -26,7 +27,7 @@ func (q *indexRequest) checkReadable(ctx context.Context) error {
 	found, err := q.index.findFaults()
 	if err != nil {
 		if _, malformed := q.index.readListing(); malformed != nil {
-			return nil //nolint:nilerr // The signer refuses this index, and says why.
+			return nil //nolint:nilerr // The signer refuses this index, and reports the reason.
 		}
 		return fmt.Errorf("%s: %w", q.index.path, err)
 	}
@@ -46,7 +47,7 @@ func (q *indexRequest) checkReadable(ctx context.Context) error {
 	return q.warnOfUnreadable(found)
 }
 
-// selectNew returns the faults that no signature has brought to clients yet.
+// selectNew returns the findings in found that were not already in a signed index.
 func (q *indexRequest) selectNew(ctx context.Context, found []readable.Finding) ([]readable.Finding, error) {
 	if q.publication != nil {
 		return nil, nil // The repository has checked each file that it added.
@@ -59,7 +60,8 @@ func (q *indexRequest) selectNew(ctx context.Context, found []readable.Finding) 
 	if err != nil {
 		return nil, err
 	}
-	// A tool may move the file, or write the same field in another way.
+	// Compare by digest and field name, because a tool may move the file or spell the field
+	// differently.
 	key := func(f readable.Finding) string { return f.SHA256.String() + strings.ToLower(f.Fault.Field) }
 	isSigned := map[string]bool{}
 	for _, f := range signed {
@@ -68,8 +70,9 @@ func (q *indexRequest) selectNew(ctx context.Context, found []readable.Finding) 
 	return slices.DeleteFunc(slices.Clone(found), func(f readable.Finding) bool { return isSigned[key(f)] }), nil
 }
 
-// findSignedFaults returns the faults of the last signed index. It does not verify that index: a coordinator
-// that lies can only turn the refusal of the publisher's own mistake into a warning.
+// findSignedFaults returns the findings for the last signed index. It does not verify that
+// index, because a dishonest coordinator could only turn a refusal of the publisher's own
+// mistake into a warning.
 func (q *indexRequest) findSignedFaults(ctx context.Context) ([]readable.Finding, error) {
 	last, err := q.lastStatus(ctx, q.indexName)
 	if err != nil || last == nil {
@@ -128,8 +131,9 @@ func (q *indexRequest) warnOfUnreadable(found []readable.Finding) error {
 	return nil
 }
 
-// hidesLowerVersion reports whether some machines would be offered a lower version without an entry.
-// The signer allows that only in a rollback.
+// hidesLowerVersion reports whether removing the package of f from listed would leave some
+// machines with a lower version as the newest. The signer allows such a removal only in a
+// rollback.
 func (x *Index) hidesLowerVersion(f readable.Finding, listed []repoindex.Entry) bool {
 	return slices.ContainsFunc(listed, func(lower repoindex.Entry) bool {
 		if lower.Name != f.Name || !x.format.ShareClients(lower.Architecture, f.Architecture) {
@@ -143,7 +147,8 @@ func (x *Index) hidesLowerVersion(f readable.Finding, listed []repoindex.Entry) 
 	})
 }
 
-// describeRemoval says how the program that has written the index removes an entry.
+// describeRemoval returns instructions for removing the package of f with the tool that
+// wrote the index.
 func (q *indexRequest) describeRemoval(f readable.Finding) string {
 	x := q.index
 	if p := q.publication; p != nil {

@@ -12,11 +12,13 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// maxExplained bounds the packages that are read for one list of a verdict.
+// maxExplained is the maximum number of problems in one list that get a detailed
+// explanation.
 const maxExplained = 10
 
-// explainRelations adds the names of the differing fields to the problems about relations. The signer knows
-// only a digest. A problem stays as it is if its package is not on this machine.
+// explainRelations appends the names of the differing fields to each problem of kind
+// [verdict.OtherRelations]. The signer cannot name them, because it knows only a digest of
+// the relations. A problem stays unchanged if its package is not on this machine.
 func (x *Index) explainRelations(problems verdict.Problems) {
 	wanted := map[int]bool{} // positions in problems
 	for i, p := range problems {
@@ -27,9 +29,9 @@ func (x *Index) explainRelations(problems verdict.Problems) {
 	if len(wanted) == 0 {
 		return
 	}
-	_ = x.Packages(func(e repoindex.Entry) error { // the verdict is complete without this
+	_ = x.Packages(func(e repoindex.Entry) error { // The explanation is optional, so errors are ignored.
 		i := problems.Index(e.File)
-		if !wanted[i] || e.Irregular != "" { // an irregular file name may lead anywhere
+		if !wanted[i] || e.Irregular != "" { // An irregular file name may point outside the repository.
 			return nil
 		}
 		if own, err := x.relationsOf(e); err == nil && string(own) != e.Relations {
@@ -41,7 +43,8 @@ func (x *Index) explainRelations(problems verdict.Problems) {
 	})
 }
 
-// relationsOf reads the package of an entry. Its path begins in the directory of the index, or above.
+// relationsOf reads the relations from the package file of e. It looks for e.File in the
+// directory of the index, and then in each parent directory.
 func (x *Index) relationsOf(e repoindex.Entry) ([]byte, error) {
 	dir, err := filepath.Abs(x.path)
 	if err != nil {
@@ -62,7 +65,8 @@ func (x *Index) relationsOf(e repoindex.Entry) ([]byte, error) {
 	return packaging.Relations(f, e.Size, x.format.PackageKind)
 }
 
-// differingFields returns the sorted names of the fields in which two texts of relations differ.
+// differingFields returns the sorted names of the fields that differ between a and b, which
+// are relations in the form "Name: value".
 func differingFields(a, b string) (names []string) {
 	fields := map[string][2][]string{}
 	for i, text := range [...]string{a, b} {

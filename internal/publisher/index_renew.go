@@ -18,8 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// signersOf returns the fingerprints of the certificates that sign an index under the newest
-// policy, unless one has expired or the signer lacks it.
+// signersOf returns the fingerprints of the certificates that should sign the index n under
+// the newest policy. The signer leaves out a certificate that has expired or that it does
+// not have.
 func (c *Client) signersOf(n IndexName, format *indexformat.Format) []string {
 	suite, err := c.Policy.Suite(n.Suite)
 	if err != nil {
@@ -34,7 +35,8 @@ func (c *Client) signersOf(n IndexName, format *indexformat.Format) []string {
 	return all
 }
 
-// whyOutdated returns why the index of some evidence must be signed again, or "".
+// whyOutdated returns the reason why the index with the evidence bundle must be signed
+// again, or "" if its signature is still current.
 func (c *Client) whyOutdated(bundle *evidence.IndexBundle, n IndexName, format *indexformat.Format) string {
 	var signers []string
 	for _, data := range bundle.Certificates() {
@@ -42,7 +44,7 @@ func (c *Client) whyOutdated(bundle *evidence.IndexBundle, n IndexName, format *
 		if err != nil {
 			return "its evidence is damaged"
 		}
-		// If it was extended since, the next evidence shows that.
+		// If the certificate has been extended since, the new evidence will show that.
 		if end, ends := certificate.Expires(); ends && !time.Now().Before(end) {
 			return fmt.Sprintf("certificate %s in its evidence has expired", certificate.Fingerprint())
 		}
@@ -62,7 +64,9 @@ func (c *Client) whyOutdated(bundle *evidence.IndexBundle, n IndexName, format *
 	return ""
 }
 
-// warnOfMissingSigners tells of the certificates that the signer has left out.
+// warnOfMissingSigners warns about each certificate that the policy names for the index,
+// but that has not signed it according to r. It does nothing if r was decided under another
+// policy.
 func (q *indexRequest) warnOfMissingSigners(r *evidence.IndexReport) {
 	if r.Policy.Digest != q.Policy.Digest {
 		return
@@ -76,8 +80,9 @@ func (q *indexRequest) warnOfMissingSigners(r *evidence.IndexReport) {
 	}
 }
 
-// warnIfLost tells if the coordinators do not know the published index, whose evidence is at a
-// path. The verdict on the next one then names the packages whose decisions were lost too.
+// warnIfLost warns if a restore from backup has lost the published index whose evidence is
+// at path. The verdict on the next index then names the packages whose decisions were lost
+// too.
 func (c *Client) warnIfLost(ctx context.Context, path string) {
 	if name, isLost := c.isLost(ctx, path); isLost {
 		c.Progress.Warnf("the log does not have the published %v; if the installation was restored from a backup, later decisions are lost: "+
@@ -85,18 +90,22 @@ func (c *Client) warnIfLost(ctx context.Context, path string) {
 	}
 }
 
-// isLost reports whether a restore has lost the index whose evidence is at a path, and returns its name.
+// isLost reports whether the coordinators no longer know the index whose evidence is at
+// path, as after a restore from backup. If so, it also returns the name of the index.
 func (c *Client) isLost(ctx context.Context, path string) (IndexName, bool) {
 	bundle, request, err := readEvidence(path)
-	if err != nil || bundle.Policies[len(bundle.Policies)-1].Digest() == c.Policy.Digest { // a restore brings a new policy
+	// A restore always installs a new policy.
+	if err != nil || bundle.Policies[len(bundle.Policies)-1].Digest() == c.Policy.Digest {
 		return IndexName{}, false
 	}
 	_, err = c.Conn.IndexStatus(ctx, bundle.Request.Digest(), 0)
 	return indexNameOf(request), bus.KindOf(err) == bus.KindNotFound
 }
 
-// earlierEvidence returns the evidence of an earlier signature on the file, nil if there is none. The
-// coordinators may not know it after a restore, or know it by the request of another publisher.
+// earlierEvidence returns the evidence of an earlier signature on the index file, or nil if
+// there is none. status is the status of the request, or nil. If the request is not signed,
+// earlierEvidence reads the evidence beside the file: the coordinators may have lost the
+// signature in a restore, or know it under another publisher's request.
 func (q *indexRequest) earlierEvidence(ctx context.Context, status *bus.IndexStatus) (*evidence.IndexBundle, error) {
 	if status != nil && status.State == bus.IndexSigned {
 		data, err := q.Conn.IndexEvidence(ctx, q.digest)
@@ -116,10 +125,12 @@ func (q *indexRequest) earlierEvidence(ctx context.Context, status *bus.IndexSta
 	return bundle, nil
 }
 
-// reasonNeverSigned is the reason to renew a file that keeps a decision on which nothing is signed any more.
+// reasonNeverSigned is the reason for renewing a file whose decision is in the log, but can
+// no longer be signed.
 const reasonNeverSigned = "the policy changed between its decision and its signature"
 
-// renewalReason returns why the file must be replaced to get a current signature, or "".
+// renewalReason returns the reason why the index file must be renewed to get a current
+// signature, or "" if it need not be.
 func (q *indexRequest) renewalReason(ctx context.Context) (string, error) {
 	status, err := q.status(ctx)
 	if err != nil {
@@ -135,8 +146,10 @@ func (q *indexRequest) renewalReason(ctx context.Context) (string, error) {
 	return q.whyOutdated(bundle, q.indexName, q.index.format), nil
 }
 
-// renewIfNeeded returns the request itself or, if the file needs renewal, the request for the file that
-// replaces it.
+// renewIfNeeded returns q or, if the index file must be renewed, the request for its
+// replacement. A renewed file lists the same packages with different bytes, which is
+// necessary because a certificate signs the same bytes only once. Nothing is written to
+// disk here.
 func (q *indexRequest) renewIfNeeded(ctx context.Context) (*indexRequest, error) {
 	why, err := q.renewalReason(ctx)
 	if err != nil || why == "" {
@@ -152,24 +165,26 @@ func (q *indexRequest) renewIfNeeded(ctx context.Context) (*indexRequest, error)
 	return q.forFile(&x)
 }
 
-// checkRenewable refuses to go on with next if others were signed after the file that it replaces:
-// an old index must not come back with other bytes.
+// checkRenewable returns an error if next, the renewal of q, must not be requested because
+// a later index was signed after q's file. Renewal must not bring an old index back.
 func (q *indexRequest) checkRenewable(ctx context.Context, next *indexRequest) error {
 	if next.index.renewedBecause == reasonNeverSigned {
 		return nil
 	}
 	status, err := next.status(ctx)
-	if err != nil || status != nil && status.State != bus.IndexRefused { // an interrupted run has checked it
+	// An interrupted run has already checked next.
+	if err != nil || status != nil && status.State != bus.IndexRefused {
 		return err
 	}
 	verdict, err := q.check(ctx)
 	if verdict != nil && errors.Is(err, ErrRefused) {
-		return nil // the request gets the same verdict on the packages, and may wait for them
+		return nil // next gets the same verdict on the packages, and may wait for them.
 	}
 	return err
 }
 
-// renewedFiles returns what must be written to replace a renewed index at its paths. Links stay.
+// renewedFiles returns the files to write so that all paths have the renewed index, or nil
+// if x was not renewed. For a symlink it returns the target, so that the symlink is kept.
 func (x *Index) renewedFiles(paths []string) ([]durable.File, error) {
 	if x.renewedBecause == "" {
 		return nil, nil
@@ -187,7 +202,8 @@ func (x *Index) renewedFiles(paths []string) ([]durable.File, error) {
 	return files, nil
 }
 
-// replacementFile returns the file that a path leads to, with its mode and other content.
+// replacementFile returns a file that replaces the content at path with data. It resolves
+// symlinks, and preserves the mode of the existing file.
 func replacementFile(path string, data []byte) (f durable.File, err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return f, err

@@ -15,20 +15,21 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// resubmitInterval bounds the pause before an index is requested again whose packages are not decided.
+// resubmitInterval is the approximate pause before an index is requested again if its
+// packages are not decided yet.
 const resubmitInterval = 4 * time.Second
 
-// indexRequest is a file that is to be signed as an index.
+// indexRequest is a request to sign one file as an index of the policy.
 type indexRequest struct {
 	*Client
 
 	index      *Index
 	indexName  IndexName
-	digest     attest.Digest       // by which its status is asked for
-	submission bus.IndexSubmission // without its files
+	digest     attest.Digest       // identifies the request in status queries
+	submission bus.IndexSubmission // without Files, which withAllFiles adds
 
-	base           *base               // what the index continues; nil if it may follow any index
-	evidenceWriter *evidencedir.Writer // gets the evidence; nil if the index is only checked
+	base           *base               // the index that this one must follow; nil if it may follow any index
+	evidenceWriter *evidencedir.Writer // writes the evidence; nil if the index is only checked
 	publication    *Publication        // nil if another program has written the index
 }
 
@@ -51,7 +52,8 @@ func (q *indexRequest) forFile(x *Index) (*indexRequest, error) {
 	return next, nil
 }
 
-// withAllFiles returns the submission with the files that the signer must read, and those files.
+// withAllFiles returns the complete submission, and the local files that it names: the
+// index file, its lists, and the packages that the signer must read.
 func (q *indexRequest) withAllFiles(ctx context.Context) (bus.IndexSubmission, []File, error) {
 	packages, err := q.findNewPackages(ctx)
 	if err != nil {
@@ -63,21 +65,24 @@ func (q *indexRequest) withAllFiles(ctx context.Context) (bus.IndexSubmission, [
 	return submission, files, nil
 }
 
-// uploadAhead uploads the files that the coordinators do not have, and requests no signature. It ignores
-// errors, because [indexRequest.send] uploads whatever is still missing, and reports them.
+// uploadAhead uploads the files that the coordinators lack, without requesting a signature.
+// It ignores errors, because [indexRequest.send] later uploads whatever is still missing
+// and reports any failure.
 func (q *indexRequest) uploadAhead(ctx context.Context) {
 	submission, files, err := q.withAllFiles(ctx)
 	if err != nil {
 		return
 	}
-	// As long as a file is missing, as a new index file is, the coordinator does not ask the signer.
+	// The coordinator does not involve the signer while a file is missing, and a new index
+	// file always is.
 	if reply, err := q.Conn.CheckIndex(ctx, q.Name, submission); err == nil {
 		_ = q.upload(ctx, selectFiles(files, reply.Missing))
 	}
 }
 
-// send calls SubmitIndex or CheckIndex of the connection, and uploads the files that the
-// coordinators do not have.
+// send passes the submission to call, which submits or checks an index, and uploads the
+// files that the coordinators report as missing. If a server refuses the request, the error
+// wraps [ErrRefused].
 func (q *indexRequest) send(ctx context.Context, call func(context.Context, string, bus.IndexSubmission) (bus.IndexSubmitted, error)) (reply bus.IndexSubmitted, err error) {
 	submission, files, err := q.withAllFiles(ctx)
 	if err != nil {
@@ -93,7 +98,9 @@ func (q *indexRequest) send(ctx context.Context, call func(context.Context, stri
 	return reply, AdviseRetry(err)
 }
 
-// check returns what the signer makes of the index. The verdict may come with [ErrRefused].
+// check returns the signer's verdict on the index, without requesting a signature. If the
+// verdict refuses packages, check returns both the verdict and an error that wraps
+// [ErrRefused].
 func (q *indexRequest) check(ctx context.Context) (*verdict.Verdict, error) {
 	reply, err := q.send(ctx, q.Conn.CheckIndex)
 	if err != nil {
@@ -109,6 +116,7 @@ func (q *indexRequest) check(ctx context.Context) (*verdict.Verdict, error) {
 	return v, nil
 }
 
+// refusedPackagesError returns the error, with advice, for a verdict that refuses packages.
 func (q *indexRequest) refusedPackagesError(v *verdict.Verdict) error {
 	err := refusedf("%v is refused: %s must not be listed", q.indexName, words.Count(v.Refused, "package"))
 	if packages := q.findPackagesToRollBack(v); len(packages) > 0 {
@@ -120,7 +128,8 @@ func (q *indexRequest) refusedPackagesError(v *verdict.Verdict) error {
 	return failure.Advise(err, "the line for each refused package says why it is refused, and what to do")
 }
 
-// status returns what is known of the request now; nil if it was never made.
+// status returns the current status of the request, or nil if the coordinators do not know
+// the request.
 func (q *indexRequest) status(ctx context.Context) (*bus.IndexStatus, error) {
 	status, err := q.Conn.IndexStatus(ctx, q.digest, 0)
 	if bus.KindOf(err) == bus.KindNotFound {
@@ -132,9 +141,13 @@ func (q *indexRequest) status(ctx context.Context) (*bus.IndexStatus, error) {
 	return &status, nil
 }
 
-// decide requests the signature and returns what became of it. The status comes with the error
-// if there is one that says why. With awaitPackages a refusal of packages is not final before the
-// deadline; after it the error is both [ErrPending] and [ErrRefused].
+// decide submits the request, and waits until it is signed or refused. If a stored request
+// is refused, decide returns its status together with the error.
+//
+// If awaitPackages is true, decide resubmits a request whose packages are refused until the
+// deadline, after which the error wraps both [ErrPending] and [ErrRefused]. It also
+// resubmits, for at most statementDelay, while the signer has not yet read what the admins
+// signed for a rollback.
 func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.IndexStatus, error) {
 	q.digest = q.submission.Request.Digest()
 	began := time.Now()
@@ -145,7 +158,8 @@ func (q *indexRequest) decide(ctx context.Context, awaitPackages bool) (*bus.Ind
 		status, err := q.await(ctx)
 		awaitsAdmins := q.awaitsAdmins(status) && time.Since(began) < statementDelay
 		mayChange := awaitPackages || awaitsAdmins
-		if !mayChange || !errors.Is(err, ErrRefused) || !refusesPackages(status) { // nothing else changes by waiting
+		// Only a refusal of packages can change by waiting.
+		if !mayChange || !errors.Is(err, ErrRefused) || !refusesPackages(status) {
 			return status, err
 		}
 		left := time.Until(q.Deadline)
@@ -167,14 +181,15 @@ func refusesPackages(s *bus.IndexStatus) bool {
 	return s != nil && s.Verdict != nil && s.Verdict.Refused > 0
 }
 
-// await waits until the request is signed or refused.
+// await waits until the request is signed or refused. For a refusal it returns the status
+// and an error that wraps [ErrRefused]. At the deadline it returns [ErrPending].
 func (q *indexRequest) await(ctx context.Context) (*bus.IndexStatus, error) {
 	within, cancel := context.WithDeadline(ctx, q.Deadline)
 	defer cancel()
 	answer, err := q.Conn.AwaitIndex(within, q.digest)
 	status := &answer
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		status, err = q.status(ctx) // for the reason
+		status, err = q.status(ctx) // The deadline has passed; get the reason for the wait.
 	}
 	switch {
 	case err != nil:
@@ -191,8 +206,8 @@ func (q *indexRequest) await(ctx context.Context) (*bus.IndexStatus, error) {
 	return status, refusedf("%v is refused: %w", q.indexName, refusalOf(status))
 }
 
-// resume is decide for a request that may have been made before. It takes a signature that is
-// there, even if later indexes were signed.
+// resume is like decide, for a request that may have been submitted before. It accepts an
+// existing signature even if later indexes have been signed since.
 func (q *indexRequest) resume(ctx context.Context) (*bus.IndexStatus, error) {
 	status, err := q.status(ctx)
 	switch {

@@ -19,12 +19,14 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// statementDelay bounds the time that an accepted permission or withdrawal needs to reach the signer through the log.
+// statementDelay is the maximum time to wait until an accepted permission or withdrawal has
+// reached the signer through the log.
 const statementDelay = 6 * time.Minute
 
-// FindIndexes returns the index of the policy that a name allows. If the name allows several, it returns the
-// index that was published in dir, which may be empty. It returns more than one index only if they are the
-// indexes of one suite for different clients, which can share a directory.
+// FindIndexes returns the index that matches n and that the publisher may request. If
+// several match, it prefers those that are published in dir, which may be "". It returns
+// two indexes only if they can share a directory (see [IndexTarget.CanShareDirectoryWith]).
+// Any other ambiguity is an error.
 func (c *Client) FindIndexes(n IndexName, dir string) ([]IndexTarget, error) {
 	all, err := c.allowedIndexes("", n)
 	if err != nil {
@@ -41,8 +43,8 @@ func (c *Client) FindIndexes(n IndexName, dir string) ([]IndexTarget, error) {
 	return []IndexTarget{target}, err
 }
 
-// requireSuite returns an error that advises --suite if [indexTargets.suitesOfPairs] finds several suites. what
-// names the repository.
+// requireSuite returns a usage error that advises --suite if [indexTargets.suitesOfPairs]
+// returns several suites, and nil otherwise. what names the repository in the message.
 func (ts indexTargets) requireSuite(what string) error {
 	suites := ts.suitesOfPairs()
 	if len(suites) < 2 {
@@ -52,8 +54,10 @@ func (ts indexTargets) requireSuite(what string) error {
 		"choose one: --suite %s", strings.Join(suites, ", or --suite "))
 }
 
-// suitesOfPairs returns the suites of ts if a suite alone chooses a repository, and at least one of these
-// repositories has two indexes. Advice with --index would then make a command miss the other index.
+// suitesOfPairs returns the names of the suites in ts if --suite is the right flag to
+// choose among ts, and nil otherwise. That is the case if the indexes of each suite form
+// one repository, and at least one suite has a pair of indexes. With --index, a command
+// would miss the second index of that pair.
 func (ts indexTargets) suitesOfPairs() []string {
 	var suites []string
 	for _, t := range ts {
@@ -73,15 +77,18 @@ func (ts indexTargets) suitesOfPairs() []string {
 	return suites
 }
 
-// CanShareDirectoryWith reports whether two indexes serve the releases of one suite to different clients.
+// CanShareDirectoryWith reports whether t and other belong to the same suite, and have
+// formats that can be served from one directory, as apt and rpm can.
 func (t IndexTarget) CanShareDirectoryWith(other IndexTarget) bool {
 	return t.Suite.Name == other.Suite.Name && indexformat.CanShareDirectory(t.Index.Format, other.Index.Format)
 }
 
-// IsPublishedIn reports whether [Client.Publish] has written the index into a directory, which may be empty.
+// IsPublishedIn reports whether [Client.Publish] has written the index into dir. It returns
+// false if dir is "".
 func (t IndexTarget) IsPublishedIn(dir string) bool { return dir != "" && t.isIn(dir) }
 
-// ReadLost passes each entry of the index that is published in dir to each, if a restore has lost that index.
+// ReadLost calls each for every entry of the index t that is published in dir, if the
+// coordinators have lost that index in a restore from backup. Otherwise it does nothing.
 func (c *Client) ReadLost(ctx context.Context, t IndexTarget, dir string, each func(repoindex.Entry) error) error {
 	format, err := indexformat.Lookup(t.Index.Format)
 	if err != nil {
@@ -105,7 +112,8 @@ func (q *indexRequest) awaitsAdmins(s *bus.IndexStatus) bool {
 	return q.publication != nil && refusesPackages(s) && q.publication.awaitsAllOf(verdict.Parse(s.Verdict).Problems)
 }
 
-// awaitsAllOf reports whether a verdict has problems, and all of them are about the versions in p.Awaited.
+// awaitsAllOf reports whether problems is not empty, and consists only of objections to the
+// versions of files in p.Awaited.
 func (p *Publication) awaitsAllOf(problems verdict.Problems) bool {
 	for _, problem := range problems {
 		isAboutVersion := problem.Kind == verdict.Older || problem.Kind == verdict.Fallback
@@ -116,12 +124,13 @@ func (p *Publication) awaitsAllOf(problems verdict.Problems) bool {
 	return len(problems) > 0
 }
 
-// awaits reports whether the file of a repository is in p.Awaited. p may be nil.
+// awaits reports whether the base name of file is in p.Awaited. p may be nil.
 func (p *Publication) awaits(file string) bool {
 	return p != nil && slices.Contains(p.Awaited, path.Base(file))
 }
 
-// findAdded returns the path from which the publication adds a file of the repository, or "" if it does not add the file.
+// findAdded returns the local path, as the user passed it, of the added package with the
+// same base name as file. It returns "" if the publication does not add that package.
 func (q *indexRequest) findAdded(file string) string {
 	if q.publication == nil {
 		return ""
@@ -134,7 +143,8 @@ func (q *indexRequest) findAdded(file string) string {
 	return ""
 }
 
-// findWithdrawnAdded returns a file that the publication adds although the verdict calls it withdrawn, or "".
+// findWithdrawnAdded returns the local path of an added package that v refuses as
+// withdrawn, or "" if there is none.
 func (q *indexRequest) findWithdrawnAdded(v *verdict.Verdict) string {
 	for _, p := range v.Problems {
 		if added := q.findAdded(p.Path); p.Kind == verdict.Withdrawn && added != "" {
@@ -144,8 +154,9 @@ func (q *indexRequest) findWithdrawnAdded(v *verdict.Verdict) string {
 	return ""
 }
 
-// findPackagesToRollBack returns the arguments with which reprosign rollback ends the refusals of a verdict:
-// NAME=VERSION for a withdrawn package, and the file for an older version. v may be nil.
+// findPackagesToRollBack returns the arguments for a reprosign rollback command that would
+// resolve the refusals in v: NAME=VERSION for a withdrawn package, and the file for an
+// older version. v may be nil.
 func (q *indexRequest) findPackagesToRollBack(v *verdict.Verdict) []string {
 	withdrawn, older := q.findRefusedEntries(v)
 	var packages []string
@@ -159,13 +170,15 @@ func (q *indexRequest) findPackagesToRollBack(v *verdict.Verdict) []string {
 	return slices.Compact(packages)
 }
 
-// findRefusedEntries returns the entries that a verdict refuses as withdrawn, and as older versions. It leaves
-// out the older versions that a rollback is about to allow. v may be nil.
+// findRefusedEntries returns the entries that v refuses because they are withdrawn, and
+// those that it refuses because their version is too low. It omits the older versions that
+// a rollback is about to allow. v may be nil.
 func (q *indexRequest) findRefusedEntries(v *verdict.Verdict) (withdrawn, older []repoindex.Entry) {
 	if v == nil || v.Refused == 0 {
 		return nil, nil
 	}
-	_ = q.index.Packages(func(e repoindex.Entry) error { // the verdict is complete without this
+	// The result is only used for advice, so errors are ignored.
+	_ = q.index.Packages(func(e repoindex.Entry) error {
 		i := v.Problems.Index(e.File)
 		if i < 0 || e.Irregular != "" { // An irregular name must not become an argument.
 			return nil
@@ -183,8 +196,9 @@ func (q *indexRequest) findRefusedEntries(v *verdict.Verdict) (withdrawn, older 
 	return withdrawn, q.index.withoutOutranked(older)
 }
 
-// withoutOutranked leaves out the entries beside which the index lists a higher version. Whoever adds such
-// a file wants to offer it too, and a rollback would withdraw the higher version.
+// withoutOutranked removes from entries each package of which x also lists a higher
+// version. A user who adds such a file wants to offer both versions, so a rollback, which
+// withdraws the higher version, would be the wrong advice.
 func (x *Index) withoutOutranked(entries []repoindex.Entry) []repoindex.Entry {
 	_ = x.Packages(func(other repoindex.Entry) error { // The caller has read the index already.
 		entries = slices.DeleteFunc(entries, func(e repoindex.Entry) bool {
@@ -214,10 +228,10 @@ func (q *indexRequest) nameOlderFile(e repoindex.Entry) string {
 
 func (q *indexRequest) adviseRollback(refusal error, packages []string) error {
 	if q.publication != nil && q.publication.IsRollback {
-		return refusal // A rollback is under way, and its caller knows the other packages that belong into the command.
+		return refusal // A rollback is already running, and its caller advises the complete command.
 	}
 	if q.publication != nil && q.publication.site.isRemote() {
-		return refusal // The site advises one command for all indexes.
+		return refusal // [Site.adviseRollback] advises one command for all indexes.
 	}
 	return failure.Advise(refusal, "if the newest published version is bad, an admin runs `%s`, which withdraws that version and goes back", q.rollbackCommand(packages...))
 }
@@ -232,7 +246,8 @@ func (q *indexRequest) rollbackCommand(packages ...string) string {
 	return q.Invocation.Here(command...)
 }
 
-// Stored returns all versions of some packages that the repository in dir contains for the index, listed or not.
+// Stored returns all versions of the named packages that the repository in dir stores for
+// the index, whether or not they are listed.
 func (t IndexTarget) Stored(dir string, packages []string) ([]repository.Package, error) {
 	format, err := indexformat.Lookup(t.Index.Format)
 	if err != nil {

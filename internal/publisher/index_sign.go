@@ -15,17 +15,18 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// IndexResult is what the signer made of an index.
+// IndexResult is the outcome of checking, signing or publishing an index.
 type IndexResult struct {
 	IndexName
 
 	SHA256  attest.Digest // of the index file
 	Request attest.Digest
 	Verdict *verdict.Verdict // nil if the signer refused the index before it judged the packages
-	Written []string         // files, the one that clients read first at the beginning
+	Written []string         // paths of the written files, starting with the file that clients read first
 	Left    []string         // package files that [Client.Publish] took out of the index
-	// Changes says what [Client.Publish] has changed for clients, beginning with the index of an interrupted run.
-	// It is nil if no index was published, and for a rollback.
+	// Changes lists what [Client.Publish] has changed for clients, starting with the
+	// changes of an interrupted run that it has finished. It is nil if no index was
+	// published, and for a rollback in a directory.
 	Changes []offer.Update
 	// ToRollBack are the refused packages that a rollback would fix, as arguments of reprosign rollback.
 	ToRollBack []string
@@ -33,6 +34,8 @@ type IndexResult struct {
 	older []repoindex.Entry // the packages that are refused because the index may not go back to their versions
 }
 
+// result returns the result for the verdict v, which may be nil. It adds local details to
+// the problems in v.
 func (q *indexRequest) result(ctx context.Context, v *verdict.Verdict) *IndexResult {
 	if v != nil {
 		q.explainUndecided(ctx, v.Problems)
@@ -54,8 +57,9 @@ func (q *indexRequest) resultOfRefusal(ctx context.Context, err error) *IndexRes
 	return q.result(ctx, nil)
 }
 
-// CheckIndex returns what [Client.SignIndex] would make of an index, and changes nothing. There is
-// a result whenever a server has accepted or refused the index, also with an error.
+// CheckIndex returns the signer's verdict on x as the index t, without requesting a
+// signature or writing any file. If a server has accepted or refused the index, the result
+// is not nil, even if there is also an error.
 func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
 	q, err := c.newIndexRequest(x, t.Name())
 	if err != nil {
@@ -64,7 +68,7 @@ func (c *Client) CheckIndex(ctx context.Context, x *Index, t IndexTarget) (*Inde
 	return q.preview(ctx)
 }
 
-// preview is [Client.CheckIndex] for a request.
+// preview implements [Client.CheckIndex].
 func (q *indexRequest) preview(ctx context.Context) (*IndexResult, error) {
 	files, err := q.index.readFilesDatabase()
 	if err != nil {
@@ -83,17 +87,20 @@ func (q *indexRequest) preview(ctx context.Context) (*IndexResult, error) {
 	return q.result(ctx, v), err
 }
 
-// SignIndex has an index signed, verifies the evidence, and writes signatures and evidence beside the
-// index. After a pacman database it does the same for the files database beside it; a refusal of
-// that one is only a warning. There is a result whenever a server has signed or refused the
-// index, also with an error.
+// SignIndex requests the signature for x as the index t, verifies the evidence, and writes
+// the signatures and the evidence beside the index file. Before it writes the signatures,
+// it writes the evidence of the index and of its packages below x.Root. If a server has
+// signed or refused the index, the result is not nil, even if there is also an error.
 //
-// Before the signatures, Index.Root gets the evidence of the index and its packages.
+// For a pacman database, SignIndex then does the same for the files database beside it. A
+// refusal of the files database is only a warning.
 //
-// If the file was signed before, by other certificates than the policy names now or with evidence
-// that the newest policy does not accept, SignIndex replaces it by one with the same packages.
+// If the file was signed before, but by certificates other than those the policy now names,
+// or with evidence that the newest policy does not accept, SignIndex replaces it with a
+// file that lists the same packages.
 //
-// SignIndex can be called again for the same files, wherever it was interrupted.
+// After an interruption at any point, it is safe to call SignIndex again for the same
+// files.
 func (c *Client) SignIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
 	return c.withEvidenceWriter(ctx, x.Root, t.Suite.Name, func(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
 		q, result, err := c.requestFor(ctx, served, x, t)
@@ -104,11 +111,12 @@ func (c *Client) SignIndex(ctx context.Context, x *Index, t IndexTarget) (*Index
 	})
 }
 
-// CheckAndSignIndex is [Client.SignIndex] with the verdict of [Client.CheckIndex]: it refuses an index that was
-// signed before and would not be signed today, for example because a package was withdrawn. It also
-// does [Client.UpdatePackageSignatures] for the packages beside the index.
+// CheckAndSignIndex is like [Client.SignIndex], but refuses an index that was signed before
+// and would not be signed today, for example because a package was withdrawn. It also calls
+// [Client.UpdatePackageSignatures] for the packages beside the index.
 func (c *Client) CheckAndSignIndex(ctx context.Context, x *Index, t IndexTarget) (*IndexResult, error) {
-	// Another program has written the index, the lists and the packages, so their modes are not ours to change.
+	// Only warn. Another program wrote the index, the lists and the packages, so their
+	// modes are left alone.
 	if webfile.IsPrivate(x.path) {
 		c.Progress.Warnf("other users cannot read %s; if a web server must, run chmod a+rX on the index and the packages, and write them with umask 022", x.path)
 	}
@@ -137,8 +145,8 @@ func (c *Client) checkAndSign(ctx context.Context, served *evidencedir.Writer, x
 	return result, c.UpdatePackageSignatures(ctx, x, func(file string) string { return filepath.Join(filepath.Dir(x.path), file) })
 }
 
-// requestFor returns the request for an index, or for the file that must replace it. A refusal comes
-// with a result.
+// requestFor returns the request for x or, if x must be renewed, for its replacement. It
+// returns a result only together with an error that wraps [ErrRefused].
 func (c *Client) requestFor(ctx context.Context, served *evidencedir.Writer, x *Index, t IndexTarget) (*indexRequest, *IndexResult, error) {
 	q, err := c.newIndexRequest(x, t.Name())
 	if err != nil {
@@ -156,7 +164,8 @@ func (c *Client) requestFor(ctx context.Context, served *evidencedir.Writer, x *
 	return next, nil, err
 }
 
-// signOrFind has the index signed, or finds the signature that it has.
+// signOrFind requests the signature for the index, or reuses the signature that it already
+// has, and writes the signature files.
 func (q *indexRequest) signOrFind(ctx context.Context) (*IndexResult, error) {
 	return q.signAndWrite(ctx, func(files *filesDatabase) (*bus.IndexStatus, error) {
 		status, err := q.decide(ctx, q.AwaitPackages)
@@ -167,7 +176,9 @@ func (q *indexRequest) signOrFind(ctx context.Context) (*IndexResult, error) {
 	})
 }
 
-// signAndWrite does all that comes before and after the decision about the index itself.
+// signAndWrite checks the index locally, calls decide to get it signed, and writes the
+// signatures and the evidence. It then does the same for the files database, if there is
+// one. decide receives that files database, or nil.
 func (q *indexRequest) signAndWrite(ctx context.Context, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
 	if err := q.index.checkName(); err != nil {
 		return nil, err
@@ -199,8 +210,10 @@ func (q *indexRequest) signAndWrite(ctx context.Context, decide func(*filesDatab
 	return result, err
 }
 
-// checkOnlyFilesFollowed returns the status of a database that the coordinators refuse as old, if only
-// its own files database was signed after it. Otherwise it returns the refusal.
+// checkOnlyFilesFollowed handles a database that the coordinators refuse because it is not
+// the last signed file. If the database is signed, and only its own files database was
+// signed after it, the refusal is harmless, and checkOnlyFilesFollowed returns the
+// database's status. Otherwise it returns an error, usually refused.
 func (q *indexRequest) checkOnlyFilesFollowed(ctx context.Context, files *Index, refused error) (*bus.IndexStatus, error) {
 	next, err := q.filesRequest(ctx, files)
 	if err != nil {
@@ -215,13 +228,15 @@ func (q *indexRequest) checkOnlyFilesFollowed(ctx context.Context, files *Index,
 			return nil, refused
 		}
 	}
-	if _, err := next.decide(ctx, false); err != nil { // refused unless it is the newest
+	// This is refused unless the files database is the last signed file.
+	if _, err := next.decide(ctx, false); err != nil {
 		return nil, err
 	}
 	return status, nil
 }
 
-// filesRequest returns the request for the files database, or for the file that must replace it.
+// filesRequest returns the request for the files database or, if that must be renewed, for
+// its replacement.
 func (q *indexRequest) filesRequest(ctx context.Context, files *Index) (*indexRequest, error) {
 	next, err := q.forFile(files)
 	if err != nil {
@@ -230,7 +245,9 @@ func (q *indexRequest) filesRequest(ctx context.Context, files *Index) (*indexRe
 	return next.renewIfNeeded(ctx)
 }
 
-// signFilesDatabase has the files database signed after the database of the request.
+// signFilesDatabase gets the files database signed, and returns the paths that it has
+// written. Call it after q's database is signed. If the files database is unreadable or
+// refused, it warns and removes the old signatures.
 func (q *indexRequest) signFilesDatabase(ctx context.Context, files *filesDatabase) ([]string, error) {
 	refused := files.unreadable
 	if files.index != nil {
@@ -238,7 +255,7 @@ func (q *indexRequest) signFilesDatabase(ctx context.Context, files *filesDataba
 		if err != nil {
 			return nil, err
 		}
-		// A signature from an earlier time is as good: the packages are the same.
+		// An earlier signature is sufficient, because the packages are the same.
 		_, refused = next.resume(ctx)
 		if refused == nil {
 			return next.writeSignatures(ctx, filesKind)

@@ -21,7 +21,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// checkName reports why no signatures can be written beside the index.
+// checkName returns an error if the name of the index file lacks the prefix from which its
+// format derives the names of the signature files.
 func (x *Index) checkName() error {
 	if prefix := x.format.FilePrefix; !strings.HasPrefix(filepath.Base(x.path), prefix) {
 		return failure.Usagef("%s: the name of the index file must begin with %s, because its signatures are named after it", x.path, prefix)
@@ -29,9 +30,10 @@ func (x *Index) checkName() error {
 	return nil
 }
 
-// writeSignatures downloads the evidence of the signed index, verifies it here, and writes the signatures
-// and the evidence beside the index, and the index itself if it was renewed. It returns the names
-// of the signatures and the evidence. kind is for databases.
+// writeSignatures downloads and verifies the evidence of the signed index, and writes the
+// signatures and the evidence beside the index file. If the index was renewed, it replaces
+// the index file too. It returns the paths of the signatures and the evidence. kind is
+// filesKind for a pacman files database, and packagesKind for any other index.
 func (q *indexRequest) writeSignatures(ctx context.Context, kind string) ([]string, error) {
 	x := q.index
 	data, err := q.Conn.IndexEvidence(ctx, q.digest)
@@ -70,8 +72,9 @@ func (q *indexRequest) writeSignatures(ctx context.Context, kind string) ([]stri
 		return nil, err
 	}
 	files = append(files, renewed...)
-	slices.Reverse(files) // what clients read first is replaced last
-	// A file that is right may be a link, which the repository's tool needs to stay one.
+	slices.Reverse(files) // Replace last the file that clients read first.
+	// Skip the files that are up to date. Such a file may be a symlink that the
+	// repository's tool relies on.
 	files = slices.DeleteFunc(files, func(f durable.File) bool {
 		same, err := fileMatches(f.Path, repositoryFile(f.Data))
 		return err == nil && same
@@ -89,7 +92,8 @@ func (q *indexRequest) writeSignatures(ctx context.Context, kind string) ([]stri
 	return names, nil
 }
 
-// repairModes lets the web server read the files beside the index that had the right content already.
+// repairModes makes the files at paths, which are beside the index, readable for the web
+// server. It matters for the files that were not rewritten because they were up to date.
 func (q *indexRequest) repairModes(paths []string) {
 	var names []string
 	for _, path := range paths {
@@ -98,7 +102,8 @@ func (q *indexRequest) repairModes(paths []string) {
 	webfile.Repair(filepath.Dir(q.index.path), names, q.Progress.Warnf)
 }
 
-// verify verifies that evidence is about this file as this index.
+// verify verifies the evidence in data. It checks that the evidence is about q's file and
+// index, and has the kinds of signatures that the format needs.
 func (q *indexRequest) verify(data []byte) (*evidence.IndexBundle, *evidence.IndexReport, error) {
 	bundle, report, err := verifyIndex(data, q.Trust, q.index.path, bytes.NewReader(q.index.parsed.Content))
 	if err != nil {
@@ -140,7 +145,8 @@ func VerifyDatabase(ctx context.Context, path string, trust evidence.Trust, conn
 	return err
 }
 
-// verifyIndex verifies evidence, and that it is about a file.
+// verifyIndex verifies the index evidence in data against trust, and checks that it is
+// about the content of file. name identifies the file in errors.
 func verifyIndex(data []byte, trust evidence.Trust, name string, file io.Reader) (*evidence.IndexBundle, *evidence.IndexReport, error) {
 	bundle, err := evidence.ParseIndex(data)
 	if err != nil {
@@ -156,7 +162,8 @@ func verifyIndex(data []byte, trust evidence.Trust, name string, file io.Reader)
 	return bundle, report, nil
 }
 
-// signatureFiles returns the files with signatures, beginning with the one that clients read first.
+// signatureFiles returns the signature files for the index at each of paths, starting with
+// the file that clients read first.
 func (x *Index) signatureFiles(bundle *evidence.IndexBundle, paths []string) ([]durable.File, error) {
 	var files []durable.File
 	for _, s := range x.format.Signatures { // [indexRequest.verify] has checked their kinds

@@ -14,14 +14,16 @@ import (
 	"github.com/reprosign/reprosign/internal/status/verdict"
 )
 
-// undecidedFiles are the problems of the packages that no decision names, by the digests of their files.
+// undecidedFiles maps the digest of each package for which the signer found no decision to
+// its problem in the verdict.
 type undecidedFiles map[attest.Digest]*verdict.Problem
 
 func (u undecidedFiles) digests() []attest.Digest { return slices.Collect(maps.Keys(u)) }
 
-// explainUndecided rewrites the problems of the files that were decided, although the signer has found no
-// decision. The signer looks a file up only by its listed name, and only in the suites that count for the
-// index. The verdict is complete without this, so errors are ignored.
+// explainUndecided gives a more precise reason to each problem of kind [verdict.Undecided]
+// whose file does have a decision. The signer misses such a decision because it looks a
+// file up only by its listed name, and only in the suites that count for the index. The
+// explanation is optional, so errors are ignored.
 func (q *indexRequest) explainUndecided(ctx context.Context, problems verdict.Problems) {
 	if !problems.Has(verdict.Undecided) {
 		return
@@ -69,7 +71,8 @@ func (q *indexRequest) explainOtherNames(ctx context.Context, target IndexTarget
 	}
 }
 
-// findDecidedName returns the name that a file has in the verified evidence of d, or "" if it cannot tell.
+// findDecidedName returns the name of d.File in the verified evidence of d.Release. It
+// returns "" if the evidence is unavailable, does not verify, or lacks the file.
 func (c *Client) findDecidedName(ctx context.Context, d bus.FileDecision) string {
 	report, _, err := c.verifyReleaseOf(ctx, d.Release, d.File)
 	if err != nil {

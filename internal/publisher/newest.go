@@ -13,16 +13,17 @@ import (
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 )
 
-// NewestTrust is the trust file that users get today. A publisher's own trust file often dates from
-// the day of the installation, so it cannot tell which signature and which proof users need.
+// NewestTrust is the trust file that users get today. It determines which signatures and
+// proofs users need. The publisher's own trust file is unsuitable for that, because it
+// often dates from the day of the installation.
 type NewestTrust struct {
 	client *Client
 	trust  evidence.Trust
 	chain  *policy.Chain
 }
 
-// NewestTrust follows the coordinator's policies from Client.Trust. If that fails, it warns, and
-// returns the client's own trust.
+// NewestTrust downloads the coordinator's policies, and verifies their chain from c.Trust.
+// If that fails, it warns and falls back to c.Trust.
 func (c *Client) NewestTrust(ctx context.Context) (*NewestTrust, error) {
 	trust, err := c.followPolicies(ctx)
 	if err != nil {
@@ -36,23 +37,28 @@ func (c *Client) NewestTrust(ctx context.Context) (*NewestTrust, error) {
 	return &NewestTrust{client: c, trust: trust, chain: chain}, nil
 }
 
+// followPolicies downloads the coordinator's policies, and returns c.Trust advanced to the
+// newest policy.
 func (c *Client) followPolicies(ctx context.Context) (evidence.Trust, error) {
 	reply, err := c.Conn.Policies(ctx, bus.PolicyRequest{})
 	if err != nil {
 		return evidence.Trust{}, err
 	}
-	// Users do not have the witnesses that the publisher chose for itself.
+	// Leave out the witnesses that the publisher has chosen for itself, because users do
+	// not have them.
 	return verify.Follow(evidence.Trust{Policy: c.Trust.Policy, History: c.Trust.History}, reply.Policies)
 }
 
-// preferred returns the certificates whose signatures go beside the files of a release.
+// preferred returns the fingerprints of the certificates whose signatures are written
+// beside the files of r's release, best first.
 func (n *NewestTrust) preferred(r *evidence.Report) []string {
 	return export.PreferredIn(n.chain, r)
 }
 
-// AddProof takes evidence that verifies with Client.Trust, and adds the proof if the newest trust
-// file requires it. If no proof can help, as after a theft, it warns about the subject, and returns
-// the evidence unchanged: only the caller's own trust file decides whether evidence is accepted.
+// AddProof returns data, which is evidence that verifies with Client.Trust, with a proof
+// added if the newest trust file requires one. If no proof can help, as after a key theft,
+// it sends a warning that names subject, and returns data unchanged. Only the caller's own
+// trust file decides whether evidence is accepted.
 func (n *NewestTrust) AddProof(ctx context.Context, subject string, data []byte) ([]byte, error) {
 	c := n.client
 	proven, err := c.prover(c.Deadline).WithProof(ctx, data, n.checkWithBothTrusts)

@@ -17,7 +17,7 @@ type EventKind int
 const (
 	// Activity says what is being done. It replaces the activity before it. An empty text ends it.
 	Activity EventKind = iota
-	// Waiting says why the work waits. The same reason may come many times.
+	// Waiting gives the reason for a wait. The same reason may be sent many times.
 	Waiting
 	// Note is information that may help the user.
 	Note
@@ -27,17 +27,17 @@ const (
 	Warning
 	// Transfer is an [Activity] that can take so long that a log should show it from time to time.
 	Transfer
-	// Followed says that a release, of which there may have been [Waiting] events, is not followed any more.
+	// Followed marks the end of following a release, and so ends its [Waiting] events.
 	Followed
 )
 
-// Event is a message for the user. Its texts may come from others, and may contain control
-// characters.
+// Event is a message for the user. Its texts may come from untrusted sources, and may
+// contain control characters.
 type Event struct {
 	Kind    EventKind
 	Subject string // what is waited for or transferred; empty if the whole work waits
 	Text    string
-	Release *query.Release // that is waited for, if any
+	Release *query.Release // the release that is waited for, or nil
 	// Routine marks a [Waiting] event that every release has, and that a log may leave out.
 	Routine bool
 }
@@ -68,7 +68,8 @@ func (p Progress) withoutRepeats() Progress {
 	}
 }
 
-// withRemoteName returns a Progress that names a remote wherever a text names its temporary copy.
+// withRemoteName returns a Progress that replaces copyDir, the temporary copy of a remote,
+// with remote in the text of each event, and passes the event to p.
 func (p Progress) withRemoteName(copyDir, remote string) Progress {
 	if p == nil {
 		return nil
@@ -84,7 +85,8 @@ func (p Progress) Activityf(format string, args ...any) {
 	p.send(Activity, "", fmt.Sprintf(format, args...))
 }
 
-// Transfer sends a [Transfer] event. The numbers are bytes.
+// Transfer sends a [Transfer] event which reports that done of size bytes have been
+// transferred.
 func (p Progress) Transfer(what string, done, size int64) {
 	const step, percent = 1024, 100
 	total := float64(size) / step
@@ -98,12 +100,13 @@ func (p Progress) Transfer(what string, done, size int64) {
 	p.send(Transfer, what, fmt.Sprintf("%s: %d%% of %.1f %s", what, percent*min(done, size)/max(size, 1), total, unit))
 }
 
-// Count sends a [Transfer] event for things that are counted.
+// Count sends a [Transfer] event which reports that done of all items have been processed.
 func (p Progress) Count(what string, done, all int) {
 	p.send(Transfer, what, fmt.Sprintf("%s: %d of %d", what, done, all))
 }
 
-// Reading returns a reader that sends a [Transfer] from time to time, and ends with the context.
+// Reading wraps from in a reader that periodically sends [Transfer] events, and fails once
+// ctx is done. size is the expected number of bytes.
 func (p Progress) Reading(ctx context.Context, what string, size int64, from io.Reader) io.Reader {
 	return &progressReader{ctx: ctx, from: from, progress: p, label: what, size: size}
 }
@@ -114,7 +117,7 @@ func (p Progress) Idle() { p.send(Activity, "", "") }
 // Wait sends a [Waiting] event for the whole work.
 func (p Progress) Wait(reason string) { p.send(Waiting, "", reason) }
 
-// WaitOn sends a [Waiting] event for one thing.
+// WaitOn sends a [Waiting] event whose subject is what.
 func (p Progress) WaitOn(what, reason string) { p.send(Waiting, what, reason) }
 
 // Notef sends a [Note].

@@ -12,10 +12,12 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 )
 
-// Publication is a change to a repository that [repository] manages.
+// Publication describes a change to a repository that package [repository] manages.
+// [Client.PublishAll] applies it.
 type Publication struct {
 	Dir string
-	// Remote, if set, is the address of a bucket or a Git branch that has the repository in place of Dir.
+	// Remote, if set, is the address of a bucket or a Git branch that holds the repository.
+	// It is used instead of Dir.
 	Remote string
 
 	Add, Remove []string // package files
@@ -23,48 +25,55 @@ type Publication struct {
 	Fields      []string // of a Release file, as NAME=VALUE
 	Keep        string   // how many versions of each package are listed, or "all"; "" changes nothing
 	Supersede   bool     // continue the index in Dir even if a later one was signed
-	// Restore first brings Dir to what the last signed index lists. Add may then also name directories
-	// in which to look for the listed files.
+	// Restore first resets Dir to the packages of the last signed index. Add may then also
+	// name directories in which to look for the files of these packages.
 	Restore bool
 	// Prune, if set, is how long a package file stays in Dir when no index lists it.
 	Prune *time.Duration
 
-	// IsRollback says that Add and Remove are the exact change: no added file replaces another file, and a
-	// file to remove may be gone already.
+	// IsRollback marks Add and Remove as the exact change of a rollback: no added file
+	// replaces another file, and a file to remove may be gone already.
 	IsRollback bool
-	// Awaited has the base names of older files that the admins have allowed only a moment ago, by a permission
-	// or by withdrawing a later version. The run waits while the signer refuses nothing but their versions.
+	// Awaited holds the base names of older files that the admins have only just allowed,
+	// by a permission or by withdrawing a later version. The run waits as long as the
+	// signer's only objection is to the versions of these files.
 	Awaited []string
 
-	// Confirm, if not nil, asks the person before a change that stops existing clients.
+	// Confirm, if not nil, asks the user to confirm a risky change, such as one that stops
+	// updates for existing clients.
 	Confirm func(ctx context.Context, question string) (bool, error)
 	// AcceptsLosses allows an index that cuts existing clients off, such as an index without their component.
 	AcceptsLosses bool
 
 	site   *Site          // nil unless a [Site] makes the change
-	copies []string       // the directories of Add
+	copies []string       // for a restore, the directories that were in Add
 	fields []deb822.Field // from Fields and Keep
 
 	otherArguments []string // the files and flags that concern only the repository's other index, for hints
 
 	reviewed attest.Digest // the request of the last signed index that [reviewRestores] has seen
 
-	addedPackages map[string]bool // the names of the packages that the earlier rounds of a run have added
+	addedPackages map[string]bool // names of the packages that earlier rounds have added
 
-	// These are set if Add has rpm packages that this program has signed, or only some of the named files.
-	given        []string          // Add as the person has named it
-	originals    map[string]string // the named file for each signed copy
+	// These fields are set once Add differs from the user's list, because rpm packages were
+	// replaced with signed copies or were split into rounds.
+	given        []string          // Add as the user passed it
+	originals    map[string]string // maps each path in Add to the path that the user passed
 	isLaterRound bool
 }
 
-// Publish changes a repository, has its index signed, and shows it to clients. Before that it
-// publishes or discards the index of an earlier call that was interrupted. If no index had to be
-// signed, result and error are nil, unless the published one lists a package that the signer now
-// refuses. It refuses a directory that lacks the last signed index, unless the directory is new and
-// loses no listed package. After [ErrRefused] the index is as it was, and so are the
-// packages, except for the files that a restore has put back and the unlisted files that were pruned.
+// Publish applies p to a repository, gets the new index signed, and makes it visible to
+// clients. It first publishes or discards the pending index of an interrupted call. If no
+// index needs signing, the result and the error are nil, unless the published index lists a
+// package that the signer now refuses.
 //
-// Publish is for one index. If [Client.PublishAll] has several results, Publish returns the last of them.
+// Publish refuses a directory that lacks the last signed index, unless the directory is new
+// and no listed package would be lost. After [ErrRefused] the index is unchanged, and so
+// are the packages, except for files that a restore has put back and unlisted files that
+// were pruned.
+//
+// Publish is meant for a single index. If [Client.PublishAll] would report several results,
+// Publish returns the last.
 func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, error) {
 	var last *IndexResult
 	err := c.PublishAll(ctx, p, func(result *IndexResult) error {
@@ -74,12 +83,15 @@ func (c *Client) Publish(ctx context.Context, p Publication) (*IndexResult, erro
 	return last, err
 }
 
-// PublishAll is [Client.Publish] for each index that a publication concerns, because a directory can serve
-// both debs and rpms. It passes each result to report, and stops at the first error. An index with more new
-// rpm packages than the signer reads at once is published in several rounds, each with a result.
+// PublishAll is like [Client.Publish] for every index that p concerns; one directory can
+// serve both debs and rpms. It passes each result to report, and stops at the first error,
+// except that a publication which adds no packages continues after a refusal. An index with
+// more new rpm packages than the signer reads at once is published in several rounds, each
+// with its own result.
 //
-// With a remote, PublishAll continues the indexes that the remote serves, as [continuation] describes. It
-// gets the signer's verdict on all indexes and uploads the new packages before it has any index signed.
+// If p.Remote is set, PublishAll continues the indexes that the remote serves, as described
+// at [continuation]. It gets the signer's verdict on all indexes, and uploads the new
+// packages, before it requests any signature.
 func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*IndexResult) error) error {
 	if p.Prune != nil && *p.Prune < 0 {
 		return failure.Usagef("--prune is negative; pass the time for which unlisted files are kept, such as 7d")
@@ -105,7 +117,7 @@ func (c *Client) PublishAll(ctx context.Context, p Publication, report func(*Ind
 	return err
 }
 
-// publishInDirectory is [Client.PublishAll] for a publication without a remote.
+// publishInDirectory implements [Client.PublishAll] for a local directory.
 func (c *Client) publishInDirectory(ctx context.Context, p Publication, report func(*IndexResult) error) error {
 	runs, err := c.withProgress(c.Progress.withoutRepeats()).planRuns(p)
 	if err != nil {
@@ -131,7 +143,8 @@ func (c *Client) publishInDirectory(ctx context.Context, p Publication, report f
 		}
 		err := run.publishInRounds(ctx, report)
 		refusals = errors.Join(refusals, err)
-		// After a withdrawal, a run without packages must name all that has to leave.
+		// A publication that adds nothing continues after a refusal, so that it reports the
+		// withdrawn packages of every index.
 		if err != nil && (len(p.Add) > 0 || !errors.Is(err, ErrRefused)) {
 			break
 		}
@@ -139,7 +152,8 @@ func (c *Client) publishInDirectory(ctx context.Context, p Publication, report f
 	return refusals
 }
 
-// publishOnce makes one new index, if that is needed.
+// publishOnce runs one round: it writes, signs and publishes a new index, if the repository
+// needs one.
 func (run *publishRun) publishOnce(ctx context.Context) (*IndexResult, error) {
 	p := run.request
 	if !osfile.Exists(p.Dir) && !p.Restore {
