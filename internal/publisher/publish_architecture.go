@@ -13,8 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// checkOneArchitecture warns of given files that bring a further architecture into a database. It refuses a file
-// that takes the place of its package for another architecture, because upgrades would fail on those machines.
+// checkOneArchitecture checks the added files of a pacman database, which serves a single
+// architecture. listed is the database's current content. It warns about a file that brings
+// in a second architecture. It refuses a file that would replace the same package of
+// another architecture, because upgrades would fail on those machines.
 func (run *publishRun) checkOneArchitecture(listed []repoindex.Entry) error {
 	byPackage := run.architecturesByPackage(listed)
 	served := slices.Compact(slices.Sorted(maps.Values(byPackage)))
@@ -43,12 +45,14 @@ func (run *publishRun) checkOneArchitecture(listed []repoindex.Entry) error {
 	return nil
 }
 
-// clientArchitecture corrects a misspelled architecture, which has its own warning and needs no index of its own.
+// clientArchitecture returns architecture as clients spell it. A misspelled architecture
+// gets its own warning, and must not be mistaken for a second architecture.
 func (run *publishRun) clientArchitecture(architecture string) string {
 	return repository.ClientsArchitecture(run.format.Name, architecture)
 }
 
-// architecturesByPackage leaves out the packages for all machines, and the files that the run removes.
+// architecturesByPackage returns the architecture of each package in listed, by package
+// name. It omits architecture-independent packages, and the files that the run removes.
 func (run *publishRun) architecturesByPackage(listed []repoindex.Entry) map[string]string {
 	byPackage := map[string]string{}
 	for _, e := range listed {
@@ -65,7 +69,8 @@ func describeMix(file repository.PackageFile, others ...string) string {
 	return fmt.Sprintf("%s is for %s, but a pacman database serves one architecture, and this database is for %s", file.Path, file.Architecture, words.And(others))
 }
 
-// adviseOwnIndex says how to publish the given files of an architecture in a second database with the same name.
+// adviseOwnIndex returns advice on how to publish the added files for architecture in a
+// second database with the same name.
 func (run *publishRun) adviseOwnIndex(architecture string) string {
 	suite := run.target.Suite
 	database := run.target.publishedAs(run.format)

@@ -26,10 +26,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// scratchDirectory holds the signed copies of rpm packages until the repository has taken them.
+// scratchDirectory is a temporary directory for the signed copies of rpm packages, until
+// they are added to the repository. It is created on first use.
 type scratchDirectory struct{ path string }
 
-// newSubdirectory returns an empty directory, so that each copy can have its decided name.
+// newSubdirectory creates an empty subdirectory. Each copy gets its own, so that it can
+// have the file name from its decision.
 func (s *scratchDirectory) newSubdirectory() (dir string, err error) {
 	if s.path == "" {
 		s.path, err = os.MkdirTemp("", "reprosign-publish-")
@@ -46,21 +48,23 @@ func (s *scratchDirectory) remove() {
 	}
 }
 
-// attacher is the state of [publishRun.attachSignatures].
+// attacher holds the state of one call of [publishRun.attachSignatures].
 type attacher struct {
 	*publishRun
 
 	scratch *scratchDirectory
-	current []string                          // the certificates for artifacts in the newest policy
-	listed  map[attest.Digest]repoindex.Entry // by the last signed index
+	current []string                          // fingerprints of the newest policy's artifact certificates
+	listed  map[attest.Digest]repoindex.Entry // entries of the last signed index, by digest of the built file
 
 	signedByOthers []string // the new files that another program has signed
 	signedLong     []string // the new files whose signature old versions of rpm cannot read
 	signedRetired  []string // the files that no current certificate has signed
 }
 
-// attachSignatures replaces each rpm package of the run by the file that clients are to get. That file has the
-// decided name, and the signature of a current key if its release has one.
+// attachSignatures replaces each rpm package in run.request.Add with the file that clients
+// will download. An rpm carries its signature inside, so this is usually a copy in scratch.
+// The copy has the file name from the decision and an embedded signature, by a current key
+// if the release has one.
 func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDirectory) error {
 	defer run.Progress.Idle()
 	last, err := run.lastSignedRPMs(ctx, run.target)
@@ -98,7 +102,8 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 	return nil
 }
 
-// prepare returns the path of the file that the repository takes for a given package.
+// prepare returns the path of the file to add to the repository for the package at given.
+// That is given itself, a file that the repository already stores, or a new signed copy.
 func (a *attacher) prepare(ctx context.Context, given string) (string, error) {
 	scanned, err := scanRPM(given)
 	if err != nil {
@@ -121,7 +126,7 @@ func (a *attacher) prepare(ctx context.Context, given string) (string, error) {
 		return "", err
 	}
 	if len(signatures) == 0 && scanned.IsSigned {
-		return given, nil // The signer says why no decision covers the package.
+		return given, nil // The signer reports why no decision covers the package.
 	}
 	if len(signatures) == 0 {
 		return "", a.explainUnsigned(ctx, given, scanned.Path.Built)
@@ -143,7 +148,8 @@ func (a *attacher) prepare(ctx context.Context, given string) (string, error) {
 	return writeSigned(given, chosen, dir)
 }
 
-// scanRPM also refuses a package that no index can state.
+// scanRPM reads the rpm package at file. It fails if no index entry can be written for the
+// package.
 func scanRPM(file string) (*rpmfile.Scanned, error) {
 	f, err := userfile.Open(file)
 	if err != nil {
@@ -158,14 +164,16 @@ func scanRPM(file string) (*rpmfile.Scanned, error) {
 	return scanned, err
 }
 
-// findListed returns the file with which the last signed index lists a package, unless the package could get
-// the signature of a newer key. So a job that names all its packages each time downloads no evidence.
+// findListed returns the local file that the last signed index lists for the scanned
+// package, and true. It returns false if the package is not listed, if its listed signature
+// is by a retired key, or if no intact copy is at hand. This shortcut spares a job that
+// passes all its packages every time from downloading their evidence.
 func (a *attacher) findListed(given string, scanned *rpmfile.Scanned) (string, bool) {
 	e, isListed := a.listed[scanned.Path.Built]
 	if !isListed {
 		return "", false
 	}
-	at, _ := rpmname.ParsePath(e.File) // The reader has refused other paths.
+	at, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
 	if at.Certificate != "" && !slices.Contains(a.current, at.Certificate) {
 		return "", false
 	}
@@ -177,9 +185,10 @@ func (a *attacher) findListed(given string, scanned *rpmfile.Scanned) (string, b
 	return stored, isIntact
 }
 
-// findStored returns the repository's file of a package with a signature by the same key as chosen, or "".
-// A release that a restore has lost gets other signatures when it is submitted again, but its path in the
-// repository must keep its bytes. The signer verifies the file's signature.
+// findStored returns the file that the repository already stores for the package at, signed
+// by the same key as chosen, or "" if there is none. A release that was lost in a restore
+// from backup gets different signatures when it is submitted again, but the bytes at a
+// repository path must never change. The signer verifies the stored file's signature.
 func (a *attacher) findStored(ctx context.Context, at rpmname.Path, chosen headerSignature) (string, error) {
 	at.Certificate = chosen.Certificate
 	at.FileName = chosen.fileName
@@ -201,10 +210,12 @@ func (a *attacher) findStored(ctx context.Context, at rpmname.Path, chosen heade
 type headerSignature struct {
 	evidence.EmbeddedSignature
 
-	fileName string // as it was decided
+	fileName string // the file name in the decision
 }
 
-// choose prefers the key that all clients have, which is the first in the policy.
+// choose returns the signature by the certificate that comes first in the policy, because
+// all clients have that key. If no current certificate has signed, it returns the first
+// signature and records the file in a.signedRetired.
 func (a *attacher) choose(signatures []headerSignature) headerSignature {
 	for _, fingerprint := range a.current {
 		if i := slices.IndexFunc(signatures, func(s headerSignature) bool { return s.Certificate == fingerprint }); i >= 0 {
@@ -215,7 +226,8 @@ func (a *attacher) choose(signatures []headerSignature) headerSignature {
 	return signatures[0]
 }
 
-// awaitSignatures waits while the release of an unsigned package is still being signed.
+// awaitSignatures returns the header signatures for the package at file. If the package is
+// unsigned and its release may still be signed, it waits until the deadline.
 func (a *attacher) awaitSignatures(ctx context.Context, file string, scanned *rpmfile.Scanned) (found []headerSignature, err error) {
 	err = a.poll(ctx, func() (reason string, err error) {
 		var isWaiting bool
@@ -228,7 +240,9 @@ func (a *attacher) awaitSignatures(ctx context.Context, file string, scanned *rp
 	return found, err
 }
 
-// findSignatures returns the signatures over the header of a built package, from all releases that count for the index.
+// findSignatures returns the header signatures for the package at file, from all releases
+// that count for the index. built is the digest of the package as it was built. isWaiting
+// is true if signatures may still arrive.
 func (run *publishRun) findSignatures(ctx context.Context, file string, built attest.Digest) (found []headerSignature, isWaiting bool, _ error) {
 	suites := append([]string{run.target.Suite.Name}, run.target.Index.Also...)
 	decisions, err := run.Conn.FileDecisions(ctx, suites, []attest.Digest{built})
@@ -254,7 +268,8 @@ func (run *publishRun) findSignatures(ctx context.Context, file string, built at
 	return found, isWaiting, nil
 }
 
-// readSignatures verifies the evidence of a release, and returns its signatures over the header of a file.
+// readSignatures verifies the evidence of release, and returns its signatures over the
+// header of the package at file.
 func (run *publishRun) readSignatures(ctx context.Context, release attest.Digest, file string, built attest.Digest) ([]headerSignature, error) {
 	report, err := run.verifyOnce(ctx, release, built)
 	if err != nil {
@@ -279,10 +294,11 @@ func (run *publishRun) readSignatures(ctx context.Context, release attest.Digest
 	return signatures, err
 }
 
-// maxVerified bounds the releases that a run keeps in memory.
+// maxVerified is the maximum number of reports that [publishRun.verifyOnce] caches.
 const maxVerified = 256
 
-// verifyOnce is [Client.verifyReleaseOf] for a run, which usually adds several packages of each release.
+// verifyOnce is like [Client.verifyReleaseOf], but caches the report, because a run usually
+// adds several packages of each release.
 func (run *publishRun) verifyOnce(ctx context.Context, release, file attest.Digest) (*evidence.Report, error) {
 	if report := run.verified[release]; report != nil {
 		return report, nil
@@ -315,7 +331,8 @@ func withRPM(file string, use func(*rpmfile.Package) error) error {
 	return use(p)
 }
 
-// writeSigned copies a package into a directory, with a signature in place of any that it has.
+// writeSigned copies the package at file into dir, with signature in place of any existing
+// signature. It returns the path of the copy.
 func writeSigned(file string, signature headerSignature, dir string) (string, error) {
 	signed := filepath.Join(dir, signature.fileName)
 	return signed, withRPM(file, func(p *rpmfile.Package) error {
@@ -331,7 +348,8 @@ func writeSigned(file string, signature headerSignature, dir string) (string, er
 	})
 }
 
-// explainUnsigned says why a package cannot get a signature. Clients would refuse to install it.
+// explainUnsigned returns the error, with advice, for an unsigned package for which no
+// signature was found. Clients would refuse to install such a package.
 func (a *attacher) explainUnsigned(ctx context.Context, file string, built attest.Digest) error {
 	const refusal = "dnf and zypper install only signed packages, and %s; nothing was published"
 	isWithdrawn, err := a.isWithdrawn(ctx, built)
@@ -376,8 +394,9 @@ func (a *attacher) isWithdrawn(ctx context.Context, built attest.Digest) (bool, 
 	return reply.Release != nil && reply.Release.State == "withdrawn", nil
 }
 
-// adviseHeaderSignature says how a release gets signatures over its rpm headers. Its evidence shows only the
-// policy of that time, and the admins have usually enabled these signatures since, together with the index.
+// adviseHeaderSignature returns advice on how the release of report can get rpm header
+// signatures. It also consults the newest policy, because the admins have often enabled
+// these signatures after the release, together with the index.
 func (a *attacher) adviseHeaderSignature(report *evidence.Report) string {
 	suite, err := a.Policy.Suite(report.Request.Suite)
 	isEnabledNow := err == nil && suite.RPMHeaders
@@ -387,9 +406,11 @@ func (a *attacher) adviseHeaderSignature(report *evidence.Report) string {
 	return export.SignatureAdvice(attest.DeriveRPMHeader, report)
 }
 
-// signAsListed gives a downloaded package the signature with which the index lists it, and returns its path.
+// signAsListed embeds in the downloaded package the signature with which the entry e lists
+// it, and returns the path of the signed file. It returns [ErrNoCopy] if no release has
+// that signature.
 func (run *publishRun) signAsListed(ctx context.Context, e repoindex.Entry, downloaded string) (string, error) {
-	at, _ := rpmname.ParsePath(e.File) // The reader has refused other paths.
+	at, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
 	if at.Certificate == "" {
 		return downloaded, nil // The build itself has signed the package.
 	}

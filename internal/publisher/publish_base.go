@@ -15,18 +15,21 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// ErrStale says that a directory lacks the last signed index.
+// ErrStale means that a repository does not have the last signed index.
 var ErrStale = errors.New("does not have the last signed index")
 
-// base is the index that a publication continues.
+// base is the index from which a publication starts. Several jobs may publish the same
+// index, each from its own copy of the repository. The methods of base check that this copy
+// has the last signed index, so that the run does not undo the changes of another job.
 type base struct {
 	*publishRun
 
 	indexName IndexName
-	path      string // no file is there in a new repository
+	path      string // path of the index file, which does not exist in a new repository
 
-	// accepted is the last signed index that the publication may replace. It is nil before the
-	// first check, and with an older coordinator.
+	// accepted identifies the last signed index that the run has agreed to follow. Its
+	// Request is zero if no index was ever signed. accepted is nil before the first check,
+	// and if the coordinator is too old to report the last signed index.
 	accepted *bus.IndexBase
 	// last is the last signed index. It is downloaded only if the directory lacks it.
 	last *SignedIndex
@@ -38,7 +41,8 @@ func (run *publishRun) newBase(path string) *base {
 	return &base{publishRun: run, indexName: run.target.Name(), path: path}
 }
 
-// begin makes the first check of a run, and reports whether the run supersedes the last signed index.
+// begin checks the base at the start of a run, and reports whether the run supersedes the
+// last signed index instead of continuing it.
 func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 	if b.request.Restore {
 		return false, b.findRestorePoint(ctx)
@@ -58,9 +62,11 @@ func (b *base) begin(ctx context.Context) (supersedes bool, err error) {
 	return supersedes, nil
 }
 
-// listAhead begins to read which files clients get before the next index, as far as they are known. The
-// directory's index counts for more than the last signed index, which may never have been uploaded.
-// Call await before the directory's index is replaced.
+// listAhead starts to read, in the background, the entries that clients currently get. The
+// returned function waits for them, and must be called before the directory's index is
+// replaced. The directory's index takes precedence over the last signed index, which may
+// never have been uploaded. If m is not nil, the entries are those of the other tool's
+// index.
 func (b *base) listAhead(m *migration) (await func() []repoindex.Entry) {
 	path := b.path
 	last := b.lastIfUnknownToDirectory()
@@ -83,8 +89,9 @@ func (b *base) listAhead(m *migration) (await func() []repoindex.Entry) {
 	return await
 }
 
-// lastIfUnknownToDirectory returns the last signed index if a directory has no index of its own, because
-// clients may then get that index from elsewhere. Otherwise, and always for a remote, it returns nil.
+// lastIfUnknownToDirectory returns b.last if the repository is a local directory without an
+// index, because clients may then get the last signed index from elsewhere. Otherwise it
+// returns nil.
 func (b *base) lastIfUnknownToDirectory() *SignedIndex {
 	if osfile.Exists(b.path) || b.request.site.isRemote() {
 		return nil
@@ -92,9 +99,10 @@ func (b *base) lastIfUnknownToDirectory() *SignedIndex {
 	return b.last
 }
 
-// check refuses a run that would undo what the last signed index has published. supersede allows that
-// for the index that this check finds, and for none that is signed afterwards. check reports whether
-// supersede was needed.
+// check returns [ErrStale] if the run would undo the changes of the last signed index, and
+// otherwise records that index in b.accepted. If supersede is true, it accepts the current
+// last signed index regardless, but not an index that is signed later. superseded is true
+// if supersede was needed.
 func (b *base) check(ctx context.Context, supersede bool) (superseded bool, err error) {
 	last, err := b.lastStatus(ctx, b.indexName)
 	if errors.Is(err, ErrIndexUnavailable) {
@@ -131,7 +139,9 @@ func (b *base) checkContinues(ctx context.Context, last *bus.IndexStatus) error 
 	return err
 }
 
-// checkHasLast refuses the base unless it is the last signed index, or is known to have all its changes.
+// checkHasLast returns nil if the index at b.path is the last signed index, or is known to
+// contain all its changes. If another run has changed the index since, or may have, the
+// error wraps [ErrStale].
 func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 	errUndoes := b.stalef("another run has updated %v, and this run would undo its changes", b.indexName)
 	x, err := ReadIndex(b.path)
@@ -152,7 +162,8 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 		return AdviseRetry(err)
 	}
 	if status.State != bus.IndexSigned && last.Requested <= decided {
-		return b.checkUnknown(ctx, x, nil) // a restore has lost the base, and no run has published since
+		// A restore from backup has lost this index, and no run has published since.
+		return b.checkUnknown(ctx, x, nil)
 	}
 	if status.State != bus.IndexSigned {
 		return b.checkUnknown(ctx, x, errUndoes)
@@ -160,8 +171,9 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 	if !x.format.FilesDatabase || files != nil {
 		return errUndoes
 	}
-	// The last signed file may be the files database that this copy lacks. The signer judges the
-	// packages of a signed database only if nothing else has followed it.
+	// This copy has no files database to compare, and the last signed file may be just
+	// that. Let the signer check the database: it returns a verdict on a signed database
+	// only if nothing else has followed it.
 	q, err := b.newIndexRequest(x, b.indexName)
 	if err != nil {
 		return err
@@ -176,8 +188,8 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 	return err
 }
 
-// checkUnknown refuses x, an index that the server does not know, if it belongs to another repository.
-// Otherwise it returns ifOwn.
+// checkUnknown handles an index x that the coordinators do not know. It returns an error if
+// x belongs to another repository, and otherwise ifOwn, which may be nil.
 func (b *base) checkUnknown(ctx context.Context, x *Index, ifOwn error) error {
 	listed, err := x.readEntries()
 	if err != nil {
@@ -186,12 +198,13 @@ func (b *base) checkUnknown(ctx context.Context, x *Index, ifOwn error) error {
 	return cmp.Or(b.checkSameRepository(ctx, listed), ifOwn)
 }
 
+// stalef returns a refusal that wraps [ErrStale].
 func (b *base) stalef(format string, args ...any) error {
 	return refusedf("%s %w: %s", b.request.place(), ErrStale, fmt.Sprintf(format, args...))
 }
 
-// listSamePackages reports whether a database agrees with its files database. A database that was cut
-// off can be readable, and list fewer packages.
+// listSamePackages reports whether database and its files database list the same packages.
+// A truncated database can still be readable, but then lists fewer packages.
 func listSamePackages(database, files *Index) bool {
 	own, err := database.readListing()
 	if err != nil {
@@ -201,8 +214,8 @@ func listSamePackages(database, files *Index) bool {
 	return err == nil && own.SamePackages(other)
 }
 
-// signedAs returns the request for an index and the time of its decision, if the evidence beside the
-// file is about this file and this index of the policy.
+// signedAs returns the request digest and the decision time from the evidence beside x. ok
+// is false unless that evidence is about x's file and b.indexName.
 func (b *base) signedAs(x *Index) (request attest.Digest, decided attest.Time, ok bool) {
 	bundle, signedRequest, err := readEvidence(x.format.EvidencePath(x.path))
 	if err != nil || indexNameOf(signedRequest) != b.indexName || signedRequest.File.SHA256 != x.stored.SHA256 {
@@ -212,7 +225,8 @@ func (b *base) signedAs(x *Index) (request attest.Digest, decided attest.Time, o
 	return bundle.Request.Digest(), decision.Decided, err == nil
 }
 
-// filesDatabaseOf returns the files database that is signed after a database, or nil if none can be read.
+// filesDatabaseOf returns the files database beside the pacman database x, or nil if there
+// is no readable one.
 func filesDatabaseOf(x *Index) *Index {
 	if !x.format.FilesDatabase {
 		return nil
@@ -225,8 +239,9 @@ func filesDatabaseOf(x *Index) *Index {
 	return files
 }
 
-// submit has the coordinators store the request. If the request has a base, they store it only while
-// no other request is ahead. submit then waits for that request, which may yet be refused.
+// submit sends the request to the coordinators, which store it. If q has a base, they store
+// it only if no other request for the index is ahead of it. Otherwise submit waits for that
+// request to end, since it may still be refused, and then checks the base and tries again.
 func (q *indexRequest) submit(ctx context.Context) error {
 	if q.base == nil {
 		_, err := q.send(ctx, q.Conn.SubmitIndex)
@@ -240,7 +255,8 @@ func (q *indexRequest) submit(ctx context.Context) error {
 		if err != nil || reply.Ahead.IsZero() {
 			return err
 		}
-		// The wait below misses the deadline if each request that is ahead has ended by the time it asks.
+		// Check the deadline here too. poll does not check it if the request that is ahead
+		// has already ended.
 		if hasWaited && !time.Now().Before(q.Deadline) {
 			return Pendingf("other runs keep requesting %v first", q.indexName)
 		}
@@ -257,7 +273,8 @@ func (q *indexRequest) submit(ctx context.Context) error {
 	}
 }
 
-// submitContinuing is [bus.Conn.SubmitIndex] with the base of the request, if the coordinator accepts a base.
+// submitContinuing calls [bus.Conn.SubmitIndex] with the index that the request continues.
+// If the coordinator is too old to accept that field, it submits without it and warns.
 func (q *indexRequest) submitContinuing(ctx context.Context, publisher string, s bus.IndexSubmission) (bus.IndexSubmitted, error) {
 	if q.base.accepted != nil {
 		s.Continues = q.base.accepted

@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// compareAhead begins to compare an index with the index before it, so that this work is done
-// while the signer works.
+// compareAhead starts to compare x with the entries in before, in the background, so that
+// the comparison runs while the signer works. The returned function waits for the result.
 func (run *publishRun) compareAhead(before []repoindex.Entry, x *Index) (await func() (offer.Difference, error)) {
 	await = sync.OnceValues(func() (offer.Difference, error) {
 		after, err := x.entries()
@@ -24,10 +24,11 @@ func (run *publishRun) compareAhead(before []repoindex.Entry, x *Index) (await f
 	return await
 }
 
-// recordChanges notes what an index that was just published changes for clients, and warns of new files that
-// will not reach them.
+// recordChanges appends to run.changes what the newly published index changes for clients.
+// It warns about new files that clients will not install.
 func (run *publishRun) recordChanges(awaitDifference func() (offer.Difference, error)) {
-	// A rollback shows its own plan. Only on a remote does it also change the packages outside that plan.
+	// A rollback prints its own plan. On a remote it can also change packages outside that
+	// plan, so its changes are recorded there.
 	if run.request.IsRollback && !run.request.site.isRemote() {
 		return
 	}
@@ -50,7 +51,9 @@ func (run *publishRun) recordChanges(awaitDifference func() (offer.Difference, e
 	}
 }
 
-// withChanges completes the result of a run. Even a run that fails may have published the index of an interrupted run.
+// withChanges sets result.Changes, and returns result. If result is nil but the run has
+// published the index of an interrupted run, it returns that run's result, so that its
+// changes are reported even after a failure.
 func (run *publishRun) withChanges(result *IndexResult) *IndexResult {
 	if result == nil && run.resumed != nil && run.changes != nil {
 		result = run.resumed

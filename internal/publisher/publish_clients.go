@@ -14,7 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// checkClients compares the next Release file with the file that existing clients have.
+// checkClients returns an error if the new Release file at nextPath would break updates for
+// existing apt clients, unless the user accepts that. m is nil unless the run replaces
+// another tool's index. checkClients does nothing for other formats.
 func (b *base) checkClients(ctx context.Context, nextPath string, m *migration) error {
 	if b.format.Name != policy.IndexApt {
 		return nil
@@ -50,8 +52,10 @@ func (m *migration) checkLosses(next *repoindex.Release) error {
 	return nil
 }
 
-// checkNames refuses a Release file that lacks the name of its index, or takes the name of another index. A
-// mirror could serve such a file in the place of that index, and apt would not notice. before may be nil.
+// checkNames refuses the Release file next if neither its Suite nor its Codename is the
+// published name of its index, or if it newly takes the name of another index. A mirror
+// could serve such a file in place of that other index, and apt would not notice. before is
+// the current Release file, or nil.
 func (run *publishRun) checkNames(before, next *repoindex.Release) error {
 	own := run.target.publishedAs(run.format)
 	if next.Suite != own && next.Codename != own {
@@ -77,8 +81,9 @@ func (run *publishRun) checkNames(before, next *repoindex.Release) error {
 	return nil
 }
 
-// lostEntries says which entries of a sources.list work with one Release file, but not with the next. For most
-// of them apt only warns and exits with status 0, so nobody notices that the updates have ended.
+// lostEntries describes the sources.list entries that work with the Release file before,
+// but not with next. For most of them apt only warns and exits with status 0, so nobody
+// notices that the updates have ended.
 func lostEntries(before, next *repoindex.Release) (losses []string) {
 	for _, component := range before.Components {
 		if !slices.Contains(next.Components, component) {
@@ -97,7 +102,8 @@ func lostEntries(before, next *repoindex.Release) (losses []string) {
 	return losses
 }
 
-// checkLosses refuses to cut clients off, unless the person has passed --yes.
+// checkLosses returns an error that lists losses, unless losses is empty. If the user has
+// passed --yes, it only warns.
 func (run *publishRun) checkLosses(losses []string) error {
 	if len(losses) == 0 {
 		return nil

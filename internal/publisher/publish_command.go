@@ -23,7 +23,8 @@ func (c *Client) restoreCommand(p Publication) string {
 	return c.publishCommand(p)
 }
 
-// publishCommand returns the command line of a publication, with more arguments at its end.
+// publishCommand returns the command line that corresponds to p, followed by the arguments
+// in more.
 func (c *Client) publishCommand(p Publication, more ...string) string {
 	args := slices.Concat(p.commandStart(), p.givenFiles(), p.copies, p.otherArguments)
 	if p.Restore {
@@ -46,7 +47,7 @@ func (p Publication) ownArguments() []string {
 	return slices.Concat(p.givenFiles(), repeatFlag("--field", p.Fields), repeatFlag("--remove", p.Remove))
 }
 
-// givenFiles returns the packages to add as the person has named them.
+// givenFiles returns the packages to add, with the paths that the user passed.
 func (p Publication) givenFiles() []string {
 	if p.given != nil {
 		return p.given

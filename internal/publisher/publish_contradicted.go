@@ -7,12 +7,13 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// maxChecked bounds the files of one run about which the coordinator is asked. A run with more files
-// fills a repository, and ships no single release.
+// maxChecked is the maximum number of added files that [Client.warnOfContradicted] looks
+// up. A run with more files is a bulk import, not the publication of a single release.
 const maxChecked = 100
 
-// warnOfContradicted names the added files that rebuilders have contradicted. The signer calls such a
-// file only uncovered, and its advice to exempt the file would ship a tampered build.
+// warnOfContradicted warns about each file in added for which rebuilders got different
+// content. The signer reports such a file merely as uncovered, and a user who followed its
+// advice to exempt the file would ship a tampered build.
 func (c *Client) warnOfContradicted(ctx context.Context, added []string, result *IndexResult) {
 	if result == nil || result.Verdict == nil || result.Verdict.Covered == result.Verdict.Packages {
 		return

@@ -14,15 +14,17 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// A repository can serve one release both as debs and as rpms. --remove takes out only the files that it
-// names, so the publisher is told of their counterparts in the other index.
+// A repository can serve one release both as debs and as rpms. --remove takes out only the
+// files that it names, so the code in this file warns about their counterparts that remain
+// in the other index.
 //
-// The code in this file only gives advice. It ignores an index that it cannot read, because the run for
-// that index reports the error.
+// It only gives advice. It ignores an index that it cannot read, because the run for that
+// index reports the error.
 
-// removals has the entries that the runs of a publication are to remove.
+// removals holds the entries that the runs of a publication are going to remove.
 type removals struct {
-	runs  []*publishRun
+	runs []*publishRun
+	// digests of all entries in byRun
 	named map[attest.Digest]bool
 	byRun map[*publishRun][]repoindex.Entry
 }
@@ -55,7 +57,9 @@ func (run *publishRun) findEntriesToRemove() []repoindex.Entry {
 	return slices.DeleteFunc(served, func(e repoindex.Entry) bool { return !isNamed[path.Base(e.File)] })
 }
 
-// warnOfCounterparts names the counterparts of the entries that have left, with the command that removes them.
+// warnOfCounterparts warns if the repository's other index still lists counterparts of the
+// removed entries, and prints the command that removes them. Call it after the runs have
+// published.
 func (r removals) warnOfCounterparts() {
 	for _, run := range r.runs {
 		if len(r.byRun[run]) == 0 {
@@ -77,10 +81,14 @@ func (r removals) warnOfCounterparts() {
 	}
 }
 
-// findCounterparts returns the sorted file names of the candidates that correspond to a removed entry. While
-// a part of the entry's release remains, that is the same package for the same machines. Otherwise it is the
-// whole release, because debs and rpms may divide a release in different ways. It leaves out a candidate whose
-// own counterpart remains.
+// findCounterparts returns the sorted base names of the candidates that correspond to an
+// entry in removed. remaining is what the index of the removed entries still lists, and
+// candidates are the entries of the other index.
+//
+// If part of a removed entry's release remains, its counterpart is the same package for the
+// same architecture. Otherwise all candidates of that release are counterparts, because
+// debs and rpms may split a release differently. A candidate is omitted if its own
+// counterpart is in remaining.
 func findCounterparts(removed, remaining, candidates []repoindex.Entry) []string {
 	var files []string
 	for _, e := range removed {

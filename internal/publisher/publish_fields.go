@@ -42,8 +42,9 @@ func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, er
 	return append(fields, keep), nil
 }
 
-// inheritedFields returns the fields of the last signed Release file for a new repository. Without
-// the same Origin and Label, apt would stop updating on the machines of existing clients.
+// inheritedFields returns the fields that a new repository copies from the last signed
+// index, or nil if it copies none. Without the same Origin and Label, apt would stop
+// updating on the machines of existing clients.
 func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
 	if b.lastIfUnknownToDirectory() == nil || b.request.Restore || !b.format.ManyVersions {
 		return nil
@@ -59,8 +60,9 @@ func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
 	return repository.FieldsUnder(b.target.publishedAs(b.format), fields)
 }
 
-// confirmReleaseInfo warns if apt will stop at the next Release file until its user confirms a change. It
-// then asks the person, if there is somebody to ask.
+// confirmReleaseInfo warns if the Release file next differs from before in a way that apt
+// makes its users confirm. If the publication has a Confirm function, it then asks for
+// confirmation, and returns an error if the user declines.
 func (b *base) confirmReleaseInfo(ctx context.Context, before, next *repoindex.Release) error {
 	changes := releaseInfoChanges(before, next)
 	if len(changes) == 0 {
@@ -96,7 +98,8 @@ func readRelease(path string) (*repoindex.Release, error) {
 	return repoindex.ParseRelease(text)
 }
 
-// releaseInfoChanges returns the changes that apt has its user confirm, in apt's words.
+// releaseInfoChanges returns the differences between before and next that apt requires its
+// user to confirm, worded as in apt's messages.
 func releaseInfoChanges(before, next *repoindex.Release) []string {
 	var changes []string
 	for _, f := range []struct{ name, before, next string }{

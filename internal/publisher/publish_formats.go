@@ -29,7 +29,9 @@ func (c *Client) chooseTargets(p Publication) ([]IndexTarget, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A restore names the index that is to join the index which the directory has already.
+	// Without files, the formats come from the directory. If the user names an index that
+	// can join the index there, as in a restore of a second index, use that index's format
+	// instead.
 	if named := targetsOf(&c.Policy.Policy, "").filter(p.Name.matches); p.Name.Index != "" && len(named) == 1 {
 		if format := named[0].Index.Format; len(p.Add)+len(p.Remove) == 0 && indexformat.CanShareDirectory(formats[0], format) {
 			formats = []policy.IndexFormat{format}
@@ -111,8 +113,10 @@ func packagesFor(format *indexformat.Format, files []string) []string {
 	return slices.DeleteFunc(slices.Clone(files), func(file string) bool { return repository.EndingOf(format, file) == "" })
 }
 
-// keepFormatsWithIndex lets a job pass all packages of a release, although the policy has an index for only
-// some of them. If it has none at all, the formats stay, so that the run says what the admins must do.
+// keepFormatsWithIndex returns the formats for which the policy has an index that matches
+// p.Name, and warns about the files of the other formats. This lets a job pass all packages
+// of a release. If no format has an index, it returns formats unchanged, so that the run
+// fails with advice for the admins.
 func (c *Client) keepFormatsWithIndex(p Publication, formats []policy.IndexFormat) []policy.IndexFormat {
 	var kept, lacking []policy.IndexFormat
 	for _, name := range formats {
@@ -144,8 +148,9 @@ func describeMissingIndex(format policy.IndexFormat, n IndexName) string {
 	return fmt.Sprintf("the policy has no index for %s", format)
 }
 
-// formats tells by the packages for whom the repository is, or else by what is there. If there is nothing
-// yet, it returns one empty name.
+// formats returns the index formats that p concerns. It infers them from the names of the
+// files to add and remove or, if there are none, from the indexes in p.Dir and p.copies. If
+// it finds no format, it returns a single empty format.
 func (p Publication) formats() ([]policy.IndexFormat, error) {
 	files := slices.Concat(p.Add, p.Remove)
 	for _, file := range files {
@@ -187,8 +192,10 @@ func checkIsPackage(file string) error {
 	return failure.New(failure.Usage, &NotPackageError{File: file, endings: endings})
 }
 
-// prepareFiles makes the packages of a run ready to be added. With several runs it also checks them, which a
-// single run does when it adds them.
+// prepareFiles prepares the run's packages for adding: it attaches the signatures of rpm
+// packages, and downloads the files of a remote that they are compared with. If
+// isOneOfSeveral is true, it also checks other packages now, before any index changes. A
+// single run checks them when it adds them.
 func (run *publishRun) prepareFiles(ctx context.Context, scratch *scratchDirectory, isOneOfSeveral bool) error {
 	var err error
 	if run.format.SignerReadsPackages {
@@ -211,8 +218,10 @@ func checkPackages(files []string) error {
 	return nil
 }
 
-// joinOtherIndexes is for an index that was never signed, beside an index that was. A job passes the same flags
-// for both. So the new index has nothing to restore, and keeps as many versions as the other index.
+// joinOtherIndexes adjusts a run whose index was never signed, if the directory has the
+// index of another of runs. A job passes the same flags for both indexes. The new index has
+// nothing to restore, so Restore is cleared, and by default it keeps as many versions as
+// the other index.
 func (run *publishRun) joinOtherIndexes(ctx context.Context, runs []*publishRun) error {
 	if len(runs) == 1 {
 		return nil
@@ -232,6 +241,8 @@ func (run *publishRun) joinOtherIndexes(ctx context.Context, runs []*publishRun)
 	return nil
 }
 
+// copyKeepFrom copies the number of versions to keep from the index file at the path index,
+// unless the user has passed --keep.
 func (run *publishRun) copyKeepFrom(index string) {
 	content, _ := os.ReadFile(index) // The run for that index reports its faults.
 	fields, _ := repository.ParseFields(content)

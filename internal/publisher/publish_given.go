@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 )
 
-// chooseVariants returns the files to add, and tells the publisher of the others.
+// chooseVariants returns the files of given that [repository.ChooseVariants] keeps, and
+// sends a note for each choice that it made.
 func (c *Client) chooseVariants(given []string) []string {
 	kept, choices := repository.ChooseVariants(given)
 	for _, choice := range choices {
@@ -20,7 +21,9 @@ func (c *Client) chooseVariants(given []string) []string {
 	return kept
 }
 
-// reviewGiven looks for files that are not what the publisher takes them for, before the run changes anything.
+// reviewGiven inspects the files to add, and stores their descriptions in run.given. It
+// warns about likely mistakes, such as a misleading file name or an unexpected
+// architecture. It runs before the run changes the index.
 func (run *publishRun) reviewGiven(start *startingPoint) error {
 	if run.request.IsRollback {
 		return nil // The index has listed these files before.
@@ -84,8 +87,9 @@ func (a *attacher) checkDependencies(scanned *rpmfile.Scanned) error {
 	return err
 }
 
-// warnOfOlderGiven is for a run whose files are all listed already. A publisher who passes only an older
-// version of a package may expect clients to go back to it.
+// warnOfOlderGiven warns about each package of which the user has passed only versions that
+// are lower than a version in listed. The user may wrongly expect clients to go back to the
+// older version. It is called if the run needs no new index.
 func (run *publishRun) warnOfOlderGiven(listed []repoindex.Entry) {
 	given := map[string][]repository.PackageFile{}
 	for _, file := range run.given {

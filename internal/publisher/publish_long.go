@@ -9,14 +9,16 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// warnOfLongSignatures says who cannot install the rpm packages with these names, and what helps.
+// warnOfLongSignatures warns that old versions of rpm cannot install the packages in names
+// because their signatures are too long, and adds advice.
 func (c *Client) warnOfLongSignatures(ctx context.Context, names []string) {
 	h, _ := c.Conn.Health(ctx, bus.HealthRequest{}) // Without a response, the advice covers both cases.
 	c.Progress.Warnf("%s, cannot install %s, because the signature is too long for them; %s",
 		health.OldRPM, abbreviateList(names), words.Plain(adviseOnLongSignatures(h.Findings)))
 }
 
-// adviseOnLongSignatures returns the next step, which depends on whether the signers have switched.
+// adviseOnLongSignatures returns the user's next step, which depends on whether findings
+// show that the signers have switched to short signatures.
 func adviseOnLongSignatures(findings []health.Finding) string {
 	findings = health.CompareRPMSignatures(findings)
 	i := slices.IndexFunc(findings, func(f health.Finding) bool { return f.Topic == health.RPM })

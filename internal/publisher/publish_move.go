@@ -22,14 +22,18 @@ import (
 
 const keepToolAdvice = "keep your tool, and let its hook sign (docs/guides/move-a-repository.md)"
 
-// migration is the part of a run that replaces another tool's index for apt.
+// migration holds the state of a run that replaces an apt index which another tool has
+// written. Its methods find out what the old index's clients would lose, and advise the
+// command that avoids the losses.
 type migration struct {
 	run *publishRun
 	old *repository.Predecessor
 }
 
-// findMigration returns nil unless the directory has another tool's index under the run's name. Nobody must replace
-// that index by accident, so findMigration refuses a run that does not name the component, as the advised command does.
+// findMigration returns a migration if the directory has another tool's index under the
+// run's name, and nil otherwise. To prevent replacing that index by accident, it refuses
+// the run unless the user has set the field Components, as the advised command does, or has
+// passed --restore.
 func (run *publishRun) findMigration(ctx context.Context) (*migration, error) {
 	old, err := run.repo.Predecessor()
 	if err != nil || old == nil {
@@ -56,7 +60,8 @@ func (run *publishRun) findMigration(ctx context.Context) (*migration, error) {
 	return m, nil
 }
 
-// warnOfUnseenIndex is for a person who has moved the other tool's index away, or has chosen another name.
+// warnOfUnseenIndex warns if a new apt repository has another tool's packages, but no index
+// to compare with. The user may have moved that tool's index away, or chosen another name.
 func (run *publishRun) warnOfUnseenIndex(b *base) {
 	if run.format.Name != policy.IndexApt || osfile.Exists(b.path) || b.last != nil {
 		return
@@ -68,7 +73,8 @@ func (run *publishRun) warnOfUnseenIndex(b *base) {
 		"Components, Codename, Origin and Label stay the same; --field sets the fields", run.request.place(), run.target.publishedAs(run.format))
 }
 
-// advise adds to a refusal the command that does what the person has asked for, and keeps all that publish can keep.
+// advise adds to refusal a publish command that makes the user's changes, and also keeps
+// the packages and fields of the old index as far as possible.
 func (m *migration) advise(refusal error) error {
 	p := m.run.request
 	p.Fields = nil
@@ -87,12 +93,13 @@ func (m *migration) advise(refusal error) error {
 	refusal = failure.Advise(refusal, "or %s", keepToolAdvice)
 	command := m.run.publishCommand(p)
 	if command == m.run.publishCommand(m.run.request) {
-		return refusal // The person has followed this advice already.
+		return refusal // The user has already followed this advice.
 	}
 	return failure.Advise(refusal, "to replace the other tool's index, and keep its packages and the fields on which its clients depend, run `%s`", command)
 }
 
-// keep returns the value for --keep. Unless the person has chosen one, older versions stay if the old index has any.
+// keep returns the value for --keep: the user's value if there is one, otherwise "all" if
+// the old index lists several versions of a package, and otherwise "".
 func (m *migration) keep() string {
 	versions := map[string]string{}
 	for _, e := range m.old.Packages {
@@ -107,7 +114,7 @@ func (m *migration) keep() string {
 // leftOut returns the packages of the old index that the run neither adds nor replaces.
 func (m *migration) leftOut() ([]repoindex.Entry, error) {
 	p := m.run.request
-	if p.Restore { // The move was signed already, and only its upload has failed.
+	if p.Restore { // The migration was already signed, and only its upload has failed.
 		return nil, nil
 	}
 	keep, err := Publication{Keep: m.keep()}.parseFields(m.run.format)
@@ -117,7 +124,8 @@ func (m *migration) leftOut() ([]repoindex.Entry, error) {
 	return repository.NotReplacedBy(policy.IndexApt, m.old.Packages, keep, p.Add)
 }
 
-// losses says in what ways the next index would fail the clients of the old index.
+// losses describes each way in which the Release file next would break the clients of the
+// old index.
 func (m *migration) losses(next *repoindex.Release) ([]string, error) {
 	losses := slices.Concat(lostEntries(m.old.Release, next), m.lostArchitectures(next), m.lostKeys())
 	for _, change := range releaseInfoChanges(m.old.Release, next) {
@@ -133,7 +141,9 @@ func (m *migration) losses(next *repoindex.Release) ([]string, error) {
 	return losses, err
 }
 
-// lostArchitectures finds the rare architectures whose machines have got only packages for all architectures.
+// lostArchitectures describes the architectures of the old index that next lacks, if the
+// old index has architecture-independent packages. Machines with a rare architecture may
+// have installed only such packages, and would get no more updates.
 func (m *migration) lostArchitectures(next *repoindex.Release) (losses []string) {
 	if !slices.ContainsFunc(m.old.Packages, func(e repoindex.Entry) bool { return e.Architecture == packaging.Independent }) {
 		return nil
@@ -146,7 +156,8 @@ func (m *migration) lostArchitectures(next *repoindex.Release) (losses []string)
 	return losses
 }
 
-// lostKeys compares the policy's keys with the keys that clients are known to accept.
+// lostKeys describes how apt would fail if the policy's keys for the index are not among
+// the keys that signed the old index, or that its Signed-By field allows.
 func (m *migration) lostKeys() (losses []string) {
 	signers := signersIn(m.old.Dir)
 	hasSigned := func(c policy.Certificate) bool { return slices.Contains(signers, issuer.KeyIDOf(c.Fingerprint)) }
@@ -163,7 +174,8 @@ func (m *migration) lostKeys() (losses []string) {
 	return losses
 }
 
-// signersIn returns the keys that have signed the Release file in a directory, as far as they can be read.
+// signersIn returns the IDs of the keys that have signed the Release file in dir. It
+// ignores signatures that it cannot read.
 func signersIn(dir string) (signers []issuer.KeyID) {
 	for _, name := range []string{"InRelease", "Release.gpg"} {
 		signature, _ := os.ReadFile(filepath.Join(dir, name)) // A repository may have either file, or neither.

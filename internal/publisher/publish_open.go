@@ -28,9 +28,10 @@ func (t IndexTarget) publishedAs(format *indexformat.Format) string {
 	return cmp.Or(t.Index.PublishedAs, t.Suite.Name)
 }
 
-// open opens an index of the repository in the run's directory, with nothing pending. If the policy has given the
-// index another name, the index keeps its packages. If an earlier call was interrupted, open also
-// returns its result.
+// open opens and locks the run's index in its directory, and finishes any interrupted run.
+// If that publishes an index, open also returns its result. If the policy has renamed the
+// index, the opened repository takes over the packages that were published under the
+// earlier name.
 func (run *publishRun) open(ctx context.Context) (*repository.Repository, *IndexResult, error) {
 	dir := run.request.Dir
 	name := run.target.publishedAs(run.format)
@@ -69,7 +70,8 @@ func (run *publishRun) errOtherOwner(name string, owner IndexName) error {
 	return adviseRightPlace(failure.Advise(err, "%s", advice), run.request.Remote)
 }
 
-// ownerOf returns the index of the policy as which a repository was signed; zero if unknown.
+// ownerOf returns the name of the policy's index that found belongs to, according to its
+// pending request or else its evidence. It returns the zero value if neither can be read.
 func ownerOf(found repository.Found, format *indexformat.Format) IndexName {
 	request, err := attest.ParseIndexRequest(found.Note)
 	if err != nil {
@@ -86,8 +88,9 @@ func (t IndexTarget) isIn(dir string) bool {
 	})
 }
 
-// findIn returns the repository in dir that a run for this index would continue. Its evidence may be damaged.
-// If the policy has renamed the index, dir may have the repository only under its earlier name.
+// findIn returns the repository in dir that a run for t would continue, and reports whether
+// there is one. A repository with t's published name also qualifies if its evidence is
+// damaged. If the policy has renamed the index, the result may have the earlier name.
 func (t IndexTarget) findIn(dir string) (own repository.Found, isThere bool) {
 	format, err := indexformat.Lookup(t.Index.Format)
 	if err != nil {
@@ -116,7 +119,7 @@ func (t IndexTarget) poolFilesIn(dir string) []string {
 	return repository.PoolFiles(dir, format.Name, t.publishedAs(format))
 }
 
-// isPublishedAs reports whether the policy still has an index, and under this name.
+// isPublishedAs reports whether the policy has the index n, and publishes it under name.
 func (c *Client) isPublishedAs(n IndexName, name string) bool {
 	suite, err := c.Policy.Suite(n.Suite)
 	if err != nil {
@@ -130,7 +133,9 @@ func (c *Client) isPublishedAs(n IndexName, name string) bool {
 	return err == nil && IndexTarget{suite, index}.publishedAs(format) == name
 }
 
-// openNamed waits until no other process has the repository, and finishes what is pending.
+// openNamed opens the repository with the published name name, waiting while another
+// process holds its lock. It then finishes any interrupted run, and returns the result of
+// [publishRun.finishEarlier].
 func (run *publishRun) openNamed(ctx context.Context, name string) (r *repository.Repository, result *IndexResult, err error) {
 	open := run.cache.Open
 	if run.request.Restore || run.request.site.isRemote() { // An interrupted upload can leave parts of an index.
@@ -153,7 +158,8 @@ func (run *publishRun) openNamed(ctx context.Context, name string) (r *repositor
 	return r, result, nil
 }
 
-// awaitLock repeats open while another process has the repository of this name.
+// awaitLock calls open repeatedly while it fails with [repository.ErrInUse], until the
+// deadline. name identifies the repository in messages.
 func (run *publishRun) awaitLock(ctx context.Context, name string, open func() error) error {
 	return run.poll(ctx, func() (reason string, err error) {
 		err = open()
@@ -164,8 +170,9 @@ func (run *publishRun) awaitLock(ctx context.Context, name string, open func() e
 	})
 }
 
-// finishEarlier publishes or discards the index that an interrupted call has left. There is a
-// result if it is published.
+// finishEarlier gets the pending index of an interrupted run signed and publishes it, or
+// discards it if it is refused or was deleted. It returns a result only if it has published
+// an index.
 func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Repository) (*IndexResult, error) {
 	kept, there := r.Pending()
 	if !there {
@@ -189,7 +196,7 @@ func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Reposito
 	if err != nil {
 		return nil, err
 	}
-	q.digest = attest.SHA256(kept.Note) // another publisher may have made it
+	q.digest = attest.SHA256(kept.Note) // Another publisher may have made the request.
 	q.base = &base{publishRun: earlier, indexName: q.indexName, path: r.Base()}
 	before, _ := readEntries(r.Base()) // A new repository has no index.
 	awaitDifference := run.compareAhead(before, x)

@@ -6,8 +6,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/offer"
 )
 
-// reviewOutranked gives one warning for all new files that no machine chooses. A publisher who adds several
-// versions of a package gets no warning for it, even if the versions enter in different rounds.
+// reviewOutranked sends one warning for all new files in difference that no client will
+// install, because a higher version is listed. It does not warn a user who adds several
+// versions of one package, even if they are added in different rounds.
 func (run *publishRun) reviewOutranked(difference offer.Difference) {
 	added := run.request.addedPackages
 	rivals := slices.DeleteFunc(difference.Outranked(), func(r offer.Rival) bool { return added[r.New.Name] })
@@ -22,8 +23,8 @@ func (run *publishRun) reviewOutranked(difference offer.Difference) {
 	run.warnOfOutranked(files, chosen)
 }
 
-// warnOfOutranked gives one warning for files, if there are any. chosen has the name and version of each
-// package that clients prefer, in any order.
+// warnOfOutranked sends one warning that clients will not install files, unless files is
+// empty. chosen has the name and version of each package that clients prefer, in any order.
 func (run *publishRun) warnOfOutranked(files, chosen []string) {
 	if len(files) == 0 {
 		return

@@ -12,11 +12,13 @@ import (
 // ErrWrongPlace marks the error about a directory or a remote that has no index, or the index of another repository.
 var ErrWrongPlace = errors.New("the repository is in another place")
 
-// AdviseWrongPlace adds the next steps to err, which is about a place that lacks the repository, and marks it with
-// [ErrWrongPlace]. remote is the address of that place, or "" for a directory.
+// AdviseWrongPlace marks err with [ErrWrongPlace], and adds advice. err must be about a
+// directory or remote that lacks the repository. remote is the address of the remote, or ""
+// for a directory.
 //
-// The advice names neither --restore nor --supersede. In the wrong place, either flag has an index signed that
-// the real repository lacks, and --supersede also drops the packages of all other products.
+// The advice deliberately mentions neither --restore nor --supersede. In the wrong place,
+// either flag gets an index signed that the real repository lacks, and --supersede also
+// drops the packages of all other products.
 func AdviseWrongPlace(err error, remote string) error {
 	err = failure.Mark(err, ErrWrongPlace)
 	err = failure.Advise(err, "only if no place has the repository any more, see docs/guides/repositories.md#restore-a-lost-repository")
@@ -33,16 +35,18 @@ func adviseRightPlace(err error, remote string) error {
 		"if the tagged workflow sets REMOTE, commit the change and tag a new version")
 }
 
-// mayReplace reports whether the person has asked to replace whatever index the place has.
+// mayReplace reports whether the user has allowed the run to replace the existing index,
+// with --supersede or --restore.
 func (p Publication) mayReplace() bool { return p.Supersede || p.Restore }
 
-// wrongPlacef is [base.stalef] with the advice of [AdviseWrongPlace].
+// wrongPlacef is like [base.stalef], and also applies [AdviseWrongPlace].
 func (b *base) wrongPlacef(format string, args ...any) error {
 	return AdviseWrongPlace(b.stalef(format, args...), b.request.Remote)
 }
 
-// checkSameRepository refuses an index that the server does not know, if none of the packages in listed has a name
-// that the last signed index has. An index without packages passes, because it may only be damaged.
+// checkSameRepository returns [ErrWrongPlace] if listed, the entries of an index that the
+// coordinators do not know, shares no package name with the last signed index. An empty
+// index passes, because it may merely be damaged.
 func (b *base) checkSameRepository(ctx context.Context, listed []repoindex.Entry) error {
 	last, err := b.LastSigned(ctx, b.target)
 	if errors.Is(err, ErrIndexUnavailable) {

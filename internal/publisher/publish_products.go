@@ -10,8 +10,10 @@ import (
 	"github.com/reprosign/reprosign/internal/service/indexhealth"
 )
 
-// warnOfGaps names each format in which a product has no package, so that the installation page's lines for
-// that format fail. It covers only the products whose packages have changed in results, which are of one publication.
+// warnOfGaps warns about each format in which a product has no package, because the
+// installation page's instructions for that format would fail. It considers only the
+// products whose packages have changed in results, which must all come from one
+// publication.
 func (c *Client) warnOfGaps(ctx context.Context, results []*IndexResult) {
 	isChanged := map[string]bool{}
 	for _, result := range results {
