@@ -16,7 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// abbreviateList joins the first names of a list, and counts the others.
+// abbreviateList joins names with commas. After 20 names, it only gives the number of the
+// remaining names.
 func abbreviateList(names []string) string {
 	const named = 20
 	if len(names) <= named {
@@ -25,9 +26,11 @@ func abbreviateList(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:named], ", "), len(names)-named)
 }
 
-// makeRoomAndPublish prunes before it writes anything, because the disk may be full.
+// makeRoomAndPublish runs [publishRun.publish]. It prunes files first, because the disk may
+// be full, and adds advice if the run still fails for lack of space.
 func (run *publishRun) makeRoomAndPublish(ctx context.Context) (*IndexResult, error) {
-	// This error matters only on a full disk. Otherwise the run prunes again at its end, and says what fails.
+	// This error matters only if the disk is full. Otherwise the run prunes again at its
+	// end, and reports any failure then.
 	notPruned := run.makeRoom(ctx)
 	result, err := run.withEvidenceWriter(ctx, run.request.Dir, run.target.Suite.Name, run.publish)
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
@@ -50,8 +53,9 @@ func (run *publishRun) adviseRoom(err error) error {
 		run.publishCommand(p, "--prune", "0"))
 }
 
-// makeRoom deletes the files that are due already. The directory may be outdated, so the files of the last
-// signed index stay too.
+// makeRoom deletes the unlisted package files whose retention time, [Publication.Prune],
+// has already passed. It keeps the files of the last signed index too, because the
+// directory may be outdated. It does nothing for a remote.
 func (run *publishRun) makeRoom(ctx context.Context) (err error) {
 	p := run.request
 	name := run.target.publishedAs(run.format)
@@ -81,7 +85,8 @@ func (run *publishRun) makeRoom(ctx context.Context) (err error) {
 	return err
 }
 
-// reportDeleted names the pruned files in one note. It leaves out the directories of an rpm, which are digests.
+// reportDeleted sends one note that lists the pruned files. For an rpm it omits the
+// directories, whose names are digests.
 func (run *publishRun) reportDeleted(files []string) {
 	var names []string
 	for _, file := range files {

@@ -21,16 +21,18 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// restoreTimeout is how long a restore waits for rebuilders after the last file has arrived. A
-// rebuilder that is gone must not keep the user from learning which files are missing.
+// restoreTimeout is how long a restore waits for rebuilders to upload a file, counted from
+// the arrival of the previous file. It keeps an absent rebuilder from delaying the report
+// of which files are missing.
 const restoreTimeout = 30 * time.Second
 
-// adviseRepair adds the command that ends an error about a damaged index.
+// adviseRepair adds to err, which is about a damaged index, the command that restores the
+// index.
 func (run *publishRun) adviseRepair(err error) error {
 	return failure.Advise(err, "restore the index from the server: %s", run.restoreCommand(run.request))
 }
 
-// separateCopies moves the directories of Add to copies.
+// separateCopies returns p with the directories in p.Add moved to p.copies.
 func (p Publication) separateCopies() Publication {
 	named := p.Add
 	p.Add = nil
@@ -45,7 +47,8 @@ func (p Publication) separateCopies() Publication {
 	return p
 }
 
-// findRestorePoint is [base.check] for a restore. It refuses to adopt an index that [reviewRestores] has not seen.
+// findRestorePoint takes the place of [base.check] in a restore. It calls
+// fetchRestorePoint, and refuses to adopt an index that [reviewRestores] has not reviewed.
 func (b *base) findRestorePoint(ctx context.Context) error {
 	if err := b.fetchRestorePoint(ctx); err != nil {
 		return err
@@ -56,8 +59,8 @@ func (b *base) findRestorePoint(ctx context.Context) error {
 	return nil
 }
 
-// fetchRestorePoint sets b.accepted. Unless the directory has the last signed index intact, it also
-// downloads that index into b.last, and verifies it.
+// fetchRestorePoint records the last signed index in b.accepted. Unless the directory has
+// an intact copy of that index, it also downloads the index into b.last, and verifies it.
 func (b *base) fetchRestorePoint(ctx context.Context) error {
 	last, err := b.lastStatus(ctx, b.indexName)
 	if err != nil {
@@ -89,11 +92,11 @@ func (b *base) fetchRestorePoint(ctx context.Context) error {
 	return b.checkNotNewerThan(decision)
 }
 
-// withoutRestoreAdvice is the way on if the last signed index cannot be restored.
+// withoutRestoreAdvice is the advice for a user whose last signed index cannot be restored.
 const withoutRestoreAdvice = "publish from a current copy of the repository, such as the web server's copy, or publish all your packages into an empty directory"
 
-// adviseUnrestorable adds the next step to an error about the last signed index. withoutIndex is the step for a
-// directory that has no index to continue.
+// adviseUnrestorable adds advice to err, the reason why the last signed index cannot be
+// restored. withoutIndex is the advice to use if the directory has no index of its own.
 func (b *base) adviseUnrestorable(err error, withoutIndex string) error {
 	if !osfile.Exists(b.path) {
 		return failure.Advise(err, "%s", withoutIndex)
@@ -111,8 +114,8 @@ func adviseUpgrade(err error) error {
 	return failure.Advise(err, "have the coordinators upgraded, and repeat this command; or %s", withoutRestoreAdvice)
 }
 
-// checkNotNewerThan refuses to take the directory back to an earlier index, which a coordinator might
-// pass off as the last one.
+// checkNotNewerThan returns an error if the directory's index was decided later than
+// decision. It keeps a coordinator from passing off an old index as the last signed index.
 func (b *base) checkNotNewerThan(decision attest.IndexDecision) error {
 	x, err := ReadIndex(b.path)
 	if err != nil {
@@ -129,7 +132,8 @@ func (b *base) checkNotNewerThan(decision attest.IndexDecision) error {
 	return failure.Advise(err, "ask the coordinator's operator why it has lost the later index; to continue from this directory, pass --supersede in place of --restore")
 }
 
-// resetToLast has the next index list what the last signed index lists, without the withdrawn packages.
+// resetToLast resets the content of r's next index to that of the last signed index,
+// without the withdrawn packages.
 func (b *base) resetToLast(ctx context.Context, r *repository.Repository) error {
 	r.Renew() // A new index also replaces signatures that are damaged.
 	if b.last != nil {
@@ -163,8 +167,9 @@ func (b *base) resetToLast(ctx context.Context, r *repository.Repository) error 
 	return nil
 }
 
-// restoreFiles gets each file of the next index that the directory lacks or has with other content. It
-// refuses to go on if a file is neither in one of the copies nor on the server.
+// restoreFiles puts back each package file of the next index that is missing or damaged in
+// the directory. It fails if a file is neither in the user's copies nor on the server,
+// after it has tried all files.
 func (run *publishRun) restoreFiles(ctx context.Context) error {
 	defer run.Progress.Idle()
 	packages, err := run.repo.Packages()
@@ -207,7 +212,9 @@ func (run *publishRun) restoreFiles(ctx context.Context) error {
 	return nil
 }
 
-// restoreFile takes the file of an entry from the first candidate that has its digest, or else from the server.
+// restoreFile copies the file of e from the first of candidates that has its digest, or
+// else downloads it from the server. It returns [ErrNoCopy] if the server cannot deliver
+// the file by deadline.
 func (run *publishRun) restoreFile(ctx context.Context, e repoindex.Entry, candidates []string, deadline time.Time) error {
 	for _, candidate := range candidates {
 		same, err := fileMatches(candidate, bus.RepositoryFile{SHA256: repository.ServedSHA256(e), Size: e.Size})
@@ -233,7 +240,7 @@ func (run *publishRun) restoreFile(ctx context.Context, e repoindex.Entry, candi
 	})
 }
 
-// filesBySize returns the paths of the files below some directories.
+// filesBySize returns the paths of the regular files below dirs, grouped by size.
 func filesBySize(dirs []string) (map[int64][]string, error) {
 	files := map[int64][]string{}
 	for _, dir := range dirs {
@@ -241,7 +248,7 @@ func filesBySize(dirs []string) (map[int64][]string, error) {
 			if err != nil {
 				return err
 			}
-			info, err := os.Stat(file) // A mirror may have links to its packages.
+			info, err := os.Stat(file) // Follow symlinks, which a mirror may use for its packages.
 			if err == nil && info.Mode().IsRegular() {
 				files[info.Size()] = append(files[info.Size()], file)
 			}
@@ -254,7 +261,9 @@ func filesBySize(dirs []string) (map[int64][]string, error) {
 	return files, nil
 }
 
-// missingFilesError names the two ways to finish a restore for which the server lacks some files.
+// missingFilesError returns the refusal for a restore that could not get the files in
+// missing. It advises two commands: one that takes the files from a copy, and one that
+// leaves them out.
 func (run *publishRun) missingFilesError(missing []string) error {
 	p := run.request
 	without := p

@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// adviseAfterReview adds the next steps to the refusal of a restore. suspect are the reviews with concerns.
-// The advice that is added last is printed first.
+// adviseAfterReview adds advice to the refusal of a restore. suspect holds the reviews that
+// have concerns. The advice that is added last is printed first.
 func adviseAfterReview(refusal error, runs []*publishRun, suspect []*restoreReview) error {
 	run := runs[0]
 	if slices.ContainsFunc(suspect, func(r *restoreReview) bool { return r.isWrongPlace }) {
@@ -42,7 +42,7 @@ func (r *restoreReview) canSupersede() bool {
 	return r.hasIndex && (len(r.adoptedFields()) > 0 || slices.ContainsFunc(r.lostVersions(), isListable))
 }
 
-// adviseSupersede adds the command that makes the changes of p without its restore.
+// adviseSupersede adds to err the command for p with --supersede in place of --restore.
 func (c *Client) adviseSupersede(err error, p Publication) error {
 	p.Restore = false
 	p.Supersede = true
@@ -50,7 +50,8 @@ func (c *Client) adviseSupersede(err error, p Publication) error {
 	return failure.Advise(err, "to ignore the last signed index, and continue the index in %s, pass --supersede in place of --restore: %s", p.place(), c.publishCommand(p))
 }
 
-// adviseWithdrawn is for a served package that a publisher has withdrawn, and that nothing replaces.
+// adviseWithdrawn adds to refusal the advice for e, a served package that a publisher has
+// withdrawn and that no other version replaces.
 func (r *restoreReview) adviseWithdrawn(refusal error, e repoindex.Entry) error {
 	refusal = failure.Advise(refusal, "if %s is good, `%s` shows how the admins lift the withdrawal",
 		describeEntries([]repoindex.Entry{e}), r.run.Invocation.Here("list", "--rests-on", "publisher:"+r.withdrawn[e.SHA256].By))
@@ -58,8 +59,9 @@ func (r *restoreReview) adviseWithdrawn(refusal error, e repoindex.Entry) error 
 		r.withdrawn[e.SHA256].By, describeEntries([]repoindex.Entry{e}), r.rollbackCommand([]repoindex.Entry{e}))
 }
 
-// rollbackCommand returns the command that withdraws the release of the first of some packages. It names no
-// directory, because the admin may not have the repository.
+// rollbackCommand returns the command that withdraws the release of the first entry in
+// packages that has a regular name. The command names no directory, because the admin may
+// not have the repository.
 func (r *restoreReview) rollbackCommand(packages []repoindex.Entry) string {
 	bad := "NAME=VERSION"
 	if i := slices.IndexFunc(packages, func(e repoindex.Entry) bool { return e.Irregular == "" }); i >= 0 {

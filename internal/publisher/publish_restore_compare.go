@@ -21,11 +21,12 @@ type indexSummary struct {
 	packages []repoindex.Entry
 }
 
-// restoreComparison finds the changes for clients that a restore would make, and that its command line does
-// not ask for. It does no I/O.
+// restoreComparison compares the index that a repository serves with the last signed index,
+// which a restore would adopt. Its methods find the changes for clients that the user has
+// not requested on the command line. It does no I/O.
 type restoreComparison struct {
 	format *indexformat.Format
-	name   string // under which clients know the index
+	name   string // the name under which clients know the index
 
 	served indexSummary // the directory's index; empty if there is none
 	signed indexSummary // the last signed index
@@ -72,14 +73,16 @@ func (c *restoreComparison) fieldValue(fields deb822.Paragraph, name string) str
 	return ""
 }
 
-// adoptedFields returns the changed fields that reach clients, because the run does not set them itself.
+// adoptedFields returns the changed fields that will reach clients, which are those that
+// the run does not set itself.
 func (c *restoreComparison) adoptedFields() []fieldChange {
 	return slices.DeleteFunc(c.changedFields(), func(f fieldChange) bool { return c.setFields.Has(f.name) })
 }
 
-// lostVersions returns the served packages that are the newest version for some machines, and that the
-// next index would lack without a reason. A reason is --remove, a rollback or a withdrawal by an admin,
-// or enough higher versions to push the package out of the index.
+// lostVersions returns the served packages that are the newest version for some machines,
+// and that the next index would drop without a legitimate reason. Legitimate reasons are
+// --remove, a rollback or a withdrawal by an admin, and enough higher versions to push the
+// package out of the index.
 func (c *restoreComparison) lostVersions() []repoindex.Entry {
 	next := byName(c.next())
 	mustStay := slices.DeleteFunc(slices.Clone(c.served.packages), func(e repoindex.Entry) bool {
@@ -113,8 +116,9 @@ func (c *restoreComparison) isPushedOut(next []repoindex.Entry, e repoindex.Entr
 	return len(higher) >= indexrecord.VersionsKept(keep)
 }
 
-// isPassedOver reports whether a rollback has gone from a version above e to a version below e. The admins
-// withdraw only the higher version, but the signer accepts the lower version only with their permission.
+// isPassedOver reports whether a rollback has skipped e, by going from a higher version to
+// a lower one. The admins withdraw only the higher version, but the signer accepts the
+// lower version only with their permission, so they have approved the loss of e.
 func (c *restoreComparison) isPassedOver(e repoindex.Entry) bool {
 	isBad := func(other repoindex.Entry) bool { return c.isHigher(other, e) && c.isWithdrawnByAdmin(other) }
 	isTarget := func(other repoindex.Entry) bool {
@@ -124,8 +128,9 @@ func (c *restoreComparison) isPassedOver(e repoindex.Entry) bool {
 	return goesBack && slices.ContainsFunc(c.served.packages, isBad)
 }
 
-// adoptedPrereleases returns the packages with ~ in their version that some machines would choose, and that
-// exceed both the served versions and the versions that the run adds.
+// adoptedPrereleases returns the pre-releases (versions with a ~) that the restore takes
+// over, that some machines would install, and that are higher than both the served versions
+// and the versions that the run adds.
 func (c *restoreComparison) adoptedPrereleases() []repoindex.Entry {
 	next := byName(c.next())
 	known := byName(slices.Concat(c.served.packages, c.added))
@@ -186,8 +191,8 @@ func byName(entries []repoindex.Entry) map[string][]repoindex.Entry {
 	return groups
 }
 
-// onlyIn returns the entries that others lacks. An entry with another version or other relations is another
-// entry, even if it has the same file.
+// onlyIn returns the elements of entries that are not in others. Two entries for the same
+// file differ if their versions or relations differ.
 func onlyIn(entries, others []repoindex.Entry) []repoindex.Entry {
 	isInOthers := make(map[indexrecord.File]bool, len(others))
 	for _, e := range others {

@@ -27,12 +27,14 @@ type restoreReview struct {
 	isWrongPlace bool // that index belongs to another repository
 }
 
-// reviewRestores shows how the last signed index of each run with Restore differs from the directory's index.
-// A publisher's key is enough to have an index signed, so a restore could serve the work of a thief.
-// reviewRestores therefore needs AcceptsLosses or a confirmation for the changes that a dead job rarely leaves
-// behind, and otherwise fails with [ErrRefused].
+// reviewRestores reports, for each run that restores, how the last signed index differs
+// from the repository's index. A publisher's key is enough to get an index signed, so a
+// restore could publish the index of someone who has stolen that key. If the differences
+// are not typical of a job that crashed, reviewRestores therefore requires AcceptsLosses or
+// the user's confirmation, and otherwise fails with [ErrRefused].
 //
-// Call it before any run has an index signed. A run adopts only the index that was reviewed.
+// Call it before any run requests a signature. A run adopts only the index that was
+// reviewed.
 func reviewRestores(ctx context.Context, runs []*publishRun) error {
 	var suspect []*restoreReview
 	var concerns []string
@@ -76,8 +78,9 @@ func reviewRestores(ctx context.Context, runs []*publishRun) error {
 	return adviseAfterReview(refusedf("nothing was restored or signed: %s", text), runs, suspect)
 }
 
-// confirmUncompared is for a restore to a remote without an index. Only the person can tell whether clients have
-// had the last signed index, so confirmUncompared warns, and asks if there is somebody to ask.
+// confirmUncompared warns that a restore to a remote without an index cannot be reviewed.
+// Only the user can know whether the last signed index is genuine, so it also asks for
+// confirmation if the publication has a Confirm function.
 func (run *publishRun) confirmUncompared(ctx context.Context) error {
 	run.Progress.Warnf("%s has no index to compare with, so check that the restore lists what you have published; a thief of CI's secret can have an index signed too", run.request.place())
 	if run.request.Confirm == nil {
@@ -93,7 +96,8 @@ func (run *publishRun) confirmUncompared(ctx context.Context) error {
 // suspectTheft explains why a restore needs a confirmation.
 const suspectTheft = "if nobody in your project has made these changes, a publisher's key or CI's secret may be stolen (docs/operate/stolen-key.md)"
 
-// reviewRestore collects the facts for the review, and records in the request which index it has reviewed.
+// reviewRestore loads the served index and the last signed index for comparison, and
+// records the reviewed index in run.request.reviewed.
 func (run *publishRun) reviewRestore(ctx context.Context) (*restoreReview, error) {
 	r := &restoreReview{run: run, restoreComparison: restoreComparison{
 		format:    run.format,
@@ -195,7 +199,8 @@ func (r *restoreReview) inspectAdded() error {
 	return nil
 }
 
-// show prints the differences between the two indexes, in at most three notes of bounded length.
+// show reports the differences between the two indexes, in at most three notes of bounded
+// length.
 func (r *restoreReview) show() {
 	notef := r.run.Progress.Notef
 	name := r.run.target.Name()
@@ -250,7 +255,8 @@ func describeFields(changes []fieldChange, withServed bool) string {
 	return words.And(texts)
 }
 
-// describeEntries names the first packages with their versions and architectures, and counts the others.
+// describeEntries returns the names, versions and architectures of entries as a sorted,
+// abbreviated list.
 func describeEntries(entries []repoindex.Entry) string {
 	texts := make([]string, len(entries))
 	for i, e := range entries {

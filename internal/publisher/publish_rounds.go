@@ -11,14 +11,17 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// The signer reads each new rpm package, and has 50 seconds for an index. These limits of one round leave it
-// time on a slow machine. A larger package gets a round of its own.
+// Limits of one round. The signer reads each new rpm package, and has 50 seconds per index,
+// so many new packages are added in several rounds, each with its own signed index. These
+// limits leave the signer enough time on a slow machine. A package above maxRoundBytes gets
+// a round of its own.
 const (
 	maxRoundPackages = 1000
 	maxRoundBytes    = 256 << 20
 )
 
-// publishInRounds publishes the run's index, and reports each result.
+// publishInRounds publishes the run's index in as many rounds as needed, and passes the
+// result of each round to report.
 func (run *publishRun) publishInRounds(ctx context.Context, report func(*IndexResult) error) error {
 	rounds, err := run.splitIntoRounds()
 	if err != nil {
@@ -53,7 +56,8 @@ func (run *publishRun) newRound(i int, files []string) *publishRun {
 	return round
 }
 
-// forRound leaves to the first round all that is to happen only once.
+// forRound returns the publication for the given round, which adds files. Only the first
+// round removes, restores or supersedes.
 func (p Publication) forRound(round int, files []string) Publication {
 	p.Add = files
 	if round > 0 {
@@ -65,8 +69,9 @@ func (p Publication) forRound(round int, files []string) Publication {
 	return p
 }
 
-// splitIntoRounds returns the files of each round. The first round has the files that are listed already. A
-// rollback is one change, so it is never split.
+// splitIntoRounds returns the files to add in each round. Only an rpm index can need more
+// than one round. The first round includes all files that are already listed. A rollback is
+// a single change, so it is never split.
 func (run *publishRun) splitIntoRounds() ([][]string, error) {
 	if !run.format.SignerReadsPackages || run.request.IsRollback {
 		return [][]string{run.request.Add}, nil

@@ -22,8 +22,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
-// maxAhead is how far the date of an index may lie in the future: apt takes one of up to
-// ten seconds for right.
+// maxAhead is how far the date of an index may lie in the future. apt tolerates up to ten
+// seconds.
 const maxAhead = 5 * time.Second
 
 // maxRedates bounds how often a run writes its index again with the next second's date. That is enough to
@@ -33,7 +33,8 @@ const maxRedates = int(maxAhead/time.Second) + 1
 // checkTimeout bounds the check of an index that is published already. The signer takes at most 50 seconds.
 const checkTimeout = time.Minute
 
-// publishRun is the work of [Client.PublishAll] on one index.
+// publishRun holds the state of [Client.PublishAll] for one index. A run opens the
+// repository, checks its [base], writes the next index, gets it signed, and publishes it.
 type publishRun struct {
 	*Client
 
@@ -42,7 +43,7 @@ type publishRun struct {
 	format  *indexformat.Format
 
 	continuation *continuation // nil for a directory, and after the first round
-	needsIndex   bool          // the check has found that the index changes
+	needsIndex   bool          // set if the dry run has found that the index changes
 
 	isListed map[string]bool                    // the rpm packages of request.Add that the last signed index has already
 	verified map[attest.Digest]*evidence.Report // see [publishRun.verifyOnce]
@@ -51,12 +52,13 @@ type publishRun struct {
 	// These are set by [publishRun.publish].
 	evidenceWriter *evidencedir.Writer
 	repo           *repository.Repository
-	resumed        *IndexResult // of an interrupted run that this run has finished; usually nil
+	resumed        *IndexResult // result of an interrupted run that this run has finished; usually nil
 	given          []repository.PackageFile
 	changes        []offer.Update // nil until the run has published an index
 }
 
-// startingPoint is what each attempt of a run begins with. A refusal makes the repository forget all changes.
+// startingPoint is the state from which each attempt of a run begins. A refusal discards
+// all changes to the repository, so every attempt applies this state again.
 type startingPoint struct {
 	base        *base
 	migration   *migration // usually nil
@@ -65,12 +67,13 @@ type startingPoint struct {
 	awaitListed func() []repoindex.Entry // see [base.listAhead]
 }
 
-// checkMayCreate refuses a run before it creates its directory, so that a mistyped name leaves nothing behind.
+// checkMayCreate returns an error if the run must not start a new repository. It is called
+// before the directory is created, so that a mistyped name leaves nothing behind.
 func (run *publishRun) checkMayCreate(ctx context.Context) error {
 	if _, err := run.newBase("").check(ctx, run.request.Supersede); err != nil {
 		return err
 	}
-	// For pacman, scripts begin an empty repository in this way.
+	// pacman is exempt, because its scripts create an empty repository in this way.
 	if len(run.request.Add) == 0 && !run.format.SelfContained {
 		return failure.Advise(failure.Usagef("there is no directory %s, and no package to add", run.request.Dir),
 			"check its name; to publish an empty repository, create the directory first")
@@ -78,7 +81,7 @@ func (run *publishRun) checkMayCreate(ctx context.Context) error {
 	return nil
 }
 
-// publish does all the work for which the repository must be locked.
+// publish locks the repository, publishes the next index, and prunes old files.
 func (run *publishRun) publish(ctx context.Context, served *evidencedir.Writer) (*IndexResult, error) {
 	return run.withRepository(ctx, served, func(ctx context.Context, start *startingPoint) (*IndexResult, error) {
 		result, err := run.attemptUntilDateFits(ctx, start)
@@ -90,7 +93,8 @@ func (run *publishRun) publish(ctx context.Context, served *evidencedir.Writer) 
 	})
 }
 
-// withRepository opens the repository, finds the starting point, and calls work.
+// withRepository opens and locks the repository, finds the starting point, reviews the
+// files to add, and calls work. It closes the repository afterwards.
 func (run *publishRun) withRepository(ctx context.Context, served *evidencedir.Writer, work func(context.Context, *startingPoint) (*IndexResult, error)) (_ *IndexResult, err error) {
 	run.evidenceWriter = served
 	run.repo, run.resumed, err = run.open(ctx)
@@ -127,8 +131,9 @@ func (run *publishRun) findStartingPoint(ctx context.Context) (*startingPoint, e
 	return &startingPoint{base: continued, migration: m, supersedes: supersedes, fields: fields, awaitListed: continued.listAhead(m)}, nil
 }
 
-// attemptUntilDateFits repeats an attempt whose date the signer refuses. It needs no pause, because
-// [indexRequest.finish] waits for the next second.
+// attemptUntilDateFits calls attempt, and retries up to maxRedates times while the index is
+// refused because it needs a later date. It needs no pause, because [indexRequest.finish]
+// waits for the next second.
 func (run *publishRun) attemptUntilDateFits(ctx context.Context, start *startingPoint) (*IndexResult, error) {
 	for redates := 0; ; redates++ {
 		isFirst := redates == 0
@@ -146,7 +151,8 @@ func needsLaterDate(err error) bool {
 	return errors.Is(err, ErrRefused) && reason.OfError(err) == bus.CodeLaterDate
 }
 
-// attempt writes the next index, has it signed, and publishes it.
+// attempt writes the next index, gets it signed, and publishes it. If nothing has changed,
+// it keeps the published index.
 func (run *publishRun) attempt(ctx context.Context, start *startingPoint, isFirst bool) (*IndexResult, error) {
 	x, err := run.writeNext(ctx, start, isFirst)
 	if err != nil {
@@ -174,8 +180,8 @@ func (run *publishRun) attempt(ctx context.Context, start *startingPoint, isFirs
 	return result, nil
 }
 
-// writeNext writes the next index, and returns nil if none is needed. In the first attempt, it also
-// checks what the index means for existing clients.
+// writeNext writes the next index and returns it, or returns nil if no new index is needed.
+// If isFirst is true, it also checks the effect on existing clients.
 func (run *publishRun) writeNext(ctx context.Context, start *startingPoint, isFirst bool) (*Index, error) {
 	if err := run.resetTo(ctx, start); err != nil {
 		return nil, err
@@ -195,8 +201,8 @@ func (run *publishRun) writeNext(ctx context.Context, start *startingPoint, isFi
 	return readWritten(run.repo, path)
 }
 
-// findLeft returns the files that the published index x has taken out of the repository. before is what
-// clients got until then.
+// findLeft returns the files that the newly published index x no longer lists. before holds
+// the entries that clients got until then.
 func (b *base) findLeft(before []repoindex.Entry, x *Index) []string {
 	warn := b.Progress.Warnf
 	switch {
@@ -208,10 +214,13 @@ func (b *base) findLeft(before []repoindex.Entry, x *Index) []string {
 	return listedOf(before).leftOut(x, b.repo.Current(), warn)
 }
 
-// resetTo gives the next index the packages and the fields to which the run applies its changes.
+// resetTo sets the packages and the fields of the next index to those of start, before the
+// run applies its own changes.
 func (run *publishRun) resetTo(ctx context.Context, start *startingPoint) error {
 	if start.supersedes {
-		run.repo.Renew() // Even without a change, this directory must get the last signed index.
+		// Write a new index even without changes, so that this directory has the last
+		// signed index.
+		run.repo.Renew()
 	}
 	if run.request.Restore {
 		if err := start.base.resetToLast(ctx, run.repo); err != nil {
@@ -242,9 +251,10 @@ func (run *publishRun) keepPublished(ctx context.Context) (*IndexResult, error) 
 	return cmp.Or(refused, run.resumed), err
 }
 
-// checkPublished completes the evidence of a signed index. It returns a result and [ErrRefused] if that
-// lists a package that must not be listed any more. Other failures of this check are warnings: a run
-// that changes nothing needs no signer.
+// checkPublished adds any missing evidence for the published index, and requests the
+// signer's current verdict on it. It returns a result and [ErrRefused] if the index lists a
+// package that must no longer be listed. If the verdict is unavailable, it only warns,
+// because a run that changes nothing does not need the signer.
 func (run *publishRun) checkPublished(ctx context.Context) (*IndexResult, error) {
 	x, err := readWritten(run.repo, run.repo.Current())
 	if err != nil {
@@ -270,6 +280,8 @@ func (run *publishRun) checkPublished(ctx context.Context) (*IndexResult, error)
 	return nil, nil
 }
 
+// signAndPublish records q as the repository's pending request, so that a later run can
+// finish it after an interruption. It then gets the index signed and publishes it.
 func (run *publishRun) signAndPublish(ctx context.Context, q *indexRequest, continued *base) (*IndexResult, error) {
 	if err := run.repo.Keep(q.submission.Request.Payload); err != nil {
 		return nil, err
@@ -278,7 +290,8 @@ func (run *publishRun) signAndPublish(ctx context.Context, q *indexRequest, cont
 	return q.finish(ctx, run.repo, func(*filesDatabase) (*bus.IndexStatus, error) { return q.decide(ctx, run.AwaitPackages) })
 }
 
-// readWritten is [ReadIndex] for an index of a repository, which knows where the packages are.
+// readWritten is like [ReadIndex], for an index that r has written. It uses r to locate the
+// packages, and reuses r's cached entries if there are any.
 func readWritten(r *repository.Repository, path string) (*Index, error) {
 	x, err := ReadIndex(path)
 	if err != nil {
@@ -302,9 +315,9 @@ func (run *publishRun) newRequest(x *Index, as IndexName) (*indexRequest, error)
 	return q, nil
 }
 
-// newReadableRequest returns the request for a written index, unless the signer could not read it. For rpm, the
-// cached entries show that. Any other index is read again. That takes about as long as uploading its files, so
-// newReadableRequest does both at the same time.
+// newReadableRequest returns the request for the written index x, or a refusal if the
+// signer would be unable to parse x. For rpm it checks the cached entries. It parses any
+// other index again, and meanwhile uploads the index's files, which takes about as long.
 func (run *publishRun) newReadableRequest(ctx context.Context, x *Index) (*indexRequest, error) {
 	q, err := run.newRequest(x, run.target.Name())
 	if err != nil {
@@ -333,8 +346,9 @@ func refuseUnreadableIndex(err error) error {
 	return failure.Advise(refusedf("the signer could not read the new index, so nothing is changed: %w", err), "leave out the package, or split the repository if it is too large")
 }
 
-// finish has the pending index signed and publishes it, or discards it if it is refused. After
-// any other error it stays pending.
+// finish calls decide to get the pending index of r signed, and publishes it. If the index
+// is refused, finish discards it. After any other error the index stays pending, for the
+// next run to finish.
 func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, decide func(*filesDatabase) (*bus.IndexStatus, error)) (*IndexResult, error) {
 	var preparing sync.WaitGroup // These steps examine every package and list, so they run while the signer works.
 	preparing.Go(func() {
@@ -358,8 +372,9 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 	if !errors.Is(err, ErrRefused) {
 		return result, err
 	}
-	// A decision keeps its date even if it is never signed. Once the clock has passed it, the
-	// next index has a later one, and nothing needs to be remembered.
+	// A decision uses up its date even if it is never signed. Wait until the clock has
+	// passed that date, so that the next index gets a later date and no state needs to be
+	// kept.
 	if kept, _ := r.Pending(); decided {
 		if err := retry.Sleep(ctx, min(time.Until(kept.Date), maxAhead)+time.Second); err != nil {
 			return result, err
@@ -371,7 +386,8 @@ func (q *indexRequest) finish(ctx context.Context, r *repository.Repository, dec
 	return result, err
 }
 
-// closeRepository also reports the removed files that the repository had to keep.
+// closeRepository sends the repository's warnings, which are about removed files that it
+// had to keep, and closes it.
 func (run *publishRun) closeRepository() error {
 	for _, warning := range run.repo.Warnings() {
 		run.Progress.Warnf("%s", warning)

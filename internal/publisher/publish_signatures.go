@@ -21,18 +21,20 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 )
 
-// packagesAtOnce bounds the packages whose signatures are looked up at one time.
+// packagesAtOnce is the number of packages whose signatures are updated concurrently.
 const packagesAtOnce = 8
 
 // errRetired says that no certificate of the newest policy has signed a package.
 var errRetired = errors.New("signed only by a certificate that the policy no longer names")
 
-// UpdatePackageSignatures leaves one signature in the file NAME.sig of each package that an index
-// lists, by a certificate that the newest policy names: pacman refuses a package if the key of any
-// of its signatures is unknown or has expired. find returns the path of a file of the repository.
+// UpdatePackageSignatures rewrites the file NAME.sig of each package in x so that it holds
+// a single signature, by a certificate that the newest policy names if there is such a
+// signature. pacman refuses a package if the key of any of its signatures is unknown or has
+// expired. find maps a file name in the repository to its local path.
 //
-// It does nothing for other clients, creates no file, and leaves signatures alone that were not
-// made on a decision. What it cannot update is a warning, and does not hold back the index.
+// It does nothing for formats other than pacman, creates no files, and leaves signatures
+// alone that do not name a decision. A signature that cannot be updated causes a warning,
+// and does not block the index.
 func (c *Client) UpdatePackageSignatures(ctx context.Context, x *Index, find func(file string) string) error {
 	if !x.format.HasSignatureFiles() {
 		return nil
@@ -42,9 +44,9 @@ func (c *Client) UpdatePackageSignatures(ctx context.Context, x *Index, find fun
 	var retired []string
 	var all errgroup.Group
 	all.SetLimit(packagesAtOnce)
-	// The signer refuses an index that cannot be read, and says why.
+	// Ignore read errors: the signer refuses an unreadable index, and reports the reason.
 	_ = x.Packages(func(e repoindex.Entry) error {
-		if e.Irregular != "" { // its file name may lead anywhere
+		if e.Irregular != "" { // An irregular file name may point outside the repository.
 			return nil
 		}
 		all.Go(func() error {
@@ -71,7 +73,8 @@ func (c *Client) UpdatePackageSignatures(ctx context.Context, x *Index, find fun
 	return err
 }
 
-// artifactCertificates returns the fingerprints of all that sign files, in the order of the policy.
+// artifactCertificates returns the fingerprints of the certificates that sign artifacts in
+// any suite of p, in the order of the policy.
 func artifactCertificates(p *policy.Policy) []string {
 	var all []string
 	for _, s := range p.Suites {
@@ -84,7 +87,9 @@ func artifactCertificates(p *policy.Policy) []string {
 	return all
 }
 
-// updateSignature updates the signature of one package. named is from [artifactCertificates].
+// updateSignature updates the signature file of the package e. named is the result of
+// [artifactCertificates]. If it cannot get a signature by one of these certificates, it
+// keeps only the last signature of the file, and returns the reason, such as [errRetired].
 func (c *Client) updateSignature(ctx context.Context, e repoindex.Entry, named []string, find func(string) string) error {
 	path := find(e.File + ".sig")
 	data, packets := readOwnSignatures(path)
@@ -112,8 +117,9 @@ func (c *Client) updateSignature(ctx context.Context, e repoindex.Entry, named [
 	return failed
 }
 
-// readOwnSignatures returns a file and its packets; nothing unless all are signatures that name a
-// decision.
+// readOwnSignatures returns the content of the signature file at path, and its packets. It
+// returns nil if the file cannot be read, or has a packet that is not a signature which
+// names a decision.
 func readOwnSignatures(path string) (data []byte, packets [][]byte) {
 	data, err := userfile.ReadFile(path, openpgp.MaxSignature)
 	if err == nil {
@@ -126,7 +132,8 @@ func readOwnSignatures(path string) (data []byte, packets [][]byte) {
 	return data, packets
 }
 
-// firstBy returns the signature by the first of the certificates that has made one, or nil.
+// firstBy returns the packet whose issuer comes first in fingerprints, or nil if no packet
+// has one of these issuers.
 func firstBy(fingerprints []string, packets [][]byte) []byte {
 	for _, fingerprint := range fingerprints {
 		for _, packet := range packets {
@@ -138,8 +145,8 @@ func firstBy(fingerprints []string, packets [][]byte) []byte {
 	return nil
 }
 
-// downloadSignature returns a verified signature over a package by one of the named
-// certificates, or [errRetired].
+// downloadSignature downloads and verifies a signature over the package e by one of the
+// certificates in named. It returns [errRetired] if there is none.
 func (c *Client) downloadSignature(ctx context.Context, e repoindex.Entry, named []string) ([]byte, error) {
 	reply, err := c.Conn.Status(ctx, bus.StatusRequest{Artifact: e.SHA256})
 	if bus.KindOf(err) == bus.KindNotFound || err == nil && reply.Release == nil {

@@ -44,7 +44,8 @@ func (b *base) checkKeepsAll(ctx context.Context, last *bus.IndexStatus) error {
 	return b.wrongPlacef("%s, and a new repository would take %s out of %v: %s", b.describeMissing(), words.Count(len(dropped), "package"), b.indexName, summarizePackages(dropped))
 }
 
-// checkKeepsCount is [base.checkKeepsAll] for a coordinator that says only how many packages the index lists.
+// checkKeepsCount is the fallback of [base.checkKeepsAll] for an old coordinator, which
+// reports only the number of listed packages.
 func (b *base) checkKeepsCount(last *bus.IndexStatus) error {
 	if last.Verdict == nil || last.Verdict.Packages <= len(b.request.Add) {
 		return nil
@@ -60,9 +61,10 @@ func (b *base) describeMissing() string {
 	return "it has no index at all"
 }
 
-// explainOutdated adds to the refusal of an outdated copy which packages it lacks, and what to do.
+// explainOutdated adds to the refusal of an outdated copy the packages that the copy lacks,
+// and advice.
 func (b *base) explainOutdated(ctx context.Context, refusal error, last *bus.IndexStatus) error {
-	if b.downloadLast(ctx, last) == nil { // The refusal stands without the names.
+	if b.downloadLast(ctx, last) == nil { // If the download fails, the packages are not named.
 		own := ReadListed(b.path)
 		lacking := slices.DeleteFunc(slices.Clone(b.last.Packages), func(e repoindex.Entry) bool { return own[attest.KeyOf(e.SHA256)] != "" })
 		if len(lacking) > 0 {
@@ -74,13 +76,14 @@ func (b *base) explainOutdated(ctx context.Context, refusal error, last *bus.Ind
 	return failure.Advise(refusal, "bring this copy up to date from the server: %s", b.restoreCommand(b.request))
 }
 
-// downloadLast sets b.last.
+// downloadLast downloads the index with the status last into b.last. It does not verify it.
 func (b *base) downloadLast(ctx context.Context, last *bus.IndexStatus) (err error) {
 	b.last, err = b.downloadSigned(ctx, b.target, last.Request)
 	return err
 }
 
-// summarizePackages returns the names and versions of the first packages, and counts the others.
+// summarizePackages returns the names and versions of packages as a sorted, abbreviated
+// list.
 func summarizePackages(packages []repoindex.Entry) string {
 	names := make([]string, len(packages))
 	for i, e := range packages {

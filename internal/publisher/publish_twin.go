@@ -11,22 +11,27 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// If the publisher chooses a component, that component is a twin of main: both list the same packages.
+// An apt index that this program writes has the component main. If the publisher chooses
+// another component, the index has both, and they list the same packages. That component is
+// called the twin of main.
 
-// TwinOfMain returns the twin, or "". Packages has the entries of main.
+// TwinOfMain returns the component that lists the same packages as main, or "" if there is
+// none. x.Packages has the entries of main.
 func (x *SignedIndex) TwinOfMain() string { return repository.TwinOfMain(x.content) }
 
-// twinIn returns the twin in the index at a path, or "".
+// twinIn returns the twin of main in the index file at the path index, or "" if there is
+// none.
 func twinIn(format policy.IndexFormat, index string) string {
 	if format != policy.IndexApt {
 		return ""
 	}
-	content, _ := os.ReadFile(index) // Whoever reads the entries reports the error.
+	content, _ := os.ReadFile(index) // The code that reads the entries reports this error.
 	return repository.TwinOfMain(content)
 }
 
-// withTwinAsMain lets a comparison see each change once. If the entries are from another tool's index, they
-// may be only in the component that has become the twin.
+// withTwinAsMain returns entries without the duplicates in the component twin, so that a
+// comparison sees each change once. If no entry is in main, as in another tool's index, it
+// moves the twin's entries to main instead.
 func withTwinAsMain(entries []repoindex.Entry, twin string) []repoindex.Entry {
 	if twin == "" {
 		return entries

@@ -20,7 +20,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repository"
 )
 
-// writeIndex adds and removes packages, and returns the path of the new index; "" if none is needed.
+// writeIndex applies the run's changes, and writes the next index. It returns the path of
+// that index, or "" if no new index is needed.
 func (run *publishRun) writeIndex(ctx context.Context) (string, error) {
 	if err := run.changeListing(); err != nil {
 		return "", err
@@ -71,7 +72,8 @@ func (run *publishRun) changeListing() error {
 	var clashes []error
 	var tooOld []string
 	for _, file := range run.request.Add {
-		// The job of an old tag must not fail. Whoever removes the higher version wants to go back.
+		// On a remote, skip a downgrade so that the job of an old tag does not fail. A user
+		// who also removes files may want the downgrade.
 		if run.request.site.isRemote() && len(run.request.Remove) == 0 && run.repo.IsDowngrade(file) {
 			tooOld = append(tooOld, filepath.Base(file))
 			continue
@@ -91,7 +93,8 @@ func (run *publishRun) changeListing() error {
 	}
 	for _, file := range run.request.Remove {
 		err := run.repo.Remove(file)
-		mayBeGone := run.request.site.isRemote() && run.request.site.isRepeat // The earlier start may have removed it.
+		// A restarted command may have removed the file already.
+		mayBeGone := run.request.site.isRemote() && run.request.site.isRepeat
 		if err != nil && !mayBeGone {
 			return err
 		}
@@ -102,9 +105,13 @@ func (run *publishRun) changeListing() error {
 	return run.checkOverlaps()
 }
 
-// dropOldVersions tells the user of added files that are too old to be listed. A job may name all its packages
-// each time, so that is an error only if no added file gets listed in a directory. On a remote it is never an
-// error, because the job still has to make its release. tooOld names the files that were not even added.
+// dropOldVersions drops the versions beyond the number that the index keeps, and reports
+// the added files that are among them. tooOld names further files that were skipped before
+// they were added.
+//
+// A job may pass all its packages every time, so this is only a warning, unless none of the
+// added files is listed. On a remote and in later rounds it is always a warning; on a
+// remote the job still has to make its release.
 func (run *publishRun) dropOldVersions(tooOld []string) error {
 	passedOver := append(tooOld, run.repo.DropOldVersions()...)
 	if len(passedOver) == 0 {
@@ -120,8 +127,10 @@ func (run *publishRun) dropOldVersions(tooOld []string) error {
 	return failure.Advise(err, "to list older versions, pass a higher --keep, or --keep all")
 }
 
-// checkOverlaps refuses two files of the same version for the same machines, because a user could not choose
-// between them. It also tells a user who expects one version of each package why two versions are listed.
+// checkOverlaps examines the packages that are listed both for one architecture and for all
+// architectures. It returns an error if both files have the same version, because a user
+// could not choose between them. If the index keeps one version, it sends a note that
+// explains why two versions are listed.
 func (run *publishRun) checkOverlaps() error {
 	var clashes []error
 	for _, o := range run.repo.Overlaps() {
@@ -138,8 +147,9 @@ func (run *publishRun) checkOverlaps() error {
 	return errors.Join(clashes...)
 }
 
-// needsSignature reports whether the signature or the evidence of a published index, or for pacman
-// of its files database, is missing or outdated.
+// needsSignature reports whether the published index at path must be signed again, because
+// its signature or evidence is missing or outdated. For pacman it also checks the files
+// database.
 func (run *publishRun) needsSignature(path string) bool {
 	paths := []string{path}
 	if run.format.FilesDatabase {
@@ -184,13 +194,15 @@ func hasSignaturesOf(bundle *evidence.IndexBundle, path string) bool {
 	return !slices.ContainsFunc(files, differs)
 }
 
-// nextDate returns a date after the date of the published index. It waits until clients accept that date.
+// nextDate returns the date for the next index, which normally follows the date of the
+// published index. If that date is more than maxAhead in the future, it waits until clients
+// would accept it.
 func (run *publishRun) nextDate(ctx context.Context) (time.Time, error) {
 	date := run.repo.NextDate(time.Now())
 	switch early := time.Until(date) - maxAhead; {
-	case early <= time.Second: // indexes follow each other faster than their dates can
+	case early <= time.Second: // Indexes are being published faster than one per second.
 		return date, retry.Sleep(ctx, early)
-	case run.format.Undated: // a clock was wrong, and clients compare no dates
+	case run.format.Undated: // A clock was wrong, but these clients do not compare dates.
 		return time.Now().Truncate(time.Second), nil
 	}
 	return date, run.poll(ctx, func() (string, error) {

@@ -18,8 +18,9 @@ import (
 //
 // Call [Site.Check], then [Site.UploadPackages], and then [Site.Publish].
 type Site struct {
-	// Dir is the directory of the repository. For a remote, it is a temporary copy in which each package
-	// is an empty stand-in until [Site.Fetch] downloads it.
+	// Dir is the directory of the repository. For a remote, it is a temporary copy in which
+	// each package is a stand-in, an empty placeholder file, until [Site.Fetch] downloads
+	// it.
 	Dir string
 	// Remote is the address of the remote, or "" for a directory.
 	Remote string
@@ -29,10 +30,11 @@ type Site struct {
 	// The remaining fields are set only for a remote.
 	address remote.Address
 	copy    *remote.Copy
-	// lastSigned has the request of each index's last signed version from before the download. The
-	// packages of these versions were uploaded before they were signed, so the copy knows them.
+	// lastSigned has the request digest of each index's last signed version, read before
+	// the download began. Packages are uploaded before their index is signed, so the copy
+	// includes the packages of these versions.
 	lastSigned map[IndexName]attest.Digest
-	isRepeat   bool                       // another job has made this command start again
+	isRepeat   bool                       // the command has restarted because of another job
 	listed     map[string]repoindex.Entry // the files of the next indexes, by path
 	willSign   bool                       // Check has found an index that needs a new signature
 }
@@ -52,9 +54,10 @@ func (c *Client) withProgress(progress Progress) *Client {
 // isRemote reports whether s is a remote. s may be nil.
 func (s *Site) isRemote() bool { return s != nil && s.copy != nil }
 
-// Listing returns the packages that the site serves for index t. For a remote, it also returns the
-// packages that the next index takes over from an index that was signed but never uploaded. These depend
-// on the other indexes that are published together with t. together may include t.
+// Listing returns the packages that the site serves for the index t. For a remote, it also
+// returns the carried packages, which the next index takes over from an index that was
+// signed but never uploaded. These depend on together, the indexes that are published along
+// with t. together may include t.
 func (s *Site) Listing(ctx context.Context, t IndexTarget, together ...IndexTarget) (served, carried []repoindex.Entry, err error) {
 	if !s.isRemote() {
 		served, err = t.readServed(s.Dir)
@@ -71,7 +74,7 @@ func (s *Site) Listing(ctx context.Context, t IndexTarget, together ...IndexTarg
 	return runs[0].continuation.served, runs[0].continuation.carried, nil
 }
 
-// bind returns p as a change to this site.
+// bind returns p with its directory and remote set to those of s.
 func (s *Site) bind(p Publication) Publication {
 	p.Dir = s.Dir
 	p.Remote = s.Remote
@@ -107,12 +110,13 @@ func (s *Site) fetch(ctx context.Context, files []string) error {
 	return s.copy.Fetch(ctx, files...)
 }
 
-// isStandIn reports whether the remote has a package that was not downloaded. s may be nil.
+// isStandIn reports whether file is a package on the remote that has not been downloaded. s
+// may be nil.
 func (s *Site) isStandIn(file string) bool { return s.isRemote() && s.copy.IsStandIn(file) }
 
-// UploadPackages uploads the new packages that [Site.Check] has found, so that a remote refuses a file
-// while that is still harmless. If an index will be signed without any new package, UploadPackages tests
-// the right to write instead. It does nothing for a directory.
+// UploadPackages uploads the new packages that [Site.Check] has found, so that any failure
+// occurs before an index is signed. If an index will be signed but no package is new, it
+// checks for write access instead. It does nothing for a directory.
 func (s *Site) UploadPackages(ctx context.Context) error {
 	if !s.isRemote() {
 		return nil
@@ -138,9 +142,9 @@ func (s *Site) sendPackages(ctx context.Context) (int, error) {
 	return s.copy.UploadPackages(ctx, digests)
 }
 
-// Publish has the index of each change signed, and shows it to clients. It passes each result to report,
-// and stops at the first error. A remote gets either all indexes or none, and report is called only after
-// the upload.
+// Publish gets the index of each change signed, and makes it visible to clients. It passes
+// each result to report, and stops at the first error. For a remote, it uploads the indexes
+// only after all of them are signed, and reports their results after the upload.
 func (s *Site) Publish(ctx context.Context, changes []Publication, report func(*IndexResult) error) error {
 	if !s.isRemote() {
 		return s.publishInDirectory(ctx, changes, report)

@@ -31,7 +31,8 @@ func (s *Site) warnOfSize() {
 	}
 }
 
-// explainRefusals reports the results of the refused runs, and returns their errors with the next steps.
+// explainRefusals passes the results of the refused runs to report, and returns their
+// errors, joined and with advice. passed holds the runs that the check has accepted.
 func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed []*publishRun, report func(*IndexResult) error) error {
 	var errs []error
 	var results []*IndexResult
@@ -42,7 +43,8 @@ func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed
 		}
 	}
 	if s.isRemote() {
-		// Another job may have raised a version since the download.
+		// Another job may have published a higher version since the download. In that case
+		// the command restarts.
 		for _, r := range refused {
 			if _, err := r.lastStatusAsDownloaded(ctx); err != nil {
 				return err
@@ -59,8 +61,9 @@ func (s *Site) explainRefusals(ctx context.Context, refused []refusedRun, passed
 	return errors.Join(err, reportAll(results, report))
 }
 
-// nameBlockersInResults replaces the ToRollBack of each result by the versions that are in the way. The files
-// that it names otherwise are in the temporary copy, and a thief's version is in no served index.
+// nameBlockersInResults sets ToRollBack in each result to NAME=VERSION of the versions that
+// block it. The default values are of no use for a remote: they are paths in the temporary
+// copy, and a version that a thief got signed is in no served index.
 func (s *Site) nameBlockersInResults(ctx context.Context, refused []refusedRun) {
 	for _, r := range refused {
 		if r.result == nil {
@@ -78,7 +81,8 @@ func (s *Site) nameBlockersInResults(ctx context.Context, refused []refusedRun) 
 	}
 }
 
-// adviseOtherIndexAlone adds the command for each index that has passed the check and has changes to publish.
+// adviseOtherIndexAlone adds to refusal, for each run in passed that has changes, the
+// command that publishes only that run's index.
 func adviseOtherIndexAlone(refusal error, passed []*publishRun) error {
 	for _, run := range passed {
 		if !run.needsIndex {
@@ -92,7 +96,8 @@ func adviseOtherIndexAlone(refusal error, passed []*publishRun) error {
 	return refusal
 }
 
-// adviseRollback adds one command that takes back the versions which keep lower versions out of the indexes.
+// adviseRollback adds to refusal one rollback command for all signed versions that keep the
+// lower versions of the refused runs out of the indexes.
 func (s *Site) adviseRollback(ctx context.Context, refusal error, refused []refusedRun) error {
 	blockers := map[string]string{} // versions by package name
 	isServed := false
@@ -133,8 +138,9 @@ func (s *Site) adviseRollback(ctx context.Context, refusal error, refused []refu
 		withdrawnBy, s.client.Invocation.Here("list", "--rests-on", withdrawnBy))
 }
 
-// adviseUnservedVersion adds a next step for each reason why a signed version may be missing on the remote.
-// The advice that is added last is printed first.
+// adviseUnservedVersion adds advice for a blocking version that was signed but is not on
+// the remote, with one step for each possible cause. rollback is the rollback command. The
+// advice that is added last is printed first.
 func (s *Site) adviseUnservedVersion(refusal error, p Publication, rollback string) error {
 	refusal = failure.Advise(refusal, "if you have never published that version, the publisher's secret may be stolen (docs/operate/stolen-key.md#a-thiefs-index), "+
 		"and an admin runs `%s`", rollback)
@@ -142,8 +148,9 @@ func (s *Site) adviseUnservedVersion(refusal error, p Publication, rollback stri
 	return failure.Advise(refusal, "a higher version was signed, but %s does not serve it; if a job of yours has died with that version, run that job again", s.Remote)
 }
 
-// findBlockers returns, for each package whose version the signer has refused as too low, the higher
-// version that entered the index last. The index's record is the coordinator's word, and only serves as advice.
+// findBlockers returns, for each package whose version the signer has refused as too low,
+// the higher version that entered the index last. The data comes from the coordinator and
+// is not verified, so use it only for advice.
 func (r refusedRun) findBlockers(ctx context.Context) ([]indexrecord.Span, error) {
 	if r.continuation == nil || r.result == nil || len(r.result.older) == 0 {
 		return nil, nil
