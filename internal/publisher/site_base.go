@@ -14,8 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// beginFromServed is [base.begin] for a run with a continuation. Such a run supersedes the last signed
-// index whenever the remote does not serve that index.
+// beginFromServed implements [base.begin] for a remote. The run starts from the index that
+// the remote serves, so it supersedes the last signed index whenever the remote does not
+// serve that index.
 func (b *base) beginFromServed() (supersedes bool, err error) {
 	c := b.continuation
 	b.accepted = &bus.IndexBase{Request: b.request.site.lastSigned[b.indexName]}
@@ -30,9 +31,10 @@ func (b *base) beginFromServed() (supersedes bool, err error) {
 	return c.unserved != nil, err
 }
 
-// checkNothingIsLost refuses to start again on a remote that has no index, if clients would lose a package
-// or a field of the last signed index. Another tool may have replaced the branch. The run cannot restore
-// the repository by itself, because it would then serve whatever a thief has had signed.
+// checkNothingIsLost refuses to start a new repository on a remote without an index, if
+// clients would lose a package or a field of the last signed index. Another tool may have
+// replaced the branch. The run must not restore the repository automatically, because the
+// last signed index may come from a stolen key.
 func (b *base) checkNothingIsLost() error {
 	signed, _ := repository.ParseFields(b.last.content) // A database of pacman has no fields.
 	c := b.continuation
@@ -61,7 +63,8 @@ func (b *base) checkNothingIsLost() error {
 	return b.wrongPlacef("%v is missing there, and with a new index clients would lose %s", b.indexName, words.And(lost))
 }
 
-// continueServed takes the withdrawn files out of the next index, and lists the carried files.
+// continueServed applies run.continuation to the next index: it removes the withdrawn
+// files, and adds the carried files.
 func (run *publishRun) continueServed() error {
 	c := run.continuation
 	for _, e := range c.served {
@@ -97,13 +100,14 @@ func (run *publishRun) continueServed() error {
 	return nil
 }
 
-// rollsBack reports whether the run is a rollback whose plan takes e out of the index.
+// rollsBack reports whether the run is a rollback that removes e from the index.
 func (run *publishRun) rollsBack(e repoindex.Entry) bool {
 	return run.request.IsRollback && slices.Contains(run.request.Remove, path.Base(e.File))
 }
 
-// renewsSignature reports whether e is a served rpm with the signature of a current key in place of a key
-// that has left the policy. The reverse change is never carried over, because a thief could ask for it.
+// renewsSignature reports whether e is an rpm that is signed by a current key, and that the
+// remote serves with the signature of a retired key. The reverse change is never carried
+// over, because a thief could request it.
 func (run *publishRun) renewsSignature(e repoindex.Entry) bool {
 	current := artifactCertificates(&run.Policy.Policy)
 	hasCurrentKey := func(e repoindex.Entry) bool {
@@ -123,8 +127,9 @@ func baseNamesOf(entries []repoindex.Entry) []string {
 	return names
 }
 
-// stagePackages moves the new packages of a written index into the copy of a remote, and notes all its
-// files for [Site.sendPackages]. It does nothing for a directory.
+// stagePackages moves the new packages of the written index into the local copy of the
+// remote, and records all of the index's files for [Site.sendPackages]. It does nothing for
+// a directory.
 func (run *publishRun) stagePackages() error {
 	site := run.request.site
 	if !site.isRemote() {
@@ -140,8 +145,9 @@ func (run *publishRun) stagePackages() error {
 	return run.repo.StoreAdded()
 }
 
-// uploadPackages makes sure that a remote has the packages of an index before that index is signed.
-// [Site.UploadPackages] has sent them already, except for the later rounds of many rpms.
+// uploadPackages ensures that the remote has the packages of an index before that index is
+// signed. [Site.UploadPackages] has already sent those of the first round, so this matters
+// for later rounds of rpms. It does nothing for a directory.
 func (run *publishRun) uploadPackages(ctx context.Context) error {
 	site := run.request.site
 	if !site.isRemote() {

@@ -33,12 +33,12 @@ func (s *Site) Check(ctx context.Context, changes []Publication, report func(*In
 type refusedRun struct {
 	*publishRun
 
-	result *IndexResult // nil if the run has failed before it asked the signer
+	result *IndexResult // nil if the run failed before it sent the index to the signer
 	err    error
 }
 
-// checkRuns prepares the files of each run, and checks its index. It goes on after a refusal, so that the
-// error can say whether the other index could be published alone.
+// checkRuns prepares the files of each run, and does a dry run of it. It continues after a
+// refusal, so that the error can advise publishing the other index alone.
 func (s *Site) checkRuns(ctx context.Context, runs []*publishRun, scratch *scratchDirectory, report func(*IndexResult) error) error {
 	var prepared, passed []*publishRun
 	var refused []refusedRun
@@ -79,7 +79,8 @@ func concernsOneIndex(err error) bool {
 	return errors.Is(err, ErrRefused) || errors.Is(err, evidence.ErrNotVerified)
 }
 
-// dryRun does the run's first round up to the signer's verdict, and leaves the index as it is.
+// dryRun performs the run's first round up to the signer's verdict, without requesting a
+// signature. It sets run.needsIndex.
 func (run *publishRun) dryRun(ctx context.Context) (*IndexResult, error) {
 	rounds, err := run.splitIntoRounds()
 	if err != nil {
@@ -97,7 +98,9 @@ func (run *publishRun) dryRun(ctx context.Context) (*IndexResult, error) {
 	return result, err
 }
 
-// previewUntilFinal repeats [publishRun.previewNext] while waiting can change the verdict.
+// previewUntilFinal calls [publishRun.previewNext], and retries while the verdict may still
+// change: if the index needs a later date, or if AwaitPackages is set and packages are
+// refused.
 func (run *publishRun) previewUntilFinal(ctx context.Context, start *startingPoint) (*IndexResult, error) {
 	redates := 0
 	for isFirst := true; ; isFirst = false {
@@ -124,7 +127,9 @@ func (run *publishRun) previewUntilFinal(ctx context.Context, start *startingPoi
 	}
 }
 
-// previewNext writes the next index, and returns the signer's verdict on it.
+// previewNext writes the next index, and returns the signer's verdict on it. If no new
+// index is needed, it checks the published index. It ignores a refusal that the admins are
+// about to resolve.
 func (run *publishRun) previewNext(ctx context.Context, start *startingPoint, isFirst bool) (*IndexResult, error) {
 	x, err := run.writeNext(ctx, start, isFirst)
 	if err != nil {

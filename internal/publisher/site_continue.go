@@ -19,21 +19,23 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// A continuation is what the next index on a remote lists before the run's own changes: the served files
-// and the carried files, without the withdrawn files.
+// A continuation is the content of the next index on a remote before the run's own changes:
+// the served files and the carried files, without the withdrawn files.
 //
-// The last signed index can differ from the served index, because its job has died or is still running, or
-// because a thief has had it signed. Every job uploads its packages before it asks for a signature. So a
-// file of that index is carried over if the remote has it, which proves that somebody with the right to
-// write there wanted it. No field and no removal has such a proof, so they are never taken over.
+// The last signed index can differ from the served index, because its job has crashed or is
+// still running, or because it was requested with a stolen key. Every job uploads its
+// packages before it requests a signature. A file that only the last signed index lists is
+// therefore carried over if the remote has it, which proves that somebody with write access
+// to the remote wanted it. There is no such proof for fields and removals, so they are
+// never taken over.
 type continuation struct {
 	isServed bool // the remote has a readable index
 	served   []repoindex.Entry
 	keep     string // the served index's value of --keep; "" if it was never set
 
 	unserved *SignedIndex      // the last signed index; nil if the remote serves it, or if there is none
-	carried  []repoindex.Entry // files that the remote has, but does not list
-	ignored  []repoindex.Entry // the other files of unserved that the remote does not list
+	carried  []repoindex.Entry // unlisted files on the remote that the next index takes over
+	ignored  []repoindex.Entry // files that only unserved lists, and that are not carried over
 
 	withdrawn map[attest.Digest]repoevidence.Withdrawn
 }
@@ -59,7 +61,8 @@ func (s *Site) findContinuations(ctx context.Context, runs []*publishRun) error 
 	return findWithdrawn(ctx, runs)
 }
 
-// findContinuation compares the served index with the last signed index.
+// findContinuation sets run.continuation by comparing the served index with the last signed
+// index.
 func (run *publishRun) findContinuation(ctx context.Context) error {
 	run.continuation = &continuation{}
 	served, err := run.readServed(ctx)
@@ -90,8 +93,9 @@ func (run *publishRun) findContinuation(ctx context.Context) error {
 	return run.findCarried(ctx)
 }
 
-// readServed notes what the served index lists, and returns its path. It opens the repository, which
-// repairs the copy of an upload that was interrupted.
+// readServed records the content of the served index in run.continuation, and returns the
+// path of the index, or "" if there is none. It opens the repository, which repairs the
+// effects of an interrupted upload in the local copy.
 func (run *publishRun) readServed(ctx context.Context) (index string, err error) {
 	r, _, err := run.open(ctx)
 	if err != nil {
@@ -108,8 +112,9 @@ func (run *publishRun) readServed(ctx context.Context) (index string, err error)
 	return r.Base(), err
 }
 
-// lastStatusAsDownloaded is [Client.lastStatus] for the run's index. It fails if that index was signed
-// after the download began, because the copy may not know its packages.
+// lastStatusAsDownloaded returns the status of the last signed version of the run's index,
+// or nil if there is none. It fails with [remote.ErrChanged] if that version was signed
+// after the download began, because the copy may lack its packages.
 func (run *publishRun) lastStatusAsDownloaded(ctx context.Context) (*bus.IndexStatus, error) {
 	name := run.target.Name()
 	last, err := run.lastStatus(ctx, name)
@@ -153,8 +158,8 @@ func (run *publishRun) findCarried(ctx context.Context) error {
 	return nil
 }
 
-// carryRestOfReleases also carries the remote's packages that belong to the same releases as the files
-// which another index carries.
+// carryRestOfReleases adds to the run's carried files the unlisted packages on the remote
+// that belong to the same releases as others, the files that another index carries.
 func (run *publishRun) carryRestOfReleases(ctx context.Context, others []repoindex.Entry) error {
 	if len(others) == 0 {
 		return nil
@@ -211,8 +216,9 @@ func (run *publishRun) findFilesBuiltWith(ctx context.Context, entries []repoind
 	return built, nil
 }
 
-// readRemotePackages downloads some files of the remote, and returns their entries by path. It leaves out a file
-// that is no package, or that the repository would store under another path.
+// readRemotePackages downloads files from the remote, and returns their entries by path. It
+// omits a file that is not a package, or that the repository would store under another
+// path.
 func (run *publishRun) readRemotePackages(ctx context.Context, files []string) (map[string]repoindex.Entry, error) {
 	if err := run.request.site.fetch(ctx, files); err != nil {
 		return nil, err

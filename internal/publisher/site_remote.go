@@ -15,8 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher/remote"
 )
 
-// maxStarts bounds how often a command starts again because of other jobs. A single other job can cause
-// three restarts, with its two signatures and its upload.
+// maxStarts is the maximum number of times that [Client.OnRemote] calls its change
+// function. A single concurrent job can cause three restarts, with its two signatures and
+// its upload.
 const maxStarts = 10
 
 // OnRemote downloads the repository at address without its packages, and calls change with the copy. The
@@ -73,8 +74,8 @@ func (s *Site) withCopy(ctx context.Context, change func(*Site) error) (err erro
 	return change(s)
 }
 
-// readLastSigned sets s.lastSigned. Only the download tells which indexes the remote has, so it asks
-// about every index that the publisher may request.
+// readLastSigned sets s.lastSigned. It runs before the download, when the remote's indexes
+// are not known yet, so it queries every index that the publisher may request.
 func (s *Site) readLastSigned(ctx context.Context) error {
 	targets, err := s.client.allowedIndexes("", IndexName{})
 	if err != nil {
@@ -96,12 +97,13 @@ func (s *Site) readLastSigned(ctx context.Context) error {
 	return nil
 }
 
-// errOvertaken returns the error with which [Client.OnRemote] starts again after another job's signature.
+// errOvertaken returns the error for an index that another job has got signed in the
+// meantime. It matches [remote.ErrChanged], so [Client.OnRemote] restarts.
 func errOvertaken(n IndexName) error {
 	return failure.Mark(fmt.Errorf("another job has had %v signed", n), remote.ErrChanged)
 }
 
-// publishOnRemote is [Client.PublishAll] for a publication with a remote.
+// publishOnRemote implements [Client.PublishAll] for a remote.
 func (c *Client) publishOnRemote(ctx context.Context, p Publication, report func(*IndexResult) error) error {
 	return c.OnRemote(ctx, p.Remote, func(s *Site) error {
 		runs, err := s.planRuns(ctx, []Publication{p})
@@ -136,11 +138,13 @@ func (s *Site) errNoRepository(p Publication) error {
 	return AdviseWrongPlace(err, s.Remote)
 }
 
-// signAndUpload has the index of each run signed in the copy, and then uploads the copy.
+// signAndUpload gets the index of each run signed in the local copy, uploads the copy, and
+// then passes the results to report. It returns [remote.ErrChanged] if another job or a new
+// withdrawal has interfered.
 func (s *Site) signAndUpload(ctx context.Context, runs []*publishRun, report func(*IndexResult) error) error {
 	var results []*IndexResult
 	for _, run := range runs {
-		run.request.Confirm = nil // The check has asked already.
+		run.request.Confirm = nil // The dry run has already asked for confirmation.
 		var last *IndexResult
 		err := run.publishInRounds(ctx, func(result *IndexResult) error {
 			last = result
@@ -176,8 +180,10 @@ func (s *Site) upload(ctx context.Context) error {
 	return err
 }
 
-// checkDelivered detects that two jobs have uploaded to a bucket at the same time. The bucket can then
-// have a mix of their files, or the earlier of their indexes. A branch accepts only one of two pushes.
+// checkDelivered verifies after an upload that a bucket has the uploaded files and the last
+// signed indexes. If two jobs upload at the same time, the bucket can end up with a mix of
+// their files, or with the earlier index. A branch needs no check, because it accepts only
+// one of two concurrent pushes.
 func (s *Site) checkDelivered(ctx context.Context, runs []*publishRun) error {
 	if s.address.IsBranch() {
 		return nil

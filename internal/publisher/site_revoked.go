@@ -22,7 +22,7 @@ func (run *publishRun) checkNotRevoked(ctx context.Context, x *Index) error {
 	isRevoked := map[string]bool{} // by fingerprint
 	var refused []string
 	err := x.Packages(func(e repoindex.Entry) (err error) {
-		at, _ := rpmname.ParsePath(e.File) // The reader has refused other paths.
+		at, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
 		if _, isKnown := isRevoked[at.Certificate]; !isKnown && at.Certificate != "" {
 			isRevoked[at.Certificate], err = run.isRevoked(ctx, at.Certificate, e.SHA256)
 		}
@@ -38,8 +38,9 @@ func (run *publishRun) checkNotRevoked(ctx context.Context, x *Index) error {
 	return failure.Advise(err, "submit their sources again, and publish the files again to give them the signature of the current key, or remove them (docs/guides/rpm.md#after-a-theft)")
 }
 
-// isRevoked reports whether the certificate with a fingerprint is revoked. The coordinator answers only for
-// the certificates of a release, so signed must be a file that this certificate has signed.
+// isRevoked reports whether the certificate with the given fingerprint is revoked. The
+// coordinator reports revocations per release, so signed must be the digest of a file that
+// this certificate has signed.
 func (run *publishRun) isRevoked(ctx context.Context, fingerprint string, signed attest.Digest) (bool, error) {
 	suites := append([]string{run.target.Suite.Name}, run.target.Index.Also...)
 	decisions, err := run.Conn.FileDecisions(ctx, suites, []attest.Digest{signed})

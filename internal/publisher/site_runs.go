@@ -35,8 +35,9 @@ func (s *Site) planRuns(ctx context.Context, changes []Publication) ([]*publishR
 	return runs, nil
 }
 
-// planChange returns the runs of one publication. Unless p names an index, a remote's index for apt and its
-// index for rpm always get a run each. So a job with only debs also delivers the rpms of a job that died.
+// planChange returns the runs for p. On a remote, unless p names an index, it adds a run
+// for the sibling index (apt or rpm), so that a job with only debs also delivers the rpms
+// of a job that crashed.
 func (s *Site) planChange(p Publication) ([]*publishRun, error) {
 	if !s.isRemote() || p.Name.Index != "" {
 		return s.client.planRuns(p)
@@ -51,8 +52,8 @@ func (s *Site) planChange(p Publication) ([]*publishRun, error) {
 	return s.client.newRuns(p, targets)
 }
 
-// chooseTargets is [Client.chooseTargets], except that a publication without files is for all indexes of
-// the repository, even if the remote has lost them.
+// chooseTargets is like [Client.chooseTargets], except that a publication without files
+// concerns all indexes of the repository, even if the remote has lost them.
 func (s *Site) chooseTargets(p Publication) ([]IndexTarget, error) {
 	if len(p.Add)+len(p.Remove) == 0 {
 		return s.client.FindIndexes(p.Name, s.Dir)
@@ -60,8 +61,9 @@ func (s *Site) chooseTargets(p Publication) ([]IndexTarget, error) {
 	return s.client.chooseTargets(p)
 }
 
-// findSibling returns the index that serves the releases of t to other clients from the same remote. The
-// remote has that index or at least its packages, unless the repository is being restored.
+// findSibling returns the index that shares the remote with t, and serves the same suite in
+// another format. The remote must have that index or at least its packages, unless
+// isRestore is true. It returns false unless exactly one index qualifies.
 func (s *Site) findSibling(t IndexTarget, isRestore bool) (IndexTarget, bool) {
 	candidates := targetsOf(&s.client.Policy.Policy, "").filter(s.client.mayRequest).filter(t.CanShareDirectoryWith)
 	candidates = candidates.filter(func(other IndexTarget) bool {
@@ -83,8 +85,9 @@ func (run *publishRun) hasNothingToPublish() bool {
 	return !c.isServed && !p.Restore && len(c.carried)+len(p.Add)+len(p.Remove) == 0
 }
 
-// chooseKeep sets how many versions a new index lists, unless the publication says so. The index follows
-// the other index of the remote if there is one, so that all clients can choose the same versions.
+// chooseKeep sets the number of versions to keep for each new index, unless the user has
+// passed --keep. It copies the number from the remote's other index if there is one, so
+// that all clients are offered the same versions.
 func chooseKeep(runs []*publishRun) {
 	keep := deb822.Field{Name: indexrecord.KeepField, Value: keepOnRemote}
 	for _, run := range runs {
@@ -101,8 +104,9 @@ func chooseKeep(runs []*publishRun) {
 	}
 }
 
-// fetchSamePaths downloads the remote's files that have the paths which the run's packages will get. The
-// repository compares these files, because a path stands for the same bytes for ever.
+// fetchSamePaths downloads the remote's files at the paths that the run's packages will
+// get. The repository compares them with the new files, because the bytes at a path must
+// never change. For a restore it downloads all packages.
 func (run *publishRun) fetchSamePaths(ctx context.Context) error {
 	site := run.request.site
 	if !site.isRemote() {

@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
 )
 
-// findWithdrawn looks up the withdrawals of the served files, and leaves out the other withdrawn files.
+// findWithdrawn sets the withdrawals in each run's continuation, and removes the withdrawn
+// files from its carried and ignored files.
 func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
 	byPackage := map[string]map[attest.Digest]repoevidence.Withdrawn{}
 	for _, run := range runs {
@@ -47,11 +48,12 @@ func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
 	return nil
 }
 
-// extendWithdrawal counts e as withdrawn if its release is withdrawn and contains one of namesakes, which are
-// the withdrawn files of the same package in all indexes.
+// extendWithdrawal records e as withdrawn if its release is withdrawn and contains a file
+// in sameName. sameName holds the withdrawals of all files with e's package name, in all
+// indexes.
 //
-// A rollback withdraws the release first, and then one file after the other. If it dies in between, the
-// next job would otherwise take the release away from dnf but not from apt.
+// A rollback withdraws the release first, and then its files one by one. If it crashes in
+// between, the next job would otherwise remove the release for dnf but not for apt.
 func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, sameName map[attest.Digest]repoevidence.Withdrawn) error {
 	c := run.continuation
 	if len(sameName) == 0 || c.isWithdrawn(e) {
@@ -78,7 +80,8 @@ func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, 
 func (run *publishRun) missesWithdrawal(ctx context.Context) bool {
 	c := run.continuation
 	kept := slices.DeleteFunc(slices.Concat(c.served, c.carried), c.isWithdrawn)
-	withdrawn, _ := run.findWithdrawals(ctx, run.target.Name(), kept) // Without an answer, the signer's refusal stands.
+	// If the lookup fails, the signer's refusal is reported.
+	withdrawn, _ := run.findWithdrawals(ctx, run.target.Name(), kept)
 	return len(withdrawn) > 0
 }
 

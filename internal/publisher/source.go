@@ -17,25 +17,29 @@ import (
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
-// Source says what is to be built, and what the publisher claims about it.
+// Source describes what to build, and what the publisher claims about the result.
 type Source struct {
-	// Name is a recipe ("-" is standard input), a .dsc, a published package as
-	// [formats.ParseTarget] takes it, or a tag as [gitsource.ParseTarget] takes it.
+	// Name is the path of a recipe ("-" for standard input) or of a .dsc, a published
+	// package in the syntax of [formats.ParseTarget], or a Git tag in the syntax of
+	// [gitsource.ParseTarget].
 	Name string
 	// Commit, if set, is the id of the commit that the tag must name.
 	Commit string
 	// Rules, if set, is the version of the built-in rules for a tag.
 	Rules project.Rules
-	// Statement has the suite. Its source, version and architecture may be empty if Name says them.
+	// Statement is the template of the request. Its suite is required. Its source, version
+	// and architecture may be empty if they follow from Name.
 	Statement attest.Request
 	Debian    recipe.DebianOptions
 	Archives  ArchiveOptions
-	// NoEnvironment has a .dsc or a tag built with what the rebuilders have installed, and not with
-	// packages from the suite's archives.
+	// NoEnvironment builds a .dsc or a tag with the packages that the rebuilders have
+	// installed, instead of packages from the suite's archives.
 	NoEnvironment bool
-	// Again requests a new release even if an earlier one is signed or withdrawn. One that is open is continued.
+	// Again requests a new release even if an earlier release is signed or withdrawn. An
+	// open release is still continued.
 	Again bool
-	// Confirm is asked before a tag is requested whose files are likely to be wrong. Nil means yes.
+	// Confirm is called before requesting a tag whose files are likely to be wrong. If it
+	// is nil, the request proceeds.
 	Confirm func(ctx context.Context, question string) (bool, error)
 
 	Inputs   string   // file that describes the build inputs
@@ -54,8 +58,9 @@ type Prepared struct {
 	request   Request           // for a recipe or a .dsc
 }
 
-// NeedsPolicy reports whether [Client.SubmitSource] needs Client.Policy, to find the suite's
-// archives. A published package and a tag always do. A .dsc uses them if the publisher has a trust file.
+// NeedsPolicy reports whether [Client.SubmitSource] needs Client.Policy to find the suite's
+// archives. A published package and a tag always need it. A .dsc needs it unless
+// NoEnvironment is set, but only if the publisher has a trust file, as hasTrust reports.
 func (p *Prepared) NeedsPolicy(hasTrust bool) bool {
 	return p.published != nil || p.tag != nil || hasTrust && p.takesEnvironment()
 }
@@ -67,7 +72,8 @@ func (p *Prepared) takesEnvironment() bool {
 	return recipe.IsDSC(p.source.Name) && !p.source.NoEnvironment
 }
 
-// HasArchives reports whether the client knows that a suite builds in environments from package archives.
+// HasArchives reports whether the suite with the given name has package archives. It
+// returns false if c.Policy is nil.
 func (c *Client) HasArchives(name string) bool {
 	if c.Policy == nil {
 		return false
@@ -76,7 +82,8 @@ func (c *Client) HasArchives(name string) bool {
 	return err == nil && len(suite.Archives) > 0
 }
 
-// Prepare reads and checks all that needs no connection.
+// Prepare reads and checks the local files of s, for [Client.SubmitSource]. It needs no
+// connection.
 func (c *Client) Prepare(s Source) (*Prepared, error) {
 	if s.Statement.Suite == "" {
 		return nil, failure.New(failure.Usage, ErrNoSuite)
@@ -101,7 +108,7 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 	case s.Rules != 0:
 		err = failure.Usagef("--rules is for a Git tag; %s is not git+URL@TAG or a checkout", s.Name)
 	case published:
-		if s.Inputs != "" { // no error: released versions accept the flag
+		if s.Inputs != "" { // This is not an error, because released versions accept the flag.
 			c.Progress.Warnf("--inputs is ignored for %s; it is for a .dsc or a recipe", s.Name)
 		}
 		p.published, err = s.target()
@@ -117,7 +124,8 @@ func (c *Client) Prepare(s Source) (*Prepared, error) {
 	return p, nil
 }
 
-// target returns the published package that the source names.
+// target parses s.Name as a published package. It returns a usage error if s has options
+// that do not apply to one.
 func (s Source) target() (*archive.Target, error) {
 	switch {
 	case s.Statement.Source+s.Statement.Version != "":
@@ -152,7 +160,8 @@ func (c *Client) localRequest(s Source) (Request, error) {
 	return r, err
 }
 
-// addInputsAndClaim adds the inputs and the claim of a source to its request, and checks the result.
+// addInputsAndClaim adds the inputs digest and the claim of s to r, and checks the
+// resulting request.
 func (c *Client) addInputsAndClaim(r *Request, s Source) (err error) {
 	if s.Inputs != "" {
 		if r.Statement.Inputs, err = userfile.Digest(s.Inputs); err != nil {
@@ -172,23 +181,23 @@ func (c *Client) addInputsAndClaim(r *Request, s Source) (err error) {
 	return err
 }
 
-// Batch is the releases that were requested together.
+// Batch is a set of releases that were requested together.
 type Batch struct {
 	Releases []Submitted
-	// Catalogs are the archives from which the releases were planned, if any, and Template is
-	// what the requests say besides their source. Further tries need both.
+	// Catalogs are the archives from which the releases were planned, if any. Template has
+	// the fields that the requests have in common. Further tries need both.
 	Catalogs archive.Catalogs
 	Template attest.Request
 }
 
-// SubmitSource requests the releases of a source: one, or two for a Debian package that was built
-// in two parts. Close the catalogs of the batch at the end.
+// SubmitSource requests the releases of p: one, or two for a Debian package that was built
+// in two parts. The caller must close the Catalogs of the batch.
 func (c *Client) SubmitSource(ctx context.Context, p *Prepared) (Batch, error) {
 	defer c.Progress.Idle()
 	if p.published != nil {
 		return c.submitPublished(ctx, p.source, *p.published)
 	}
-	if c.lacksClaim(p.source) && !p.source.Again { // before anything is downloaded
+	if c.lacksClaim(p.source) && !p.source.Again { // Fail before anything is downloaded.
 		return Batch{}, c.refuseUnclaimed(p.source)
 	}
 	if p.tag != nil {

@@ -25,7 +25,8 @@ const (
 	maxSourceWarnings = 10
 )
 
-// ErrSourceMissing says that every URL of a source answers with the HTTP status 404 or 410.
+// ErrSourceMissing means that every URL of a source responds with the HTTP status 404 or
+// 410.
 var ErrSourceMissing = errors.New("cannot be downloaded")
 
 // SourceCheck checks that the sources of requests can be downloaded, before rebuilders wait for
@@ -37,8 +38,9 @@ type SourceCheck struct {
 	warned int
 }
 
-// checkSources refuses a new request if a source is certainly missing. Of any other problem it
-// only warns: the rebuilders' network may differ from this machine's, and they retry.
+// checkSources refuses a new request if one of its sources is certainly missing. Any other
+// problem is only a warning, because the rebuilders' network may differ from this
+// machine's, and they retry. digest identifies the signed request.
 func (c *Client) checkSources(ctx context.Context, digest attest.Digest, request attest.Request) error {
 	if c.Sources == nil {
 		return nil
@@ -80,17 +82,17 @@ func (c *Client) sourcesOf(r attest.Request) []attest.Source {
 	return archive.WithSnapshots(r.Recipe.Sources, c.Policy.SuiteArchives(suite), r.Architecture, time.Now())
 }
 
-// sourceProblem is why no URL of a source gives the file.
+// sourceProblem is the reason why a source cannot be downloaded from any of its URLs.
 type sourceProblem struct {
 	name string
 	err  error
 }
 
-// responses says in one line what each URL answered.
+// responses returns the errors of all URLs on one line.
 func (p sourceProblem) responses() string { return strings.ReplaceAll(p.err.Error(), "\n", "; ") }
 
-// probe returns the problems in the order of the sources. A source with a file URL has none, since
-// only the rebuilders know their files.
+// probe checks the URLs of sources concurrently, and returns the problems in the order of
+// sources. It skips a source with a file URL, which refers to the rebuilders' file systems.
 func (s *SourceCheck) probe(ctx context.Context, sources []attest.Source, progress Progress) ([]sourceProblem, error) {
 	defer progress.Idle()
 	problems := make([]sourceProblem, len(sources))

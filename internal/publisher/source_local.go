@@ -18,11 +18,13 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// maxUploads is what coordinators accept with one request, in bytes together.
+// maxUploads is the maximum total size, in bytes, of the files that coordinators accept
+// with one request.
 const maxUploads = 1 << 30
 
-// sourcesBeside returns the files for the sources of a recipe that have no URL. They are in the
-// recipe's directory. One that is not there is returned too, since the coordinators may have it.
+// sourcesBeside returns the files to upload for the sources of r that have no URL. It looks
+// for them in the directory of the file recipe. It also returns a file that is missing
+// there, because the coordinators may already have it.
 func sourcesBeside(recipe string, r attest.Recipe, cache string) ([]File, error) {
 	if r.Backend == "golang" { // rebuilders download the module from their proxy
 		return nil, nil
@@ -38,7 +40,8 @@ func sourcesBeside(recipe string, r attest.Recipe, cache string) ([]File, error)
 			return nil, err
 		}
 		files = append(files, f)
-		// Packages for pacman are signed themselves, so their list names no further file.
+		// pacman packages have their own signatures, so their build environment names no
+		// index.
 		if s.Name == buildenv.SourceName && r.Backend != "archlinux" {
 			indexes, err := indexesOf(f, cache)
 			if err != nil {
@@ -69,11 +72,13 @@ func checkUploadSize(sources []attest.Source) error {
 	return nil
 }
 
-// sourceIn returns the file for a source, after comparing them. If there is no file, the result
-// holds the error to report if it has to be uploaded.
+// sourceIn returns the file name in dir as the upload for s, after checking its size and
+// digest. If the file does not exist, sourceIn succeeds, and File.absent holds the error to
+// report if the upload turns out to be needed.
 //
-// The recipe may be somebody else's, and name a secret. So no link leads out of the directory, and
-// errors do not tell the size and digest that would get a file uploaded.
+// The recipe may come from an untrusted party, and may name a secret file. So symlinks
+// cannot lead out of dir, and errors do not reveal the file's real size and digest, with
+// which a recipe could get it uploaded.
 func sourceIn(dir, name string, s attest.Source) (File, error) {
 	f := File{RepositoryFile: bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}, Path: filepath.Join(dir, name), isSource: true}
 	if s.Size == 0 && s.SHA256 != attest.SHA256(nil) {
@@ -112,8 +117,9 @@ func hasFile(dir, name string, want bus.RepositoryFile) (bool, error) {
 	return digest == want.SHA256, err
 }
 
-// indexesOf returns the signed indexes that a build environment names. Rebuilders need them too. They
-// are in the cache if this machine made the list.
+// indexesOf returns the signed archive indexes that the build environment in list names,
+// because rebuilders need them too. It looks for them in the directory cache, which has
+// them if the environment was made on this machine.
 func indexesOf(list File, cache string) ([]File, error) {
 	if list.absent != nil {
 		return nil, failure.Advise(failure.Usagef("source %q has no URL, and there is no file %s", buildenv.SourceName, list.Path),
@@ -160,9 +166,10 @@ func localPath(s attest.Source) string {
 	return path
 }
 
-// submitWithCopies is [Client.Submit] that also uploads the sources that have only file URLs and are
-// below dir, for the rebuilders that cannot read those. They keep their URLs, which are all that older
-// rebuilders and coordinators know.
+// submitWithCopies is like [Client.Submit], but also uploads the sources that have only
+// file URLs and are below dir, for rebuilders that cannot read these URLs. The sources keep
+// their URLs, because older rebuilders and coordinators support nothing else. If the
+// coordinator rejects the request with the copies, it is submitted again without them.
 func (c *Client) submitWithCopies(ctx context.Context, r Request, dir string) (Submitted, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -21,18 +21,18 @@ type Request struct {
 	Try       archive.Try    // zero unless other ways to build it may follow
 
 	again      bool             // see [Source].Again
-	claimedSet attest.Artifacts // behind a Claim about all files
+	claimedSet attest.Artifacts // the files behind a claim that was read from Source.ClaimSet
 }
 
 // Submitted is a request that a coordinator has accepted.
 type Submitted struct {
 	Statement attest.Request
 	Request   attest.Digest // of the signed request
-	Release   attest.Digest // the same as Request while that is queued
+	Release   attest.Digest // equal to Request while the request is queued
 	Attempt   int
 	Try       archive.Try // as in [Request]
 	Build     string      // as in [query.Target]
-	Earlier   bool        // nothing was sent: a release of the same commit stands for the request
+	Earlier   bool        // an earlier release of the same commit was reused
 }
 
 // Target returns the target for [Client.Wait], which then accepts evidence only for this request.
@@ -54,7 +54,8 @@ func (c *Client) Submit(ctx context.Context, r Request) (Submitted, error) {
 	if bus.KindOf(err) != bus.KindInvalid || derives || r.Claim == nil || r.Claim.Files == nil {
 		return s, err
 	}
-	// Until all coordinators are upgraded, one of them may only know claims about all files.
+	// Fall back to a claim on all files, because an older coordinator rejects partial
+	// claims.
 	if r.Claim, err = claimOf(c.Key, r.Statement, *r.Claim.Files, false); err != nil {
 		return Submitted{}, err
 	}
@@ -80,7 +81,8 @@ func (c *Client) submit(ctx context.Context, r Request) (Submitted, error) {
 	return s, err
 }
 
-// statementOf returns the complete statement of a request, unless every rebuilder would refuse it.
+// statementOf returns r.Statement with the digest of the claim. It returns a usage error if
+// the statement is invalid, so that every rebuilder would refuse it.
 func (c *Client) statementOf(r Request) (attest.Request, error) {
 	statement := r.Statement
 	if r.Claim != nil {
@@ -112,7 +114,8 @@ func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, cl
 	return Submitted{Statement: statement, Request: sealed.Digest(), Release: reply.Release, Attempt: reply.Attempt}, nil
 }
 
-// send submits a request, as urgent if the client is told so and the coordinator knows that.
+// send submits q, marked as urgent if c.Urgent is set. If the coordinator is too old to
+// accept that flag, send submits q without it and warns.
 func (c *Client) send(ctx context.Context, q bus.SubmitRequest) (bus.SubmitReply, error) {
 	q.Urgent = c.Urgent
 	reply, err := c.Conn.Submit(ctx, c.Name, q)
@@ -129,7 +132,8 @@ func (c *Client) send(ctx context.Context, q bus.SubmitRequest) (bus.SubmitReply
 
 const leftOutAdvice = "nothing was opened; the admins can allow it: reprosign suite add %s --publisher %s"
 
-// isLeftOutOf reports whether the policy has a suite, but does not let this publisher request it.
+// isLeftOutOf reports whether suite exists in the policy, but this publisher may not
+// request releases in it.
 func (c *Client) isLeftOutOf(suite string) bool {
 	if c.Policy == nil {
 		return false
@@ -141,7 +145,8 @@ func (c *Client) isLeftOutOf(suite string) bool {
 	return err == nil && !slices.Contains(own.Suites, suite)
 }
 
-// submitFailed adds what a publisher can do.
+// submitFailed adds advice for the user to an error from submitting a request. It returns
+// nil if err is nil.
 func submitFailed(err error) error {
 	switch bus.KindOf(err) {
 	case bus.KindDenied:

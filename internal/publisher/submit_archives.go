@@ -21,7 +21,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/archive/formats"
 )
 
-// maxLocalSources bounds the files of a .dsc that lose their file URLs, in bytes together.
+// maxLocalSources is the maximum total size, in bytes, of the files of a .dsc that are
+// uploaded instead of being named by file URLs.
 const maxLocalSources = 64 << 20
 
 // ErrNoArchives says that the policy names no package archives for a suite.
@@ -64,7 +65,7 @@ func (o ArchiveOptions) Config(archives []policy.Archive, architecture string, p
 	}
 }
 
-// submitPublished requests that a published package is rebuilt.
+// submitPublished requests the rebuild of the published package t.
 func (c *Client) submitPublished(ctx context.Context, s Source, t archive.Target) (Batch, error) {
 	template := s.Statement
 	template.Architecture = t.Machine
@@ -116,8 +117,8 @@ func (c *Client) submitPlans(ctx context.Context, template attest.Request, plans
 	return releases, nil
 }
 
-// RequestsFor returns a request for each planned build, with a claim on the published files, which
-// it downloads. What a plan does not say is taken from template.
+// RequestsFor returns a request for each of plans. If a plan has published files, it
+// downloads and claims them. Fields that a plan does not set are taken from template.
 func (c *Client) RequestsFor(ctx context.Context, template attest.Request, plans ...archive.Plan) ([]Request, error) {
 	var requests []Request
 	for _, p := range plans {
@@ -139,8 +140,9 @@ func (c *Client) RequestsFor(ctx context.Context, template attest.Request, plans
 	return requests, nil
 }
 
-// claimPublished claims what an archive has published. The files are hashed as rebuilders hash
-// them, which takes more than the archive's index says.
+// claimPublished downloads the published files of p, and returns a claim on them. The
+// digests in the archive's index are not enough, because the files must be hashed as
+// rebuilders hash them.
 func (c *Client) claimPublished(ctx context.Context, r attest.Request, p *archive.Plan) (*attest.Claim, error) {
 	dir, err := os.MkdirTemp("", "reprosign-published-")
 	if err != nil {
@@ -187,9 +189,9 @@ func uploadsOf(files []archive.File) []File {
 	return uploads
 }
 
-// extractLocalSources returns the sources of a recipe that only this machine has, to be uploaded with
-// the request, and removes their file URLs, which other machines cannot read. If they are
-// too large together, it returns none and leaves the recipe as it is.
+// extractLocalSources returns the sources of r that have only file URLs, to be uploaded
+// with the request. It removes these URLs from r, because other machines cannot read them.
+// If the files exceed maxLocalSources in total, it returns nil and leaves r unchanged.
 func extractLocalSources(r *attest.Recipe) []File {
 	var files []File
 	sources := slices.Clone(r.Sources)

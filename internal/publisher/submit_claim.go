@@ -18,11 +18,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// saltDomain begins what a salt is the signature of. No statement begins so:
-// those are signed behind "DSSEv1".
+// saltDomain is the domain separation prefix of the message that [saltOf] signs. It cannot
+// collide with a statement, whose signed bytes begin with "DSSEv1".
 const saltDomain = "reprosign claim salt v1"
 
-// claimFiles claims files of a build. The rebuilders may get other files too.
+// claimFiles hashes files, and returns a partial claim on them: the rebuilders may build
+// additional files.
 func (c *Client) claimFiles(r attest.Request, files []string) (*attest.Claim, error) {
 	set, err := claimedSet(files, r)
 	if err != nil {
@@ -31,7 +32,8 @@ func (c *Client) claimFiles(r attest.Request, files []string) (*attest.Claim, er
 	return claimOf(c.Key, r, set, true)
 }
 
-// claimSet claims all files of a build on another machine. It reads their set, in canonical JSON.
+// claimSet sets r.Claim to a claim on all files of a build on another machine. It reads the
+// artifact set of that build from path, in canonical JSON.
 func (c *Client) claimSet(r *Request, path string) error {
 	data, err := userfile.ReadJSON(path, attest.MaxArtifactList)
 	if err != nil {
@@ -44,8 +46,9 @@ func (c *Client) claimSet(r *Request, path string) error {
 	return err
 }
 
-// claimOf returns the claim that a release will have these files. With partial, the
-// rebuilders may get others too, which only have to agree with one another.
+// claimOf returns the claim that the release r will consist of files. If partial is true,
+// the rebuilders may build additional files, on which they only have to agree with each
+// other.
 func claimOf(key attest.SigningKey, r attest.Request, files attest.Artifacts, partial bool) (*attest.Claim, error) {
 	files = slices.Clone(files)
 	files.Sort()
@@ -67,15 +70,15 @@ func claimOf(key attest.SigningKey, r attest.Request, files attest.Artifacts, pa
 	return claim, nil
 }
 
-// saltOf derives the salt that hides a claim from the publisher's key: only its
-// holder can make it, and the same request has the same bytes whenever it is
-// made. Ed25519 signatures are deterministic (RFC 8032), and this one is never
-// shown; the salt is its SHA-256.
+// saltOf returns the salt that hides the claimed set from the rebuilders. The salt is the
+// SHA-256 of a signature by key, and that signature is never revealed, so only the
+// publisher can compute it. Ed25519 signatures are deterministic (RFC 8032), so repeating a
+// request gives the same bytes.
 func saltOf(key attest.SigningKey, r attest.Request, set attest.Digest) (attest.Digest, error) {
 	if key.Algorithm() != attest.Ed25519 {
 		return attest.Digest{}, fmt.Errorf("salting the claim: the publisher's key is %v, expected %v", key.Algorithm(), attest.Ed25519)
 	}
-	// None of the words can hold a line break.
+	// The message is unambiguous, because no field can contain a newline.
 	message := strings.Join([]string{saltDomain, set.String(), r.Suite, r.Source, r.Version, r.Architecture}, "\n")
 	signature, err := key.Sign([]byte(message))
 	if err != nil {
@@ -84,9 +87,10 @@ func saltOf(key attest.SigningKey, r attest.Request, set attest.Digest) (attest.
 	return attest.SHA256(signature), nil
 }
 
-// ExpandFiles expands patterns and directories. Of a directory it takes the files directly in it,
-// except hidden ones, which no release has. Both leave out the signatures and evidence of an earlier run.
-// Errors begin with what.
+// ExpandFiles returns the files that patterns name, which may be paths, glob patterns or
+// directories. A directory yields the files directly in it, except hidden files, which no
+// release has. Signatures and evidence from an earlier run are skipped, unless they are
+// named literally. what is the prefix of error messages.
 func ExpandFiles(what string, patterns []string) ([]string, error) {
 	named, err := userfile.Expand(patterns)
 	if err != nil {
@@ -120,8 +124,8 @@ func ExpandFiles(what string, patterns []string) ([]string, error) {
 	return paths, nil
 }
 
-// claimedSet hashes the candidate's files, as rebuilders hash what they built.
-// Packages must say of themselves that they are what is requested.
+// claimedSet hashes files in the same way as rebuilders hash their outputs, and returns the
+// sorted set. It fails if the metadata of a package does not match the request r.
 func claimedSet(files []string, r attest.Request) (attest.Artifacts, error) {
 	set := make(attest.Artifacts, 0, len(files))
 	for _, path := range files {

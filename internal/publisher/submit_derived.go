@@ -10,8 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/format/derive"
 )
 
-// addDerivations has a request ask for the derived values that the policy has a use for, unless its
-// recipe has a list of its own.
+// addDerivations adds to r's recipe the derived values that the policy needs, unless the
+// recipe has its own list. If r claims a complete set of files that lacks these values, it
+// turns the claim into a partial claim.
 func (c *Client) addDerivations(r *Request) (err error) {
 	q := &r.Statement
 	if _, given := q.Recipe.Parameters[attest.DeriveParameter]; !given && c.Policy != nil {
@@ -22,15 +23,17 @@ func (c *Client) addDerivations(r *Request) (err error) {
 	if len(r.claimedSet.Files()) < len(r.claimedSet) || !slices.ContainsFunc(r.claimedSet, gains) {
 		return nil
 	}
-	// The values cannot be computed from digests, and no build would give the set without them.
+	// The derived values cannot be computed from digests, and without them no build would
+	// match the claimed set.
 	c.Progress.Warnf("the claimed set has no derived values, so the claim covers only a part of the release: the rebuilders may build additional files")
 	r.Claim, err = claimOf(c.Key, *q, r.claimedSet, true)
 	r.claimedSet = nil
 	return err
 }
 
-// splitOutdated sets apart the releases to which only a new one can add a derived value or a signature
-// over it. The new one gives the same files, or ends in conflict.
+// splitOutdated splits all into current and outdated releases. An outdated release lacks a
+// derived value that the policy now needs, or a signature over one, and only a new release
+// can add that. The new release yields the same files, or ends in conflict.
 func (c *Client) splitOutdated(ctx context.Context, all []earlierRelease) (current, outdated []earlierRelease, err error) {
 	for _, e := range all {
 		lacks, err := c.lacksSignature(ctx, e)
@@ -46,8 +49,9 @@ func (c *Client) splitOutdated(ctx context.Context, all []earlierRelease) (curre
 	return current, outdated, nil
 }
 
-// lacksSignature reports whether the suite has got another certificate for a derived value since a
-// release was signed. Machines that trust only the new one would refuse its files.
+// lacksSignature reports whether the suite has gained a certificate for one of e's derived
+// values since e was signed. Machines that trust only the new certificate would refuse e's
+// files.
 func (c *Client) lacksSignature(ctx context.Context, e earlierRelease) (bool, error) {
 	if _, derives := e.request.Recipe.Parameters[attest.DeriveParameter]; !derives || e.status.State != "signed" || e.status.Policy == c.Policy.Digest {
 		return false, nil
@@ -73,8 +77,9 @@ func (c *Client) lacksSignature(ctx context.Context, e earlierRelease) (bool, er
 	}), nil
 }
 
-// lacksDerived reports whether a release was requested before the policy had a use for a value
-// that its files may have.
+// lacksDerived reports whether the policy now needs a derived value that the request q did
+// not ask for, and that applies to a file of the release s. While the files are unknown,
+// any missing value counts.
 func (c *Client) lacksDerived(q attest.Request, s *bus.ReleaseStatus) bool {
 	if c.Policy == nil {
 		return false

@@ -83,9 +83,11 @@ func (c *Client) listedProject(ctx context.Context, s Source) (gitsource.Project
 	return project, suite, err
 }
 
-// listedVersions returns the listed versions of project, each with the decisions about its files. If wanted
-// has a source, that name identifies the project. Otherwise the project has each source that is named
-// like it or was once released from it, because earlier releases may name another copy of the repository.
+// listedVersions returns the listed versions of project, each with the decisions about its
+// files. If wanted.Source is set, only that source counts. Otherwise a source counts if it
+// has the project's name, or if one of its listed releases may come from the project. All
+// versions of such a source count, because earlier releases may name another copy of the
+// repository.
 func (c *Client) listedVersions(ctx context.Context, wanted attest.Request, project gitsource.Project) (map[listedVersion][]bus.FileDecision, error) {
 	decisions, err := c.listedDecisions(ctx, wanted.Suite)
 	if err != nil {
@@ -177,8 +179,9 @@ func (c *Client) listedFiles(ctx context.Context, suite string) ([]attest.Digest
 	return files, nil
 }
 
-// verifyListed returns the reports of those decisions whose evidence verifies. It fails if there is no
-// such decision. Without this check, the coordinator could make the publisher request any tag.
+// verifyListed verifies the evidence of decisions, and returns the reports of those that
+// pass. It fails if none passes. Without this check, the coordinator could make the
+// publisher request any tag.
 func (c *Client) verifyListed(ctx context.Context, decisions []bus.FileDecision) ([]*evidence.Report, error) {
 	var reports []*evidence.Report
 	var failures []error
