@@ -1,9 +1,23 @@
 // Package histories_test judges repositories as their customers see them.
 //
-// A generator writes histories of commands, a driver runs them, and an oracle says what a machine of each
-// architecture must then install. One driver works in memory, and the other runs the real programs.
+// A generator writes histories of two indexes in one directory: releases whose packages and
+// architectures change, removals, withdrawals, lifts, rollbacks, new keys, restores,
+// interrupted commands, and a publisher who tries to go back alone. After each step, the
+// oracle in oracle_test.go states what a machine of each architecture must install. For a
+// rollback, the oracle replays the publisher's commands in a twin: a plain repository that
+// never gets the bad release. One driver works in memory. The other runs the real commands,
+// and queries real package managers. A further repository format needs a description like
+// format_apt_test.go, and a machine in clients_long_test.go.
 //
-// The files host_*_test.go have histories of a second kind, in which jobs deliver to a bucket or a branch.
+// The files host_*_test.go have histories of a second kind, in which two projects deliver
+// to a bucket or a branch with --remote. Old jobs run again, the host refuses files, admins
+// roll back, a thief uses CI's secret, and the server is restored. A command can die before
+// each request to the server or the host, or wait there while a second command runs. After
+// each command, the oracle in host_oracle_test.go reads the host as clients do. If a
+// command fails with a hint, the history runs the printed command, which must help.
+//
+// A failure prints its seed and its steps. To keep the case, paste the steps into
+// named_test.go or host_named_test.go.
 package histories_test
 
 import (

@@ -34,6 +34,12 @@ const (
 
 // A distribution runs under the rule all, and its admins sign one list of exceptions. No request
 // expires, no operator is accused, and the hook publishes every lawful database.
+//
+// The month has a mass rebuild, two policy edits, an urgent fix, a kernel that never
+// reproduces, a dropped version, a rollback, and the end of all exemptions. The builds
+// start no program. The test holds them after each quarter of the mass rebuild, so that
+// every event meets running builds and a queue. It does not shift the clock: to end the
+// exemptions, the admins sign them again with an earlier end.
 func TestLongADistributionEnforcesTheQuorumForAMonth(t *testing.T) {
 	if *monthBuilds < 60 {
 		t.Fatal("-month.builds must be at least 60, or the queue is empty too early")

@@ -1,7 +1,19 @@
 //go:build e2e
 
-// Package sequences_test plays random sequences of events with a real coordinator and two real
-// signers, and compares what they sign with a model.
+// Package sequences_test plays random sequences of events with a real coordinator and two
+// real signers, and compares what they sign with a model. The model states the promises of
+// the manual, and shares no code with the product.
+//
+// A seed gives about 100 steps: requests, votes, dissent and deadlines; versions that enter
+// and leave an apt index; exemptions, withdrawals, lifts and approvals; stolen, revoked and
+// rotated keys; and backups, restores, and signers that stop or join. The test fails if a
+// signer returns a signature that the model forbids, if a request that the model allows is
+// not signed, or if the queue opens other requests than the model.
+//
+// Where the manual promises no result, the test accepts both results for an index, and
+// leaves out any other step. The index always has the rule all, exempt_names and
+// keep_exempted. The test casts the votes itself, so it does not test the rebuilder. The
+// bus chooses which signer responds, so a failure may need several runs to appear again.
 package sequences_test
 
 import (
