@@ -57,7 +57,7 @@ func absentOperatorWarnings(p *policy.Policy, suite *policy.Suite, own string) (
 	for _, architecture := range architecturesOf(p) {
 		votes := votesFor(p, suite, architecture)
 		names := votes.indispensable(suite.Threshold, own)
-		if len(names) == 0 || votes.total() < suite.Threshold { // shortArchitectures warns of the latter.
+		if len(names) == 0 || votes.total() < suite.Threshold { // understaffedArchitectureWarnings warns of the latter.
 			continue
 		}
 		warnings = append(warnings, fmt.Sprintf("if %s is absent, suite %s signs no release for %s, because it requires %d of %s; to avoid this, %s",

@@ -231,7 +231,7 @@ func addImage(s *policy.Suite, image string) error {
 	if err := policy.CheckImage(image); err != nil {
 		return failure.Usagef("--image: %w", err)
 	}
-	s.Images = with(s.Images, image)
+	s.Images = appendUnique(s.Images, image)
 	return nil
 }
 

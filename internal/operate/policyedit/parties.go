@@ -54,7 +54,7 @@ func (o Operators) addParty(p *policy.Policy, r policydiff.JoinRequest) error {
 		return addRebuilder(p, r)
 	case policydiff.RoleSigner:
 		p.Signers = append(p.Signers, policy.Party{Key: r.Key, NATS: r.NATS})
-		return takeCertificates(p, r)
+		return addSignerCertificates(p, r)
 	case policydiff.RoleWitness:
 		p.Witnesses.Keys = append(p.Witnesses.Keys, witnessOf(r))
 	}
@@ -105,7 +105,7 @@ func replaceParty(p *policy.Policy, r policydiff.JoinRequest) error {
 		return replaceRebuilder(p, &p.Rebuilders[i], r)
 	case policydiff.RoleSigner:
 		p.Signers[i] = policy.Party{Key: r.Key, NATS: r.NATS}
-		return takeCertificates(p, r)
+		return addSignerCertificates(p, r)
 	case policydiff.RoleWitness:
 		p.Witnesses.Keys[i] = witnessOf(r)
 	}

@@ -89,9 +89,9 @@ func doublingWarnings(p *policy.Policy) (warnings []string) {
 	return warnings
 }
 
-// shortArchitectures returns a warning for each architecture that a change leaves with too few operators.
+// understaffedArchitectureWarnings returns a warning for each architecture that a change leaves with too few operators.
 // The threshold follows from all operators of a suite, whatever they build.
-func shortArchitectures(before, after *policy.Policy) (warnings []string) {
+func understaffedArchitectureWarnings(before, after *policy.Policy) (warnings []string) {
 	for _, architecture := range architecturesOf(after) {
 		for i := range after.Suites {
 			s := &after.Suites[i]

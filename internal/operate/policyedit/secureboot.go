@@ -23,7 +23,7 @@ func AddSecureBoot(p *policy.Policy, suite, fingerprint string) error {
 		}
 		s.SecureBoot = append(s.SecureBoot, fingerprint)
 	}
-	s.Kinds = with(s.Kinds, packaging.Executable)
+	s.Kinds = appendUnique(s.Kinds, packaging.Executable)
 	return nil
 }
 

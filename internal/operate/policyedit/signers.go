@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// takeCertificates gives the first suite the certificates that its first signer has created.
+// addSignerCertificates gives the first suite the certificates that its first signer has created.
 // Other requests have none.
-func takeCertificates(p *policy.Policy, r policydiff.JoinRequest) error {
+func addSignerCertificates(p *policy.Policy, r policydiff.JoinRequest) error {
 	s := &p.Suites[0]
 	known := func(c policy.Certificate) bool { return Uses(p, c.Fingerprint) > 0 }
 	switch {

@@ -37,21 +37,21 @@ func (t Theft) Review(releases []*bus.ReleaseStatus, warn func(string, ...any)) 
 	}
 }
 
-// holder is a key in a role, with the last policy that has it.
-type holder struct {
+// keyHolder is a key in a role, with the last policy that has it.
+type keyHolder struct {
 	role   string
 	key    attest.VerifierKey
 	serial uint64
 }
 
-func (h holder) is(other holder) bool { return h.key.Fingerprint() == other.key.Fingerprint() }
+func (h keyHolder) is(other keyHolder) bool { return h.key.Fingerprint() == other.key.Fingerprint() }
 
-func (h holder) label() string { return h.role + ":" + h.key.Name() }
+func (h keyHolder) label() string { return h.role + ":" + h.key.Name() }
 
-func holders(p *policy.Policy) (all []holder) {
+func holders(p *policy.Policy) (all []keyHolder) {
 	add := func(role string, keys ...attest.VerifierKey) {
 		for _, key := range keys {
-			all = append(all, holder{role, key, p.Serial})
+			all = append(all, keyHolder{role, key, p.Serial})
 		}
 	}
 	add("rebuilder", rebuilderKeys(p)...)
@@ -113,7 +113,7 @@ func (t Theft) declare(p *policy.Policy, key attest.VerifierKey) bool {
 }
 
 // remove adds a party to those who leave.
-func (o *Operators) remove(h holder) error {
+func (o *Operators) remove(h keyHolder) error {
 	names, ok := map[string]*[]string{
 		"rebuilder": &o.RemoveRebuilders, "admin": &o.RemoveAdmins, "approver": &o.RemoveApprovers, "witness": &o.RemoveWitnesses,
 	}[h.role]
@@ -131,10 +131,10 @@ func (o *Operators) remove(h holder) error {
 
 // findHolder returns the one key that has or had a name. Of several, it is the one that the next
 // policy is the first to lack.
-func findHolder(name string, known []*policy.Version, next *policy.Policy) (holder, error) {
+func findHolder(name string, known []*policy.Version, next *policy.Policy) (keyHolder, error) {
 	found := holdersNamed(name, known)
 	current := known[len(known)-1]
-	replaced := slices.DeleteFunc(slices.Clone(found), func(h holder) bool {
+	replaced := slices.DeleteFunc(slices.Clone(found), func(h keyHolder) bool {
 		return h.serial != current.Serial || slices.ContainsFunc(holders(next), h.is)
 	})
 	switch {
@@ -143,23 +143,23 @@ func findHolder(name string, known []*policy.Version, next *policy.Policy) (hold
 	case len(replaced) == 1:
 		return replaced[0], nil
 	case len(found) == 0:
-		return holder{}, unknownHolder(name, known)
+		return keyHolder{}, unknownHolder(name, known)
 	}
-	return holder{}, ambiguousHolder(name, found, current.Stolen)
+	return keyHolder{}, ambiguousHolder(name, found, current.Stolen)
 }
 
 // ambiguousHolder says how to name each of several keys. After a repeated command, one of them is
 // declared, and the other is its replacement.
-func ambiguousHolder(name string, found []holder, declared []policy.Stolen) error {
+func ambiguousHolder(name string, found []keyHolder, declared []policy.Stolen) error {
 	err := failure.Usagef("--stolen: %d keys have had the name %s; name each stolen key", len(found), name)
 	var advice []string
 	for _, h := range slices.Backward(found) {
 		flag := h.label()
-		if slices.ContainsFunc(found, func(other holder) bool { return other.label() == flag && !other.is(h) }) {
+		if slices.ContainsFunc(found, func(other keyHolder) bool { return other.label() == flag && !other.is(h) }) {
 			flag = h.key.String()
 		}
 		key := fmt.Sprintf("the key of %s %s in policy %d", h.role, h.key.Name(), h.serial)
-		if i := slices.IndexFunc(declared, func(s policy.Stolen) bool { return h.is(holder{key: s.Key}) }); i >= 0 {
+		if i := slices.IndexFunc(declared, func(s policy.Stolen) bool { return h.is(keyHolder{key: s.Key}) }); i >= 0 {
 			err = failure.Usagef("--stolen: %s is declared stolen already, since entry %d", key, declared[i].Since)
 			advice = append(advice, fmt.Sprintf("to change the entry for %s: --stolen %s", key, flag))
 		} else {
@@ -206,7 +206,7 @@ func (p Proposal) Known() ([]*policy.Version, error) {
 func FindKey(name string, known []*policy.Version) (role string, key attest.VerifierKey, err error) {
 	current := &known[len(known)-1].Policy
 	found := holdersNamed(name, known)
-	declared := slices.DeleteFunc(slices.Clone(found), func(h holder) bool {
+	declared := slices.DeleteFunc(slices.Clone(found), func(h keyHolder) bool {
 		_, stolen := current.StolenAt(h.key, math.MaxInt64)
 		return !stolen
 	})
@@ -228,7 +228,7 @@ func FindKey(name string, known []*policy.Version) (role string, key attest.Veri
 }
 
 // holdersNamed returns the keys that have had a name, the newest first.
-func holdersNamed(name string, known []*policy.Version) (found []holder) {
+func holdersNamed(name string, known []*policy.Version) (found []keyHolder) {
 	for _, v := range slices.Backward(known) {
 		for _, h := range holders(&v.Policy) {
 			if slices.Contains([]string{h.key.Name(), h.label(), h.key.String()}, name) && !slices.ContainsFunc(found, h.is) {

@@ -66,7 +66,7 @@ func AllowSuite(p *policy.Policy, name string, publishers []string) error {
 		if err != nil {
 			return err
 		}
-		entry.Suites = with(entry.Suites, name)
+		entry.Suites = appendUnique(entry.Suites, name)
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func AllowIndex(p *policy.Policy, suite, index string, publishers []string) erro
 	}
 	x := &p.Suites[i].Indexes[j]
 	for _, who := range publishers {
-		x.Publishers = with(x.Publishers, who)
+		x.Publishers = appendUnique(x.Publishers, who)
 	}
 	return nil
 }
@@ -109,12 +109,12 @@ func DeclareIndex(s *policy.Suite, x policy.Index) error {
 	if format.SignerReadsPackages {
 		// Clients need the signature in each package. Any back-end that the suite has may build these.
 		s.RPMHeaders = true
-		s.Kinds = with(s.Kinds, format.PackageKind)
+		s.Kinds = appendUnique(s.Kinds, format.PackageKind)
 	}
 	// A suite that allows the kind has chosen its back-ends for it.
 	if !slices.Contains(s.Kinds, format.PackageKind) {
-		s.Kinds = with(s.Kinds, format.PackageKind)
-		s.Backends = with(s.Backends, format.Backend)
+		s.Kinds = appendUnique(s.Kinds, format.PackageKind)
+		s.Backends = appendUnique(s.Backends, format.Backend)
 	}
 	return nil
 }
@@ -165,8 +165,8 @@ func findIndex(p *policy.Policy, suite, index string) (inPolicy, inSuite int, er
 	return inPolicy, inSuite, err
 }
 
-// with returns a list that has the word.
-func with(list []string, word string) []string {
+// appendUnique returns a list that has the word.
+func appendUnique(list []string, word string) []string {
 	if slices.Contains(list, word) {
 		return list
 	}

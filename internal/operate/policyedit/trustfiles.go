@@ -10,7 +10,7 @@ import (
 // It returns "" if the file can stay, which is the usual case, because verifiers follow later policies.
 func OutdatedTrust(pinned, current *policy.Policy) string {
 	switch {
-	case slices.ContainsFunc(current.Stolen, func(s policy.Stolen) bool { return !knowsTheft(pinned, s) }):
+	case slices.ContainsFunc(current.Stolen, func(s policy.Stolen) bool { return !declaresTheft(pinned, s) }):
 		return "still accepts the stolen key"
 	case pinned.Insecure && !current.Insecure:
 		return "still accepts the insecure policy, and its results say so"
@@ -21,7 +21,7 @@ func OutdatedTrust(pinned, current *policy.Policy) string {
 	}
 }
 
-func knowsTheft(p *policy.Policy, s policy.Stolen) bool {
+func declaresTheft(p *policy.Policy, s policy.Stolen) bool {
 	_, known := p.StolenAt(s.Key, s.Since)
 	return known
 }

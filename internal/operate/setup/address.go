@@ -95,9 +95,9 @@ type move struct {
 
 	warn        func(format string, args ...any)
 	coordinator *settingsFile
-	// former are the hosts that stand for the installation. An interrupted move has left its
+	// formerHosts are the hosts that stand for the installation. An interrupted move has left its
 	// address in the coordinator's settings, which are therefore written before the others.
-	former          []string
+	formerHosts     []string
 	listeners       []string // addresses at which no process of the installation listens yet
 	formerWebSocket string
 	localBus        string // URL for the processes of this machine
@@ -144,15 +144,15 @@ func beginMove(o AddressOptions) (m *move, err error) {
 		return nil, err
 	}
 	m.WebSocket = o.WebSocket
-	m.former = []string{m.Address, listenHost(m.Address), address, listenHost(address)}
+	m.formerHosts = []string{m.Address, listenHost(m.Address), address, listenHost(address)}
 	if host, _, err := net.SplitHostPort(m.coordinator.get("nats.listen")); err == nil && m.ownBus() {
-		m.former = append(m.former, host)
+		m.formerHosts = append(m.formerHosts, host)
 	}
-	if key, err := os.ReadFile(m.busKey()); err == nil && madeForBus(key) != nil {
-		m.former = append(m.former, madeForBus(key).DNSNames...) // a listener does not tell the name
+	if key, err := os.ReadFile(m.busKey()); err == nil && generatedBusCertificate(key) != nil {
+		m.formerHosts = append(m.formerHosts, generatedBusCertificate(key).DNSNames...) // a listener does not tell the name
 	}
 	if m.Local() {
-		m.former = append(m.former, "localhost")
+		m.formerHosts = append(m.formerHosts, "localhost")
 	}
 	m.Address = address
 	return m, nil
@@ -160,7 +160,7 @@ func beginMove(o AddressOptions) (m *move, err error) {
 
 // plan collects the files in the order in which they must be written.
 func (m *move) plan() error {
-	for _, step := range []func() error{m.moveWebSocket, m.moveBus, m.moveOthers, m.invite, m.record} {
+	for _, step := range []func() error{m.moveWebSocket, m.moveBus, m.moveOthers, m.renewInvitations, m.updateAnswers} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -181,10 +181,10 @@ func (m *move) moveBus() error {
 	m.moveURL(c, "public_url")
 	if !m.ownBus() {
 		m.warn("the bus has a server of its own, %s, and keeps its address", c.get("nats.url"))
-		return m.keep(c)
+		return m.addFile(c)
 	}
 	if c.get("nats.listen") == "" {
-		c.set("nats.listen", net.JoinHostPort(m.former[0], strconv.Itoa(DefaultPorts.Bus)))
+		c.set("nats.listen", net.JoinHostPort(m.formerHosts[0], strconv.Itoa(DefaultPorts.Bus)))
 	}
 	key, err := os.ReadFile(m.busKey())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -192,7 +192,7 @@ func (m *move) moveBus() error {
 	}
 	ours := m.secret(coordinatorName, "bus.pem", "bus")
 	named := c.input("nats.certificate")
-	provided := named != "" && (named != ours || key != nil && madeForBus(key) == nil)
+	provided := named != "" && (named != ours || key != nil && generatedBusCertificate(key) == nil)
 	host := listenHost(m.Address)
 	if provided {
 		host = m.Address // the coordinator connects where it listens, and that certificate is not for loopback
@@ -210,7 +210,7 @@ func (m *move) moveBus() error {
 		scheme = "nats://"
 		c.set("nats.certificate", "")
 	default:
-		if err := m.certify(key); err != nil {
+		if err := m.ensureBusKey(key); err != nil {
 			return err
 		}
 		c.set("nats.certificate", ours)
@@ -218,13 +218,13 @@ func (m *move) moveBus() error {
 	c.set("nats.ca", m.ca)
 	m.Bus = scheme + net.JoinHostPort(m.Address, port)
 	m.localBus = scheme + net.JoinHostPort(cmp.Or(host, loopback), port)
-	return m.keep(c)
+	return m.addFile(c)
 }
 
-// certify gives the bus a TLS key for the address. One that it has stays, because the operators
+// ensureBusKey gives the bus a TLS key for the address. One that it has stays, because the operators
 // who have its certificate then need no new one.
-func (m *move) certify(key []byte) (err error) {
-	if !certifies(key, m.Address) {
+func (m *move) ensureBusKey(key []byte) (err error) {
+	if !isBusKeyFor(key, m.Address) {
 		if key, err = NewBusKey(m.Address); err != nil {
 			return err
 		}
@@ -240,14 +240,14 @@ func (m *move) certify(key []byte) (err error) {
 	return nil
 }
 
-// certifies reports whether what [NewBusKey] made is for an address, and does not end soon.
-func certifies(key []byte, address string) bool {
-	c := madeForBus(key)
+// isBusKeyFor reports whether what [NewBusKey] made is for an address, and does not end soon.
+func isBusKeyFor(key []byte, address string) bool {
+	c := generatedBusCertificate(key)
 	return c != nil && c.VerifyHostname(address) == nil && time.Until(c.NotAfter) > busRenewal
 }
 
-// madeForBus returns the certificate in a file if [NewBusKey] made it, otherwise nil.
-func madeForBus(key []byte) *x509.Certificate {
+// generatedBusCertificate returns the certificate in a file if [NewBusKey] made it, otherwise nil.
+func generatedBusCertificate(key []byte) *x509.Certificate {
 	text, err := BusCertificate(key)
 	if err != nil {
 		return nil
@@ -276,7 +276,7 @@ func (m *move) moveOthers() error {
 			f.set("nats.url", m.localBus)
 			f.set("nats.ca", m.ca)
 		}
-		if err := m.keep(f); err != nil {
+		if err := m.addFile(f); err != nil {
 			return err
 		}
 	}
@@ -289,14 +289,14 @@ func (m *move) usesBus(f *settingsFile) bool {
 	if err != nil || u.Host == "" {
 		return false
 	}
-	return u.Hostname() == loopback && slices.Contains(m.former, "") || m.isFormer(f, "nats.url", u.Hostname())
+	return u.Hostname() == loopback && slices.Contains(m.formerHosts, "") || m.isFormerHost(f, "nats.url", u.Hostname())
 }
 
 // moveListener changes the host in a setting HOST:PORT, and returns the port. It returns ""
 // if the setting is not about the installation's address.
 func (m *move) moveListener(f *settingsFile, name, to string) string {
 	from, port, err := net.SplitHostPort(f.get(name))
-	if err != nil || !m.isFormer(f, name, from) {
+	if err != nil || !m.isFormerHost(f, name, from) {
 		return ""
 	}
 	listen := net.JoinHostPort(to, port)
@@ -316,7 +316,7 @@ func mayOverlap(a, b string) bool {
 // moveURL changes the host in a URL that has the installation's address.
 func (m *move) moveURL(f *settingsFile, name string) {
 	u, err := url.Parse(f.get(name))
-	if err != nil || u.Host == "" || !m.isFormer(f, name, u.Hostname()) {
+	if err != nil || u.Host == "" || !m.isFormerHost(f, name, u.Hostname()) {
 		return
 	}
 	if u.Scheme != "https" || !isHostName(u.Hostname()) { // a TLS proxy has its certificate for that name
@@ -325,21 +325,21 @@ func (m *move) moveURL(f *settingsFile, name string) {
 	}
 }
 
-func (m *move) isFormer(f *settingsFile, name, host string) bool {
-	if slices.Contains(m.former, host) {
+func (m *move) isFormerHost(f *settingsFile, name, host string) bool {
+	if slices.Contains(m.formerHosts, host) {
 		return true
 	}
 	m.warn("%s: %s stays %s, because that is not the installation's address", f.path, name, f.get(name))
 	return false
 }
 
-func (m *move) keep(f *settingsFile) error {
+func (m *move) addFile(f *settingsFile) error {
 	m.files = append(m.files, f.content())
 	return f.err
 }
 
-// invite renews the invitation, with the newer one of its own policy and the pinned one.
-func (m *move) invite() error {
+// renewInvitations renews the invitation, with the newer one of its own policy and the pinned one.
+func (m *move) renewInvitations() error {
 	if m.Bus == "" {
 		return nil
 	}
@@ -368,15 +368,15 @@ func (m *move) invite() error {
 	return nil
 }
 
-// record changes the answers. They come last: until then they have the former address.
-func (m *move) record() error {
+// updateAnswers changes the answers. They come last: until then they have the former address.
+func (m *move) updateAnswers() error {
 	f, err := readSettings(m.Public(AnswersFile))
 	if err != nil {
 		return err
 	}
 	f.set("address", m.Address)
 	f.set("bus", m.Answers.Bus)
-	return m.keep(f)
+	return m.addFile(f)
 }
 
 func (m *move) checkPorts(ctx context.Context) error {

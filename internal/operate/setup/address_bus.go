@@ -48,12 +48,12 @@ func (m *move) planServers(caFile string) (err error) {
 		}
 		f.set("nats.url", m.Bus)
 		f.set("nats.ca", m.ca)
-		if err := m.keep(f); err != nil {
+		if err := m.addFile(f); err != nil {
 			return err
 		}
 	}
-	if err := m.invite(); err != nil {
+	if err := m.renewInvitations(); err != nil {
 		return err
 	}
-	return m.record()
+	return m.updateAnswers()
 }

@@ -36,7 +36,7 @@ func TestAHostNameIsOnlyForOtherMachines(t *testing.T) {
 				t.Errorf("got %s, want %s", c[0], c[1])
 			}
 		}
-		if !certifies([]byte(invitation.CA), name) || !certifies([]byte(invitation.CA), loopback) {
+		if !isBusKeyFor([]byte(invitation.CA), name) || !isBusKeyFor([]byte(invitation.CA), loopback) {
 			t.Error("the certificate lacks the name or loopback")
 		}
 		moveTo(t, in, "192.0.2.1")

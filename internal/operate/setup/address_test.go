@@ -84,7 +84,7 @@ func TestAnInterruptedMoveEndsAtAnyAddressAndTheWayBackLosesNoEdit(t *testing.T)
 		invitation, _, err := readInvitation(in.InvitationFile())
 		testkit.Check(t, err)
 		moved := contents(t, in.Dir)
-		if invitation.CA != moved["bus.pem"] || !certifies([]byte(invitation.CA), "2001:db8::1") || !strings.HasSuffix(moved["private/coordinator/bus.pem"], invitation.CA) {
+		if invitation.CA != moved["bus.pem"] || !isBusKeyFor([]byte(invitation.CA), "2001:db8::1") || !strings.HasSuffix(moved["private/coordinator/bus.pem"], invitation.CA) {
 			t.Errorf("after %d files: the invitation has the wrong certificate", stop)
 		}
 		moveTo(t, in, "2001:db8::1")

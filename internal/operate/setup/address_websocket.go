@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// firstFreePort is the first one that a process without privileges may listen on.
-const firstFreePort = 1024
+// firstUnprivilegedPort is the first one that a process without privileges may listen on.
+const firstUnprivilegedPort = 1024
 
 const lowPortDropIn = `# The bus listens for WebSocket on a port below 1024. In a user namespace the capability would not count.
 [Service]
@@ -36,7 +36,7 @@ func (m *move) moveWebSocket() error {
 		return failure.Usagef("--websocket requires TLS, which the bus does not have at the loopback address %s", m.Address)
 	case m.WebSocket == "":
 		m.WebSocket = m.formerWebSocket
-		if host, port, _ := net.SplitHostPort(m.WebSocket); host == m.former[0] {
+		if host, port, _ := net.SplitHostPort(m.WebSocket); host == m.formerHosts[0] {
 			m.WebSocket = net.JoinHostPort(listenHost(m.Address), port)
 		}
 	}
@@ -52,7 +52,7 @@ func (m *move) moveWebSocket() error {
 	if port == m.Ports.Bus || port == m.Ports.Dashboard {
 		return failure.Usagef("--websocket: bus or dashboard have port %d already", port)
 	}
-	m.permitLowPorts(port < firstFreePort)
+	m.permitLowPorts(port < firstUnprivilegedPort)
 	return nil
 }
 

@@ -44,7 +44,7 @@ func TestARebuilderFollowsOnlyItsOwnInstallationToANewAddress(t *testing.T) {
 	testkit.Check(t, err)
 	for _, file := range []string{"rebuilder.toml", "config.toml"} {
 		ca, err := os.ReadFile(settingOf(t, op.Place, file, "nats.ca"))
-		if url := settingOf(t, op.Place, file, "nats.url"); url != "tls://192.0.2.1:4222" || !certifies(ca, "192.0.2.1") {
+		if url := settingOf(t, op.Place, file, "nats.url"); url != "tls://192.0.2.1:4222" || !isBusKeyFor(ca, "192.0.2.1") {
 			t.Errorf("%s has %s and the certificate %q, %v", file, url, ca, err)
 		}
 	}
