@@ -30,7 +30,7 @@ func (in installation) examineDevice(ctx context.Context, now time.Time) []healt
 		return nil
 	}
 	s, err := setup.ReadSigner(p.file)
-	if err != nil { // keys in files, or no device; the signer reports both
+	if err != nil { // the keys are in files, or the device is missing, which the signer reports
 		return nil
 	}
 	findings := in.examineModes(s)

@@ -11,8 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// addRebuilder adds a rebuilder, and its operator to the admins if the request says so. A new operator
-// takes part in all suites. A further rebuilder of an operator gets the suites of that operator.
+// addRebuilder adds the rebuilder of r to p, and its operator to the admins if r has an
+// admin key. A new operator takes part in all suites. An additional rebuilder of an
+// existing operator joins the suites of that operator.
 func addRebuilder(p *policy.Policy, r policydiff.JoinRequest) error {
 	others := fleet.Of(p, r.Operator)
 	if err := checkOperator(p, r, others); err != nil {
@@ -34,8 +35,8 @@ func addRebuilder(p *policy.Policy, r policydiff.JoinRequest) error {
 	return nil
 }
 
-// checkOperator refuses a request by which an operator would count twice, or could lose its vote.
-// others are the rebuilders that the request's operator has already.
+// checkOperator rejects a request that would let an operator count twice, or that could
+// cancel its vote. others are the existing rebuilders of the request's operator.
 func checkOperator(p *policy.Policy, r policydiff.JoinRequest, others []*policy.Rebuilder) error {
 	if r.IsFurtherRebuilder() && others == nil {
 		return failure.Advise(
@@ -62,7 +63,8 @@ func checkOperator(p *policy.Policy, r policydiff.JoinRequest, others []*policy.
 
 // replaceRebuilder gives a rebuilder the keys of a request. Its operator stays.
 func replaceRebuilder(p *policy.Policy, old *policy.Rebuilder, r policydiff.JoinRequest) error {
-	// The admin was told to confirm the request with the operator that it names.
+	// The admin confirms a request with the operator that it names, so that must be the
+	// rebuilder's real operator.
 	if r.IsFurtherRebuilder() && r.Operator != old.Operator {
 		return failure.Advise(failure.Usagef("rebuilder %s belongs to operator %s, but the request names operator %s", r.Party(), old.Operator, r.Operator),
 			"nothing was changed; ask %s whether the request is theirs", old.Operator)
@@ -89,8 +91,9 @@ func doublingWarnings(p *policy.Policy) (warnings []string) {
 	return warnings
 }
 
-// understaffedArchitectureWarnings returns a warning for each architecture that a change leaves with too few operators.
-// The threshold follows from all operators of a suite, whatever they build.
+// understaffedArchitectureWarnings returns a warning for each suite and architecture that a
+// change leaves with fewer operators than the threshold. That can happen because the
+// threshold is derived from all operators of a suite, whichever architectures they build.
 func understaffedArchitectureWarnings(before, after *policy.Policy) (warnings []string) {
 	for _, architecture := range architecturesOf(after) {
 		for i := range after.Suites {
@@ -101,7 +104,7 @@ func understaffedArchitectureWarnings(before, after *policy.Policy) (warnings []
 			}
 			old, err := before.Suite(s.Name)
 			if err == nil && old.Threshold == s.Threshold && votesFor(before, old, architecture).total() == n {
-				continue // the admins were told when this began
+				continue // the admins were warned when this began
 			}
 			warnings = append(warnings, fmt.Sprintf("suite %s requires %d operators, but has only %d for %s; it refuses releases for %[4]s until more operators build them",
 				s.Name, s.Threshold, n, architecture))

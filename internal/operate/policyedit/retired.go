@@ -8,14 +8,14 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// KeyReview says what stands against the keys that a policy adds.
+// KeyReview is the result of [ReviewKeys].
 type KeyReview struct {
-	Warnings []string // one for each key that an earlier policy has removed
-	Refusal  error    // nil unless one of these keys was declared stolen
+	Warnings []string // about retired keys that return, and about gaps in the known policies
+	Refusal  error    // nil unless a returning key was declared stolen
 }
 
-// ReviewKeys compares the keys of the next policy with all policies before it. Known are these
-// policies, oldest first, and there must be at least one.
+// ReviewKeys checks whether next brings back keys that an earlier policy has removed. known
+// lists the earlier policies, oldest first, and must not be empty.
 func ReviewKeys(known []*policy.Version, next *policy.Policy) (review KeyReview) {
 	for _, key := range policydiff.Returning(known, next) {
 		review.Warnings = append(review.Warnings,
@@ -55,8 +55,9 @@ func (p Proposal) reviewKeys(next *policy.Policy) error {
 	return review.Refusal
 }
 
-// checkNotRetired refuses to add a request with retired keys beside a party of the same name. Such
-// a request comes from a machine that has missed the new keys, and must not replace them.
+// checkNotRetired returns an error if r contains retired keys. It is called when the policy
+// already has a party of the same name. Such a request comes from a machine that has missed
+// the party's new keys, and must not replace them.
 func checkNotRetired(r policydiff.JoinRequest, known []*policy.Version) error {
 	retired := r.RetiredKeys(known)
 	if len(retired) == 0 {
@@ -66,7 +67,8 @@ func checkNotRetired(r policydiff.JoinRequest, known []*policy.Version) error {
 		"the policy needs no change; whoever has sent the request must use the newer keys of %s, or create new keys in a new directory (docs/operate/lost-key.md#a-partys-keys-were-replaced)", r.Party())
 }
 
-// known returns a signed draft after the policies of its file that it leads back to, oldest first.
+// known is like [Proposal.Known] for the signed draft d and the history in its file. If
+// that fails, it returns only d.
 func (d Draft) known() []*policy.Version {
 	signed := &policy.Version{Policy: d.Policy, Digest: d.Envelope.Digest(), Envelope: d.Envelope}
 	known, err := Proposal{Current: signed, Earlier: d.History}.Known()

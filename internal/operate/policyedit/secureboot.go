@@ -53,7 +53,9 @@ func secureBootWarnings(p *policy.Policy) (warnings []string) {
 	return warnings
 }
 
-// secureBootChanges says what a new policy cannot do: firmware reads none.
+// secureBootChanges returns a warning for each Secure Boot certificate that after removes
+// from a suite. Firmware does not read policies, so machines keep trusting such a
+// certificate.
 func secureBootChanges(before, after *policy.Policy) (warnings []string) {
 	for i := range before.Suites {
 		was := &before.Suites[i]

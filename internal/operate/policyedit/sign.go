@@ -14,14 +14,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// Tally says how far a group of admins is from having signed an envelope.
+// Tally counts the signatures of a group of admins on an envelope.
 type Tally struct {
-	Signed  []string // names of those who have signed
-	Pending []string // names of the others
+	Signed  []string // names of the admins who have signed
+	Pending []string // names of the admins who have not
 	Missing int      // further signatures required
 }
 
-// String says what is missing, such as "1 more signature from admin-1, admin-2".
+// String describes the missing signatures, as in "1 more signature from admin-1, admin-2".
 func (t Tally) String() string {
 	return words.Count(t.Missing, "more signature") + " from " + strings.Join(t.Pending, ", ")
 }
@@ -40,7 +40,8 @@ func Count(admins policy.Admins, e *attest.Envelope) Tally {
 	return t
 }
 
-// DescribeSubmission says whose keys bring a signed policy into force.
+// DescribeSubmission returns a message that names the admins who have signed v, and the
+// publisher whose bus key submits it.
 func DescribeSubmission(v *policy.Version, publisher string) string {
 	return fmt.Sprintf("policy %d is signed by its admins %s; using the bus key of publisher %s", v.Serial, words.Names(v.Envelope.SignedBy(v.Admins.Keys)), publisher)
 }
@@ -56,8 +57,9 @@ var ErrUnknownKey = errors.New("unknown key")
 // ErrNotAdmin marks the error for a key that belongs to no admin of the policy.
 var ErrNotAdmin = errors.New("the key belongs to no admin")
 
-// LoadKeyOf reads a private key. The file contains no name, so the key gets the name of the first
-// owner with the same public key.
+// LoadKeyOf reads the private key in file. The file contains no name, so the key gets the
+// name of the first of owners with the same public key. If there is none, the error is
+// [ErrUnknownKey].
 func LoadKeyOf(file string, owners []attest.VerifierKey) (attest.SigningKey, error) {
 	private, err := config.LoadPrivateKey(file)
 	if err != nil {
@@ -66,7 +68,8 @@ func LoadKeyOf(file string, owners []attest.VerifierKey) (attest.SigningKey, err
 	return KeyOf(file, private, owners)
 }
 
-// KeyOf is [LoadKeyOf] for a key that was read from the file already.
+// KeyOf is like [LoadKeyOf] for a key that has already been read. file is used only in
+// errors.
 func KeyOf(file string, private crypto.Signer, owners []attest.VerifierKey) (attest.SigningKey, error) {
 	unnamed, err := attest.NewSigningKey("owner", private)
 	if err != nil {
@@ -80,8 +83,9 @@ func KeyOf(file string, private crypto.Signer, owners []attest.VerifierKey) (att
 	return attest.SigningKey{}, ErrUnknownKey
 }
 
-// LoadKeys reads files with admins' keys. Each key must belong to an admin of the draft or of the
-// policy before, which may be nil. LoadKeys tells the callback who owns each key.
+// LoadKeys reads the admin keys in files. Each key must belong to an admin of d or of the
+// previous policy before, which may be nil. It calls note with a message that names the
+// owner of each key.
 func (d Draft) LoadKeys(files []string, before *Draft, note func(format string, args ...any)) ([]attest.SigningKey, error) {
 	admins := d.Admins.Keys
 	advice := "an admin of the previous policy signs with --previous"
@@ -105,8 +109,8 @@ func (d Draft) LoadKeys(files []string, before *Draft, note func(format string, 
 	return keys, nil
 }
 
-// Sign adds a signature for each key of [Draft.LoadKeys]. It calls again for each admin who has
-// signed already.
+// Sign signs d with each of keys, which come from [Draft.LoadKeys]. If an admin has already
+// signed, it calls the callback again with the admin's name instead.
 func (d *Draft) Sign(keys []attest.SigningKey, again func(admin string)) (err error) {
 	for _, key := range keys {
 		switch {

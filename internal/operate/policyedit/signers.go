@@ -8,8 +8,9 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// addSignerCertificates gives the first suite the certificates that its first signer has created.
-// Other requests have none.
+// addSignerCertificates adds the certificates in r to the first suite. Only the request of
+// an installation's first signer has certificates. It does nothing if p already has one of
+// them, and fails if the suite signs its files with other keys.
 func addSignerCertificates(p *policy.Policy, r policydiff.JoinRequest) error {
 	s := &p.Suites[0]
 	known := func(c policy.Certificate) bool { return Uses(p, c.Fingerprint) > 0 }
@@ -28,8 +29,9 @@ func signsFiles(s *policy.Suite) bool {
 	return slices.ContainsFunc(s.Certificates, func(c policy.Certificate) bool { return c.Use == policy.UseArtifacts })
 }
 
-// checkProgress refuses a change that takes an installation back to having no signer or no rebuilder,
-// which an insecure policy permits only so that the first can join.
+// checkProgress rejects a change that removes the last signer or the last rebuilder. An
+// insecure policy may lack them only so that the first ones can join. It also rejects a
+// first signer that leaves the first suite without a signing key.
 func checkProgress(before, after *policy.Policy) error {
 	const advice = "nothing was written; add its successor in the same command, with --add"
 	switch {

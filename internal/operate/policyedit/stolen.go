@@ -19,11 +19,12 @@ type Theft struct {
 	// Keys names keys of the policy in force or of an earlier policy. Each is written as NAME, as
 	// ROLE:NAME, or as the verifier key itself.
 	Keys  []string
-	Since int64 // the first entry of the log at which they no longer count
+	Since int64 // the index of the first log entry at which the keys no longer count
 }
 
-// Review warns if Since is so late that it affects no release. A publisher cannot read the log, so
-// the last decision among the newest releases stands in for its size.
+// Review calls warn if Since is so late that it affects none of releases. A publisher
+// cannot read the log, so the last decision among the newest releases stands in for the
+// log's size.
 func (t Theft) Review(releases []*bus.ReleaseStatus, warn func(string, ...any)) {
 	last := int64(-1)
 	for _, r := range releases {
@@ -37,7 +38,7 @@ func (t Theft) Review(releases []*bus.ReleaseStatus, warn func(string, ...any)) 
 	}
 }
 
-// keyHolder is a key in a role, with the last policy that has it.
+// keyHolder is a key with its role, and the serial of the policy in which it was found.
 type keyHolder struct {
 	role   string
 	key    attest.VerifierKey
@@ -48,6 +49,7 @@ func (h keyHolder) is(other keyHolder) bool { return h.key.Fingerprint() == othe
 
 func (h keyHolder) label() string { return h.role + ":" + h.key.Name() }
 
+// holders returns the verifier keys in p with their roles.
 func holders(p *policy.Policy) (all []keyHolder) {
 	add := func(role string, keys ...attest.VerifierKey) {
 		for _, key := range keys {
@@ -71,8 +73,9 @@ func holders(p *policy.Policy) (all []keyHolder) {
 	return all
 }
 
-// Change returns the declaration, made after a change of the operators. A rebuilder, admin, approver or
-// witness who then still has a stolen key is removed. Known are the policies so far, oldest first.
+// Change returns a change that applies o, and then declares t.Keys stolen. It removes each
+// rebuilder, admin, approver or witness that still uses a newly declared key; in any other
+// role, such a key is an error. known lists the policies so far, oldest first.
 func (t Theft) Change(o Operators, known []*policy.Version) Change {
 	return func(p *policy.Policy) error {
 		if err := o.Apply(p); err != nil {
@@ -102,7 +105,8 @@ func (t Theft) Change(o Operators, known []*policy.Version) Change {
 	}
 }
 
-// declare lists a key as stolen, and reports whether it was not listed before.
+// declare adds key to p.Stolen, and reports whether it is new there. For a key that is
+// already listed, it only updates Since.
 func (t Theft) declare(p *policy.Policy, key attest.VerifierKey) bool {
 	if i := slices.IndexFunc(p.Stolen, func(s policy.Stolen) bool { return s.Key.Fingerprint() == key.Fingerprint() }); i >= 0 {
 		p.Stolen[i].Since = t.Since
@@ -112,7 +116,8 @@ func (t Theft) declare(p *policy.Policy, key attest.VerifierKey) bool {
 	return true
 }
 
-// remove adds a party to those who leave.
+// remove adds h to the parties that o removes. It returns an error if a key in that role
+// must be replaced instead.
 func (o *Operators) remove(h keyHolder) error {
 	names, ok := map[string]*[]string{
 		"rebuilder": &o.RemoveRebuilders, "admin": &o.RemoveAdmins, "approver": &o.RemoveApprovers, "witness": &o.RemoveWitnesses,
@@ -129,8 +134,9 @@ func (o *Operators) remove(h keyHolder) error {
 		"replace the key with %s; then run this command again with --stolen %v", first, h.key)
 }
 
-// findHolder returns the one key that has or had a name. Of several, it is the one that the next
-// policy is the first to lack.
+// findHolder returns the key that has or had name in the policies known. If several keys
+// match, it chooses the key that the policy in force has and next lacks. It returns an
+// error if no single key results.
 func findHolder(name string, known []*policy.Version, next *policy.Policy) (keyHolder, error) {
 	found := holdersNamed(name, known)
 	current := known[len(known)-1]
@@ -148,8 +154,9 @@ func findHolder(name string, known []*policy.Version, next *policy.Policy) (keyH
 	return keyHolder{}, ambiguousHolder(name, found, current.Stolen)
 }
 
-// ambiguousHolder says how to name each of several keys. After a repeated command, one of them is
-// declared, and the other is its replacement.
+// ambiguousHolder returns the error for a name that matches several keys, with advice on
+// how to select each key. This is typical for a repeated command: one key is then already
+// declared stolen, and the other is its replacement.
 func ambiguousHolder(name string, found []keyHolder, declared []policy.Stolen) error {
 	err := failure.Usagef("--stolen: %d keys have had the name %s; name each stolen key", len(found), name)
 	var advice []string
@@ -188,7 +195,8 @@ func unknownHolder(name string, known []*policy.Version) error {
 	return failure.Advise(failure.Usagef("--stolen: no key is called %q in the policies from %d on", name, oldest.Serial), "%s", advice)
 }
 
-// Known returns the policy in force after those that it leads back to, oldest first.
+// Known returns the verified chain of policies that ends with p.Current, oldest first. It
+// includes the policies of p.Earlier that p.Current links back to.
 func (p Proposal) Known() ([]*policy.Version, error) {
 	trust, err := evidence.Trust{Policy: p.Current.Envelope}.WithHistory(p.Earlier)
 	if err != nil {
@@ -201,8 +209,9 @@ func (p Proposal) Known() ([]*policy.Version, error) {
 	return chain.Since(0), nil
 }
 
-// FindKey returns the key that has or had a name as in [Theft], with its role. Of several, it is the one
-// that is declared stolen. Known are the policies so far, oldest first.
+// FindKey returns the key that has or had name, and its role. name has one of the forms of
+// [Theft].Keys. If several keys match, it chooses the key that is declared stolen, and
+// fails unless there is exactly one. known lists the policies so far, oldest first.
 func FindKey(name string, known []*policy.Version) (role string, key attest.VerifierKey, err error) {
 	current := &known[len(known)-1].Policy
 	found := holdersNamed(name, known)

@@ -16,10 +16,12 @@ import (
 // Signing is the certificate for a new suite or index.
 type Signing struct {
 	Fingerprint string
-	Shared      bool // it may have other uses in the policy
+	Shared      bool // permits other uses of the certificate in the policy
 }
 
-// entry returns the certificate's entry for one more use. If it has others, all are marked as shared.
+// entry returns the policy entry for a new use of the certificate. If the certificate has
+// other uses, it marks their entries in p as shared too. That requires s.Shared, and a key
+// for approvals cannot be shared with other kinds of use.
 func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.Certificate, error) {
 	c := policy.Certificate{Fingerprint: s.Fingerprint, Use: use, Index: index, Shared: Uses(p, s.Fingerprint) > 0}
 	if approved := p.ApprovedUses(s.Fingerprint) > 0; c.Shared && approved != (use == policy.UseApproved) {
@@ -39,8 +41,9 @@ func (s Signing) entry(p *policy.Policy, use policy.Use, index string) (policy.C
 	return c, nil
 }
 
-// AddSuite adds a suite that has the rules of another one, but not its certificates, indexes
-// and approvals. The publishers that are named may request its releases.
+// AddSuite adds the suite name, which signs with key, and lets publishers request its
+// releases. It copies the rules of like, but not its certificates, indexes and approval
+// rules.
 func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []string, key Signing) error {
 	c, err := key.entry(p, policy.UseArtifacts, "")
 	if err != nil {
@@ -51,7 +54,7 @@ func AddSuite(p *policy.Policy, name string, like policy.Suite, publishers []str
 	like.Indexes = nil
 	like.Approvals = nil
 	like.SecureBoot = nil
-	like.Tags = slices.Clone(like.Tags) // so that a key for the new suite does not reach the other
+	like.Tags = slices.Clone(like.Tags) // so that the two suites do not share tag keys in memory
 	for i := range like.Tags {
 		like.Tags[i].Keys = slices.Clone(like.Tags[i].Keys)
 	}
@@ -98,8 +101,8 @@ func AddIndex(p *policy.Policy, suite string, x policy.Index, key Signing) error
 	return DeclareIndex(s, x)
 }
 
-// DeclareIndex is [AddIndex] without the certificate. The suite then also allows building the packages
-// of such an index; otherwise none of them could ever be covered.
+// DeclareIndex is like [AddIndex], but adds no certificate. It also lets s build the kind
+// of package that the index lists; otherwise no package could ever be covered.
 func DeclareIndex(s *policy.Suite, x policy.Index) error {
 	format, err := indexformat.Lookup(x.Format)
 	if err != nil {
@@ -111,7 +114,7 @@ func DeclareIndex(s *policy.Suite, x policy.Index) error {
 		s.RPMHeaders = true
 		s.Kinds = appendUnique(s.Kinds, format.PackageKind)
 	}
-	// A suite that allows the kind has chosen its back-ends for it.
+	// If the suite already allows the kind, its admins have chosen the back-ends for it.
 	if !slices.Contains(s.Kinds, format.PackageKind) {
 		s.Kinds = appendUnique(s.Kinds, format.PackageKind)
 		s.Backends = appendUnique(s.Backends, format.Backend)
@@ -119,8 +122,8 @@ func DeclareIndex(s *policy.Suite, x policy.Index) error {
 	return nil
 }
 
-// SetRule proposes another rule for an index. The names of suite and index may be empty if the
-// rest identifies one index.
+// SetRule proposes a policy in which an index has rule. suite and index may be empty, as
+// long as exactly one index matches.
 func (p Proposal) SetRule(ctx context.Context, suite, index string, rule attest.IndexRule) (Result, error) {
 	i, j, err := findIndex(&p.Current.Policy, suite, index)
 	if err != nil {
@@ -135,8 +138,8 @@ func (p Proposal) SetRule(ctx context.Context, suite, index string, rule attest.
 	})
 }
 
-// findIndex returns the positions of the one suite and index that have these names. An empty name
-// matches all.
+// findIndex returns the position of the named suite in p, and of the named index in that
+// suite. An empty name matches any. It returns an error unless exactly one index matches.
 func findIndex(p *policy.Policy, suite, index string) (inPolicy, inSuite int, err error) {
 	var all, found []string // as flags
 	for i, s := range p.Suites {
@@ -165,7 +168,8 @@ func findIndex(p *policy.Policy, suite, index string) (inPolicy, inSuite int, er
 	return inPolicy, inSuite, err
 }
 
-// appendUnique returns a list that has the word.
+// appendUnique returns list with word appended, unless list already contains it. It does
+// not modify the backing array of list.
 func appendUnique(list []string, word string) []string {
 	if slices.Contains(list, word) {
 		return list

@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
-// EndingTagKeys returns a warning for each tag key that cannot sign, or that ends within 30 days.
+// EndingTagKeys returns a warning for each tag key that is unusable, has expired, or
+// expires within 30 days.
 func EndingTagKeys(p *policy.Policy, now attest.Time) (warnings []string) {
 	for i := range p.Suites {
 		s := &p.Suites[i]
@@ -38,8 +39,8 @@ func tagKeyFault(key policy.TagKey, now attest.Time) string {
 	}
 }
 
-// BypassableTagRules returns a warning, and the command that ends it, if a suite has tag rules but
-// also releases sources without one. Otherwise both are empty.
+// BypassableTagRules returns a warning, and the command that fixes it, if s has tag rules
+// but also releases sources without a tag rule. Otherwise both results are empty.
 func BypassableTagRules(s *policy.Suite) (warning, command string) {
 	if s.Tags == nil || s.RequiresSignedTags() {
 		return "", ""
@@ -48,7 +49,8 @@ func BypassableTagRules(s *policy.Suite) (warning, command string) {
 	return warning, fmt.Sprintf("reprosign policy edit --suite %s --signed-tags-only on", s.Name)
 }
 
-// tagWarnings returns what keeps tag rules from protecting their sources.
+// tagWarnings returns warnings about expiring tag keys, and about ways to bypass the tag
+// rules of p.
 func tagWarnings(p *policy.Policy, now attest.Time) []string {
 	warnings := EndingTagKeys(p, now)
 	for i := range p.Suites {
@@ -76,7 +78,8 @@ func tagWarnings(p *policy.Policy, now attest.Time) []string {
 	return warnings
 }
 
-// indexTagWarnings compares all suites that an index counts, because a publisher can choose the weakest of them.
+// indexTagWarnings warns if the suites whose packages index x may list have different tag
+// rules, because a publisher can choose the weakest suite. owner is the suite that has x.
 func indexTagWarnings(p *policy.Policy, owner string, x policy.Index) (warnings []string) {
 	var counted []*policy.Suite
 	for i, s := range p.Suites {

@@ -48,7 +48,8 @@ type templateData struct {
 // party is a party's verifier key and public nkey, or placeholders for them.
 type party struct{ Name, Key, NATS string }
 
-// YAML returns the policy with comments, issued at a time. Errors name the flag that is wrong.
+// YAML returns the policy as commented YAML, issued at now. Its errors name the invalid
+// flag.
 func (t Template) YAML(now attest.Time) ([]byte, error) {
 	f, err := t.fill(now)
 	if err != nil {
@@ -113,7 +114,7 @@ func (t Template) fill(now attest.Time) (templateData, error) {
 	return f, nil
 }
 
-// orPlaceholders returns what was given, or n placeholders.
+// orPlaceholders returns given or, if that is empty, n placeholders that begin with word.
 func orPlaceholders(given []string, word string, n int) []string {
 	if len(given) > 0 {
 		return given

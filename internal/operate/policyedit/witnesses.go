@@ -44,8 +44,9 @@ func addOutsideWitness(p *policy.Policy, text string) error {
 	return nil
 }
 
-// setQuorum adjusts the witnesses' quorum to their number, and names the log's operator, whom a
-// policy with witnesses requires. WasMajority says whether the quorum was a simple majority.
+// setQuorum adjusts the witness quorum to the number of witnesses, and sets the log's
+// operator, which a policy with witnesses requires. wasMajority is true if the quorum was a
+// simple majority before the change.
 func (o Operators) setQuorum(p *policy.Policy, wasMajority bool) {
 	w := &p.Witnesses
 	p.Log.Operator = cmp.Or(o.LogOperator, p.Log.Operator)

@@ -27,10 +27,12 @@ import (
 type AddressOptions struct {
 	Dir     string // as in [InitOptions]
 	Address string // a host name or an IP address of this machine
-	// WebSocket is where the bus also listens for WebSocket, [IP]:PORT, or "none". Empty changes nothing.
+	// WebSocket is the bus's additional listen address for WebSocket, as [IP]:PORT, or
+	// "none". Empty changes nothing.
 	WebSocket string
 
-	// Bus and BusCA are for [Installer.MoveBus]: the URLs of the servers, and the file with their authority.
+	// Bus and BusCA are for [Installer.MoveBus]: the URLs of the servers, and the file with
+	// their CA certificate.
 	Bus, BusCA string
 }
 
@@ -38,23 +40,24 @@ type AddressOptions struct {
 type Moved struct {
 	Installation // with the new address
 
-	Changed   []string // files; none if an earlier call has done everything
+	Changed   []string // the files that were rewritten; none if an earlier call has done everything
 	Bus       string   // URL; empty if the bus has not moved
-	WebSocket string   // where it also listens; empty if it does not
-	Dashboard string   // URL; empty if it does not listen at the address
-	Units     []string // of systemd, to restart
+	WebSocket string   // the bus's listen address for WebSocket; empty if it has none
+	Dashboard string   // URL; empty if the dashboard does not listen at the address
+	Units     []string // the systemd units to restart
 }
 
-// busRenewal is how long before its end the certificate of the bus is replaced.
+// busRenewal is how long before its expiry the bus's certificate is replaced.
 const busRenewal = 90 * 24 * time.Hour
 
-// busDropIn hands the coordinator the TLS key of the bus. Its name sorts after [dropIn], which
-// clears the list of credentials.
+// busDropIn is the name of the systemd drop-in that passes the bus's TLS key to the
+// coordinator. It must sort after [dropIn], which clears the list of credentials.
 const busDropIn = "tls.conf"
 
-// ChangeAddress moves bus and dashboard of an installation that [Installer.Init] made to another
-// address of this machine. The bus has TLS unless that is a loopback address. Ports stay, and so
-// do settings that name another host than the installation's; Warn reports those.
+// ChangeAddress moves the bus and the dashboard of an installation created by
+// [Installer.Init] to another address of this machine. The bus uses TLS unless that is a
+// loopback address. Ports do not change. Neither do settings that name a host other than
+// the installation's; i.Warn reports these.
 //
 // It restarts nothing. After an interruption it can be called again, with any address.
 func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, error) {
@@ -78,6 +81,7 @@ func (i Installer) ChangeAddress(ctx context.Context, o AddressOptions) (Moved, 
 	return m.write()
 }
 
+// write writes the planned files in order, and returns the result of the move.
 func (m *move) write() (Moved, error) {
 	err := makeDirectory(Directory{m.Public(invitationsDir), publicDir})
 	if err == nil && m.System() {
@@ -89,20 +93,23 @@ func (m *move) write() (Moved, error) {
 	return m.Moved, failure.Advise(err, "run this command again, and it continues")
 }
 
-// move is a change of the address.
+// move is an address change in progress. Its methods first collect the new content of all
+// affected files in files, without touching the disk. [move.write] then writes them.
 type move struct {
 	Moved
 
 	warn        func(format string, args ...any)
 	coordinator *settingsFile
-	// formerHosts are the hosts that stand for the installation. An interrupted move has left its
-	// address in the coordinator's settings, which are therefore written before the others.
+	// formerHosts lists the hosts that count as the installation's address in a setting.
+	// The first is the address in the stored answers. An interrupted move has left its
+	// address in the coordinator's settings, which are therefore written before the other
+	// settings.
 	formerHosts     []string
 	listeners       []string // addresses at which no process of the installation listens yet
 	formerWebSocket string
 	localBus        string // URL for the processes of this machine
 	ca              string // file with the certificate of the bus; empty without TLS
-	certificate     []byte // its content, unless the operator provides it
+	certificate     []byte // the content of ca, unless the operator provides the certificate
 	files           []content
 }
 
@@ -132,6 +139,8 @@ func openMove(dir string) (m *move, err error) {
 	return m, nil
 }
 
+// beginMove validates the new address, reads the installation, and determines the hosts
+// under which it has been known so far.
 func beginMove(o AddressOptions) (m *move, err error) {
 	address := o.Address
 	if ip, err := netip.ParseAddr(address); err == nil {
@@ -149,7 +158,7 @@ func beginMove(o AddressOptions) (m *move, err error) {
 		m.formerHosts = append(m.formerHosts, host)
 	}
 	if key, err := os.ReadFile(m.busKey()); err == nil && generatedBusCertificate(key) != nil {
-		m.formerHosts = append(m.formerHosts, generatedBusCertificate(key).DNSNames...) // a listener does not tell the name
+		m.formerHosts = append(m.formerHosts, generatedBusCertificate(key).DNSNames...) // a listen address does not reveal the host name
 	}
 	if m.Local() {
 		m.formerHosts = append(m.formerHosts, "localhost")
@@ -175,7 +184,8 @@ func (m *move) dropIns() string { return filepath.Join(unitPath, "reprosign-coor
 // ownBus reports whether the coordinator runs the bus.
 func (m *move) ownBus() bool { return m.coordinator.get("nats.url") == "" }
 
-// moveBus changes the coordinator's settings, and makes the TLS key of the bus.
+// moveBus plans the changes to the coordinator's settings, and a TLS key for the bus if it
+// needs one. A certificate that the operator has provided is kept.
 func (m *move) moveBus() error {
 	c := m.coordinator
 	m.moveURL(c, "public_url")
@@ -195,7 +205,7 @@ func (m *move) moveBus() error {
 	provided := named != "" && (named != ours || key != nil && generatedBusCertificate(key) == nil)
 	host := listenHost(m.Address)
 	if provided {
-		host = m.Address // the coordinator connects where it listens, and that certificate is not for loopback
+		host = m.Address // the coordinator connects to its listen address, and this certificate does not cover loopback
 	}
 	port := m.moveListener(c, "nats.listen", host)
 	if port == "" {
@@ -221,8 +231,9 @@ func (m *move) moveBus() error {
 	return m.addFile(c)
 }
 
-// ensureBusKey gives the bus a TLS key for the address. One that it has stays, because the operators
-// who have its certificate then need no new one.
+// ensureBusKey plans the files with the bus's TLS key and certificate for the new address.
+// It keeps the existing key if that is still valid for the address, so that other operators
+// need no new certificate.
 func (m *move) ensureBusKey(key []byte) (err error) {
 	if !isBusKeyFor(key, m.Address) {
 		if key, err = NewBusKey(m.Address); err != nil {
@@ -240,13 +251,15 @@ func (m *move) ensureBusKey(key []byte) (err error) {
 	return nil
 }
 
-// isBusKeyFor reports whether what [NewBusKey] made is for an address, and does not end soon.
+// isBusKeyFor reports whether key was generated by [NewBusKey], is valid for address, and
+// does not expire within busRenewal.
 func isBusKeyFor(key []byte, address string) bool {
 	c := generatedBusCertificate(key)
 	return c != nil && c.VerifyHostname(address) == nil && time.Until(c.NotAfter) > busRenewal
 }
 
-// generatedBusCertificate returns the certificate in a file if [NewBusKey] made it, otherwise nil.
+// generatedBusCertificate returns the certificate in the PEM data key if [NewBusKey]
+// generated it, and nil otherwise.
 func generatedBusCertificate(key []byte) *x509.Certificate {
 	text, err := BusCertificate(key)
 	if err != nil {
@@ -259,7 +272,7 @@ func generatedBusCertificate(key []byte) *x509.Certificate {
 	return nil
 }
 
-// moveOthers changes the settings of the dashboard, and of all that connect to the bus.
+// moveOthers plans the changes to the settings of the dashboard and of the bus's clients.
 func (m *move) moveOthers() error {
 	files, err := m.readExisting(append(m.busClients(), "dashboard.toml"))
 	if err != nil {
@@ -292,8 +305,9 @@ func (m *move) usesBus(f *settingsFile) bool {
 	return u.Hostname() == loopback && slices.Contains(m.formerHosts, "") || m.isFormerHost(f, "nats.url", u.Hostname())
 }
 
-// moveListener changes the host in a setting HOST:PORT, and returns the port. It returns ""
-// if the setting is not about the installation's address.
+// moveListener replaces the host in the HOST:PORT setting name with to, and returns the
+// port. If the setting does not name the installation's address, it changes nothing and
+// returns "".
 func (m *move) moveListener(f *settingsFile, name, to string) string {
 	from, port, err := net.SplitHostPort(f.get(name))
 	if err != nil || !m.isFormerHost(f, name, from) {
@@ -307,7 +321,8 @@ func (m *move) moveListener(f *settingsFile, name, to string) string {
 	return port
 }
 
-// mayOverlap reports whether a listener on one host may occupy its port on the other too.
+// mayOverlap reports whether listeners on the hosts a and b may conflict over the same
+// port.
 func mayOverlap(a, b string) bool {
 	vague := func(host string) bool { return net.ParseIP(host) == nil || net.ParseIP(host).IsUnspecified() }
 	return a == b || vague(a) || vague(b)
@@ -319,12 +334,14 @@ func (m *move) moveURL(f *settingsFile, name string) {
 	if err != nil || u.Host == "" || !m.isFormerHost(f, name, u.Hostname()) {
 		return
 	}
-	if u.Scheme != "https" || !isHostName(u.Hostname()) { // a TLS proxy has its certificate for that name
+	if u.Scheme != "https" || !isHostName(u.Hostname()) { // a TLS proxy's certificate is tied to that name
 		u.Host = strings.TrimSuffix(net.JoinHostPort(m.Address, u.Port()), ":")
 		f.set(name, u.String())
 	}
 }
 
+// isFormerHost reports whether host is one of m.formerHosts. If not, it warns that the
+// setting name in f stays unchanged.
 func (m *move) isFormerHost(f *settingsFile, name, host string) bool {
 	if slices.Contains(m.formerHosts, host) {
 		return true
@@ -333,12 +350,14 @@ func (m *move) isFormerHost(f *settingsFile, name, host string) bool {
 	return false
 }
 
+// addFile adds f to the files to write, and returns the first error from editing it.
 func (m *move) addFile(f *settingsFile) error {
 	m.files = append(m.files, f.content())
 	return f.err
 }
 
-// renewInvitations renews the invitation, with the newer one of its own policy and the pinned one.
+// renewInvitations plans new invitations with the bus's new address. They contain the
+// pinned policy, or the policy of the existing invitation if that is newer.
 func (m *move) renewInvitations() error {
 	if m.Bus == "" {
 		return nil
@@ -368,7 +387,8 @@ func (m *move) renewInvitations() error {
 	return nil
 }
 
-// updateAnswers changes the answers. They come last: until then they have the former address.
+// updateAnswers plans the change to [AnswersFile]. That file is written last, so that it
+// still has the former address after an interruption.
 func (m *move) updateAnswers() error {
 	f, err := readSettings(m.Public(AnswersFile))
 	if err != nil {

@@ -4,8 +4,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// MoveBus makes an installation of [Installer.Init] use the separate NATS servers that the options
-// name. The messages on the former bus stay behind: coordinators and rebuilders send them again.
+// MoveBus switches an installation created by [Installer.Init] to the separate NATS servers
+// in o.Bus. Messages on the former bus are not migrated; coordinators and rebuilders send
+// them again.
 //
 // It restarts nothing. After an interruption it can be called again.
 func (i Installer) MoveBus(o AddressOptions) (Moved, error) {

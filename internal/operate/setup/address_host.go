@@ -21,7 +21,8 @@ func isHostName(address string) bool {
 	return len(address) <= maxHostName && hostNamePattern.MatchString(address)
 }
 
-// checkAddress says why others cannot know a machine by an address.
+// checkAddress returns an error unless address is a lowercase host name or a specific
+// unicast IP address.
 func checkAddress(address string) error {
 	ip, err := netip.ParseAddr(address)
 	if isHostName(address) || err == nil && !ip.IsUnspecified() && !ip.IsMulticast() && ip.Zone() == "" {
@@ -35,9 +36,10 @@ func isLocal(address string) bool {
 	return httpclient.IsLoopback(&url.URL{Host: net.JoinHostPort(address, "0")})
 }
 
-// listenHost returns where a server listens that others reach at an address. For a host name that
-// is "", which means everywhere. What the name resolves to here says nothing: Debian gives a machine's
-// own name 127.0.1.1, and behind NAT it has the router's address.
+// listenHost returns the host on which a server must listen to be reachable at address. For
+// a non-local host name it returns "", which means all interfaces. Resolving the name would
+// not help: Debian maps a machine's own name to 127.0.1.1, and behind NAT the name resolves
+// to the router.
 func listenHost(address string) string {
 	if isHostName(address) && !isLocal(address) {
 		return ""
@@ -45,7 +47,8 @@ func listenHost(address string) string {
 	return address
 }
 
-// localHost returns where the processes of the same machine reach that server.
+// localHost returns the host at which processes on the same machine reach a server that
+// listens on [listenHost] of address.
 func localHost(address string) string {
 	if listenHost(address) == "" {
 		return loopback
@@ -53,7 +56,8 @@ func localHost(address string) string {
 	return address
 }
 
-// listenAt returns the address of a listener that others reach at [Answers.at].
+// listenAt returns the listen address for a server that other machines reach at
+// [Answers.publicAddr].
 func (a Answers) listenAt(port int) string {
 	return net.JoinHostPort(listenHost(a.Address), strconv.Itoa(port))
 }
@@ -66,11 +70,12 @@ func (a Answers) localBusURL() string {
 	return a.BusURL()
 }
 
-// PublicBus returns the URL of the bus for other machines, given the one in this machine's settings.
+// PublicBus converts local, the bus URL in this machine's settings, to the URL that other
+// machines use.
 func (p Place) PublicBus(local string) string {
 	a, err := readAnswers(p)
 	if err != nil || !a.OwnBus() {
-		return local // only init writes another one
+		return local // the two differ only for a bus that init has set up
 	}
 	u, err := url.Parse(local)
 	if err != nil || u.Port() == "" || u.Hostname() != localHost(a.Address) {

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// firstUnprivilegedPort is the first one that a process without privileges may listen on.
+// firstUnprivilegedPort is the lowest port on which an unprivileged process may listen.
 const firstUnprivilegedPort = 1024
 
 const lowPortDropIn = `# The bus listens for WebSocket on a port below 1024. In a user namespace the capability would not count.
@@ -23,7 +23,9 @@ CapabilityBoundingSet=CAP_NET_BIND_SERVICE
 AmbientCapabilities=CAP_NET_BIND_SERVICE
 `
 
-// moveWebSocket sets the second listener of the bus. It follows the address if it had the former one.
+// moveWebSocket plans the bus's WebSocket listener. Without a new value, a listener on the
+// former address moves to the new address. The listener is dropped if the bus is separate
+// or on loopback.
 func (m *move) moveWebSocket() error {
 	const name = "nats.websocket"
 	m.formerWebSocket = m.coordinator.get(name)
@@ -56,7 +58,8 @@ func (m *move) moveWebSocket() error {
 	return nil
 }
 
-// permitLowPorts gives the coordinator's unit that privilege, or takes it away.
+// permitLowPorts plans the systemd drop-in that grants or revokes the coordinator's
+// capability to listen on ports below 1024.
 func (m *move) permitLowPorts(permit bool) {
 	file := filepath.Join(m.dropIns(), "websocket.conf")
 	switch {
@@ -68,7 +71,8 @@ func (m *move) permitLowPorts(permit bool) {
 	}
 }
 
-// checkWebSocket refuses a listener with which the coordinator could not start.
+// checkWebSocket returns an error if the coordinator could not listen on the WebSocket
+// address. The port may be in use if the running coordinator already listens on it.
 func (m *move) checkWebSocket(ctx context.Context) error {
 	if m.WebSocket == "" {
 		return nil

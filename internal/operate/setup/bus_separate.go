@@ -19,7 +19,7 @@ const clusterReplicas = 3
 // OwnBus reports whether the coordinator runs the message bus.
 func (a Answers) OwnBus() bool { return a.Bus == "" }
 
-// busTLS reports whether the parties need a certificate to recognize the bus.
+// busTLS reports whether the bus uses TLS.
 func (a Answers) busTLS() bool { return !strings.HasPrefix(a.BusURL(), "nats://") }
 
 func (a Answers) busServers() []string { return strings.Split(a.Bus, ",") }
@@ -32,7 +32,7 @@ func (a Answers) busReplicas() int {
 	return clusterReplicas
 }
 
-// checkBus says why the addresses of separate servers cannot be used.
+// checkBus returns an error if the URLs of the separate bus servers are invalid.
 func (a Answers) checkBus() error {
 	if a.OwnBus() {
 		return nil
@@ -41,7 +41,7 @@ func (a Answers) checkBus() error {
 	for i, server := range servers {
 		u, err := url.Parse(server)
 		switch {
-		case err != nil || u.Hostname() == "" || server != u.Scheme+"://"+u.Host: // not quoted, because it may have a password
+		case err != nil || u.Hostname() == "" || server != u.Scheme+"://"+u.Host: // the error omits the URL, which may contain a password
 			return errors.New("--bus takes URLs such as tls://bus1.example.org:4222, separated by commas")
 		case u.Scheme != "tls" && u.Scheme != "wss" && (u.Scheme != "nats" || !httpclient.IsLoopback(u)):
 			return fmt.Errorf("--bus: %s must begin with tls:// or wss://, because votes are secret; a server on this machine also allows nats://", server)
@@ -57,7 +57,8 @@ func (a Answers) checkBus() error {
 	return nil
 }
 
-// readBusCA reads the certificate authority of separate servers, and tries it on those that run.
+// readBusCA reads the CA certificate of the separate bus servers from file, and checks it
+// against the servers that are running. It returns nil for a bus without TLS.
 func (a Answers) readBusCA(file string) (ca []byte, err error) {
 	switch {
 	case a.busTLS() && file == "":

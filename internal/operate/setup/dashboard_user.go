@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// readerSocket is the directory where the coordinator's PostgreSQL accepts the dashboard's user.
+// readerSocket is the directory of the socket through which the dashboard's user reaches
+// the coordinator's PostgreSQL.
 const readerSocket = "/run/reprosign-database"
 
 // readerDSN is no secret: the permissions of the directory protect the login.
@@ -35,7 +36,9 @@ var (
 	dashboardDropInFile = filepath.Join(unitPath, "reprosign-dashboard.service.d", dropIn)
 )
 
-// What earlier versions wrote, which let the dashboard log in as superuser.
+// These patterns detect a configuration in which the dashboard runs as the coordinator's
+// user, and so can log in as the database's superuser. ownDSN detects settings that already
+// have a dsn.
 var (
 	sharedUser    = regexp.MustCompile(`(?m)^User=reprosign-coordinator[ \t]*\n`)
 	sharedComment = regexp.MustCompile(`(?m)^# Only the coordinator's user can reach its PostgreSQL\.`)
@@ -50,9 +53,10 @@ func DashboardSharesUser() bool {
 	return err == nil && sharedUser.Match(unit)
 }
 
-// SeparateDashboard gives the dashboard of an installation with services its own user, and returns
-// the files that it changed; none if there is nothing to do. It keeps what an operator added to
-// them. The change takes effect when systemd has reloaded and restarted coordinator and dashboard.
+// SeparateDashboard gives the dashboard of a systemd installation its own user. It returns
+// the files that it changed, or none if there is nothing to do. It keeps the operator's
+// additions to these files. The change takes effect when systemd has reloaded its units and
+// restarted the coordinator and the dashboard.
 func SeparateDashboard() ([]string, error) {
 	unit, err := os.ReadFile(dashboardDropInFile)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !sharedUser.Match(unit) {

@@ -36,7 +36,8 @@ func (p Place) dsn(at pgserver.Address, process string) string {
 	return at.DSN(login, p.databaseCA(), filepath.Join(p.credentials(process), passfile))
 }
 
-// DatabasePasswords reads the passwords for a separate database. Those without a file are empty.
+// DatabasePasswords reads the stored passwords for a separate database. A password whose
+// file is missing is empty.
 func (p Place) DatabasePasswords() (pgserver.Passwords, error) {
 	coordinator, coordinatorErr := pgserver.ReadPassword(p.Private(coordinatorName, passfile), pgserver.CoordinatorLogin)
 	dashboard, dashboardErr := pgserver.ReadPassword(p.Private(dashboardName, passfile), pgserver.DashboardLogin)
@@ -44,8 +45,9 @@ func (p Place) DatabasePasswords() (pgserver.Passwords, error) {
 		errors.Join(osfile.IgnoreMissing(coordinatorErr), osfile.IgnoreMissing(dashboardErr))
 }
 
-// planDatabase checks that an admin's server can hold the installation, and changes nothing. Stored
-// passwords are kept: they prove that the roles of an interrupted run are ours.
+// planDatabase checks that admin's server can hold the installation, and returns the access
+// data for it. It changes nothing. It reuses stored passwords, because they prove that the
+// roles of an interrupted run are ours.
 func (p Place) planDatabase(ctx context.Context, admin pgserver.Admin) (databaseAccess, error) {
 	stored, err := p.DatabasePasswords()
 	if err != nil {
@@ -83,7 +85,7 @@ func (d databaseAccess) files(p Place) []File {
 	return files
 }
 
-// databaseDirectories are for the files of a [databaseAccess].
+// databaseDirectories returns the directories that the files of a [databaseAccess] need.
 func (p Place) databaseDirectories() []Directory {
 	list := []Directory{{p.Private(coordinatorName, ""), privateDir}, {p.Private(dashboardName, ""), privateDir}}
 	if p.System() {
@@ -92,9 +94,10 @@ func (p Place) databaseDirectories() []Directory {
 	return list
 }
 
-// UseDatabase makes the coordinator and the dashboard of a place use a vacant server, and creates
-// the roles and an empty database there. It can be called again. The passwords are new, so that no
-// other coordinator continues a restored log with the old key.
+// UseDatabase switches the coordinator and the dashboard of p to admin's server, which must
+// be vacant, and creates the roles and an empty database there. It can be called again. It
+// generates new passwords, so that no other coordinator can continue a restored log with
+// the old key.
 func (p Place) UseDatabase(ctx context.Context, admin pgserver.Admin) error {
 	access := databaseAccess{admin.Address, string(admin.CA), pgserver.NewPasswords()}
 	if err := admin.TakeOver(ctx, access.Passwords); err != nil {
@@ -106,8 +109,9 @@ func (p Place) UseDatabase(ctx context.Context, admin pgserver.Admin) error {
 	return access.create(ctx, admin)
 }
 
-// FindDatabase is for an admin's server that has a copy of the database, with the same passwords. It
-// returns the coordinator's login there, and a function that changes the settings.
+// FindDatabase prepares a switch to admin's server, which already has a copy of the
+// database, with the same passwords. It returns a client with the coordinator's login on
+// that server, and the function use, which changes the settings of p to that server.
 func (p Place) FindDatabase(ctx context.Context, admin pgserver.Admin) (_ pgserver.Client, use func() error, _ error) {
 	passwords, err := p.DatabasePasswords()
 	use = func() error {
@@ -116,7 +120,8 @@ func (p Place) FindDatabase(ctx context.Context, admin pgserver.Admin) (_ pgserv
 	return admin.Coordinator(passwords), use, err
 }
 
-// switchDatabase changes the files of a place.
+// switchDatabase rewrites the passfiles, settings and answers of p for the database d, and
+// removes the systemd drop-ins of a private database.
 func (p Place) switchDatabase(ctx context.Context, d databaseAccess) error {
 	files, err := contentsOf(ctx, d.files(p))
 	if err != nil {
@@ -153,7 +158,8 @@ func (p Place) switchDatabase(ctx context.Context, d databaseAccess) error {
 	return err
 }
 
-// setDSN names a separate database in settings that may be for a private one.
+// setDSN sets database.dsn and clears database.dsn_file. It adds the table if it is
+// missing, as in the settings for a private database.
 func (f *settingsFile) setDSN(dsn string) {
 	if !bytes.Contains(f.text, []byte("[database]")) && f.get("database.dsn")+f.get("database.dsn_file") == "" {
 		f.parse(append(f.text, "\n[database]\ndsn = ''\n"...))

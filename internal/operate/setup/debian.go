@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// ErrNoDebian says that this machine runs another distribution.
+// ErrNoDebian means that this machine does not run Debian.
 var ErrNoDebian = errors.New("not a Debian system")
 
 // DebianRelease returns the code name of this machine's Debian release, or [ErrNoDebian].
@@ -39,7 +39,8 @@ func DebianArchives(codename string) ([]policy.Archive, error) {
 	return debianArchives(keyrings, codename)
 }
 
-// ChosenDebianArchives is [DebianArchives] for the value of a flag --debian. It returns at least one archive.
+// ChosenDebianArchives is like [DebianArchives] for the value of the flag --debian. It
+// returns a usage error instead of an empty list.
 func ChosenDebianArchives(codename string) ([]policy.Archive, error) {
 	if attest.CheckName(codename) != nil {
 		return nil, failure.Usagef("--debian %q: expected the code name of a release, such as trixie", codename)
