@@ -65,7 +65,7 @@ func (a Answers) listenAt(port int) string {
 // localBusURL is [Answers.BusURL] for the processes of this machine.
 func (a Answers) localBusURL() string {
 	if a.OwnBus() && listenHost(a.Address) == "" {
-		return "tls://" + a.own(a.Ports.Bus)
+		return "tls://" + a.internalAddr(a.Ports.Bus)
 	}
 	return a.BusURL()
 }

@@ -34,8 +34,8 @@ const (
 // IsZero reports whether nothing is to change.
 func (s DebianServices) IsZero() bool { return s == DebianServices{} }
 
-// orDebian completes the answers for a new installation.
-func (s DebianServices) orDebian() DebianServices {
+// withDefaults completes the answers for a new installation.
+func (s DebianServices) withDefaults() DebianServices {
 	s.Snapshots = cmp.Or(s.Snapshots, answerDebian)
 	return s
 }

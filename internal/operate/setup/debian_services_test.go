@@ -58,7 +58,7 @@ func TestOnlyWhoTakesDebiansSnapshotsGetsItsOtherService(t *testing.T) {
 		{Buildinfo: "none"}:                {debianSnapshots},
 		{Snapshots: "https://example.org"}: {"https://example.org"},
 	} {
-		if got := given.orDebian().URLs(); !slices.Equal(got, want) {
+		if got := given.withDefaults().URLs(); !slices.Equal(got, want) {
 			t.Errorf("%+v: got %v, want %v", given, got, want)
 		}
 	}

@@ -112,8 +112,8 @@ func (i Installer) device(kind Kind) (Device, error) {
 	return d, nil
 }
 
-// identify completes the answers about the device, so that the signer finds and recognizes it.
-func (i Installer) identify(ctx context.Context, place Place, a *Answers) (err error) {
+// identifyDevice completes the answers about the device, so that the signer finds and recognizes it.
+func (i Installer) identifyDevice(ctx context.Context, place Place, a *Answers) (err error) {
 	switch {
 	case !a.HasSigner():
 	case a.HSM == SoftwareHSM:
@@ -182,14 +182,14 @@ func (i Installer) chooseAccess(ctx context.Context, in *Installation, holders, 
 	if err := in.chooseSealing(holders); err != nil {
 		return err
 	}
-	if err := i.attach(ctx, in); err != nil || !withPIN {
+	if err := i.attachDriver(ctx, in); err != nil || !withPIN {
 		return err
 	}
 	return in.checkGivenPIN()
 }
 
-// attach gives an installation the driver of its device, unless that is a NetHSM.
-func (i Installer) attach(ctx context.Context, in *Installation) (err error) {
+// attachDriver gives an installation the driver of its device, unless that is a NetHSM.
+func (i Installer) attachDriver(ctx context.Context, in *Installation) (err error) {
 	if in.Kind() == NetHSM || !in.HasSigner() {
 		return nil
 	}

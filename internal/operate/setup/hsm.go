@@ -67,15 +67,15 @@ type KeyImport struct {
 	PassphraseFile string // empty means that the person is asked
 	Certificate    string // instead of File: from gpg --export, for a key that the device holds already
 
-	held *signingkey.Existing // what Certificate contains, once it is read
+	onDevice *signingkey.Existing // what Certificate contains, once it is read
 }
 
 func (k KeyImport) given() bool { return k.File != "" || k.Certificate != "" }
 
 // readCertificate reads the certificate, if there is one. It does so once, since it may be a pipe.
 func (k *KeyImport) readCertificate() (err error) {
-	if k.Certificate != "" && k.held == nil {
-		k.held, err = signingkey.ReadExistingCertificate(k.Certificate, k.Fingerprint)
+	if k.Certificate != "" && k.onDevice == nil {
+		k.onDevice, err = signingkey.ReadExistingCertificate(k.Certificate, k.Fingerprint)
 	}
 	return err
 }
@@ -85,9 +85,9 @@ func (i Installer) readKey(k KeyImport) (*signingkey.Existing, error) {
 	if k.Certificate != "" {
 		err := k.readCertificate()
 		if err == nil {
-			i.KeyRead(k.held)
+			i.KeyRead(k.onDevice)
 		}
-		return k.held, err
+		return k.onDevice, err
 	}
 	if k.File == "" {
 		if k != (KeyImport{}) {
@@ -104,8 +104,8 @@ func (i Installer) readKey(k KeyImport) (*signingkey.Existing, error) {
 	return old, err
 }
 
-// provide has the HSM create a key, or import the old one, and returns its armored certificate.
-func (i Installer) provide(ctx context.Context, hsm HSM, k SigningKey, old *signingkey.Existing) ([]byte, error) {
+// provideKey has the HSM create a key, or import the old one, and returns its armored certificate.
+func (i Installer) provideKey(ctx context.Context, hsm HSM, k SigningKey, old *signingkey.Existing) ([]byte, error) {
 	if !k.Imported {
 		return certify(ctx, hsm, k)
 	}
@@ -138,7 +138,7 @@ func (i Installer) prepareHSM(ctx context.Context, in Installation) (HSM, error)
 	if err != nil {
 		return nil, err
 	}
-	return revocable{hsm, in.Place, i.Hint}, nil
+	return revocableHSM{hsm, in.Place, i.Hint}, nil
 }
 
 // SignerState returns the state directory of the installation's signer.
@@ -237,8 +237,8 @@ func (f onWrite) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// revocable is an HSM whose new keys get a revocation certificate.
-type revocable struct {
+// revocableHSM is an HSM whose new keys get a revocation certificate.
+type revocableHSM struct {
 	HSM
 
 	place Place
@@ -247,7 +247,7 @@ type revocable struct {
 
 // Certify implements [HSM]. The caller writes the certificate afterwards, so that no interruption
 // leaves a certificate without its revocation.
-func (r revocable) Certify(ctx context.Context, k SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
+func (r revocableHSM) Certify(ctx context.Context, k SigningKey, lifetime time.Duration) (*openpgp.Certificate, error) {
 	c, err := r.HSM.Certify(ctx, k, lifetime)
 	if err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, ou
 	if err != nil {
 		return in, out, err
 	}
-	in.Answers, err = i.answers(ctx, in.Place, &o, in.Archives != nil)
+	in.Answers, err = i.collectAnswers(ctx, in.Place, &o, in.Archives != nil)
 	if err != nil {
 		return in, out, err
 	}
@@ -145,7 +145,7 @@ func (i Installer) resume(ctx context.Context, place Place, earlier, given Answe
 	if !earlier.HasSigner() || osfile.NameExists(place.Public(policyFile)) || (Installation{Place: place, Answers: earlier}).hasKey() {
 		return earlier, earlier.checkFlags(given)
 	}
-	a, err = i.correct(ctx, place, earlier, given)
+	a, err = i.applyCorrections(ctx, place, earlier, given)
 	if err != nil {
 		return a, err
 	}
@@ -155,8 +155,8 @@ func (i Installer) resume(ctx context.Context, place Place, earlier, given Answe
 	return a, a.save(place.Public(AnswersFile))
 }
 
-// correct returns the earlier answers with what flags say now about the device and the key.
-func (i Installer) correct(ctx context.Context, place Place, earlier, given Answers) (a Answers, err error) {
+// applyCorrections returns the earlier answers with what flags say now about the device and the key.
+func (i Installer) applyCorrections(ctx context.Context, place Place, earlier, given Answers) (a Answers, err error) {
 	a = earlier
 	a.UserID = cmp.Or(given.UserID, a.UserID)
 	a.KeyType = cmp.Or(given.KeyType, a.KeyType)

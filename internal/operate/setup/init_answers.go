@@ -117,15 +117,15 @@ func (a *Answers) setOperator(name string) {
 // Local reports whether only this machine can reach the installation.
 func (a Answers) Local() bool { return isLocal(a.Address) }
 
-// own returns an address that other machines cannot reach.
-func (a Answers) own(port int) string {
+// internalAddr returns an address that other machines cannot reach.
+func (a Answers) internalAddr(port int) string {
 	if a.Local() {
-		return a.at(port)
+		return a.publicAddr(port)
 	}
 	return net.JoinHostPort(loopback, strconv.Itoa(port))
 }
 
-func (a Answers) at(port int) string { return net.JoinHostPort(a.Address, strconv.Itoa(port)) }
+func (a Answers) publicAddr(port int) string { return net.JoinHostPort(a.Address, strconv.Itoa(port)) }
 
 // BusURL returns the address of the message bus. Other machines reach it with TLS only.
 func (a Answers) BusURL() string {
@@ -133,18 +133,18 @@ func (a Answers) BusURL() string {
 		return a.Bus
 	}
 	if a.Local() {
-		return "nats://" + a.at(a.Ports.Bus)
+		return "nats://" + a.publicAddr(a.Ports.Bus)
 	}
-	return "tls://" + a.at(a.Ports.Bus)
+	return "tls://" + a.publicAddr(a.Ports.Bus)
 }
 
 // PagesURL returns the address of the dashboard.
-func (a Answers) PagesURL() string { return "http://" + a.at(a.Ports.Dashboard) }
+func (a Answers) PagesURL() string { return "http://" + a.publicAddr(a.Ports.Dashboard) }
 
 // HSMURL returns the address of the device.
 func (a Answers) HSMURL() string {
 	if a.HSM == SoftwareHSM {
-		return "http://" + a.own(a.Ports.HSM)
+		return "http://" + a.internalAddr(a.Ports.HSM)
 	}
 	return a.HSM
 }

@@ -12,7 +12,7 @@ import (
 // initAs runs the steps of init that settle the answers and create the files.
 func initAs(t *testing.T, in Installation) Installation {
 	t.Helper()
-	in.Answers = testkit.Must(quiet(new([]string)).answers(t.Context(), in.Place, &InitOptions{Answers: in.Answers}, false))
+	in.Answers = testkit.Must(quiet(new([]string)).collectAnswers(t.Context(), in.Place, &InitOptions{Answers: in.Answers}, false))
 	testkit.Must(in.Plan().Make(t.Context()))
 	return in
 }

@@ -21,10 +21,10 @@ import (
 // answerNone is the answer of a person who has no repository, or no key.
 const answerNone = "none"
 
-// answers returns what was decided about an installation: earlier, by flags, or now at the
+// collectAnswers returns what was decided about an installation: earlier, by flags, or now at the
 // terminal. The person may also name a key to import, which is then set in o. debian says that
 // the policy gets Debian's archives.
-func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, debian bool) (Answers, error) {
+func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptions, debian bool) (Answers, error) {
 	a := o.Answers
 	a.Imported = o.Import.given()
 	earlier, err := readAnswers(place)
@@ -38,7 +38,7 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 		return a, failure.Advise(failure.Usagef("%s has the rebuilder for %s", place.Public(""), place.InstallationName()),
 			"nothing was changed; choose another directory with --dir, or leave that installation and join it again after init")
 	}
-	if held := o.Import.held; held != nil {
+	if held := o.Import.onDevice; held != nil {
 		a.UserID = cmp.Or(a.UserID, held.Certificate().UserIDs()[0])
 	}
 	if err := i.askBasics(ctx, &a); err != nil {
@@ -61,7 +61,7 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 		}
 	}
 	if debian {
-		a.Services = a.Services.orDebian()
+		a.Services = a.Services.withDefaults()
 	} else if len(a.Services.URLs()) > 0 {
 		return a, failure.Usagef("--snapshots and --buildinfo are for Debian's archives, which require a Debian system with debian-archive-keyring")
 	}
@@ -73,7 +73,7 @@ func (i Installer) answers(ctx context.Context, place Place, o *InitOptions, deb
 	if err := a.Check(); err != nil {
 		return a, failure.New(failure.Usage, err)
 	}
-	if err := i.identify(ctx, place, &a); err != nil {
+	if err := i.identifyDevice(ctx, place, &a); err != nil {
 		return a, err
 	}
 	a.Ports, err = freePorts(ctx, a.Address)
@@ -96,7 +96,7 @@ func (a Answers) checkFlags(given Answers) error {
 	if err := a.checkSuiteFlags(given); err != nil {
 		return err
 	}
-	if !given.Services.IsZero() && !slices.Equal(given.Services.orDebian().URLs(), a.Services.URLs()) {
+	if !given.Services.IsZero() && !slices.Equal(given.Services.withDefaults().URLs(), a.Services.URLs()) {
 		return failure.Advise(failure.Usagef("--snapshots or --buildinfo differs from what this installation was created with"),
 			"pass the flags to reprosign policy edit")
 	}

@@ -188,17 +188,17 @@ func (in Installation) directories() []Directory {
 func (in Installation) services() []Service {
 	var list []Service
 	if in.HSM == SoftwareHSM {
-		list = append(list, Service{hsmName, softHSMUnit, []string{in.own(in.Ports.HSM)}})
+		list = append(list, Service{hsmName, softHSMUnit, []string{in.internalAddr(in.Ports.HSM)}})
 	}
-	coordinator := []string{in.own(in.Ports.Coordinator)}
+	coordinator := []string{in.internalAddr(in.Ports.Coordinator)}
 	if in.OwnBus() {
 		coordinator = slices.Insert(coordinator, 0, in.listenAt(in.Ports.Bus))
 	}
 	list = append(list,
 		Service{coordinatorName, "reprosign-coordinator.service", coordinator},
-		Service{signerName, signerUnit, []string{in.own(in.Ports.Signer)}},
-		Service{dashboardName, "reprosign-dashboard.service", []string{in.listenAt(in.Ports.Dashboard), in.own(in.Ports.Pages)}},
-		Service{rebuilderName, "reprosign-rebuilder@1.service", []string{in.own(in.Ports.Rebuilder)}},
+		Service{signerName, signerUnit, []string{in.internalAddr(in.Ports.Signer)}},
+		Service{dashboardName, "reprosign-dashboard.service", []string{in.listenAt(in.Ports.Dashboard), in.internalAddr(in.Ports.Pages)}},
+		Service{rebuilderName, "reprosign-rebuilder@1.service", []string{in.internalAddr(in.Ports.Rebuilder)}},
 	)
 	return slices.DeleteFunc(list, func(s Service) bool { return in.lacks(s.Name) })
 }

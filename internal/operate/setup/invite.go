@@ -108,7 +108,7 @@ func (i Installer) InviteReplica(ctx context.Context, o InviteOptions) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	invitation, err := place.invitationLike(o.Role)
+	invitation, err := place.invitationFromSettings(o.Role)
 	if err != nil {
 		return nil, err
 	}
@@ -127,8 +127,8 @@ func (i Installer) InviteReplica(ctx context.Context, o InviteOptions) ([]byte, 
 	return encrypted, err
 }
 
-// invitationLike returns an invitation with what the settings of a role in this place say.
-func (p Place) invitationLike(role string) (Invitation, error) {
+// invitationFromSettings returns an invitation with what the settings of a role in this place say.
+func (p Place) invitationFromSettings(role string) (Invitation, error) {
 	file := p.Public(role + ".toml")
 	if role == rebuilderName {
 		file = p.rebuilderFile()

@@ -96,14 +96,14 @@ func (g guest) signerAnswers(ctx context.Context, o SignerOptions) (Answers, err
 	case err == nil && (Installation{Place: g.Place, Answers: earlier}).hasKey():
 		return earlier, earlier.checkFlags(a)
 	case err == nil:
-		return g.installer.correct(ctx, g.Place, earlier, a)
+		return g.installer.applyCorrections(ctx, g.Place, earlier, a)
 	case !errors.Is(err, fs.ErrNotExist):
 		return a, err
 	}
 	if err := a.takeSuite(&g.trusted.Policy); err != nil {
 		return a, err
 	}
-	if held := o.Import.held; held != nil {
+	if held := o.Import.onDevice; held != nil {
 		a.UserID = cmp.Or(a.UserID, held.Certificate().UserIDs()[0])
 	}
 	if a.HSM == "" || !a.HasSigner() || a.UserID == "" {
@@ -113,7 +113,7 @@ func (g guest) signerAnswers(ctx context.Context, o SignerOptions) (Answers, err
 	if err := a.Check(); err != nil {
 		return a, failure.New(failure.Usage, err)
 	}
-	if err := g.installer.identify(ctx, g.Place, &a); err != nil {
+	if err := g.installer.identifyDevice(ctx, g.Place, &a); err != nil {
 		return a, err
 	}
 	a.Ports.HSM, err = freePort(ctx, loopback, DefaultPorts.HSM)

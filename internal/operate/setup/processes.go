@@ -82,7 +82,7 @@ func (p part) process() Process {
 const softHSMProgram = "reprosign-softhsm"
 
 // softHSMArgs are its arguments. Only this machine can reach it, so it needs no TLS.
-func (in Installation) softHSMArgs() []string { return in.softHSMArgsAt(in.own(in.Ports.HSM)) }
+func (in Installation) softHSMArgs() []string { return in.softHSMArgsAt(in.internalAddr(in.Ports.HSM)) }
 
 func (p Place) softHSMArgsAt(address string) []string {
 	return []string{"--plain", "--listen", address, "--state", p.HSMState()}

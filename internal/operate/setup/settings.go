@@ -47,7 +47,7 @@ func (in Installation) parts() []part {
 	r := in.RebuilderSettings(in.Operator(), in.localBusURL(), in.busCertificate(), in.Tools)
 	r.Sources.FileRoots = []string{in.sampleDir()}
 	all := []part{
-		in.coordinator(), in.part(signerName, s.Listen, s), in.dashboard(), in.rebuilder(r, in.own(in.Ports.Rebuilder)),
+		in.coordinator(), in.part(signerName, s.Listen, s), in.dashboard(), in.rebuilder(r, in.internalAddr(in.Ports.Rebuilder)),
 	}
 	return slices.DeleteFunc(all, func(p part) bool { return in.lacks(p.name) })
 }
@@ -65,7 +65,7 @@ func (in Installation) coordinator() part {
 // CoordinatorSettings returns what init writes to coordinator.toml.
 func (in Installation) CoordinatorSettings() settings.Coordinator {
 	s := settings.Coordinator{
-		Name: coordinatorName, Policy: in.PolicyFile(), State: in.state(coordinatorName), Listen: in.own(in.Ports.Coordinator),
+		Name: coordinatorName, Policy: in.PolicyFile(), State: in.state(coordinatorName), Listen: in.internalAddr(in.Ports.Coordinator),
 		OpeningKey: in.secret(coordinatorName, "opening.pem", "opening"),
 		LogKey:     in.secret(coordinatorName, "log.pem", "log"),
 		PublicURL:  in.PagesURL(),
@@ -89,7 +89,7 @@ func (in Installation) CoordinatorSettings() settings.Coordinator {
 // SignerSettings returns what init writes to signer.toml.
 func (in Installation) SignerSettings() settings.Signer {
 	s := settings.Signer{
-		Name: signerName, Policy: in.PolicyFile(), State: in.state(signerName), Listen: in.own(in.Ports.Signer),
+		Name: signerName, Policy: in.PolicyFile(), State: in.state(signerName), Listen: in.internalAddr(in.Ports.Signer),
 		Key:  in.secret(signerName, statementFile, "statement"),
 		NATS: settings.Bus{URL: in.localBusURL(), Seed: in.secret(signerName, seedFile, "nats"), CA: in.busCertificate()},
 
@@ -139,7 +139,7 @@ func (in Installation) dashboard() part {
 
 // DashboardSettings returns what init writes to dashboard.toml.
 func (in Installation) DashboardSettings() settings.Dashboard {
-	s := settings.Dashboard{Listen: in.listenAt(in.Ports.Dashboard), Metrics: in.own(in.Ports.Pages), Owner: in.owner()}
+	s := settings.Dashboard{Listen: in.listenAt(in.Ports.Dashboard), Metrics: in.internalAddr(in.Ports.Pages), Owner: in.owner()}
 	switch {
 	case !in.OwnDatabase():
 		s.Database.DSN = in.dsn(in.Database, dashboardName)

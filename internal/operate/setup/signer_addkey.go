@@ -88,7 +88,7 @@ func (i Installer) addKey(ctx context.Context, s *Signer, k SigningKey, old *sig
 			return nil, err
 		}
 		defer hsm.Close()
-		return i.provide(ctx, revocable{hsm, s.Place(), i.Hint}, k, old)
+		return i.provideKey(ctx, revocableHSM{hsm, s.Place(), i.Hint}, k, old)
 	})
 	if err == nil && k.Imported {
 		err = old.KeepSubkeys(c.File, i.Hint)
@@ -118,7 +118,7 @@ func (s *Signer) CreateKey(ctx context.Context, hsm HSM, held settings.Certifica
 	k := SigningKey{ID: held.Key, UserID: held.UserID, Type: KeyType(held.Type)}
 	k.forRPM = k.Type.impliesRPM()
 	return s.addKey(ctx, held.Key, "", func(ctx context.Context) ([]byte, error) {
-		return certify(ctx, revocable{hsm, s.Place(), hint}, k)
+		return certify(ctx, revocableHSM{hsm, s.Place(), hint}, k)
 	})
 }
 

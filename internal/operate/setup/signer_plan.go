@@ -95,7 +95,7 @@ func (c *certifier) certify(ctx context.Context, k SigningKey) (certificate []by
 			return nil, err
 		}
 	}
-	return c.installer.provide(ctx, c.hsm, k, c.old)
+	return c.installer.provideKey(ctx, c.hsm, k, c.old)
 }
 
 func (c *certifier) close() {
