@@ -15,13 +15,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// DebianServices are the services with which published Debian packages are rebuilt in their
-// recorded environments. Each is a URL, the word debian for Debian's own, or none.
+// DebianServices names the services that are needed to rebuild published Debian packages in
+// their recorded environments. Each field is a URL, "debian" for Debian's own service, or
+// "none".
 type DebianServices struct {
-	// Snapshots has the directories debian and debian-security. Empty changes nothing.
+	// Snapshots is a snapshot service with the directories debian and debian-security.
+	// Empty changes nothing.
 	Snapshots string `toml:"snapshots,omitempty"`
-	// Buildinfo is a pool of .buildinfo files. Empty follows Snapshots if that is a word, and
-	// otherwise changes nothing.
+	// Buildinfo is a pool of .buildinfo files. If it is empty, it takes the value of
+	// Snapshots if that is "debian" or "none", and otherwise changes nothing.
 	Buildinfo string `toml:"buildinfo,omitempty"`
 }
 
@@ -34,13 +36,15 @@ const (
 // IsZero reports whether nothing is to change.
 func (s DebianServices) IsZero() bool { return s == DebianServices{} }
 
-// withDefaults completes the answers for a new installation.
+// withDefaults returns s with the default for a new installation, which is Debian's own
+// snapshot service.
 func (s DebianServices) withDefaults() DebianServices {
 	s.Snapshots = cmp.Or(s.Snapshots, answerDebian)
 	return s
 }
 
-// resolved returns the services with URLs in the place of the word debian.
+// resolved returns s with "debian" replaced by the URLs of Debian's services, and with the
+// default for Buildinfo applied.
 func (s DebianServices) resolved() DebianServices {
 	if s.Snapshots == answerDebian || s.Snapshots == answerNone {
 		s.Buildinfo = cmp.Or(s.Buildinfo, s.Snapshots)
@@ -69,8 +73,9 @@ func (s DebianServices) check() error {
 	return nil
 }
 
-// Apply gives the services to those archives of a policy that Debian's keys sign. With snapshots
-// come the earlier keys that this machine has, and the releases in which Debian builds.
+// Apply sets the services in each apt archive of p that has one of Debian's keys. With a
+// snapshot service, it also adds the other Debian archive keys that this machine knows, and
+// the releases in which Debian builds packages.
 func (s DebianServices) Apply(p *policy.Policy) error {
 	if s.IsZero() {
 		return nil
@@ -86,7 +91,8 @@ func (s DebianServices) Apply(p *policy.Policy) error {
 	return err
 }
 
-// addTo changes Debian's archives, and returns their number.
+// addTo sets the services, in place, in each of archives that has one of Debian's keys, and
+// returns how many there are. keyrings is the directory with Debian's keyrings.
 func (s DebianServices) addTo(archives []policy.Archive, keyrings string) (n int, err error) {
 	known, err := debianKeys(keyrings)
 	if err != nil {
@@ -141,8 +147,9 @@ type debianKey struct {
 	automatic   bool   // it signs every index, not only the indexes of one stable release
 }
 
-// retiredKeys are the archive keys since Debian 8, which signed the first builds with a .buildinfo.
-// debian-archive-keyring moves a retired key into one file with all others, weak ones among them.
+// retiredKeys lists the archive keys since Debian 8, which signed the first builds with a
+// .buildinfo. The list is needed because debian-archive-keyring keeps all retired keys in
+// one file, including weak keys.
 var retiredKeys = []debianKey{
 	{"126C0D24BD8A2942CC7DF8AC7638D0442B90D010", "debian", true}, // 8
 	{"D21169141CECD440F2EB8DDA9D6D8F6BC857C906", "debian-security", true},

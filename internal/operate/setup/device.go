@@ -23,7 +23,7 @@ import (
 // Kind is a kind of signing device. [settings.Devices] describes each kind.
 type Kind = settings.DeviceKind
 
-// The kinds that the set-up treats in a way of their own.
+// The kinds that need special handling during setup.
 const (
 	NetHSM   = settings.NetHSMKind
 	GPGAgent = settings.GPGAgentKind
@@ -38,8 +38,9 @@ const NoHSM = "none"
 // HasSigner reports whether the machine of init has a signer.
 func (a Answers) HasSigner() bool { return a.HSM != NoHSM }
 
-// HasRebuilder reports whether it has a rebuilder. init installs one only beside a signer: whoever
-// gives that its own machine does not want builds beside the log's key.
+// HasRebuilder reports whether the machine of init has a rebuilder. init installs a
+// rebuilder only together with a signer, because an operator who gives the signer its own
+// machine does not want builds next to the log's key either.
 func (a Answers) HasRebuilder() bool { return a.HasSigner() || a.Rebuilder }
 
 // lacks reports whether init leaves out a process.
@@ -47,7 +48,8 @@ func (a Answers) lacks(process string) bool {
 	return process == signerName && !a.HasSigner() || process == rebuilderName && !a.HasRebuilder()
 }
 
-// DeviceChoices lists the values of --hsm that name a device, for people.
+// DeviceChoices returns the values of --hsm that name a device, as text for prompts and
+// errors.
 func DeviceChoices() string {
 	var choices []string
 	for _, d := range settings.Devices() {
@@ -58,25 +60,27 @@ func DeviceChoices() string {
 	return strings.Join(choices, ", ") + ", or " + SoftwareHSM + " for a simulated HSM that protects nothing"
 }
 
-// Device is what an [Installer] needs of a kind of device other than the NetHSM. Such a device has
-// no users to create: its owner has prepared it, and it has at most a PIN.
+// Device is the driver that an [Installer] uses for a kind of device other than the NetHSM.
+// Such a device has no users to create: its owner has prepared it, and it has at most a
+// PIN.
 type Device interface {
-	// Locate checks the location that a person gave, and completes it. It changes nothing.
+	// Locate validates the location that the user gave, and returns its complete form. It
+	// changes nothing.
 	Locate(ctx context.Context, location string) (string, error)
 	// PIN returns the PIN for a new installation. It is empty if the device needs none.
 	PIN(ctx context.Context, location string) ([]byte, error)
 	// KeyID returns the id in the device of the key with this name and public key.
 	KeyID(name string, public crypto.PublicKey) string
-	// Open opens the device. The ids that the result takes are the names of keys.
+	// Open opens the device. The methods of the result take key names as their ids.
 	Open(context.Context, Attachment) (HSM, error)
 }
 
-// Attachment says how a signer reaches its [Device].
+// Attachment holds the parameters for opening a [Device].
 type Attachment struct {
 	Location string
-	PIN      func() ([]byte, error) // its result is empty if there is none
-	// Stored says that the PIN is the signer's, so that a refusal must be recorded in State.
-	// Otherwise a person has just given it.
+	PIN      func() ([]byte, error) // returns an empty PIN if the device has none
+	// Stored is true if PIN returns the signer's stored PIN, whose rejection must be
+	// recorded in State. It is false if the user has just entered the PIN.
 	Stored bool
 	State  signingkey.State
 	Place  Place
@@ -94,7 +98,8 @@ func (a Answers) Kind() Kind {
 	return d.Kind
 }
 
-// location says where a device other than the NetHSM is. It is empty if only its kind was named.
+// location returns the location part of a.HSM, for a device other than the NetHSM. It is
+// empty if a.HSM names only the kind.
 func (a Answers) location() string {
 	d := a.Kind().Device()
 	if a.HSM == d.Scheme {
@@ -112,7 +117,8 @@ func (i Installer) device(kind Kind) (Device, error) {
 	return d, nil
 }
 
-// identifyDevice completes the answers about the device, so that the signer finds and recognizes it.
+// identifyDevice completes a.HSM or a.HSMTrust, so that the signer can find and
+// authenticate the device.
 func (i Installer) identifyDevice(ctx context.Context, place Place, a *Answers) (err error) {
 	switch {
 	case !a.HasSigner():
@@ -126,7 +132,8 @@ func (i Installer) identifyDevice(ctx context.Context, place Place, a *Answers) 
 	return err
 }
 
-// locate returns the answer about a device other than the NetHSM in its complete form.
+// locate returns the complete form of a.HSM for a device other than the NetHSM. Under
+// systemd, it also checks that the signer's service can reach the location.
 func (i Installer) locate(ctx context.Context, place Place, a Answers) (string, error) {
 	d, err := i.device(a.Kind())
 	if err != nil {
@@ -151,7 +158,8 @@ func hiddenFromService(path string) bool {
 	return slices.ContainsFunc(hidden, func(dir string) bool { return strings.HasPrefix(filepath.Clean(path), dir) })
 }
 
-// checkServiceReaches refuses a location that names a file which the person sees, but the signer's service does not.
+// checkServiceReaches rejects a location that names a file which the signer's systemd unit
+// hides from the service.
 func checkServiceReaches(location string) error {
 	for word := range strings.FieldsSeq(location) {
 		if hiddenFromService(word) {
@@ -165,8 +173,9 @@ func checkServiceReaches(location string) error {
 // serviceAgent is the socket of reprosign-gpg-agent.service.
 const serviceAgent = "/var/lib/reprosign-gpg-agent/S.gpg-agent"
 
-// agentOfService returns the socket of gpg-agent for a signer that systemd runs. That signer is
-// another user than the person, and its unit hides the places of a person's agent.
+// agentOfService returns the gpg-agent socket for a signer that systemd runs: given, or
+// [serviceAgent] if given is empty. It rejects the usual sockets of a user's own agent,
+// because the signer runs as another user, and its unit hides these paths.
 func agentOfService(given string) (string, error) {
 	socket, err := filepath.Abs(cmp.Or(given, serviceAgent))
 	if hiddenFromService(socket) {
@@ -176,8 +185,9 @@ func agentOfService(given string) (string, error) {
 	return socket, err
 }
 
-// chooseAccess decides how the device of an installation is opened. Holders and withPIN say that
-// the person has named holders of shares, or a file with a PIN.
+// chooseAccess sets how the device of in is opened: whether its passphrases are sealed, and
+// which driver and PIN it uses. holders is true if the user has named holders of shares,
+// and withPIN if the user has named a file with a PIN.
 func (i Installer) chooseAccess(ctx context.Context, in *Installation, holders, withPIN bool) error {
 	if err := in.chooseSealing(holders); err != nil {
 		return err
@@ -188,7 +198,8 @@ func (i Installer) chooseAccess(ctx context.Context, in *Installation, holders, 
 	return in.checkGivenPIN()
 }
 
-// attachDriver gives an installation the driver of its device, unless that is a NetHSM.
+// attachDriver sets in.device and in.pin, unless the device is a NetHSM or there is no
+// signer.
 func (i Installer) attachDriver(ctx context.Context, in *Installation) (err error) {
 	if in.Kind() == NetHSM || !in.HasSigner() {
 		return nil
@@ -218,8 +229,8 @@ func (in Installation) checkGivenPIN() error {
 		in.HSMOperator(), filepath.Join(string(in.SignerState()), pin.MarkFile))
 }
 
-// keyID returns the id of a key in the device. It may depend on the key's certificate, so it is
-// final only when that exists.
+// keyID returns the id of k in the device. The id may depend on the key's certificate, so
+// it is final only once the certificate exists.
 func (in Installation) keyID(k SigningKey) string {
 	if in.device != nil {
 		if c, err := signingkey.Read(in.certificateOf(k.ID)); err == nil {
@@ -239,7 +250,7 @@ func (s *Signer) Kind() Kind {
 	return NetHSM
 }
 
-// location says where the signer's device is.
+// location returns the location of the signer's device, as its settings give it.
 func (s *Signer) location() string { return s.Kind().Device().Location(s.Signer) }
 
 // openDevice opens the device of a signer.

@@ -17,62 +17,71 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
-// Driver is what an [Installer] needs of a NetHSM. The command supplies it,
-// because no package below internal imports a device.
+// Driver is the NetHSM driver that an [Installer] uses. The command supplies it, because no
+// package below internal imports a device.
 type Driver interface {
-	// Trust returns the setting by which the signer authenticates the device at a URL. Given is
-	// what the person said about it, and may be empty.
+	// Trust returns the setting by which the signer authenticates the device at url. given
+	// is the user's value for that setting, and may be empty.
 	Trust(ctx context.Context, url, given string) (string, error)
-	// CheckID says why a key on the device cannot have this id. An id that it accepts is a safe
-	// name for a file.
+	// CheckID returns an error if a key on the device cannot have this id. An id that it
+	// accepts must be safe as a file name.
 	CheckID(id string) error
 	// Prepare makes the device of a new installation operational and adds the signer's users.
 	// It skips the steps that are done.
 	Prepare(context.Context, Installation) (HSM, error)
 	// Open opens the prepared device of a signer.
 	Open(context.Context, *Signer) (HSM, error)
-	// CheckLogin fails if the device of a signer refuses the content of a file with its passphrase,
-	// or is another device. It only warns if there is no answer.
+	// CheckLogin returns an error if the device of s rejects passphrase, which is the
+	// content of a passphrase file, or if it is not the expected device. If the device does
+	// not respond, it only warns.
 	CheckLogin(ctx context.Context, s *Signer, passphrase []byte) error
 }
 
 // HSM is a device that is open for new keys. Its methods can be called again after an interruption.
 type HSM interface {
-	// Certify creates a key and its certificate, unless the id has them already.
+	// Certify creates the key k and its certificate, unless they already exist. A lifetime
+	// of 0 means that the certificate does not expire.
 	Certify(ctx context.Context, k SigningKey, lifetime time.Duration) (*openpgp.Certificate, error)
 	// Import stores a key under an id, unless it is there already, and tests that it signs.
 	Import(ctx context.Context, id string, key *signingkey.Existing) error
-	// Signer returns a key for one signature, which is recorded with its purpose.
+	// Signer returns a signer for a single signature by the key id. The signature is
+	// recorded with purpose.
 	Signer(ctx context.Context, id, purpose string) (crypto.Signer, error)
-	// CertifyX509 creates an [RSA2048] key unless the name has an RSA key, and lets selfSign make its
-	// certificate unless the device keeps one. The signature is recorded. It also returns the key's id in the device.
+	// CertifyX509 creates an [RSA2048] key called name, unless an RSA key of that name
+	// exists. It calls selfSign to create the key's certificate, unless the device stores
+	// one, and records that signature. It returns the key's id in the device and the
+	// certificate.
 	CertifyX509(ctx context.Context, name string, selfSign SelfSign) (id string, c signingkey.X509, err error)
-	// ImportX509 stores the key of a certificate under a name, unless it is there already, and tests that
-	// it signs. It returns the key's id in the device.
+	// ImportX509 stores private, the key of c, under name, unless it is already there, and
+	// tests that it signs. It returns the key's id in the device.
 	ImportX509(ctx context.Context, name string, c signingkey.X509, private crypto.Signer) (id string, err error)
-	// FindX509 returns the id in the device of the key with a name. It fails unless that is the key of the certificate.
+	// FindX509 returns the device's id for the key called name. It fails unless that is the
+	// key of c.
 	FindX509(ctx context.Context, name string, c signingkey.X509) (id string, err error)
-	// Finish is called when a key is complete, before its certificate is written. A NetHSM is backed up.
+	// Finish is called when a key is complete, before its certificate is written. For a
+	// NetHSM it makes a backup.
 	Finish(context.Context) error
 	Close()
 }
 
-// SelfSign has a key sign its certificate for Secure Boot.
+// SelfSign creates a self-signed Secure Boot certificate with the given key.
 type SelfSign func(crypto.Signer) (signingkey.X509, error)
 
-// KeyImport names a key that users trust already. Its zero value names none.
+// KeyImport names an existing key that users already trust. The zero value means that there
+// is no such key.
 type KeyImport struct {
 	File           string // from gpg --export-secret-keys
 	Fingerprint    string // required if several keys in the file can sign
-	PassphraseFile string // empty means that the person is asked
+	PassphraseFile string // if empty, the user is prompted
 	Certificate    string // instead of File: from gpg --export, for a key that the device holds already
 
-	onDevice *signingkey.Existing // what Certificate contains, once it is read
+	onDevice *signingkey.Existing // the content of Certificate, once it is read
 }
 
 func (k KeyImport) given() bool { return k.File != "" || k.Certificate != "" }
 
-// readCertificate reads the certificate, if there is one. It does so once, since it may be a pipe.
+// readCertificate reads the file k.Certificate, if it is set, into k.onDevice. It reads the
+// file only once, since it may be a pipe.
 func (k *KeyImport) readCertificate() (err error) {
 	if k.Certificate != "" && k.onDevice == nil {
 		k.onDevice, err = signingkey.ReadExistingCertificate(k.Certificate, k.Fingerprint)
@@ -104,7 +113,8 @@ func (i Installer) readKey(k KeyImport) (*signingkey.Existing, error) {
 	return old, err
 }
 
-// provideKey has the HSM create a key, or import the old one, and returns its armored certificate.
+// provideKey creates the key k in hsm or, if k.Imported is set, imports the existing key
+// old. It returns the armored certificate.
 func (i Installer) provideKey(ctx context.Context, hsm HSM, k SigningKey, old *signingkey.Existing) ([]byte, error) {
 	if !k.Imported {
 		return certify(ctx, hsm, k)
@@ -119,7 +129,7 @@ func (i Installer) provideKey(ctx context.Context, hsm HSM, k SigningKey, old *s
 	return old.Certificate().Armor(), nil
 }
 
-// certify has the HSM create a key, and returns its armored certificate.
+// certify creates the key k in hsm, and returns its armored certificate.
 func certify(ctx context.Context, hsm HSM, k SigningKey) ([]byte, error) {
 	certificate, err := hsm.Certify(ctx, k, k.lifetime())
 	if err != nil {
@@ -128,9 +138,11 @@ func certify(ctx context.Context, hsm HSM, k SigningKey) ([]byte, error) {
 	return certificate.Armor(), hsm.Finish(ctx)
 }
 
-// prepareHSM prepares the HSM of a new installation.
+// prepareHSM prepares and opens the device of a new installation. Keys created through the
+// result get a revocation certificate.
 func (i Installer) prepareHSM(ctx context.Context, in Installation) (HSM, error) {
-	// It gets the record of signatures. systemd later gives it to the signer's user.
+	// The state directory receives the record of signatures. systemd later hands it to the
+	// signer's user.
 	if err := makeDirectory(Directory{string(in.SignerState()), privateDir}); err != nil {
 		return nil, err
 	}
@@ -144,7 +156,8 @@ func (i Installer) prepareHSM(ctx context.Context, in Installation) (HSM, error)
 // SignerState returns the state directory of the installation's signer.
 func (in Installation) SignerState() signingkey.State { return signingkey.State(in.state(signerName)) }
 
-// startHSM has the driver prepare the HSM. The software HSM runs until it is closed.
+// startHSM opens the device of in, after preparing it if it is a NetHSM. For the software
+// HSM it first starts the process, which runs until the result is closed.
 func (i Installer) startHSM(ctx context.Context, in Installation) (HSM, error) {
 	if in.device != nil {
 		return in.device.Open(ctx, Attachment{Location: in.location(), PIN: in.pin, State: in.SignerState(), Place: in.Place})
@@ -203,7 +216,8 @@ func (s *Signer) wakeSoftHSM(ctx context.Context) (stop func(), err error) {
 	}, nil
 }
 
-// startSoftHSM returns when the software HSM listens.
+// startSoftHSM starts the software HSM with args, and waits until it listens, which it
+// signals by its first output.
 func startSoftHSM(ctx context.Context, args []string) (*process.Process, error) {
 	program, err := process.Beside(softHSMProgram)
 	if err != nil {
@@ -228,7 +242,7 @@ func startSoftHSM(ctx context.Context, args []string) (*process.Process, error) 
 	}
 }
 
-// onWrite is called for each write, whose data is discarded.
+// onWrite is an [io.Writer] that calls the function for each write, and discards the data.
 type onWrite func()
 
 // Write implements [io.Writer].
@@ -237,7 +251,8 @@ func (f onWrite) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// revocableHSM is an HSM whose new keys get a revocation certificate.
+// revocableHSM wraps an [HSM] so that Certify also writes a revocation certificate for the
+// key.
 type revocableHSM struct {
 	HSM
 

@@ -11,14 +11,14 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/pgserver"
 )
 
-// InitOptions are what a person says about a new [Installation].
+// InitOptions are the options of [Installer.Init].
 type InitOptions struct {
-	Answers Answers // empty where nothing was said
+	Answers Answers // from flags; a field is empty if its flag is not set
 	Import  KeyImport
 	TagKeys []string // each is [SOURCE=]FILE; with any, the first suite releases from Git
 	Dir     string   // empty means the system's directories for root under systemd, otherwise ./reprosign
-	Seal    bool     // the driver has holders for the NetHSM's passphrases
-	PIN     bool     // the devices have a file with a PIN
+	Seal    bool     // the user has named holders for the NetHSM's passphrases
+	PIN     bool     // the user has named a file with the device's PIN
 	DryRun  bool
 
 	Database string // file with the connection string of a separate server's admin
@@ -27,8 +27,8 @@ type InitOptions struct {
 	admin pgserver.Admin // read from Database
 }
 
-// Init creates an installation with all processes, or completes one that was interrupted. It asks
-// for the answers that are missing. Under systemd it also starts the services.
+// Init creates an installation with all processes, or completes an interrupted one. It
+// prompts for missing answers. Under systemd it also starts the services.
 func (i Installer) Init(ctx context.Context, o InitOptions) (in Installation, out Outcome, err error) {
 	in.Place, err = placeOf(o.Dir)
 	if err != nil {
@@ -92,7 +92,8 @@ func (in Installation) checkOptions(o InitOptions) error {
 	return in.checkTagKeys()
 }
 
-// chooseSealing sets Sealed. It refuses holders that init would ignore.
+// chooseSealing sets in.Sealed. holders is true if the user has named holders of shares. It
+// returns an error if init would have to ignore them.
 func (in *Installation) chooseSealing(holders bool) error {
 	in.Sealed = osfile.NameExists(in.HSMSecrets())
 	switch {
@@ -107,8 +108,8 @@ func (in *Installation) chooseSealing(holders bool) error {
 	return nil
 }
 
-// install creates the files that are missing. The HSM is prepared only if a certificate is among them.
-// A dry run only checks the separate servers.
+// install creates the missing files of in. It prepares the HSM only if a certificate is
+// missing. A dry run only checks the separate servers.
 func (i Installer) install(ctx context.Context, in Installation, o InitOptions) error {
 	if err := i.planServers(ctx, &in, o); err != nil || o.DryRun {
 		return failure.Advise(err, "nothing was changed")
@@ -128,7 +129,8 @@ func (i Installer) install(ctx context.Context, in Installation, o InitOptions) 
 	defer c.close()
 	in.Certify = c.certify
 	plan := in.Plan()
-	// The server comes last, so that an installation that is given up does not occupy it.
+	// Create the database late, so that an abandoned installation does not occupy the
+	// server.
 	plan.BeforeLast = func(ctx context.Context) error { return i.createDatabase(ctx, in, o.admin) }
 	if err := i.create(ctx, plan, "reprosign init"); err != nil {
 		return err
@@ -139,8 +141,10 @@ func (i Installer) install(ctx context.Context, in Installation, o InitOptions) 
 	return nil
 }
 
-// resume returns the answers for another run of init. Until there is a signing key, flags may
-// correct what was said about the device and the key, because no file depends on that yet.
+// resume returns the answers for a repeated run of init, from the stored answers earlier
+// and the flags given. Until a signing key exists, flags may correct the answers about the
+// device and the key, because no file depends on them yet. It saves such corrections unless
+// dryRun is set. Other contradicting flags are an error.
 func (i Installer) resume(ctx context.Context, place Place, earlier, given Answers, dryRun bool) (a Answers, err error) {
 	if !earlier.HasSigner() || osfile.NameExists(place.Public(policyFile)) || (Installation{Place: place, Answers: earlier}).hasKey() {
 		return earlier, earlier.checkFlags(given)
@@ -155,13 +159,15 @@ func (i Installer) resume(ctx context.Context, place Place, earlier, given Answe
 	return a, a.save(place.Public(AnswersFile))
 }
 
-// applyCorrections returns the earlier answers with what flags say now about the device and the key.
+// applyCorrections returns earlier, updated with the answers about the device and the key
+// in given.
 func (i Installer) applyCorrections(ctx context.Context, place Place, earlier, given Answers) (a Answers, err error) {
 	a = earlier
 	a.UserID = cmp.Or(given.UserID, a.UserID)
 	a.KeyType = cmp.Or(given.KeyType, a.KeyType)
 	a.Imported = a.Imported || given.Imported
-	// The kind stays: a passphrase that was generated for one kind must not be sent to another as its PIN.
+	// The kind cannot change, because a passphrase generated for one kind must not be sent
+	// to another as its PIN.
 	switch otherKind := given.HSM != "" && (given.Kind() != a.Kind() || (given.HSM == SoftwareHSM) != (a.HSM == SoftwareHSM)); {
 	case otherKind:
 		return a, failure.Advise(failure.Usagef("--hsm names another kind of device than this installation was started with"),
@@ -183,7 +189,8 @@ func (i Installer) applyCorrections(ctx context.Context, place Place, earlier, g
 	return a, a.checkFlags(given)
 }
 
-// hasKey reports whether a file of the installation belongs to a key in the device.
+// hasKey reports whether the certificate or the revocation certificate of any signing key
+// exists, which means that the device has that key.
 func (in Installation) hasKey() bool {
 	return slices.ContainsFunc(in.Keys(), func(k SigningKey) bool {
 		return osfile.NameExists(in.certificateOf(k.ID)) || osfile.NameExists(in.Revocation(k.ID))

@@ -19,20 +19,22 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
 )
 
-// SoftwareHSM is the value of [Answers].HSM for an imitation in software, which protects nothing.
+// SoftwareHSM is the value of [Answers].HSM for a simulated HSM, which protects nothing.
 const SoftwareHSM = "software"
 
-// Answers are what a person decides about an installation. They are kept in it.
+// Answers are the user's choices for an installation, from flags or prompts. They are
+// stored in [AnswersFile].
 type Answers struct {
 	Name     string `toml:"name"`      // host name that the log is known by, such as log.example.org
 	UserID   string `toml:"user_id"`   // of the OpenPGP certificate
 	Suite    string `toml:"suite"`     // name of the first suite
 	HSM      string `toml:"hsm"`       // NoHSM, or one of [DeviceChoices]
-	HSMTrust string `toml:"hsm_trust"` // how to recognize it
-	Address  string `toml:"address"`   // host name or IP address for the bus and the pages
+	HSMTrust string `toml:"hsm_trust"` // how the signer authenticates a NetHSM
+	Address  string `toml:"address"`   // host name or IP address for the bus and the dashboard
 
-	// OperatorName is empty if the operator has the name that released versions derive from Name.
-	// These versions refuse a file that has the setting.
+	// OperatorName is empty if the operator's name is the [policyedit.SecondLevelLabel] of
+	// Name. The setting is then omitted, because released versions reject a file that has
+	// it.
 	OperatorName string `toml:"operator,omitempty"`
 
 	Repository  string `toml:"repository,omitempty"`   // format of the suite's index; empty if it has none
@@ -46,7 +48,7 @@ type Answers struct {
 
 	KeyType KeyType `toml:"key_type,omitempty"` // of the keys that the HSM creates
 
-	Rebuilder bool `toml:"rebuilder,omitempty"` // it has stayed when the signer moved away
+	Rebuilder bool `toml:"rebuilder,omitempty"` // the rebuilder stayed here when the signer moved away
 
 	Bus      string           `toml:"bus,omitempty"`      // URLs of separate NATS servers, with commas between them
 	Database pgserver.Address `toml:"database,omitempty"` // of a separate PostgreSQL
@@ -56,7 +58,7 @@ type Answers struct {
 	Ports Ports `toml:"ports"`
 }
 
-// checkLogName says why the log cannot have a name.
+// checkLogName returns an error if name cannot be the origin of a log.
 func checkLogName(name string) error {
 	if len(name) > attest.MaxText {
 		return fmt.Errorf("name has %d bytes, the limit is %d", len(name), attest.MaxText)
@@ -69,7 +71,7 @@ func checkLogName(name string) error {
 	return nil
 }
 
-// Check says which answer cannot be used.
+// Check returns an error for the first invalid answer.
 func (a Answers) Check() error {
 	if err := checkLogName(a.Name); err != nil {
 		return err
@@ -117,7 +119,7 @@ func (a *Answers) setOperator(name string) {
 // Local reports whether only this machine can reach the installation.
 func (a Answers) Local() bool { return isLocal(a.Address) }
 
-// internalAddr returns an address that other machines cannot reach.
+// internalAddr returns the loopback address with port, which other machines cannot reach.
 func (a Answers) internalAddr(port int) string {
 	if a.Local() {
 		return a.publicAddr(port)
@@ -125,6 +127,7 @@ func (a Answers) internalAddr(port int) string {
 	return net.JoinHostPort(loopback, strconv.Itoa(port))
 }
 
+// publicAddr returns the installation's address with port.
 func (a Answers) publicAddr(port int) string { return net.JoinHostPort(a.Address, strconv.Itoa(port)) }
 
 // BusURL returns the address of the message bus. Other machines reach it with TLS only.
@@ -194,7 +197,8 @@ func readAnswersFile(file string) (Answers, error) {
 	return a, nil
 }
 
-// editAnswers returns the answers' file after a change, or nothing if init did not create the place.
+// editAnswers applies change to the stored answers, and returns the new content of
+// [AnswersFile] without writing it. It returns no file if init did not create p.
 func (p Place) editAnswers(change func(*Answers)) ([]content, error) {
 	a, err := readAnswers(p)
 	if err != nil {

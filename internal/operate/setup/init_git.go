@@ -42,8 +42,9 @@ func checkTagSource(source string) error {
 	return nil
 }
 
-// checkTagKeys requires the tag keys until the first policy exists, because no other file keeps them.
-// From then on, it refuses keys that init would ignore.
+// checkTagKeys requires the flag --tag-key for a Git suite until the first policy exists,
+// because no other file stores the keys. After that, it rejects tag keys that differ from
+// the policy's, because init would ignore them.
 func (in Installation) checkTagKeys() error {
 	hasPolicy := osfile.NameExists(in.PolicyFile())
 	if in.Git && !hasPolicy && len(in.tagKeys) == 0 {
@@ -71,7 +72,8 @@ func (in Installation) releaseFromGit(p *policy.Policy) error {
 	return policyedit.Git{TagKeys: in.tagKeys, SignedTagsOnly: new(true)}.Apply(p)
 }
 
-// warnOfGitSuite says what would keep a new first suite from building a tag, or rpm from accepting its packages.
+// warnOfGitSuite warns if the new first suite has no archives to build with, or a key that
+// rpm would not accept.
 func (i Installer) warnOfGitSuite(in Installation) {
 	if len(in.Archives) == 0 {
 		i.Warn(noArchivesWarning, in.Suite)

@@ -18,12 +18,13 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// answerNone is the answer of a person who has no repository, or no key.
+// answerNone is the value of a flag or prompt that turns an optional feature off.
 const answerNone = "none"
 
-// collectAnswers returns what was decided about an installation: earlier, by flags, or now at the
-// terminal. The person may also name a key to import, which is then set in o. debian says that
-// the policy gets Debian's archives.
+// collectAnswers returns the answers for the installation at place: the stored answers of
+// an earlier run, or else the flags completed by prompts and defaults. If the user names a
+// key to import at a prompt, it sets o.Import. debian is true if the policy gets Debian's
+// archives.
 func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptions, debian bool) (Answers, error) {
 	a := o.Answers
 	a.Imported = o.Import.given()
@@ -45,8 +46,8 @@ func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptio
 		return a, err
 	}
 	a.setOperator(policyedit.OperatorOf(a.Name))
-	// With a flag for the repository or for tag keys the others have their defaults, so that nobody is asked
-	// who has said all that is required.
+	// If a flag names the repository or tag keys, the remaining answers take their
+	// defaults, so that a user who has passed all required flags is not prompted.
 	if a.Repository == "" && !a.Git && i.Ask != nil {
 		if err := i.askCertificate(ctx, a, &o.Import); err != nil {
 			return a, err
@@ -80,9 +81,11 @@ func (i Installer) collectAnswers(ctx context.Context, place Place, o *InitOptio
 	return a, err
 }
 
-// checkFlags refuses flags that contradict the answers of an installation that exists.
+// checkFlags returns an error if the flags in given contradict a, the stored answers of an
+// existing installation.
 func (a Answers) checkFlags(given Answers) error {
-	// The location was completed: found, or given further attributes.
+	// The stored location may be a completed form of the flag: found automatically, or
+	// extended by attributes.
 	if given.Kind() == a.Kind() && (given.location() == "" || strings.HasPrefix(a.HSM, given.HSM+"&")) {
 		given.HSM = a.HSM
 	}
@@ -143,7 +146,8 @@ func (a Answers) checkSuiteFlags(given Answers) error {
 	return nil
 }
 
-// ask asks for a value that no flag has set. Enter alone leaves it empty; usual says what that means.
+// ask prompts for *value if it is empty. The prompt shows usual as the default, but an
+// empty reply leaves *value empty.
 func (i Installer) ask(ctx context.Context, value *string, question, usual string) (err error) {
 	if *value == "" {
 		*value, err = i.Ask(ctx, fmt.Sprintf("%s [%s]", question, usual))
@@ -151,7 +155,8 @@ func (i Installer) ask(ctx context.Context, value *string, question, usual strin
 	return err
 }
 
-// askBasics asks for the answers that every installation needs.
+// askBasics prompts for the missing answers that every installation needs. Without a
+// terminal, it returns an error that lists the missing flags.
 func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 	const firstSuite = "stable"
 	if i.Ask == nil || a.Git {
@@ -161,7 +166,7 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 	for _, q := range []struct {
 		flag, text string
 		value      *string
-		usual      func() string // it may depend on the answers before
+		usual      func() string // the default, which may depend on earlier answers
 	}{
 		{"--name", "Host name by which the log will be known", &a.Name, hostName},
 		{"--user-id", "Owner of the signing key, as users see it", &a.UserID, func() string {
@@ -189,7 +194,8 @@ func (i Installer) askBasics(ctx context.Context, a *Answers) error {
 	return nil
 }
 
-// askCertificate asks for a key that a device other than the NetHSM holds already.
+// askCertificate prompts for the certificate of a key that is already in the device. It
+// skips a NetHSM.
 func (i Installer) askCertificate(ctx context.Context, a Answers, k *KeyImport) error {
 	if a.Kind() == NetHSM || !a.HasSigner() || k.given() {
 		return nil
@@ -235,7 +241,8 @@ func (i Installer) askRepository(ctx context.Context, a *Answers, k *KeyImport) 
 	return ask(&k.File, "File with the secret key that your users trust already, from gpg --export-secret-keys", answerNone)
 }
 
-// askServices proposes Debian's services.
+// askServices prompts for the snapshot and .buildinfo services, with Debian's own as the
+// defaults.
 func (i Installer) askServices(ctx context.Context, s *DebianServices) error {
 	err := i.ask(ctx, &s.Snapshots, "Snapshots of Debian's archives, to rebuild published packages as they were built: a URL or "+answerNone, debianSnapshots)
 	if err != nil || s.Snapshots == answerNone {
@@ -246,7 +253,8 @@ func (i Installer) askServices(ctx context.Context, s *DebianServices) error {
 	return err
 }
 
-// RepositoryChoices lists the answers about the repository for people: "apt, pacman, rpm or none".
+// RepositoryChoices returns the possible values of --repository as text: "apt, pacman, rpm
+// or none".
 func RepositoryChoices() string {
 	var names []string
 	for _, f := range indexformat.All() {
@@ -255,7 +263,8 @@ func RepositoryChoices() string {
 	return words.Or(append(names, answerNone))
 }
 
-// hostName returns this machine's name if it can be the log's.
+// hostName returns this machine's host name if it is a valid name for a log, and
+// "reprosign" otherwise.
 func hostName() string {
 	name, err := os.Hostname()
 	name = strings.ToLower(name)

@@ -61,7 +61,8 @@ func (in Installation) SampleFile() string {
 	return filepath.Join(in.sampleDir(), samplePackage.DSCName())
 }
 
-// sample returns the files of the sample. A suite for Git tags could not release them.
+// sample returns the files of the sample package. It returns none if the first suite
+// releases only Git tags.
 func (in Installation) sample() []File {
 	if in.Git {
 		return nil

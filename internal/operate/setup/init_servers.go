@@ -36,7 +36,8 @@ func (a Answers) checkServerFlags(given Answers) error {
 	return nil
 }
 
-// checkGivenBusCA refuses an authority that init would ignore.
+// checkGivenBusCA returns an error if the CA certificate in file differs from the installed
+// certificate, because init would ignore it.
 func (in Installation) checkGivenBusCA(file string) error {
 	stored, err := os.ReadFile(in.busCertificate())
 	if file == "" || err != nil {
@@ -49,8 +50,8 @@ func (in Installation) checkGivenBusCA(file string) error {
 	return failure.Advise(failure.Usagef("--bus-ca differs from %s", in.busCertificate()), "omit the flag; reprosign address --bus URLS --bus-ca FILE changes the authority")
 }
 
-// planServers checks the separate servers of an installation, and gives it access to them. It
-// changes nothing.
+// planServers checks the separate bus and database servers, and stores the data for
+// accessing them in in.busCA and in.access. It changes no file and no server.
 func (i Installer) planServers(ctx context.Context, in *Installation, o InitOptions) (err error) {
 	if !in.OwnBus() && !osfile.NameExists(in.busCertificate()) {
 		if in.busCA, err = in.readBusCA(o.BusCA); err != nil {
@@ -70,7 +71,7 @@ func (i Installer) planServers(ctx context.Context, in *Installation, o InitOpti
 	if risks.NoFsync {
 		i.Warn("PostgreSQL runs with fsync = off, so a crash of its machine can lose entries and end the log; set fsync = on")
 	}
-	if risks.NoStandby { // One name may stand for a whole cluster.
+	if risks.NoStandby { // Warn even for a single host, whose name may stand for a whole cluster.
 		i.Warn("PostgreSQL waits for no standby, so a failover can lose entries and end the log; if it has standbys, set synchronous_standby_names")
 	}
 	return err

@@ -29,15 +29,18 @@ const (
 	commandSettings = "config.toml"
 )
 
-// Installation is the machine of a coordinator. Its [Answers] say which other parts it has.
+// Installation is a machine with a coordinator, as init sets it up. Its [Answers] determine
+// which other processes it has.
 type Installation struct {
 	Place
 	Answers
 	Tools
 
-	// Sealed says that the passphrases of the NetHSM's administrators are in a sealed file.
+	// Sealed is true if the passphrases of the NetHSM's administrators are in a sealed
+	// file.
 	Sealed bool
-	// Certify has the HSM make or import a signing key, and returns its OpenPGP certificate.
+	// Certify creates or imports a signing key in the HSM, and returns its OpenPGP
+	// certificate.
 	Certify func(ctx context.Context, k SigningKey) ([]byte, error)
 
 	// tagKeys go into the first policy.
@@ -58,13 +61,14 @@ func (in Installation) AdminKey() string { return in.Private("admin", in.Operato
 // PolicyFile returns the file with the signed policy.
 func (in Installation) PolicyFile() string { return in.Public(policyFile) }
 
-// IsAsCreated reports whether the pinned policy is still the first, as far as that can be told.
+// IsAsCreated reports whether the pinned policy is still the first policy. It also returns
+// true if that policy cannot be read.
 func (in Installation) IsAsCreated() bool {
 	pinned, err := config.LoadPolicy(in.PolicyFile())
 	return err != nil || pinned.Newest().Serial == 1
 }
 
-// PublisherSettings returns the settings of the command reprosign.
+// PublisherSettings returns the path of the settings file of the command reprosign.
 func (in Installation) PublisherSettings() string { return in.Public(commandSettings) }
 
 // InvitationFile returns the file that other operators join with.
@@ -75,7 +79,8 @@ func (p Place) HSMState() string { return p.state(hsmName, "keys.json") }
 
 func (in Installation) busKey() string { return in.Private(coordinatorName, "bus.pem") }
 
-// busCertificate is empty if no other machine can reach the bus, which then has no TLS.
+// busCertificate returns the file with the certificate by which clients verify the bus, or
+// "" if the bus has no TLS.
 func (in Installation) busCertificate() string {
 	if !in.busTLS() {
 		return ""
@@ -83,13 +88,13 @@ func (in Installation) busCertificate() string {
 	return in.Public("bus.pem")
 }
 
-// Plan returns what belongs to the installation.
+// Plan returns the directories, files and services of the installation.
 func (in Installation) Plan() Plan {
 	var files []File
 	add := func(path, what string, mode fs.FileMode, generate func(context.Context) ([]byte, error)) {
 		files = append(files, File{path, what, mode, generate})
 	}
-	// The answers come first, so that an interrupted installation goes on with them.
+	// The answers come first, so that an interrupted run resumes with them.
 	add(in.Public(AnswersFile), "your answers", public, func(context.Context) ([]byte, error) { return in.Encode() })
 
 	add(in.AdminKey(), "your admin key, which signs policies", private, newKey(attest.Ed25519))
@@ -109,7 +114,8 @@ func (in Installation) Plan() Plan {
 	files = append(files, in.invitations()...)
 	parts := in.parts()
 	for n, p := range parts {
-		// Made anew, because the ids of keys may depend on their certificates.
+		// Call parts again when the file is created, because the ids of keys may depend on
+		// their certificates.
 		add(p.file, "settings of "+p.program, public, func(ctx context.Context) ([]byte, error) { return in.parts()[n].encode(ctx) })
 	}
 	files = append(files, in.sample()...)

@@ -8,11 +8,12 @@ import (
 
 const softHSMUnit = "reprosign-softhsm.service"
 
-// dropIn is the name of the file that changes a unit.
+// dropIn is the file name of the systemd drop-ins for an installation with a private
+// database.
 const dropIn = "one-machine.conf"
 
-// The units of the package are for an installation with a separate database. These changes let the
-// coordinator run PostgreSQL.
+// coordinatorDropIn lets the coordinator run its own PostgreSQL. The packaged units assume
+// a separate database.
 const coordinatorDropIn = `# The coordinator runs its own PostgreSQL.
 [Service]
 LoadCredential=
@@ -26,7 +27,8 @@ SystemCallFilter=@resources
 KillMode=mixed
 `
 
-// softHSMText is the unit of the software HSM; the package has none, because nobody should need it for long.
+// softHSMText is the format string for the unit of the software HSM. The package ships no
+// such unit, because nobody should need it for long.
 const softHSMText = `# A simulated HSM. It protects nothing: its keys are in a file.
 [Unit]
 Description=reprosign: simulated NetHSM, which protects nothing
@@ -57,7 +59,8 @@ func (in Installation) unitDirectories() []Directory {
 	}
 }
 
-// units returns what systemd needs beside the units of the package.
+// units returns the drop-ins and units that the installation needs in addition to the
+// packaged units.
 func (in Installation) units() []File {
 	var files []File
 	if in.OwnDatabase() {
@@ -91,7 +94,8 @@ func softHSMUnitFile(args []string) File {
 	return File{filepath.Join(unitPath, softHSMUnit), "unit of the software HSM", public, fixed(unit)}
 }
 
-// backupDropIn gives a network to the unit that reads all keys, which has none on other machines.
+// backupDropIn returns the drop-in that lets the backup unit reach a separate database.
+// That unit reads all keys, so by default it has no network access.
 func backupDropIn() File {
 	const text = "# The backup reads a separate database.\n[Service]\nPrivateNetwork=no\nIPAddressDeny=\nRestrictAddressFamilies=AF_INET AF_INET6\n"
 	return File{filepath.Join(unitPath, "reprosign-backup.service.d", "database.conf"), "systemd drop-in", public, fixed(text)}

@@ -14,18 +14,21 @@ type Installer struct {
 	Driver  Driver
 	Devices map[Kind]Device // other than the NetHSM
 
-	// Ask asks a question at the terminal. It is nil if nobody is there to answer.
+	// Ask prompts the user at the terminal, and returns the reply. It is nil if there is no
+	// terminal.
 	Ask func(ctx context.Context, question string) (string, error)
-	// KeyPassphrase returns the passphrase of a key that is imported. If file is empty, it asks.
+	// KeyPassphrase returns the passphrase of a key to import. It reads file or, if that is
+	// empty, prompts with question.
 	KeyPassphrase func(ctx context.Context, file, question string) ([]byte, error)
 
-	// Note gets information, Hint what the person may do next, and Warn what is wrong.
+	// Note prints information, Hint a suggested next step, and Warn a warning.
 	Note, Hint, Warn func(format string, args ...any)
-	// Created gets the files that were created, even if an error follows.
+	// Created is called with the files that were created, even if an error follows.
 	Created func([]File)
-	// KeyRead is called before a key is imported, and KeyImported when the HSM signs with it.
+	// KeyRead is called before a key is imported, and KeyImported after the HSM has the key
+	// and can sign with it.
 	KeyRead, KeyImported func(*signingkey.Existing)
-	// Output gets what systemctl prints.
+	// Output receives the output of child processes, such as systemctl.
 	Output io.Writer
 }
 
@@ -37,7 +40,8 @@ type Outcome struct {
 	Missing []File
 }
 
-// create creates the missing files of a plan. Command is the one that continues after an error.
+// create creates the missing files of plan, and passes them to i.Created. The advice of an
+// error names command as the way to resume.
 func (i Installer) create(ctx context.Context, plan Plan, command string) error {
 	created, err := plan.Make(ctx)
 	i.Created(created)

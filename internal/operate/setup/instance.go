@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// Where the rebuilders for further installations have their directories, as in reprosign-rebuilder-for@.service.
+// An instance is a rebuilder that this machine runs for an additional installation. These
+// are the parent directories of the instances, as in reprosign-rebuilder-for@.service.
 const (
 	instanceSettings = SystemSettings + "/rebuilders"
 	instanceState    = "/var/lib/reprosign-rebuilders"
@@ -28,7 +29,8 @@ const (
 // maxInstanceName leaves room for a suffix, in a host name's label and in the name of a unit.
 const maxInstanceName = 60
 
-// Instances returns the places of this machine's rebuilders for further installations.
+// Instances returns the places of the rebuilders that this machine runs for additional
+// installations.
 func Instances() (all []Place) {
 	entries, _ := os.ReadDir(instanceSettings) // most machines have none
 	for _, e := range entries {
@@ -39,14 +41,16 @@ func Instances() (all []Place) {
 	return all
 }
 
-// instanceAt returns the instance whose settings belong into a directory.
+// instanceAt returns the instance whose settings directory is dir, and reports whether dir
+// is such a directory. The instance need not exist.
 func instanceAt(dir string) (Place, bool) {
 	dir, err := filepath.Abs(dir)
 	name := filepath.Base(dir)
 	return Place{Instance: name}, err == nil && filepath.Dir(dir) == instanceSettings && isHostName(name)
 }
 
-// instanceName makes a name for paths and units from the origin of a log, which others have chosen.
+// instanceName derives a name that is safe in paths and unit names from the origin of a
+// log, which is untrusted input.
 func instanceName(origin string) string {
 	if host, _, _ := strings.Cut(origin, "/"); isHostName(host) && len(host) <= maxInstanceName {
 		return host
@@ -54,8 +58,10 @@ func instanceName(origin string) string {
 	return "log"
 }
 
-// placeOfRebuilder returns where the service for the installation of the invitation is, or is to be.
-// The machine's first installation has the system's directory.
+// placeOfRebuilder returns the place for the rebuilder service of the invitation's
+// installation. It reuses a place that belongs to that installation. Otherwise the
+// machine's first installation gets the system's directory, and each later installation a
+// new instance.
 func (g guest) placeOfRebuilder() (Place, error) {
 	first := Place{}
 	for _, p := range append(Instances(), first) {
@@ -77,7 +83,7 @@ func (o *Operator) chooseResources(ctx context.Context) (err error) {
 		o.Port, err = freePort(ctx, loopback, DefaultPorts.Rebuilder)
 		return err
 	}
-	var taken []int // also by those that do not run now
+	var taken []int // includes the ports of instances that are not running
 	for _, p := range Instances() {
 		if f, err := readSettings(p.rebuilderFile()); err == nil && p != o.Place {
 			_, port, _ := splitListener(f.get("listen"))
@@ -87,13 +93,16 @@ func (o *Operator) chooseResources(ctx context.Context) (err error) {
 	if o.Port, err = freePort(ctx, loopback, firstInstancePort, taken...); err != nil {
 		return err
 	}
-	// A container has few ids to spare. There all rebuilders take turns with the same ones.
+	// A container has few user ids to spare, so there all rebuilders share the default
+	// range.
 	if hasAllUIDs() {
 		o.UIDBase = firstInstanceUID + (o.Port-firstInstancePort)*instanceUIDs
 	}
 	return nil
 }
 
+// hasAllUIDs reports whether the full range of user ids is mapped, as it is outside a
+// container's user namespace.
 func hasAllUIDs() bool {
 	mapped, err := os.ReadFile("/proc/self/uid_map") // missing if the kernel has no user namespaces
 	return err != nil || slices.Equal(strings.Fields(string(mapped)), []string{"0", "0", "4294967295"})

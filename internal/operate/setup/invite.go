@@ -18,7 +18,8 @@ import (
 // invitationsDir has the invitations for the roles other than rebuilder and witness.
 const invitationsDir = "invitations"
 
-// NewInvitation returns an invitation to a bus. The file ca holds its certificate; it may be empty.
+// NewInvitation returns an invitation with the policy p and the bus URL bus. ca is the file
+// with the bus's certificate, or empty if there is none.
 func NewInvitation(p *attest.Envelope, bus, ca string) (Invitation, error) {
 	i := Invitation{Bus: bus, Policy: p}
 	if ca != "" {
@@ -31,7 +32,8 @@ func NewInvitation(p *attest.Envelope, bus, ca string) (Invitation, error) {
 	return i, nil
 }
 
-// EncodeFor returns the file that invites to one of [JoinRoles].
+// EncodeFor returns the content of the invitation file for role, which is one of
+// [JoinRoles].
 func (i Invitation) EncodeFor(role string) ([]byte, error) { return i.forRole(role).encode() }
 
 // InvitationFor returns the file with which a machine joins in a role.
@@ -42,7 +44,8 @@ func (p Place) InvitationFor(role string) string {
 	return p.Public(filepath.Join(invitationsDir, role+".json"))
 }
 
-// PublicDashboard returns the URL that a coordinator in this place gives out, or "" if there is none.
+// PublicDashboard returns the setting public_url of the coordinator at p, or "" if there is
+// none.
 func (p Place) PublicDashboard() string {
 	f, err := readSettings(p.Public("coordinator.toml"))
 	if err != nil {
@@ -51,7 +54,8 @@ func (p Place) PublicDashboard() string {
 	return f.get("public_url")
 }
 
-// openRoles are those that can join without secrets. Witnesses use the invitation of rebuilders.
+// openRoles lists the roles that can join with an invitation without secrets. Witnesses use
+// the invitation of rebuilders.
 var openRoles = []string{rebuilderName, busName, monitorName, publisherName, signerName}
 
 // invitations returns the files for [openRoles].
@@ -79,16 +83,17 @@ func (in Installation) invitation(role string) ([]byte, error) {
 	return i.EncodeFor(role)
 }
 
-// InviteOptions are what a person says about an invitation with secrets.
+// InviteOptions are the options of [Installer.InviteReplica].
 type InviteOptions struct {
 	Role string
-	To   string // file with a public key of age or SSH
+	To   string // file with the recipient's public age or SSH key
 	Move bool   // the invited signer is to replace this one
 	Dir  string // as in [InitOptions]
 }
 
-// InviteReplica returns an encrypted invitation for a second machine in a role that this one has,
-// with the same bus and pinned policy. It needs no bus, so it works before the policy names either.
+// InviteReplica returns an encrypted invitation that lets another machine take a role that
+// this machine has, with the same bus and pinned policy. It does not connect to the bus, so
+// it works before the policy names either machine.
 func (i Installer) InviteReplica(ctx context.Context, o InviteOptions) ([]byte, error) {
 	r, err := roleOf(o.Role)
 	if err != nil {
@@ -127,7 +132,8 @@ func (i Installer) InviteReplica(ctx context.Context, o InviteOptions) ([]byte, 
 	return encrypted, err
 }
 
-// invitationFromSettings returns an invitation with what the settings of a role in this place say.
+// invitationFromSettings returns an invitation with the bus, the pinned policy and the
+// dashboard URL from the settings of role at p.
 func (p Place) invitationFromSettings(role string) (Invitation, error) {
 	file := p.Public(role + ".toml")
 	if role == rebuilderName {

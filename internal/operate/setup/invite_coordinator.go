@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// coordinatorSecrets is what a further coordinator cannot make itself.
+// coordinatorSecrets is the part of an invitation that an additional coordinator cannot
+// generate itself.
 type coordinatorSecrets struct {
 	Database databaseAccess `json:"database"`
 	LogKey   string         `json:"log_key"` // PEM
@@ -45,7 +46,8 @@ func inviteCoordinator(_ context.Context, i Installer, p Place, to *Invitation) 
 	return err
 }
 
-// checkShareable says why no second coordinator can work beside the one with these settings.
+// checkShareable returns an error if a second coordinator cannot run alongside the
+// coordinator with the settings s.
 func checkShareable(s settings.Coordinator) error {
 	switch {
 	case s.Database.DSN == "":
@@ -60,7 +62,8 @@ func checkShareable(s settings.Coordinator) error {
 	return nil
 }
 
-// readAccess reads what the processes of a place connect to their database with.
+// readAccess returns the address, CA certificate and passwords with which the processes of
+// p connect to their database. dsn is the coordinator's connection string.
 func (p Place) readAccess(dsn string) (databaseAccess, error) {
 	address, ca, err := pgserver.ReadAddress(dsn)
 	if err != nil {
@@ -75,7 +78,7 @@ func (p Place) readAccess(dsn string) (databaseAccess, error) {
 
 // readLogKey returns the key that the setting log_key names, in PEM.
 func (p Place) readLogKey(file string) ([]byte, error) {
-	if credential, found := strings.CutPrefix(file, "credential:"); found { // only the unit gets it
+	if credential, found := strings.CutPrefix(file, "credential:"); found { // only the systemd unit can read credentials
 		file = p.Private(coordinatorName, credential+".pem")
 	}
 	key, err := config.LoadPrivateKey(file)

@@ -11,10 +11,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// rebuilderSecrets makes another machine a further process of a rebuilder. It never has an admin's key.
+// rebuilderSecrets is the part of an invitation that lets another machine run the same
+// rebuilder. It never contains an admin's key.
 type rebuilderSecrets struct {
 	Architecture string `json:"architecture"`
-	Key          string `json:"key"` // the key's file; only the public half if the key is in ssh-agent
+	Key          string `json:"key"` // content of the key file; only the public key if the key is in ssh-agent
 	Name         string `json:"name"`
 	Operator     string `json:"operator"`
 	Seed         string `json:"seed"`
@@ -51,7 +52,9 @@ func inviteRebuilder(_ context.Context, i Installer, p Place, to *Invitation) er
 	return nil
 }
 
-// rebuilderSecret returns the file that a setting names. Only the unit gets a credential, from the file of that name.
+// rebuilderSecret returns the path of the secret that setting names. If setting is a
+// systemd credential, which only the unit can read, it returns the rebuilder's private file
+// called name instead.
 func (p Place) rebuilderSecret(setting, name string) string {
 	if strings.HasPrefix(setting, "credential:") {
 		return p.Private(rebuilderName, name)
