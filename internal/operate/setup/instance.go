@@ -62,7 +62,7 @@ func instanceName(origin string) string {
 // installation. It reuses a place that belongs to that installation. Otherwise the
 // machine's first installation gets the system's directory, and each later installation a
 // new instance.
-func (g guest) placeOfRebuilder() (Place, error) {
+func (g joiner) placeOfRebuilder() (Place, error) {
 	first := Place{}
 	for _, p := range append(Instances(), first) {
 		if foreign, err := p.isForeign(g.trusted); err != nil || !foreign {

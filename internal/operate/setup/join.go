@@ -106,11 +106,11 @@ func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 	if o.Role == witnessName {
 		return i.joinWitness(ctx, place, o)
 	}
-	g := guest{Place: place, installer: i, options: o}
-	if err := g.admit(r); err != nil {
+	g := joiner{Place: place, installer: i, options: o}
+	if err := g.loadInvitation(r); err != nil {
 		return Joined{}, err
 	}
-	if err := g.reach(ctx); err != nil {
+	if err := g.chooseBusURL(ctx); err != nil {
 		return Joined{}, err
 	}
 	m, err := r.plan(ctx, g)
@@ -123,8 +123,8 @@ func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 	return g.join(ctx, m)
 }
 
-// admit reads the invitation and an earlier request, and checks that they fit the place and the options.
-func (g *guest) admit(r role) (err error) {
+// loadInvitation reads the invitation and an earlier request, and checks that they fit the place and the options.
+func (g *joiner) loadInvitation(r role) (err error) {
 	o := &g.options
 	if !g.System() && g.hasOnlyWitness() {
 		return failure.Advise(failure.Usagef("%s contains a witness", g.Dir), "pass --witness, or choose another directory with --dir")
@@ -138,13 +138,13 @@ func (g *guest) admit(r role) (err error) {
 		}
 	}
 	if shared := g.invitation.Rebuilder; shared != nil {
-		if err := shared.takeIdentity(o); err != nil {
+		if err := shared.copyIdentity(o); err != nil {
 			return err
 		}
 	}
-	if r.party {
+	if r.isParty {
 		if !osfile.NameExists(g.requestOf(o.Role)) {
-			o.Name = cmp.Or(o.Name, r.name)
+			o.Name = cmp.Or(o.Name, r.defaultName)
 		}
 		if g.earlier, err = earlierRequest(g.requestOf(o.Role), *o); err != nil {
 			return err
@@ -157,7 +157,7 @@ func (g *guest) admit(r role) (err error) {
 	return g.checkSameInstallation()
 }
 
-func (g guest) join(ctx context.Context, m member) (j Joined, err error) {
+func (g joiner) join(ctx context.Context, m rolePlan) (j Joined, err error) {
 	j = Joined{Place: g.Place, Role: g.options.Role, Trusted: g.trusted, Settings: m.settings, SharesKeys: g.invitation.Rebuilder != nil}
 	j.Outcome.Plan = g.plan(m)
 	moved, err := g.followBus(m.settings)
@@ -177,7 +177,7 @@ func (g guest) join(ctx context.Context, m member) (j Joined, err error) {
 	if j.Changed, err = g.update(ctx, m, moved); err != nil {
 		return j, err
 	}
-	if err := g.keepProxy(&j); err != nil {
+	if err := g.storeProxy(&j); err != nil {
 		return j, err
 	}
 	if m.request != nil {
@@ -195,7 +195,7 @@ func (g guest) join(ctx context.Context, m member) (j Joined, err error) {
 }
 
 // plan adds to the plan of a role what all roles have.
-func (g guest) plan(m member) Plan {
+func (g joiner) plan(m rolePlan) Plan {
 	directories := []Directory{{g.Public(""), publicDir}, {g.Public("private"), privateDir}, {g.Private(g.options.Role, ""), privateDir}}
 	files := []File{{g.Public(policyFile), "policy that you trust", public, func(context.Context) ([]byte, error) { return encodePolicy(g.invitation.Policy) }}}
 	if file := g.caFile(); file != "" {
@@ -215,7 +215,7 @@ func (g guest) plan(m member) Plan {
 }
 
 // checkMachine returns an error if the machine lacks a program or a unit of the role.
-func (g guest) checkMachine(m member) error {
+func (g joiner) checkMachine(m rolePlan) error {
 	for _, p := range m.processes {
 		if p.Program == "reprosign" { // it runs now
 			continue
@@ -231,7 +231,7 @@ func (g guest) checkMachine(m member) error {
 }
 
 // update writes what the invitation changes in existing files, and returns those that differed.
-func (g guest) update(ctx context.Context, m member, moved []content) ([]string, error) {
+func (g joiner) update(ctx context.Context, m rolePlan, moved []content) ([]string, error) {
 	changed, err := rewrite(moved...)
 	if err != nil || m.update == nil {
 		return changed, err

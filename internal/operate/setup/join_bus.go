@@ -35,25 +35,25 @@ func (p Place) BusAccounts() string { return p.state(busName, bushost.AccountsFi
 
 // busHost is a machine with one of the invitation's NATS servers.
 type busHost struct {
-	guest
+	joiner
 
-	own    *url.URL
-	others []*url.URL
-	health string
-	joined bool // before this call
+	own           *url.URL
+	others        []*url.URL
+	health        string
+	alreadyJoined bool // before this call
 }
 
-func planBus(ctx context.Context, g guest) (member, error) {
-	h := busHost{guest: g, joined: osfile.NameExists(g.Public(busSettings))}
+func planBus(ctx context.Context, g joiner) (rolePlan, error) {
+	h := busHost{joiner: g, alreadyJoined: osfile.NameExists(g.Public(busSettings))}
 	if err := h.findAddresses(ctx); err != nil {
-		return member{}, err
+		return rolePlan{}, err
 	}
 	m := h.follower()
 	var server []content
 	var err error
 	if g.options.Bus.Certificate != "" || g.RunsNATS() {
 		server, err = h.addServer(ctx, &m)
-	} else if !h.joined {
+	} else if !h.alreadyJoined {
 		err = h.checkExistingServer(ctx)
 	}
 	m.update = func(context.Context) ([]content, error) {
@@ -66,7 +66,7 @@ func planBus(ctx context.Context, g guest) (member, error) {
 // findAddresses finds this host among the bus servers that the invitation lists.
 func (h *busHost) findAddresses(ctx context.Context) error {
 	name := h.options.Name
-	if h.joined {
+	if h.alreadyJoined {
 		f, err := readSettings(h.Public(busSettings))
 		if err != nil {
 			return err
@@ -86,7 +86,7 @@ func (h *busHost) findAddresses(ctx context.Context) error {
 		return failure.Advise(failure.Usagef("--name must name one server of the invitation: %s", h.invitation.Bus),
 			"nothing was changed; pass its host name, with the port if several servers share it")
 	}
-	if h.joined {
+	if h.alreadyJoined {
 		return nil
 	}
 	// Servers that share a machine must not get the same port.
@@ -96,7 +96,7 @@ func (h *busHost) findAddresses(ctx context.Context) error {
 }
 
 // follower returns what every bus host has.
-func (h busHost) follower() member {
+func (h busHost) follower() rolePlan {
 	p := part{
 		name: busName, program: "reprosign bus", file: h.Public(busSettings), example: busSettings,
 		settings: settings.BusHost{
@@ -104,7 +104,7 @@ func (h busHost) follower() member {
 			NATS: settings.Bus{URL: h.own.String(), Seed: h.secret(busName, seedFile, "nats"), CA: h.caFile()},
 		},
 	}
-	return member{
+	return rolePlan{
 		Plan: Plan{
 			Directories: []Directory{{h.state(busName), publicDir}},
 			Files: []File{

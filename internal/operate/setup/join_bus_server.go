@@ -36,7 +36,7 @@ func (p Place) RunsNATS() bool { return osfile.NameExists(p.natsKey()) }
 func (p Place) natsKey() string { return p.Private(busName, "server.pem") }
 
 // addServer adds nats-server to the role, and returns its files.
-func (h busHost) addServer(ctx context.Context, m *member) ([]content, error) {
+func (h busHost) addServer(ctx context.Context, m *rolePlan) ([]content, error) {
 	o, err := h.serverOptions(ctx)
 	if err != nil {
 		return nil, err

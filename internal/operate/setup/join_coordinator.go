@@ -20,18 +20,18 @@ import (
 // furtherCoordinator is a coordinator that joins, with its dashboard. It has keys of its own, and
 // shares database, bus and the log's key.
 type furtherCoordinator struct {
-	guest
+	joiner
 
 	secrets coordinatorSecrets // empty if the invitation only tells a new address of the bus
 	layout  Installation       // what init would install here
 }
 
-func planCoordinator(ctx context.Context, g guest) (m member, err error) {
-	c := furtherCoordinator{guest: g}
+func planCoordinator(ctx context.Context, g joiner) (m rolePlan, err error) {
+	c := furtherCoordinator{joiner: g}
 	if err := c.checkPlace(); err != nil {
 		return m, err
 	}
-	if err := c.takeSecrets(ctx); err != nil {
+	if err := c.useInvitationSecrets(ctx); err != nil {
 		return m, failure.Advise(err, "nothing was changed")
 	}
 	a := Answers{HSM: NoHSM, Address: cmp.Or(g.options.Address, loopback), Bus: g.invitation.Bus, Database: c.secrets.Database.Address}
@@ -56,7 +56,7 @@ func (c furtherCoordinator) checkPlace() error {
 	return osfile.IgnoreMissing(err)
 }
 
-func (c *furtherCoordinator) takeSecrets(ctx context.Context) error {
+func (c *furtherCoordinator) useInvitationSecrets(ctx context.Context) error {
 	switch {
 	case c.invitation.Coordinator != nil:
 		c.secrets = *c.invitation.Coordinator
@@ -68,12 +68,12 @@ func (c *furtherCoordinator) takeSecrets(ctx context.Context) error {
 		"on a coordinator, run reprosign invite coordinator --to FILE, with a public key of this machine")
 }
 
-func (c furtherCoordinator) member() (member, error) {
+func (c furtherCoordinator) member() (rolePlan, error) {
 	s, err := c.settings()
 	if err != nil {
-		return member{}, err
+		return rolePlan{}, err
 	}
-	m := member{settings: c.settingsFile(), request: c.request, update: c.update}
+	m := rolePlan{settings: c.settingsFile(), request: c.request, update: c.update}
 	m.Services = c.layout.services()
 	m.Directories = c.databaseDirectories()
 	if !c.System() {

@@ -30,8 +30,8 @@ func architectureOf(r policydiff.JoinRequest) string {
 	return packaging.Architecture(runtime.GOARCH)
 }
 
-// takeIdentity copies the name and the operator of the inviting rebuilder into the options.
-func (s *rebuilderSecrets) takeIdentity(o *JoinOptions) error {
+// copyIdentity copies the name and the operator of the inviting rebuilder into the options.
+func (s *rebuilderSecrets) copyIdentity(o *JoinOptions) error {
 	if cmp.Or(o.Name, s.Name) != s.Name || cmp.Or(o.Operator, s.Operator) != s.Operator {
 		return failure.Advise(failure.Usagef("the invitation is for a further machine of rebuilder %s, which has the same name and operator", s.Name),
 			"nothing was changed; omit --name and --operator")
@@ -45,8 +45,8 @@ func (s *rebuilderSecrets) takeIdentity(o *JoinOptions) error {
 	return nil
 }
 
-// chooseVote sets in whose name the rebuilder votes, and on which architecture. Both stay as an earlier call chose them.
-func (o *Operator) chooseVote(g guest) error {
+// chooseOperatorAndArch sets in whose name the rebuilder votes, and on which architecture. Both stay as an earlier call chose them.
+func (o *Operator) chooseOperatorAndArch(g joiner) error {
 	o.Owner = cmp.Or(g.options.Operator, g.earlier.Operator, o.Name)
 	o.Architecture = cmp.Or(packaging.Architecture(g.options.Architecture), architectureOf(g.earlier))
 	if err := attest.CheckName(o.Owner); err != nil {
@@ -96,7 +96,7 @@ func (o *Operator) checkShared() error {
 }
 
 // checkFurtherRebuilder says early what the admins would refuse.
-func (o *Operator) checkFurtherRebuilder(g guest) error {
+func (o *Operator) checkFurtherRebuilder(g joiner) error {
 	if o.Admin {
 		return failure.Advise(failure.Usagef("a further rebuilder of operator %s cannot bring an admin key", o.Owner),
 			"nothing was changed; omit --admin and --admin-key")

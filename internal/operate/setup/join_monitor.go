@@ -32,21 +32,21 @@ type MonitorOptions struct {
 	Webhook    string   // file with the URL to which alarms are posted
 }
 
-// watcher is the installation of a monitor.
-type watcher struct {
-	guest
+// monitorInstall is the installation of a monitor.
+type monitorInstall struct {
+	joiner
 
 	dashboards []string
 	hsmCount   string
 	webhook    []byte
 }
 
-func planMonitor(ctx context.Context, g guest) (m member, err error) {
+func planMonitor(ctx context.Context, g joiner) (m rolePlan, err error) {
 	if osfile.NameExists(g.Public(monitorSettings)) && !osfile.NameExists(g.Private(monitorName, seedFile)) {
 		return m, failure.Advise(failure.Usagef("%s has a monitor that reprosign join did not create", g.Public("")), "choose a directory for a second monitor with --dir")
 	}
 	o := g.options.Monitor
-	w := watcher{guest: g, dashboards: union(o.Dashboards, commaList(g.invitation.Dashboard)), hsmCount: strings.Join(o.HSMCounts, ",")}
+	w := monitorInstall{joiner: g, dashboards: union(o.Dashboards, commaList(g.invitation.Dashboard)), hsmCount: strings.Join(o.HSMCounts, ",")}
 	if len(w.dashboards) == 0 && !osfile.NameExists(g.Public(monitorSettings)) {
 		return m, failure.Usagef("the invitation names no dashboard, where a monitor reads the log; pass --dashboard URL")
 	}
@@ -102,11 +102,11 @@ func readWebhook(file string) ([]byte, error) {
 	return data, nil
 }
 
-func (w watcher) webhookFile() string { return w.Private(monitorName, "webhook") }
+func (w monitorInstall) webhookFile() string { return w.Private(monitorName, "webhook") }
 
-func (w watcher) webhookSetting() string { return w.secret(monitorName, "webhook", "webhook") }
+func (w monitorInstall) webhookSetting() string { return w.secret(monitorName, "webhook", "webhook") }
 
-func (w watcher) member(metrics string) member {
+func (w monitorInstall) member(metrics string) rolePlan {
 	s := settings.Monitor{
 		Name: w.options.Name, State: w.state(monitorName), Trust: w.Public(policyFile), Metrics: metrics, HSMCount: w.hsmCount,
 		NATS: settings.Bus{URL: w.invitation.Bus, Seed: w.secret(monitorName, seedFile, "nats"), CA: w.caFile()},
@@ -132,18 +132,18 @@ func (w watcher) member(metrics string) member {
 			return []byte("# The monitor reports its alarms over the bus.\n[Service]\nLoadCredential=nats:" + w.Private(monitorName, seedFile) + "\n"), nil
 		}})
 	}
-	return member{
+	return rolePlan{
 		Plan: plan, settings: p.file, request: w.request, update: w.update,
 		processes: []Process{{Name: monitorName, Program: "reprosign", Args: []string{"log", monitorName, "--config", p.file}, Health: metrics}},
 	}
 }
 
-func (w watcher) request() (policydiff.JoinRequest, error) {
+func (w monitorInstall) request() (policydiff.JoinRequest, error) {
 	nkey, err := publicSeed(w.Private(monitorName, seedFile))
 	return policydiff.JoinRequest{Name: w.options.Name, NATS: nkey}, err
 }
 
-func (w watcher) update(context.Context) ([]content, error) {
+func (w monitorInstall) update(context.Context) ([]content, error) {
 	f, err := readSettings(w.Public(monitorSettings))
 	if err != nil {
 		return nil, err
@@ -168,7 +168,7 @@ func (w watcher) update(context.Context) ([]content, error) {
 
 // dashboardsAfter returns the new list of dashboards for the settings. An invitation knows only one
 // coordinator's dashboard, so without the option the result also keeps the earlier dashboards.
-func (w watcher) dashboardsAfter(before []string) []string {
+func (w monitorInstall) dashboardsAfter(before []string) []string {
 	if w.options.Monitor.Dashboards != nil {
 		return w.dashboards
 	}

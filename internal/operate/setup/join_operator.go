@@ -31,7 +31,7 @@ type Operator struct {
 // AdminKey returns the file with the key that signs policies.
 func (o Operator) AdminKey() string { return o.Private("admin", o.Name+".pem") }
 
-func planRebuilder(ctx context.Context, g guest) (m member, err error) {
+func planRebuilder(ctx context.Context, g joiner) (m rolePlan, err error) {
 	if a, err := readAnswers(g.Place); err == nil && a.HasRebuilder() {
 		return m, failure.Advise(failure.Usagef("%s contains a full installation, which has a rebuilder", g.Public("")), "choose another directory with --dir")
 	}
@@ -43,7 +43,7 @@ func planRebuilder(ctx context.Context, g guest) (m member, err error) {
 		return m, err
 	}
 	o.shared = g.invitation.Rebuilder
-	if err := o.chooseVote(g); err != nil {
+	if err := o.chooseOperatorAndArch(g); err != nil {
 		return m, err
 	}
 	if err := o.chooseResources(ctx); err != nil {
@@ -65,7 +65,7 @@ func planRebuilder(ctx context.Context, g guest) (m member, err error) {
 	return m, nil
 }
 
-func (o Operator) member() member {
+func (o Operator) member() rolePlan {
 	s := o.RebuilderSettings(o.Name, o.Bus, o.CA, o.Tools)
 	s.Sandbox.UIDBase = o.UIDBase
 	p := o.rebuilder(s, net.JoinHostPort(loopback, strconv.Itoa(o.Port)))
@@ -78,7 +78,7 @@ func (o Operator) member() member {
 		plan.Directories = append(plan.Directories, Directory{o.Private("admin", ""), privateDir})
 		plan.Files = append(plan.Files, keyFile(o.AdminKey(), "your admin key, which signs policies", o.heldAdminKey), o.adminSettings())
 	}
-	return member{Plan: plan, processes: []Process{p.process()}, settings: p.file, request: o.request}
+	return rolePlan{Plan: plan, processes: []Process{p.process()}, settings: p.file, request: o.request}
 }
 
 // adminSettings returns the settings of the command reprosign, which connects as the rebuilder.

@@ -19,14 +19,14 @@ import (
 // checkSameInstallation guards against a mistaken file: all roles in a place belong to one
 // installation. No signature covers the address in an invitation, so only the channel that it
 // came over can vouch for it.
-func (g guest) checkSameInstallation() error {
+func (g joiner) checkSameInstallation() error {
 	if foreign, err := g.isForeign(g.trusted); err != nil || !foreign {
 		return err
 	}
-	return g.anotherInstallation()
+	return g.errAnotherInstallation()
 }
 
-func (p Place) anotherInstallation() error {
+func (p Place) errAnotherInstallation() error {
 	return failure.Advise(failure.Usagef("the invitation does not belong to the installation in %s", p.Public("")),
 		"nothing was changed; to join the other installation too, choose a new directory with --dir")
 }
@@ -44,7 +44,7 @@ func (p Place) isForeign(invited *policy.Version) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if overlap(houseKeys(pinned.Newest()), houseKeys(invited)) {
+	if overlap(installationKeys(pinned.Newest()), installationKeys(invited)) {
 		return false, nil
 	}
 	// All of those may have been replaced. A rebuilder alone says nothing, nor does an admin:
@@ -57,8 +57,8 @@ func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(key string) bool { return slices.Contains(b, key) })
 }
 
-// houseKeys returns the keys that serve only one installation.
-func houseKeys(p *policy.Version) []string {
+// installationKeys returns the keys that serve only one installation.
+func installationKeys(p *policy.Version) []string {
 	keys := policydiff.InstallationOf(&p.Policy)
 	for _, s := range p.Signers {
 		keys = append(keys, s.Key.String())
@@ -75,7 +75,7 @@ func rebuilderKeys(p *policy.Version) (keys []string) {
 
 // followBus returns the files that take over the bus of the invitation, for all roles in the place
 // that have the same bus as the settings own. The pinned policy stays: newer ones come over the bus.
-func (g guest) followBus(own string) ([]content, error) {
+func (g joiner) followBus(own string) ([]content, error) {
 	clients, err := g.readExisting(append(g.busClients(), "coordinator.toml"))
 	clients = slices.DeleteFunc(clients, func(f *settingsFile) bool { return f.get("nats.url") == "" })
 	if err != nil || len(clients) == 0 || g.invitation.Bus == "" {
@@ -114,7 +114,7 @@ func (g guest) followBus(own string) ([]content, error) {
 
 // caSetting returns nats.ca for a settings file. A file that names the policy by a relative path
 // can be moved with its directory, and must remain so.
-func (g guest) caSetting(f *settingsFile) string {
+func (g joiner) caSetting(f *settingsFile) string {
 	if f.get("trust") == policyFile {
 		return g.relative(g.caFile())
 	}

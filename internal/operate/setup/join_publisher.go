@@ -18,15 +18,15 @@ const publisherSettings = "publisher.toml"
 // planPublisher sets no dashboard: the commands then need only the bus, which may be all that a
 // CI job reaches, and which outlasts any one coordinator. The paths in the settings are relative, so
 // that a CI job can unpack the directory anywhere.
-func planPublisher(_ context.Context, g guest) (member, error) {
+func planPublisher(_ context.Context, g joiner) (rolePlan, error) {
 	if osfile.NameExists(g.Public(AnswersFile)) {
-		return member{}, failure.Advise(failure.Usagef("%s contains a full installation, which has a publisher", g.Public("")), "choose another directory with --dir")
+		return rolePlan{}, failure.Advise(failure.Usagef("%s contains a full installation, which has a publisher", g.Public("")), "choose another directory with --dir")
 	}
 	name := g.options.Name
 	key := g.Private(publisherName, "publisher.pem")
 	held, err := agentKey("--key", g.options.Key, key)
 	if err != nil {
-		return member{}, err
+		return rolePlan{}, err
 	}
 	s := g.completeCLI(settings.CLI{Name: name, Key: key}, publisherName, g.invitation.Bus, g.caFile())
 	for _, path := range filesOf(&s) {
@@ -35,12 +35,12 @@ func planPublisher(_ context.Context, g guest) (member, error) {
 	p := g.cliPart(s, publisherName)
 	existing, err := g.readExisting([]string{commandSettings})
 	if err != nil {
-		return member{}, err
+		return rolePlan{}, err
 	}
 	if len(existing) > 0 && (existing[0].get("name") != name || existing[0].get("role") == rebuilderName) {
 		p.file = g.Public(publisherSettings)
 	}
-	return member{
+	return rolePlan{
 		Plan: Plan{Files: []File{
 			keyFile(key, "your publisher key, which signs requests", held),
 			{g.Private(publisherName, seedFile), "key of the publisher for the bus", private, newSeed},
@@ -52,14 +52,14 @@ func planPublisher(_ context.Context, g guest) (member, error) {
 			r := policydiff.JoinRequest{Key: keys.key(publisherName, "publisher.pem", name), NATS: keys.seed(publisherName)}
 			return r, keys.err
 		},
-		update: g.newerPin,
+		update: g.updatePinnedPolicy,
 	}, nil
 }
 
-// newerPin returns the policy of the invitation as the pinned one, if it follows from that.
+// updatePinnedPolicy returns the policy of the invitation as the pinned one, if it follows from that.
 // Services learn new policies by themselves, but a publisher's verdicts rest on this file: they
 // say insecure as long as it does, and know only its stolen keys.
-func (g guest) newerPin(context.Context) ([]content, error) {
+func (g joiner) updatePinnedPolicy(context.Context) ([]content, error) {
 	pinned, err := config.LoadPolicy(g.Public(policyFile))
 	if err != nil || pinned.Newest().Serial >= g.trusted.Serial {
 		return nil, err

@@ -16,9 +16,9 @@ const (
 	adviceWebSocket  = "if this machine may only use port 443, ask the admins to open it: docs/start/add-operators.md, \"Port 443\""
 )
 
-// reach sets the URL in the invitation to the one at which this machine reaches the bus. It refuses
+// chooseBusURL sets the URL in the invitation to the one at which this machine reaches the bus. It refuses
 // what waiting would not cure. A bus that is away is no error, because it may be set up later.
-func (g *guest) reach(ctx context.Context) error {
+func (g *joiner) chooseBusURL(ctx context.Context) error {
 	if a, err := readAnswers(g.Place); err == nil && a.BusURL() == g.invitation.Bus {
 		g.invitation.Bus = a.localBusURL()
 	}
@@ -28,11 +28,11 @@ func (g *guest) reach(ctx context.Context) error {
 	case coordinatorName, signerName: // they connect directly
 		return failure.Advise(bus.CheckTrust(ctx, g.invitation.Bus, []byte(g.invitation.CA)), adviceInvitation)
 	default:
-		return g.reachFromOutside(ctx)
+		return g.chooseExternalBusURL(ctx)
 	}
 }
 
-func (g *guest) reachFromOutside(ctx context.Context) error {
+func (g *joiner) chooseExternalBusURL(ctx context.Context) error {
 	if err := proxy.Adopt(g.ProxyFile(g.options.Role)); err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (g *guest) reachFromOutside(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err := lasting(err); err != nil {
+	if err := permanentReachError(err); err != nil {
 		return err
 	}
 	g.installer.Warn("the bus does not answer now: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
@@ -62,8 +62,8 @@ func (g *guest) reachFromOutside(ctx context.Context) error {
 	return nil
 }
 
-// lasting returns an error of [bus.Reach] with advice, or nil if the bus may only be away.
-func lasting(err error) error {
+// permanentReachError returns an error of [bus.Reach] with advice, or nil if the bus may only be away.
+func permanentReachError(err error) error {
 	switch refusal, proxied := errors.AsType[*proxy.Error](err); {
 	case errors.Is(err, bus.ErrUntrusted):
 		return failure.Advise(err, adviceInvitation)
@@ -85,8 +85,8 @@ func (p Place) hasBus(url string) bool {
 // ProxyFile returns the file with the proxy of a process. Its unit and reprosign run read it.
 func (p Place) ProxyFile(process string) string { return p.Private(process, "proxy.env") }
 
-// keepProxy stores the proxy of this command for a service that connects from outside.
-func (g guest) keepProxy(j *Joined) error {
+// storeProxy stores the proxy of this command for a service that connects from outside.
+func (g joiner) storeProxy(j *Joined) error {
 	variables := proxy.Current()
 	if variables == nil || j.Role != rebuilderName && j.Role != monitorName {
 		return nil

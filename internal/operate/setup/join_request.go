@@ -20,7 +20,7 @@ func (p Place) requestOf(role string) string {
 	return p.Public(role + "-" + requestFile)
 }
 
-func (g guest) requestFile(request func() (policydiff.JoinRequest, error)) File {
+func (g joiner) requestFile(request func() (policydiff.JoinRequest, error)) File {
 	return File{g.requestOf(g.options.Role), "your request to the admins", public, func(context.Context) ([]byte, error) {
 		r, err := request()
 		if err != nil {

@@ -20,24 +20,24 @@ const (
 // role is a part of an installation that a machine can take by joining.
 type role struct {
 	// plan checks the options and looks at this machine. It changes nothing.
-	plan func(ctx context.Context, g guest) (member, error)
+	plan func(ctx context.Context, g joiner) (rolePlan, error)
 	// secrets adds to an invitation what a second machine of this role cannot make itself. It
 	// runs on a machine that has the role, and is nil for roles that need no secret.
 	secrets func(ctx context.Context, i Installer, p Place, to *Invitation) error
-	// party says that the policy names those who have this role, so they send a request.
-	party bool
-	name  string // of a party that gives none; if empty, it must
+	// isParty says that the policy names those who have this role, so they send a request.
+	isParty     bool
+	defaultName string // of a party that gives none; if empty, it must
 }
 
 func roles() map[string]role {
 	return map[string]role{
 		busName:         {plan: planBus},
-		coordinatorName: {plan: planCoordinator, secrets: inviteCoordinator, party: true},
-		monitorName:     {plan: planMonitor, party: true, name: monitorName},
-		publisherName:   {plan: planPublisher, party: true},
-		rebuilderName:   {plan: planRebuilder, secrets: inviteRebuilder, party: true},
-		signerName:      {plan: planSigner, secrets: inviteSigner, party: true},
-		witnessName:     {party: true}, // it follows policies instead of a bus: see joinWitness
+		coordinatorName: {plan: planCoordinator, secrets: inviteCoordinator, isParty: true},
+		monitorName:     {plan: planMonitor, isParty: true, defaultName: monitorName},
+		publisherName:   {plan: planPublisher, isParty: true},
+		rebuilderName:   {plan: planRebuilder, secrets: inviteRebuilder, isParty: true},
+		signerName:      {plan: planSigner, secrets: inviteSigner, isParty: true},
+		witnessName:     {isParty: true}, // it follows policies instead of a bus: see joinWitness
 	}
 }
 
@@ -52,8 +52,8 @@ func roleOf(name string) (role, error) {
 	return r, nil
 }
 
-// guest is a machine that joins, with an invitation that fits its role and its place.
-type guest struct {
+// joiner is a machine that joins, with an invitation that fits its role and its place.
+type joiner struct {
 	Place
 
 	installer  Installer
@@ -64,16 +64,16 @@ type guest struct {
 }
 
 // caFile returns the file with the certificate of the bus, or "" if the invitation has none.
-func (g guest) caFile() string {
+func (g joiner) caFile() string {
 	if g.invitation.CA == "" {
 		return ""
 	}
 	return g.Public("bus.pem")
 }
 
-// member is what a role installs. [Installer.Join] adds what all roles have: the directories for
+// rolePlan is what a role installs. [Installer.Join] adds what all roles have: the directories for
 // settings, keys and state, the pinned policy, the certificate of the bus, and [ProcessesFile].
-type member struct {
+type rolePlan struct {
 	// The last of its files completes a role that has no request.
 	Plan
 

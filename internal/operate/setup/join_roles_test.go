@@ -127,7 +127,7 @@ func TestRolesShareAPlaceAndMoveTogether(t *testing.T) {
 	t.Parallel()
 	i := invitationTo(t, installed(t))
 	place := Place{Dir: t.TempDir()}
-	g := guest{Place: place, invitation: i, options: JoinOptions{Role: rebuilderName}}
+	g := joiner{Place: place, invitation: i, options: JoinOptions{Role: rebuilderName}}
 	rebuilder := Operator{Place: place, Name: "gamma", Admin: true, Bus: i.Bus}.member()
 	rebuilder.request = nil
 	testkit.Must(g.plan(rebuilder).Make(t.Context()))

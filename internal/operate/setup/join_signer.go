@@ -18,11 +18,11 @@ import (
 
 // planSigner plans the first signer of an installation, which prepares the device, or a further
 // one, whose invitation gives access to that device.
-func planSigner(ctx context.Context, g guest) (member, error) {
+func planSigner(ctx context.Context, g joiner) (rolePlan, error) {
 	s, err := g.signerSettings(ctx)
 	switch {
 	case err != nil:
-		return member{}, err
+		return rolePlan{}, err
 	case g.invitation.Signer != nil:
 		return g.planFurtherSigner(ctx, s)
 	case osfile.NameExists(s.file) && !osfile.NameExists(g.Public(signerAnswersFile)): // only the bus may be new
@@ -32,7 +32,7 @@ func planSigner(ctx context.Context, g guest) (member, error) {
 }
 
 // signerSettings returns the settings of the signer that has joined here, or new settings without a device.
-func (g guest) signerSettings(ctx context.Context) (*Signer, error) {
+func (g joiner) signerSettings(ctx context.Context) (*Signer, error) {
 	o := g.options
 	s, err := ReadSigner(g.Public(SignerFile))
 	switch {
@@ -48,7 +48,7 @@ func (g guest) signerSettings(ctx context.Context) (*Signer, error) {
 	return s, nil
 }
 
-func (g guest) newSignerSettings(ctx context.Context) (s *Signer, err error) {
+func (g joiner) newSignerSettings(ctx context.Context) (s *Signer, err error) {
 	s = &Signer{file: g.Public(SignerFile), Signer: settings.Signer{
 		Name: g.options.Name, Policy: g.Public(policyFile), State: g.state(signerName), Listen: g.options.Listen,
 		Key:  g.secret(signerName, statementFile, "statement"),
@@ -75,8 +75,8 @@ func freeLoopback(ctx context.Context, usual int) (string, error) {
 
 // signerMember returns what every signer installs, but for its settings and the files of its device.
 // The machine may also run the software HSM, or make the backups of a real one.
-func (g guest) signerMember(s *Signer, simulates, backsUp bool) member {
-	m := member{settings: s.file, request: g.signerRequest}
+func (g joiner) signerMember(s *Signer, simulates, backsUp bool) rolePlan {
+	m := rolePlan{settings: s.file, request: g.signerRequest}
 	m.Directories = append(g.signerDirectories(simulates), Directory{s.State, privateDir})
 	m.Files = g.signerKeys()
 	if simulates {
@@ -96,7 +96,7 @@ func (g guest) signerMember(s *Signer, simulates, backsUp bool) member {
 	return m
 }
 
-func (g guest) signerRequest() (policydiff.JoinRequest, error) {
+func (g joiner) signerRequest() (policydiff.JoinRequest, error) {
 	keys := publicKeyReader{place: g.Place}
 	r := policydiff.JoinRequest{Key: keys.key(signerName, statementFile, g.options.Name), NATS: keys.seed(signerName)}
 	return r, keys.err

@@ -34,19 +34,19 @@ func (o SignerOptions) checkUnused() error {
 }
 
 // planFirstSigner plans what init does about the device, for the suite and the index of the policy.
-func (g guest) planFirstSigner(ctx context.Context, s *Signer) (member, error) {
+func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error) {
 	i := g.installer
 	o := g.options.Signer
 	if err := o.Import.readCertificate(); err != nil {
-		return member{}, err
+		return rolePlan{}, err
 	}
 	answers, err := g.signerAnswers(ctx, o)
 	if err != nil {
-		return member{}, err
+		return rolePlan{}, err
 	}
 	in := Installation{Place: g.Place, Answers: answers}
 	if err := i.chooseAccess(ctx, &in, o.Seal, o.PIN); err != nil {
-		return member{}, err
+		return rolePlan{}, err
 	}
 	in.setDevice(&s.Signer)
 	if len(fileKeys(&g.trusted.Suites[0])) == 0 { // nothing was signed yet
@@ -56,7 +56,7 @@ func (g guest) planFirstSigner(ctx context.Context, s *Signer) (member, error) {
 	if !g.options.DryRun && !osfile.NameExists(s.file) {
 		c, err := i.newCertifier(in, o.Import)
 		if err != nil {
-			return member{}, err
+			return rolePlan{}, err
 		}
 		m.close = c.close
 		in.Certify = func(ctx context.Context, k SigningKey) ([]byte, error) {
@@ -88,7 +88,7 @@ func (g guest) planFirstSigner(ctx context.Context, s *Signer) (member, error) {
 }
 
 // signerAnswers returns what was decided about the device and its keys, earlier or now.
-func (g guest) signerAnswers(ctx context.Context, o SignerOptions) (Answers, error) {
+func (g joiner) signerAnswers(ctx context.Context, o SignerOptions) (Answers, error) {
 	a := o.Answers
 	a.Imported = o.Import.given()
 	earlier, err := readAnswersFile(g.Public(signerAnswersFile))
@@ -100,7 +100,7 @@ func (g guest) signerAnswers(ctx context.Context, o SignerOptions) (Answers, err
 	case !errors.Is(err, fs.ErrNotExist):
 		return a, err
 	}
-	if err := a.takeSuite(&g.trusted.Policy); err != nil {
+	if err := a.copyFromSuite(&g.trusted.Policy); err != nil {
 		return a, err
 	}
 	if held := o.Import.onDevice; held != nil {
@@ -122,8 +122,8 @@ func (g guest) signerAnswers(ctx context.Context, o SignerOptions) (Answers, err
 
 const furtherSignerAdvice = "a further signer joins with the output of reprosign invite signer --to KEY, from the first signer's machine"
 
-// takeSuite sets the answers that init has got about the suite, as far as its keys depend on them.
-func (a *Answers) takeSuite(p *policy.Policy) error {
+// copyFromSuite sets the answers that init has got about the suite, as far as its keys depend on them.
+func (a *Answers) copyFromSuite(p *policy.Policy) error {
 	s := &p.Suites[0]
 	if len(fileKeys(s)) > 0 {
 		return failure.Advise(failure.Usagef("the installation has its signing keys already, and this invitation gives no access to their device"), furtherSignerAdvice)

@@ -23,21 +23,21 @@ import (
 
 // planFurtherSigner plans a signer that uses the device of the one that has invited it. If it has
 // joined already, it takes over what has changed there.
-func (g guest) planFurtherSigner(ctx context.Context, s *Signer) (member, error) {
+func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, error) {
 	x := g.invitation.Signer
 	files, err := g.invitedFiles(s)
 	if err != nil {
-		return member{}, err
+		return rolePlan{}, err
 	}
 	if osfile.NameExists(s.file) && s.hasAdminSecrets() {
-		if files, err = x.restOfMove(s, files); err != nil {
-			return member{}, err
+		if files, err = x.remainingMoveFiles(s, files); err != nil {
+			return rolePlan{}, err
 		}
 	}
-	if err := g.takeDevice(ctx, s); err != nil {
-		return member{}, err
+	if err := g.useInvitedDevice(ctx, s); err != nil {
+		return rolePlan{}, err
 	}
-	g.takeKeys(&s.Signer)
+	g.useInvitedKeys(&s.Signer)
 	m := g.signerMember(s, x.has(softHSMItem), x.has(backupUserItem))
 	if x.has(linkKeyItem) && g.System() {
 		dir := filepath.Join(unitPath, signerUnit+".d")
@@ -68,9 +68,9 @@ func (g guest) planFurtherSigner(ctx context.Context, s *Signer) (member, error)
 	return m, nil
 }
 
-// restOfMove returns the files that a signer lacks which administers its NetHSM. It refuses to change
+// remainingMoveFiles returns the files that a signer lacks which administers its NetHSM. It refuses to change
 // the others, or the keys: they may be newer than the invitation, and exist nowhere else.
-func (x *signerSecrets) restOfMove(s *Signer, files []File) ([]File, error) {
+func (x *signerSecrets) remainingMoveFiles(s *Signer, files []File) ([]File, error) {
 	own, err := s.Place().readSignerSecrets(true)
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func (x *signerSecrets) restOfMove(s *Signer, files []File) ([]File, error) {
 }
 
 // invitedFiles returns the files of the invitation at their places.
-func (g guest) invitedFiles(s *Signer) ([]File, error) {
+func (g joiner) invitedFiles(s *Signer) ([]File, error) {
 	x := g.invitation.Signer
 	if err := x.check(); err != nil {
 		return nil, failure.Usagef("%s: %w", g.options.Invitation, err)
@@ -135,8 +135,8 @@ func checkNotOlder(file string, offered []byte) error {
 	return nil
 }
 
-// takeDevice sets the device of the invitation, and checks that this machine can use it.
-func (g guest) takeDevice(ctx context.Context, s *Signer) (err error) {
+// useInvitedDevice sets the device of the invitation, and checks that this machine can use it.
+func (g joiner) useInvitedDevice(ctx context.Context, s *Signer) (err error) {
 	x := g.invitation.Signer
 	o := g.options.Signer
 	device := Answers{HSM: x.HSM}
@@ -178,8 +178,8 @@ func (g guest) takeDevice(ctx context.Context, s *Signer) (err error) {
 	return failure.Advise(g.installer.Driver.CheckLogin(ctx, s, x.Items[passphraseItem]), "nothing was changed; the invitation may be outdated, so create a new invitation")
 }
 
-// takeKeys sets the keys of the invitation.
-func (g guest) takeKeys(s *settings.Signer) {
+// useInvitedKeys sets the keys of the invitation.
+func (g joiner) useInvitedKeys(s *settings.Signer) {
 	x := g.invitation.Signer
 	for _, held := range s.Certificates {
 		if !slices.ContainsFunc(x.Keys, func(k invitedKey) bool { return k.ID == held.Key }) {

@@ -43,7 +43,7 @@ func secretsOf(t *testing.T, in Installation, move bool) *signerSecrets {
 // joinSigner writes the files of a signer that joins an installation, and returns those that it changed.
 func joinSigner(t *testing.T, in Installation, p Place, x *signerSecrets) ([]string, error) {
 	t.Helper()
-	g := guest{Place: p, installer: Installer{Driver: present{}, Warn: t.Logf}, options: JoinOptions{Role: signerName, Name: "second"}}
+	g := joiner{Place: p, installer: Installer{Driver: present{}, Warn: t.Logf}, options: JoinOptions{Role: signerName, Name: "second"}}
 	var err error
 	g.invitation, g.trusted, err = readInvitation(in.InvitationFor(signerName))
 	testkit.Check(t, err)

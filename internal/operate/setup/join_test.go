@@ -21,8 +21,8 @@ func TestARebuilderFollowsOnlyItsOwnInstallationToANewAddress(t *testing.T) {
 	in, foreign := installed(t), installed(t)
 	op := Operator{Place: Place{Dir: filepath.Join(t.TempDir(), "gamma")}, Tools: in.Tools, Name: "gamma", Admin: true}
 	follow := func(from Installation) (changed []string, err error) {
-		g := guest{Place: op.Place, options: JoinOptions{Invitation: from.InvitationFile(), Role: rebuilderName, Name: op.Name}}
-		if err := g.admit(roles()[rebuilderName]); err != nil {
+		g := joiner{Place: op.Place, options: JoinOptions{Invitation: from.InvitationFile(), Role: rebuilderName, Name: op.Name}}
+		if err := g.loadInvitation(roles()[rebuilderName]); err != nil {
 			return nil, err
 		}
 		op.Bus = g.invitation.Bus

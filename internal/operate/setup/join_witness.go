@@ -312,8 +312,8 @@ func (w cosigner) accept(offered *policy.Chain) (pinned, newest *policy.Version,
 		return nil, nil, err
 	}
 	pinned = own.Newest()
-	if offered.Newest().Serial <= pinned.Serial && !overlap(houseKeys(pinned), houseKeys(offered.Newest())) {
-		return nil, nil, w.anotherInstallation()
+	if offered.Newest().Serial <= pinned.Serial && !overlap(installationKeys(pinned), installationKeys(offered.Newest())) {
+		return nil, nil, w.errAnotherInstallation()
 	}
 	for _, v := range offered.Since(pinned.Serial - 1) {
 		if err := own.Add(v.Envelope); err != nil {

@@ -147,7 +147,7 @@ func TestACoordinatorInvitesAnotherOnlyWithSeparateServers(t *testing.T) {
 func TestACoordinatorTakesAnotherLogKeyOnlyWithANewerPolicy(t *testing.T) {
 	t.Parallel()
 	in := installed(t)
-	c := furtherCoordinator{guest: guest{Place: in.Place}, layout: in, secrets: coordinatorSecrets{Database: someDatabase(), LogKey: "another"}}
+	c := furtherCoordinator{joiner: joiner{Place: in.Place}, layout: in, secrets: coordinatorSecrets{Database: someDatabase(), LogKey: "another"}}
 	c.invitation = Invitation{Coordinator: &c.secrets, Policy: testkit.Must(config.LoadPolicy(in.PolicyFile())).Newest().Envelope}
 	testkit.Check(t, in.switchDatabase(t.Context(), someDatabase()))
 	for _, serial := range []uint64{1, 2} {
