@@ -14,9 +14,10 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// JoinOptions are what a person says about a machine that joins an installation.
+// JoinOptions are the options of [Installer.Join].
 type JoinOptions struct {
-	// Invitation is a file. For a witness it may also be a signed policy or a trust file.
+	// Invitation is the path of the invitation. For a witness it may also be a signed
+	// policy or a trust file.
 	Invitation string
 	Identity   *sealed.PrivateKey // decrypts an invitation with secrets
 	Role       string             // one of [JoinRoles]; see [JoinOptions.ChosenRole]
@@ -29,8 +30,9 @@ type JoinOptions struct {
 	// implies Admin.
 	Key, AdminKey string
 
-	// Listen is the witness's address, HOST:PORT. URL is where coordinators reach it, if that is
-	// a proxy. Operator is who runs the witness or the rebuilder. All have defaults.
+	// Listen is the listen address of a witness, or of a signer's health checks, as
+	// HOST:PORT. URL is where coordinators reach the witness, if that is a proxy. Operator
+	// is the name of the witness's or rebuilder's operator. All have defaults.
 	Listen, URL, Operator string
 
 	Architecture string // that a rebuilder builds for; empty means this machine's architecture
@@ -42,7 +44,8 @@ type JoinOptions struct {
 	Signer  SignerOptions
 }
 
-// ChosenRole returns Role. The default is rebuilder, but a witness that has joined needs no options.
+// ChosenRole returns o.Role, or its default. That is witness if Name is empty too and the
+// directory contains only a witness, and rebuilder otherwise.
 func (o JoinOptions) ChosenRole() string {
 	if place, err := placeOf(o.Dir); err == nil && o.Role+o.Name == "" && place.hasOnlyWitness() {
 		return witnessName
@@ -58,13 +61,15 @@ type Joined struct {
 	Role     string
 	Trusted  *policy.Version // the policy of the invitation
 	Settings string          // the role's main settings file
-	// SharesKeys says that the machine runs a rebuilder that exists already, so the admins need no request.
+	// SharesKeys is true if the machine runs an existing rebuilder with that rebuilder's
+	// keys, so the admins need no request.
 	SharesKeys bool
-	// The rest is empty after a dry run.
+	// The following fields are empty after a dry run.
 
 	RequestFile string // empty for a role that the policy does not name
 	Request     policydiff.JoinRequest
-	// Line is the request as the admins need it, and Checksum is for confirming it over another channel.
+	// Line is the encoded request to send to the admins. Checksum lets them confirm it over
+	// another channel.
 	Line, Checksum string
 	// Changed are the files that a newer invitation or policy has changed. The processes must be restarted.
 	Changed []string
@@ -84,11 +89,11 @@ func (j Joined) ReplacesRebuilder() bool {
 	return err == nil && known.Key.Fingerprint() != j.Request.Key.Fingerprint()
 }
 
-// Join installs one role of an installation on this machine, or completes one that was interrupted.
-// Under systemd it also starts the services.
+// Join installs one role of an installation on this machine, or completes an interrupted
+// join. Under systemd it also starts the services.
 //
-// If the role is installed already, it takes over the addresses in the invitation, and a witness
-// the key of the log.
+// If the role is already installed, Join updates its settings to the addresses in the
+// invitation. A witness also gets the log's new key.
 func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 	o.Role = o.ChosenRole()
 	o.Admin = o.Admin || o.AdminKey != ""
@@ -123,7 +128,9 @@ func (i Installer) Join(ctx context.Context, o JoinOptions) (Joined, error) {
 	return g.join(ctx, m)
 }
 
-// loadInvitation reads the invitation and an earlier request, and checks that they fit the place and the options.
+// loadInvitation reads the invitation and any earlier request into g, and checks that they
+// fit the place and the options. It fills in the party's name, and for a rebuilder under
+// systemd it may change g.Place to an instance.
 func (g *joiner) loadInvitation(r role) (err error) {
 	o := &g.options
 	if !g.System() && g.hasOnlyWitness() {
@@ -157,6 +164,9 @@ func (g *joiner) loadInvitation(r role) (err error) {
 	return g.checkSameInstallation()
 }
 
+// join carries out the plan m: it creates the missing files, updates the existing files,
+// reads the party's request, and then starts the services or adds the processes to
+// [ProcessesFile]. A dry run stops before any change.
 func (g joiner) join(ctx context.Context, m rolePlan) (j Joined, err error) {
 	j = Joined{Place: g.Place, Role: g.options.Role, Trusted: g.trusted, Settings: m.settings, SharesKeys: g.invitation.Rebuilder != nil}
 	j.Outcome.Plan = g.plan(m)
@@ -194,7 +204,7 @@ func (g joiner) join(ctx context.Context, m rolePlan) (j Joined, err error) {
 	return j, g.installer.startServices(ctx, j.Outcome.Plan)
 }
 
-// plan adds to the plan of a role what all roles have.
+// plan returns the plan of m, extended by the directories and files that all roles need.
 func (g joiner) plan(m rolePlan) Plan {
 	directories := []Directory{{g.Public(""), publicDir}, {g.Public("private"), privateDir}, {g.Private(g.options.Role, ""), privateDir}}
 	files := []File{{g.Public(policyFile), "policy that you trust", public, func(context.Context) ([]byte, error) { return encodePolicy(g.invitation.Policy) }}}
@@ -217,7 +227,7 @@ func (g joiner) plan(m rolePlan) Plan {
 // checkMachine returns an error if the machine lacks a program or a unit of the role.
 func (g joiner) checkMachine(m rolePlan) error {
 	for _, p := range m.processes {
-		if p.Program == "reprosign" { // it runs now
+		if p.Program == "reprosign" { // that is the running program
 			continue
 		}
 		if _, err := process.Beside(p.Program); err != nil {
@@ -230,7 +240,8 @@ func (g joiner) checkMachine(m rolePlan) error {
 	return nil
 }
 
-// update writes what the invitation changes in existing files, and returns those that differed.
+// update writes moved, the files with the invitation's bus address, and then the files from
+// m.update. It returns the paths of the files that changed.
 func (g joiner) update(ctx context.Context, m rolePlan, moved []content) ([]string, error) {
 	changed, err := rewrite(moved...)
 	if err != nil || m.update == nil {

@@ -7,15 +7,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// NewTrustFileAdvice says how a party replaces its lost trust file. The party must not download the
-// file itself, because it could not check what it gets.
+// NewTrustFileAdvice returns advice on how a party replaces its lost trust file. The party
+// must not download the file itself, because it could not verify the download.
 func NewTrustFileAdvice(file string) string {
 	return "an admin writes a new one with `reprosign trust export --dir trust`, and sends it to you; " +
 		"then run `cp trust/trust.json " + words.Shell(file) + "`"
 }
 
-// NewAddressAdvice says how the publisher that has joined in a directory follows the bus to another
-// address. It returns "" if no publisher has joined there.
+// NewAddressAdvice returns advice on how the publisher that has joined in dir switches to a
+// new address of the bus. It returns "" if no publisher has joined there.
 func NewAddressAdvice(dir string) string {
 	if !osfile.NameExists(Place{Dir: dir}.requestOf(publisherName)) {
 		return ""

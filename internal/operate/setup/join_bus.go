@@ -24,9 +24,10 @@ const (
 	busMetricsPort = 9522
 )
 
-// BusOptions are the [JoinOptions] that only this role has.
+// BusOptions are the [JoinOptions] that are specific to a bus host.
 type BusOptions struct {
-	// Certificate and Key are PEM files. If a host never got them, its operator runs the server.
+	// Certificate and Key are the PEM files for the NATS server that join installs. If they
+	// have never been given on a host, its operator runs the server.
 	Certificate, Key string
 }
 
@@ -40,9 +41,11 @@ type busHost struct {
 	own           *url.URL
 	others        []*url.URL
 	health        string
-	alreadyJoined bool // before this call
+	alreadyJoined bool // true if an earlier call has installed the role
 }
 
+// planBus plans a bus host: the process that follows the policy, and nats-server if join
+// manages it.
 func planBus(ctx context.Context, g joiner) (rolePlan, error) {
 	h := busHost{joiner: g, alreadyJoined: osfile.NameExists(g.Public(busSettings))}
 	if err := h.findAddresses(ctx); err != nil {
@@ -63,7 +66,8 @@ func planBus(ctx context.Context, g joiner) (rolePlan, error) {
 	return m, err
 }
 
-// findAddresses finds this host among the bus servers that the invitation lists.
+// findAddresses splits the invitation's bus servers into h.own and h.others, and sets the
+// address of the health checks.
 func (h *busHost) findAddresses(ctx context.Context) error {
 	name := h.options.Name
 	if h.alreadyJoined {
@@ -95,7 +99,8 @@ func (h *busHost) findAddresses(ctx context.Context) error {
 	return err
 }
 
-// follower returns what every bus host has.
+// follower returns the plan for reprosign bus, the process that every bus host runs to keep
+// the server's accounts in line with the policy.
 func (h busHost) follower() rolePlan {
 	p := part{
 		name: busName, program: "reprosign bus", file: h.Public(busSettings), example: busSettings,
@@ -129,7 +134,8 @@ func (h busHost) accounts(context.Context) ([]byte, error) {
 	return []byte(text), err
 }
 
-// followInvitation returns the follower's files. Unlike the parties, it has only one of the addresses.
+// followInvitation returns the settings and the CA file of reprosign bus, updated from the
+// invitation. Unlike the parties, that process connects only to its own server.
 func (h busHost) followInvitation() ([]content, error) {
 	f, err := readSettings(h.Public(busSettings))
 	if err != nil {
@@ -143,7 +149,9 @@ func (h busHost) followInvitation() ([]content, error) {
 	return []content{{Path: h.caFile(), Data: []byte(h.invitation.CA), Mode: public}, f.content()}, f.err
 }
 
-// checkExistingServer notices a forgotten certificate, and a server that the parties would not trust.
+// checkExistingServer checks the server that the operator runs. It returns an error if no
+// server responds, which suggests that the flags for the certificate were forgotten, or if
+// the parties would not trust the server.
 func (h busHost) checkExistingServer(ctx context.Context) error {
 	_, err := bus.Reach(ctx, h.own.String(), []byte(h.invitation.CA))
 	if err != nil && !errors.Is(err, bus.ErrUntrusted) {
@@ -153,8 +161,9 @@ func (h busHost) checkExistingServer(ctx context.Context) error {
 	return failure.Advise(err, "nothing was changed; the server needs a certificate for this name from the CA in the invitation")
 }
 
-// listen returns the address for a port. A host's name may lead to an address that is not its own,
-// as behind NAT, so that is every address, unless the name is only for this machine.
+// listen returns the listen address for port. It uses all interfaces unless the host is
+// local, because a host's name may resolve to an address that is not its own, as behind
+// NAT.
 func (h busHost) listen(port int) string {
 	host := h.own.Hostname()
 	if !h.local() {

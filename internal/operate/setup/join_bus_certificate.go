@@ -15,8 +15,9 @@ import (
 // maxServerPEM is the largest size of a file with a server's certificates or key, in bytes.
 const maxServerPEM = 1 << 20
 
-// serverKey returns the content of [Place.natsKey]. It reads the files that the options name, or else the
-// installed file. It checks either, because the invitation may have another name or CA now.
+// serverKey returns the content for [Place.natsKey]. It reads the files that the options
+// name, or else the installed file. It verifies the installed file too, because the
+// invitation may now have another host name or CA.
 func (h busHost) serverKey() ([]byte, error) {
 	file := cmp.Or(h.options.Bus.Certificate, h.natsKey())
 	chain, err := userfile.ReadSaved(file, maxServerPEM)
@@ -37,7 +38,8 @@ func (h busHost) serverKey() ([]byte, error) {
 	return key, nil
 }
 
-// checkServerKey does what the parties and the other servers will do.
+// checkServerKey verifies the PEM certificate chain and key in both, as the parties and the
+// other servers of a cluster will.
 func (h busHost) checkServerKey(both []byte) error {
 	pair, err := tls.X509KeyPair(both, both)
 	if err != nil {

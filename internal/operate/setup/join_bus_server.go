@@ -24,7 +24,8 @@ const (
 	natsUnit     = "reprosign-nats.service"
 	natsSettings = "nats-server.conf"
 
-	// routeOffset leads from the port for clients to that for the other servers: 4222 to 6222.
+	// routeOffset is the distance from the client port to the port for cluster routes, as
+	// from 4222 to 6222.
 	routeOffset = 2000
 	httpsPort   = 443
 )
@@ -32,10 +33,12 @@ const (
 // RunsNATS reports whether join has installed a NATS server here.
 func (p Place) RunsNATS() bool { return osfile.NameExists(p.natsKey()) }
 
-// natsKey returns the file with the server's key and certificate, which so change in one step.
+// natsKey returns the file with the server's TLS key and certificate. They share a file so
+// that they are replaced atomically.
 func (p Place) natsKey() string { return p.Private(busName, "server.pem") }
 
-// addServer adds nats-server to the role, and returns its files.
+// addServer adds nats-server to m. It also returns the current content of the server's
+// files, for updating an existing installation.
 func (h busHost) addServer(ctx context.Context, m *rolePlan) ([]content, error) {
 	o, err := h.serverOptions(ctx)
 	if err != nil {
@@ -107,8 +110,9 @@ func routeOf(server *url.URL) string {
 	return net.JoinHostPort(server.Hostname(), strconv.Itoa(portOf(server)+routeOffset))
 }
 
-// webSocket returns the address for parties that can only reach port 443, if the server has or
-// can have that port.
+// webSocket returns the WebSocket listen address for parties that can reach only port 443.
+// It returns "" if the host is local, if 443 is the client port, or if the port is not
+// available.
 func (h busHost) webSocket(ctx context.Context) string {
 	if h.local() || portOf(h.own) == httpsPort {
 		return ""
@@ -129,7 +133,7 @@ func (h busHost) checkServerCanRun(ctx context.Context, addresses []string) erro
 		return failure.Advise(errors.New("nats-server is not installed"), "nothing was changed; install version 2.12 or newer from nats.io as /usr/bin/nats-server")
 	}
 	if h.RunsNATS() {
-		return nil // it may have the ports now
+		return nil // the running server may hold the ports itself
 	}
 	for _, address := range addresses {
 		if err := tryListen(ctx, address); err != nil {

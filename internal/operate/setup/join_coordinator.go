@@ -17,13 +17,13 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// furtherCoordinator is a coordinator that joins, with its dashboard. It has keys of its own, and
-// shares database, bus and the log's key.
+// furtherCoordinator plans an additional coordinator with its dashboard. It has its own
+// keys, but shares the database, the bus and the log's key with the other coordinators.
 type furtherCoordinator struct {
 	joiner
 
-	secrets coordinatorSecrets // empty if the invitation only tells a new address of the bus
-	layout  Installation       // what init would install here
+	secrets coordinatorSecrets // empty if the invitation only announces a new address of the bus
+	layout  Installation       // the installation that init would create here; it supplies paths and defaults
 }
 
 func planCoordinator(ctx context.Context, g joiner) (m rolePlan, err error) {
@@ -47,7 +47,8 @@ func planCoordinator(ctx context.Context, g joiner) (m rolePlan, err error) {
 
 func (c furtherCoordinator) settingsFile() string { return c.Public("coordinator.toml") }
 
-// checkPlace refuses a place with another coordinator. A coordinator from an interrupted run has our name.
+// checkPlace returns an error if the place contains another coordinator. A coordinator with
+// the same name is from an earlier run, and is accepted.
 func (c furtherCoordinator) checkPlace() error {
 	f, err := readSettings(c.settingsFile())
 	if osfile.NameExists(c.Public(AnswersFile)) || err == nil && f.get("name") != c.options.Name {
@@ -119,7 +120,8 @@ func (c furtherCoordinator) request() (policydiff.JoinRequest, error) {
 	return r, keys.err
 }
 
-// update follows a new --address, a database that has moved, and the next log after a restore.
+// update returns the files that apply a new --address, a moved database, or the next log
+// after a restore.
 func (c furtherCoordinator) update(ctx context.Context) ([]content, error) {
 	coordinator, err := readSettings(c.settingsFile())
 	if err != nil {
@@ -159,8 +161,10 @@ func (c furtherCoordinator) followAddress(coordinator, dashboard *settingsFile) 
 	}
 }
 
-// followLog takes the log's key only with a newer policy, so that an old invitation cannot undo a
-// change of that key. The policy comes last: until then an interrupted run is repeated.
+// followLog returns the files with the invitation's log key and policy, and sets that key
+// in the coordinator's settings. It does so only if the policy is newer than the pinned
+// policy, so that an old invitation cannot undo a change of the key. The policy comes last,
+// so that an interrupted run is repeated.
 func (c furtherCoordinator) followLog(coordinator *settingsFile) ([]content, error) {
 	pinned, err := config.LoadPolicy(c.layout.PolicyFile())
 	if err != nil || c.trusted.Serial <= pinned.Newest().Serial {

@@ -14,20 +14,23 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/jsonerror"
 )
 
-// Invitation is what a machine needs to join: one file, which an admin hands over. Whoever changes
-// it on the way could lead that machine to another policy, even if it is encrypted.
+// Invitation is the file that an admin hands over so that a machine can join. It is not
+// authenticated, even if it is encrypted: an attacker who changes it in transit could make
+// that machine trust another policy.
 type Invitation struct {
 	Bus    string           `json:"bus"`         // URLs, separated by commas
 	CA     string           `json:"ca,omitzero"` // certificate of the bus, PEM
 	Policy *attest.Envelope `json:"policy"`      // which the machine pins
 	Schema string           `json:"schema"`
 
-	// Invitations for new operators and witnesses have none of the rest, which released programs refuse.
+	// Invitations for new operators and witnesses omit the following fields, because
+	// released programs reject them.
 
 	Role      string `json:"role,omitzero"`
 	Dashboard string `json:"dashboard,omitzero"` // URL
 
-	// An invitation with one of these is written only encrypted.
+	// An invitation with one of the following fields contains secrets, and is written only
+	// in encrypted form.
 
 	Coordinator *coordinatorSecrets `json:"coordinator,omitzero"`
 	Rebuilder   *rebuilderSecrets   `json:"rebuilder,omitzero"`
@@ -40,7 +43,7 @@ const (
 	maxInvitation = 8 << 20
 )
 
-// forRole returns the invitation as a role gets it.
+// forRole returns i with the fields that an invitation for role has.
 func (i Invitation) forRole(role string) Invitation {
 	if role == rebuilderName || role == witnessName {
 		return Invitation{Bus: i.Bus, CA: i.CA, Policy: i.Policy, Rebuilder: i.Rebuilder}
@@ -112,8 +115,9 @@ func openInvitation(file string, identity *sealed.PrivateKey) (Invitation, *poli
 	return i, trusted, nil
 }
 
-// parseInvitation reads an invitation. Its policy is signed by enough of its own admins; whether
-// they are the right ones, only the reader can know.
+// parseInvitation parses an invitation, and returns it with its policy. It verifies that
+// enough of the policy's own admins have signed. Only the user can know whether these are
+// the right admins.
 func parseInvitation(data []byte) (Invitation, *policy.Version, error) {
 	var i Invitation
 	if err := jsonerror.CheckPasted(data); err != nil {

@@ -45,7 +45,8 @@ func (s *rebuilderSecrets) copyIdentity(o *JoinOptions) error {
 	return nil
 }
 
-// chooseOperatorAndArch sets in whose name the rebuilder votes, and on which architecture. Both stay as an earlier call chose them.
+// chooseOperatorAndArch sets the operator for whom the rebuilder votes, and its
+// architecture. Neither may differ from the request of an earlier call.
 func (o *Operator) chooseOperatorAndArch(g joiner) error {
 	o.Owner = cmp.Or(g.options.Operator, g.earlier.Operator, o.Name)
 	o.Architecture = cmp.Or(packaging.Architecture(g.options.Architecture), architectureOf(g.earlier))
@@ -95,7 +96,8 @@ func (o *Operator) checkShared() error {
 	return nil
 }
 
-// checkFurtherRebuilder says early what the admins would refuse.
+// checkFurtherRebuilder returns an error if the admins would reject this rebuilder as an
+// additional rebuilder of its operator.
 func (o *Operator) checkFurtherRebuilder(g joiner) error {
 	if o.Admin {
 		return failure.Advise(failure.Usagef("a further rebuilder of operator %s cannot bring an admin key", o.Owner),

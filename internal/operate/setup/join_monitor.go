@@ -21,18 +21,20 @@ import (
 const (
 	monitorSettings = "monitor.toml"
 	monitorUnit     = "reprosign-monitor.service"
-	// monitorPort is for metrics. Like [witnessMetricsPort], it is far from those that other roles choose.
+	// monitorPort is the default port for metrics. Like [witnessMetricsPort], it is far
+	// from the ports of the other roles.
 	monitorPort = 9569
 )
 
-// MonitorOptions are the [JoinOptions] of a monitor. Empty ones leave its settings as they are.
+// MonitorOptions are the [JoinOptions] of a monitor. An empty field leaves the existing
+// setting unchanged.
 type MonitorOptions struct {
 	Dashboards []string // URLs, in addition to the URL in the invitation
 	HSMCounts  []string // URLs of the signers' metrics
 	Webhook    string   // file with the URL to which alarms are posted
 }
 
-// monitorInstall is the installation of a monitor.
+// monitorInstall plans the installation of a monitor.
 type monitorInstall struct {
 	joiner
 
@@ -70,7 +72,7 @@ func commaList(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 }
 
-// union returns a, and then what only b has.
+// union returns the elements of a, followed by the elements of b that a lacks.
 func union(a, b []string) []string {
 	return slices.Concat(a, slices.DeleteFunc(slices.Clone(b), func(s string) bool { return slices.Contains(a, s) }))
 }
@@ -84,7 +86,8 @@ func checkSources(flag string, urls []string) error {
 	return nil
 }
 
-// readWebhook returns the content of a file with a URL. Errors do not quote it: it may hold a secret.
+// readWebhook returns the content of file, which must be an HTTP or HTTPS URL, or nil if
+// file is empty. Its errors do not quote the URL, which may contain a secret.
 func readWebhook(file string) ([]byte, error) {
 	if file == "" {
 		return nil, nil
@@ -166,8 +169,9 @@ func (w monitorInstall) update(context.Context) ([]content, error) {
 	return append(files, f.content()), f.err
 }
 
-// dashboardsAfter returns the new list of dashboards for the settings. An invitation knows only one
-// coordinator's dashboard, so without the option the result also keeps the earlier dashboards.
+// dashboardsAfter returns the dashboards that replace before in the settings. An invitation
+// names only one coordinator's dashboard, so unless --dashboard is given, the result keeps
+// the dashboards in before.
 func (w monitorInstall) dashboardsAfter(before []string) []string {
 	if w.options.Monitor.Dashboards != nil {
 		return w.dashboards

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// Operator is the installation of a further operator: one rebuilder, which joins an [Installation].
+// Operator is the installation of an additional operator: one rebuilder that joins an
+// [Installation].
 type Operator struct {
 	Place
 	Tools
@@ -21,7 +22,7 @@ type Operator struct {
 	Owner   string // the name of its operator
 	Admin   bool   // whether the operator also signs policies
 	Port    int    // for health checks, on this machine only
-	UIDBase int    // of builds; 0 means the default
+	UIDBase int    // first user id for builds; 0 means the default
 	Bus, CA string // URL, and the file with its certificate
 
 	heldKey, heldAdminKey *sshagent.Key     // nil unless the key is in ssh-agent

@@ -16,9 +16,10 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// checkSameInstallation guards against a mistaken file: all roles in a place belong to one
-// installation. No signature covers the address in an invitation, so only the channel that it
-// came over can vouch for it.
+// checkSameInstallation returns an error if the invitation is for another installation than
+// the roles that the place already has. It guards only against mistakes: no signature
+// covers the address in an invitation, so only the channel that delivered it can vouch for
+// it.
 func (g joiner) checkSameInstallation() error {
 	if foreign, err := g.isForeign(g.trusted); err != nil || !foreign {
 		return err
@@ -31,7 +32,8 @@ func (p Place) errAnotherInstallation() error {
 		"nothing was changed; to join the other installation too, choose a new directory with --dir")
 }
 
-// isForeign reports whether a place belongs to another installation than a policy does.
+// isForeign reports whether p has pinned a policy of another installation than that of
+// invited. It returns false if p has no pinned policy.
 func (p Place) isForeign(invited *policy.Version) (bool, error) {
 	file := p.Public(policyFile)
 	if f, err := readSettings(p.rebuilderFile()); err == nil && !osfile.NameExists(file) {
@@ -47,8 +49,9 @@ func (p Place) isForeign(invited *policy.Version) (bool, error) {
 	if overlap(installationKeys(pinned.Newest()), installationKeys(invited)) {
 		return false, nil
 	}
-	// All of those may have been replaced. A rebuilder alone says nothing, nor does an admin:
-	// either may use one key in several installations.
+	// All installation keys may have been replaced. Then require both a common rebuilder
+	// key and enough signatures by the pinned policy's admins. Neither suffices alone,
+	// because a rebuilder or an admin may use one key in several installations.
 	own, _, _ := readRequest(p.requestOf(rebuilderName)) // empty if there is none
 	return !overlap(append(rebuilderKeys(pinned.Newest()), own.Key.String()), rebuilderKeys(invited)) || pinned.Add(invited.Envelope) != nil, nil
 }
@@ -57,7 +60,8 @@ func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(key string) bool { return slices.Contains(b, key) })
 }
 
-// installationKeys returns the keys that serve only one installation.
+// installationKeys returns the keys in p that identify an installation, because they are
+// not used in any other.
 func installationKeys(p *policy.Version) []string {
 	keys := policydiff.InstallationOf(&p.Policy)
 	for _, s := range p.Signers {
@@ -73,15 +77,17 @@ func rebuilderKeys(p *policy.Version) (keys []string) {
 	return keys
 }
 
-// followBus returns the files that take over the bus of the invitation, for all roles in the place
-// that have the same bus as the settings own. The pinned policy stays: newer ones come over the bus.
+// followBus returns the files that switch the place to the invitation's bus. It changes the
+// settings of each role that uses the same bus as the settings file own. The pinned policy
+// stays, because newer policies arrive over the bus.
 func (g joiner) followBus(own string) ([]content, error) {
 	clients, err := g.readExisting(append(g.busClients(), "coordinator.toml"))
 	clients = slices.DeleteFunc(clients, func(f *settingsFile) bool { return f.get("nats.url") == "" })
 	if err != nil || len(clients) == 0 || g.invitation.Bus == "" {
 		return nil, err
 	}
-	// The settings that tell the former address are written last, so that an interrupted call continues.
+	// The file from which the former address is read is written last, so that an
+	// interrupted call can resume.
 	last := len(clients) - 1
 	if i := slices.IndexFunc(clients, func(f *settingsFile) bool { return f.path == own }); i >= 0 {
 		clients[i], clients[last] = clients[last], clients[i]
@@ -112,8 +118,8 @@ func (g joiner) followBus(own string) ([]content, error) {
 	return files, nil
 }
 
-// caSetting returns nats.ca for a settings file. A file that names the policy by a relative path
-// can be moved with its directory, and must remain so.
+// caSetting returns the value of nats.ca for f. If f names the policy by a relative path,
+// the result is relative too, so that the directory can still be moved.
 func (g joiner) caSetting(f *settingsFile) string {
 	if f.get("trust") == policyFile {
 		return g.relative(g.caFile())
@@ -121,7 +127,8 @@ func (g joiner) caSetting(f *settingsFile) string {
 	return g.caFile()
 }
 
-// addProcesses appends to [ProcessesFile], which another role may have written, those that it lacks.
+// addProcesses appends to [ProcessesFile] the processes in list that it lacks. Another role
+// may have written that file.
 func (p Place) addProcesses(list []Process) error {
 	text, err := userfile.ReadSaved(p.Public(ProcessesFile), maxSettings)
 	if len(list) == 0 || errors.Is(err, fs.ErrNotExist) {

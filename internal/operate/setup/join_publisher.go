@@ -12,12 +12,14 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// publisherSettings is for a publisher on a machine whose [commandSettings] are another party's.
+// publisherSettings is the name of a publisher's settings file if [commandSettings] already
+// belongs to another party.
 const publisherSettings = "publisher.toml"
 
-// planPublisher sets no dashboard: the commands then need only the bus, which may be all that a
-// CI job reaches, and which outlasts any one coordinator. The paths in the settings are relative, so
-// that a CI job can unpack the directory anywhere.
+// planPublisher plans a publisher's keys and settings. The settings name no dashboard, so
+// that the commands need only the bus, which may be all that a CI job can reach, and which
+// outlasts any one coordinator. Their paths are relative, so that a CI job can unpack the
+// directory anywhere.
 func planPublisher(_ context.Context, g joiner) (rolePlan, error) {
 	if osfile.NameExists(g.Public(AnswersFile)) {
 		return rolePlan{}, failure.Advise(failure.Usagef("%s contains a full installation, which has a publisher", g.Public("")), "choose another directory with --dir")
@@ -56,15 +58,17 @@ func planPublisher(_ context.Context, g joiner) (rolePlan, error) {
 	}, nil
 }
 
-// updatePinnedPolicy returns the policy of the invitation as the pinned one, if it follows from that.
-// Services learn new policies by themselves, but a publisher's verdicts rest on this file: they
-// say insecure as long as it does, and know only its stolen keys.
+// updatePinnedPolicy returns the file that pins the invitation's policy, if that policy is
+// newer than the pinned policy and follows from it. Services fetch new policies by
+// themselves, but a publisher's verdicts depend on this file: they take the insecure flag
+// and the stolen keys from it.
 func (g joiner) updatePinnedPolicy(context.Context) ([]content, error) {
 	pinned, err := config.LoadPolicy(g.Public(policyFile))
 	if err != nil || pinned.Newest().Serial >= g.trusted.Serial {
 		return nil, err
 	}
-	// A trust file that a person has put there may say more than its policy, such as whose cosignatures count.
+	// Replace only a file that contains the bare policy. A trust file that the user has put
+	// there may contain more, such as the witnesses whose cosignatures count.
 	own := pinned.Newest()
 	written, _ := encodePolicy(own.Envelope) // it was just decoded
 	text, err := os.ReadFile(g.Public(policyFile))

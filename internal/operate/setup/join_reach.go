@@ -16,8 +16,9 @@ const (
 	adviceWebSocket  = "if this machine may only use port 443, ask the admins to open it: docs/start/add-operators.md, \"Port 443\""
 )
 
-// chooseBusURL sets the URL in the invitation to the one at which this machine reaches the bus. It refuses
-// what waiting would not cure. A bus that is away is no error, because it may be set up later.
+// chooseBusURL sets g.invitation.Bus to the URL at which this machine reaches the bus. It
+// returns an error for a permanent problem, such as an untrusted certificate. An
+// unreachable bus is not an error, because it may be set up later.
 func (g *joiner) chooseBusURL(ctx context.Context) error {
 	if a, err := readAnswers(g.Place); err == nil && a.BusURL() == g.invitation.Bus {
 		g.invitation.Bus = a.localBusURL()
@@ -32,6 +33,8 @@ func (g *joiner) chooseBusURL(ctx context.Context) error {
 	}
 }
 
+// chooseExternalBusURL implements chooseBusURL for the roles that may connect through a
+// proxy or over WebSocket.
 func (g *joiner) chooseExternalBusURL(ctx context.Context) error {
 	if err := proxy.Adopt(g.ProxyFile(g.options.Role)); err != nil {
 		return err
@@ -54,7 +57,7 @@ func (g *joiner) chooseExternalBusURL(ctx context.Context) error {
 	g.installer.Warn("the bus does not answer now: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	switch web := bus.OverHTTPS(invited); {
 	case web == "":
-	case g.hasBus(web): // an earlier call has found that way
+	case g.hasBus(web): // an earlier call has chosen WebSocket
 		g.invitation.Bus = web
 	default:
 		g.installer.Hint("behind a proxy, run this command again with HTTPS_PROXY; %s", adviceWebSocket)
@@ -62,7 +65,8 @@ func (g *joiner) chooseExternalBusURL(ctx context.Context) error {
 	return nil
 }
 
-// permanentReachError returns an error of [bus.Reach] with advice, or nil if the bus may only be away.
+// permanentReachError returns err, an error of [bus.Reach], with advice if waiting would
+// not fix it. It returns nil if the bus may just be down.
 func permanentReachError(err error) error {
 	switch refusal, proxied := errors.AsType[*proxy.Error](err); {
 	case errors.Is(err, bus.ErrUntrusted):
@@ -85,7 +89,8 @@ func (p Place) hasBus(url string) bool {
 // ProxyFile returns the file with the proxy of a process. Its unit and reprosign run read it.
 func (p Place) ProxyFile(process string) string { return p.Private(process, "proxy.env") }
 
-// storeProxy stores the proxy of this command for a service that connects from outside.
+// storeProxy saves the proxy variables of this command for a rebuilder or monitor. If the
+// role was already installed, it adds a changed file to j.Changed.
 func (g joiner) storeProxy(j *Joined) error {
 	variables := proxy.Current()
 	if variables == nil || j.Role != rebuilderName && j.Role != monitorName {

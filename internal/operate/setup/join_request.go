@@ -31,8 +31,9 @@ func (g joiner) requestFile(request func() (policydiff.JoinRequest, error)) File
 	}}
 }
 
-// readRequest reads the party's request. If the installation has changed all keys by which the request names
-// it, readRequest puts the invitation's keys into the request. The request's checksum stays the same.
+// readRequest reads the party's request from file into j. A request identifies its
+// installation by keys. If all of these have changed, readRequest rewrites the file with
+// the keys from the invitation. The request's checksum stays the same.
 func (j *Joined) readRequest(file string) (err error) {
 	j.RequestFile = file
 	if j.Request, j.Line, err = readRequest(file); err != nil {
@@ -53,8 +54,9 @@ func (j *Joined) readRequest(file string) (err error) {
 	return err
 }
 
-// earlierRequest returns the request of an earlier call, which is empty if there was none. It
-// refuses options that contradict it.
+// earlierRequest returns the request that an earlier call wrote to file, or the zero
+// request if there is none. It returns an error if o contradicts that request, or if
+// neither provides a name.
 func earlierRequest(file string, o JoinOptions) (policydiff.JoinRequest, error) {
 	r, _, err := readRequest(file)
 	switch {

@@ -17,16 +17,19 @@ const (
 	monitorName = "monitor"
 )
 
-// role is a part of an installation that a machine can take by joining.
+// role describes how a machine joins as one kind of process.
 type role struct {
-	// plan checks the options and looks at this machine. It changes nothing.
+	// plan validates the options, inspects this machine, and returns what to install. It
+	// changes nothing.
 	plan func(ctx context.Context, g joiner) (rolePlan, error)
-	// secrets adds to an invitation what a second machine of this role cannot make itself. It
-	// runs on a machine that has the role, and is nil for roles that need no secret.
+	// secrets adds to an invitation the secrets that another machine with this role cannot
+	// generate itself. It runs on a machine that has the role, and is nil for roles that
+	// need no secret.
 	secrets func(ctx context.Context, i Installer, p Place, to *Invitation) error
-	// isParty says that the policy names those who have this role, so they send a request.
+	// isParty is true if the policy lists the holders of this role, who therefore send a
+	// request to the admins.
 	isParty     bool
-	defaultName string // of a party that gives none; if empty, it must
+	defaultName string // used without --name; if empty, --name is required
 }
 
 func roles() map[string]role {
@@ -37,7 +40,7 @@ func roles() map[string]role {
 		publisherName:   {plan: planPublisher, isParty: true},
 		rebuilderName:   {plan: planRebuilder, secrets: inviteRebuilder, isParty: true},
 		signerName:      {plan: planSigner, secrets: inviteSigner, isParty: true},
-		witnessName:     {isParty: true}, // it follows policies instead of a bus: see joinWitness
+		witnessName:     {isParty: true}, // a witness does not use the bus; see joinWitness
 	}
 }
 
@@ -52,7 +55,8 @@ func roleOf(name string) (role, error) {
 	return r, nil
 }
 
-// joiner is a machine that joins, with an invitation that fits its role and its place.
+// joiner holds the state of one [Installer.Join]: the place to install in, the options, and
+// the invitation.
 type joiner struct {
 	Place
 
@@ -71,10 +75,12 @@ func (g joiner) caFile() string {
 	return g.Public("bus.pem")
 }
 
-// rolePlan is what a role installs. [Installer.Join] adds what all roles have: the directories for
-// settings, keys and state, the pinned policy, the certificate of the bus, and [ProcessesFile].
+// rolePlan describes what one role installs. [Installer.Join] adds what all roles need: the
+// directories for settings, keys and state, the pinned policy, the certificate of the bus,
+// and [ProcessesFile].
 type rolePlan struct {
-	// The last of its files completes a role that has no request.
+	// For a role without a request, the last file of Plan marks the installation as
+	// complete.
 	Plan
 
 	processes []Process // for reprosign run
@@ -84,9 +90,10 @@ type rolePlan struct {
 
 	// request returns a party's request, once its files exist. Join adds role and installation.
 	request func() (policydiff.JoinRequest, error)
-	// update returns files as the invitation and the options require them, once the plan's files
-	// exist. Join itself takes care of nats.url and nats.ca in [Place.busClients].
+	// update returns the content that files must have for the invitation and the options.
+	// It is called once the plan's files exist. Join itself updates nats.url and nats.ca in
+	// [Place.busClients].
 	update func(ctx context.Context) ([]content, error)
-	// close releases what the plan's files have opened.
+	// close releases the resources that were opened to create the plan's files.
 	close func()
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// planSigner plans the first signer of an installation, which prepares the device, or a further
-// one, whose invitation gives access to that device.
+// planSigner plans either the first signer of an installation, which prepares the device,
+// or an additional signer, whose invitation gives access to that device.
 func planSigner(ctx context.Context, g joiner) (rolePlan, error) {
 	s, err := g.signerSettings(ctx)
 	switch {
@@ -73,8 +73,9 @@ func freeLoopback(ctx context.Context, usual int) (string, error) {
 	return net.JoinHostPort(loopback, strconv.Itoa(port)), err
 }
 
-// signerMember returns what every signer installs, but for its settings and the files of its device.
-// The machine may also run the software HSM, or make the backups of a real one.
+// signerMember returns the plan that all signers share, without the settings file and the
+// files of the device. simulates is true if the machine also runs the software HSM, and
+// backsUp if it makes the backups of a NetHSM.
 func (g joiner) signerMember(s *Signer, simulates, backsUp bool) rolePlan {
 	m := rolePlan{settings: s.file, request: g.signerRequest}
 	m.Directories = append(g.signerDirectories(simulates), Directory{s.State, privateDir})

@@ -14,18 +14,20 @@ import (
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
-// signerAnswersFile has the [Answers] of a first signer, so that an interrupted join cannot go on
-// with another device or other keys.
+// signerAnswersFile stores the [Answers] of a first signer, so that an interrupted join
+// cannot resume with another device or other keys.
 const signerAnswersFile = "signer-answers.toml"
 
-// SignerOptions are the [JoinOptions] that only this role has. They are as in [InitOptions].
+// SignerOptions are the [JoinOptions] that are specific to a signer. The fields have the
+// same meaning as in [InitOptions].
 type SignerOptions struct {
-	Answers   Answers // only those about the device and the keys
+	Answers   Answers // only the answers about the device and the keys
 	Import    KeyImport
 	Seal, PIN bool
 }
 
-// checkUnused refuses options for a signer that takes device and keys from another.
+// checkUnused returns an error if any option is set. It is for a signer that gets its
+// device and keys from another signer.
 func (o SignerOptions) checkUnused() error {
 	if o == (SignerOptions{}) {
 		return nil
@@ -33,7 +35,9 @@ func (o SignerOptions) checkUnused() error {
 	return failure.Advise(failure.Usagef("only the first signer takes flags for the device and its keys"), "omit them: this signer uses the device and keys that the first signer has set up")
 }
 
-// planFirstSigner plans what init does about the device, for the suite and the index of the policy.
+// planFirstSigner plans the first signer of an installation. Like init, it prepares the
+// device and creates the keys, here for the first suite of the invitation's policy and its
+// indexes.
 func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error) {
 	i := g.installer
 	o := g.options.Signer
@@ -60,7 +64,8 @@ func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error
 		}
 		m.close = c.close
 		in.Certify = func(ctx context.Context, k SigningKey) ([]byte, error) {
-			// Flags may have corrected them. From now on they are fixed.
+			// Save the answers, which flags may have corrected. Once a key exists, they
+			// cannot change.
 			if err := answers.save(g.Public(signerAnswersFile)); err != nil {
 				return nil, err
 			}
@@ -87,7 +92,8 @@ func (g joiner) planFirstSigner(ctx context.Context, s *Signer) (rolePlan, error
 	return m, nil
 }
 
-// signerAnswers returns what was decided about the device and its keys, earlier or now.
+// signerAnswers returns the answers about the device and its keys: those of an earlier run,
+// with any permitted corrections, or else new answers from o and the policy.
 func (g joiner) signerAnswers(ctx context.Context, o SignerOptions) (Answers, error) {
 	a := o.Answers
 	a.Imported = o.Import.given()
@@ -122,7 +128,8 @@ func (g joiner) signerAnswers(ctx context.Context, o SignerOptions) (Answers, er
 
 const furtherSignerAdvice = "a further signer joins with the output of reprosign invite signer --to KEY, from the first signer's machine"
 
-// copyFromSuite sets the answers that init has got about the suite, as far as its keys depend on them.
+// copyFromSuite derives from p the answers about the log and the first suite on which the
+// signing keys depend. It fails if that suite already has a key for its files.
 func (a *Answers) copyFromSuite(p *policy.Policy) error {
 	s := &p.Suites[0]
 	if len(fileKeys(s)) > 0 {
@@ -147,7 +154,8 @@ func (a *Answers) copyFromSuite(p *policy.Policy) error {
 	return nil
 }
 
-// FirstSigner returns what a signer has set up. It is false unless the signer was the installation's first.
+// FirstSigner returns the place and the answers of the signer that has joined, and reports
+// whether it was the installation's first signer.
 func (j Joined) FirstSigner() (Installation, bool) {
 	a, err := readAnswersFile(j.Public(signerAnswersFile))
 	return Installation{Place: j.Place, Answers: a}, err == nil

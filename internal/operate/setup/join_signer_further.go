@@ -21,8 +21,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// planFurtherSigner plans a signer that uses the device of the one that has invited it. If it has
-// joined already, it takes over what has changed there.
+// planFurtherSigner plans an additional signer, which uses the same device as the inviting
+// signer. If it has already joined, the plan updates its settings and files from the
+// invitation.
 func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, error) {
 	x := g.invitation.Signer
 	files, err := g.invitedFiles(s)
@@ -68,8 +69,10 @@ func (g joiner) planFurtherSigner(ctx context.Context, s *Signer) (rolePlan, err
 	return m, nil
 }
 
-// remainingMoveFiles returns the files that a signer lacks which administers its NetHSM. It refuses to change
-// the others, or the keys: they may be newer than the invitation, and exist nowhere else.
+// remainingMoveFiles returns the files that s still lacks, where s already administers its
+// NetHSM. This is allowed only to resume a move: it returns an error if the invitation
+// would change the keys or secrets of s, because these may be newer than the invitation,
+// and exist nowhere else.
 func (x *signerSecrets) remainingMoveFiles(s *Signer, files []File) ([]File, error) {
 	own, err := s.Place().readSignerSecrets(true)
 	if err != nil {
@@ -86,7 +89,8 @@ func (x *signerSecrets) remainingMoveFiles(s *Signer, files []File) ([]File, err
 	return slices.DeleteFunc(files, func(f File) bool { return osfile.NameExists(f.Path) }), nil
 }
 
-// invitedFiles returns the files of the invitation at their places.
+// invitedFiles validates the signer's secrets in the invitation, and returns them as files
+// with their local paths.
 func (g joiner) invitedFiles(s *Signer) ([]File, error) {
 	x := g.invitation.Signer
 	if err := x.check(); err != nil {
@@ -111,7 +115,8 @@ func (g joiner) invitedFiles(s *Signer) ([]File, error) {
 	return files, nil
 }
 
-// checkNotOlder refuses to undo the extension or revocation of an OpenPGP certificate.
+// checkNotOlder returns an error if replacing the OpenPGP certificate in file with offered
+// would undo an extension or a revocation.
 func checkNotOlder(file string, offered []byte) error {
 	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -135,7 +140,8 @@ func checkNotOlder(file string, offered []byte) error {
 	return nil
 }
 
-// useInvitedDevice sets the device of the invitation, and checks that this machine can use it.
+// useInvitedDevice configures s for the device in the invitation, and checks that this
+// machine can use it.
 func (g joiner) useInvitedDevice(ctx context.Context, s *Signer) (err error) {
 	x := g.invitation.Signer
 	o := g.options.Signer
@@ -178,7 +184,8 @@ func (g joiner) useInvitedDevice(ctx context.Context, s *Signer) (err error) {
 	return failure.Advise(g.installer.Driver.CheckLogin(ctx, s, x.Items[passphraseItem]), "nothing was changed; the invitation may be outdated, so create a new invitation")
 }
 
-// useInvitedKeys sets the keys of the invitation.
+// useInvitedKeys replaces the keys in s with the keys in the invitation, and copies the
+// related settings. It warns of each OpenPGP key that s loses.
 func (g joiner) useInvitedKeys(s *settings.Signer) {
 	x := g.invitation.Signer
 	for _, held := range s.Certificates {
