@@ -35,7 +35,7 @@ type ApprovedParts struct {
 func BuildApproved(p ApprovedParts) (*ApprovedBundle, error) {
 	b, err := buildApproved(p)
 	if err == nil {
-		_, err = verifyApproved(b, asSigner(b.Policies))
+		_, err = verifyApproved(b, builderPath(b.Policies))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("building evidence of an approval: %w", err)
@@ -56,7 +56,7 @@ func buildApproved(p ApprovedParts) (*ApprovedBundle, error) {
 		return nil, err
 	}
 	b := &ApprovedBundle{Certificate: p.Certificate.Binary(), MediaType: ApprovedMediaType, Policies: p.Policies, Signature: p.Signature}
-	if b.Decision, err = rules.prove(p.Decision, d.Policy, d.Signer); err != nil {
+	if b.Decision, err = rules.newSigstore(p.Decision, d.Policy, d.Signer); err != nil {
 		return nil, fmt.Errorf("decision: %w", err)
 	}
 	return b, nil

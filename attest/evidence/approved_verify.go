@@ -14,31 +14,31 @@ import (
 // only if the user has chosen to accept that. Call [ApprovedReport.CheckFile] or
 // [ApprovedReport.CheckTag] next. Errors wrap [ErrNotVerified].
 func VerifyApproved(b *ApprovedBundle, t Trust) (*ApprovedReport, error) {
-	return verifyApproved(b, path{trust: t, proof: b.Proof})
+	return verifyApproved(b, policyPath{trust: t, proof: b.Proof})
 }
 
 // approvedVerifier holds the state of one verification of an [ApprovedBundle]. Its steps
 // run in order, and each stores results that later steps use. A step returns the detail
 // text for its [Step].
 type approvedVerifier struct {
-	path
+	policyPath
 
 	bundle    *ApprovedBundle
 	report    *ApprovedReport
 	approvers []attest.VerifierKey // keys of the approvers that the decision names
 }
 
-func verifyApproved(b *ApprovedBundle, p path) (*ApprovedReport, error) {
+func verifyApproved(b *ApprovedBundle, p policyPath) (*ApprovedReport, error) {
 	if err := b.check(); err != nil {
 		return nil, notVerified("bundle", err)
 	}
 	r := &ApprovedReport{}
-	v := &approvedVerifier{path: p, bundle: b, report: r}
+	v := &approvedVerifier{policyPath: p, bundle: b, report: r}
 	steps, err := runSteps([]step{
 		{"pinned policy", v.checkPinnedPolicy},
 		{"policy chain", v.checkPolicyChain},
 		{"decision in the log", v.checkDecisionLogged},
-		{"policy in force", func() (string, error) { return v.inForceAt(r.Decision.Decided, r.Seen) }},
+		{"policy in force", func() (string, error) { return v.checkInForce(r.Decision.Decided, r.Seen) }},
 		{"approval", v.checkApproval},
 		{"certificate", v.checkCertificate},
 		{"signature", v.checkSignature},
@@ -61,7 +61,7 @@ func (v *approvedVerifier) checkPolicyChain() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	version, detail, err := v.follow(v.bundle.Policies, under{claimed.Policy, claimed.PolicySerial, "approval", "decided"})
+	version, detail, err := v.linkPolicies(v.bundle.Policies, claimedPolicy{claimed.Policy, claimed.PolicySerial, "approval", "decided"})
 	if err != nil {
 		return "", err
 	}
@@ -82,7 +82,7 @@ func (v *approvedVerifier) checkDecisionLogged() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	e, err := v.logged(v.bundle.Decision, d.Signer)
+	e, err := v.checkLogged(v.bundle.Decision, d.Signer)
 	if err != nil {
 		return "", err
 	}
@@ -90,7 +90,7 @@ func (v *approvedVerifier) checkDecisionLogged() (string, error) {
 	r.LogIndex = e.index
 	r.TreeSize = e.treeSize
 	r.Seen = e.seen
-	r.Witnesses = e.by
+	r.Witnesses = e.cosignatures
 	return e.describe(d.Decided), nil
 }
 

@@ -31,12 +31,12 @@ func NewBatch(t Trust) *Batch {
 // Verify returns the same result as the function [Verify] does for bundle and the batch's
 // trust.
 func (b *Batch) Verify(bundle *Bundle) (*Report, error) {
-	p := path{trust: b.trust, proof: bundle.Proof}
+	p := policyPath{trust: b.trust, proof: bundle.Proof}
 	if b.chain != nil && hasInOrder(b.chain, bundle.Policies) {
 		p.chain = b.chain.Clone()
-		p.known = true
+		p.chainPreloaded = true
 	}
-	v := &verifier{path: p, batch: b, bundle: bundle, report: &Report{set: bundle.Artifacts}}
+	v := &verifier{policyPath: p, batch: b, bundle: bundle, report: &Report{set: bundle.Artifacts}}
 	return v.verify()
 }
 

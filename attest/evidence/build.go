@@ -42,7 +42,7 @@ func Build(in Parts) (*Bundle, error) {
 	if err != nil {
 		return nil, fmt.Errorf("building evidence bundle: %w", err)
 	}
-	v := &verifier{path: asSigner(b.Policies), bundle: b, allowTooLate: true, report: &Report{set: b.Artifacts}}
+	v := &verifier{policyPath: builderPath(b.Policies), bundle: b, allowTooLate: true, report: &Report{set: b.Artifacts}}
 	if _, err := v.verify(); err != nil {
 		return nil, fmt.Errorf("building evidence bundle: %w", err)
 	}
@@ -61,12 +61,12 @@ func build(in Parts) (*Bundle, error) {
 		Signatures: slices.SortedFunc(slices.Values(in.Signatures), compareSignatures),
 		Votes:      slices.SortedFunc(slices.Values(in.Votes), compareEnvelopes),
 	}
-	if b.Decision, err = rules.sigstore(in.Decision); err != nil {
+	if b.Decision, err = rules.releaseSigstore(in.Decision); err != nil {
 		return nil, fmt.Errorf("decision: %w", err)
 	}
 	earlier := slices.SortedFunc(slices.Values(in.Earlier), func(a, b Logged) int { return cmp.Compare(a.Proof.Index, b.Proof.Index) })
 	for _, l := range earlier {
-		s, err := rules.sigstore(l)
+		s, err := rules.releaseSigstore(l)
 		if err != nil {
 			return nil, fmt.Errorf("earlier decision: %w", err)
 		}
@@ -105,7 +105,7 @@ func readPolicies(envelopes []*attest.Envelope) (*keyFinder, error) {
 	return r, nil
 }
 
-func (f *keyFinder) sigstore(l Logged) (*Sigstore, error) {
+func (f *keyFinder) releaseSigstore(l Logged) (*Sigstore, error) {
 	if l.Envelope == nil {
 		return nil, malformed("missing")
 	}
@@ -113,13 +113,13 @@ func (f *keyFinder) sigstore(l Logged) (*Sigstore, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.prove(l, d.Policy, d.Signer)
+	return f.newSigstore(l, d.Policy, d.Signer)
 }
 
-// prove makes the Sigstore bundle of a decision under a policy, by the signer it names.
-func (f *keyFinder) prove(l Logged, under attest.Digest, signer string) (*Sigstore, error) {
+// newSigstore makes the Sigstore bundle of a decision under a policy, by the signer it names.
+func (f *keyFinder) newSigstore(l Logged, policyDigest attest.Digest, signer string) (*Sigstore, error) {
 	p := f.last
-	if own, known := f.byDigest[under]; known {
+	if own, known := f.byDigest[policyDigest]; known {
 		p = own
 	}
 	key, err := p.SignerKey(signer)

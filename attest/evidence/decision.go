@@ -37,7 +37,7 @@ func (v *verifier) checkDecisionLogged() (string, error) {
 		return "", err
 	}
 	v.c.Lists = map[attest.Digest]attest.Artifacts{d.Set: v.bundle.Artifacts}
-	if v.report.Seen.Decision, v.report.Witnesses, err = v.witnessed(proof.Checkpoint); err != nil {
+	if v.report.Seen.Decision, v.report.Witnesses, err = v.checkWitnessed(proof.Checkpoint); err != nil {
 		return "", err
 	}
 	v.decided = decided{Decision: d, digest: v.bundle.Decision.Envelope.Digest(), index: proof.Index, origin: v.report.Origin}
@@ -111,7 +111,7 @@ func (v *verifier) checkEarlierDecisions() (string, error) {
 		if proof.Index >= v.decided.index {
 			return "", fmt.Errorf("entry %d of the log is not earlier than the release's own decision, entry %d", proof.Index, v.decided.index)
 		}
-		if _, _, err := v.witnessed(proof.Checkpoint); err != nil {
+		if _, _, err := v.checkWitnessed(proof.Checkpoint); err != nil {
 			return "", err
 		}
 		if i > 0 && v.earlier[i-1].index >= proof.Index {

@@ -7,33 +7,33 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// entry is where the log holds a signer's decision about an index or an approval.
-type entry struct {
+// logEntry is where the log holds a signer's decision about an index or an approval.
+type logEntry struct {
 	signer, origin  string
 	index, treeSize int64
-	seen            attest.Time // by the witnesses that count; zero if there are none
-	by              []translog.Cosignature
+	seen            attest.Time // cosignatures the witnesses that count; zero if there are none
+	cosignatures    []translog.Cosignature
 }
 
-// logged verifies that the log of the decision's own policy holds it, and that the witnesses saw that.
+// checkLogged verifies that the log of the decision's own policy holds it, and that the witnesses saw that.
 // The caller has verified its signature.
-func (p *path) logged(decision *Sigstore, signer string) (entry, error) {
+func (p *policyPath) checkLogged(decision *Sigstore, signer string) (logEntry, error) {
 	proof, err := decision.open(signer, p.own.SignerKey, p.own.Log.Key)
 	if err != nil {
-		return entry{}, err
+		return logEntry{}, err
 	}
-	e := entry{signer: signer, origin: p.own.Log.Origin, index: proof.Index, treeSize: decision.Material.Entries[0].InclusionProof.TreeSize}
-	e.seen, e.by, err = p.witnessed(proof.Checkpoint)
+	e := logEntry{signer: signer, origin: p.own.Log.Origin, index: proof.Index, treeSize: decision.Material.Entries[0].InclusionProof.TreeSize}
+	e.seen, e.cosignatures, err = p.checkWitnessed(proof.Checkpoint)
 	return e, err
 }
 
-func (e entry) describe(decided attest.Time) string {
-	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s", e.signer, decided, e.index, e.origin, e.treeSize, cosigners(e.by))
+func (e logEntry) describe(decided attest.Time) string {
+	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s", e.signer, decided, e.index, e.origin, e.treeSize, cosigners(e.cosignatures))
 }
 
-// inForceAt asks by the signer's clock, and by the witnesses' if there are any: whoever
+// checkInForce asks by the signer's clock, and by the witnesses' if there are any: whoever
 // gets hold of an old statement key can date a decision back, but not have it cosigned then.
-func (p *path) inForceAt(decided, seen attest.Time) (string, error) {
+func (p *policyPath) checkInForce(decided, seen attest.Time) (string, error) {
 	if err := p.own.InForce(decided); err != nil {
 		return "", err
 	}

@@ -9,11 +9,11 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// form is a bundle of any kind.
-type form interface{ check() error }
+// anyBundle is a bundle of any kind.
+type anyBundle interface{ check() error }
 
 // decode accepts exactly the bytes that encode writes.
-func decode(data []byte, into form) error {
+func decode(data []byte, into anyBundle) error {
 	var err error
 	if b, ok := into.(*Bundle); ok {
 		err = canonical.Read(data, MaxBundle, b.walk)
@@ -34,7 +34,7 @@ func decode(data []byte, into form) error {
 	return err
 }
 
-func encode(b form) ([]byte, error) {
+func encode(b anyBundle) ([]byte, error) {
 	if err := b.check(); err != nil {
 		return nil, err
 	}

@@ -53,8 +53,8 @@ func (r *Report) Git() *Git { return GitOf(&r.Policy.Policy, r.Request) }
 // publisherChose is the caveat about a release whose tag needed no signature.
 const publisherChose = "the publisher chose the commit: the policy names no keys for the tags of this source, so nothing shows that the project released it"
 
-// checked says what the agents that agreed have checked, and what only the publisher says.
-func (g *Git) checked() string {
+// describeChecks says what the agents that agreed have checked, and what only the publisher says.
+func (g *Git) describeChecks() string {
 	built := "commit " + g.Commit
 	if g.Subdirectory != "" {
 		built = "the subdirectory " + g.Subdirectory + " of " + built

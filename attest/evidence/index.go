@@ -89,7 +89,7 @@ type IndexParts struct {
 func BuildIndex(p IndexParts) (*IndexBundle, error) {
 	b, err := buildIndex(p)
 	if err == nil {
-		v := &indexVerifier{path: asSigner(b.Policies), bundle: b, report: &IndexReport{}}
+		v := &indexVerifier{policyPath: builderPath(b.Policies), bundle: b, report: &IndexReport{}}
 		_, err = v.verify()
 	}
 	if err != nil {
@@ -117,7 +117,7 @@ func buildIndex(p IndexParts) (*IndexBundle, error) {
 	if p.SecondCertificate != nil {
 		b.Second = &IndexSigner{p.SecondCertificate.Binary(), slices.SortedFunc(slices.Values(p.SecondSignatures), compareIndexSignatures)}
 	}
-	if b.Decision, err = rules.prove(p.Decision, d.Policy, d.Signer); err != nil {
+	if b.Decision, err = rules.newSigstore(p.Decision, d.Policy, d.Signer); err != nil {
 		return nil, fmt.Errorf("decision: %w", err)
 	}
 	return b, b.check()

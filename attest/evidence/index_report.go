@@ -41,7 +41,7 @@ type IndexReport struct {
 	// Relations says that the policy has the entries compared with the relations in their packages.
 	Relations bool
 
-	otherIndexes, files bool // what a shared certificate signs too
+	signsOtherIndexes, signsFiles bool // what a shared certificate signs too
 
 	notReproduced string // why the covered packages cannot be called reproduced
 
@@ -82,14 +82,14 @@ func indexSummary(d attest.IndexDecision, isReproduced bool) string {
 	}
 	uncompared := ""
 	if n := d.Counts.Uncompared; n > 0 {
-		uncompared = " (relations of " + grouped(n) + " not compared)"
+		uncompared = " (relations of " + withCommas(n) + " not compared)"
 	}
 	return fmt.Sprintf("index %s of suite %s, %s; %s of %s packages %s%s; rule: %s",
-		d.Index, d.Suite, when, grouped(d.Counts.Covered), grouped(d.Counts.Packages), coveredAs(isReproduced), uncompared, d.Rule)
+		d.Index, d.Suite, when, withCommas(d.Counts.Covered), withCommas(d.Counts.Packages), coveredAs(isReproduced), uncompared, d.Rule)
 }
 
-// grouped writes a number that is not negative with a comma before each three digits.
-func grouped(n int) string {
+// withCommas writes a number that is not negative with a comma before each three digits.
+func withCommas(n int) string {
 	digits := strconv.Itoa(n)
 	var b strings.Builder
 	for i := range digits {
@@ -108,10 +108,10 @@ func (r *IndexReport) Caveats() []string {
 	if r.Insecure {
 		c = append(c, insecureCaveat(level.Lacks(&r.Policy.Policy, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
 	}
-	if r.otherIndexes {
+	if r.signsOtherIndexes {
 		c = append(c, "shared certificate: it signs other indexes too, and clients cannot tell these indexes apart")
 	}
-	if r.files {
+	if r.signsFiles {
 		c = append(c, filesAndIndexes)
 	}
 	n := r.Decision.Counts
@@ -128,7 +128,7 @@ func (r *IndexReport) Caveats() []string {
 		{"new and not reproduced, as the rule permits", n.Packages - n.Covered - n.Exempt - n.Kept},
 	} {
 		if packages.n > 0 {
-			c = append(c, "packages "+packages.what+": "+grouped(packages.n))
+			c = append(c, "packages "+packages.what+": "+withCommas(packages.n))
 		}
 	}
 	if len(r.unchecked) > 0 {

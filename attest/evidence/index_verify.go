@@ -14,14 +14,14 @@ import (
 // VerifyIndex is [Verify] for a repository index. Call [IndexReport.CheckFile] next.
 // Errors wrap [ErrNotVerified].
 func VerifyIndex(b *IndexBundle, t Trust) (*IndexReport, error) {
-	v := &indexVerifier{path: path{trust: t, proof: b.Proof}, bundle: b, report: &IndexReport{}}
+	v := &indexVerifier{policyPath: policyPath{trust: t, proof: b.Proof}, bundle: b, report: &IndexReport{}}
 	return v.verify()
 }
 
 // indexVerifier is a verification under way: each step leaves what the next ones
 // stand on.
 type indexVerifier struct {
-	path
+	policyPath
 
 	bundle *IndexBundle
 	report *IndexReport
@@ -36,14 +36,14 @@ func (v *indexVerifier) verify() (*IndexReport, error) {
 	var err error
 	v.report.Steps, err = runSteps([]step{
 		{"pinned policy", v.checkPinnedPolicy},
-		{"policy chain", v.extend},
-		{"request", v.request},
-		{"decision in the log", v.decision},
-		{"policy in force", func() (string, error) { return v.inForceAt(v.report.Decision.Decided, v.report.Seen) }},
-		{"rule", v.rule},
-		{"dates", v.dates},
-		{"certificate", v.certificates},
-		{"signatures", v.signatures},
+		{"policy chain", v.checkPolicyChain},
+		{"request", v.checkRequest},
+		{"decision in the log", v.checkDecisionLogged},
+		{"policy in force", func() (string, error) { return v.checkInForce(v.report.Decision.Decided, v.report.Seen) }},
+		{"rule", v.checkRule},
+		{"dates", v.checkDates},
+		{"certificate", v.checkCertificates},
+		{"signatures", v.checkSignatures},
 	})
 	if err != nil {
 		return nil, err
@@ -56,12 +56,12 @@ func (v *indexVerifier) verify() (*IndexReport, error) {
 	return v.report, nil
 }
 
-func (v *indexVerifier) extend() (string, error) {
+func (v *indexVerifier) checkPolicyChain() (string, error) {
 	claimed, err := attest.ParseIndexDecision(v.bundle.Decision.Envelope.Payload)
 	if err != nil {
 		return "", err
 	}
-	version, detail, err := v.follow(v.bundle.Policies, under{claimed.Policy, claimed.PolicySerial, "index", "decided"})
+	version, detail, err := v.linkPolicies(v.bundle.Policies, claimedPolicy{claimed.Policy, claimed.PolicySerial, "index", "decided"})
 	if err != nil {
 		return "", err
 	}
@@ -74,7 +74,7 @@ func (v *indexVerifier) extend() (string, error) {
 	return detail, nil
 }
 
-func (v *indexVerifier) request() (string, error) {
+func (v *indexVerifier) checkRequest() (string, error) {
 	p := v.report.Policy
 	r, err := attest.OpenIndexRequest(v.bundle.Request, p.PublisherKey)
 	if err != nil {
@@ -90,8 +90,8 @@ func (v *indexVerifier) request() (string, error) {
 	return fmt.Sprintf("publisher %s requested index %s of suite %s, as the policy allows", r.Publisher, r.Index, r.Suite), nil
 }
 
-// decision verifies who decided, about what, and that the log holds it.
-func (v *indexVerifier) decision() (string, error) {
+// checkDecisionLogged verifies who decided, about what, and that the log holds it.
+func (v *indexVerifier) checkDecisionLogged() (string, error) {
 	r := v.report
 	p := v.report.Policy
 	sealed := v.bundle.Decision
@@ -99,7 +99,7 @@ func (v *indexVerifier) decision() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	e, err := v.logged(sealed, d.Signer)
+	e, err := v.checkLogged(sealed, d.Signer)
 	if err != nil {
 		return "", err
 	}
@@ -115,12 +115,12 @@ func (v *indexVerifier) decision() (string, error) {
 	r.LogIndex = e.index
 	r.TreeSize = e.treeSize
 	r.Seen = e.seen
-	r.Witnesses = e.by
+	r.Witnesses = e.cosignatures
 	return e.describe(d.Decided), nil
 }
 
-// rule holds the numbers in the decision against the policy's rule.
-func (v *indexVerifier) rule() (string, error) {
+// checkRule holds the numbers in the decision against the policy's rule.
+func (v *indexVerifier) checkRule() (string, error) {
 	d, c := v.report.Decision, v.report.Decision.Counts
 	if err := indexformat.CheckCounts(d, v.rules); err != nil {
 		return "", err
@@ -134,8 +134,8 @@ func (v *indexVerifier) rule() (string, error) {
 	return detail, nil
 }
 
-// dates holds what the index says of its own time against the decision and the policy.
-func (v *indexVerifier) dates() (string, error) {
+// checkDates holds what the index says of its own time against the decision and the policy.
+func (v *indexVerifier) checkDates() (string, error) {
 	d := v.report.Decision
 	switch err := v.report.format.CheckDates(indexformat.DatesOf(d), v.rules, d.Decided); {
 	case err != nil:
@@ -148,9 +148,9 @@ func (v *indexVerifier) dates() (string, error) {
 	return fmt.Sprintf("dated %v, valid until %v", d.Date, d.ValidUntil), nil
 }
 
-// certificates checks that the policy lists the signing certificates, and in the same order. One of
+// checkCertificates checks that the policy lists the signing certificates, and in the same order. One of
 // two certificates may be missing: it may have expired, or clients may accept only one signature.
-func (v *indexVerifier) certificates() (string, error) {
+func (v *indexVerifier) checkCertificates() (string, error) {
 	r := v.report
 	if v.bundle.Second != nil && !r.format.SeveralSigners {
 		return "", malformed("an index for %s is signed by one certificate", v.rules.Format)
@@ -165,19 +165,19 @@ func (v *indexVerifier) certificates() (string, error) {
 		}
 		i := slices.IndexFunc(named, func(n policy.Certificate) bool { return n.Fingerprint == c.Fingerprint() })
 		if i < 0 {
-			return "", fmt.Errorf("index %s of suite %s is signed by certificate %s, not by %s", v.rules.Name, v.suite.Name, eitherOf(named), c.Fingerprint())
+			return "", fmt.Errorf("index %s of suite %s is signed by certificate %s, not by %s", v.rules.Name, v.suite.Name, joinFingerprints(named), c.Fingerprint())
 		}
 		if i <= previous {
 			return "", malformed("certificate %s is out of order or listed twice", c.Fingerprint())
 		}
 		previous, found = i, append(found, c.Fingerprint())
 		r.signers = append(r.signers, indexSigner{c, s.Signatures})
-		r.noteSharing(named[i])
+		r.recordSharing(named[i])
 	}
 	return strings.Join(found, " and ") + ", which the policy names for this index", nil
 }
 
-func eitherOf(certificates []policy.Certificate) string {
+func joinFingerprints(certificates []policy.Certificate) string {
 	fingerprints := make([]string, len(certificates))
 	for i, c := range certificates {
 		fingerprints[i] = c.Fingerprint
@@ -185,21 +185,21 @@ func eitherOf(certificates []policy.Certificate) string {
 	return strings.Join(fingerprints, " or ")
 }
 
-// noteSharing records what else a certificate of the index signs.
-func (r *IndexReport) noteSharing(c policy.Certificate) {
+// recordSharing records what else a certificate of the index signs.
+func (r *IndexReport) recordSharing(c policy.Certificate) {
 	suites, indexes := r.Policy.Uses(c.Fingerprint)
 	r.Shared = r.Shared || c.Shared
-	r.files = r.files || suites > 0
+	r.signsFiles = r.signsFiles || suites > 0
 	// Without another use in the policy, it is shared with indexes that are signed elsewhere.
-	r.otherIndexes = r.otherIndexes || c.Shared && (indexes > 1 || suites == 0)
+	r.signsOtherIndexes = r.signsOtherIndexes || c.Shared && (indexes > 1 || suites == 0)
 }
 
-// signatures checks what the signatures say. Whether they are over the file is for
+// checkSignatures checks what the signatures say. Whether they are over the file is for
 // [IndexReport.CheckFile], which has the file.
-func (v *indexVerifier) signatures() (string, error) {
+func (v *indexVerifier) checkSignatures() (string, error) {
 	r := v.report
 	for _, by := range r.signers {
-		if err := v.signaturesOf(by); err != nil {
+		if err := v.checkSignaturesOf(by); err != nil {
 			return "", err
 		}
 	}
@@ -207,19 +207,19 @@ func (v *indexVerifier) signatures() (string, error) {
 	return fmt.Sprintf("%d, each names this decision", len(r.signers)*len(r.format.Signatures)), nil
 }
 
-func (v *indexVerifier) signaturesOf(by indexSigner) error {
+func (v *indexVerifier) checkSignaturesOf(by indexSigner) error {
 	r := v.report
 	kinds := r.format.Kinds()
 	if !slices.EqualFunc(by.signatures, kinds, func(s IndexSignature, kind attest.SignatureKind) bool { return s.Kind == kind }) {
 		return malformed("an index for %s has signatures of kind %v, no others", v.rules.Format, kinds)
 	}
-	said := Notations(r.Origin, v.bundle.Decision.Envelope.Digest(), attest.GroundCoverage, r.Decision.File.SHA512)
+	notations := Notations(r.Origin, v.bundle.Decision.Envelope.Digest(), attest.GroundCoverage, r.Decision.File.SHA512)
 	for i, s := range by.signatures {
 		parsed, err := r.format.Signatures[i].Parse(s.Signature)
 		if err != nil {
 			return err
 		}
-		if err := signatureSays(parsed, by.certificate, r.Decision.Decided, said); err != nil {
+		if err := signatureSays(parsed, by.certificate, r.Decision.Decided, notations); err != nil {
 			return fmt.Errorf("of kind %s: %w", s.Kind, err)
 		}
 	}

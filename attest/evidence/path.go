@@ -14,43 +14,43 @@ import (
 // do with one another.
 var ErrOtherInstallation = errors.New("the trust file is of another installation than the evidence")
 
-// path leads from the pinned policy to the one that a decision belongs to.
-type path struct {
+// policyPath leads from the pinned policy to the one that a decision belongs to.
+type policyPath struct {
 	trust Trust
 	proof *Proof // of the evidence; may be nil
 	// ownWitnesses makes the check use the witnesses of the last policy, as the signer did, instead of
 	// the witnesses of the pinned policy.
 	ownWitnesses bool
-	// known says that a [Batch] has set chain to all policies of the trust, and that chain includes
+	// chainPreloaded says that a [Batch] has set chain to all policies of the trust, and that chain includes
 	// the policies of the evidence.
-	known bool
+	chainPreloaded bool
 
-	pinned, own *policy.Version
-	chain       *policy.Chain
-	trusted     policy.Witnesses // the witnesses of the trust file, or else of the pinned policy
-	witnesses   policy.Witnesses // that must have cosigned the checkpoints of the evidence
+	pinned, own      *policy.Version
+	chain            *policy.Chain
+	trustedWitnesses policy.Witnesses // the witnesses of the trust file, or else of the pinned policy
+	witnesses        policy.Witnesses // that must have cosigned the checkpoints of the evidence
 
 	unwitnessed, insecure bool // see [Report]
 }
 
-// asSigner returns the path for a caller that makes evidence. The path pins the oldest policy of
+// builderPath returns the path for a caller that makes evidence. The path pins the oldest policy of
 // the evidence, and uses the witnesses of the last policy.
-func asSigner(policies []*attest.Envelope) path {
-	return path{trust: Trust{Policy: policies[0]}, ownWitnesses: true}
+func builderPath(policies []*attest.Envelope) policyPath {
+	return policyPath{trust: Trust{Policy: policies[0]}, ownWitnesses: true}
 }
 
-// under says which policy something claims to stand under, and what was done so.
-type under struct {
-	policy     attest.Digest
-	serial     uint64
-	what, done string
+// claimedPolicy says which policy something claims to stand under, and what was done so.
+type claimedPolicy struct {
+	policy        attest.Digest
+	serial        uint64
+	subject, verb string
 }
 
-func (p *path) checkPinnedPolicy() (string, error) {
+func (p *policyPath) checkPinnedPolicy() (string, error) {
 	if p.trust.Policy == nil {
 		return "", errors.New("no policy is pinned; name a trust file")
 	}
-	if !p.known {
+	if !p.chainPreloaded {
 		var err error
 		if p.chain, err = p.trust.pin(); err != nil {
 			return "", err
@@ -58,29 +58,29 @@ func (p *path) checkPinnedPolicy() (string, error) {
 	}
 	p.pinned = p.chain.Newest()
 	whose := ""
-	p.trusted = p.trust.Witnesses
-	if !p.trusted.IsZero() {
-		whose = fmt.Sprintf("; %d of the verifier's own %d witnesses must have seen the log", p.trusted.Quorum, len(p.trusted.Keys))
+	p.trustedWitnesses = p.trust.Witnesses
+	if !p.trustedWitnesses.IsZero() {
+		whose = fmt.Sprintf("; %d of the verifier's own %d witnesses must have seen the log", p.trustedWitnesses.Quorum, len(p.trustedWitnesses.Keys))
 	} else {
-		p.trusted = p.pinned.Witnesses
-		if !p.trusted.IsZero() {
-			whose = fmt.Sprintf("; %d of its %d witnesses must have seen the log", p.trusted.Quorum, len(p.trusted.Keys))
+		p.trustedWitnesses = p.pinned.Witnesses
+		if !p.trustedWitnesses.IsZero() {
+			whose = fmt.Sprintf("; %d of its %d witnesses must have seen the log", p.trustedWitnesses.Quorum, len(p.trustedWitnesses.Keys))
 		}
 	}
 	return fmt.Sprintf("policy %d is pinned and signed by its admins%s", p.pinned.Serial, whose), nil
 }
 
-// ended reports whether the evidence is from under a policy before the pinned one. It then
+// ownPolicyEnded reports whether the evidence is from under a policy before the pinned one. It then
 // counts only after [path.checkAgainstPinned].
-func (p *path) ended() bool { return p.own.Serial < p.pinned.Serial }
+func (p *policyPath) ownPolicyEnded() bool { return p.own.Serial < p.pinned.Serial }
 
-// follow finds the policy that is claimed, which must be the last one: forwards from the
+// linkPolicies finds the policy that is claimed, which must be the last one: forwards from the
 // pinned policy by the admins' signatures, or backwards by digests.
-func (p *path) follow(policies []*attest.Envelope, claimed under) (*policy.Version, string, error) {
+func (p *policyPath) linkPolicies(policies []*attest.Envelope, claimed claimedPolicy) (*policy.Version, string, error) {
 	var err error
 	var earlier []*attest.Envelope
-	if !p.known {
-		err = p.forwards(policies)
+	if !p.chainPreloaded {
+		err = p.extendChain(policies)
 		earlier = slices.Concat(p.trust.History, policies)
 	}
 	if err != nil && !errors.Is(err, policy.ErrNotSigned) {
@@ -92,29 +92,29 @@ func (p *path) follow(policies []*attest.Envelope, claimed under) (*policy.Versi
 	}
 	precede(p.chain, earlier)
 	if err != nil {
-		return nil, "", p.unrelated(policies, err)
+		return nil, "", p.explainMismatch(policies, err)
 	}
 	if policies[len(policies)-1].Digest() != claimed.policy {
-		return nil, "", fmt.Errorf("the chain does not end with policy %d, which the %s was %s under", claimed.serial, claimed.what, claimed.done)
+		return nil, "", fmt.Errorf("the chain does not end with policy %d, which the %s was %s under", claimed.serial, claimed.subject, claimed.verb)
 	}
 	var found bool
 	p.own, found = p.chain.ByDigest(claimed.policy)
 	if !found {
-		return nil, "", p.unlinked(policies, claimed)
+		return nil, "", p.unlinkedError(policies, claimed)
 	}
-	p.mark()
+	p.selectWitnesses()
 	switch {
 	case p.own == p.pinned:
-		return p.own, fmt.Sprintf("the %s is under the pinned policy", claimed.what), nil
-	case p.ended():
+		return p.own, fmt.Sprintf("the %s is under the pinned policy", claimed.subject), nil
+	case p.ownPolicyEnded():
 		return p.own, fmt.Sprintf("leads back from policy %d to policy %d, and each policy names the digest of its predecessor", p.pinned.Serial, p.own.Serial), nil
 	}
 	return p.own, fmt.Sprintf("leads from policy %d to policy %d, and each new policy is signed by its own admins and by the admins of its predecessor", p.pinned.Serial, p.own.Serial), nil
 }
 
-// forwards checks the form and the order of the policies, and adds those from the pinned one on
+// extendChain checks the form and the order of the policies, and adds those from the pinned one on
 // to the chain.
-func (p *path) forwards(policies []*attest.Envelope) error {
+func (p *policyPath) extendChain(policies []*attest.Envelope) error {
 	var before uint64
 	for _, e := range policies {
 		if e.PayloadType != attest.PolicyType {
@@ -144,50 +144,50 @@ func (p *path) forwards(policies []*attest.Envelope) error {
 	return nil
 }
 
-// mark settles whose cosignatures the evidence needs, and what the verdict must say about it.
-func (p *path) mark() {
+// selectWitnesses settles whose cosignatures the evidence needs, and what the verdict must say about it.
+func (p *policyPath) selectWitnesses() {
 	if p.ownWitnesses {
-		p.trusted = p.own.Witnesses
+		p.trustedWitnesses = p.own.Witnesses
 	}
-	p.witnesses = p.trusted
-	p.unwitnessed = !p.trusted.Independent(p.pinned.Log.Operator, p.own.Log.Operator)
+	p.witnesses = p.trustedWitnesses
+	p.unwitnessed = !p.trustedWitnesses.Independent(p.pinned.Log.Operator, p.own.Log.Operator)
 	p.insecure = p.pinned.Insecure || p.own.Insecure
 	for _, v := range p.chain.Since(p.pinned.Serial) {
 		p.insecure = p.insecure || v.Insecure
 	}
-	if p.ended() {
+	if p.ownPolicyEnded() {
 		// Later witnesses cannot tell what was shown to whom before they began.
 		p.witnesses, p.unwitnessed = p.own.Witnesses, p.unwitnessed || !p.own.Witnessed()
 	}
 }
 
-// unlinked says why the pinned policy does not lead back to the claimed one.
-func (p *path) unlinked(policies []*attest.Envelope, claimed under) error {
+// unlinkedError says why the pinned policy does not lead back to the claimed one.
+func (p *policyPath) unlinkedError(policies []*attest.Envelope, claimed claimedPolicy) error {
 	oldest := p.chain.Oldest()
 	if oldest.Serial <= claimed.serial+1 {
-		return p.unrelated(policies, fmt.Errorf("%w: the %s was %s under a policy %d from which the pinned policy %d does not follow",
-			policy.ErrStale, claimed.what, claimed.done, claimed.serial, p.pinned.Serial))
+		return p.explainMismatch(policies, fmt.Errorf("%w: the %s was %s under a policy %d from which the pinned policy %d does not follow",
+			policy.ErrStale, claimed.subject, claimed.verb, claimed.serial, p.pinned.Serial))
 	}
 	hint := ""
-	if !p.related(policies) {
+	if !p.sharesKeys(policies) {
 		hint = "; they have no admin and no log key in common, so the trust file may be of another installation"
 	}
 	return needsProof("the %s was %s under policy %d, policy %d is pinned, and neither the evidence nor the trust file has the policy before policy %d%s",
-		claimed.what, claimed.done, claimed.serial, p.pinned.Serial, oldest.Serial, hint)
+		claimed.subject, claimed.verb, claimed.serial, p.pinned.Serial, oldest.Serial, hint)
 }
 
-// unrelated returns the error about policies that the pinned one does not lead to, in plain
+// explainMismatch returns the error about policies that the pinned one does not lead to, in plain
 // words if the cause is a mix-up of installations.
-func (p *path) unrelated(policies []*attest.Envelope, cause error) error {
-	if p.related(policies) {
+func (p *policyPath) explainMismatch(policies []*attest.Envelope, cause error) error {
+	if p.sharesKeys(policies) {
 		return cause
 	}
 	return fmt.Errorf("%w: their policies have no admin and no log key in common (%w)", ErrOtherInstallation, cause)
 }
 
-// related reports whether one of the policies has the key of an admin or of the log in common
+// sharesKeys reports whether one of the policies has the key of an admin or of the log in common
 // with a trusted one. It only chooses the words of an error.
-func (p *path) related(policies []*attest.Envelope) bool {
+func (p *policyPath) sharesKeys(policies []*attest.Envelope) bool {
 	keys := func(p *policy.Policy) []attest.VerifierKey { return append(slices.Clone(p.Admins.Keys), p.Log.Key) }
 	trusted := map[attest.Digest]bool{}
 	for _, v := range p.chain.Since(0) {
@@ -201,15 +201,15 @@ func (p *path) related(policies []*attest.Envelope) bool {
 	})
 }
 
-// witnessed returns when the witnesses that count saw a checkpoint of the evidence, and who
+// checkWitnessed returns when the witnesses that count saw a checkpoint of the evidence, and who
 // they are.
-func (p *path) witnessed(checkpoint []byte) (attest.Time, []translog.Cosignature, error) {
-	return seen(p.witnesses, checkpoint)
+func (p *policyPath) checkWitnessed(checkpoint []byte) (attest.Time, []translog.Cosignature, error) {
+	return witnessTime(p.witnesses, checkpoint)
 }
 
-// seen returns when witnesses saw a checkpoint, and who they are. Enough must have, as soon as
+// witnessTime returns when witnesses saw a checkpoint, and who they are. Enough must have, as soon as
 // there are any.
-func seen(witnesses policy.Witnesses, checkpoint []byte) (attest.Time, []translog.Cosignature, error) {
+func witnessTime(witnesses policy.Witnesses, checkpoint []byte) (attest.Time, []translog.Cosignature, error) {
 	if witnesses.IsZero() {
 		return 0, nil, nil
 	}

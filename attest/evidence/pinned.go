@@ -17,15 +17,15 @@ var ErrStolen = errors.New("the decision depends on a stolen key")
 // decidedCase is a release, an index or an approval that was verified under its own policy.
 // What is left is to hold it against the pinned one.
 type decidedCase interface {
-	requiredEntries() requiredEntries
-	// holds reports why the decision does not follow from the rules of a policy, by the
+	loggedDecision() loggedDecision
+	// checkUnder reports why the decision does not follow from the rules of a policy, by the
 	// time of some witnesses, and with only the keys of rebuilders or approvers that count and
 	// that these rules have under the same name. The dates of the policy do not matter.
-	holds(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error
+	checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error
 }
 
-// requiredEntries is the entry of a decision, and those without whose signatures there is none.
-type requiredEntries struct {
+// loggedDecision is the entry of a decision, and those without whose signatures there is none.
+type loggedDecision struct {
 	decision *Sigstore
 	entry    int64
 	authors  []author
@@ -38,22 +38,22 @@ type author struct {
 }
 
 // checkAgainstPinned takes the steps that follow those under a decision's own policy.
-func (p *path) checkAgainstPinned(c decidedCase) ([]Step, error) {
+func (p *policyPath) checkAgainstPinned(c decidedCase) ([]Step, error) {
 	var steps []step
 	if p.pinned.Stolen != nil {
 		// First, so that nobody is sent for a proof that cannot help.
-		steps = append(steps, step{"stolen keys", func() (string, error) { return p.notStolen(c) }})
+		steps = append(steps, step{"stolen keys", func() (string, error) { return p.checkNotStolen(c) }})
 	}
-	if p.ended() {
-		steps = append(steps, step{"ended policy", func() (string, error) { return p.stillCounts(c) }})
+	if p.ownPolicyEnded() {
+		steps = append(steps, step{"ended policy", func() (string, error) { return p.checkEndedPolicy(c) }})
 	}
 	return runSteps(steps)
 }
 
-// notStolen verifies that the decision holds without the keys that were stolen at its entry.
-// That the entry is where the evidence says is for [path.stillCounts].
-func (p *path) notStolen(c decidedCase) (string, error) {
-	f := c.requiredEntries()
+// checkNotStolen verifies that the decision holds without the keys that were stolen at its entry.
+// That the entry is where the evidence says is for [path.checkEndedPolicy].
+func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
+	f := c.loggedDecision()
 	var found []policy.Stolen
 	counts := func(key attest.VerifierKey) bool {
 		s, stolen := p.stolenAt(key, f.entry)
@@ -80,7 +80,7 @@ func (p *path) notStolen(c decidedCase) (string, error) {
 	}
 	witnesses := p.witnesses
 	witnesses.Keys = slices.DeleteFunc(slices.Clone(witnesses.Keys), func(w policy.Witness) bool { return !counts(w.Key) })
-	if err := c.holds(&p.own.Policy, witnesses, counts); err != nil {
+	if err := c.checkUnder(&p.own.Policy, witnesses, counts); err != nil {
 		if len(found) == 0 {
 			return "", err
 		}
@@ -90,60 +90,60 @@ func (p *path) notStolen(c decidedCase) (string, error) {
 }
 
 // stolenAt returns the pinned policy's declaration by which a key does not count in the decision at an entry.
-func (p *path) stolenAt(key attest.VerifierKey, entry int64) (policy.Stolen, bool) {
-	if !p.ended() {
+func (p *policyPath) stolenAt(key attest.VerifierKey, entry int64) (policy.Stolen, bool) {
+	if !p.ownPolicyEnded() {
 		entry = math.MaxInt64 // it comes after the declaration, whatever its log says
 	}
 	return p.pinned.StolenAt(key, entry)
 }
 
-// stillCounts verifies that a decision under an ended policy was not made afterwards, with
+// checkEndedPolicy verifies that a decision under an ended policy was not made afterwards, with
 // keys that the pinned policy has given up.
-func (p *path) stillCounts(c decidedCase) (string, error) {
-	if why := p.satisfiesPinned(c); why != nil {
-		return p.proven(c.requiredEntries(), why)
+func (p *policyPath) checkEndedPolicy(c decidedCase) (string, error) {
+	if why := p.checkSatisfiesPinned(c); why != nil {
+		return p.checkProof(c.loggedDecision(), why)
 	}
 	return fmt.Sprintf("the decision under policy %d satisfies the keys and rules of the pinned policy %d too", p.own.Serial, p.pinned.Serial), nil
 }
 
-// satisfiesPinned reports why the decision could not have been made under the pinned policy.
+// checkSatisfiesPinned reports why the decision could not have been made under the pinned policy.
 // If it could, its age does not matter: whoever can forge it can forge one of today.
-func (p *path) satisfiesPinned(c decidedCase) error {
-	for _, a := range c.requiredEntries().authors {
-		if !p.kept(a) {
+func (p *policyPath) checkSatisfiesPinned(c decidedCase) error {
+	for _, a := range c.loggedDecision().authors {
+		if !p.hasSameKey(a) {
 			return fmt.Errorf("the key of %s %s is no longer valid", a.role, a.name)
 		}
 	}
 	if !sameKey(p.own.Log.Key, p.pinned.Log.Key) {
 		return errors.New("the log has another key")
 	}
-	return c.holds(&p.pinned.Policy, p.trusted, func(attest.VerifierKey) bool { return true })
+	return c.checkUnder(&p.pinned.Policy, p.trustedWitnesses, func(attest.VerifierKey) bool { return true })
 }
 
-// kept reports whether a party has the same key in its own and in the pinned policy.
-func (p *path) kept(a author) bool {
+// hasSameKey reports whether a party has the same key in its own and in the pinned policy.
+func (p *policyPath) hasSameKey(a author) bool {
 	then, err := a.key(&p.own.Policy, a.name)
-	now, gone := a.key(&p.pinned.Policy, a.name)
-	return err == nil && gone == nil && sameKey(then, now)
+	now, pinnedErr := a.key(&p.pinned.Policy, a.name)
+	return err == nil && pinnedErr == nil && sameKey(then, now)
 }
 
 func sameKey(a, b attest.VerifierKey) bool { return a.String() == b.String() }
 
-// seenBy returns when witnesses saw the checkpoint of a decision.
-func seenBy(witnesses policy.Witnesses, decision *Sigstore) (attest.Time, error) {
+// witnessTimes returns when witnesses saw the checkpoint of a decision.
+func decisionWitnessTime(witnesses policy.Witnesses, decision *Sigstore) (attest.Time, error) {
 	proof, err := decision.proof()
 	if err != nil {
 		return 0, err
 	}
-	return seenAt(witnesses, proof.Checkpoint)
+	return checkpointWitnessTime(witnesses, proof.Checkpoint)
 }
 
-// seenAt is [seen] for witnesses that may have become too few for their quorum.
-func seenAt(witnesses policy.Witnesses, checkpoint []byte) (attest.Time, error) {
+// checkpointWitnessTime is [witnessTime] for witnesses that may have become too few for their quorum.
+func checkpointWitnessTime(witnesses policy.Witnesses, checkpoint []byte) (attest.Time, error) {
 	if len(witnesses.Keys) < witnesses.Quorum {
 		return 0, fmt.Errorf("too few witnesses are left: %d of %d", len(witnesses.Keys), witnesses.Quorum)
 	}
-	at, _, err := seen(witnesses, checkpoint)
+	at, _, err := witnessTime(witnesses, checkpoint)
 	if err != nil {
 		return 0, fmt.Errorf("its checkpoint is %w", err)
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-func (v *approvedVerifier) requiredEntries() requiredEntries {
-	return requiredEntries{decision: v.bundle.Decision, entry: v.report.LogIndex, authors: []author{
+func (v *approvedVerifier) loggedDecision() loggedDecision {
+	return loggedDecision{decision: v.bundle.Decision, entry: v.report.LogIndex, authors: []author{
 		{"signer", v.report.Decision.Signer, (*policy.Policy).SignerKey},
 	}}
 }
 
-func (v *approvedVerifier) holds(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
+func (v *approvedVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
 	a := v.report.Approval
 	eligible, err := rules.Eligible(a.Suite, a.Kind)
 	if err != nil {
@@ -39,7 +39,7 @@ func (v *approvedVerifier) holds(rules *policy.Policy, witnesses policy.Witnesse
 	if witnesses.IsZero() {
 		return nil
 	}
-	at, err := seenBy(witnesses, v.bundle.Decision)
+	at, err := decisionWitnessTime(witnesses, v.bundle.Decision)
 	if err != nil {
 		return err
 	}

@@ -9,22 +9,22 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-func (v *indexVerifier) requiredEntries() requiredEntries {
+func (v *indexVerifier) loggedDecision() loggedDecision {
 	r := v.report
-	return requiredEntries{decision: v.bundle.Decision, entry: r.LogIndex, authors: []author{
+	return loggedDecision{decision: v.bundle.Decision, entry: r.LogIndex, authors: []author{
 		{"publisher", r.Request.Publisher, (*policy.Policy).PublisherKey},
 		{"signer", r.Decision.Signer, (*policy.Policy).SignerKey},
 	}}
 }
 
-// holds asks nothing about rebuilders: the evidence of an index has no votes.
-func (v *indexVerifier) holds(rules *policy.Policy, witnesses policy.Witnesses, _ func(attest.VerifierKey) bool) error {
+// checkUnder asks nothing about rebuilders: the evidence of an index has no votes.
+func (v *indexVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, _ func(attest.VerifierKey) bool) error {
 	r := v.report
 	suite, index, err := rules.AdmitIndex(r.Request.Publisher, r.Request.Suite, r.Request.Index)
 	if err != nil {
 		return err
 	}
-	if !permits(index, v.rules) {
+	if !isAtLeastAsLenient(index, v.rules) {
 		return fmt.Errorf("index %s has other rules", index.Name)
 	}
 	if err := r.format.CheckDates(indexformat.DatesOf(r.Decision), index, r.Decision.Decided); err != nil {
@@ -39,16 +39,16 @@ func (v *indexVerifier) holds(rules *policy.Policy, witnesses policy.Witnesses, 
 	if witnesses.IsZero() {
 		return nil
 	}
-	at, err := seenBy(witnesses, v.bundle.Decision)
+	at, err := decisionWitnessTime(witnesses, v.bundle.Decision)
 	if err != nil {
 		return err
 	}
 	return v.own.InForce(at)
 }
 
-// permits reports whether every index that the rules of then permit is permitted now, its
+// isAtLeastAsLenient reports whether every index that the rules of then permit is permitted now, its
 // dates aside. The evidence does not say enough to judge the index itself again.
-func permits(now, then *policy.Index) bool {
+func isAtLeastAsLenient(now, then *policy.Index) bool {
 	strictness := []attest.IndexRule{attest.IndexReport, attest.IndexNew, attest.IndexAll}
 	within := func(some, all []string) bool {
 		return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })

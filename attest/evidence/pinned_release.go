@@ -10,15 +10,15 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-func (v *verifier) requiredEntries() requiredEntries {
-	return requiredEntries{decision: v.bundle.Decision, entry: v.decided.index, authors: []author{
+func (v *verifier) loggedDecision() loggedDecision {
+	return loggedDecision{decision: v.bundle.Decision, entry: v.decided.index, authors: []author{
 		{"publisher", v.c.Request.Publisher, (*policy.Policy).PublisherKey},
 		{"coordinator", v.c.Opening.Coordinator, (*policy.Policy).CoordinatorKey},
 		{"signer", v.decided.Signer, (*policy.Policy).SignerKey},
 	}}
 }
 
-func (v *verifier) holds(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
+func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
 	suite, err := rules.Suite(v.suite.Name)
 	if err != nil {
 		return err
@@ -39,16 +39,16 @@ func (v *verifier) holds(rules *policy.Policy, witnesses policy.Witnesses, count
 	c.Policy = v.backdated(rules, *suite)
 	c.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
 		key, err := v.own.RebuilderKey(vote.Rebuilder)
-		now, gone := rules.RebuilderKey(vote.Rebuilder)
-		return err != nil || gone != nil || !sameKey(key, now) || !counts(key)
+		now, rulesErr := rules.RebuilderKey(vote.Rebuilder)
+		return err != nil || rulesErr != nil || !sameKey(key, now) || !counts(key)
 	})
-	if err := agreed(policy.Evaluate(c, v.decided.Decided), v.decided.Set); err != nil {
+	if err := checkAgreed(policy.Evaluate(c, v.decided.Decided), v.decided.Set); err != nil {
 		return err
 	}
 	if witnesses.IsZero() {
 		return nil
 	}
-	times, err := v.seenBy(witnesses)
+	times, err := v.witnessTimes(witnesses)
 	if err != nil || v.report.TooLate != nil {
 		return err
 	}
@@ -74,8 +74,8 @@ func (v *verifier) operators() []string {
 	return slices.DeleteFunc(agree, func(operator string) bool { return !slices.Contains(left, operator) })
 }
 
-// agreed reports why a verdict is not for a set. Its explanation would speak of waiting.
-func agreed(v policy.Verdict, set attest.Digest) error {
+// checkAgreed reports why a verdict is not for a set. Its explanation would speak of waiting.
+func checkAgreed(v policy.Verdict, set attest.Digest) error {
 	switch {
 	case v.Threshold == 0: // the request is not admitted
 		return errors.New(v.Explanation)
@@ -108,8 +108,8 @@ func (v *verifier) backdated(rules *policy.Policy, suite policy.Suite) *policy.V
 	return then
 }
 
-// seenBy returns when witnesses saw the opening and the decision.
-func (v *verifier) seenBy(witnesses policy.Witnesses) (times policy.Seen, err error) {
+// witnessTimes returns when witnesses saw the opening and the decision.
+func (v *verifier) witnessTimes(witnesses policy.Witnesses) (times policy.Seen, err error) {
 	same := func(a, b policy.Witness) bool { return sameKey(a.Key, b.Key) }
 	if witnesses.Quorum == v.witnesses.Quorum && slices.EqualFunc(witnesses.Keys, v.witnesses.Keys, same) {
 		return v.report.Seen, nil // their cosignatures are verified already
@@ -118,9 +118,9 @@ func (v *verifier) seenBy(witnesses policy.Witnesses) (times policy.Seen, err er
 	if err != nil {
 		return times, err
 	}
-	if times.Opening, err = seenAt(witnesses, opening.Checkpoint); err != nil {
+	if times.Opening, err = checkpointWitnessTime(witnesses, opening.Checkpoint); err != nil {
 		return times, err
 	}
-	times.Decision, err = seenBy(witnesses, v.bundle.Decision)
+	times.Decision, err = decisionWitnessTime(witnesses, v.bundle.Decision)
 	return times, err
 }

@@ -94,9 +94,9 @@ type staleError struct{ error }
 
 func (e staleError) Unwrap() []error { return []error{e.error, policy.ErrStale} }
 
-// proven verifies that a decision was logged before its policy ended. why says what keeps it
+// checkProof verifies that a decision was logged before its policy ended. why says what keeps it
 // from counting without that.
-func (p *path) proven(f requiredEntries, why error) (string, error) {
+func (p *policyPath) checkProof(f loggedDecision, why error) (string, error) {
 	if p.proof == nil {
 		return "", needsProof("it was decided under policy %d, and under the pinned policy %d %v", p.own.Serial, p.pinned.Serial, why)
 	}
@@ -105,8 +105,8 @@ func (p *path) proven(f requiredEntries, why error) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if by, trusted := p.trusts(end.Checkpoint); trusted {
-			detail, err := p.before(f, decision, end)
+		if by, trusted := p.isTrustedCheckpoint(end.Checkpoint); trusted {
+			detail, err := p.checkLoggedBeforeEnd(f, decision, end)
 			return detail + cosigners(by), err
 		}
 	}
@@ -114,17 +114,17 @@ func (p *path) proven(f requiredEntries, why error) (string, error) {
 		p.own.Serial, p.pinned.Serial)
 }
 
-// trusts reports whether the pinned log key and the trusted witnesses signed a checkpoint.
-func (p *path) trusts(checkpoint []byte) ([]translog.Cosignature, bool) {
+// isTrustedCheckpoint reports whether the pinned log key and the trusted witnesses signed a checkpoint.
+func (p *policyPath) isTrustedCheckpoint(checkpoint []byte) ([]translog.Cosignature, bool) {
 	if _, err := translog.OpenCheckpoint(checkpoint, p.pinned.Log.Key); err != nil {
 		return nil, false
 	}
-	_, by, err := seen(p.trusted, checkpoint)
+	_, by, err := witnessTime(p.trustedWitnesses, checkpoint)
 	return by, err == nil
 }
 
-// before verifies the two proofs of an inclusion, and their order.
-func (p *path) before(f requiredEntries, decision, end translog.Proof) (string, error) {
+// checkLoggedBeforeEnd verifies the two proofs of an inclusion, and their order.
+func (p *policyPath) checkLoggedBeforeEnd(f loggedDecision, decision, end translog.Proof) (string, error) {
 	leaf, err := f.decision.Leaf()
 	if err != nil {
 		return "", err
@@ -138,7 +138,7 @@ func (p *path) before(f requiredEntries, decision, end translog.Proof) (string, 
 	}
 	// The entry of any later policy would leave a thief the time until then.
 	next := p.chain.Since(p.own.Serial)[0]
-	if leaf, err = p.leafOf(next); err != nil {
+	if leaf, err = p.recordLeaf(next); err != nil {
 		return "", err
 	}
 	if _, err := end.Verify(leaf, p.pinned.Log.Key); err != nil {
@@ -151,9 +151,9 @@ func (p *path) before(f requiredEntries, decision, end translog.Proof) (string, 
 		decision.Index, next.Serial, p.own.Serial, end.Index, checkpoint.Origin, checkpoint.Size), nil
 }
 
-// leafOf returns the leaf of the proof's record, which must record the policy next. The record may
+// recordLeaf returns the leaf of the proof's record, which must record the policy next. The record may
 // be signed by a coordinator of the policy before next, of next itself, or of a later policy.
-func (p *path) leafOf(next *policy.Version) ([]byte, error) {
+func (p *policyPath) recordLeaf(next *policy.Version) ([]byte, error) {
 	e := p.proof.Record
 	for _, v := range p.chain.Since(p.own.Serial - 1) {
 		record, err := attest.OpenRecord(e, v.CoordinatorKey)

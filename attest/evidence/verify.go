@@ -42,7 +42,7 @@ func runSteps(steps []step) ([]Step, error) {
 // next. Errors wrap [ErrNotVerified]. Some also wrap [ErrOtherInstallation], [ErrStolen] or [ErrNeedsProof],
 // which name the cause.
 func Verify(b *Bundle, t Trust) (*Report, error) {
-	v := &verifier{path: path{trust: t, proof: b.Proof}, bundle: b, report: &Report{set: b.Artifacts}}
+	v := &verifier{policyPath: policyPath{trust: t, proof: b.Proof}, bundle: b, report: &Report{set: b.Artifacts}}
 	return v.verify()
 }
 
@@ -75,7 +75,7 @@ func (v *verifier) verify() (*Report, error) {
 		return nil, err
 	}
 	if git := v.report.Git(); git != nil {
-		v.report.Steps = append(v.report.Steps, Step{"commit", git.checked()})
+		v.report.Steps = append(v.report.Steps, Step{"commit", git.describeChecks()})
 	}
 	pinnedSteps, err := v.checkAgainstPinned(v)
 	if err != nil {
@@ -91,13 +91,13 @@ func (v *verifier) verify() (*Report, error) {
 // log's witnesses may have seen the decision too late. [Report.TooLate] then says so. The
 // signer could not know that when it decided, but it must not sign afterwards.
 func Reevaluate(b *Bundle, t Trust) (*Report, error) {
-	v := &verifier{path: path{trust: t, proof: b.Proof}, bundle: b, allowTooLate: true, report: &Report{set: b.Artifacts}}
+	v := &verifier{policyPath: policyPath{trust: t, proof: b.Proof}, bundle: b, allowTooLate: true, report: &Report{set: b.Artifacts}}
 	return v.verify()
 }
 
 // verifier is the state of one verification. Each step stores what it has verified here, for the later steps.
 type verifier struct {
-	path
+	policyPath
 
 	bundle *Bundle
 	report *Report
@@ -122,7 +122,7 @@ func (v *verifier) checkPolicyChain() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	version, detail, err := v.follow(v.bundle.Policies, under{claimed.Policy, claimed.PolicySerial, "release", "opened"})
+	version, detail, err := v.linkPolicies(v.bundle.Policies, claimedPolicy{claimed.Policy, claimed.PolicySerial, "release", "opened"})
 	if err != nil {
 		return "", err
 	}
@@ -186,7 +186,7 @@ func (v *verifier) checkOpeningLogged() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	at, by, err := v.witnessed(proof.Checkpoint)
+	at, by, err := v.checkWitnessed(proof.Checkpoint)
 	if err != nil {
 		return "", err
 	}

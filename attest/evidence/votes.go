@@ -82,7 +82,7 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 	if err := v.check(); err != nil {
 		return nil, err
 	}
-	p := path{trust: t}
+	p := policyPath{trust: t}
 	if _, err := p.checkPinnedPolicy(); err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 	if err != nil {
 		return nil, err
 	}
-	version, _, err := p.follow(v.Policies, under{claimed.Policy, claimed.PolicySerial, "release", "opened"})
+	version, _, err := p.linkPolicies(v.Policies, claimedPolicy{claimed.Policy, claimed.PolicySerial, "release", "opened"})
 	if errors.Is(err, ErrNeedsProof) { // there is none for votes
 		return nil, fmt.Errorf("the trusted policy %d does not lead back to policy %d of this release; use a trust file with the earlier policies", p.pinned.Serial, claimed.PolicySerial)
 	}
@@ -132,10 +132,10 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 
 // stillValid returns the keys of a role in the release's policy, without those that the pinned
 // policy has given up.
-func (p *path) stillValid(role string, key func(*policy.Policy, string) (attest.VerifierKey, error)) attest.Keys {
+func (p *policyPath) stillValid(role string, key func(*policy.Policy, string) (attest.VerifierKey, error)) attest.Keys {
 	return func(name string) (attest.VerifierKey, error) {
 		k, err := key(&p.own.Policy, name)
-		if err == nil && p.ended() && !p.kept(author{role, name, key}) {
+		if err == nil && p.ownPolicyEnded() && !p.hasSameKey(author{role, name, key}) {
 			return k, fmt.Errorf("the key of %s %s is no longer valid in the trusted policy %d; to trust it again, use policy %d as the trust file",
 				role, name, p.pinned.Serial, p.own.Serial)
 		}
