@@ -12,31 +12,32 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// Parts are what a bundle is built of, in any order where a list has none of its own.
+// Parts holds the inputs of [Build]. Votes, Earlier, Certificates and Signatures may be in
+// any order, because Build sorts them.
 type Parts struct {
 	Policies     []*attest.Envelope // from the first to the release's, oldest first
 	Request      *attest.Envelope
 	Opening      *attest.Envelope
 	OpeningProof translog.Proof
 	Claim        *attest.Claim
-	Votes        []*attest.Envelope // those that the decision lists
+	Votes        []*attest.Envelope // the votes that the decision lists
 	Artifacts    attest.Artifacts   // the decided set
 	Decision     Logged
-	Earlier      []Logged // decisions that reused signatures name
+	Earlier      []Logged // earlier decisions whose signatures are reused
 	Certificates []*openpgp.Certificate
 	Signatures   []Signature
 }
 
-// Logged is a decision with the proof that the log holds it.
+// Logged is a decision with the proof of its inclusion in the log.
 type Logged struct {
 	Envelope *attest.Envelope
 	Proof    translog.Proof
 }
 
-// Build puts a bundle together and verifies it, with the oldest of its own
-// policies pinned and the witnesses of the release's: evidence that does not
-// verify is not published. Without signatures the decision may have
-// come too late for the witnesses, as in [Reevaluate].
+// Build assembles a bundle and verifies it, so that invalid evidence is never published.
+// For the verification it pins the oldest of the bundle's policies, and uses the witnesses
+// of the release's policy. If the bundle has no signatures, the witnesses may have seen the
+// decision too late, as in [Reevaluate].
 func Build(in Parts) (*Bundle, error) {
 	b, err := build(in)
 	if err != nil {
@@ -81,7 +82,8 @@ func build(in Parts) (*Bundle, error) {
 	return b, b.check()
 }
 
-// keyFinder finds the keys that a decision is made and logged with.
+// keyFinder looks up the signer and log keys in the policies of a bundle that is being
+// built.
 type keyFinder struct {
 	byDigest map[attest.Digest]*policy.Policy
 	last     *policy.Policy
@@ -105,6 +107,8 @@ func readPolicies(envelopes []*attest.Envelope) (*keyFinder, error) {
 	return r, nil
 }
 
+// releaseSigstore returns the Sigstore bundle of l, which must be a decision about a
+// release.
 func (f *keyFinder) releaseSigstore(l Logged) (*Sigstore, error) {
 	if l.Envelope == nil {
 		return nil, malformed("missing")
@@ -116,7 +120,9 @@ func (f *keyFinder) releaseSigstore(l Logged) (*Sigstore, error) {
 	return f.newSigstore(l, d.Policy, d.Signer)
 }
 
-// newSigstore makes the Sigstore bundle of a decision under a policy, by the signer it names.
+// newSigstore returns the Sigstore bundle of the decision l. It takes the key of signer
+// from the policy with policyDigest, or from the last policy if that policy is unknown. The
+// log key always comes from the last policy.
 func (f *keyFinder) newSigstore(l Logged, policyDigest attest.Digest, signer string) (*Sigstore, error) {
 	p := f.last
 	if own, known := f.byDigest[policyDigest]; known {

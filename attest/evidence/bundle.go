@@ -16,8 +16,9 @@ const MediaType = "application/vnd.reprosign.evidence.v1+json"
 
 // Limits of bundles.
 const (
-	// MaxBundle bounds a bundle, in bytes. 1,024 artifacts, 7 votes and one
-	// certificate make about 2 MiB; the rest is room for the other limits.
+	// MaxBundle is the maximum size of a bundle in bytes. A bundle with 1,024 artifacts, 7
+	// votes and one certificate takes about 2 MiB; the rest leaves room for the other
+	// limits.
 	MaxBundle = 64 << 20
 	// MaxPolicies bounds the chain of policies in a bundle.
 	MaxPolicies = 256
@@ -27,13 +28,13 @@ const (
 	maxSignatures = attest.MaxSet * policy.MaxCertificates
 )
 
-// Bundle is the evidence for one release. Members are in the order and
-// spelling of docs/spec/evidence-bundle.md; lists are sorted as said there, so
-// that the same evidence always has the same bytes.
+// Bundle is the evidence for one release. Its JSON members have the order and names of
+// docs/spec/evidence-bundle.md, and its lists are sorted as specified there, so that the
+// same evidence always has the same bytes.
 type Bundle struct {
 	Artifacts    attest.Artifacts   `json:"artifacts"`
-	Certificates [][]byte           `json:"certificates"`    // OpenPGP, binary, by fingerprint
-	Claim        *attest.Claim      `json:"claim,omitzero"`  // what the request's salted digest hides
+	Certificates [][]byte           `json:"certificates"`    // OpenPGP, binary, sorted by fingerprint
+	Claim        *attest.Claim      `json:"claim,omitzero"`  // the claim whose salted digest is in the request
 	Decision     *Sigstore          `json:"decision"`        // with its log entry
 	Earlier      []*Sigstore        `json:"earlier"`         // decisions whose signatures are reused, by log index
 	MediaType    string             `json:"mediaType"`       // always [MediaType]
@@ -42,8 +43,8 @@ type Bundle struct {
 	Policies     []*attest.Envelope `json:"policies"`        // oldest first; the last is the release's
 	Proof        *Proof             `json:"proof,omitzero"`  // for verifiers that pinned a later policy
 	Request      *attest.Envelope   `json:"request"`
-	Signatures   []Signature        `json:"signatures"` // by artifact, then certificate
-	Votes        []*attest.Envelope `json:"votes"`      // votes and reports, by digest
+	Signatures   []Signature        `json:"signatures"` // sorted by artifact, then certificate
+	Votes        []*attest.Envelope `json:"votes"`      // votes and failure statements, sorted by digest
 }
 
 // Signature is one signature over a file or a derived value.
@@ -73,12 +74,13 @@ func (b *Bundle) Encode() ([]byte, error) {
 	return data, nil
 }
 
-// SigstoreBundle returns the decision as a Sigstore bundle of its own, which
-// stock `cosign verify-blob-attestation` checks together with a [TrustedRoot]. In
-// contrast to the one in the evidence its envelope names the key.
+// SigstoreBundle returns the decision as a standalone Sigstore bundle, which an unmodified
+// `cosign verify-blob-attestation` can check together with a [TrustedRoot]. Unlike the copy
+// in the evidence, its envelope has a key id.
 func (b *Bundle) SigstoreBundle() ([]byte, error) { return b.Decision.file() }
 
-// check settles what is there and in which number and order; what it means is for [Verify].
+// check validates the structure of b: required members, size limits and the order of
+// signatures. [Verify] checks the content.
 func (b *Bundle) check() error {
 	if b.MediaType != MediaType {
 		return malformed("media type %.80q, expected %q", b.MediaType, MediaType)

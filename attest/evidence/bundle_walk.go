@@ -5,8 +5,9 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// walk lists the members of a bundle for package canonical. The other kinds of evidence are read by
-// their tags, but of this one a user's machine reads hundreds before an upgrade.
+// walk reads or writes the members of a bundle with package canonical. The other kinds of
+// evidence are parsed through their struct tags, but release bundles need this faster
+// parser, because a user's machine reads hundreds of them before an upgrade.
 func (b *Bundle) walk(w *canonical.Walk) {
 	w.Text(`{"artifacts":`)
 	b.Artifacts.Walk(w)

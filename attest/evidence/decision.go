@@ -10,17 +10,19 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// decided is a logged decision that signatures may name.
+// decided is a verified, logged decision that signatures may refer to.
 type decided struct {
 	attest.Decision
 
 	digest attest.Digest
 	index  int64
-	origin string // of the log, by the decision's policy
-	used   bool   // by a signature
+	origin string // origin of the log, according to the decision's policy
+	used   bool   // a signature refers to this earlier decision
 }
 
-// checkDecisionLogged verifies who decided, about what, and that the log holds it.
+// checkDecisionLogged verifies the signer's signature on the decision, and that the
+// decision is about this release and its artifacts. It also verifies that the decision is
+// in the log after the opening, and records when the witnesses saw it.
 func (v *verifier) checkDecisionLogged() (string, error) {
 	p := v.c.Policy
 	d, proof, err := v.bundle.Decision.Open(p.SignerKey, p.Log.Key)
@@ -56,8 +58,9 @@ func (v *verifier) checkPolicyInForce() (string, error) {
 	return fmt.Sprintf("policy %d was in force at the time of the decision", v.c.Policy.Serial), nil
 }
 
-// checkAgreement judges the case again, as the signer did. That the decision says
-// otherwise is for the next step to tell.
+// checkAgreement evaluates the votes again, as the signer did, and fails unless they reach
+// agreement. If the decision differs from that result, it stores the error for
+// [verifier.checkVerdict] to report.
 func (v *verifier) checkAgreement() (string, error) {
 	verdict, err := policy.Follows(v.c, v.decided.Decision)
 	if verdict.Outcome != policy.Agreed {
@@ -67,7 +70,8 @@ func (v *verifier) checkAgreement() (string, error) {
 	return verdict.Explanation, nil
 }
 
-// checkVerdict compares what the signer decided with what it had to decide.
+// checkVerdict checks that the decision lists exactly the bundle's votes, and matches the
+// result of [verifier.checkAgreement].
 func (v *verifier) checkVerdict() (string, error) {
 	d := v.decided.Decision
 	if len(v.bundle.Votes) != len(d.Votes) {
@@ -86,10 +90,11 @@ func (v *verifier) checkVerdict() (string, error) {
 	return fmt.Sprintf("the decision lists exactly these votes; %s", blind), nil
 }
 
-// checkEarlierDecisions verifies decisions from before, about whose artifacts
-// signatures existed. They are judged by the keys of their own policy if the
-// chain holds it, else by the release's. The log may have got another origin
-// since; the tree went on, so they are proven in it as it is now.
+// checkEarlierDecisions verifies the earlier decisions whose signatures this release
+// reuses. Each is verified with the signer key from its own policy if the chain has that
+// policy, and from the release's policy otherwise. Inclusion is always verified with the
+// log key of the release's policy: the log's origin may have changed since, but its tree is
+// continuous.
 func (v *verifier) checkEarlierDecisions() (string, error) {
 	var older strings.Builder
 	for i, s := range v.bundle.Earlier {
@@ -141,7 +146,7 @@ func (v *verifier) filesDecidedBefore() []string {
 	return names
 }
 
-// agreedOn reports whether d decided about the bytes of a, under any name.
+// agreedOn reports whether d lists the bytes of a, under any name.
 func (d *decided) agreedOn(a attest.Artifact) bool {
 	return slices.ContainsFunc(d.Artifacts, func(b attest.Agreed) bool { return a.SHA256 == b.SHA256 && a.SHA512 == b.SHA512 })
 }

@@ -12,12 +12,12 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// ErrNotDerived says that the rebuilders voted on no value of some kind for a file, so that the
-// release has no signature that goes into it.
+// ErrNotDerived reports that the rebuilders did not vote on the requested derived value of
+// a file, so the release has no signature to embed in that file.
 var ErrNotDerived = errors.New("the rebuilders did not vote on this derived value")
 
-// Embedded is what the evidence says about the signatures that go into a file: an EFI program or
-// an rpm package.
+// Embedded holds the verified signatures that belong inside a file: an EFI program or an
+// rpm package.
 type Embedded struct {
 	File       attest.Artifact     // as it was built, without a signature
 	Signatures []EmbeddedSignature // at least one, in the policy's order of certificates
@@ -31,9 +31,10 @@ type EmbeddedSignature struct {
 	Data []byte // PKCS #7 in DER, or a binary OpenPGP packet
 }
 
-// CheckDerived is [Report.CheckFile] for a value that the caller has derived from a file, signed
-// or not. file is the name of that file; empty means that any name will do. Errors about the evidence
-// wrap [ErrNotVerified], and may wrap [ErrNotDerived] or [ErrUnsigned].
+// CheckDerived is like [Report.CheckFile], but checks value, which the caller has derived
+// with d from a signed or unsigned file. file is the name of that file, or "" to accept any
+// name. Errors about the evidence wrap [ErrNotVerified], and may wrap [ErrNotDerived] or
+// [ErrUnsigned].
 func (r *Report) CheckDerived(file string, d attest.Derivation, value io.Reader) (*Embedded, error) {
 	found, state, err := d.Hash(value, "file")
 	if err != nil {
@@ -55,6 +56,9 @@ func (r *Report) CheckDerived(file string, d attest.Derivation, value io.Reader)
 	return e, nil
 }
 
+// findDerived returns the decided derived value that has the bytes of found and belongs to
+// the named file, or to any file if file is "". If there is none, the error describes the
+// closest mismatch.
 func (r *Report) findDerived(file string, found attest.Artifact) (attest.Artifact, error) {
 	d := found.Derivation()
 	ofKind := func(a attest.Artifact) bool { return a.Derivation() == d }

@@ -7,16 +7,17 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// logEntry is where the log holds a signer's decision about an index or an approval.
+// logEntry is the verified position in the log of a decision about an index or an approval.
 type logEntry struct {
 	signer, origin  string
 	index, treeSize int64
-	seen            attest.Time // cosignatures the witnesses that count; zero if there are none
+	seen            attest.Time // when the witnesses saw it; zero if there are none
 	cosignatures    []translog.Cosignature
 }
 
-// checkLogged verifies that the log of the decision's own policy holds it, and that the witnesses saw that.
-// The caller has verified its signature.
+// checkLogged verifies that decision is in the log of its own policy, and that the required
+// witnesses cosigned the checkpoint. The caller must have verified the decision's
+// signature.
 func (p *policyPath) checkLogged(decision *Sigstore, signer string) (logEntry, error) {
 	proof, err := decision.open(signer, p.own.SignerKey, p.own.Log.Key)
 	if err != nil {
@@ -31,8 +32,10 @@ func (e logEntry) describe(decided attest.Time) string {
 	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s", e.signer, decided, e.index, e.origin, e.treeSize, cosigners(e.cosignatures))
 }
 
-// checkInForce asks by the signer's clock, and by the witnesses' if there are any: whoever
-// gets hold of an old statement key can date a decision back, but not have it cosigned then.
+// checkInForce checks that the decision's own policy was in force at the time decided, by
+// the signer's clock, and at the time seen, if there are witnesses. The second check is
+// needed because a thief of an old statement key can backdate a decision, but cannot
+// backdate the cosignatures.
 func (p *policyPath) checkInForce(decided, seen attest.Time) (string, error) {
 	if err := p.own.InForce(decided); err != nil {
 		return "", err

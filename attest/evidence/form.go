@@ -9,10 +9,11 @@ import (
 	"github.com/reprosign/reprosign/attest/canonical"
 )
 
-// anyBundle is a bundle of any kind.
+// anyBundle is a [Bundle], an [IndexBundle] or an [ApprovedBundle].
 type anyBundle interface{ check() error }
 
-// decode accepts exactly the bytes that encode writes.
+// decode parses data into the given bundle and validates its structure. It accepts exactly
+// the bytes that encode writes.
 func decode(data []byte, into anyBundle) error {
 	var err error
 	if b, ok := into.(*Bundle); ok {
@@ -23,8 +24,8 @@ func decode(data []byte, into anyBundle) error {
 	if err == nil {
 		return into.check()
 	}
-	// The data may be sound evidence of another kind. Saying so helps the user more than the parser's
-	// error, which would only name a member that it did not expect.
+	// The data may be valid evidence of another kind. Reporting that helps the user more
+	// than the parser's error, which would only name an unexpected member.
 	if _, expected := into.(*ApprovedBundle); !expected && IsApproved(data) {
 		return malformed("it is the evidence of a file or a tag that was approved, not rebuilt")
 	}

@@ -8,25 +8,25 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Chooser is who decides which commit a release from Git is built from.
+// Chooser identifies the party that chose the commit from which a Git release is built.
 type Chooser string
 
-// The choosers. Programs read these words.
+// The choosers. Their values appear in machine-readable output.
 const (
-	ChosenByTagKey    Chooser = "tag-key"   // agents vote only if a key of the policy signed the tag
+	ChosenByTagKey    Chooser = "tag-key"   // rebuilders vote only if a tag key of the policy signed the tag
 	ChosenByPublisher Chooser = "publisher" // the policy names no keys for the source
 )
 
-// Git is what verdicts and pages say about a release from a Git tag.
+// Git describes the origin of a release from a Git tag, for verdicts and web pages.
 type Git struct {
 	attest.GitSource
 
 	ChosenBy Chooser  `json:"chosenBy,omitzero"` // empty if the release's policy is not known
-	TagKeys  []string `json:"tagKeys,omitzero"`  // of which one must have signed the tag, described for people
+	TagKeys  []string `json:"tagKeys,omitzero"`  // descriptions of the keys, one of which must have signed the tag
 }
 
-// GitOf describes a request under the policy of its release, which is nil if it is not
-// known. The result is nil for a request of another back-end.
+// GitOf describes the Git origin of the request r under p, the policy of its release. p may
+// be nil if that policy is not known. GitOf returns nil if r is for another back-end.
 func GitOf(p *policy.Policy, r attest.Request) *Git {
 	source, ok := r.Recipe.Git()
 	if !ok {
@@ -53,7 +53,8 @@ func (r *Report) Git() *Git { return GitOf(&r.Policy.Policy, r.Request) }
 // publisherChose is the caveat about a release whose tag needed no signature.
 const publisherChose = "the publisher chose the commit: the policy names no keys for the tags of this source, so nothing shows that the project released it"
 
-// describeChecks says what the agents that agreed have checked, and what only the publisher says.
+// describeChecks returns a sentence that separates the facts which the rebuilders verified
+// from those which only the publisher asserts.
 func (g *Git) describeChecks() string {
 	built := "commit " + g.Commit
 	if g.Subdirectory != "" {

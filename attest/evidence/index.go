@@ -12,9 +12,9 @@ import (
 // IndexMediaType is the media type of evidence about a repository index.
 const IndexMediaType = "application/vnd.reprosign.index-evidence.v1+json"
 
-// IndexBundle is the evidence for one signed repository index. Members are in
-// the order and spelling of docs/spec/index-evidence.md, so that the same evidence
-// always has the same bytes.
+// IndexBundle is the evidence for one signed repository index. Its JSON members have the
+// order and names of docs/spec/index-evidence.md, so that the same evidence always has the
+// same bytes.
 type IndexBundle struct {
 	Certificate []byte             `json:"certificate"`    // OpenPGP, binary
 	Decision    *Sigstore          `json:"decision"`       // with its log entry
@@ -23,13 +23,13 @@ type IndexBundle struct {
 	Proof       *Proof             `json:"proof,omitzero"` // for verifiers that pinned a later policy
 	Request     *attest.Envelope   `json:"request"`
 	Second      *IndexSigner       `json:"second,omitzero"` // nil unless two certificates have signed
-	Signatures  []IndexSignature   `json:"signatures"`      // by kind
+	Signatures  []IndexSignature   `json:"signatures"`      // sorted by kind
 }
 
 // IndexSigner is a certificate with its signatures over an index.
 type IndexSigner struct {
 	Certificate []byte           `json:"certificate"` // OpenPGP, binary
-	Signatures  []IndexSignature `json:"signatures"`  // by kind
+	Signatures  []IndexSignature `json:"signatures"`  // sorted by kind
 }
 
 // signers returns the one or two certificates with their signatures, in the order of the policy.
@@ -41,8 +41,8 @@ func (b *IndexBundle) signers() []IndexSigner {
 	return all
 }
 
-// Certificates returns the one or two certificates that have signed, binary, in the order of the
-// policy.
+// Certificates returns the one or two signing certificates in binary form, in the order of
+// the policy.
 func (b *IndexBundle) Certificates() [][]byte {
 	var all [][]byte
 	for _, s := range b.signers() {
@@ -51,8 +51,9 @@ func (b *IndexBundle) Certificates() [][]byte {
 	return all
 }
 
-// Packets returns the signatures of a kind as clients get them: one binary packet of each
-// certificate, one after the other. It returns nil if there is none.
+// Packets returns the signatures of the given kind in the form that clients download: one
+// binary packet per certificate, concatenated. It returns nil if there is no such
+// signature.
 func (b *IndexBundle) Packets(kind attest.SignatureKind) []byte {
 	var packets []byte
 	for _, by := range b.signers() {
@@ -71,21 +72,22 @@ type IndexSignature struct {
 	Signature []byte               `json:"signature"` // binary packet
 }
 
-// IndexParts are what an index bundle is built of.
+// IndexParts holds the inputs of [BuildIndex].
 type IndexParts struct {
 	Request     *attest.Envelope
 	Policies    []*attest.Envelope // from the first to the decision's, oldest first
 	Decision    Logged
 	Certificate *openpgp.Certificate
-	// Signatures are of both kinds for apt, and detached alone for pacman, in any order.
+	// Signatures holds a cleartext and a detached signature for apt, and only a detached
+	// signature for pacman, in any order.
 	Signatures []IndexSignature
 	// SecondCertificate and SecondSignatures are set if two certificates have signed.
 	SecondCertificate *openpgp.Certificate
 	SecondSignatures  []IndexSignature
 }
 
-// BuildIndex puts an index bundle together and verifies it, as [Build] does for a
-// release. The index file itself is not needed.
+// BuildIndex assembles an index bundle and verifies it, as [Build] does for a release. The
+// index file itself is not needed.
 func BuildIndex(p IndexParts) (*IndexBundle, error) {
 	b, err := buildIndex(p)
 	if err == nil {
@@ -145,7 +147,8 @@ func (b *IndexBundle) Encode() ([]byte, error) {
 	return data, nil
 }
 
-// check settles what is there and in which number and order; what it means is for [VerifyIndex].
+// check validates the structure of b: required members, size limits and the order of
+// signatures. [VerifyIndex] checks the content.
 func (b *IndexBundle) check() error {
 	if b.MediaType != IndexMediaType {
 		return malformed("media type %.80q, expected %q", b.MediaType, IndexMediaType)

@@ -19,43 +19,46 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-// IndexReport is what a verified index bundle says. Only [VerifyIndex] makes one.
+// IndexReport is the result of verifying an [IndexBundle]. Only a report returned by
+// [VerifyIndex] is usable.
 type IndexReport struct {
-	Steps    []Step // what was checked, in order
+	Steps    []Step // the checks that passed, in order
 	Request  attest.IndexRequest
-	Policy   *policy.Version // that the index was decided under
+	Policy   *policy.Version // policy under which the index was decided
 	Pinned   *policy.Version // as in [Report]
 	Decision attest.IndexDecision
-	Origin   string // of the log
-	LogIndex int64  // of the decision
-	TreeSize int64  // of the tree in which its inclusion was shown
+	Origin   string // origin of the log
+	LogIndex int64  // number of the decision's log entry
+	TreeSize int64  // size of the tree that the inclusion proof is for
 
 	Seen      attest.Time            // when the witnesses saw the decision; zero if there are none
-	Witnesses []translog.Cosignature // who saw it, as many as must, in the order of their times
+	Witnesses []translog.Cosignature // a quorum of cosignatures, ordered by time
 
 	Unwitnessed bool // as in [Report]
 	Insecure    bool // as in [Report]
-	// Shared says that a certificate signs other indexes too, or files: clients cannot
-	// tell by the key which of them a signature is for.
+	// Shared is true if a signing certificate also signs other indexes or files. Clients
+	// then cannot tell from the key what a signature is for.
 	Shared bool
-	// Relations says that the policy has the entries compared with the relations in their packages.
+	// Relations is true if the policy requires the relations in the entries to be compared
+	// with those in the packages.
 	Relations bool
 
-	signsOtherIndexes, signsFiles bool // what a shared certificate signs too
+	signsOtherIndexes, signsFiles bool // other uses of a shared certificate
 
 	notReproduced string // why the covered packages cannot be called reproduced
 
-	format    *indexformat.Format
+	format *indexformat.Format
+	// unchecked
 	unchecked []string
 	signers   []indexSigner
 
 	cleartext, detached []byte // see [IndexBundle.Packets]
 }
 
-// indexSigner is an [IndexSigner] whose certificate the policy names.
+// indexSigner is an [IndexSigner] whose certificate was parsed and found in the policy.
 type indexSigner struct {
 	certificate *openpgp.Certificate
-	signatures  []IndexSignature // of the format's kinds, in its order
+	signatures  []IndexSignature // one for each kind of the format, in the format's order
 }
 
 // Fingerprints returns the fingerprints of the one or two certificates that have signed, in the
@@ -68,11 +71,12 @@ func (r *IndexReport) Fingerprints() []string {
 	return all
 }
 
-// IndexSummary returns what was decided about an index, as the end of a sentence. A decision alone does
-// not show that packages were reproduced; [IndexReport.Summary] says so if they were.
+// IndexSummary summarizes d in a phrase that can end a sentence. It never calls packages
+// reproduced, because a decision alone does not prove that; [IndexReport.Summary] can.
 func IndexSummary(d attest.IndexDecision) string { return indexSummary(d, false) }
 
-// Summary is [IndexSummary] with all that the evidence shows.
+// Summary is like [IndexSummary], but calls the covered packages reproduced if
+// [IndexReport.Reproduced] is true.
 func (r *IndexReport) Summary() string { return indexSummary(r.Decision, r.Reproduced()) }
 
 func indexSummary(d attest.IndexDecision, isReproduced bool) string {
@@ -88,7 +92,7 @@ func indexSummary(d attest.IndexDecision, isReproduced bool) string {
 		d.Index, d.Suite, when, withCommas(d.Counts.Covered), withCommas(d.Counts.Packages), coveredAs(isReproduced), uncompared, d.Rule)
 }
 
-// withCommas writes a number that is not negative with a comma before each three digits.
+// withCommas formats the non-negative number n with commas as thousands separators.
 func withCommas(n int) string {
 	digits := strconv.Itoa(n)
 	var b strings.Builder
@@ -101,8 +105,8 @@ func withCommas(n int) string {
 	return b.String()
 }
 
-// Caveats returns, in plain words, what a reader must know before relying on
-// the report. They are to be shown wherever the verdict is.
+// Caveats returns warnings in plain words that a user must read before relying on the
+// report. Display them together with the verdict.
 func (r *IndexReport) Caveats() []string {
 	c := standing(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)
 	if r.Insecure {
@@ -137,10 +141,10 @@ func (r *IndexReport) Caveats() []string {
 	return c
 }
 
-// CheckFile reads an index file and reports the signatures over it. It takes a
-// pacman database, a Release file, or an InRelease file, whose own signatures must be
-// those in the evidence. The name is for messages only. If the file is not the
-// decided one, the error wraps [ErrNotVerified].
+// CheckFile checks that file is the decided index, and verifies and returns the signatures
+// over it. file may be an index file, such as a pacman database or a Release file, or an
+// InRelease file, whose embedded signatures must equal those in the evidence. name is used
+// only in errors. If the file is not the decided one, the error wraps [ErrNotVerified].
 func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, error) {
 	if r.format == nil {
 		return nil, notVerified("file", errors.New("the report is not from VerifyIndex"))
@@ -175,8 +179,9 @@ func (r *IndexReport) CheckFile(name string, file io.Reader) ([]FileSignature, e
 	return valid, nil
 }
 
-// CheckDetached reports why a detached signature, binary or armored, is not the
-// one in the evidence: Release.gpg, or the file beside a pacman database.
+// CheckDetached returns an error unless signature, binary or armored, equals the detached
+// signature in the evidence. Use it for Release.gpg, or for the signature file of a pacman
+// database.
 func (r *IndexReport) CheckDetached(signature []byte) error {
 	return checkDetached(signature, r.detached, strings.Join(r.Fingerprints(), " and "))
 }

@@ -11,15 +11,16 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/indexformat"
 )
 
-// VerifyIndex is [Verify] for a repository index. Call [IndexReport.CheckFile] next.
-// Errors wrap [ErrNotVerified].
+// VerifyIndex is like [Verify], but for a repository index. Call [IndexReport.CheckFile]
+// next. Errors wrap [ErrNotVerified].
 func VerifyIndex(b *IndexBundle, t Trust) (*IndexReport, error) {
 	v := &indexVerifier{policyPath: policyPath{trust: t, proof: b.Proof}, bundle: b, report: &IndexReport{}}
 	return v.verify()
 }
 
-// indexVerifier is a verification under way: each step leaves what the next ones
-// stand on.
+// indexVerifier holds the state of one verification of an [IndexBundle]. Its steps run in
+// order, and each stores results that later steps use. A step returns the detail text for
+// its [Step].
 type indexVerifier struct {
 	policyPath
 
@@ -56,6 +57,8 @@ func (v *indexVerifier) verify() (*IndexReport, error) {
 	return v.report, nil
 }
 
+// checkPolicyChain links the pinned policy to the policy that the decision names. The
+// decision's signature is verified later, with a key from that policy.
 func (v *indexVerifier) checkPolicyChain() (string, error) {
 	claimed, err := attest.ParseIndexDecision(v.bundle.Decision.Envelope.Payload)
 	if err != nil {
@@ -74,6 +77,7 @@ func (v *indexVerifier) checkPolicyChain() (string, error) {
 	return detail, nil
 }
 
+// checkRequest checks that a publisher signed the request, and that the policy permits it.
 func (v *indexVerifier) checkRequest() (string, error) {
 	p := v.report.Policy
 	r, err := attest.OpenIndexRequest(v.bundle.Request, p.PublisherKey)
@@ -90,7 +94,8 @@ func (v *indexVerifier) checkRequest() (string, error) {
 	return fmt.Sprintf("publisher %s requested index %s of suite %s, as the policy allows", r.Publisher, r.Index, r.Suite), nil
 }
 
-// checkDecisionLogged verifies who decided, about what, and that the log holds it.
+// checkDecisionLogged verifies the signer's signature on the decision and its inclusion in
+// the log, and checks that the decision matches the request.
 func (v *indexVerifier) checkDecisionLogged() (string, error) {
 	r := v.report
 	p := v.report.Policy
@@ -119,7 +124,8 @@ func (v *indexVerifier) checkDecisionLogged() (string, error) {
 	return e.describe(d.Decided), nil
 }
 
-// checkRule holds the numbers in the decision against the policy's rule.
+// checkRule checks that the package counts in the decision satisfy the policy's rule for
+// the index.
 func (v *indexVerifier) checkRule() (string, error) {
 	d, c := v.report.Decision, v.report.Decision.Counts
 	if err := indexformat.CheckCounts(d, v.rules); err != nil {
@@ -134,7 +140,8 @@ func (v *indexVerifier) checkRule() (string, error) {
 	return detail, nil
 }
 
-// checkDates holds what the index says of its own time against the decision and the policy.
+// checkDates checks the index's Date and Valid-Until, as the decision records them, against
+// the time of the decision and the policy.
 func (v *indexVerifier) checkDates() (string, error) {
 	d := v.report.Decision
 	switch err := v.report.format.CheckDates(indexformat.DatesOf(d), v.rules, d.Decided); {
@@ -190,12 +197,13 @@ func (r *IndexReport) recordSharing(c policy.Certificate) {
 	suites, indexes := r.Policy.Uses(c.Fingerprint)
 	r.Shared = r.Shared || c.Shared
 	r.signsFiles = r.signsFiles || suites > 0
-	// Without another use in the policy, it is shared with indexes that are signed elsewhere.
+	// If the policy marks the certificate as shared but shows no other use, it is shared
+	// with indexes that are signed elsewhere.
 	r.signsOtherIndexes = r.signsOtherIndexes || c.Shared && (indexes > 1 || suites == 0)
 }
 
-// checkSignatures checks what the signatures say. Whether they are over the file is for
-// [IndexReport.CheckFile], which has the file.
+// checkSignatures checks the kind, issuer, creation time and notations of each signature.
+// The cryptographic check needs the index file, so [IndexReport.CheckFile] does it later.
 func (v *indexVerifier) checkSignatures() (string, error) {
 	r := v.report
 	for _, by := range r.signers {

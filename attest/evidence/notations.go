@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 )
 
-// Names of the notations in OpenPGP signatures, by which they point to their
-// evidence. The domain is a name space, not an address.
+// Names of the OpenPGP notations with which a signature refers to its evidence. The domain
+// is only a namespace, not an address.
 const (
 	// NotationEvidence is the log's origin and the decision's digest, with a space between them.
 	NotationEvidence = "evidence@reprosign.github.io"
@@ -18,7 +18,8 @@ const (
 	NotationGround = "ground@reprosign.github.io"
 	// NotationDataDigest is the file's own SHA-512: "sha512:" and hexadecimal digits.
 	NotationDataDigest = "data-digest@reprosign.github.io"
-	// NotationApproval is only in signatures by approval: "approved by 2 of 3, not rebuilt".
+	// NotationApproval occurs only in signatures by approval. Its value is a phrase such as
+	// "approved by 2 of 3, not rebuilt".
 	NotationApproval = "approval@reprosign.github.io"
 )
 
@@ -31,9 +32,9 @@ func parseReference(text string) (attest.Digest, error) {
 	return attest.ParseDigest(digest)
 }
 
-// Notations returns what a signature over a file says besides its key and its time. The signer
-// writes the notations, and the verifier expects exactly the same bytes. Both derive them from the
-// logged decision and the file alone.
+// Notations returns the notations of a signature over a file. The signer writes them, and
+// the verifier expects exactly the same bytes. Both derive them from the logged decision
+// and the file alone.
 func Notations(origin string, decision attest.Digest, ground attest.Ground, sha512 attest.Digest512) []openpgp.Notation {
 	return []openpgp.Notation{
 		{Name: NotationEvidence, Value: Reference(origin, decision)},
@@ -53,7 +54,7 @@ const maxShortOrigin = 100
 // because the decision states its ground and the header's digest.
 func ShortNotations(origin string, decision attest.Digest) []openpgp.Notation {
 	if len(origin) > maxShortOrigin {
-		origin = strings.ToValidUTF8(origin[:maxShortOrigin], "") // drops half a character
+		origin = strings.ToValidUTF8(origin[:maxShortOrigin], "") // drops a truncated character
 	}
 	return []openpgp.Notation{{Name: NotationEvidence, Value: Reference(origin, decision)}}
 }
@@ -65,8 +66,8 @@ func IsShort(signature []byte) bool {
 	return err == nil && len(parsed.Notations) == 1 && parsed.Notations[0].Name == NotationEvidence
 }
 
-// ApprovedNotations is [Notations] for a signature by approval. The decision is given with its
-// digest, and the SHA-512 is the one that the approval names.
+// ApprovedNotations is like [Notations], but for a signature by approval. digest is the
+// digest of the decision d, and sha512 is the SHA-512 that the approval names.
 func ApprovedNotations(origin string, digest attest.Digest, d attest.ApprovedDecision, sha512 attest.Digest512) []openpgp.Notation {
 	return append(Notations(origin, digest, attest.GroundApproval, sha512), openpgp.Notation{Name: NotationApproval, Value: d.Sentence()})
 }
@@ -86,7 +87,7 @@ func DecisionNamed(signature []byte) (attest.Digest, error) {
 	return attest.Digest{}, fmt.Errorf("signature names no decision: it has no notation %s", NotationEvidence)
 }
 
-// Decision is [DecisionNamed] for a signature of any kind.
+// Decision is like [DecisionNamed], but also accepts an Authenticode signature.
 func (s Signature) Decision() (attest.Digest, error) {
 	if s.Kind != attest.Authenticode {
 		return DecisionNamed(s.Signature)

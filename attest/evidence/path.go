@@ -10,42 +10,51 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// ErrOtherInstallation says that the policies of evidence and of trust file have nothing to
-// do with one another.
+// ErrOtherInstallation reports that the policies in the evidence are unrelated to the
+// policies in the trust file.
 var ErrOtherInstallation = errors.New("the trust file is of another installation than the evidence")
 
-// policyPath leads from the pinned policy to the one that a decision belongs to.
+// policyPath links two policies: the pinned policy, which the caller trusts, and the
+// decision's own policy, under which the decision was made. The verifiers of releases,
+// indexes and approvals embed it.
+//
+// If the own policy is newer, the admins' signatures must lead to it from the pinned
+// policy. If it is older, the predecessor digests must lead back to it, and the decision
+// must also pass [policyPath.checkEndedPolicy].
 type policyPath struct {
 	trust Trust
-	proof *Proof // of the evidence; may be nil
+	proof *Proof // from the evidence; may be nil
 	// ownWitnesses makes the check use the witnesses of the last policy, as the signer did, instead of
 	// the witnesses of the pinned policy.
 	ownWitnesses bool
-	// chainPreloaded says that a [Batch] has set chain to all policies of the trust, and that chain includes
-	// the policies of the evidence.
+	// chainPreloaded is true if a [Batch] has already set chain to all policies of the
+	// trust, and these include the policies of the evidence.
 	chainPreloaded bool
 
 	pinned, own      *policy.Version
 	chain            *policy.Chain
 	trustedWitnesses policy.Witnesses // the witnesses of the trust file, or else of the pinned policy
-	witnesses        policy.Witnesses // that must have cosigned the checkpoints of the evidence
+	witnesses        policy.Witnesses // the witnesses that must have cosigned the evidence's checkpoints
 
 	unwitnessed, insecure bool // see [Report]
 }
 
-// builderPath returns the path for a caller that makes evidence. The path pins the oldest policy of
-// the evidence, and uses the witnesses of the last policy.
+// builderPath returns the policyPath for verifying evidence that was just built. It pins
+// the oldest of policies, and uses the witnesses of the last.
 func builderPath(policies []*attest.Envelope) policyPath {
 	return policyPath{trust: Trust{Policy: policies[0]}, ownWitnesses: true}
 }
 
-// claimedPolicy says which policy something claims to stand under, and what was done so.
+// claimedPolicy is the policy that a statement names, before the statement is verified.
+// subject and verb are for messages, as in "the release was opened under".
 type claimedPolicy struct {
 	policy        attest.Digest
 	serial        uint64
 	subject, verb string
 }
 
+// checkPinnedPolicy verifies the trust's policy, and sets chain, pinned and
+// trustedWitnesses. It is the first step of a verification.
 func (p *policyPath) checkPinnedPolicy() (string, error) {
 	if p.trust.Policy == nil {
 		return "", errors.New("no policy is pinned; name a trust file")
@@ -70,12 +79,13 @@ func (p *policyPath) checkPinnedPolicy() (string, error) {
 	return fmt.Sprintf("policy %d is pinned and signed by its admins%s", p.pinned.Serial, whose), nil
 }
 
-// ownPolicyEnded reports whether the evidence is from under a policy before the pinned one. It then
-// counts only after [path.checkAgainstPinned].
+// ownPolicyEnded reports whether the decision's own policy is older than the pinned policy.
+// Such a decision is valid only if it also passes [policyPath.checkAgainstPinned].
 func (p *policyPath) ownPolicyEnded() bool { return p.own.Serial < p.pinned.Serial }
 
-// linkPolicies finds the policy that is claimed, which must be the last one: forwards from the
-// pinned policy by the admins' signatures, or backwards by digests.
+// linkPolicies links the pinned policy to the claimed policy, which must be the last of
+// policies. It goes forward by the admins' signatures, or backward by predecessor digests.
+// It sets p.own, selects the witnesses, and returns p.own and the detail text of the step.
 func (p *policyPath) linkPolicies(policies []*attest.Envelope, claimed claimedPolicy) (*policy.Version, string, error) {
 	var err error
 	var earlier []*attest.Envelope
@@ -83,10 +93,13 @@ func (p *policyPath) linkPolicies(policies []*attest.Envelope, claimed claimedPo
 		err = p.extendChain(policies)
 		earlier = slices.Concat(p.trust.History, policies)
 	}
+	// A missing signature is reported below, once the chain has enough history to detect a
+	// mix-up of installations.
 	if err != nil && !errors.Is(err, policy.ErrNotSigned) {
 		return nil, "", err
 	}
-	// Only now: the admins of earlier policies have no say in what follows the pinned one.
+	// Extend the chain backward only after extending it forward, so that the admins of
+	// earlier policies cannot authorize a successor of the pinned policy.
 	if p.proof != nil {
 		earlier = append(earlier, p.proof.Policies...)
 	}
@@ -112,8 +125,8 @@ func (p *policyPath) linkPolicies(policies []*attest.Envelope, claimed claimedPo
 	return p.own, fmt.Sprintf("leads from policy %d to policy %d, and each new policy is signed by its own admins and by the admins of its predecessor", p.pinned.Serial, p.own.Serial), nil
 }
 
-// extendChain checks the form and the order of the policies, and adds those from the pinned one on
-// to the chain.
+// extendChain checks that policies are well-formed and in ascending order, and adds those
+// that are not older than the pinned policy to the chain.
 func (p *policyPath) extendChain(policies []*attest.Envelope) error {
 	var before uint64
 	for _, e := range policies {
@@ -126,7 +139,7 @@ func (p *policyPath) extendChain(policies []*attest.Envelope) error {
 		next, err := policy.Parse(e.Payload)
 		if err != nil {
 			if unread := p.chain.Check(e); errors.Is(unread, policy.ErrUnreadable) {
-				return unread // no fault of the evidence
+				return unread // this program cannot read the policy; the evidence is not at fault
 			}
 			return err
 		}
@@ -144,7 +157,8 @@ func (p *policyPath) extendChain(policies []*attest.Envelope) error {
 	return nil
 }
 
-// selectWitnesses settles whose cosignatures the evidence needs, and what the verdict must say about it.
+// selectWitnesses sets p.witnesses to the witnesses whose cosignatures the evidence needs,
+// and sets the flags unwitnessed and insecure for the report.
 func (p *policyPath) selectWitnesses() {
 	if p.ownWitnesses {
 		p.trustedWitnesses = p.own.Witnesses
@@ -156,12 +170,15 @@ func (p *policyPath) selectWitnesses() {
 		p.insecure = p.insecure || v.Insecure
 	}
 	if p.ownPolicyEnded() {
-		// Later witnesses cannot tell what was shown to whom before they began.
+		// Witnesses that were added later cannot vouch for the log as it was before they
+		// began, so use the own policy's witnesses.
 		p.witnesses, p.unwitnessed = p.own.Witnesses, p.unwitnessed || !p.own.Witnessed()
 	}
 }
 
-// unlinkedError says why the pinned policy does not lead back to the claimed one.
+// unlinkedError returns the error for a claimed policy to which the chain does not lead
+// back. Either the claimed policy is not an ancestor of the pinned policy, or policies
+// between them are missing, which a [Proof] can supply.
 func (p *policyPath) unlinkedError(policies []*attest.Envelope, claimed claimedPolicy) error {
 	oldest := p.chain.Oldest()
 	if oldest.Serial <= claimed.serial+1 {
@@ -176,8 +193,9 @@ func (p *policyPath) unlinkedError(policies []*attest.Envelope, claimed claimedP
 		claimed.subject, claimed.verb, claimed.serial, p.pinned.Serial, oldest.Serial, hint)
 }
 
-// explainMismatch returns the error about policies that the pinned one does not lead to, in plain
-// words if the cause is a mix-up of installations.
+// explainMismatch returns cause, an error about policies that cannot be linked to the
+// pinned policy. If they share no key with the trusted policies, it also wraps
+// [ErrOtherInstallation].
 func (p *policyPath) explainMismatch(policies []*attest.Envelope, cause error) error {
 	if p.sharesKeys(policies) {
 		return cause
@@ -185,8 +203,8 @@ func (p *policyPath) explainMismatch(policies []*attest.Envelope, cause error) e
 	return fmt.Errorf("%w: their policies have no admin and no log key in common (%w)", ErrOtherInstallation, cause)
 }
 
-// sharesKeys reports whether one of the policies has the key of an admin or of the log in common
-// with a trusted one. It only chooses the words of an error.
+// sharesKeys reports whether any of policies shares an admin key or the log key with a
+// policy in the chain. The result only selects an error message.
 func (p *policyPath) sharesKeys(policies []*attest.Envelope) bool {
 	keys := func(p *policy.Policy) []attest.VerifierKey { return append(slices.Clone(p.Admins.Keys), p.Log.Key) }
 	trusted := map[attest.Digest]bool{}
@@ -201,14 +219,14 @@ func (p *policyPath) sharesKeys(policies []*attest.Envelope) bool {
 	})
 }
 
-// checkWitnessed returns when the witnesses that count saw a checkpoint of the evidence, and who
-// they are.
+// checkWitnessed calls [witnessTime] with the witnesses that the evidence needs.
 func (p *policyPath) checkWitnessed(checkpoint []byte) (attest.Time, []translog.Cosignature, error) {
 	return witnessTime(p.witnesses, checkpoint)
 }
 
-// witnessTime returns when witnesses saw a checkpoint, and who they are. Enough must have, as soon as
-// there are any.
+// witnessTime verifies that a quorum of witnesses cosigned checkpoint, and returns the time
+// by which they had seen it, with their cosignatures. If there are no witnesses, it
+// succeeds and returns zero.
 func witnessTime(witnesses policy.Witnesses, checkpoint []byte) (attest.Time, []translog.Cosignature, error) {
 	if witnesses.IsZero() {
 		return 0, nil, nil

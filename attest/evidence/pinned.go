@@ -10,38 +10,45 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// ErrStolen says that a decision depends on a key that the pinned policy declares stolen at
-// the decision's entry of the log. No proof changes that.
+// ErrStolen reports that a decision depends on a key that, according to the pinned policy,
+// was stolen at the decision's log entry. No [Proof] can make such a decision valid.
 var ErrStolen = errors.New("the decision depends on a stolen key")
 
-// decidedCase is a release, an index or an approval that was verified under its own policy.
-// What is left is to hold it against the pinned one.
+// decidedCase is a release, an index or an approval that has passed verification under its
+// own policy, and must still be checked against the pinned policy.
 type decidedCase interface {
+	// loggedDecision returns the decision, its log entry and its authors.
 	loggedDecision() loggedDecision
-	// checkUnder reports why the decision does not follow from the rules of a policy, by the
-	// time of some witnesses, and with only the keys of rebuilders or approvers that count and
-	// that these rules have under the same name. The dates of the policy do not matter.
+	// checkUnder returns an error unless the decision also follows from rules, with the
+	// times that witnesses attest. It must count the key of a rebuilder or approver only if
+	// counts returns true for it, and rules has the same key under the same name. It must
+	// ignore the validity period of rules.
 	checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error
 }
 
-// loggedDecision is the entry of a decision, and those without whose signatures there is none.
+// loggedDecision holds a decision, the number of its log entry, and the parties whose
+// signatures it depends on, apart from rebuilders and approvers.
 type loggedDecision struct {
 	decision *Sigstore
 	entry    int64
 	authors  []author
 }
 
-// author is a party, with the way to its key in a policy.
+// author is a party that signed a statement, with the function that looks up its key in a
+// policy.
 type author struct {
 	role, name string
 	key        func(p *policy.Policy, name string) (attest.VerifierKey, error)
 }
 
-// checkAgainstPinned takes the steps that follow those under a decision's own policy.
+// checkAgainstPinned runs the steps that follow the verification under the decision's own
+// policy. It checks for stolen keys if the pinned policy declares any, and checks that the
+// decision is still valid if its own policy has ended.
 func (p *policyPath) checkAgainstPinned(c decidedCase) ([]Step, error) {
 	var steps []step
 	if p.pinned.Stolen != nil {
-		// First, so that nobody is sent for a proof that cannot help.
+		// This step comes first, so that the user is not told to fetch a proof that cannot
+		// help.
 		steps = append(steps, step{"stolen keys", func() (string, error) { return p.checkNotStolen(c) }})
 	}
 	if p.ownPolicyEnded() {
@@ -50,8 +57,9 @@ func (p *policyPath) checkAgainstPinned(c decidedCase) ([]Step, error) {
 	return runSteps(steps)
 }
 
-// checkNotStolen verifies that the decision holds without the keys that were stolen at its entry.
-// That the entry is where the evidence says is for [path.checkEndedPolicy].
+// checkNotStolen verifies that the decision is valid without the keys that were stolen at
+// its log entry. It takes the entry's number from the evidence; for an ended policy,
+// [policyPath.checkEndedPolicy] then establishes that this number can be trusted.
 func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
 	f := c.loggedDecision()
 	var found []policy.Stolen
@@ -66,6 +74,7 @@ func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
 		return "", fmt.Errorf("%w: it is entry %d, and policy %d declares the key of %s stolen since entry %d; %s",
 			ErrStolen, f.entry, p.pinned.Serial, found[0].Key.Name(), found[0].Since, why)
 	}
+	// The keys of the authors and of the log are indispensable.
 	for _, a := range f.authors {
 		key, err := a.key(&p.own.Policy, a.name)
 		if err != nil {
@@ -78,6 +87,8 @@ func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
 	if !counts(p.own.Log.Key) {
 		return refuse("that is its log")
 	}
+	// Stolen keys of witnesses, rebuilders and approvers are tolerated if the remaining
+	// keys are enough.
 	witnesses := p.witnesses
 	witnesses.Keys = slices.DeleteFunc(slices.Clone(witnesses.Keys), func(w policy.Witness) bool { return !counts(w.Key) })
 	if err := c.checkUnder(&p.own.Policy, witnesses, counts); err != nil {
@@ -89,16 +100,18 @@ func (p *policyPath) checkNotStolen(c decidedCase) (string, error) {
 	return fmt.Sprintf("the decision depends on no key that policy %d declares stolen at entry %d", p.pinned.Serial, f.entry), nil
 }
 
-// stolenAt returns the pinned policy's declaration by which a key does not count in the decision at an entry.
+// stolenAt reports whether the pinned policy declares key stolen for a decision at the
+// given log entry, and returns that declaration.
 func (p *policyPath) stolenAt(key attest.VerifierKey, entry int64) (policy.Stolen, bool) {
 	if !p.ownPolicyEnded() {
-		entry = math.MaxInt64 // it comes after the declaration, whatever its log says
+		entry = math.MaxInt64 // the decision follows the declaration, whatever entry it claims
 	}
 	return p.pinned.StolenAt(key, entry)
 }
 
-// checkEndedPolicy verifies that a decision under an ended policy was not made afterwards, with
-// keys that the pinned policy has given up.
+// checkEndedPolicy verifies that a decision under an ended policy was not forged later,
+// with keys that the pinned policy has retired. The decision must either satisfy the pinned
+// policy too, or have a [Proof].
 func (p *policyPath) checkEndedPolicy(c decidedCase) (string, error) {
 	if why := p.checkSatisfiesPinned(c); why != nil {
 		return p.checkProof(c.loggedDecision(), why)
@@ -106,8 +119,9 @@ func (p *policyPath) checkEndedPolicy(c decidedCase) (string, error) {
 	return fmt.Sprintf("the decision under policy %d satisfies the keys and rules of the pinned policy %d too", p.own.Serial, p.pinned.Serial), nil
 }
 
-// checkSatisfiesPinned reports why the decision could not have been made under the pinned policy.
-// If it could, its age does not matter: whoever can forge it can forge one of today.
+// checkSatisfiesPinned returns an error unless the decision could also have been made under
+// the pinned policy. If it could, its age does not matter, because an attacker who can
+// forge it can also forge a current decision.
 func (p *policyPath) checkSatisfiesPinned(c decidedCase) error {
 	for _, a := range c.loggedDecision().authors {
 		if !p.hasSameKey(a) {
@@ -120,7 +134,8 @@ func (p *policyPath) checkSatisfiesPinned(c decidedCase) error {
 	return c.checkUnder(&p.pinned.Policy, p.trustedWitnesses, func(attest.VerifierKey) bool { return true })
 }
 
-// hasSameKey reports whether a party has the same key in its own and in the pinned policy.
+// hasSameKey reports whether a has the same key in the decision's own policy and in the
+// pinned policy.
 func (p *policyPath) hasSameKey(a author) bool {
 	then, err := a.key(&p.own.Policy, a.name)
 	now, pinnedErr := a.key(&p.pinned.Policy, a.name)
@@ -129,7 +144,7 @@ func (p *policyPath) hasSameKey(a author) bool {
 
 func sameKey(a, b attest.VerifierKey) bool { return a.String() == b.String() }
 
-// witnessTimes returns when witnesses saw the checkpoint of a decision.
+// decisionWitnessTime returns the time at which witnesses saw the checkpoint of decision.
 func decisionWitnessTime(witnesses policy.Witnesses, decision *Sigstore) (attest.Time, error) {
 	proof, err := decision.proof()
 	if err != nil {
@@ -138,7 +153,8 @@ func decisionWitnessTime(witnesses policy.Witnesses, decision *Sigstore) (attest
 	return checkpointWitnessTime(witnesses, proof.Checkpoint)
 }
 
-// checkpointWitnessTime is [witnessTime] for witnesses that may have become too few for their quorum.
+// checkpointWitnessTime is like [witnessTime], but also fails if witnesses has fewer keys
+// than its quorum, as it may after stolen keys were removed.
 func checkpointWitnessTime(witnesses policy.Witnesses, checkpoint []byte) (attest.Time, error) {
 	if len(witnesses.Keys) < witnesses.Quorum {
 		return 0, fmt.Errorf("too few witnesses are left: %d of %d", len(witnesses.Keys), witnesses.Quorum)

@@ -14,6 +14,9 @@ func (v *approvedVerifier) loggedDecision() loggedDecision {
 	}}
 }
 
+// checkUnder implements [decidedCase]. Enough of the approvers must be eligible under
+// rules, the certificate must be permitted, and the witnesses must have seen the decision
+// while its policy and its approval were valid.
 func (v *approvedVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
 	a := v.report.Approval
 	eligible, err := rules.Eligible(a.Suite, a.Kind)

@@ -17,7 +17,9 @@ func (v *indexVerifier) loggedDecision() loggedDecision {
 	}}
 }
 
-// checkUnder asks nothing about rebuilders: the evidence of an index has no votes.
+// checkUnder implements [decidedCase]. rules must admit the request, be no stricter for
+// this index than the decision's own policy, and list the signing certificates. It checks
+// no rebuilder keys, because the evidence of an index has no votes.
 func (v *indexVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, _ func(attest.VerifierKey) bool) error {
 	r := v.report
 	suite, index, err := rules.AdmitIndex(r.Request.Publisher, r.Request.Suite, r.Request.Index)
@@ -46,8 +48,9 @@ func (v *indexVerifier) checkUnder(rules *policy.Policy, witnesses policy.Witnes
 	return v.own.InForce(at)
 }
 
-// isAtLeastAsLenient reports whether every index that the rules of then permit is permitted now, its
-// dates aside. The evidence does not say enough to judge the index itself again.
+// isAtLeastAsLenient reports whether the rules now permit every index that the rules then
+// permit, apart from its dates. The rules are compared because the evidence lacks the data
+// to evaluate the index itself again.
 func isAtLeastAsLenient(now, then *policy.Index) bool {
 	strictness := []attest.IndexRule{attest.IndexReport, attest.IndexNew, attest.IndexAll}
 	within := func(some, all []string) bool {

@@ -18,6 +18,8 @@ func (v *verifier) loggedDecision() loggedDecision {
 	}}
 }
 
+// checkUnder implements [decidedCase]. rules must permit the artifacts, the tag keys and
+// the certificates, and the votes whose keys still count must agree on the decided files.
 func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, counts func(attest.VerifierKey) bool) error {
 	suite, err := rules.Suite(v.suite.Name)
 	if err != nil {
@@ -26,7 +28,8 @@ func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, 
 	if err := suite.CheckRelease(v.c.Request.Source, v.bundle.Artifacts); err != nil {
 		return err
 	}
-	// The evidence does not say which key signed the tag, only that it was one of the own policy's.
+	// The evidence shows only that some tag key of the own policy signed the tag, so rules
+	// must accept all of these keys.
 	if rule := suite.TagRule(v.c.Request.Source); rule != nil && !rule.HasAll(v.suite.TagKeys(v.c.Request.Source)) {
 		return errors.New("its tag may lack a signature by the keys that are now required")
 	}
@@ -35,6 +38,8 @@ func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, 
 			return err
 		}
 	}
+	// Evaluate the votes again under rules, without the votes whose keys have changed or do
+	// not count.
 	c := v.c
 	c.Policy = v.backdated(rules, *suite)
 	c.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
@@ -55,7 +60,8 @@ func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, 
 	return policy.Confirm(c, v.decided.Decision, times)
 }
 
-// operators returns [Report].Operators, after all steps have passed.
+// operators computes [Report].Operators: the agreeing operators, without those whose votes
+// were signed with stolen keys. Call it only after all steps have passed.
 func (v *verifier) operators() []string {
 	agree := slices.Clone(v.report.Verdict.Agree)
 	if v.pinned.Stolen == nil {
@@ -74,7 +80,8 @@ func (v *verifier) operators() []string {
 	return slices.DeleteFunc(agree, func(operator string) bool { return !slices.Contains(left, operator) })
 }
 
-// checkAgreed reports why a verdict is not for a set. Its explanation would speak of waiting.
+// checkAgreed returns an error unless v is an agreement on set. It words most errors
+// itself, because v.Explanation describes a release that is still waiting for votes.
 func checkAgreed(v policy.Verdict, set attest.Digest) error {
 	switch {
 	case v.Threshold == 0: // the request is not admitted
@@ -87,8 +94,10 @@ func checkAgreed(v policy.Verdict, set attest.Digest) error {
 	return nil
 }
 
-// backdated returns the keys and rules of a policy with the name and the times of the release's
-// own. Nobody is waited for: the release did wait for those that were invited then.
+// backdated returns a policy for evaluating the release again. It has the keys and rules of
+// rules, with suite as its only suite, but the digest, serial and time limits of the
+// release's own policy. Its settle time is zero, because the release has already waited for
+// the rebuilders that were invited then.
 func (v *verifier) backdated(rules *policy.Policy, suite policy.Suite) *policy.Version {
 	then := &policy.Version{Policy: *rules, Digest: v.own.Digest}
 	then.Serial = v.own.Serial
@@ -101,14 +110,15 @@ func (v *verifier) backdated(rules *policy.Policy, suite policy.Suite) *policy.V
 	for i := range then.Rebuilders {
 		r := &then.Rebuilders[i]
 		if own, err := v.own.Rebuilder(r.Key.Name()); err == nil {
-			// Admins may have ended a key by moving the end of its validity back.
+			// Use the earlier end, because the admins may have retired a key by moving the
+			// end of its validity back.
 			r.ValidFrom, r.ValidUntil = own.ValidFrom, min(own.ValidUntil, r.ValidUntil)
 		}
 	}
 	return then
 }
 
-// witnessTimes returns when witnesses saw the opening and the decision.
+// witnessTimes returns the times at which witnesses saw the opening and the decision.
 func (v *verifier) witnessTimes(witnesses policy.Witnesses) (times policy.Seen, err error) {
 	same := func(a, b policy.Witness) bool { return sameKey(a.Key, b.Key) }
 	if witnesses.Quorum == v.witnesses.Quorum && slices.EqualFunc(witnesses.Keys, v.witnesses.Keys, same) {

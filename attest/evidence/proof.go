@@ -11,36 +11,39 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// MaxInclusions bounds the checkpoints of a [Proof].
+// MaxInclusions is the maximum number of inclusions in a [Proof].
 const MaxInclusions = 32
 
 var (
-	// ErrNeedsProof says that evidence is from under an earlier policy than the pinned one,
-	// and lacks a [Proof] that the pinned log key and witnesses signed. The evidence may be
-	// genuine: a new proof tells. Such an error wraps [policy.ErrStale] too.
+	// ErrNeedsProof reports that evidence was made under an older policy than the pinned
+	// one, and lacks a [Proof] that the pinned log key and witnesses signed. The evidence
+	// may still be genuine, which a fresh proof would show. An error that wraps
+	// ErrNeedsProof also wraps [policy.ErrStale].
 	ErrNeedsProof = errors.New("a proof is required that the decision was logged before its policy ended")
-	// ErrEnded says that a decision was logged after its policy had ended.
+	// ErrEnded reports that a decision was logged after its policy had ended.
 	ErrEnded = errors.New("decided under a policy that had ended")
 )
 
-// Proof shows to somebody who pinned a later policy that a decision was logged before its
-// own policy ended. The keys of that policy may have been stolen since, but a thief cannot
-// insert an entry into the past of the log.
+// Proof shows a verifier that has pinned a later policy that a decision was logged before
+// its own policy ended. The keys of the old policy may have been stolen since, but a thief
+// cannot insert an entry into the log's past.
 type Proof struct {
-	// Inclusions are under checkpoints of different log keys or witnesses, newest first. A verifier
-	// takes the first inclusion whose checkpoint the log key and witnesses of its trust file signed.
+	// Inclusions holds the same proofs under checkpoints of different log keys or
+	// witnesses, newest first. A verifier uses the first inclusion whose checkpoint was
+	// signed by the log key and the witnesses of its trust file.
 	Inclusions []Inclusion `json:"inclusions"`
-	// Policies are all those after the decision's own, oldest first. They lead back from
-	// a pinned policy whose trust file has no history.
+	// Policies holds all policies after the decision's own, oldest first. They link the
+	// pinned policy back to the decision's policy if the trust file has no history.
 	Policies []*attest.Envelope `json:"policies"`
-	// Record is the log's entry of the policy that followed the decision's own.
+	// Record is the log entry of the policy that succeeded the decision's own policy.
 	Record *attest.Envelope `json:"record"`
 }
 
-// Inclusion is two C2SP tlog-proofs under one checkpoint.
+// Inclusion is a pair of C2SP tlog-proofs under the same checkpoint: one for the decision,
+// and one for the entry that ended its policy.
 type Inclusion struct {
 	Decision string `json:"decision"`
-	End      string `json:"end"` // of [Proof].Record
+	End      string `json:"end"` // proof of [Proof].Record
 }
 
 // NewInclusion pairs the proofs of a decision and of the entry that ended its policy.
@@ -48,7 +51,7 @@ func NewInclusion(decision, end translog.Proof) Inclusion {
 	return Inclusion{Decision: string(decision.MarshalTLogProof()), End: string(end.MarshalTLogProof())}
 }
 
-// check settles the form of a proof, if there is one.
+// check validates the structure and size limits of p. A nil proof is valid.
 func (p *Proof) check() error {
 	switch {
 	case p == nil:
@@ -84,18 +87,21 @@ func (in Inclusion) parse() (decision, end translog.Proof, err error) {
 	return decision, end, nil
 }
 
-// needsProof says why a proof is needed, and what is wrong with the one there is.
+// needsProof returns an error that wraps [ErrNeedsProof] and [policy.ErrStale], with the
+// formatted explanation.
 func needsProof(format string, args ...any) error {
 	return staleError{fmt.Errorf("%w: %s", ErrNeedsProof, fmt.Sprintf(format, args...))}
 }
 
-// staleError is also a [policy.ErrStale], by which earlier callers know old evidence.
+// staleError makes an error also match [policy.ErrStale], by which existing callers
+// recognize outdated evidence.
 type staleError struct{ error }
 
 func (e staleError) Unwrap() []error { return []error{e.error, policy.ErrStale} }
 
-// checkProof verifies that a decision was logged before its policy ended. why says what keeps it
-// from counting without that.
+// checkProof uses the evidence's [Proof] to verify that the decision was logged before its
+// policy ended. why is the reason that the decision does not satisfy the pinned policy, and
+// is reported if there is no proof.
 func (p *policyPath) checkProof(f loggedDecision, why error) (string, error) {
 	if p.proof == nil {
 		return "", needsProof("it was decided under policy %d, and under the pinned policy %d %v", p.own.Serial, p.pinned.Serial, why)
@@ -114,7 +120,8 @@ func (p *policyPath) checkProof(f loggedDecision, why error) (string, error) {
 		p.own.Serial, p.pinned.Serial)
 }
 
-// isTrustedCheckpoint reports whether the pinned log key and the trusted witnesses signed a checkpoint.
+// isTrustedCheckpoint reports whether the pinned log key and a quorum of the trusted
+// witnesses signed checkpoint, and returns the cosignatures.
 func (p *policyPath) isTrustedCheckpoint(checkpoint []byte) ([]translog.Cosignature, bool) {
 	if _, err := translog.OpenCheckpoint(checkpoint, p.pinned.Log.Key); err != nil {
 		return nil, false
@@ -123,7 +130,8 @@ func (p *policyPath) isTrustedCheckpoint(checkpoint []byte) ([]translog.Cosignat
 	return by, err == nil
 }
 
-// checkLoggedBeforeEnd verifies the two proofs of an inclusion, and their order.
+// checkLoggedBeforeEnd verifies the inclusion proofs decision and end, and checks that the
+// decision's entry precedes the entry that ended its policy.
 func (p *policyPath) checkLoggedBeforeEnd(f loggedDecision, decision, end translog.Proof) (string, error) {
 	leaf, err := f.decision.Leaf()
 	if err != nil {
@@ -136,7 +144,8 @@ func (p *policyPath) checkLoggedBeforeEnd(f loggedDecision, decision, end transl
 	if err != nil {
 		return "", fmt.Errorf("decision: %w", err)
 	}
-	// The entry of any later policy would leave a thief the time until then.
+	// The end must be the entry of the immediate successor. A later policy's entry would
+	// also admit decisions that were forged between the two.
 	next := p.chain.Since(p.own.Serial)[0]
 	if leaf, err = p.recordLeaf(next); err != nil {
 		return "", err
@@ -151,8 +160,9 @@ func (p *policyPath) checkLoggedBeforeEnd(f loggedDecision, decision, end transl
 		decision.Index, next.Serial, p.own.Serial, end.Index, checkpoint.Origin, checkpoint.Size), nil
 }
 
-// recordLeaf returns the leaf of the proof's record, which must record the policy next. The record may
-// be signed by a coordinator of the policy before next, of next itself, or of a later policy.
+// recordLeaf returns the log leaf of the proof's record, which must record the policy next.
+// The record may be signed by a coordinator of the policy before next, of next itself, or
+// of a later policy.
 func (p *policyPath) recordLeaf(next *policy.Version) ([]byte, error) {
 	e := p.proof.Record
 	for _, v := range p.chain.Since(p.own.Serial - 1) {
