@@ -96,7 +96,7 @@ func (b *ApprovedBundle) Approval() (*attest.Envelope, error) {
 // SigstoreBundle returns the decision as a standalone Sigstore bundle, like
 // [Bundle.SigstoreBundle]. The decision's subject is the approval, so cosign does not
 // accept the bundle for the file.
-func (b *ApprovedBundle) SigstoreBundle() ([]byte, error) { return b.Decision.file() }
+func (b *ApprovedBundle) SigstoreBundle() ([]byte, error) { return b.Decision.encodeStandalone() }
 
 // check validates the structure and size limits of b. [VerifyApproved] checks its content.
 func (b *ApprovedBundle) check() error {

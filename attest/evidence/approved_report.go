@@ -41,7 +41,7 @@ type ApprovedReport struct {
 // report. Display them together with the verdict.
 func (r *ApprovedReport) Caveats() []string {
 	c := []string{"not rebuilt: only the approvers vouch for these bytes, and nothing shows from which source they were made"}
-	c = append(c, standing(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)...)
+	c = append(c, witnessCaveats(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)...)
 	if r.Insecure {
 		c = append(c, insecureCaveat(level.Lacks(&r.Policy.Policy, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
 	}

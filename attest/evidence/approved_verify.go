@@ -145,7 +145,7 @@ func (v *approvedVerifier) checkSignature() (string, error) {
 		return "", err
 	}
 	notations := ApprovedNotations(r.Origin, v.bundle.Decision.Envelope.Digest(), r.Decision, r.Approval.SHA512)
-	if err := signatureSays(parsed, r.certificate, r.Decision.Decided, notations); err != nil {
+	if err := checkSignatureFields(parsed, r.certificate, r.Decision.Decided, notations); err != nil {
 		return "", err
 	}
 	if r.Approval.Kind == attest.ApprovedTag {

@@ -77,7 +77,7 @@ func (b *Bundle) Encode() ([]byte, error) {
 // SigstoreBundle returns the decision as a standalone Sigstore bundle, which an unmodified
 // `cosign verify-blob-attestation` can check together with a [TrustedRoot]. Unlike the copy
 // in the evidence, its envelope has a key id.
-func (b *Bundle) SigstoreBundle() ([]byte, error) { return b.Decision.file() }
+func (b *Bundle) SigstoreBundle() ([]byte, error) { return b.Decision.encodeStandalone() }
 
 // check validates the structure of b: required members, size limits and the order of
 // signatures. [Verify] checks the content.

@@ -24,12 +24,12 @@ type decided struct {
 // decision is about this release and its artifacts. It also verifies that the decision is
 // in the log after the opening, and records when the witnesses saw it.
 func (v *verifier) checkDecisionLogged() (string, error) {
-	p := v.c.Policy
+	p := v.policyCase.Policy
 	d, proof, err := v.bundle.Decision.Open(p.SignerKey, p.Log.Key)
 	if err != nil {
 		return "", err
 	}
-	if err := v.c.Concerns(d); err != nil {
+	if err := v.policyCase.Concerns(d); err != nil {
 		return "", err
 	}
 	if proof.Index <= v.openingIndex {
@@ -38,7 +38,7 @@ func (v *verifier) checkDecisionLogged() (string, error) {
 	if err := d.Decides(v.bundle.Artifacts); err != nil {
 		return "", err
 	}
-	v.c.Lists = map[attest.Digest]attest.Artifacts{d.Set: v.bundle.Artifacts}
+	v.policyCase.Lists = map[attest.Digest]attest.Artifacts{d.Set: v.bundle.Artifacts}
 	if v.report.Seen.Decision, v.report.Witnesses, err = v.checkWitnessed(proof.Checkpoint); err != nil {
 		return "", err
 	}
@@ -48,21 +48,21 @@ func (v *verifier) checkDecisionLogged() (string, error) {
 	v.report.LogIndex = proof.Index
 	v.report.TreeSize = v.bundle.Decision.Material.Entries[0].InclusionProof.TreeSize
 	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s",
-		d.Signer, d.Decided, proof.Index, v.report.Origin, v.report.TreeSize, cosigners(v.report.Witnesses)), nil
+		d.Signer, d.Decided, proof.Index, v.report.Origin, v.report.TreeSize, describeCosigners(v.report.Witnesses)), nil
 }
 
 func (v *verifier) checkPolicyInForce() (string, error) {
-	if err := v.c.Policy.InForce(v.decided.Decided); err != nil {
+	if err := v.policyCase.Policy.InForce(v.decided.Decided); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("policy %d was in force at the time of the decision", v.c.Policy.Serial), nil
+	return fmt.Sprintf("policy %d was in force at the time of the decision", v.policyCase.Policy.Serial), nil
 }
 
 // checkAgreement evaluates the votes again, as the signer did, and fails unless they reach
 // agreement. If the decision differs from that result, it stores the error for
 // [verifier.checkVerdict] to report.
 func (v *verifier) checkAgreement() (string, error) {
-	verdict, err := policy.Follows(v.c, v.decided.Decision)
+	verdict, err := policy.Follows(v.policyCase, v.decided.Decision)
 	if verdict.Outcome != policy.Agreed {
 		return "", err
 	}
@@ -105,11 +105,11 @@ func (v *verifier) checkEarlierDecisions() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		p := v.c.Policy
+		p := v.policyCase.Policy
 		if older, known := v.chain.ByDigest(claimed.Policy); known {
 			p = older
 		}
-		d, proof, err := s.Open(p.SignerKey, v.c.Policy.Log.Key)
+		d, proof, err := s.Open(p.SignerKey, v.policyCase.Policy.Log.Key)
 		if err != nil {
 			return "", err
 		}

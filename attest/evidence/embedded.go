@@ -98,7 +98,7 @@ func (v *verifier) openAuthenticode(s Signature, a attest.Artifact) (signature, 
 	if !sameBytes(a, attest.Artifact{Size: int64(len(digest)), SHA256: attest.SHA256(digest), SHA512: sha512.Sum512(digest)}) {
 		return signature{}, errors.New("it is over another Authenticode digest than the rebuilders voted on")
 	}
-	d := v.named(a, func(d *decided) bool { return parsed.Description == Reference(d.origin, d.digest) })
+	d := v.findNamedDecision(a, func(d *decided) bool { return parsed.Description == Reference(d.origin, d.digest) })
 	if d == nil {
 		return signature{}, fmt.Errorf("the signature's description names no decision in this bundle about the artifact; the description is %q", parsed.Description)
 	}

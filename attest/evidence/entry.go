@@ -19,7 +19,7 @@ type logEntry struct {
 // witnesses cosigned the checkpoint. The caller must have verified the decision's
 // signature.
 func (p *policyPath) checkLogged(decision *Sigstore, signer string) (logEntry, error) {
-	proof, err := decision.open(signer, p.own.SignerKey, p.own.Log.Key)
+	proof, err := decision.verifyInclusion(signer, p.own.SignerKey, p.own.Log.Key)
 	if err != nil {
 		return logEntry{}, err
 	}
@@ -29,7 +29,7 @@ func (p *policyPath) checkLogged(decision *Sigstore, signer string) (logEntry, e
 }
 
 func (e logEntry) describe(decided attest.Time) string {
-	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s", e.signer, decided, e.index, e.origin, e.treeSize, cosigners(e.cosignatures))
+	return fmt.Sprintf("signer %s decided at %v: entry %d of %s, in a tree of %d%s", e.signer, decided, e.index, e.origin, e.treeSize, describeCosigners(e.cosignatures))
 }
 
 // checkInForce checks that the decision's own policy was in force at the time decided, by

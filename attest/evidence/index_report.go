@@ -108,7 +108,7 @@ func withCommas(n int) string {
 // Caveats returns warnings in plain words that a user must read before relying on the
 // report. Display them together with the verdict.
 func (r *IndexReport) Caveats() []string {
-	c := standing(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)
+	c := witnessCaveats(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)
 	if r.Insecure {
 		c = append(c, insecureCaveat(level.Lacks(&r.Policy.Policy, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
 	}

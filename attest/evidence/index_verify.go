@@ -227,7 +227,7 @@ func (v *indexVerifier) checkSignaturesOf(by indexSigner) error {
 		if err != nil {
 			return err
 		}
-		if err := signatureSays(parsed, by.certificate, r.Decision.Decided, notations); err != nil {
+		if err := checkSignatureFields(parsed, by.certificate, r.Decision.Decided, notations); err != nil {
 			return fmt.Errorf("of kind %s: %w", s.Kind, err)
 		}
 	}

@@ -103,7 +103,7 @@ func (p *policyPath) linkPolicies(policies []*attest.Envelope, claimed claimedPo
 	if p.proof != nil {
 		earlier = append(earlier, p.proof.Policies...)
 	}
-	precede(p.chain, earlier)
+	extendBackward(p.chain, earlier)
 	if err != nil {
 		return nil, "", p.explainMismatch(policies, err)
 	}

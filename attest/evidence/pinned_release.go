@@ -12,8 +12,8 @@ import (
 
 func (v *verifier) loggedDecision() loggedDecision {
 	return loggedDecision{decision: v.bundle.Decision, entry: v.decided.index, authors: []author{
-		{"publisher", v.c.Request.Publisher, (*policy.Policy).PublisherKey},
-		{"coordinator", v.c.Opening.Coordinator, (*policy.Policy).CoordinatorKey},
+		{"publisher", v.policyCase.Request.Publisher, (*policy.Policy).PublisherKey},
+		{"coordinator", v.policyCase.Opening.Coordinator, (*policy.Policy).CoordinatorKey},
 		{"signer", v.decided.Signer, (*policy.Policy).SignerKey},
 	}}
 }
@@ -25,12 +25,12 @@ func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, 
 	if err != nil {
 		return err
 	}
-	if err := suite.CheckRelease(v.c.Request.Source, v.bundle.Artifacts); err != nil {
+	if err := suite.CheckRelease(v.policyCase.Request.Source, v.bundle.Artifacts); err != nil {
 		return err
 	}
 	// The evidence shows only that some tag key of the own policy signed the tag, so rules
 	// must accept all of these keys.
-	if rule := suite.TagRule(v.c.Request.Source); rule != nil && !rule.HasAll(v.suite.TagKeys(v.c.Request.Source)) {
+	if rule := suite.TagRule(v.policyCase.Request.Source); rule != nil && !rule.HasAll(v.suite.TagKeys(v.policyCase.Request.Source)) {
 		return errors.New("its tag may lack a signature by the keys that are now required")
 	}
 	for _, s := range v.bundle.Signatures {
@@ -40,7 +40,7 @@ func (v *verifier) checkUnder(rules *policy.Policy, witnesses policy.Witnesses, 
 	}
 	// Evaluate the votes again under rules, without the votes whose keys have changed or do
 	// not count.
-	c := v.c
+	c := v.policyCase
 	c.Policy = v.backdated(rules, *suite)
 	c.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
 		key, err := v.own.RebuilderKey(vote.Rebuilder)
@@ -67,7 +67,7 @@ func (v *verifier) operators() []string {
 	if v.pinned.Stolen == nil {
 		return agree
 	}
-	c := v.c
+	c := v.policyCase
 	c.Votes = slices.DeleteFunc(slices.Clone(c.Votes), func(vote policy.Vote) bool {
 		key, err := v.own.RebuilderKey(vote.Rebuilder)
 		if err != nil {

@@ -113,7 +113,7 @@ func (p *policyPath) checkProof(f loggedDecision, why error) (string, error) {
 		}
 		if by, trusted := p.isTrustedCheckpoint(end.Checkpoint); trusted {
 			detail, err := p.checkLoggedBeforeEnd(f, decision, end)
-			return detail + cosigners(by), err
+			return detail + describeCosigners(by), err
 		}
 	}
 	return "", needsProof("it was decided under policy %d, and its proof is not signed by the log key and the witnesses of the trust file, with policy %d",

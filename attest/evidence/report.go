@@ -102,13 +102,13 @@ func (r *Report) Caveats() []string {
 	if r.Unsigned() {
 		c = append(c, "unsigned: nothing in this evidence is signed, and it vouches for no file; the release may be withdrawn, may have come too late, or may be signed later")
 	}
-	c = append(c, standing(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)...)
+	c = append(c, witnessCaveats(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)...)
 	if r.Insecure {
 		c = append(c, insecureCaveat(level.OfSuite(&r.Policy.Policy, r.Request.Suite, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
 	}
-	c = append(c, r.builtOnce()...)
-	c = append(c, r.shared()...)
-	c = append(c, r.notBlind()...)
+	c = append(c, r.builtOnceCaveats()...)
+	c = append(c, r.sharedCertificateCaveats()...)
+	c = append(c, r.notBlindCaveats()...)
 	if git := r.Git(); git != nil && git.ChosenBy == ChosenByPublisher {
 		c = append(c, publisherChose)
 	}
@@ -118,9 +118,9 @@ func (r *Report) Caveats() []string {
 	return c
 }
 
-// notBlind returns the caveat about files that a rebuilder could have voted for without building them, if there
+// notBlindCaveats returns the caveat about files that a rebuilder could have voted for without building them, if there
 // are any. The decision only repeats what the publisher says, so an earlier decision overrules it.
-func (r *Report) notBlind() []string {
+func (r *Report) notBlindCaveats() []string {
 	const copied = "not blind: an earlier decision made the digests of %s public, so the votes for them could have been copied"
 	switch {
 	case !r.Decision.Blind:
@@ -137,8 +137,8 @@ func (r *Report) notBlind() []string {
 const filesAndIndexes = "one key for files and indexes: clients cannot tell from the key whether a signature is for a file or for an index, " +
 	"and would accept a signed file as an index if the rebuilders voted for a file that has the format of an index"
 
-// shared returns the caveats about certificates that have other uses too.
-func (r *Report) shared() (c []string) {
+// sharedCertificateCaveats returns the caveats about certificates that have other uses too.
+func (r *Report) sharedCertificateCaveats() (c []string) {
 	var otherSuites, indexes bool
 	for _, s := range r.signatures {
 		n, m := r.Policy.Uses(s.Certificate)
@@ -153,8 +153,8 @@ func (r *Report) shared() (c []string) {
 	return c
 }
 
-// standing returns the caveats about the log, whatever the evidence is for.
-func standing(unwitnessed bool, by []translog.Cosignature, own, pinned *policy.Version) []string {
+// witnessCaveats returns the caveats about the log, whatever the evidence is for.
+func witnessCaveats(unwitnessed bool, by []translog.Cosignature, own, pinned *policy.Version) []string {
 	if !unwitnessed {
 		return nil
 	}
@@ -204,16 +204,16 @@ func insecureCaveat(l level.Level, own, pinned *policy.Version) string {
 // that it has the requested one.
 func NamedByPublisher(backend string, artifacts attest.Artifacts) string {
 	artifacts = artifacts.Files()
-	silent := slices.IndexFunc(artifacts, func(a attest.Artifact) bool { return !describesItself(a) })
+	anonymous := slices.IndexFunc(artifacts, func(a attest.Artifact) bool { return !describesItself(a) })
 	switch {
-	case silent < 0, backend == "debian", backend == "golang":
+	case anonymous < 0, backend == "debian", backend == "golang":
 		return ""
 	case backend != attest.GitBackend:
-		return fmt.Sprintf("named by the publisher: only the request says of which source and version %s is, the file itself does not", artifacts[silent].Name)
+		return fmt.Sprintf("named by the publisher: only the request says of which source and version %s is, the file itself does not", artifacts[anonymous].Name)
 	case slices.ContainsFunc(artifacts, describesItself):
 		return ""
 	}
-	return fmt.Sprintf("named by the publisher: this evidence does not show that the repository has the same project name as %s", outputname.Short(artifacts[silent].Name))
+	return fmt.Sprintf("named by the publisher: this evidence does not show that the repository has the same project name as %s", outputname.Short(artifacts[anonymous].Name))
 }
 
 func describesItself(a attest.Artifact) bool {

@@ -18,8 +18,8 @@ func (r *Report) Reproduced(name string) bool {
 	return decided && reproduced.File(len(r.Operators), r.claim, name)
 }
 
-// builtOnce returns the caveat about the files that are not reproduced, if there are any.
-func (r *Report) builtOnce() []string {
+// builtOnceCaveats returns the caveat about the files that are not reproduced, if there are any.
+func (r *Report) builtOnceCaveats() []string {
 	var names []string
 	for _, a := range r.set.Files() {
 		if !r.Reproduced(a.Name) {

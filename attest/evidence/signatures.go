@@ -103,7 +103,7 @@ func (v *verifier) openSignature(s Signature) (signature, error) {
 	}
 	by := &v.certificates[c]
 	by.used = true
-	d := v.named(a, func(d *decided) bool { return d.isNamedBy(parsed, a) })
+	d := v.findNamedDecision(a, func(d *decided) bool { return d.isNamedBy(parsed, a) })
 	if d == nil {
 		return signature{}, fmt.Errorf("the signature's time and notations name no decision in this bundle about the artifact; it has the notations %v, and was created at %v",
 			parsed.Notations, attest.At(parsed.Created))
@@ -122,14 +122,14 @@ func (d *decided) isNamedBy(s *openpgp.Signature, a attest.Artifact) bool {
 	return slices.Equal(s.Notations, Notations(d.origin, d.digest, d.Ground, a.SHA512))
 }
 
-// named returns the decision about a that explains all that a signature says: the release's own,
+// findNamedDecision returns the decision about a that explains all that a signature says: the release's own,
 // an earlier one, or nil.
-func (v *verifier) named(a attest.Artifact, explains func(*decided) bool) *decided {
-	if explains(&v.decided) {
+func (v *verifier) findNamedDecision(a attest.Artifact, matches func(*decided) bool) *decided {
+	if matches(&v.decided) {
 		return &v.decided
 	}
 	for i := range v.earlier {
-		if d := &v.earlier[i]; d.agreedOn(a) && explains(d) {
+		if d := &v.earlier[i]; d.agreedOn(a) && matches(d) {
 			d.used = true
 			return d
 		}
@@ -137,8 +137,8 @@ func (v *verifier) named(a attest.Artifact, explains func(*decided) bool) *decid
 	return nil
 }
 
-// signatureSays reports why a signature does not say exactly what its decision makes it say.
-func signatureSays(s *openpgp.Signature, by *openpgp.Certificate, decided attest.Time, notations []openpgp.Notation) error {
+// checkSignatureFields reports why a signature does not say exactly what its decision makes it say.
+func checkSignatureFields(s *openpgp.Signature, by *openpgp.Certificate, decided attest.Time, notations []openpgp.Notation) error {
 	if s.IssuerFingerprint != by.Fingerprint() {
 		return fmt.Errorf("%w: it is by %s", openpgp.ErrOtherKey, s.IssuerFingerprint)
 	}

@@ -132,10 +132,10 @@ type sigstoreFile struct {
 	} `json:"verificationMaterial"`
 }
 
-// file returns the bytes for tools that read Sigstore bundles. There the envelope
+// encodeStandalone returns the bytes for tools that read Sigstore bundles. There the envelope
 // has to name the key as the material does. In evidence it names none, which
 // verifiers of all versions read; the name is signed by nobody and in no leaf.
-func (s *Sigstore) file() ([]byte, error) {
+func (s *Sigstore) encodeStandalone() ([]byte, error) {
 	leaf, err := s.Leaf()
 	if err != nil {
 		return nil, err
@@ -174,16 +174,16 @@ func (s *Sigstore) Open(signers attest.Keys, log attest.VerifierKey) (attest.Dec
 	if err != nil {
 		return attest.Decision{}, translog.Proof{}, err
 	}
-	proof, err := s.open(decision.Signer, signers, log)
+	proof, err := s.verifyInclusion(decision.Signer, signers, log)
 	if err != nil {
 		return attest.Decision{}, translog.Proof{}, err
 	}
 	return decision, proof, nil
 }
 
-// open verifies that the log holds the statement of a signer, and returns the proof. The caller has
+// verifyInclusion verifies that the log holds the statement of a signer, and returns the proof. The caller has
 // verified the statement's signature.
-func (s *Sigstore) open(signer string, signers attest.Keys, log attest.VerifierKey) (translog.Proof, error) {
+func (s *Sigstore) verifyInclusion(signer string, signers attest.Keys, log attest.VerifierKey) (translog.Proof, error) {
 	key, err := signers(signer)
 	if err != nil {
 		return translog.Proof{}, err

@@ -121,7 +121,7 @@ func (t Trust) WithHistory(known []*attest.Envelope) (Trust, error) {
 	if err != nil {
 		return Trust{}, err
 	}
-	precede(chain, slices.Concat(t.History, known))
+	extendBackward(chain, slices.Concat(t.History, known))
 	versions := chain.Since(0)
 	t.History = nil
 	for _, v := range versions[max(0, len(versions)-1-MaxHistory) : len(versions)-1] {
@@ -147,9 +147,9 @@ func (t Trust) Chain() (*policy.Chain, error) {
 	return chain, nil
 }
 
-// precede extends a chain backwards for as long as known contains the predecessor of the chain's
+// extendBackward extends a chain backwards for as long as known contains the predecessor of the chain's
 // oldest policy. It ignores all other envelopes in known.
-func precede(chain *policy.Chain, known []*attest.Envelope) {
+func extendBackward(chain *policy.Chain, known []*attest.Envelope) {
 	if chain.Oldest().Previous.IsZero() {
 		return
 	}

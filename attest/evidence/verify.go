@@ -105,8 +105,8 @@ type verifier struct {
 	allowTooLate bool
 	batch        *Batch // may be nil
 
-	suite *policy.Suite
-	c     policy.Case // the steps fill it in
+	suite      *policy.Suite
+	policyCase policy.Case // the steps fill it in
 
 	openingIndex  int64
 	decided       decided
@@ -126,7 +126,7 @@ func (v *verifier) checkPolicyChain() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	v.c.Policy = version
+	v.policyCase.Policy = version
 	v.report.Policy = version
 	v.report.Origin = version.Log.Origin
 	v.report.Pinned = v.pinned
@@ -137,7 +137,7 @@ func (v *verifier) checkPolicyChain() (string, error) {
 
 // checkRequest checks that a publisher signed the request, and that the policy permits it.
 func (v *verifier) checkRequest() (string, error) {
-	p := v.c.Policy
+	p := v.policyCase.Policy
 	r, err := attest.OpenRequest(v.bundle.Request, p.PublisherKey)
 	if err != nil {
 		return "", err
@@ -149,31 +149,31 @@ func (v *verifier) checkRequest() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	v.c.Request = r
-	v.c.RequestDigest = v.bundle.Request.Digest()
+	v.policyCase.Request = r
+	v.policyCase.RequestDigest = v.bundle.Request.Digest()
 	v.report.Request = r
 	return fmt.Sprintf("publisher %s requested %s %s (%s) in suite %s, as the policy allows", r.Publisher, r.Source, r.Version, r.Architecture, r.Suite), nil
 }
 
 // checkOpening checks that a coordinator signed the opening, and that the opening names the request.
 func (v *verifier) checkOpening() (string, error) {
-	o, err := attest.OpenOpening(v.bundle.Opening, v.c.Policy.CoordinatorKey)
+	o, err := attest.OpenOpening(v.bundle.Opening, v.policyCase.Policy.CoordinatorKey)
 	if err != nil {
 		return "", err
 	}
-	if o.Request != v.c.RequestDigest {
+	if o.Request != v.policyCase.RequestDigest {
 		return "", errors.New("the opening names another request")
 	}
-	v.c.Opening = o
-	v.c.Release = v.bundle.Opening.Digest()
+	v.policyCase.Opening = o
+	v.policyCase.Release = v.bundle.Opening.Digest()
 	v.report.Release = v.bundle.Opening.Digest()
 	return fmt.Sprintf("coordinator %s opened attempt %d at %v, until %v", o.Coordinator, o.Attempt, o.Opened, o.Deadline), nil
 }
 
 // checkOpeningLogged checks that the opening is in the log, and records when the witnesses saw it.
 func (v *verifier) checkOpeningLogged() (string, error) {
-	p := v.c.Policy
-	key, err := p.CoordinatorKey(v.c.Opening.Coordinator)
+	p := v.policyCase.Policy
+	key, err := p.CoordinatorKey(v.policyCase.Opening.Coordinator)
 	if err != nil {
 		return "", err
 	}
@@ -193,14 +193,14 @@ func (v *verifier) checkOpeningLogged() (string, error) {
 	v.openingIndex = proof.Index
 	v.report.Seen.Opening = at
 	v.report.OpeningLeaf = leaf
-	return fmt.Sprintf("entry %d of %s, in a tree of %d%s", proof.Index, checkpoint.Origin, checkpoint.Size, cosigners(by)), nil
+	return fmt.Sprintf("entry %d of %s, in a tree of %d%s", proof.Index, checkpoint.Origin, checkpoint.Size, describeCosigners(by)), nil
 }
 
 // checkClaim checks the publisher's claim, which says what the publisher's own build produced. The request
 // contains only a salted digest of the claim, so that rebuilders cannot copy the result. The bundle must
 // contain the matching claim, or no claim if the request has none.
 func (v *verifier) checkClaim() (string, error) {
-	salted, claim := v.c.Request.Claim, v.bundle.Claim
+	salted, claim := v.policyCase.Request.Claim, v.bundle.Claim
 	switch {
 	case salted.IsZero() && claim == nil:
 		return "the publisher made no claim", nil
@@ -211,7 +211,7 @@ func (v *verifier) checkClaim() (string, error) {
 	case !claim.Matches(salted):
 		return "", errors.New("the publisher's claim does not match its digest in the request")
 	}
-	v.c.Claim = claim
+	v.policyCase.Claim = claim
 	v.report.claim = claim
 	if claim.Files != nil {
 		return fmt.Sprintf("the publisher's claim matches its digest in the request, and covers %d of the files", len(*claim.Files)), nil
@@ -227,14 +227,14 @@ func (v *verifier) checkVotes() (string, error) {
 		if i > 0 && compareEnvelopes(v.bundle.Votes[i-1], e) >= 0 {
 			return "", malformed("vote %d is out of order or listed twice", i+1)
 		}
-		r, err := attest.OpenRebuild(e, v.c.Policy.RebuilderKey)
+		r, err := attest.OpenRebuild(e, v.policyCase.Policy.RebuilderKey)
 		if err != nil {
 			return "", err
 		}
-		if r.Release != v.c.Release {
+		if r.Release != v.policyCase.Release {
 			return "", fmt.Errorf("the statement of %s is about another release", r.Rebuilder)
 		}
-		v.c.Votes = append(v.c.Votes, policy.Vote{Rebuild: r, Statement: e.Digest()})
+		v.policyCase.Votes = append(v.policyCase.Votes, policy.Vote{Rebuild: r, Statement: e.Digest()})
 		names = append(names, r.Rebuilder+" ("+string(r.Outcome)+")")
 	}
 	slices.Sort(names)
@@ -243,7 +243,7 @@ func (v *verifier) checkVotes() (string, error) {
 
 // checkArtifacts checks that the suite permits the release's artifacts.
 func (v *verifier) checkArtifacts() (string, error) {
-	if err := v.suite.CheckRelease(v.c.Request.Source, v.bundle.Artifacts); err != nil {
+	if err := v.suite.CheckRelease(v.policyCase.Request.Source, v.bundle.Artifacts); err != nil {
 		return "", err
 	}
 	v.report.signing = v.suite.SigningCertificates(v.bundle.Artifacts)

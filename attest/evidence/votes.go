@@ -97,7 +97,7 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 	if err != nil {
 		return nil, fmt.Errorf("policy %d of this release does not follow from the trusted policy %d: %w", claimed.PolicySerial, p.pinned.Serial, err)
 	}
-	if _, err := attest.OpenOpening(v.Opening, p.stillValid("coordinator", (*policy.Policy).CoordinatorKey)); err != nil {
+	if _, err := attest.OpenOpening(v.Opening, p.unretiredKeys("coordinator", (*policy.Policy).CoordinatorKey)); err != nil {
 		return nil, fmt.Errorf("opening: %w", err)
 	}
 	sets := map[attest.Digest]attest.Artifacts{}
@@ -110,7 +110,7 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 	}
 	votes := make([]Vote, len(v.Statements))
 	for i, e := range v.Statements {
-		r, err := attest.OpenRebuild(e, p.stillValid("rebuilder", (*policy.Policy).RebuilderKey))
+		r, err := attest.OpenRebuild(e, p.unretiredKeys("rebuilder", (*policy.Policy).RebuilderKey))
 		if err != nil {
 			return nil, fmt.Errorf("statement %s: %w", e.Digest().Short(), err)
 		}
@@ -130,9 +130,9 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 	return votes, nil
 }
 
-// stillValid returns the keys of a role in the release's policy, without those that the pinned
+// unretiredKeys returns the keys of a role in the release's policy, without those that the pinned
 // policy has given up.
-func (p *policyPath) stillValid(role string, key func(*policy.Policy, string) (attest.VerifierKey, error)) attest.Keys {
+func (p *policyPath) unretiredKeys(role string, key func(*policy.Policy, string) (attest.VerifierKey, error)) attest.Keys {
 	return func(name string) (attest.VerifierKey, error) {
 		k, err := key(&p.own.Policy, name)
 		if err == nil && p.ownPolicyEnded() && !p.hasSameKey(author{role, name, key}) {

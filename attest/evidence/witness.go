@@ -9,8 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// cosigners is the end of a sentence about an entry of the log.
-func cosigners(by []translog.Cosignature) string {
+// describeCosigners is the end of a sentence about an entry of the log.
+func describeCosigners(by []translog.Cosignature) string {
 	if len(by) == 0 {
 		return ""
 	}
@@ -26,7 +26,7 @@ func (v *verifier) checkWitnessTime() (string, error) {
 	if v.witnesses.IsZero() {
 		return "there are no witnesses: only coordinator and signer vouch for the time", nil
 	}
-	err := policy.Confirm(v.c, v.decided.Decision, v.report.Seen)
+	err := policy.Confirm(v.policyCase, v.decided.Decision, v.report.Seen)
 	if v.allowTooLate && len(v.bundle.Signatures) == 0 && errors.Is(err, policy.ErrTooLate) {
 		v.report.TooLate = err
 		return fmt.Sprintf("the decision permits no signature, and the bundle has none: %v", err), nil

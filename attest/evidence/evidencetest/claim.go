@@ -40,5 +40,5 @@ func Lists(tb testing.TB, lists ...attest.Artifacts) map[attest.Digest]attest.Ar
 	return by
 }
 
-// confirmed makes the suite require confirmed builds.
-func confirmed(p *policy.Policy) { p.Suites[0].ConfirmedBuilds = true }
+// requireConfirmedBuilds makes the suite require confirmed builds.
+func requireConfirmedBuilds(p *policy.Policy) { p.Suites[0].ConfirmedBuilds = true }

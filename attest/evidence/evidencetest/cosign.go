@@ -19,11 +19,13 @@ func PlainSignature(tb testing.TB, signed []byte, witness attest.SigningKey) []b
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return line(plain.Name(), plain.ID(), signature)
+	return signatureLine(plain.Name(), plain.ID(), signature)
 }
 
 // Unknown returns the line of a signature of a type that nobody knows yet.
-func Unknown(name string) []byte { return line(name, 0x06060606, bytes.Repeat([]byte{6}, 2428)) }
+func Unknown(name string) []byte {
+	return signatureLine(name, 0x06060606, bytes.Repeat([]byte{6}, 2428))
+}
 
 // Backdate returns a note in which the cosignature in one of the lines says
 // another time than was signed.
@@ -40,7 +42,7 @@ func Backdate(tb testing.TB, signed []byte, number int, at attest.Time) []byte {
 	return bytes.Join(lines, nil)
 }
 
-func line(name string, id uint32, signature []byte) []byte {
+func signatureLine(name string, id uint32, signature []byte) []byte {
 	raw := append(binary.BigEndian.AppendUint32(nil, id), signature...)
 	return fmt.Appendf(nil, "— %s %s\n", name, base64.StdEncoding.EncodeToString(raw))
 }

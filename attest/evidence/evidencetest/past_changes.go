@@ -128,8 +128,8 @@ func releaseChanges() []change {
 		{name: "no longer insecure", insecure: true, world: Options{Change: func(p *policy.Policy) { p.Insecure = true }}, step: rules(func(p *policy.Policy, _ *policy.Suite) {
 			p.Insecure = false
 		})},
-		{name: "confirmed builds, and all files were claimed", step: rules(func(p *policy.Policy, _ *policy.Suite) { confirmed(p) })},
-		{name: "confirmed builds, and a file was not claimed", world: Options{Claimed: 1}, step: rules(func(p *policy.Policy, _ *policy.Suite) { confirmed(p) }), proof: few},
+		{name: "confirmed builds, and all files were claimed", step: rules(func(p *policy.Policy, _ *policy.Suite) { requireConfirmedBuilds(p) })},
+		{name: "confirmed builds, and a file was not claimed", world: Options{Claimed: 1}, step: rules(func(p *policy.Policy, _ *policy.Suite) { requireConfirmedBuilds(p) }), proof: few},
 		{name: "the publisher's key", step: replace(publisherKey), proof: "key of publisher"},
 		{name: "the coordinator's key", step: replace(coordinatorKey), proof: "key of coordinator"},
 		{name: "the signer's key", step: replace(signerKey), proof: "key of signer"},

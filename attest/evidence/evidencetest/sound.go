@@ -64,7 +64,7 @@ func Sounds() []Sound {
 		{Name: "three rebuilders", Unwitnessed: true},
 		{Name: "seven rebuilders", World: Options{Rebuilders: 7, Threshold: 4, Artifacts: 5}, Unwitnessed: true},
 		{Name: "some of the files claimed", World: Options{Artifacts: 3, Claimed: 2}, Unwitnessed: true},
-		{Name: "a confirmed build", World: Options{Claimed: 2, Change: confirmed}, Unwitnessed: true},
+		{Name: "a confirmed build", World: Options{Claimed: 2, Change: requireConfirmedBuilds}, Unwitnessed: true},
 		{Name: "all files claimed, and others allowed", World: Options{Claimed: 2}, Unwitnessed: true},
 		{Name: "one dissents in a file that is not claimed", World: Options{Claimed: 1, Rebuilders: 5, Change: tolerant, Votes: func(tb testing.TB, r *Release) []*attest.Envelope {
 			k, other := r.World.Rebuilders, slices.Clone(r.Artifacts)

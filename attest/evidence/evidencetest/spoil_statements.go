@@ -98,7 +98,7 @@ func spoiledStatements() []Spoil {
 			b.Claim = &attest.Claim{Salt: b.Claim.Salt, Set: b.Claim.Set}
 		}},
 		{
-			Name: "an unclaimed file beside a confirmed build", World: Options{Artifacts: 2, Claimed: 2, Change: confirmed}, Step: "agreement", Why: "which lacks unclaimed.deb",
+			Name: "an unclaimed file beside a confirmed build", World: Options{Artifacts: 2, Claimed: 2, Change: requireConfirmedBuilds}, Step: "agreement", Why: "which lacks unclaimed.deb",
 			Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 				extra := attest.Artifact{Name: "unclaimed.deb", Kind: "deb", Size: 1, SHA256: attest.Digest{1}, SHA512: b.Artifacts[0].SHA512}
 				b.Claim, b.Artifacts = r.Claim, append(slices.Clone(b.Artifacts), extra)
