@@ -48,7 +48,7 @@ type IndexReport struct {
 	notReproduced string // why the covered packages cannot be called reproduced
 
 	format *indexformat.Format
-	// unchecked
+	// lists that the policy allows to be missing
 	unchecked []string
 	signers   []indexSigner
 

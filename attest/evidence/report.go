@@ -16,58 +16,63 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// ErrUnsigned says that a bundle holds no signature over a decided file: the
-// release is not signed, or was not when the bundle was made.
+// ErrUnsigned reports that a bundle has no signature over a decided file: the release is
+// not signed, or was not yet signed when the bundle was built.
 var ErrUnsigned = errors.New("the bundle contains no signature")
 
-// Report is what a verified bundle says. Only [Verify] makes one.
+// Report is the result of verifying a [Bundle]. Only a report that a verification such as
+// [Verify] returned is usable.
 type Report struct {
-	Steps    []Step // what was checked, in order
+	Steps    []Step // the checks that passed, in order
 	Release  attest.Digest
 	Request  attest.Request
-	Policy   *policy.Version // that the release was opened and decided under
-	Pinned   *policy.Version // the trust file's policy, which may be Policy, or earlier or later
+	Policy   *policy.Version // policy under which the release was opened and decided
+	Pinned   *policy.Version // the trust file's policy, which may be the same as Policy, older or newer
 	Decision attest.Decision
 	Verdict  policy.Verdict
-	Origin   string // of the log
-	LogIndex int64  // of the decision
-	TreeSize int64  // of the tree in which its inclusion was shown
+	Origin   string // origin of the log
+	LogIndex int64  // number of the decision's log entry
+	TreeSize int64  // size of the tree that the inclusion proof is for
 
-	// Operators are those whose counted votes are for the decided files, without votes by keys that
-	// the pinned policy declares stolen at the decision's entry.
+	// Operators lists the operators whose counted votes are for the decided files. It
+	// ignores votes by keys that the pinned policy declares stolen at the decision's entry.
 	Operators []string
 
-	OpeningLeaf []byte // the opening's entry, as the log holds it
+	OpeningLeaf []byte // the opening's leaf in the log
 
 	Seen      policy.Seen            // when the witnesses saw opening and decision; zero if there are none
-	Witnesses []translog.Cosignature // who saw the decision, as many as must, in the order of their times
+	Witnesses []translog.Cosignature // a quorum of cosignatures on the decision's checkpoint, ordered by time
 
-	// Unwitnessed says that the log's operator, alone or with one other operator, could
-	// have made log and times: there are no witnesses, or too few independent ones.
+	// Unwitnessed is true if there are no witnesses, or too few independent ones. The log's
+	// operator, alone or with one other operator, could then have forged the log and its
+	// times.
 	Unwitnessed bool
-	// Insecure says that the release's policy, the pinned one, or one on the way from the
-	// pinned one to a later one is marked insecure.
+	// Insecure is true if a policy that the evidence depends on is marked insecure: the
+	// release's policy, the pinned policy, a policy that leads from the pinned one to a
+	// later one, or the policy of an earlier decision.
 	Insecure bool
-	// TooLate says why the decision does not hold by the witnesses' time: nobody may
-	// rely on it. Only [Reevaluate] returns such a report; it wraps [policy.ErrTooLate].
+	// TooLate is non-nil if the witnesses saw the decision too late, in which case nobody
+	// may rely on it. It wraps [policy.ErrTooLate]. Only [Reevaluate] returns such a
+	// report.
 	TooLate error
 
 	decision   attest.Digest
 	set        attest.Artifacts
 	claim      *attest.Claim
-	signing    []string // fingerprints, in the policy's order
+	signing    []string // fingerprints of the signing certificates, in the policy's order
 	signatures []signature
 
 	decidedBefore []string // names of the files that an earlier decision in the evidence is about
 }
 
-// Step is one check that passed, in plain words.
+// Step describes one check that passed, in plain words.
 type Step struct {
 	What   string
 	Detail string
 }
 
-// signature is a signature whose claims fit the evidence; only the file is missing.
+// signature is a signature whose issuer and reference to a decision were checked against
+// the evidence. An OpenPGP signature must still be verified over the file.
 type signature struct {
 	Signature
 
@@ -77,7 +82,7 @@ type signature struct {
 	reused      bool
 }
 
-// File is what the evidence says about one file.
+// File is the result of [Report.CheckFile]: a decided file and its verified signatures.
 type File struct {
 	Artifact   attest.Artifact
 	Signatures []FileSignature // at least one
@@ -86,17 +91,17 @@ type File struct {
 // FileSignature is a signature that was verified over the file.
 type FileSignature struct {
 	Certificate string // fingerprint of the signing key
-	UserID      string // of the certificate
+	UserID      string // first user ID of the certificate
 	Created     time.Time
-	Reused      bool // made on an earlier decision about the same bytes
+	Reused      bool // made for an earlier decision about the same bytes
 }
 
-// Unsigned reports whether nothing in the evidence is signed: it shows that the
-// signer decided as it had to, and vouches for no file.
+// Unsigned reports whether the evidence contains no signatures. Such evidence shows that
+// the signer decided correctly, but vouches for no file.
 func (r *Report) Unsigned() bool { return len(r.signatures) == 0 }
 
-// Caveats returns, in plain words, what a reader must know before relying on
-// the report. They are to be shown wherever the verdict is.
+// Caveats returns warnings in plain words that a user must read before relying on the
+// report. Display them together with the verdict.
 func (r *Report) Caveats() []string {
 	var c []string
 	if r.Unsigned() {
@@ -118,8 +123,9 @@ func (r *Report) Caveats() []string {
 	return c
 }
 
-// notBlindCaveats returns the caveat about files that a rebuilder could have voted for without building them, if there
-// are any. The decision only repeats what the publisher says, so an earlier decision overrules it.
+// notBlindCaveats returns the caveat about files that a rebuilder could have voted for
+// without building them, or nil if there are none. The decision's Blind flag only repeats
+// the publisher's assertion, so an earlier decision about a file overrides it.
 func (r *Report) notBlindCaveats() []string {
 	const copied = "not blind: an earlier decision made the digests of %s public, so the votes for them could have been copied"
 	switch {
@@ -133,11 +139,12 @@ func (r *Report) notBlindCaveats() []string {
 	return []string{fmt.Sprintf(copied, strings.Join(r.decidedBefore, ", "))}
 }
 
-// filesAndIndexes is the caveat about a certificate that signs both.
+// filesAndIndexes is the caveat about a certificate that signs both files and indexes.
 const filesAndIndexes = "one key for files and indexes: clients cannot tell from the key whether a signature is for a file or for an index, " +
 	"and would accept a signed file as an index if the rebuilders voted for a file that has the format of an index"
 
-// sharedCertificateCaveats returns the caveats about certificates that have other uses too.
+// sharedCertificateCaveats returns the caveats about signing certificates that also sign
+// for other suites or for indexes.
 func (r *Report) sharedCertificateCaveats() (c []string) {
 	var otherSuites, indexes bool
 	for _, s := range r.signatures {
@@ -153,7 +160,9 @@ func (r *Report) sharedCertificateCaveats() (c []string) {
 	return c
 }
 
-// witnessCaveats returns the caveats about the log, whatever the evidence is for.
+// witnessCaveats returns the caveat about missing or dependent witnesses, for any kind of
+// evidence. It returns nil unless unwitnessed is true. by holds the cosignatures on the
+// decision.
 func witnessCaveats(unwitnessed bool, by []translog.Cosignature, own, pinned *policy.Version) []string {
 	if !unwitnessed {
 		return nil
@@ -174,11 +183,12 @@ func lacksWitnesses(unwitnessed bool, own *policy.Version) bool {
 	return unwitnessed && !own.Witnessed()
 }
 
-// insecureCaveat returns the caveat of a report that is marked as insecure. l describes the report's
-// own policy. The mark may also come from another policy on which the report depends.
+// insecureCaveat returns the caveat for a report that is marked insecure. l describes the
+// protections that the policy own lacks. The mark may also come from pinned, or from
+// another policy on which the report depends.
 //
-// The caveat calls a protection missing only if the newer of the two policies lacks it, or else it
-// says that it describes the past.
+// If the caveat lists protections that only the older of own and pinned lacks, it states
+// that it describes that older policy.
 func insecureCaveat(l level.Level, own, pinned *policy.Version) string {
 	switch {
 	case own.Insecure && own.Serial < pinned.Serial:
@@ -196,12 +206,14 @@ func insecureCaveat(l level.Level, own, pinned *policy.Version) string {
 	return which + "; " + ofPinned.OfOldTrustFile(pinned.Serial)
 }
 
-// NamedByPublisher returns a caveat if nobody but the publisher says of which
-// source and version some of the artifacts are, and an empty text otherwise. The
-// back-ends debian and golang compare the source with the request, and every agent
-// compares a package with it; a command may build what it likes. The back-end git compares
-// the version with the tag, but a tree need not have a name. A package among its files shows
-// that it has the requested one.
+// NamedByPublisher returns a caveat if only the publisher vouches for the source name and
+// version of some artifact, and "" otherwise.
+//
+// Rebuilders compare the metadata of every package with the request, so only other files
+// are in question. The back-ends debian and golang also compare the source with the
+// request, whereas a command may build anything. The back-end git compares the version with
+// the tag, but a Git tree need not contain a project name. There the name counts as
+// confirmed if any of the files is a package.
 func NamedByPublisher(backend string, artifacts attest.Artifacts) string {
 	artifacts = artifacts.Files()
 	anonymous := slices.IndexFunc(artifacts, func(a attest.Artifact) bool { return !describesItself(a) })
@@ -216,18 +228,22 @@ func NamedByPublisher(backend string, artifacts attest.Artifacts) string {
 	return fmt.Sprintf("named by the publisher: this evidence does not show that the repository has the same project name as %s", outputname.Short(artifacts[anonymous].Name))
 }
 
+// describesItself reports whether a is a kind of package that contains its own name and
+// version.
 func describesItself(a attest.Artifact) bool {
 	return slices.Contains([]string{"deb", "pkg.tar.zst", "rpm", "srpm", "wheel", "sdist"}, a.Kind)
 }
 
-// Covers reports why the evidence is not about an artifact whose name, size
-// and digests the caller has found out. Its kind is not compared.
+// Covers returns an error unless the decision lists an artifact with the name, size and
+// digests of a. An empty name matches any name, and a.Kind is ignored. Covers checks no
+// signature.
 func (r *Report) Covers(a attest.Artifact) error {
 	_, err := r.find(a)
 	return err
 }
 
-// decidedName returns the name that the set has for a short name, or else that name.
+// decidedName resolves a short name to the qualified name in the decided set. It returns
+// name unchanged if the set has that name, or has no match.
 func (r *Report) decidedName(name string) string {
 	if _, ok := r.set.Find(name); ok {
 		return name
@@ -240,11 +256,13 @@ func (r *Report) decidedName(name string) string {
 	return name
 }
 
+// find returns the decided file that has the bytes and the name of a. a.Name may be a short
+// name, or "" to match any name. Errors wrap [ErrNotVerified].
 func (r *Report) find(a attest.Artifact) (attest.Artifact, error) {
 	a.Name = r.decidedName(a.Name)
 	short := outputname.Short(a.Name)
 	if decided, ok := r.set.Find(a.Name); ok && !attest.IsDerived(a.Name) && sameBytes(decided, a) {
-		return decided, nil // also if the release has these bytes under another name too
+		return decided, nil // even if the release also has these bytes under another name
 	}
 	for _, decided := range r.set.Files() {
 		switch same := sameBytes(decided, a); {
@@ -264,12 +282,13 @@ func sameBytes(a, b attest.Artifact) bool {
 	return a.Size == b.Size && a.SHA256 == b.SHA256 && a.SHA512 == b.SHA512
 }
 
-// CheckFile reads a file once and reports what the evidence says about it. The
-// name is the one under which the file would be installed, or the qualified one. Empty means that
-// any name will do. Without a valid signature over the file there is an error
-// that wraps [ErrNotVerified].
+// CheckFile checks that file is one of the decided files, and verifies the signatures over
+// it. It reads file once. name is the name under which the file would be installed, or its
+// qualified name, or "" to accept any name. If the file was not decided or has no valid
+// signature, the error wraps [ErrNotVerified].
 func (r *Report) CheckFile(name string, file io.Reader) (*File, error) {
-	// The name is the caller's own; only the bytes are hashed.
+	// Hash under a placeholder name, because name may be empty or not a valid artifact
+	// name.
 	found, state, err := attest.HashArtifact(file, "file", "file")
 	if err != nil {
 		return nil, err
@@ -289,7 +308,8 @@ func (r *Report) CheckFile(name string, file io.Reader) (*File, error) {
 	return f, nil
 }
 
-// signaturesOver verifies all signatures over a member of the set, of which there must be one.
+// signaturesOver verifies all signatures over the named artifact, whose SHA-512 state is
+// state, and returns them. If there is none, the error wraps [ErrUnsigned].
 func (r *Report) signaturesOver(name string, state attest.State) (verified []EmbeddedSignature, err error) {
 	for _, s := range r.signatures {
 		if s.Artifact != name {

@@ -10,9 +10,10 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
-// Reproduced reports whether two builds agree on a file: the builds of two of [Report].Operators, or
-// one operator's build and the publisher's claim for this file. The name is the one in the decision.
-// A decided file that is not reproduced was built once, and compared with nothing.
+// Reproduced reports whether two builds agree on the named file: the builds of two of
+// [Report].Operators, or one operator's build and the publisher's claim for this file. name
+// must be spelled as in the decision. A decided file that is not reproduced was built once,
+// and compared with nothing.
 func (r *Report) Reproduced(name string) bool {
 	_, decided := r.set.Find(name)
 	return decided && reproduced.File(len(r.Operators), r.claim, name)
@@ -41,7 +42,8 @@ func (r *Report) builtOnceCaveats() []string {
 // all these policies must be known, and each must have required a second build.
 func (r *IndexReport) Reproduced() bool { return r.notReproduced == "" }
 
-// whyNotReproduced says why [IndexReport.Reproduced] is false. Otherwise the text is empty.
+// whyNotReproduced returns the reason why [IndexReport.Reproduced] must be false, or "" if
+// there is none.
 func (v *indexVerifier) whyNotReproduced() string {
 	suites := append([]string{v.suite.Name}, v.rules.Also...)
 	for _, p := range slices.Backward(v.chain.Since(0)) {
@@ -73,7 +75,7 @@ func knowsAllBefore(chain *policy.Chain, p *policy.Version) bool {
 	return true
 }
 
-// coveredAs returns what the evidence of an index shows about its covered packages.
+// coveredAs returns the words that describe the covered packages of an index in messages.
 func coveredAs(isReproduced bool) string {
 	if isReproduced {
 		return "reproduced"

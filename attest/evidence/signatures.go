@@ -13,10 +13,11 @@ import (
 type certificate struct {
 	*openpgp.Certificate
 
-	used bool // by a signature
+	used bool // a signature in the bundle is by this certificate
 }
 
-// binaryCertificate parses a certificate in the only form that evidence allows.
+// binaryCertificate parses raw as a certificate, and requires the binary form, which is the
+// only form that evidence allows.
 func binaryCertificate(raw []byte) (*openpgp.Certificate, error) {
 	c, err := openpgp.ParseCertificate(raw)
 	if err != nil {
@@ -28,6 +29,8 @@ func binaryCertificate(raw []byte) (*openpgp.Certificate, error) {
 	return c, nil
 }
 
+// openCertificates parses the bundle's certificates, and checks that they are sorted and
+// may sign for the suite.
 func (v *verifier) openCertificates() (string, error) {
 	for i, raw := range v.bundle.Certificates {
 		c, err := v.batch.parseCertificate(raw)
@@ -48,8 +51,10 @@ func (v *verifier) openCertificates() (string, error) {
 	return fmt.Sprintf("%d, for artifacts of suite %s", len(v.certificates), v.suite.Name), nil
 }
 
-// openSignatures checks what the signatures say. Whether they are over the
-// file is for [Report.CheckFile], which has the file.
+// openSignatures checks that each signature is by a permitted certificate and refers to a
+// decision in the bundle, and that no certificate or earlier decision is unused. The
+// cryptographic check of an OpenPGP signature needs the file, so [Report.CheckFile] does it
+// later.
 func (v *verifier) openSignatures() (string, error) {
 	reused := 0
 	if len(v.bundle.Signatures) == 0 && len(v.bundle.Certificates)+len(v.bundle.Earlier) == 0 {
@@ -111,7 +116,8 @@ func (v *verifier) openSignature(s Signature) (signature, error) {
 	return signature{Signature: s, certificate: by.Certificate, holder: by.UserIDs()[0], created: d.Decided, reused: d != &v.decided}, nil
 }
 
-// isNamedBy reports whether s has exactly the time and the notations that d gives a signature over a.
+// isNamedBy reports whether s has exactly the creation time and notations that d prescribes
+// for a signature over a.
 func (d *decided) isNamedBy(s *openpgp.Signature, a attest.Artifact) bool {
 	if attest.At(s.Created) != d.Decided {
 		return false
@@ -122,8 +128,9 @@ func (d *decided) isNamedBy(s *openpgp.Signature, a attest.Artifact) bool {
 	return slices.Equal(s.Notations, Notations(d.origin, d.digest, d.Ground, a.SHA512))
 }
 
-// findNamedDecision returns the decision about a that explains all that a signature says: the release's own,
-// an earlier one, or nil.
+// findNamedDecision returns the decision about a for which matches returns true, or nil. It
+// tries the release's own decision first, then the earlier decisions, and marks a matching
+// earlier decision as used.
 func (v *verifier) findNamedDecision(a attest.Artifact, matches func(*decided) bool) *decided {
 	if matches(&v.decided) {
 		return &v.decided
@@ -137,7 +144,9 @@ func (v *verifier) findNamedDecision(a attest.Artifact, matches func(*decided) b
 	return nil
 }
 
-// checkSignatureFields reports why a signature does not say exactly what its decision makes it say.
+// checkSignatureFields checks that s names by as its issuer, was created at the time
+// decided, and has exactly the given notations. It does not verify the signature
+// cryptographically.
 func checkSignatureFields(s *openpgp.Signature, by *openpgp.Certificate, decided attest.Time, notations []openpgp.Notation) error {
 	if s.IssuerFingerprint != by.Fingerprint() {
 		return fmt.Errorf("%w: it is by %s", openpgp.ErrOtherKey, s.IssuerFingerprint)
@@ -148,8 +157,9 @@ func checkSignatureFields(s *openpgp.Signature, by *openpgp.Certificate, decided
 	return nil
 }
 
-// checkDetached reports why a signature, binary or armored, is not the packets in the evidence. A
-// report that no verification made has none.
+// checkDetached returns an error unless signature, binary or armored, equals packets, the
+// signatures in the evidence. It always fails if packets is nil, as it is in a report that
+// did not come from a verification. by names the signers in the error.
 func checkDetached(signature, packets []byte, by string) error {
 	if bytes.HasPrefix(signature, []byte("-----BEGIN")) {
 		var err error

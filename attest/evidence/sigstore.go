@@ -14,20 +14,20 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// The words of Sigstore's formats.
+// Fixed values in Sigstore's formats.
 const (
 	sigstoreMediaType    = "application/vnd.dev.sigstore.bundle.v0.3+json"
 	trustedRootMediaType = "application/vnd.dev.sigstore.trustedroot+json;version=0.1"
 	entryKind            = "hashedrekord"
 	entryVersion         = "0.0.2"
-	noTime               = "0" // the log keeps no time of its own
+	noTime               = "0" // the log records no integration time
 	hashAlgorithm        = "SHA2_256"
 	logKeyDetails        = "PKIX_ED25519"
 )
 
-// Sigstore is a decision as a Sigstore bundle v0.3: its envelope, its log
-// entry and the proof that the log holds it. Only what stock cosign needs is
-// there; numbers are decimal strings, as protocol buffers have them.
+// Sigstore is a decision in the form of a Sigstore bundle v0.3: its envelope, its log entry
+// and the inclusion proof. It has only the members that an unmodified cosign needs. Numbers
+// are encoded as decimal strings, as in the JSON form of protocol buffers.
 type Sigstore struct {
 	Envelope  *attest.Envelope `json:"dsseEnvelope"`
 	MediaType string           `json:"mediaType"`
@@ -73,8 +73,8 @@ type sigstoreLogID struct {
 	KeyID []byte `json:"keyId"`
 }
 
-// NewSigstore makes the Sigstore bundle of a decision. The statement key must
-// have signed it, and the proof must show its leaf in the log.
+// NewSigstore returns the Sigstore bundle of decision. It fails unless the key statement
+// signed the decision, and proof shows its inclusion in the log whose key is log.
 func NewSigstore(decision *attest.Envelope, statement, log attest.VerifierKey, proof translog.Proof) (*Sigstore, error) {
 	leaf, err := translog.Leaf(decision, statement)
 	if err != nil {
@@ -117,10 +117,11 @@ func sigstoreOf(decision *attest.Envelope, leaf []byte, statement, log attest.Ve
 	}, nil
 }
 
-// Encode returns the Sigstore bundle's bytes, as they stand in evidence.
+// Encode returns the Sigstore bundle in canonical JSON, as it appears in evidence.
 func (s *Sigstore) Encode() ([]byte, error) { return attest.MarshalCanonical(s) }
 
-// sigstoreFile is a Sigstore bundle as a file of its own.
+// sigstoreFile is the form of a Sigstore bundle in a standalone file. It differs from
+// [Sigstore] in the key hint.
 type sigstoreFile struct {
 	Envelope  *attest.Envelope `json:"dsseEnvelope"`
 	MediaType string           `json:"mediaType"`
@@ -132,9 +133,10 @@ type sigstoreFile struct {
 	} `json:"verificationMaterial"`
 }
 
-// encodeStandalone returns the bytes for tools that read Sigstore bundles. There the envelope
-// has to name the key as the material does. In evidence it names none, which
-// verifiers of all versions read; the name is signed by nobody and in no leaf.
+// encodeStandalone returns s as a file for Sigstore tools, which require the envelope's key
+// id to equal the hint in the verification material. In evidence the envelope has no key
+// id, so that verifiers of all versions can read it. Adding the id is safe, because it is
+// neither signed nor part of the leaf.
 func (s *Sigstore) encodeStandalone() ([]byte, error) {
 	leaf, err := s.Leaf()
 	if err != nil {
@@ -155,10 +157,11 @@ func (s *Sigstore) encodeStandalone() ([]byte, error) {
 	return attest.MarshalCanonical(f)
 }
 
-// sshFingerprint names a P-256 key as ssh-keygen -l does. It is the only name that
-// cosign lets an envelope give to a key which it was handed as a file.
+// sshFingerprint returns the fingerprint of the P-256 key spki as ssh-keygen -l prints it.
+// This is the only key id that cosign accepts in an envelope if the key was given as a
+// file.
 func sshFingerprint(spki []byte) string {
-	const point = 65 // bytes, with which the key ends
+	const point = 65 // length in bytes of the curve point at the end of spki
 	var b []byte
 	for _, part := range []string{"ecdsa-sha2-nistp256", "nistp256", string(spki[max(0, len(spki)-point):])} {
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(part))), part...)
@@ -167,8 +170,8 @@ func sshFingerprint(spki []byte) string {
 	return "SHA256:" + base64.RawStdEncoding.EncodeToString(sum[:])
 }
 
-// Open verifies the decision under the statement key it names, and that the
-// log holds it. It returns the decision and the proof.
+// Open verifies the decision's signature with the key of the signer that it names, and its
+// inclusion in the log whose key is log. It returns the decision and the inclusion proof.
 func (s *Sigstore) Open(signers attest.Keys, log attest.VerifierKey) (attest.Decision, translog.Proof, error) {
 	decision, err := attest.OpenDecision(s.Envelope, signers)
 	if err != nil {
@@ -181,8 +184,8 @@ func (s *Sigstore) Open(signers attest.Keys, log attest.VerifierKey) (attest.Dec
 	return decision, proof, nil
 }
 
-// verifyInclusion verifies that the log holds the statement of a signer, and returns the proof. The caller has
-// verified the statement's signature.
+// verifyInclusion verifies that the log contains the statement that signer signed, and
+// returns the inclusion proof. The caller must have verified the statement's signature.
 func (s *Sigstore) verifyInclusion(signer string, signers attest.Keys, log attest.VerifierKey) (translog.Proof, error) {
 	key, err := signers(signer)
 	if err != nil {
@@ -199,16 +202,16 @@ func (s *Sigstore) verifyInclusion(signer string, signers attest.Keys, log attes
 	if err != nil {
 		return translog.Proof{}, err
 	}
-	// Much is in a Sigstore bundle twice or follows from the rest. Making it
-	// again proves that none of it says anything else.
+	// Many members of a Sigstore bundle are redundant. Comparing s with the rebuilt bundle
+	// proves that none of them contradicts the rest.
 	if !reflect.DeepEqual(s, made) {
 		return translog.Proof{}, malformed("members of the Sigstore bundle contradict its statement or its log entry")
 	}
 	return proof, nil
 }
 
-// TLogProof returns the proof that the log holds the decision, as a C2SP
-// tlog-proof with all cosignatures. It verifies nothing.
+// TLogProof returns the decision's inclusion proof as a C2SP tlog-proof with all
+// cosignatures. It verifies nothing.
 func (s *Sigstore) TLogProof() ([]byte, error) {
 	proof, err := s.proof()
 	if err != nil {
@@ -217,7 +220,7 @@ func (s *Sigstore) TLogProof() ([]byte, error) {
 	return proof.MarshalTLogProof(), nil
 }
 
-// Leaf returns the entry of the log that the proof is of. It verifies nothing.
+// Leaf returns the log leaf that the inclusion proof is for. It verifies nothing.
 func (s *Sigstore) Leaf() ([]byte, error) {
 	if _, err := s.proof(); err != nil {
 		return nil, err
@@ -266,9 +269,9 @@ type trustedRootTime struct {
 // SubjectPublicKeyInfo (RFC 8410).
 var ed25519Prefix = []byte{0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00}
 
-// TrustedRoot returns the file that tells stock cosign which log to trust, and
-// since when. It is handed out apart from the bundles: what came with the
-// evidence cannot vouch for it.
+// TrustedRoot returns a Sigstore trusted root, the file that makes cosign trust the key log
+// from the time since. Distribute it separately from the bundles, because a file that came
+// with the evidence cannot vouch for the evidence.
 func TrustedRoot(log attest.VerifierKey, since attest.Time) ([]byte, error) {
 	id, err := translog.LogID(log)
 	if err != nil {

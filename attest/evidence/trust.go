@@ -9,30 +9,31 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// TrustMediaType is the media type of trust files that have more than one policy's envelope.
+// TrustMediaType is the media type of trust files that contain more than a single policy's
+// envelope.
 const TrustMediaType = "application/vnd.reprosign.trust.v1+json"
 
 // Limits of trust files.
 const (
 	// MaxTrust bounds a trust file, in bytes.
 	MaxTrust = 64 << 20
-	// MaxHistory bounds the earlier policies in a trust file, and the later ones in a [Proof]:
-	// one for each day of eleven years.
+	// MaxHistory is the maximum number of earlier policies in a trust file, and of later
+	// policies in a [Proof]. It allows one policy a day for eleven years.
 	MaxHistory = 4096
 )
 
-// Trust is all that a verifier believes before it reads a bundle: one signed policy, which the
-// admins handed out, and the witnesses of the log. A bundle can contain the later policies that
-// follow the pinned policy. A bundle that was made under an earlier policy must also satisfy the
-// pinned policy, or have a [Proof].
+// Trust is the root of trust of a verification: one signed policy that the admins
+// distributed, called the pinned policy, and the witnesses of the log. A bundle can contain
+// later policies that follow from the pinned policy. A bundle that was made under an
+// earlier policy must also satisfy the pinned policy, or have a [Proof].
 type Trust struct {
 	Policy *attest.Envelope
 	// Witnesses replace the witnesses of the policy. If the field is zero, the verifier uses the
 	// witnesses of the pinned policy. The witnesses of later policies never count.
 	Witnesses policy.Witnesses
-	// History holds policies before the pinned one, oldest first. Each policy names the digest of
-	// its predecessor, so the verifier needs to believe only Policy. The history need not reach back
-	// to the first policy.
+	// History holds policies before the pinned one, oldest first. Each policy names the
+	// digest of its predecessor, so only Policy has to be trusted. The history need not
+	// reach back to the first policy.
 	History []*attest.Envelope
 }
 
@@ -100,7 +101,8 @@ func (t Trust) Encode() ([]byte, error) {
 	return data, nil
 }
 
-// Pinned returns the policy that is pinned and the witnesses that count.
+// Pinned verifies and returns the pinned policy, and the witnesses in effect: t.Witnesses
+// if set, and otherwise the policy's.
 func (t Trust) Pinned() (*policy.Version, policy.Witnesses, error) {
 	chain, err := t.pin()
 	if err != nil {
@@ -113,9 +115,10 @@ func (t Trust) Pinned() (*policy.Version, policy.Witnesses, error) {
 	return pinned, t.Witnesses, nil
 }
 
-// WithHistory returns the trust with a history that reaches back as far as possible, by at most
-// [MaxHistory] policies. It takes the policies from t.History and from known. known may be in any
-// order and come from anywhere, because only predecessors of the pinned policy are kept.
+// WithHistory returns a copy of t whose History reaches back as far as possible, up to
+// [MaxHistory] policies. It takes the policies from t.History and from known. known may be
+// in any order and need not be trusted, because only predecessors of the pinned policy are
+// kept.
 func (t Trust) WithHistory(known []*attest.Envelope) (Trust, error) {
 	chain, err := t.pin()
 	if err != nil {
@@ -130,7 +133,8 @@ func (t Trust) WithHistory(known []*attest.Envelope) (Trust, error) {
 	return t, nil
 }
 
-// Chain checks the trust, and returns a new chain of its policies. The newest is the pinned one.
+// Chain validates t and returns a new chain of its policies, which ends with the pinned
+// policy.
 func (t Trust) Chain() (*policy.Chain, error) {
 	chain, err := t.pin()
 	if err != nil {
@@ -161,12 +165,14 @@ func extendBackward(chain *policy.Chain, known []*attest.Envelope) {
 		}
 	}
 	for found := true; found; {
-		// The digest covers only the payload, so a damaged envelope must not hide a sound envelope.
+		// The digest covers only the payload, so try each envelope with that digest: a
+		// damaged copy must not hide a valid one.
 		found = slices.ContainsFunc(byDigest[chain.Oldest().Previous], func(e *attest.Envelope) bool { return chain.Precede(e) == nil })
 	}
 }
 
-// pin checks the policy and the witnesses, and begins a chain with the policy.
+// pin validates t.Policy and t.Witnesses, and returns a chain that contains only that
+// policy.
 func (t Trust) pin() (*policy.Chain, error) {
 	chain, err := policy.Pin(t.Policy)
 	if err != nil {

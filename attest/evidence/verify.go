@@ -87,9 +87,9 @@ func (v *verifier) verify() (*Report, error) {
 }
 
 // Reevaluate checks whether the signer decided correctly, not whether anybody may rely on
-// the decision. It is [Verify] with one exception: in a bundle without signatures, the
-// log's witnesses may have seen the decision too late. [Report.TooLate] then says so. The
-// signer could not know that when it decided, but it must not sign afterwards.
+// the decision. It is like [Verify], but accepts a bundle without signatures even if the
+// log's witnesses saw the decision too late, and then sets [Report.TooLate]. The signer
+// could not know of that delay when it decided, but it must not sign afterwards.
 func Reevaluate(b *Bundle, t Trust) (*Report, error) {
 	v := &verifier{policyPath: policyPath{trust: t, proof: b.Proof}, bundle: b, allowTooLate: true, report: &Report{set: b.Artifacts}}
 	return v.verify()
@@ -106,7 +106,7 @@ type verifier struct {
 	batch        *Batch // may be nil
 
 	suite      *policy.Suite
-	policyCase policy.Case // the steps fill it in
+	policyCase policy.Case // input for evaluating the votes, filled in by the steps
 
 	openingIndex  int64
 	decided       decided
@@ -196,9 +196,10 @@ func (v *verifier) checkOpeningLogged() (string, error) {
 	return fmt.Sprintf("entry %d of %s, in a tree of %d%s", proof.Index, checkpoint.Origin, checkpoint.Size, describeCosigners(by)), nil
 }
 
-// checkClaim checks the publisher's claim, which says what the publisher's own build produced. The request
-// contains only a salted digest of the claim, so that rebuilders cannot copy the result. The bundle must
-// contain the matching claim, or no claim if the request has none.
+// checkClaim checks the publisher's claim, which describes the result of the publisher's
+// own build. The request contains only a salted digest of the claim, so that rebuilders
+// cannot copy the result. The bundle must contain the matching claim, or no claim if the
+// request has none.
 func (v *verifier) checkClaim() (string, error) {
 	salted, claim := v.policyCase.Request.Claim, v.bundle.Claim
 	switch {

@@ -12,18 +12,18 @@ import (
 // VotesMediaType is the media type of [Votes].
 const VotesMediaType = "application/vnd.reprosign.votes.v1+json"
 
-// Votes are the signed statements of rebuilders about one release. They are the evidence for
-// releases that ended without a decision, about which there is no [Bundle].
+// Votes holds the rebuilders' signed statements about one release. It is the evidence for a
+// release that ended without a decision, and so has no [Bundle].
 type Votes struct {
 	MediaType  string             `json:"mediaType"`  // always [VotesMediaType]
 	Opening    *attest.Envelope   `json:"opening"`    // its digest is the release id
 	Policies   []*attest.Envelope `json:"policies"`   // oldest first; the last is the release's
 	Sets       []attest.Artifacts `json:"sets"`       // the artifact sets that were built
-	Statements []*attest.Envelope `json:"statements"` // votes and reports
+	Statements []*attest.Envelope `json:"statements"` // votes and failure statements
 }
 
-// maxStatements is as many as coordinators keep of one release: 16 of each rebuilder. A decision
-// names fewer.
+// maxStatements is the number of statements that a coordinator stores at most for one
+// release: 16 per rebuilder. A decision lists fewer.
 const maxStatements = 16 * policy.MaxRebuilders
 
 // Vote is a verified statement of a rebuilder.
@@ -31,11 +31,11 @@ type Vote struct {
 	attest.Rebuild
 
 	Operator  string
-	Artifacts attest.Artifacts // that it built; nil in a report
+	Artifacts attest.Artifacts // the artifacts that were built; nil for a failure statement
 }
 
-// ParseVotes reads what [Votes.Encode] writes, and verifies nothing. It accepts at most
-// [MaxBundle] bytes.
+// ParseVotes parses the output of [Votes.Encode], and verifies no signature. It accepts at
+// most [MaxBundle] bytes.
 func ParseVotes(data []byte) (*Votes, error) {
 	var v Votes
 	if err := attest.UnmarshalStrict(data, MaxBundle, &v); err != nil {
@@ -47,7 +47,7 @@ func ParseVotes(data []byte) (*Votes, error) {
 	return &v, nil
 }
 
-// Encode returns the votes as a file.
+// Encode returns the votes in canonical JSON.
 func (v *Votes) Encode() ([]byte, error) {
 	if err := v.check(); err != nil {
 		return nil, fmt.Errorf("encoding votes: %w", err)
@@ -74,10 +74,13 @@ func (v *Votes) check() error {
 	return nil
 }
 
-// Verify checks that each statement is signed by the rebuilder that it names, with a key that
-// the release's policy names. That policy must follow from the trusted one. Or it is an earlier
-// one, and the trusted one still has the keys: nothing here shows when they signed. Verify does
-// not judge the release, and does not prove that all statements are there.
+// Verify checks that each statement is about this release and was signed by the rebuilder
+// that it names, with its key in the release's policy. It returns the statements in order.
+//
+// The release's policy must be linked to the policy pinned in t. If it is older, the pinned
+// policy must still have the same keys, because nothing here proves when the statements
+// were signed. Verify does not evaluate the votes, and does not prove that they are
+// complete.
 func (v *Votes) Verify(t Trust) ([]Vote, error) {
 	if err := v.check(); err != nil {
 		return nil, err
@@ -91,7 +94,7 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 		return nil, err
 	}
 	version, _, err := p.linkPolicies(v.Policies, claimedPolicy{claimed.Policy, claimed.PolicySerial, "release", "opened"})
-	if errors.Is(err, ErrNeedsProof) { // there is none for votes
+	if errors.Is(err, ErrNeedsProof) { // votes cannot have a proof
 		return nil, fmt.Errorf("the trusted policy %d does not lead back to policy %d of this release; use a trust file with the earlier policies", p.pinned.Serial, claimed.PolicySerial)
 	}
 	if err != nil {
@@ -130,8 +133,9 @@ func (v *Votes) Verify(t Trust) ([]Vote, error) {
 	return votes, nil
 }
 
-// unretiredKeys returns the keys of a role in the release's policy, without those that the pinned
-// policy has given up.
+// unretiredKeys returns a function that looks up the keys of a role in the release's
+// policy. If that policy has ended, the function fails for a key that the pinned policy has
+// removed or replaced.
 func (p *policyPath) unretiredKeys(role string, key func(*policy.Policy, string) (attest.VerifierKey, error)) attest.Keys {
 	return func(name string) (attest.VerifierKey, error) {
 		k, err := key(&p.own.Policy, name)

@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 )
 
-// describeCosigners is the end of a sentence about an entry of the log.
+// describeCosigners returns a clause such as ", cosigned by a at T1 and b at T2", to be
+// appended to a sentence about a log entry. It returns "" if by is empty.
 func describeCosigners(by []translog.Cosignature) string {
 	if len(by) == 0 {
 		return ""
@@ -21,7 +22,9 @@ func describeCosigners(by []translog.Cosignature) string {
 	return ", cosigned by " + strings.Join(names, " and ")
 }
 
-// checkWitnessTime judges the decision once more by the witnesses' time.
+// checkWitnessTime checks the decision again with the times that the witnesses attest,
+// instead of the clocks of the coordinator and the signer. With allowTooLate, a late
+// decision without signatures is recorded in the report and is not an error.
 func (v *verifier) checkWitnessTime() (string, error) {
 	if v.witnesses.IsZero() {
 		return "there are no witnesses: only coordinator and signer vouch for the time", nil

@@ -23,6 +23,8 @@ const (
 	TagName = "v1.2"
 )
 
+// addApprovals adds three approvers to the policy, rules that require two of them for files
+// and for tags, and the certificate that signs by approval.
 func (w *World) addApprovals(tb testing.TB) {
 	tb.Helper()
 	var names []string
@@ -37,31 +39,32 @@ func (w *World) addApprovals(tb testing.TB) {
 	s.Certificates = append(s.Certificates, policy.Certificate{Fingerprint: w.Certify(tb, ApprovedHolder).Fingerprint(), Use: policy.UseApproved})
 }
 
-// Approved is a file or a tag that was signed by approval, with everything that was said about
-// it. Change a part, and Sign makes all that follows from it.
+// Approved is a fixture for a file or a tag that is signed by approval, with all statements
+// about it. A test may change its fields before it calls Sign, which derives the rest.
 type Approved struct {
 	World   *World
-	Content []byte // of the file, or the text of the tag
+	Content []byte // content of the file, or text of the tag
 
-	Approvers []attest.SigningKey // who sign the approval
+	Approvers []attest.SigningKey // keys that sign the approval
 	Signer    attest.SigningKey
-	Holder    string // of the certificate
+	Holder    string // holder of the signing certificate
 	Approval  attest.SigningApproval
-	Decision  attest.ApprovedDecision // its approval, approvers and certificate follow, unless they are set
+	Decision  attest.ApprovedDecision // Sign fills in Approval, Approvers and Certificate if they are unset
 
 	SealedApproval, SealedDecision *attest.Envelope
-	LogIndex                       int64 // of the decision
+	LogIndex                       int64 // number of the decision's log entry
 	Signature                      []byte
 }
 
-// NewApprovedFile returns the file [ImageName], approved and decided about, but not signed yet.
+// NewApprovedFile returns an unsigned approval and decision for the file [ImageName]. Call
+// [Approved.Sign] to complete it.
 func (w *World) NewApprovedFile() *Approved {
 	x := w.newApproved("monthly image")
 	x.SetFile([]byte("an image that does not reproduce\n"))
 	return x
 }
 
-// SetFile makes it an approval of a file with other bytes.
+// SetFile turns x into an approval of a file with the given content.
 func (x *Approved) SetFile(content []byte) {
 	a, _, err := attest.HashArtifact(bytes.NewReader(content), ImageName, "file")
 	if err != nil {
@@ -71,14 +74,15 @@ func (x *Approved) SetFile(content []byte) {
 	x.Approval.Size, x.Approval.SHA256, x.Approval.SHA512 = a.Size, a.SHA256, a.SHA512
 }
 
-// NewApprovedTag is [World.NewApprovedFile] for the tag [TagName] of [Source].
+// NewApprovedTag is like [World.NewApprovedFile], but for the tag [TagName] of [Source].
 func (w *World) NewApprovedTag() *Approved {
 	x := w.newApproved("release")
 	x.SetTag(strings.Repeat("a1", 20))
 	return x
 }
 
-// SetTag makes it an approval of the tag for a commit, whose id must be well-formed.
+// SetTag turns x into an approval of a tag of commit. It panics if commit is not a
+// well-formed id.
 func (x *Approved) SetTag(commit string) {
 	text, err := attest.Tag{
 		Commit: commit, Name: TagName, Tagger: "Release team", Email: "release@example.org", At: x.World.at(Opened), Zone: "+0000", Message: "release\n",
@@ -114,7 +118,8 @@ func (x *Approved) Approve(tb testing.TB) *attest.Envelope {
 	return e
 }
 
-// Sign seals approval and decision, logs the decision, and signs on it.
+// Sign seals the approval and the decision, logs the decision, and makes the OpenPGP
+// signature. It returns x.
 func (x *Approved) Sign(tb testing.TB) *Approved {
 	tb.Helper()
 	d := &x.Decision
@@ -139,7 +144,8 @@ func (x *Approved) Sign(tb testing.TB) *Approved {
 	return x
 }
 
-// signature signs the content with options that may be changed first.
+// signature returns an OpenPGP signature over x.Content. change may modify the options
+// first.
 func (x *Approved) signature(tb testing.TB, change func(*openpgp.Options)) []byte {
 	tb.Helper()
 	o := openpgp.Options{
@@ -154,7 +160,7 @@ func (x *Approved) signature(tb testing.TB, change func(*openpgp.Options)) []byt
 	return signature
 }
 
-// Made logs that the signature was made.
+// Made appends the signer's [attest.ApprovedSigned] statement to the log.
 func (x *Approved) Made(tb testing.TB) {
 	tb.Helper()
 	x.World.Log.Append(tb, seal(tb, x.Signer, attest.ApprovedSigned{
@@ -163,7 +169,7 @@ func (x *Approved) Made(tb testing.TB) {
 	}), x.Signer.VerifierKey)
 }
 
-// Parts returns what the evidence is built of.
+// Parts returns the inputs for [evidence.BuildApproved].
 func (x *Approved) Parts(tb testing.TB) evidence.ApprovedParts {
 	tb.Helper()
 	return evidence.ApprovedParts{
@@ -172,7 +178,7 @@ func (x *Approved) Parts(tb testing.TB) evidence.ApprovedParts {
 	}
 }
 
-// Bundle returns the evidence as it is, valid or not.
+// Bundle assembles the evidence without verifying it, so it may be invalid.
 func (x *Approved) Bundle(tb testing.TB) *evidence.ApprovedBundle {
 	tb.Helper()
 	p := x.Parts(tb)

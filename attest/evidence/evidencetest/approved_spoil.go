@@ -9,17 +9,17 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// ApprovedSpoil is evidence of an approval in which one thing is wrong.
+// ApprovedSpoil is a test case for evidence of an approval with exactly one defect.
 type ApprovedSpoil struct {
 	Name  string
-	World Options // it takes place in; always with approvals
-	Tag   bool    // it is about a tag, not a file
-	// Before changes what is sealed, logged and signed then.
+	World Options // options of the world; Make always turns approvals on
+	Tag   bool    // approve a tag instead of a file
+	// Before, if set, modifies the approval before it is sealed, logged and signed.
 	Before func(tb testing.TB, x *Approved)
-	// After changes the bundle.
+	// After, if set, modifies the finished bundle.
 	After func(tb testing.TB, x *Approved, b *evidence.ApprovedBundle)
-	Step  string // of the verification that must refuse it
-	Why   string // in the error
+	Step  string // name of the verification step that must fail
+	Why   string // text that the error must contain
 }
 
 // Make returns the spoiled bundle and the trust that it is verified with.
@@ -41,7 +41,8 @@ func (s ApprovedSpoil) Make(tb testing.TB) (*evidence.ApprovedBundle, evidence.T
 	return b, trust
 }
 
-// ApprovedSpoils returns everything that a verifier must refuse, whoever wrote it.
+// ApprovedSpoils returns the test cases that every implementation of the verifier must
+// refuse.
 func ApprovedSpoils() []ApprovedSpoil {
 	return append(append(spoiledApprovedDecisions(), spoiledApprovals()...), spoiledApprovedSignatures()...)
 }
@@ -75,7 +76,8 @@ func spoiledApprovedDecisions() []ApprovedSpoil {
 }
 
 func spoiledApprovals() []ApprovedSpoil {
-	// The decision names the first two approvers, whoever has signed.
+	// signedBy has the approval signed by other keys, while the decision still names the
+	// first two approvers.
 	signedBy := func(keys func(tb testing.TB, w *World) []attest.SigningKey) func(testing.TB, *Approved) {
 		return func(tb testing.TB, x *Approved) {
 			x.Approvers, x.Decision.Approvers = keys(tb, x.World), []string{"approver-1", "approver-2"}

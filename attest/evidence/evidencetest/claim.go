@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Claim returns the claim that files are all that is built.
+// Claim returns a claim that files is the complete output of the build.
 func Claim(tb testing.TB, files attest.Artifacts) *attest.Claim {
 	tb.Helper()
 	set, err := files.SetDigest()
@@ -17,7 +17,7 @@ func Claim(tb testing.TB, files attest.Artifacts) *attest.Claim {
 	return &attest.Claim{Salt: attest.SHA256([]byte("salt")), Set: set}
 }
 
-// PartialClaim returns the claim that files are among those that are built.
+// PartialClaim returns a claim that files is part of the output of the build.
 func PartialClaim(tb testing.TB, files attest.Artifacts) *attest.Claim {
 	tb.Helper()
 	c := Claim(tb, files)

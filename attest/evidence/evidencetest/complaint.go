@@ -6,9 +6,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Complain returns a rebuilder's complaint that the release's decision lacks a
-// statement of its, and the receipt that calls the statement counted. Whether
-// the complaint is justified is for the reader to judge.
+// Complain returns a complaint by the rebuilder with key that the release's decision omits
+// statement, and a receipt that confirms statement as counted. It does not check that the
+// complaint is justified.
 func (r *Release) Complain(tb testing.TB, key attest.SigningKey, statement *attest.Envelope) (complaint, receipt *attest.Envelope) {
 	tb.Helper()
 	receipt = seal(tb, r.World.Coordinator, attest.Receipt{

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// PlainSignature returns the line of a plain signature (C2SP signed-note type
-// 0x01) by a witness's key, which no reader takes for a cosignature.
+// PlainSignature returns a signature line for the note signed, with a plain signature (C2SP
+// signed-note type 0x01) by witness's key. A verifier must not accept it as a cosignature.
 func PlainSignature(tb testing.TB, signed []byte, witness attest.SigningKey) []byte {
 	tb.Helper()
 	plain := Ed25519Key(tb, "witness", witness.Name())
@@ -22,13 +22,14 @@ func PlainSignature(tb testing.TB, signed []byte, witness attest.SigningKey) []b
 	return signatureLine(plain.Name(), plain.ID(), signature)
 }
 
-// Unknown returns the line of a signature of a type that nobody knows yet.
+// Unknown returns a note's signature line with the given name and an unknown key and
+// signature type.
 func Unknown(name string) []byte {
 	return signatureLine(name, 0x06060606, bytes.Repeat([]byte{6}, 2428))
 }
 
-// Backdate returns a note in which the cosignature in one of the lines says
-// another time than was signed.
+// Backdate returns a copy of the note signed, in which the cosignature on the line with
+// index number claims the time at. The signature is not updated.
 func Backdate(tb testing.TB, signed []byte, number int, at attest.Time) []byte {
 	tb.Helper()
 	lines := bytes.SplitAfter(signed, []byte("\n"))

@@ -12,7 +12,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Places of the derived values in the set of a world with [Options].Derived. Each follows its file.
+// Positions of the derived values in the artifact set of a world with [Options].Derived.
+// Each value follows its file.
 const (
 	AuthenticodeAt = 1
 	RelationsAt    = 3
@@ -26,7 +27,8 @@ func allowDerived(tb testing.TB, s *policy.Suite) {
 	s.SecureBoot, s.RPMHeaders, s.Indexes[0].Relations = []string{certificate.Fingerprint()}, true, true
 }
 
-// derive adds a value for the last file. Only agents could tell that it is made up.
+// derive appends a fake value of the derivation d for the last artifact. Only a rebuilder
+// could detect that it is fake.
 func (r *Release) derive(tb testing.TB, d attest.Derivation) {
 	tb.Helper()
 	file := r.Artifacts[len(r.Artifacts)-1]
@@ -37,7 +39,8 @@ func (r *Release) derive(tb testing.TB, d attest.Derivation) {
 	r.Files, r.Artifacts, r.States = append(r.Files, file.SHA256[:]), append(r.Artifacts, a), append(r.States, state)
 }
 
-// Authenticode returns the signature for Secure Boot on the release's decision, by a certificate of [SecureBoot].
+// Authenticode returns a Secure Boot signature for the release's decision, made with the
+// [SecureBoot] certificate of the given number.
 func (r *Release) Authenticode(tb testing.TB, number int) evidence.Signature {
 	tb.Helper()
 	return r.authenticode(tb, number, attest.Digest(r.Files[AuthenticodeAt]), r.Decision.Digest())
@@ -53,8 +56,8 @@ func (r *Release) authenticode(tb testing.TB, number int, digest, decision attes
 	return evidence.Signature{Artifact: r.Artifacts[AuthenticodeAt].Name, Certificate: certificate.Fingerprint(), Kind: attest.Authenticode, Signature: signature}
 }
 
-// ShortSignature returns the short signature over the artifact at index at, on the release's decision.
-// Only an rpm header may have one.
+// ShortSignature returns a short signature for the release's decision over the artifact at
+// index at. It is valid only over an rpm header.
 func (r *Release) ShortSignature(tb testing.TB, at int) []byte {
 	tb.Helper()
 	return r.signWith(tb, at, r.decided.Decided, evidence.ShortNotations(r.World.Policy.Log.Origin, r.Decision.Digest()))
@@ -93,7 +96,8 @@ func soundDerived() []Sound {
 }
 
 func spoiledDerived() []Spoil {
-	// In a bundle, the signature for Secure Boot is at the same place as its value in the set.
+	// In a bundle, the Secure Boot signature has the same index as its derived value has in
+	// the artifact set.
 	spoils := []Spoil{
 		{Name: "X.509 certificate that the policy lacks", Step: "signatures", Why: "not in the policy", Spoil: func(tb testing.TB, r *Release, b *evidence.Bundle) {
 			b.Signatures[AuthenticodeAt] = r.Authenticode(tb, 1)

@@ -1,14 +1,15 @@
-// Package evidencetest builds whole worlds for tests: parties with their keys,
-// a signed policy, a log in memory and releases that went all the way to their
-// signatures. Everything is real but the keys, which follow from names, and
-// the times, which are fixed; so the same world has the same bytes in every run.
+// Package evidencetest builds complete test fixtures, called worlds: parties with their
+// keys, a signed policy, an in-memory log, and fully signed releases. Keys are derived from
+// names and times are fixed, so a world has the same bytes in every run. Everything else
+// uses the production code.
 //
 //	world := evidencetest.New(t, evidencetest.Options{Rebuilders: 7, Threshold: 4})
 //	release := world.Release(t, 1)
 //	bundle, err := evidence.Build(release.Parts())
 //
-// Fixed times must not meet the real clock, or the test fails from some day on: see
-// [Options].Epoch. The lists of sound and spoiled cases work only with the fixed times.
+// Do not compare the fixed times with the real clock, or the test will start to fail on
+// some date; see [Options].Epoch. The tables of sound (valid) and spoiled (invalid) cases
+// work only with the fixed times.
 //
-// Tests of a refusal take a world, change one thing and look for the reason.
+// To test a refusal, take a world, change one thing, and check the reason in the error.
 package evidencetest

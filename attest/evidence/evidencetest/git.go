@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 )
 
-// Git returns what a release from Git is built from.
+// Git returns the Git source of the test releases.
 func Git() attest.GitSource {
 	return attest.GitSource{
 		Repository: "https://example.org/hello.git", Tag: "v" + Version, Commit: strings.Repeat("c0", 20),
@@ -41,7 +41,7 @@ func TagKey(holder string) policy.TagKey {
 	return policy.TagKey{SSH: "ssh-ed25519 " + base64.StdEncoding.EncodeToString(blob)}
 }
 
-// TagRule returns a rule with the SSH keys of some holders.
+// TagRule returns a tag rule for source with the SSH keys of holders.
 func TagRule(source string, holders ...string) policy.TagRule {
 	rule := policy.TagRule{Source: source}
 	for _, holder := range holders {
@@ -50,7 +50,7 @@ func TagRule(source string, holders ...string) policy.TagRule {
 	return rule
 }
 
-// FromGit returns the options of a world that releases from Git, under some tag rules.
+// FromGit returns the options for a world that releases from Git, with the given tag rules.
 func FromGit(rules ...policy.TagRule) Options {
 	return Options{Recipe: GitRecipe(Git()), Change: func(p *policy.Policy) {
 		s := &p.Suites[0]
@@ -69,7 +69,8 @@ func fromSignedTags() Options {
 	return o
 }
 
-// withQualifiedName is [FromGit] with a file whose name other sources, with other keys, have too.
+// withQualifiedName is [FromGit] with a file whose name is qualified, because sources with
+// other tag keys may have a file of the same short name.
 func withQualifiedName() Options {
 	o := FromGit(TagRule("*", "ann"), TagRule(Source, "bob"))
 	o.Files = []string{Source + "@" + Version + "@" + Architecture + "@SHA256SUMS"}
