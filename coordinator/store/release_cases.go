@@ -13,17 +13,17 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// sealedVote is a statement as the signer judges it, byte for byte.
-type sealedVote struct {
+// signedVote is a statement as the signer judges it, byte for byte.
+type signedVote struct {
 	digest   attest.Digest
 	envelope *attest.Envelope
 }
 
-// inOrder returns the envelopes in the order of their digests. They are sorted
+// sortedEnvelopes returns the envelopes in the order of their digests. They are sorted
 // here: asked for an order, the database would rather walk its whole index of
 // digests than sort a few rows.
-func inOrder(votes []sealedVote) []*attest.Envelope {
-	slices.SortFunc(votes, func(a, b sealedVote) int { return bytes.Compare(a.digest[:], b.digest[:]) })
+func sortedEnvelopes(votes []signedVote) []*attest.Envelope {
+	slices.SortFunc(votes, func(a, b signedVote) int { return bytes.Compare(a.digest[:], b.digest[:]) })
 	out := make([]*attest.Envelope, len(votes))
 	for i, v := range votes {
 		out[i] = v.envelope
@@ -115,8 +115,8 @@ func loadLists(ctx context.Context, tx pgx.Tx, cases []coordinator.Case) error {
 	var sets [][]byte
 	for _, l := range cases {
 		for _, v := range slices.Concat(l.Votes, l.Late) {
-			_, there := l.Sets[v.Set]
-			if _, known := lists[v.Set]; !there && !known && !v.Set.IsZero() {
+			_, loaded := l.Sets[v.Set]
+			if _, known := lists[v.Set]; !loaded && !known && !v.Set.IsZero() {
 				lists[v.Set], sets = nil, append(sets, v.Set[:])
 			}
 		}
@@ -161,7 +161,7 @@ func scanCase(row pgx.Row) (*coordinator.Case, error) {
 		asPayload(&k.Opening, attest.ParseOpening), asPayload(&k.Request, attest.ParseRequest),
 		digest{&claim.salt}, digest{&claim.set}, &claim.files)
 	if err == nil {
-		k.Claim, err = claim.read()
+		k.Claim, err = claim.parse()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("release %s: %w", k.Release, err)
@@ -193,7 +193,7 @@ func loadUndecided(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coord
 // loadVotes reads the statements that the signer judges, byte for byte.
 func loadVotes(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) error {
 	ids := make([]attest.Digest, len(closed))
-	votes := make(map[attest.Digest][]sealedVote, len(closed))
+	votes := make(map[attest.Digest][]signedVote, len(closed))
 	for i := range closed {
 		ids[i] = closed[i].Release
 	}
@@ -205,7 +205,7 @@ func loadVotes(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) e
 	}
 	for rows.Next() {
 		var release attest.Digest
-		v := sealedVote{envelope: newStatement()}
+		v := signedVote{envelope: newStatement()}
 		e := v.envelope
 		if err := rows.Scan(digest{&release}, digest{&v.digest}, &e.Payload, &e.Signatures[0].KeyID, &e.Signatures[0].Sig); err != nil {
 			rows.Close()
@@ -214,7 +214,7 @@ func loadVotes(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) e
 		votes[release] = append(votes[release], v)
 	}
 	for i := range closed {
-		closed[i].Votes = inOrder(votes[closed[i].Release])
+		closed[i].Votes = sortedEnvelopes(votes[closed[i].Release])
 	}
 	return rows.Err()
 }
@@ -225,7 +225,7 @@ func scanUndecided(row pgx.CollectableRow) (coordinator.Undecided, error) {
 	err := row.Scan(digest{&u.Release}, digest{&u.RequestDigest}, &u.Suite, asEnvelope(&u.Opening), asEnvelope(&u.Request),
 		digest{&claim.salt}, digest{&claim.set}, &claim.files, &u.Fence, asArtifacts(&u.Artifacts))
 	if err == nil {
-		u.Claim, err = claim.read()
+		u.Claim, err = claim.parse()
 	}
 	if err == nil {
 		u.Terms, err = attest.ParseOpening(u.Opening.Payload)

@@ -19,8 +19,8 @@ import (
 func (w *Writer) Catalogue(ctx context.Context, limit int, describe func(coordinator.Disclosed) ([]coordinator.Package, []coordinator.DifferingFile)) (n int, err error) {
 	err = w.txAsync(ctx, "indexing the files of releases by name", func(tx pgx.Tx) error {
 		n = 0
-		var mine bool
-		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.packages'))`).Scan(&mine); err != nil || !mine {
+		var locked bool
+		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtext('reprosign.packages'))`).Scan(&locked); err != nil || !locked {
 			return err
 		}
 		found, err := loadDisclosed(ctx, tx, limit)
@@ -28,7 +28,7 @@ func (w *Writer) Catalogue(ctx context.Context, limit int, describe func(coordin
 			return err
 		}
 		n = len(found)
-		var c catalogued
+		var c catalogueRows
 		ids := make([]attest.Digest, len(found))
 		for i, d := range found {
 			packages, differing := describe(*d)
@@ -39,7 +39,7 @@ func (w *Writer) Catalogue(ctx context.Context, limit int, describe func(coordin
 			return err
 		}
 		b := &pgx.Batch{}
-		noteChanges(b, ids)
+		recordListChanges(b, ids)
 		return send(ctx, tx, b)
 	})
 	return n, err
@@ -93,9 +93,9 @@ func loadDisclosed(ctx context.Context, tx pgx.Tx, limit int) ([]*coordinator.Di
 	return found, err
 }
 
-// catalogued are the rows that a batch of releases adds, column by column.
-type catalogued struct {
-	of                                                    [][]byte
+// catalogueRows are the rows that a batch of releases adds, column by column.
+type catalogueRows struct {
+	releases                                              [][]byte
 	files, kinds, names, versions, architectures, results []string
 	digests                                               [][]byte
 
@@ -103,13 +103,13 @@ type catalogued struct {
 	differingNames        []string
 }
 
-func (c *catalogued) add(release attest.Digest, packages []coordinator.Package, differing []coordinator.DifferingFile) {
+func (c *catalogueRows) add(release attest.Digest, packages []coordinator.Package, differing []coordinator.DifferingFile) {
 	for _, p := range packages {
 		var sum []byte
 		if !p.SHA256.IsZero() {
 			sum = p.SHA256[:]
 		}
-		c.of = append(c.of, release[:])
+		c.releases = append(c.releases, release[:])
 		c.files = append(c.files, p.File)
 		c.kinds = append(c.kinds, p.Kind)
 		c.names = append(c.names, p.Name)
@@ -124,7 +124,7 @@ func (c *catalogued) add(release attest.Digest, packages []coordinator.Package, 
 
 // write stores the rows. A file that was agreed on stays so, whatever a later release of
 // the same version comes to.
-func (c *catalogued) write(ctx context.Context, tx pgx.Tx) error {
+func (c *catalogueRows) write(ctx context.Context, tx pgx.Tx) error {
 	b := &pgx.Batch{}
 	exec(b, `
 		INSERT INTO packages AS p (release, suite, source, file, kind, package, version, architecture, result, sha256, opened_at)
@@ -138,7 +138,7 @@ func (c *catalogued) write(ctx context.Context, tx pgx.Tx) error {
 		       result = EXCLUDED.result, sha256 = EXCLUDED.sha256, opened_at = EXCLUDED.opened_at
 		 WHERE (EXCLUDED.result = 'equal' OR p.result <> 'equal')
 		   AND (EXCLUDED.opened_at >= p.opened_at OR p.result <> 'equal' AND EXCLUDED.result = 'equal')`,
-		c.of, c.files, c.kinds, c.names, c.versions, c.architectures, c.results, c.digests)
+		c.releases, c.files, c.kinds, c.names, c.versions, c.architectures, c.results, c.digests)
 	exec(b, `
 		INSERT INTO differing_files (release, set_digest, name, sha256)
 		SELECT * FROM unnest($1::bytea[], $2::bytea[], $3::text[], $4::bytea[]) ON CONFLICT DO NOTHING`,
@@ -151,27 +151,27 @@ func (c *catalogued) write(ctx context.Context, tx pgx.Tx) error {
 
 // markNewest finds the highest version of each package that the rows are about. Of two files
 // with the same version, the one whose release was opened last counts.
-func (c *catalogued) markNewest(ctx context.Context, tx pgx.Tx) error {
+func (c *catalogueRows) markNewest(ctx context.Context, tx pgx.Tx) error {
 	rows, err := tx.Query(ctx, `
 		SELECT p.id, p.suite, p.package, p.architecture, p.version, p.newest, p.kind
 		  FROM (SELECT DISTINCT l.suite, u.name, u.architecture
 		          FROM unnest($1::bytea[], $2::text[], $3::text[]) AS u (release, name, architecture) JOIN listing l ON l.id = u.release) k
 		  JOIN packages p ON p.suite = k.suite AND p.package = k.name AND p.architecture = k.architecture
-		 ORDER BY p.opened_at, p.id`, c.of, c.names, c.architectures)
+		 ORDER BY p.opened_at, p.id`, c.releases, c.names, c.architectures)
 	if err != nil {
 		return err
 	}
-	type one struct {
+	type candidate struct {
 		id      int32
 		version string
 	}
-	newest := map[[3]string]one{}
+	newest := map[[3]string]candidate{}
 	marked := map[int32]bool{}
-	var p one
-	var of [3]string
-	var was bool
+	var p candidate
+	var key [3]string
+	var wasNewest bool
 	var kind string
-	if _, err := pgx.ForEachRow(rows, []any{&p.id, &of[0], &of[1], &of[2], &p.version, &was, &kind}, func() error {
+	if _, err := pgx.ForEachRow(rows, []any{&p.id, &key[0], &key[1], &key[2], &p.version, &wasNewest, &kind}, func() error {
 		compare := packaging.CompareVersions
 		switch kind {
 		case packaging.Pacman:
@@ -179,10 +179,10 @@ func (c *catalogued) markNewest(ctx context.Context, tx pgx.Tx) error {
 		case packaging.RPM:
 			compare = packaging.CompareRPMVersions
 		}
-		if best, ok := newest[of]; !ok || compare(p.version, best.version) >= 0 {
-			newest[of] = p
+		if best, ok := newest[key]; !ok || compare(p.version, best.version) >= 0 {
+			newest[key] = p
 		}
-		if was {
+		if wasNewest {
 			marked[p.id] = true
 		}
 		return nil
@@ -201,10 +201,10 @@ func (c *catalogued) markNewest(ctx context.Context, tx pgx.Tx) error {
 	return err
 }
 
-// noteChanges numbers a change of lists that no new state of a release caused. Otherwise a reader that keeps
-// a list until the next change would not notice this change. noteChanges takes the same lock as the trigger
+// recordListChanges numbers a change of lists that no new state of a release caused. Otherwise a reader that keeps
+// a list until the next change would not notice this change. recordListChanges takes the same lock as the trigger
 // for published events. Call it last in a transaction, because other transactions wait for that lock.
-func noteChanges(b *pgx.Batch, releases []attest.Digest) {
+func recordListChanges(b *pgx.Batch, releases []attest.Digest) {
 	exec(b, `SELECT pg_advisory_xact_lock(hashtext('reprosign.release_changes'))`)
 	exec(b, `INSERT INTO release_changes (release, state, at, progress) SELECT id, state, now(), true FROM listing WHERE id = ANY($1)`, column(releases))
 }

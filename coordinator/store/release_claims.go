@@ -15,7 +15,7 @@ type storedClaim struct {
 	files     []byte // null if the claim is about all files
 }
 
-func (s storedClaim) read() (*attest.Claim, error) {
+func (s storedClaim) parse() (*attest.Claim, error) {
 	if s.set.IsZero() {
 		return nil, nil //nolint:nilnil // most requests claim nothing
 	}
@@ -61,7 +61,7 @@ func (w *Writer) EarlierClaim(ctx context.Context, r attest.Request) (*attest.Cl
 		if err := row.Scan(digest{&c.salt}, digest{&c.set}, &c.files); err != nil {
 			return nil, err
 		}
-		return c.read()
+		return c.parse()
 	})
 	return claim, wrap("looking for an earlier claim", err)
 }

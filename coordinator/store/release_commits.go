@@ -29,10 +29,10 @@ type otherCommit struct {
 	decided         bool
 }
 
-// refuseMovedTag refuses a request from Git if its version is open or decided with another
+// checkTagNotMoved refuses a request from Git if its version is open or decided with another
 // commit. Its lock lasts until the request is stored, so of two coordinators only one takes a
 // commit. A request that has ended comes back only through here.
-func refuseMovedTag(ctx context.Context, tx pgx.Tx, r attest.Request) error {
+func checkTagNotMoved(ctx context.Context, tx pgx.Tx, r attest.Request) error {
 	source, commit := gitColumns(r)
 	if source == "" {
 		return nil

@@ -296,7 +296,7 @@ const isSuperseded = `EXISTS (SELECT FROM openings o JOIN policies p ON p.serial
 
 // Postpone moves the end of a lease to the time again. If reason is empty, the release keeps its previous
 // reason. It returns ErrFenced if the lease is already lost.
-func (w *Writer) Postpone(ctx context.Context, release attest.Digest, fence int64, reason string, again time.Time) error {
+func (w *Writer) Postpone(ctx context.Context, release attest.Digest, fence int64, reason string, retryAt time.Time) error {
 	if reason != "" {
 		reason = attest.CleanReason(reason)
 	}
@@ -304,7 +304,7 @@ func (w *Writer) Postpone(ctx context.Context, release attest.Digest, fence int6
 		return fenced(tx.QueryRow(ctx, `
 			UPDATE releases SET reason = COALESCE(NULLIF($3, ''), reason), claimable_at = $4
 			 WHERE id = $1 AND fence = $2 AND claimable_at IS NOT NULL RETURNING id`,
-			release[:], fence, reason, again).Scan(nil))
+			release[:], fence, reason, retryAt).Scan(nil))
 	})
 }
 

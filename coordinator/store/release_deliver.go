@@ -15,10 +15,10 @@ import (
 var _ coordinator.DeliveryStore = (*Writer)(nil)
 
 const (
-	// requestHolds is how long agents are asked after a publisher's last request, and
+	// requestLifetime is how long agents are asked after a publisher's last request, and
 	// requestRenewal how often that time is written down.
-	requestHolds   = `interval '30 seconds'`
-	requestRenewal = `interval '5 seconds'`
+	requestLifetime = `interval '30 seconds'`
+	requestRenewal  = `interval '5 seconds'`
 )
 
 // RequestArtifacts implements [coordinator.DeliveryStore].
@@ -92,7 +92,7 @@ func describeDelivery(ctx context.Context, tx pgx.Tx, q bus.DeliveryRequest, d *
 // RequestedReleases implements [coordinator.DeliveryStore].
 func (w *Writer) RequestedReleases(ctx context.Context) ([]attest.Digest, error) {
 	rows, err := w.pool.Query(ctx, `
-		SELECT DISTINCT release FROM delivery_requests WHERE requested_at > now() - `+requestHolds+` LIMIT $1`, bus.MaxReleasesAsked)
+		SELECT DISTINCT release FROM delivery_requests WHERE requested_at > now() - `+requestLifetime+` LIMIT $1`, bus.MaxReleasesAsked)
 	releases, err := collect(rows, err, func(row pgx.CollectableRow) (d attest.Digest, err error) {
 		err = row.Scan(digest{&d})
 		return d, err
@@ -140,6 +140,6 @@ func (w *Writer) DropCopies(ctx context.Context, limit int64) error {
 			return err
 		}
 	}
-	_, err = w.pool.Exec(ctx, `DELETE FROM delivery_requests WHERE requested_at < now() - `+requestHolds)
+	_, err = w.pool.Exec(ctx, `DELETE FROM delivery_requests WHERE requested_at < now() - `+requestLifetime)
 	return wrap(what, err)
 }

@@ -17,8 +17,8 @@ import (
 // another, undecided release holds with other content.
 const reservationPause = 30 * time.Second
 
-// nameTaken is why it waits, without the name, which is under embargo.
-const nameTaken = "enough operators agree; waiting because another undecided release has a file of the same name and other content or source"
+// reasonNameTaken is why it waits, without the name, which is under embargo.
+const reasonNameTaken = "enough operators agree; waiting because another undecided release has a file of the same name and other content or source"
 
 // EvaluateDue judges up to limit due releases. Releases that somebody else has
 // locked are left out: they are either judged there already or get a vote that
@@ -82,7 +82,7 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 				moves[i].Transition = p.transition(attest.At(now))
 				moves[i].Views = views
 				if moves[i].State == coordinator.Building {
-					moves[i].Reason = nameTaken
+					moves[i].Reason = reasonNameTaken
 				}
 			}
 		}
@@ -134,7 +134,7 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		ids[i] = t.release[:]
 		states[i] = string(t.State)
 		reasons[i] = t.Reason
-		views[i] = arrayOf(t.Views)
+		views[i] = viewsLiteral(t.Views)
 		codes[i] = reasonCodes{t.Reason: t.ReasonCode}
 		if t.Close || t.State == coordinator.Conflict || t.State == coordinator.Expired {
 			explanations[i] = t.Explanation
@@ -194,9 +194,9 @@ func timeOrNull(t attest.Time) *time.Time {
 	return &at
 }
 
-// arrayOf writes views as the database reads an array, which no array can hold
+// viewsLiteral writes views as the database reads an array, which no array can hold
 // another of; null if there are none. They are plain words.
-func arrayOf(views []policy.View) *string {
+func viewsLiteral(views []policy.View) *string {
 	if views == nil {
 		return nil
 	}

@@ -20,10 +20,10 @@ import (
 var _ coordinator.ExplainStore = (*Writer)(nil)
 
 const (
-	// askedAgain is when somebody else is asked for a file that did not come, as an interval.
-	askedAgain = `interval '1 hour'`
-	// mostWanted bounds the files in one answer.
-	mostWanted = 1000
+	// uploadTimeout is when somebody else is asked for a file that did not come, as an interval.
+	uploadTimeout = `interval '1 hour'`
+	// maxWantedFiles bounds the files in one answer.
+	maxWantedFiles = 1000
 )
 
 // Unexplained returns each given release for which files are wanted that were not listed yet.
@@ -57,7 +57,7 @@ func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRe
 			return err
 		}
 		room := perRelease
-		if err := tx.QueryRow(ctx, `SELECT $2::bigint - COALESCE(sum(`+roomOfFile+`), 0)::bigint FROM build_files WHERE release = $1`,
+		if err := tx.QueryRow(ctx, `SELECT $2::bigint - COALESCE(sum(`+reservedSize+`), 0)::bigint FROM build_files WHERE release = $1`,
 			x.Release[:], perRelease).Scan(&room); err != nil {
 			return err
 		}
@@ -81,8 +81,8 @@ func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRe
 	})
 }
 
-// roomOfFile is what a file takes, or may take if its size is not known.
-var roomOfFile = fmt.Sprintf(`COALESCE(size, CASE kind WHEN 'log' THEN %d ELSE %d END)`, bus.MaxBuildLog, bus.MaxBuildInfo)
+// reservedSize is what a file takes, or may take if its size is not known.
+var reservedSize = fmt.Sprintf(`COALESCE(size, CASE kind WHEN 'log' THEN %d ELSE %d END)`, bus.MaxBuildLog, bus.MaxBuildInfo)
 
 // storePackages stores the packages of the build environment, unless they are there or were removed.
 func storePackages(ctx context.Context, tx pgx.Tx, x coordinator.Explanation, room *int64) error {
@@ -163,7 +163,7 @@ func makeClaimable(ctx context.Context, tx pgx.Tx, release attest.Digest) error 
 // total bytes.
 func dropOldest(ctx context.Context, tx pgx.Tx, total int64) error {
 	rows, err := tx.Query(ctx, `
-		WITH kept AS (SELECT id, sum(`+roomOfFile+`) OVER (ORDER BY id DESC) AS so_far FROM build_files WHERE NOT dropped)
+		WITH kept AS (SELECT id, sum(`+reservedSize+`) OVER (ORDER BY id DESC) AS so_far FROM build_files WHERE NOT dropped)
 		UPDATE build_files SET dropped = true, whole = false WHERE id IN (SELECT id FROM kept WHERE so_far > $1) RETURNING id`, total)
 	dropped, err := collect(rows, err, pgx.RowTo[int64])
 	if err != nil || len(dropped) == 0 {
@@ -172,13 +172,13 @@ func dropOldest(ctx context.Context, tx pgx.Tx, total int64) error {
 	if _, err := tx.Exec(ctx, `DELETE FROM build_pieces WHERE file = ANY($1)`, dropped); err != nil {
 		return err
 	}
-	return noteComparisons(ctx, tx, dropped...)
+	return touchListIfComparison(ctx, tx, dropped...)
 }
 
-// noteComparisons gives the list of packages a new time, as its triggers do, if the text of a
+// touchListIfComparison gives the list of packages a new time, as its triggers do, if the text of a
 // comparison is among some files that came or went: the list says which packages have one.
 // It comes last in a transaction, since others wait for the row.
-func noteComparisons(ctx context.Context, tx pgx.Tx, files ...int64) error {
+func touchListIfComparison(ctx context.Context, tx pgx.Tx, files ...int64) error {
 	_, err := tx.Exec(ctx, `
 		UPDATE package_list SET changed_at = GREATEST(date_trunc('second', clock_timestamp()), changed_at + interval '1 second')
 		 WHERE EXISTS (SELECT FROM build_files WHERE id = ANY($1) AND kind = 'comparison' AND (whole OR dropped))`, files)
@@ -204,12 +204,12 @@ func (w *Writer) wantedFrom(ctx context.Context, rebuilder string, releases []at
 			WITH missing AS MATERIALIZED (
 			     SELECT f.id FROM build_files f JOIN embargoes e ON e.release = f.release AND e.over
 			      WHERE f.release = ANY($2) AND f.kind = ANY($4) AND NOT f.whole AND NOT f.dropped AND $1 = ANY(f.builders)
-			        AND (f.bringer IS NULL OR f.bringer = $1 OR f.asked_at < now() - `+askedAgain+`)
-			        AND (f.bringer = $1 OR $1 <> ALL(f.failed_by) OR f.asked_at < now() - `+askedAgain+` * (cardinality(f.failed_by) ^ 2))
+			        AND (f.bringer IS NULL OR f.bringer = $1 OR f.asked_at < now() - `+uploadTimeout+`)
+			        AND (f.bringer = $1 OR $1 <> ALL(f.failed_by) OR f.asked_at < now() - `+uploadTimeout+` * (cardinality(f.failed_by) ^ 2))
 			      ORDER BY f.id LIMIT $3 FOR UPDATE OF f SKIP LOCKED)
 			UPDATE build_files f SET bringer = $1, asked_at = CASE f.bringer WHEN $1 THEN f.asked_at ELSE now() END
 			  FROM missing m WHERE f.id = m.id
-			RETURNING f.release, f.kind, f.name, f.sha256, COALESCE(f.size, 0)`, rebuilder, column(releases), mostWanted, kinds)
+			RETURNING f.release, f.kind, f.name, f.sha256, COALESCE(f.size, 0)`, rebuilder, column(releases), maxWantedFiles, kinds)
 		wanted, err = collect(rows, err, func(row pgx.CollectableRow) (f bus.BuildFile, err error) {
 			err = row.Scan(digest{&f.Release}, &f.Kind, &f.Name, digest{&f.File.SHA256}, &f.File.Size)
 			return f, err
@@ -254,8 +254,8 @@ func (w *Writer) StoreBuildPiece(ctx context.Context, rebuilder string, p bus.Bu
 		if _, err := tx.Exec(ctx, `INSERT INTO build_pieces (file, number, data) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`, id, p.Number, p.Data); err != nil {
 			return err
 		}
-		var there int
-		if err := tx.QueryRow(ctx, `SELECT count(*) FROM build_pieces WHERE file = $1`, id).Scan(&there); err != nil || there < f.File.Pieces() {
+		var stored int
+		if err := tx.QueryRow(ctx, `SELECT count(*) FROM build_pieces WHERE file = $1`, id).Scan(&stored); err != nil || stored < f.File.Pieces() {
 			return err
 		}
 		wrong, err = completeFile(ctx, tx, id, f)
@@ -293,7 +293,7 @@ func completeFile(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) (wr
 		if err := storeCause(ctx, tx, id, f); err != nil {
 			return false, err
 		}
-		return false, noteComparisons(ctx, tx, id)
+		return false, touchListIfComparison(ctx, tx, id)
 	}
 	return false, makeClaimable(ctx, tx, f.Release)
 }
@@ -366,7 +366,7 @@ func (w *Writer) FinishComparison(ctx context.Context, rebuilder string, r bus.C
 		if err != nil {
 			return err
 		}
-		return noteComparisons(ctx, tx, text) // an earlier try may have brought it
+		return touchListIfComparison(ctx, tx, text) // an earlier try may have brought it
 	})
 }
 

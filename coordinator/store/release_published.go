@@ -124,7 +124,7 @@ func writePublished(ctx context.Context, tx pgx.Tx, packages []*ranked, publishe
 		return err
 	}
 	b = &pgx.Batch{}
-	noteChanges(b, slices.Collect(maps.Values(changed)))
+	recordListChanges(b, slices.Collect(maps.Values(changed)))
 	if err := send(ctx, tx, b); err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func storeRequest(ctx context.Context, tx pgx.Tx, s coordinator.Submission, quot
 	if underWay {
 		return stored, nil
 	}
-	if err := refuseMovedTag(ctx, tx, s.Request); err != nil {
+	if err := checkTagNotMoved(ctx, tx, s.Request); err != nil {
 		return stored, err
 	}
 	if missing, err := missingFiles(ctx, tx, s.Files); err != nil {
@@ -163,7 +163,7 @@ func collectSubmissions(rows pgx.Rows, err error) ([]coordinator.Submission, []i
 		}
 		attempts = append(attempts, attempt)
 		var err error
-		if s.Claim, err = claim.read(); err != nil {
+		if s.Claim, err = claim.parse(); err != nil {
 			return s, err
 		}
 		s.Request, err = attest.ParseRequest(s.Envelope.Payload)

@@ -50,7 +50,7 @@ func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.C
 		for i, s := range found {
 			t := judge(cases[i], attest.At(s.at))
 			diagnosed.add(s.id, t.Diagnosis)
-			views[i] = arrayOf(t.Views)
+			views[i] = viewsLiteral(t.Views)
 			if t.Close && s.closed && s.state != coordinator.Expired || !t.Close && t.State == s.state {
 				explanations[i] = &t.Explanation
 				codes[i] = reasonCodes{t.Explanation: t.ExplanationCode}

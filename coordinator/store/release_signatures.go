@@ -193,7 +193,7 @@ func (w *Writer) Parts(ctx context.Context, release attest.Digest) (*coordinator
 			return err
 		}
 		var err error
-		p.Claim, err = claim.read()
+		p.Claim, err = claim.parse()
 		if err != nil {
 			return err
 		}

@@ -199,7 +199,7 @@ func writeStandings(ctx context.Context, tx pgx.Tx, packages []*ranked) error {
 	exec(b, `
 		UPDATE package_list SET changed_at = GREATEST(date_trunc('second', clock_timestamp()), changed_at + interval '1 second')
 		 WHERE $1`, slices.ContainsFunc(packages, func(p *ranked) bool { return p.rerated }))
-	noteChanges(b, slices.Collect(maps.Values(changed)))
+	recordListChanges(b, slices.Collect(maps.Values(changed)))
 	if err := send(ctx, tx, b); err != nil {
 		return err
 	}

@@ -85,7 +85,7 @@ func agreedUpload(ctx context.Context, tx pgx.Tx, o coordinator.Offered, unasked
 		                WHERE s.release = $1 AND s.rebuilder = $2)
 		   AND NOT EXISTS (SELECT FROM covered_artifacts WHERE release = $1)
 		   AND NOT EXISTS (SELECT FROM agreed_copies g WHERE g.release = $1 AND g.name = a.name)
-		   AND ($3 OR EXISTS (SELECT FROM delivery_requests q WHERE q.release = $1 AND q.name = a.name AND q.requested_at > now() - `+requestHolds+`)
+		   AND ($3 OR EXISTS (SELECT FROM delivery_requests q WHERE q.release = $1 AND q.name = a.name AND q.requested_at > now() - `+requestLifetime+`)
 		          AND (own.id IS NOT NULL OR NOT EXISTS (
 		              SELECT FROM delivery_copies c WHERE c.release = $1 AND c.name = a.name AND c.sha256 = a.sha256 AND `+onSchedule+`)))
 		 ORDER BY own.id IS NULL, a.name LIMIT 1`, o.Release[:], o.Rebuilder, unasked).Scan(&a.Name, digest{&a.SHA256}, &a.Size)

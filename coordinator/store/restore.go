@@ -94,7 +94,7 @@ func (w *Writer) AddLost(ctx context.Context, lost attest.Lost, policy uint64, e
 				return err
 			}
 		}
-		noteChanges(b, stopped)
+		recordListChanges(b, stopped)
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}

@@ -55,7 +55,7 @@ func (w *Writer) Withdraw(ctx context.Context, d attest.Digest, withdrawal attes
 			   AND (o.id = $1 OR (o.attempt > named.attempt AND r.state NOT IN ('conflict', 'expired')))`,
 			release[:], request[:], attest.CleanReason("withdrawn: "+withdrawal.Reason))
 		dropWorkOfWithdrawn(b, request)
-		noteChanges(b, []attest.Digest{release}) // perhaps only files are covered that were not
+		recordListChanges(b, []attest.Digest{release}) // perhaps only files are covered that were not
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}
@@ -136,7 +136,7 @@ func (w *Writer) WithdrawFile(ctx context.Context, withdrawal attest.Withdrawal,
 		exec(b, `INSERT INTO withdrawals (digest, reason, envelope, leaf) VALUES ($1::bytea, $2, $3, $4)`, d[:], withdrawal.Reason, encoded, leaf)
 		exec(b, `INSERT INTO withdrawn_files (sha256, withdrawal, role, author) VALUES ($1::bytea, $2::bytea, $3, $4)`,
 			file[:], d[:], string(withdrawal.Role), withdrawal.By)
-		noteChanges(b, holders)
+		recordListChanges(b, holders)
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}

@@ -67,7 +67,7 @@ func (w *Writer) Lift(ctx context.Context, d attest.Digest, a attest.Approval, p
 			 WHERE r.id = j.release AND r.state = 'logged' AND j.state = 'cancelled' AND j.release = ANY($1)`, column(holders))
 		// The trigger on lifted_withdrawals does not find the files of lost withdrawals.
 		exec(b, `INSERT INTO unranked SELECT unnest($1::bytea[])`, column(holders))
-		noteChanges(b, holders)
+		recordListChanges(b, holders)
 		if err := send(ctx, tx, b); err != nil {
 			return err
 		}
