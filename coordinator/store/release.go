@@ -16,8 +16,14 @@ type querier interface {
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
 }
 
-// Open stores a release, its tasks and its log entry. Opening the same release
-// again changes nothing.
+// Open stores the release r with its opening and log entry, and queues its tasks for
+// publication. Opening the same release again changes nothing.
+//
+// It returns [coordinator.ErrSuperseded] if there is a newer policy than the opening's,
+// [coordinator.ErrExists] if the request already has another opening with this attempt
+// number, and [coordinator.ErrTooLate] if the request was withdrawn after an earlier
+// attempt. If the request was withdrawn before its first attempt, the release is stored as
+// withdrawn.
 func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 	encoded, err := r.Envelope.Encode()
 	if err != nil {
@@ -30,15 +36,17 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		rebuilders[i], operators[i] = v.Rebuilder, v.Operator
 	}
 	return w.tx(ctx, "opening release "+r.ID.Short(), func(tx pgx.Tx) error {
-		// AddPolicy makes due what is open, and must not miss this one: agents refuse it,
-		// and it would wait for its deadline.
+		// Hold the policy, so that AddPolicy cannot miss this release when it schedules the
+		// open releases for expiry. Rebuilders would refuse the release, and it would wait
+		// for its deadline.
 		if held, err := holdPolicy(ctx, tx); err != nil {
 			return err
 		} else if held.serial > o.PolicySerial {
 			return coordinator.ErrSuperseded
 		}
-		// Tries of one version open one after the other, so that each sees those that it replaces.
-		// Only Open takes this lock, and before any row, so it is part of no deadlock.
+		// Serialize the openings of one version, so that each sees the earlier tries that
+		// it replaces. Only Open takes this lock, and it does so before locking any row, so
+		// it cannot cause a deadlock.
 		if _, err := tx.Exec(ctx, `
 			SELECT pg_advisory_xact_lock(hashtextextended(concat_ws(' ', 'tries of', source, version, architecture), 0))
 			  FROM requests WHERE digest = $1`, o.Request[:]); err != nil {
@@ -76,7 +84,7 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 		exec(b, `INSERT INTO releases (id, reason, due_at) VALUES ($1::bytea, $2, $3)`, r.ID[:], r.Reason, r.Due.Time())
 		exec(b, `UPDATE request_progress SET attempts = $2, wanted = false, paused = false WHERE request = $1`, o.Request[:], o.Attempt)
 		exec(b, `UPDATE request_files SET until = $2 WHERE request = $1`, o.Request[:], r.FilesUntil.Time())
-		if withdrawn { // in the queue, see WithdrawRequest
+		if withdrawn { // withdrawn while queued; see WithdrawRequest
 			stopRequest(b, o.Request, reason)
 		}
 		if err := stopIfWithdrawnBefore(ctx, tx, b, o.Request); err != nil {
@@ -89,8 +97,9 @@ func (w *Writer) Open(ctx context.Context, r coordinator.NewRelease) error {
 	})
 }
 
-// CountedAttempt returns which attempt the opening with this number is, if attempts that ended
-// with their policy do not count. The opening before it must exist.
+// CountedAttempt returns the attempt number for the request's opening with the given
+// number. The two differ because an attempt that ended with its policy does not count. The
+// opening number-1 must exist.
 func (w *Writer) CountedAttempt(ctx context.Context, request attest.Digest, number int) (counted int, err error) {
 	err = w.pool.QueryRow(ctx, `
 		SELECT COALESCE(o.counted, o.attempt) + CASE WHEN p.excused = o.attempt THEN 0 ELSE 1 END
@@ -110,6 +119,7 @@ func scanRelease(row pgx.CollectableRow) (*coordinator.Release, error) {
 	return &r, err
 }
 
+// newestOf returns the newest release of a request, or [pgx.ErrNoRows] if it has none.
 func newestOf(ctx context.Context, q querier, request attest.Digest) (*coordinator.Release, error) {
 	rows, err := q.Query(ctx, selectRelease+`WHERE o.request = $1 ORDER BY o.attempt DESC LIMIT 1`, request[:])
 	if err != nil {
@@ -131,14 +141,14 @@ func (w *Writer) Release(ctx context.Context, id attest.Digest) (*coordinator.Re
 	return found[0], nil
 }
 
-// UnpublishedTasks returns releases whose tasks have to be published, oldest
-// first. Releases that ended before are left out.
+// UnpublishedTasks returns up to limit releases whose tasks are not published on the bus
+// yet, oldest first. It includes only releases in the state building or held.
 func (w *Writer) UnpublishedTasks(ctx context.Context, limit int) ([]*coordinator.Release, error) {
 	return confirmedRows(ctx, w, "reading unpublished tasks", scanRelease, selectRelease+`
 		WHERE r.announced_at IS NULL AND r.state IN ('building', 'held') ORDER BY o.opened_at, o.id LIMIT $1`, limit)
 }
 
-// TasksPublished notes that the tasks of releases are published.
+// TasksPublished records that the tasks of releases have been published.
 func (w *Writer) TasksPublished(ctx context.Context, releases []attest.Digest) error {
 	return w.txAsync(ctx, "marking tasks as published", func(tx pgx.Tx) error {
 		b := &pgx.Batch{}

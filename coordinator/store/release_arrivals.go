@@ -9,11 +9,13 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// dateByArrival moves the time of each vote forward to when the vote was stored. A rebuilder whose
-// clock is slow, or whose vote was delayed, then does not shorten the settle time of the others.
+// dateByArrival sets the time of each vote in cases to the time when the vote was stored,
+// if that is later. A slow clock or a delayed vote then cannot shorten the settle time for
+// the other rebuilders.
 //
-// Only the coordinator knows these times, so they serve only to close the votes later. Whatever
-// checks a decision must use the times that the rebuilders signed, as the signer does.
+// Only the coordinator knows the arrival times, so they may only be used to delay the
+// closing of the votes. Any check of a decision must use the times that the rebuilders
+// signed, as the signer does.
 func dateByArrival(ctx context.Context, tx pgx.Tx, ids []attest.Digest, cases []coordinator.Case) error {
 	rows, err := tx.Query(ctx, `SELECT digest, received_at FROM statements WHERE release = ANY($1) AND outcome = 'built'`, column(ids))
 	if err != nil {

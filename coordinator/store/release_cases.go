@@ -13,15 +13,15 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// signedVote is a statement as the signer judges it, byte for byte.
+// signedVote is a rebuilder's statement in its original envelope, as the signer needs it.
 type signedVote struct {
 	digest   attest.Digest
 	envelope *attest.Envelope
 }
 
-// sortedEnvelopes returns the envelopes in the order of their digests. They are sorted
-// here: asked for an order, the database would rather walk its whole index of
-// digests than sort a few rows.
+// sortedEnvelopes sorts votes by digest, and returns their envelopes. The sort is not done
+// in SQL, where ORDER BY would make PostgreSQL scan its whole index of digests instead of
+// sorting a few rows.
 func sortedEnvelopes(votes []signedVote) []*attest.Envelope {
 	slices.SortFunc(votes, func(a, b signedVote) int { return bytes.Compare(a.digest[:], b.digest[:]) })
 	out := make([]*attest.Envelope, len(votes))
@@ -31,11 +31,13 @@ func sortedEnvelopes(votes []signedVote) []*attest.Envelope {
 	return out
 }
 
-// loadCases reads locked releases with everything a verdict needs, in the order
-// of ids. The caller has locked them in an earlier statement of tx. Statements
-// were verified when they came, so only their payloads are read. Case.Policy stays nil: the coordinator has
-// the policies parsed and verified, and fills it in. Artifact lists are there if the
-// verdict depends on them: if the claim is about some of the files.
+// loadCases returns the data that the evaluation of each release in ids needs, in the order
+// of ids. The caller must have locked the releases in an earlier statement of tx.
+//
+// Statements were verified on arrival, so only their payloads are read. Case.Policy stays
+// nil: the coordinator fills it in from its verified policies. Artifact lists are loaded
+// only for a release whose claim lists individual files, because its verdict depends on
+// them.
 func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinator.Case, error) {
 	byID := make(map[attest.Digest]*coordinator.Case, len(ids))
 	b := &pgx.Batch{}
@@ -76,8 +78,9 @@ func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinat
 		}
 		return rows.Err()
 	})
-	// Only what was recorded before the vote set closed: the signer will judge
-	// the same set. What comes later is a proof, and too late to object.
+	// Only equivocations from before the vote set closed count as objections, because the
+	// signer evaluates that same set. A later equivocation remains proof of misbehavior,
+	// but does not affect the verdict.
 	b.Queue(`
 		SELECT x.release, x.rebuilder FROM equivocations x JOIN statements s ON s.digest = x.second
 		 WHERE x.release = ANY($1) AND s.disposition <> 'late' ORDER BY x.operator`, column(ids)).Query(func(rows pgx.Rows) error {
@@ -109,7 +112,8 @@ func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinat
 	return out, loadLists(ctx, tx, compared)
 }
 
-// loadLists reads the artifact lists that were voted for, unless they are there.
+// loadLists adds to each case's Sets the missing artifact lists of its votes, including
+// late votes.
 func loadLists(ctx context.Context, tx pgx.Tx, cases []coordinator.Case) error {
 	lists := map[attest.Digest]attest.Artifacts{}
 	var sets [][]byte
@@ -139,7 +143,8 @@ func loadLists(ctx context.Context, tx pgx.Tx, cases []coordinator.Case) error {
 	return nil
 }
 
-// queueLists reads the artifact lists of sets.
+// queueLists adds a query to b that reads the artifact lists with the digests in sets into
+// the map into.
 func queueLists(b *pgx.Batch, sets [][]byte, into map[attest.Digest]attest.Artifacts) {
 	b.Queue(`SELECT digest, list FROM artifact_sets WHERE digest = ANY($1)`, sets).Query(func(rows pgx.Rows) error {
 		var set attest.Digest
@@ -169,8 +174,8 @@ func scanCase(row pgx.Row) (*coordinator.Case, error) {
 	return k, nil
 }
 
-// loadUndecided reads locked releases whose vote set is closed as the signer
-// wants them, in the order of ids: every envelope byte for byte.
+// loadUndecided returns the releases ids with the original envelopes that the signer needs,
+// sorted by id. The releases must be locked, and their vote sets closed.
 func loadUndecided(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinator.Undecided, error) {
 	rows, err := tx.Query(ctx, `
 		SELECT o.id, o.request, o.suite, o.envelope, q.envelope, c.salt, c.set_digest, c.files, r.fence, l.list
@@ -190,7 +195,8 @@ func loadUndecided(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coord
 	return out, loadVotes(ctx, tx, out)
 }
 
-// loadVotes reads the statements that the signer judges, byte for byte.
+// loadVotes sets the Votes of each release in closed to the envelopes of its statements,
+// except late ones.
 func loadVotes(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) error {
 	ids := make([]attest.Digest, len(closed))
 	votes := make(map[attest.Digest][]signedVote, len(closed))

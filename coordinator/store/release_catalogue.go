@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// Catalogue implements coordinator.CatalogueStore. One replica does it at a time, so that
-// there is one newest file of each package.
+// Catalogue implements [coordinator.CatalogueStore]. Only one replica runs it at a time, so
+// that each package has a single file marked as newest. The others return 0.
 func (w *Writer) Catalogue(ctx context.Context, limit int, describe func(coordinator.Disclosed) ([]coordinator.Package, []coordinator.DifferingFile)) (n int, err error) {
 	err = w.txAsync(ctx, "indexing the files of releases by name", func(tx pgx.Tx) error {
 		n = 0
@@ -45,9 +45,12 @@ func (w *Writer) Catalogue(ctx context.Context, limit int, describe func(coordin
 	return n, err
 }
 
-// loadDisclosed takes releases whose files are to be listed, and reads what was built. They
-// are taken first: a build that comes meanwhile waits, and has its release listed again. One
-// that came, and is not committed yet, holds its release back until the next time.
+// loadDisclosed removes up to limit releases whose embargo is over from the table
+// uncatalogued, and returns them with the files that were built.
+//
+// The removal comes first, so that no vote is missed. A vote that arrives later waits for
+// this transaction and then queues its release again. A vote that has arrived but not
+// committed holds the row's lock, so its release is left for the next call.
 func loadDisclosed(ctx context.Context, tx pgx.Tx, limit int) ([]*coordinator.Disclosed, error) {
 	rows, err := tx.Query(ctx, `
 		WITH due AS MATERIALIZED (
@@ -93,7 +96,9 @@ func loadDisclosed(ctx context.Context, tx pgx.Tx, limit int) ([]*coordinator.Di
 	return found, err
 }
 
-// catalogueRows are the rows that a batch of releases adds, column by column.
+// catalogueRows holds the catalog rows for a batch of releases, as parallel arrays for
+// unnest. The first group of fields is for the table packages, and the second for
+// differing_files.
 type catalogueRows struct {
 	releases                                              [][]byte
 	files, kinds, names, versions, architectures, results []string
@@ -122,8 +127,9 @@ func (c *catalogueRows) add(release attest.Digest, packages []coordinator.Packag
 	}
 }
 
-// write stores the rows. A file that was agreed on stays so, whatever a later release of
-// the same version comes to.
+// write stores the rows. The table packages has one row for each suite and file name,
+// normally from the release that was opened last. But a row with the result equal takes
+// precedence over other results, whichever release is newer.
 func (c *catalogueRows) write(ctx context.Context, tx pgx.Tx) error {
 	b := &pgx.Batch{}
 	exec(b, `
@@ -149,8 +155,8 @@ func (c *catalogueRows) write(ctx context.Context, tx pgx.Tx) error {
 	return c.markNewest(ctx, tx)
 }
 
-// markNewest finds the highest version of each package that the rows are about. Of two files
-// with the same version, the one whose release was opened last counts.
+// markNewest updates the flag newest for each package in c, so that it marks the highest
+// version. If two files have the same version, the one whose release was opened last wins.
 func (c *catalogueRows) markNewest(ctx context.Context, tx pgx.Tx) error {
 	rows, err := tx.Query(ctx, `
 		SELECT p.id, p.suite, p.package, p.architecture, p.version, p.newest, p.kind
@@ -189,6 +195,7 @@ func (c *catalogueRows) markNewest(ctx context.Context, tx pgx.Tx) error {
 	}); err != nil {
 		return err
 	}
+	// Flip the flag of the rows that gain it, and of those that lose it.
 	var changed []int32
 	for _, p := range newest {
 		if !marked[p.id] {
@@ -201,25 +208,29 @@ func (c *catalogueRows) markNewest(ctx context.Context, tx pgx.Tx) error {
 	return err
 }
 
-// recordListChanges numbers a change of lists that no new state of a release caused. Otherwise a reader that keeps
-// a list until the next change would not notice this change. recordListChanges takes the same lock as the trigger
-// for published events. Call it last in a transaction, because other transactions wait for that lock.
+// recordListChanges adds statements to b that record a change to the lists of releases when
+// no state has changed. Otherwise a reader that caches a list until the next change would
+// miss it. The statements take the same lock as the trigger for published events. Other
+// transactions wait for that lock, so run them last in a transaction.
 func recordListChanges(b *pgx.Batch, releases []attest.Digest) {
 	exec(b, `SELECT pg_advisory_xact_lock(hashtext('reprosign.release_changes'))`)
 	exec(b, `INSERT INTO release_changes (release, state, at, progress) SELECT id, state, now(), true FROM listing WHERE id = ANY($1)`, column(releases))
 }
 
-// TidyLists implements coordinator.CatalogueStore. The newest change stays, so that its
-// number never falls.
+// TidyLists implements [coordinator.CatalogueStore]. It always keeps the newest change, so
+// that the highest sequence number never decreases.
 func (w *Writer) TidyLists(ctx context.Context, keep time.Duration) error {
 	return w.txAsync(ctx, "adding up the counts of releases", func(tx pgx.Tx) error {
 		b := &pgx.Batch{}
-		// In the order of the key, so that two replicas do not wait for each other.
+		// Fold the pending deltas into the counts. Insert in key order, so that two
+		// replicas cannot deadlock.
 		exec(b, `
 			WITH gone AS (DELETE FROM release_count_changes RETURNING suite, day, state, change)
 			INSERT INTO release_counts AS c (suite, day, state, n)
 			SELECT suite, day, state, sum(change) FROM gone GROUP BY suite, day, state HAVING sum(change) <> 0 ORDER BY suite, day, state
 			ON CONFLICT (suite, day, state) DO UPDATE SET n = c.n + EXCLUDED.n`)
+		// Compact replaced_counts once it averages more than two rows for each suite and
+		// state.
 		exec(b, `
 			WITH gone AS (DELETE FROM replaced_counts WHERE (SELECT count(*) > 2 * count(DISTINCT (suite, state)) FROM replaced_counts) RETURNING suite, state, n)
 			INSERT INTO replaced_counts (suite, state, n) SELECT suite, state, sum(n) FROM gone GROUP BY suite, state HAVING sum(n) <> 0`)

@@ -9,12 +9,13 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// storedClaim are the columns of a claim, empty if there is none.
+// storedClaim holds the columns of a claim. It is zero if the request has no claim.
 type storedClaim struct {
 	salt, set attest.Digest
 	files     []byte // null if the claim is about all files
 }
 
+// parse returns the claim, or nil if there is none.
 func (s storedClaim) parse() (*attest.Claim, error) {
 	if s.set.IsZero() {
 		return nil, nil //nolint:nilnil // most requests claim nothing
@@ -30,7 +31,7 @@ func (s storedClaim) parse() (*attest.Claim, error) {
 	return c, nil
 }
 
-// insertClaim stores what a request claims.
+// insertClaim adds a statement to b that stores the request's claim c.
 func insertClaim(b *pgx.Batch, request attest.Digest, c attest.Claim) error {
 	var files []byte
 	if c.Files != nil {
@@ -44,8 +45,9 @@ func insertClaim(b *pgx.Batch, request attest.Digest, c attest.Claim) error {
 	return nil
 }
 
-// EarlierClaim implements coordinator.ClaimStore. The salted digest is computed
-// here: only requests for one source are looked at, and few of them have a claim.
+// EarlierClaim implements [coordinator.ClaimStore]. The query computes the salted digest of
+// each candidate. That is cheap, because it examines only the requests for one source, and
+// few of them have a claim.
 func (w *Writer) EarlierClaim(ctx context.Context, r attest.Request) (*attest.Claim, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT c.salt, c.set_digest, c.files

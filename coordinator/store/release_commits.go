@@ -29,9 +29,10 @@ type otherCommit struct {
 	decided         bool
 }
 
-// checkTagNotMoved refuses a request from Git if its version is open or decided with another
-// commit. Its lock lasts until the request is stored, so of two coordinators only one takes a
-// commit. A request that has ended comes back only through here.
+// checkTagNotMoved returns a [bus.KindConflict] error if r is from Git, and the same
+// version is already open or decided with another commit. Its lock lasts until the
+// transaction ends, so two coordinators cannot accept different commits concurrently. A
+// request that has ended must pass this check again before it is revived.
 func checkTagNotMoved(ctx context.Context, tx pgx.Tx, r attest.Request) error {
 	source, commit := gitColumns(r)
 	if source == "" {
@@ -40,7 +41,8 @@ func checkTagNotMoved(ctx context.Context, tx pgx.Tx, r attest.Request) error {
 	if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock(hashtextextended($1, 0))`, "commits of "+r.Suite+" "+source); err != nil {
 		return err
 	}
-	// One statement, so that a release that is decided meanwhile is seen as open or as decided.
+	// Use one statement, so that a release that is decided concurrently is seen either as
+	// open or as decided.
 	rows, err := tx.Query(ctx, `
 		SELECT q.version, q.git_commit, shown.id, coalesce(shown.decided, false)
 		  FROM requests q JOIN request_progress p ON p.request = q.digest
@@ -61,6 +63,7 @@ func checkTagNotMoved(ctx context.Context, tx pgx.Tx, r attest.Request) error {
 	return err
 }
 
+// explain describes the conflict with o, and how to resolve it.
 func (o otherCommit) explain() string {
 	switch {
 	case o.decided: // its file names stay taken, so a withdrawal would not help

@@ -54,9 +54,10 @@ type pendingDecision struct {
 	artifacts     attest.Artifacts
 }
 
-// Decide stores decisions, their log entries and the intent to sign. It returns the releases whose decisions
-// it refused. A decision that is already stored stays unchanged, and does not count as refused. If a
-// decision's policy has ended, the decision is refused, and its release is opened again under the next policy.
+// Decide stores decisions with their log entries and the certificates that are to sign, and
+// returns the releases whose decisions it refused. A decision that is already stored stays
+// unchanged, and does not count as refused. If a decision's policy has ended, the decision
+// is refused, and its release is opened again under the next policy.
 func (w *Writer) Decide(ctx context.Context, decisions []coordinator.Decision) ([]attest.Digest, error) {
 	var refused []attest.Digest
 	err := w.tx(ctx, "storing decisions", func(tx pgx.Tx) error {
@@ -253,8 +254,9 @@ func storeDecisions(ctx context.Context, tx pgx.Tx, due []pendingDecision) error
 	return notify(ctx, tx, coordinator.TopicOutbox)
 }
 
-// queueToleratedDissent records the votes for other files that releases are decided in spite of. They
-// join the late dissent, which a trigger records, so that no report depends on the order of the votes.
+// queueToleratedDissent adds a statement to b that records the dissenting votes of releases
+// that are decided despite them. They go into the same table as late dissent, which a
+// trigger records, so that reports do not depend on the order of the votes.
 func queueToleratedDissent(b *pgx.Batch, releases [][]byte) {
 	exec(b, `
 		INSERT INTO late_dissent (release, rebuilder, operator, at)
@@ -265,6 +267,7 @@ func queueToleratedDissent(b *pgx.Batch, releases [][]byte) {
 		    ON CONFLICT DO NOTHING`, releases)
 }
 
+// queueArtifacts adds a statement to b that stores the artifacts of the decided releases.
 func queueArtifacts(b *pgx.Batch, due []pendingDecision) {
 	var releases, sha256s, sha512s [][]byte
 	var positions []int16
@@ -294,8 +297,9 @@ func queueArtifacts(b *pgx.Batch, due []pendingDecision) {
 // isSuperseded is an SQL condition that is true if there is a newer policy than the policy of release $1.
 const isSuperseded = `EXISTS (SELECT FROM openings o JOIN policies p ON p.serial > o.policy_serial WHERE o.id = $1)`
 
-// Postpone moves the end of a lease to the time again. If reason is empty, the release keeps its previous
-// reason. It returns ErrFenced if the lease is already lost.
+// Postpone moves the end of a release's lease to retryAt. If reason is empty, the release
+// keeps its previous reason. It returns [coordinator.ErrFenced] if the lease is already
+// lost.
 func (w *Writer) Postpone(ctx context.Context, release attest.Digest, fence int64, reason string, retryAt time.Time) error {
 	if reason != "" {
 		reason = attest.CleanReason(reason)
@@ -308,7 +312,9 @@ func (w *Writer) Postpone(ctx context.Context, release attest.Digest, fence int6
 	})
 }
 
-// Expire ends a leased release without a decision. It returns ErrFenced if the lease is already lost.
+// Expire moves a leased release to the state expired, without a decision. If retry is true,
+// its request gets another attempt if any are left. It returns [coordinator.ErrFenced] if
+// the lease is already lost.
 func (w *Writer) Expire(ctx context.Context, release attest.Digest, fence int64, reason string, kind policy.ReasonKind, retry bool) error {
 	return w.txAsync(ctx, "ending the lease of release "+release.Short(), func(tx pgx.Tx) error {
 		var superseded bool

@@ -15,8 +15,9 @@ import (
 var _ coordinator.DeliveryStore = (*Writer)(nil)
 
 const (
-	// requestLifetime is how long agents are asked after a publisher's last request, and
-	// requestRenewal how often that time is written down.
+	// requestLifetime is how long rebuilders are asked for artifacts after a publisher's
+	// last request. requestRenewal is the minimum time between two updates of that
+	// request's timestamp.
 	requestLifetime = `interval '30 seconds'`
 	requestRenewal  = `interval '5 seconds'`
 )
@@ -53,8 +54,12 @@ func (w *Writer) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, li
 	return d, err
 }
 
-// describeDelivery fills in what has arrived, and returns the names that are not stored.
+// describeDelivery fills in d with the upload progress of the requested artifacts, and
+// returns the names of those that are not completely stored. It skips empty artifacts.
 func describeDelivery(ctx context.Context, tx pgx.Tx, q bus.DeliveryRequest, d *coordinator.DeliveryState) (missing []string, err error) {
+	// For each artifact, the query returns whether a complete copy exists, the pieces of
+	// the most advanced partial upload, whether an upload is active, and the rebuilders
+	// that have failed.
 	rows, err := tx.Query(ctx, `
 		SELECT a.name, EXISTS (SELECT FROM agreed_copies g WHERE g.release = a.release AND g.name = a.name), u.*
 		  FROM artifacts a CROSS JOIN LATERAL (
@@ -112,10 +117,14 @@ func (w *Writer) ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) (data [
 	return data, wrap(fmt.Sprintf("reading piece %d of %s of release %s", p.Number, p.Name, p.Release.Short()), err)
 }
 
-// DropCopies implements [coordinator.DeliveryStore]. Until the embargo is over, a whole copy stays
-// whatever the others are.
+// DropCopies implements [coordinator.DeliveryStore]. Until the embargo is over, a complete
+// copy is kept regardless of other rebuilders' copies.
 func (w *Writer) DropCopies(ctx context.Context, limit int64) error {
 	const what = "removing copies of artifacts"
+	// The CTE first has one complete copy of each agreed artifact, and kept has the most
+	// recently used of these, up to limit. Unless it is in kept, a copy is deleted if it is
+	// complete and the embargo is over, if it is an old failed or partial upload, or if it
+	// is partial and a complete copy exists. An expired copy is deleted in any case.
 	rows, err := w.pool.Query(ctx, `
 		WITH first AS MATERIALIZED (SELECT DISTINCT ON (release, name) * FROM agreed_copies ORDER BY release, name, id),
 		     kept AS MATERIALIZED (

@@ -26,7 +26,8 @@ func (d *diagnoses) add(release attest.Digest, found bus.Diagnosis) {
 	d.found = append(d.found, found)
 }
 
-// write must come before a change of the state to conflict, or webhooks hear of the conflict twice.
+// write stores the diagnoses. Call it before changing a release's state to conflict, or
+// webhooks report the conflict twice.
 func (d *diagnoses) write(ctx context.Context, tx pgx.Tx) error {
 	if len(d.releases) == 0 {
 		return nil
@@ -38,12 +39,14 @@ func (d *diagnoses) write(ctx context.Context, tx pgx.Tx) error {
 	return err
 }
 
-// Suspects returns the newest releases in some suites that ended unsigned with a diagnosis that points
-// at a machine, and how many there are. It leaves out diagnoses that are older than within, and releases
-// that an admin has withdrawn. A publisher's withdrawal does not count, because the publisher may be the suspect.
+// Suspects returns up to limit of the newest releases in suites that ended unsigned with a
+// diagnosis that points to one machine, and their total number. It omits diagnoses that are
+// older than within, and releases that an admin has withdrawn. A publisher's withdrawal
+// does not count, because the publisher may be the suspect.
 func (w *Writer) Suspects(ctx context.Context, suites []string, within time.Duration, limit int) (newest []coordinator.Suspect, count int, err error) {
-	// One rebuilder that differs from a published package is an everyday result of an import. The claim
-	// for a Git tag is the publisher's own build, even if it is public.
+	// The diagnosis TooFewBuilds counts only if the claim is the publisher's own build: a
+	// blind claim, or one for a Git tag. For an imported package, it is common that a
+	// single rebuilder differs from the published file.
 	rows, err := w.pool.Query(ctx, `
 		SELECT r.id, r.source, r.version, d.diagnosis, count(*) OVER ()
 		  FROM diagnoses d
@@ -63,8 +66,9 @@ func (w *Writer) Suspects(ctx context.Context, suites []string, within time.Dura
 	return newest, count, wrap("looking for builds that differ from all others", err)
 }
 
-// Contradicting implements coordinator.ClaimStore. It reads only the claims of releases with a diagnosis,
-// which are few. A list of files is JSON, and has each SHA-256 in hexadecimal.
+// Contradicting implements [coordinator.ClaimStore]. It searches only the claims of
+// releases with a diagnosis, which are few. File lists are stored as JSON with hexadecimal
+// digests, so a substring search finds the file.
 func (w *Writer) Contradicting(ctx context.Context, file attest.Digest) (attest.Digest, error) {
 	var release attest.Digest
 	err := w.pool.QueryRow(ctx, `

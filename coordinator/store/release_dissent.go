@@ -9,11 +9,13 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// loadEarlierVotes gives each case the votes in all other releases of the same build, including the votes
-// that came too late to count there.
+// loadEarlierVotes sets each case's Earlier to the votes in all other releases of the same
+// suite, source, version and architecture, including votes that came too late to count
+// there.
 //
-// Debian builds the parts "any" and "all" of a source in separate releases. They have no file in common, so
-// a vote on one part says nothing about the other part. A build of the whole source overlaps with both.
+// Debian builds the parts "any" and "all" of a source in separate releases. They have no
+// file in common, so a vote on one part is ignored for the other part. A build of the whole
+// source overlaps with both.
 func loadEarlierVotes(ctx context.Context, tx pgx.Tx, ids []attest.Digest, cases []coordinator.Case) error {
 	// OFFSET 0 makes the database look up each release by the indexes, however old its statistics are.
 	rows, err := tx.Query(ctx, `

@@ -13,16 +13,20 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// reservationPause is how long a release waits that agreed on a name which
-// another, undecided release holds with other content.
+// reservationPause is the time until a release is evaluated again if another undecided
+// release has reserved one of its file names for other content.
 const reservationPause = 30 * time.Second
 
-// reasonNameTaken is why it waits, without the name, which is under embargo.
+// reasonNameTaken is the status text of such a release. It omits the file name, which is
+// under embargo.
 const reasonNameTaken = "enough operators agree; waiting because another undecided release has a file of the same name and other content or source"
 
-// EvaluateDue judges up to limit due releases. Releases that somebody else has
-// locked are left out: they are either judged there already or get a vote that
-// makes them due again. Those that close wait for ClaimUndecided.
+// EvaluateDue calls judge for up to limit releases that are due for evaluation, stores the
+// resulting transitions, and returns the number of releases. A release whose vote set
+// closes then waits for [Writer.ClaimUndecided].
+//
+// It skips releases that another transaction has locked. That transaction is either
+// evaluating them, or storing a vote that makes them due again.
 func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordinator.Case, attest.Time) coordinator.Transition) (n int, err error) {
 	err = w.txAsync(ctx, "evaluating releases", func(tx pgx.Tx) error {
 		rows, err := tx.Query(ctx, `
@@ -33,8 +37,9 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		if err != nil || n == 0 {
 			return err
 		}
-		// The clock is read after the locks: a vote that was counted before has
-		// an earlier time. A policy that made these releases due is visible too.
+		// Read the clock after taking the locks, so that it is later than every vote that
+		// was counted before. This statement also sees a new policy that made these
+		// releases due.
 		var now time.Time
 		var newest uint64
 		if err := tx.QueryRow(ctx, `SELECT clock_timestamp(), COALESCE(max(serial), 0) FROM policies`).Scan(&now, &newest); err != nil {
@@ -59,8 +64,9 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		for _, k := range cases {
 			m := move{release: k.Release, Transition: judge(k, attest.At(now))}
 			if k.Opening.PolicySerial < newest {
-				// A judge that has not loaded the new policy leaves the release open. It must be asked
-				// again soon, because rebuilders refuse the release and it would wait for its deadline.
+				// A judge that has not loaded the new policy leaves the release open.
+				// Evaluate it again soon, because rebuilders refuse the release and it
+				// would otherwise wait for its deadline.
 				m.Due = 0
 			}
 			if m.Close {
@@ -72,6 +78,8 @@ func (w *Writer) EvaluateDue(ctx context.Context, limit int, judge func(coordina
 		if err := diagnosed.write(ctx, tx); err != nil {
 			return err
 		}
+		// Reserve the file names of the closing releases. A release that cannot have its
+		// names waits or goes into conflict instead of closing.
 		problems, err := closing.reserve(ctx, tx)
 		if err != nil {
 			return err
@@ -100,20 +108,22 @@ func scanDigest(row pgx.CollectableRow) (attest.Digest, error) {
 	return d, err
 }
 
-// move is what becomes of one release.
+// move is a state transition of one release.
 type move struct {
 	coordinator.Transition
 
 	release attest.Digest
 }
 
+// transitions is a batch of moves.
 type transitions []move
 
-// reasonCodes are the codes of a release by their sentences. So whoever writes only a sentence, as
-// older replicas do, leaves no wrong code beside it.
+// reasonCodes maps a release's status texts to their machine-readable codes. Keying by text
+// means that an update of only the text, as older replicas make, cannot leave a wrong code.
 type reasonCodes map[string]policy.ReasonCode
 
-// apply writes transitions set by set. The releases are locked.
+// apply stores the transitions in bulk, schedules the next attempts of ended releases, and
+// frees their reserved names. The caller must have locked the releases.
 func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 	if len(ts) == 0 {
 		return nil
@@ -145,8 +155,9 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 			states[i], sets[i] = string(coordinator.Building), t.Set[:]
 			topics.add(coordinator.TopicDecide)
 		case t.State == coordinator.Building || t.State == coordinator.Held:
-			// GREATEST ignores null, so that a judge that names no time is asked
-			// again soon rather than never: a deadline must not be missed.
+			// GREATEST in the statement below ignores NULL, so a transition without a due
+			// time is evaluated again after a second instead of never. A deadline must not
+			// be missed.
 			due[i] = timeOrNull(t.Due)
 		default:
 			ended[i] = true
@@ -159,6 +170,9 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		}
 	}
 	b := &pgx.Batch{}
+	// There are three cases. A closing release (set_digest is not NULL) becomes claimable
+	// for the signer. An ended release gets its end time. Any other release gets a new due
+	// time.
 	exec(b, `
 		UPDATE releases r
 		   SET state = u.state, reason = u.reason, explanation = u.explanation, codes = u.codes, views = COALESCE(u.views::text[], r.views),
@@ -170,6 +184,9 @@ func (ts transitions) apply(ctx context.Context, tx pgx.Tx) error {
 		  FROM unnest($1::bytea[], $2::text[], $3::text[], $4::timestamptz[], $5::bytea[], $6::boolean[], $7::text[], $8::text[], $9::jsonb[])
 		           AS u (id, state, reason, due, set_digest, ended, explanation, views, codes)
 		 WHERE r.id = u.id`, ids, states, reasons, due, sets, ended, explanations, views, codes)
+	// An ended release's request gets another attempt if the transition asks for a retry
+	// and attempts are left. An attempt that ended with its policy is excused: it uses up
+	// no retry.
 	exec(b, `
 		UPDATE request_progress p SET wanted = u.again AND NOT p.withdrawn, open = u.again AND NOT p.withdrawn, next_at = u.next,
 		       excused = CASE WHEN u.excused THEN u.attempt ELSE p.excused END
@@ -194,8 +211,9 @@ func timeOrNull(t attest.Time) *time.Time {
 	return &at
 }
 
-// viewsLiteral writes views as the database reads an array, which no array can hold
-// another of; null if there are none. They are plain words.
+// viewsLiteral formats views as a PostgreSQL array literal, or returns nil if views is nil.
+// The literal is passed as text, because unnest would flatten a nested array. Views are
+// plain words that need no quoting.
 func viewsLiteral(views []policy.View) *string {
 	if views == nil {
 		return nil
@@ -208,6 +226,7 @@ func viewsLiteral(views []policy.View) *string {
 	return &array
 }
 
+// endedOf returns the elements of ids for which ended is true.
 func endedOf(ids [][]byte, ended []bool) [][]byte {
 	var out [][]byte
 	for i, id := range ids {
@@ -228,9 +247,9 @@ func (s *topicSet) add(t coordinator.Topic) {
 	*s = append(*s, t)
 }
 
-// NextDue returns when the earliest item of a topic falls due that no
-// notification will announce, zero if there is none. It may lie in the past
-// while somebody else works on that item.
+// NextDue returns the earliest time at which timed work for topic becomes due, or zero if
+// there is none. No notification announces such work. The time may be in the past while
+// another replica is working on the item.
 func (w *Writer) NextDue(ctx context.Context, topic coordinator.Topic) (time.Time, error) {
 	var query string
 	switch topic {

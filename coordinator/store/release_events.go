@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 )
 
-// UnpublishedEvents returns state changes that wait for publication, oldest
-// first. The schema itself writes one whenever a state changes.
+// UnpublishedEvents returns up to limit state changes that are not published on the bus
+// yet, oldest first. A trigger records an event for every change of state.
 func (w *Writer) UnpublishedEvents(ctx context.Context, limit int) ([]coordinator.Event, error) {
 	return confirmedRows(ctx, w, "reading unpublished events", scanEvent, `
 		SELECT e.sequence, e.release, o.suite, e.state, e.at
@@ -23,7 +23,7 @@ func scanEvent(row pgx.CollectableRow) (coordinator.Event, error) {
 	return e, err
 }
 
-// EventsPublished takes the events that are out from the outbox.
+// EventsPublished deletes the events with the given sequence numbers from the outbox.
 func (w *Writer) EventsPublished(ctx context.Context, sequences []int64) error {
 	return w.txAsync(ctx, "marking events as published", func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `DELETE FROM events WHERE sequence = ANY($1)`, sequences)

@@ -20,14 +20,16 @@ import (
 var _ coordinator.ExplainStore = (*Writer)(nil)
 
 const (
-	// uploadTimeout is when somebody else is asked for a file that did not come, as an interval.
+	// uploadTimeout is the SQL interval after which a file that has not arrived is
+	// requested from another rebuilder.
 	uploadTimeout = `interval '1 hour'`
-	// maxWantedFiles bounds the files in one answer.
+	// maxWantedFiles limits the files that one call requests from a rebuilder.
 	maxWantedFiles = 1000
 )
 
-// Unexplained returns each given release for which files are wanted that were not listed yet.
-// Builds that are all the same can still differ from the claim.
+// Unexplained returns those of releases that need an explanation: the embargo is over,
+// builds failed or differ from each other or from the claim, and [Writer.WantFiles] has not
+// been called since the last statement arrived.
 func (w *Writer) Unexplained(ctx context.Context, releases []attest.Digest) ([]coordinator.Explanation, error) {
 	rows, err := w.pool.Query(ctx, `
 		SELECT q.release, s.number
@@ -46,10 +48,13 @@ func (w *Writer) Unexplained(ctx context.Context, releases []attest.Digest) ([]c
 	return found, wrap("looking for builds that differ", err)
 }
 
-// WantFiles notes which files are wanted.
+// WantFiles records the logs, files and comparisons in x as wanted, so that rebuilders
+// upload them to explain why builds differ. It skips files that would take the release
+// above perRelease bytes. If the files of all releases then exceed total bytes, it deletes
+// the oldest. It does nothing while the release is under embargo.
 func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRelease, total int64) error {
 	return w.txAsync(ctx, "storing which files to request for release "+x.Release.Short(), func(tx pgx.Tx) error {
-		// The row also keeps others from listing the files of this release at the same time.
+		// This row's lock also serializes concurrent calls for the release.
 		noted, err := tx.Exec(ctx, `
 			INSERT INTO explained_releases AS x (release, statements, all_kinds) SELECT release, $2, true FROM embargoes WHERE release = $1 AND over
 			    ON CONFLICT (release) DO UPDATE SET statements = GREATEST(x.statements, excluded.statements), all_kinds = true`, x.Release[:], x.Statements)
@@ -81,10 +86,13 @@ func (w *Writer) WantFiles(ctx context.Context, x coordinator.Explanation, perRe
 	})
 }
 
-// reservedSize is what a file takes, or may take if its size is not known.
+// reservedSize is an SQL expression for the size of a row of build_files, or for its
+// maximum size if the size is unknown.
 var reservedSize = fmt.Sprintf(`COALESCE(size, CASE kind WHEN 'log' THEN %d ELSE %d END)`, bus.MaxBuildLog, bus.MaxBuildInfo)
 
-// storePackages stores the packages of the build environment, unless they are there or were removed.
+// storePackages stores the package list of the build environment as a build file, and
+// subtracts its size from *room. It does nothing if the list is empty or was stored before,
+// even if it has been dropped since.
 func storePackages(ctx context.Context, tx pgx.Tx, x coordinator.Explanation, room *int64) error {
 	if len(x.Packages) == 0 {
 		return nil
@@ -106,9 +114,11 @@ func storePackages(ctx context.Context, tx pgx.Tx, x coordinator.Explanation, ro
 	return err
 }
 
-// wantFile notes a file, if there is room for it, and returns its number, or 0.
+// wantFile records f as wanted, and returns its id. A new file's size is subtracted from
+// *room; if it does not fit, wantFile returns 0.
 func wantFile(ctx context.Context, tx pgx.Tx, f coordinator.WantedFile, room *int64) (id int64, err error) {
-	// Who has a known file may have changed. A .buildinfo is wanted without its digest.
+	// If the file is already wanted, update the rebuilders that have it. A .buildinfo is
+	// matched by name, because its digest is not known in advance.
 	err = tx.QueryRow(ctx, `
 		UPDATE build_files SET builders = $5 WHERE release = $1 AND kind = $2 AND name = $3 AND (sha256 = $4 OR kind = 'buildinfo') RETURNING id`,
 		f.Release[:], f.Kind, f.Name, f.File.SHA256[:], f.Builders).Scan(&id)
@@ -117,7 +127,7 @@ func wantFile(ctx context.Context, tx pgx.Tx, f coordinator.WantedFile, room *in
 	}
 	size := &f.File.Size
 	need := f.File.Size
-	empty := f.File.SHA256 == sha256.Sum256(nil) // nobody has to bring it
+	empty := f.File.SHA256 == sha256.Sum256(nil) // an empty file needs no upload
 	if need == 0 && !empty {
 		size, need = nil, f.Limit()
 	}
@@ -130,7 +140,8 @@ func wantFile(ctx context.Context, tx pgx.Tx, f coordinator.WantedFile, room *in
 	return id, err
 }
 
-// wantPair notes a comparison with its files, if there is room for both.
+// wantPair records the comparison p and its two files as wanted, if both files fit into
+// *room.
 func wantPair(ctx context.Context, tx pgx.Tx, p coordinator.WantedPair, room *int64) error {
 	if p.First.File.Size+p.Second.File.Size > *room {
 		return nil
@@ -150,7 +161,8 @@ func wantPair(ctx context.Context, tx pgx.Tx, p coordinator.WantedPair, room *in
 	return err
 }
 
-// makeClaimable lets rebuilders take the comparisons of a release whose files are there.
+// makeClaimable makes the release's new comparisons available to rebuilders once both of
+// their files are stored.
 func makeClaimable(ctx context.Context, tx pgx.Tx, release attest.Digest) error {
 	_, err := tx.Exec(ctx, `
 		UPDATE comparisons c SET claimable_at = now()
@@ -159,8 +171,8 @@ func makeClaimable(ctx context.Context, tx pgx.Tx, release attest.Digest) error 
 	return err
 }
 
-// dropOldest removes the files that were wanted first, until all together have at most
-// total bytes.
+// dropOldest deletes the content of the oldest build files, until the remaining files take
+// at most total bytes.
 func dropOldest(ctx context.Context, tx pgx.Tx, total int64) error {
 	rows, err := tx.Query(ctx, `
 		WITH kept AS (SELECT id, sum(`+reservedSize+`) OVER (ORDER BY id DESC) AS so_far FROM build_files WHERE NOT dropped)
@@ -175,9 +187,10 @@ func dropOldest(ctx context.Context, tx pgx.Tx, total int64) error {
 	return touchListIfComparison(ctx, tx, dropped...)
 }
 
-// touchListIfComparison gives the list of packages a new time, as its triggers do, if the text of a
-// comparison is among some files that came or went: the list says which packages have one.
-// It comes last in a transaction, since others wait for the row.
+// touchListIfComparison advances the modification time of the package list, as its triggers
+// do, if one of files is the text of a comparison that was completed or dropped. The list
+// shows which packages have a comparison. Call it last in a transaction, because other
+// transactions wait for the row.
 func touchListIfComparison(ctx context.Context, tx pgx.Tx, files ...int64) error {
 	_, err := tx.Exec(ctx, `
 		UPDATE package_list SET changed_at = GREATEST(date_trunc('second', clock_timestamp()), changed_at + interval '1 second')
@@ -185,18 +198,24 @@ func touchListIfComparison(ctx context.Context, tx pgx.Tx, files ...int64) error
 	return err
 }
 
-// WantedFrom returns the logs and outputs that a rebuilder is to bring.
+// WantedFrom assigns the wanted logs and outputs of releases to rebuilder for upload, and
+// returns them.
 func (w *Writer) WantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
 	return w.wantedFrom(ctx, rebuilder, releases, bus.FileLog, bus.FileOutput)
 }
 
-// AllWantedFrom returns the files of all kinds that a rebuilder is to bring.
+// AllWantedFrom is like [Writer.WantedFrom], but also includes .buildinfo files and
+// published files.
 func (w *Writer) AllWantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest) ([]bus.BuildFile, error) {
 	return w.wantedFrom(ctx, rebuilder, releases, bus.FileLog, bus.FileOutput, bus.FileBuildInfo, bus.FilePublished)
 }
 
-// wantedFrom asks a rebuilder that has failed again after 1, 4, 9 … hours: a mirror may be back, or
-// the policy may name a new one. To be asked again does not extend the hour of the one who is asked.
+// wantedFrom assigns missing files of the given kinds to rebuilder, and returns them. The
+// column bringer holds the assignee. An assignment lasts for uploadTimeout, and a repeated
+// call does not extend it.
+//
+// A rebuilder that has failed to upload a file gets it again after 1, 4, 9 … hours, because
+// a mirror may be back, or the policy may name a new one.
 func (w *Writer) wantedFrom(ctx context.Context, rebuilder string, releases []attest.Digest, kinds ...string) ([]bus.BuildFile, error) {
 	var wanted []bus.BuildFile
 	err := w.txAsync(ctx, "looking for files to request", func(tx pgx.Tx) error {
@@ -219,7 +238,8 @@ func (w *Writer) wantedFrom(ctx context.Context, rebuilder string, releases []at
 	return wanted, err
 }
 
-// NoteMissingFile stores why a rebuilder cannot upload a file that it was asked for.
+// NoteMissingFile records why rebuilder cannot upload a file, and ends the assignment. It
+// returns [coordinator.ErrNotFound] if the file is not assigned to rebuilder.
 func (w *Writer) NoteMissingFile(ctx context.Context, rebuilder string, m bus.MissingFile) error {
 	f := m.File
 	return w.txAsync(ctx, fmt.Sprintf("storing why a file of release %s is missing", f.Release.Short()), func(tx pgx.Tx) error {
@@ -231,16 +251,18 @@ func (w *Writer) NoteMissingFile(ctx context.Context, rebuilder string, m bus.Mi
 	})
 }
 
-// StoreBuildPiece keeps a piece of a file that this rebuilder was asked for. Nothing here
-// waits for the disk: what a crash loses is asked for again.
+// StoreBuildPiece stores a piece of a file that is assigned to rebuilder, or returns
+// [coordinator.ErrNotFound]. After the last piece it verifies the file's digest; on a
+// mismatch it deletes the pieces and returns wrong as true. The commit is asynchronous,
+// because a file that a crash loses is requested again.
 func (w *Writer) StoreBuildPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error) {
 	f := p.File
 	err = w.txAsync(ctx, fmt.Sprintf("storing a piece of a %s of release %s", f.Kind, f.Release.Short()), func(tx pgx.Tx) error {
 		wrong = false
 		var id, size int64
 		var whole bool
-		// Its size is the one that came with its first piece, if it was not known before. So is
-		// the digest of a .buildinfo.
+		// If the file's size was unknown, the first piece sets it, and for a .buildinfo
+		// also the digest.
 		err := tx.QueryRow(ctx, `
 			UPDATE build_files SET size = COALESCE(size, $5), sha256 = $4, asked_at = now()
 			 WHERE release = $1 AND kind = $2 AND name = $3 AND (sha256 = $4 OR kind = 'buildinfo' AND size IS NULL) AND bringer = $6 AND NOT dropped
@@ -264,14 +286,16 @@ func (w *Writer) StoreBuildPiece(ctx context.Context, rebuilder string, p bus.Bu
 	return wrong, err
 }
 
-// completeFile compares a file of which all pieces are there with its digest.
+// completeFile verifies the digest of a file whose pieces are all stored. On a match, it
+// marks the file as whole and advances the comparisons that involve it. On a mismatch, it
+// deletes the pieces and returns wrong as true.
 func completeFile(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) (wrong bool, err error) {
 	rows, err := tx.Query(ctx, `SELECT data FROM build_pieces WHERE file = $1 ORDER BY number`, id)
 	if err != nil {
 		return false, err
 	}
 	hash := sha256.New()
-	var piece pgtype.DriverBytes // the one that was read last
+	var piece pgtype.DriverBytes // valid only until the next row
 	if _, err := pgx.ForEachRow(rows, []any{&piece}, func() error { _, err := hash.Write(piece); return err }); err != nil {
 		return false, err
 	}
@@ -279,7 +303,7 @@ func completeFile(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) (wr
 		if _, err := tx.Exec(ctx, `DELETE FROM build_pieces WHERE file = $1`, id); err != nil {
 			return false, err
 		}
-		// A size that came with the pieces was perhaps as wrong.
+		// If the size came from the uploader, it may be wrong too.
 		_, err := tx.Exec(ctx, `UPDATE build_files SET size = CASE WHEN kind IN ('log', 'buildinfo') THEN NULL ELSE size END WHERE id = $1`, id)
 		return true, err
 	}
@@ -298,7 +322,8 @@ func completeFile(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) (wr
 	return false, makeClaimable(ctx, tx, f.Release)
 }
 
-// storeCause stores what the text of a comparison shows, so that no page has to read all of it.
+// storeCause derives the likely cause of a difference from the text of a comparison, and
+// stores it, so that the dashboard need not read the whole text.
 func storeCause(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) error {
 	var text []byte
 	var published bool
@@ -313,8 +338,8 @@ func storeCause(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) error
 	return err
 }
 
-// ClaimComparison leases the comparison that has waited longest. A comparison is handed out
-// three times at most.
+// ClaimComparison leases to rebuilder the comparison that has been due longest. It returns
+// [coordinator.ErrNotFound] if there is none. A comparison is leased at most three times.
 func (w *Writer) ClaimComparison(ctx context.Context, rebuilder string, lease time.Duration) (*bus.Comparison, error) {
 	err := w.txAsync(ctx, "storing that a rebuilder makes comparisons", func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, `UPDATE comparers SET asked_at = now() WHERE asked_at < now() - interval '30 seconds'`)
@@ -342,7 +367,8 @@ func (w *Writer) ClaimComparison(ctx context.Context, rebuilder string, lease ti
 	return c, err
 }
 
-// FinishComparison notes how a comparison ended, and that its text is wanted.
+// FinishComparison records the outcome of a comparison, and assigns the upload of its text
+// to rebuilder. It returns [coordinator.ErrFenced] if rebuilder no longer holds the lease.
 func (w *Writer) FinishComparison(ctx context.Context, rebuilder string, r bus.ComparisonResult) error {
 	f := r.TextFile()
 	return w.txAsync(ctx, fmt.Sprintf("finishing comparison %d of release %s", r.Number, r.Release.Short()), func(tx pgx.Tx) error {
@@ -366,11 +392,12 @@ func (w *Writer) FinishComparison(ctx context.Context, rebuilder string, r bus.C
 		if err != nil {
 			return err
 		}
-		return touchListIfComparison(ctx, tx, text) // an earlier try may have brought it
+		return touchListIfComparison(ctx, tx, text) // an earlier try may have uploaded the text
 	})
 }
 
-// buildPiece returns a piece of a version of an artifact that is to be compared.
+// buildPiece returns a piece of a built or published file that is stored for a comparison,
+// if its release's embargo is over.
 func (w *Writer) buildPiece(ctx context.Context, p bus.PieceOf) ([]byte, error) {
 	var data []byte
 	err := w.pool.QueryRow(ctx, `
