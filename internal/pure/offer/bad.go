@@ -5,13 +5,13 @@ import "slices"
 // findBad resolves the requests into bad releases and wanted files, and stores them in j
 // and its choices.
 func (j *jointChoice) findBad(requests []Request) error {
-	//  1. A request without a file names a bad release.
+	// A request without a file names a bad release.
 	for _, q := range filter(requests, func(q Request) bool { return q.File == nil }) {
 		if err := j.addNamed(q); err != nil {
 			return err
 		}
 	}
-	//  2. A request with a file names a wanted file.
+	// A request with a file names a wanted file.
 	named := slices.Clone(j.bad)
 	files := filter(requests, func(q Request) bool { return q.File != nil })
 	for _, q := range files {
@@ -22,14 +22,14 @@ func (j *jointChoice) findBad(requests []Request) error {
 		c.wanted = append(c.wanted, c.spanFor(*q.File))
 		j.wanted = append(j.wanted, indexFile{*q.File, c})
 	}
-	//  3. A wanted file also implies a bad release: the release that it replaces.
+	// A wanted file also implies a bad release: the release that it replaces.
 	for _, q := range files {
 		if err := j.addReplaced(q, j.ofSource(named, *q.File)); err != nil {
 			return err
 		}
 	}
-	//  4. Now that all bad releases are known, refuse a wanted file that belongs to one of
-	//     them.
+	// Now that all bad releases are known, refuse a wanted file that belongs to one of
+	// them.
 	for _, q := range files {
 		if c := j.choices[q.Index]; c.isBad[q.File.SHA256] {
 			return c.refuse(q, ErrWithdrawn, *q.File)

@@ -21,20 +21,20 @@ import (
 // take files out.
 func Choose(histories []*History, requests ...Request) ([]*Plan, error) {
 	j := newJointChoice(histories)
-	//  1. Determine the bad releases and the wanted files.
+	// Step 1: determine the bad releases and the wanted files.
 	if err := j.findBad(requests); err != nil {
 		return nil, err
 	}
-	//  2. Each index finds its targets in its own history. Wanted files override them.
+	// Step 2: find each index's targets in its own history. Wanted files override them.
 	for _, c := range j.choices {
 		c.findTargets()
 		for _, wanted := range c.wanted {
 			c.prefer(wanted)
 		}
 	}
-	//  3. Bring the indexes to the same release.
+	// Step 3: bring the indexes to the same release.
 	j.alignTargets()
-	//  4. Derive the files that leave and return, and the permissions that this needs.
+	// Step 4: derive the files that leave and return, and the permissions that this needs.
 	var plans []*Plan
 	for _, c := range j.choices {
 		plans = append(plans, c.plan())

@@ -155,7 +155,8 @@ func appendLower(to []byte, text string) []byte {
 	return to
 }
 
-// equalFoldASCII compares a text with an ASCII word in any case. The lengths keep out letters such as ſ.
+// equalFoldASCII reports whether text equals the ASCII string word, ignoring case.
+// Comparing the lengths excludes non-ASCII letters such as ſ, which Unicode folds to s.
 func equalFoldASCII(text, word string) bool {
 	return len(text) == len(word) && strings.EqualFold(text, word)
 }
