@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-var errOtherEntry = errors.New("it does not have the form that reprosign publish writes")
+var errNonCanonicalEntry = errors.New("it does not have the form that reprosign publish writes")
 
 // Entry returns the identity of the package. Only the package file shows whether the lines are true.
 func (l Lines) Entry() (repoindex.Entry, error) {
@@ -39,7 +39,7 @@ func (l Lines) parse() (repoindex.Entry, error) {
 	c.between(" installed=", "<format>")
 	p.SourceRPM = c.between("<rpm:sourcerpm>", "<")
 	if c.hasFailed || size == 0 || errors.Join(errEpoch, errDigest, errSize, p.checkIdentity()) != nil {
-		return repoindex.Entry{}, errOtherEntry
+		return repoindex.Entry{}, errNonCanonicalEntry
 	}
 	at, err := rpmname.ParsePath(file)
 	if err != nil {

@@ -40,7 +40,7 @@ func (p *Package) Lines(at rpmname.Path) (Lines, error) {
 	}
 	p.writePrimary(&primary, at)
 
-	p.beginFurther(&other)
+	p.writePackageStart(&other)
 	other.markup("</package>")
 
 	var lines Lines
@@ -101,7 +101,7 @@ func (p *Package) writePrimary(l *line, at rpmname.Path) {
 }
 
 func (p *Package) writeFiles(l *line) {
-	p.beginFurther(l)
+	p.writePackageStart(l)
 	for _, f := range p.Files {
 		f.write(l)
 	}
@@ -112,8 +112,8 @@ func (p *Package) writeVersion(l *line) {
 	l.markupf(`<version epoch="%d" ver="%s" rel="%s"/>`, p.Epoch, p.Version, p.Release)
 }
 
-// beginFurther begins a line of filelists or other. Clients find its package by the digest.
-func (p *Package) beginFurther(l *line) {
+// writePackageStart begins a line of filelists or other. Clients find its package by the digest.
+func (p *Package) writePackageStart(l *line) {
 	l.markup(`<package pkgid="`, p.SHA256.String(), `" name="`, p.Name, `" arch="`, p.Architecture, `">`)
 	p.writeVersion(l)
 }
@@ -133,7 +133,7 @@ func (r Relation) write(l *line) {
 	l.markup("<rpm:entry")
 	l.attribute("name", r.Name)
 	if r.Comparison != "" && r.Version != "" {
-		epoch, version, release := splitRequired(r.Version)
+		epoch, version, release := splitRelationVersion(r.Version)
 		l.attribute("flags", r.Comparison)
 		l.attribute("epoch", epoch)
 		l.attribute("ver", version)
@@ -147,8 +147,8 @@ func (r Relation) write(l *line) {
 	l.markup("/>")
 }
 
-// splitRequired splits the version in a relation, which may be any text. Clients join the parts again.
-func splitRequired(text string) (epoch, version, release string) {
+// splitRelationVersion splits the version in a relation, which may be any text. Clients join the parts again.
+func splitRelationVersion(text string) (epoch, version, release string) {
 	epoch, rest, hasColon := strings.Cut(text, ":")
 	if _, err := strconv.ParseUint(epoch, 10, 32); err != nil || !hasColon {
 		epoch = "0"

@@ -29,7 +29,7 @@ func (r *Repomd) Read(open func(repoindex.File) (io.ReadCloser, error), each fun
 			return fmt.Errorf("list %s: %w", l.Name, err)
 		}
 		defer file.Close() //nolint:gocritic // All lists stay open until the end.
-		readers[i], err = beginList(file, l, lists[i])
+		readers[i], err = newListReader(file, l, lists[i])
 		if err != nil {
 			return fmt.Errorf("list %s: %w", l.Name, err)
 		}
@@ -109,23 +109,23 @@ type listReader struct {
 	form     listForm
 	packages int // as its head says
 
-	packed, unpacked *measured
-	afterMember      *bufio.Reader // from which gzip takes no byte too many
+	packed, unpacked *hashingReader
+	compressed       *bufio.Reader // from which gzip takes no byte too many
 	lines            *bufio.Scanner
 }
 
-var errOtherList = malformed(errors.New("it is not exactly as reprosign publish writes it"))
+var errNonCanonicalList = malformed(errors.New("it is not exactly as reprosign publish writes it"))
 
-// beginList reads the head of a list.
-func beginList(file io.Reader, l List, form listForm) (*listReader, error) {
-	r := &listReader{list: l, form: form, packed: measure(file, l.Size)}
-	r.afterMember = bufio.NewReader(r.packed)
-	member, err := gzip.NewReader(r.afterMember)
+// newListReader reads the head of a list.
+func newListReader(file io.Reader, l List, form listForm) (*listReader, error) {
+	r := &listReader{list: l, form: form, packed: newHashingReader(file, l.Size)}
+	r.compressed = bufio.NewReader(r.packed)
+	member, err := gzip.NewReader(r.compressed)
 	if err != nil {
-		return nil, r.explain(err)
+		return nil, r.classify(err)
 	}
 	member.Multistream(false) // Some clients would read a second member, and others would not.
-	r.unpacked = measure(member, l.UnpackedSize)
+	r.unpacked = newHashingReader(member, l.UnpackedSize)
 	r.lines = bufio.NewScanner(r.unpacked)
 	r.lines.Buffer(make([]byte, bufio.MaxScanTokenSize), MaxLine+len("\n"))
 	r.lines.Split(splitAfterLine)
@@ -141,7 +141,7 @@ func beginList(file io.Reader, l List, form listForm) (*listReader, error) {
 	_, count, _ := strings.Cut(head.String(), ` packages="`)
 	r.packages, err = strconv.Atoi(strings.TrimSuffix(count, "\">\n"))
 	if err != nil || r.packages < 0 || head.String() != form.head(r.packages) {
-		return nil, errOtherList
+		return nil, errNonCanonicalList
 	}
 	if r.packages > MaxPackages {
 		return nil, errTooManyPackages
@@ -166,13 +166,13 @@ func (r *listReader) nextLine() (string, error) {
 		return r.lines.Text(), nil
 	}
 	if err := r.lines.Err(); err != nil {
-		return "", r.explain(err)
+		return "", r.classify(err)
 	}
-	return "", errOtherList
+	return "", errNonCanonicalList
 }
 
-// explain tells a damaged list from a download that has failed, which the caller may repeat.
-func (r *listReader) explain(err error) error {
+// classify tells a damaged list from a download that has failed, which the caller may repeat.
+func (r *listReader) classify(err error) error {
 	if r.packed.err != nil {
 		return r.packed.err
 	}
@@ -186,33 +186,33 @@ func (r *listReader) finish() error {
 		return err
 	}
 	if tail != r.form.tail() || r.lines.Scan() {
-		return errOtherList
+		return errNonCanonicalList
 	}
 	if err := r.lines.Err(); err != nil {
-		return r.explain(err)
+		return r.classify(err)
 	}
-	if _, err := r.afterMember.ReadByte(); !errors.Is(err, io.EOF) {
-		return r.explain(errors.New("other data follow its first gzip member"))
+	if _, err := r.compressed.ReadByte(); !errors.Is(err, io.EOF) {
+		return r.classify(errors.New("other data follow its first gzip member"))
 	}
-	if !r.packed.is(r.list.SHA256, r.list.Size) || !r.unpacked.is(r.list.UnpackedSHA256, r.list.UnpackedSize) {
+	if !r.packed.matches(r.list.SHA256, r.list.Size) || !r.unpacked.matches(r.list.UnpackedSHA256, r.list.UnpackedSize) {
 		return malformed(errors.New("it has another size or digest than repomd.xml states"))
 	}
 	return nil
 }
 
-// measured counts and hashes what it reads. It ends one byte after the expected size.
-type measured struct {
+// hashingReader counts and hashes what it reads. It ends one byte after the expected size.
+type hashingReader struct {
 	from   io.Reader
 	size   int64
 	digest hash.Hash
 	err    error // of from, except for its end
 }
 
-func measure(from io.Reader, expected int64) *measured {
-	return &measured{from: io.LimitReader(from, expected+1), digest: sha256.New()}
+func newHashingReader(from io.Reader, expected int64) *hashingReader {
+	return &hashingReader{from: io.LimitReader(from, expected+1), digest: sha256.New()}
 }
 
-func (m *measured) Read(p []byte) (int, error) {
+func (m *hashingReader) Read(p []byte) (int, error) {
 	n, err := m.from.Read(p)
 	m.size += int64(n)
 	m.digest.Write(p[:n])
@@ -222,6 +222,6 @@ func (m *measured) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (m *measured) is(digest attest.Digest, size int64) bool {
+func (m *hashingReader) matches(digest attest.Digest, size int64) bool {
 	return m.size == size && attest.Digest(m.digest.Sum(nil)) == digest
 }

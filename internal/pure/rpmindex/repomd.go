@@ -75,7 +75,7 @@ var (
 	listValues    = regexp.MustCompile(`(?s)>([0-9a-f]{64})</checksum>.*?>([0-9a-f]{64})<.*?<size>([0-9]{1,18})<.*?<open-size>([0-9]{1,18})<`)
 )
 
-var errOtherRepomd = malformed(errors.New("repomd.xml is not exactly as reprosign publish writes it; " +
+var errNonCanonicalRepomd = malformed(errors.New("repomd.xml is not exactly as reprosign publish writes it; " +
 	"the index of another tool, such as createrepo_c, is never signed, so pass the packages to reprosign publish"))
 
 func malformed(err error) error { return fmt.Errorf("%w: %w", repoindex.ErrMalformed, err) }
@@ -83,13 +83,13 @@ func malformed(err error) error { return fmt.Errorf("%w: %w", repoindex.ErrMalfo
 // ParseRepomd accepts only what [Repomd.Encode] writes. Its errors wrap [repoindex.ErrMalformed].
 func ParseRepomd(content []byte) (*Repomd, error) {
 	if len(content) > MaxRepomd {
-		return nil, errOtherRepomd
+		return nil, errNonCanonicalRepomd
 	}
 	r := &Repomd{}
 	revision := revisionValue.FindSubmatch(content)
 	found := listValues.FindAllSubmatch(content, -1)
 	if revision == nil || len(found) != len(r.Lists) {
-		return nil, errOtherRepomd
+		return nil, errNonCanonicalRepomd
 	}
 	r.Date = time.Unix(numberIn(revision[1]), 0).UTC()
 	if keep := keepValue.FindSubmatch(content); keep != nil {
@@ -98,7 +98,7 @@ func ParseRepomd(content []byte) (*Repomd, error) {
 	for i, values := range found {
 		l := &r.Lists[i]
 		if err := errors.Join(l.SHA256.UnmarshalText(values[1]), l.UnpackedSHA256.UnmarshalText(values[2])); err != nil {
-			return nil, errOtherRepomd
+			return nil, errNonCanonicalRepomd
 		}
 		l.Name = listName(lists[i].kind, l.SHA256)
 		l.Size = numberIn(values[3])
@@ -108,7 +108,7 @@ func ParseRepomd(content []byte) (*Repomd, error) {
 		}
 	}
 	if !bytes.Equal(r.Encode(), content) {
-		return nil, errOtherRepomd
+		return nil, errNonCanonicalRepomd
 	}
 	return r, nil
 }

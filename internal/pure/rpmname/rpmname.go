@@ -67,15 +67,15 @@ func IsFileName(name string) bool {
 func ParsePath(text string) (Path, error) {
 	parts := strings.Split(text, "/")
 	if len(parts) != 4 || parts[0] != Pool || !IsFileName(parts[3]) {
-		return Path{}, errOtherPath(text)
+		return Path{}, errMalformedPath(text)
 	}
 	header, certificate, hasCertificate := strings.Cut(parts[2], "-")
 	if hasCertificate && attest.CheckFingerprint(certificate) != nil {
-		return Path{}, errOtherPath(text)
+		return Path{}, errMalformedPath(text)
 	}
 	p := Path{Certificate: certificate, FileName: parts[3]}
 	if p.Built.UnmarshalText([]byte(parts[1])) != nil || p.Header.UnmarshalText([]byte(header)) != nil {
-		return Path{}, errOtherPath(text)
+		return Path{}, errMalformedPath(text)
 	}
 	return p, nil
 }
@@ -90,6 +90,6 @@ func Abbreviate(path string) string {
 	return Pool + "/" + p.Built.Short() + "*/*/" + p.FileName
 }
 
-func errOtherPath(text string) error {
+func errMalformedPath(text string) error {
 	return fmt.Errorf("%.300q is not a path of the form %s/BUILT/HEADER-KEY/NAME.rpm", text, Pool)
 }

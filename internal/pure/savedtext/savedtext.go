@@ -36,7 +36,7 @@ func Normalize(saved []byte) []byte {
 // Decode returns a text in UTF-8, without a byte-order mark, and changes nothing else. Windows
 // PowerShell writes UTF-16.
 func Decode(saved []byte) []byte {
-	if order := orderOfUTF16(saved); order != nil {
+	if order := detectUTF16(saved); order != nil {
 		units := make([]uint16, len(saved)/2)
 		for i := range units {
 			units[i] = order.Uint16(saved[2*i:])
@@ -46,8 +46,8 @@ func Decode(saved []byte) []byte {
 	return bytes.TrimPrefix(saved, []byte(byteOrderMark))
 }
 
-// orderOfUTF16 returns nil unless a text begins with a byte-order mark or two Latin characters in UTF-16.
-func orderOfUTF16(text []byte) binary.ByteOrder {
+// detectUTF16 returns nil unless a text begins with a byte-order mark or two Latin characters in UTF-16.
+func detectUTF16(text []byte) binary.ByteOrder {
 	if len(text) == 0 || len(text)%2 != 0 {
 		return nil
 	}

@@ -36,7 +36,7 @@ func FullDisk(what, place string) Finding {
 // OfDisk reports the space that is left in a directory for users other than root. what says what
 // is stored there.
 func OfDisk(what, dir string) Finding {
-	s, err := diskOf(dir)
+	s, err := statDisk(dir)
 	if err != nil {
 		return Finding{Level: Problem, Topic: Disk, Name: what, Text: "the disk of " + what + " cannot be read", Detail: dir + ": " + err.Error()}
 	}
@@ -48,7 +48,7 @@ func OfDisk(what, dir string) Finding {
 func FreeBytes(dirs ...string) int64 {
 	var free []int64
 	for _, dir := range dirs {
-		if s, err := diskOf(dir); err == nil && s.Blocks > 0 {
+		if s, err := statDisk(dir); err == nil && s.Blocks > 0 {
 			free = append(free, int64(min(s.Bavail*uint64(s.Bsize), math.MaxInt64)))
 		}
 	}
@@ -58,7 +58,7 @@ func FreeBytes(dirs ...string) int64 {
 	return slices.Min(free)
 }
 
-func diskOf(dir string) (s unix.Statfs_t, err error) {
+func statDisk(dir string) (s unix.Statfs_t, err error) {
 	err = unix.Statfs(dir, &s)
 	// What does not exist yet, or belongs to another user, is usually on the disk of its parent.
 	for at := dir; (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)) && at != filepath.Dir(at); {
