@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// maxSpelling is the longest text that is respelled, and the longest result, in bytes.
-// [Fault.String] would cut off a longer one.
+// maxSpelling limits both the input and the result of [rpmKind.respell], in bytes.
+// [Fault.String] would truncate a longer result.
 const maxSpelling = 200
 
 // rpmArchitectures translates Debian's architectures. The wildcards, which match every package, map to "".
@@ -23,7 +23,8 @@ var rpmOperators = map[string]string{"<<": "<", ">>": ">", "==": "=", "=>": ">="
 // connectives translates other spellings of the operators of a rich dependency.
 var connectives = map[string]string{"|": "or", "||": "or", "&&": "and"}
 
-// These match the parts of a dependency in the spelling of any package manager, once its blanks are squeezed.
+// These patterns match the parts of a dependency in the syntax of any package manager. The
+// text must have gone through squeezeBlanks.
 var (
 	looseName          = regexp.MustCompile(`\A[^ ()<=>!|&,\[]+(?:\((?:[^ ()<=>][^ ()]*)?\))*`)
 	looseCondition     = regexp.MustCompile(`\A ?(?:\( ?)?([<=>]+) ?([^ ()<=>|&,\[]+)`)
@@ -32,16 +33,18 @@ var (
 	looseConnective    = regexp.MustCompile(`\A(?i) ?(\|\|?|&&) ?|\A (and|or|if|unless|else|with|without) `)
 )
 
-// respell returns a dependency without fault or doubt that means what r probably means, or "".
-// architecture is that of the package.
+// respell returns a corrected dependency that has the probable meaning of r and causes
+// neither a fault nor a doubt, or "" if it finds none. architecture is the package's
+// architecture.
 func (k rpmKind) respell(r relation, architecture string) string {
 	text := r.rpmText()
 	if len(text) > maxSpelling {
 		return ""
 	}
 	spelling := k.translate(text, architecture)
-	// The packaging tool would store the spelling wrongly again if it has done so with the same text, or if
-	// it may leave versions in names. All tools store a rich dependency unchanged.
+	// The packaging tool would store the correction wrongly again if it equals the original
+	// text, or if the tool may leave versions inside names. All tools store a rich
+	// dependency unchanged, so put the correction in parentheses in these cases.
 	mayLeaveVersions := text == r.name && (blanks.occursIn(text) || strings.HasPrefix(text, "("))
 	needsParentheses := spelling == text || mayLeaveVersions && blanks.occursIn(spelling)
 	if needsParentheses && !strings.HasPrefix(spelling, "(") {
@@ -93,8 +96,8 @@ func joinRich(words []string) string {
 	return "(" + strings.Join(words, " ") + ")"
 }
 
-// looseParser reads dependencies in the spelling of any package manager. Its methods return what they have
-// read in rpm's spelling, or "" if that is unknown.
+// looseParser parses dependencies in the syntax of any package manager. Its read methods
+// return the consumed part in rpm's syntax, or "" if they cannot translate it.
 type looseParser struct {
 	rest         string // the unread text
 	architecture string // of the package
@@ -160,7 +163,8 @@ func (l *looseParser) readCondition() string {
 	return " " + cmp.Or(rpmOperators[operator], operator) + " " + version
 }
 
-// includesPackage reports whether a list of Debian's architectures includes that of the package.
+// includesPackage reports whether list, a space-separated list of Debian architectures,
+// includes the package's architecture.
 func (l *looseParser) includesPackage(list string) bool {
 	for name := range strings.FieldsSeq(list) {
 		if translated, isKnown := rpmArchitectures[name]; isKnown && (translated == "" || translated == l.architecture) {

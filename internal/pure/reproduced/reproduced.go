@@ -1,15 +1,18 @@
-// Package reproduced says when a decided file may be called reproduced. It changes no decision: a
-// suite with a threshold of 1 also signs a file that nobody has compared with another build.
+// Package reproduced defines when a decided file may be called reproduced. It does not
+// affect decisions: a suite with a threshold of 1 also signs a file that nobody has
+// compared with another build.
 package reproduced
 
 import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// BuiltOnce is what commands and pages call a decided file that is not reproduced.
+// BuiltOnce is the label that commands and web pages show for a decided file that is not
+// reproduced.
 const BuiltOnce = "built once, not compared"
 
-// ByOperators reports whether so many different operators reproduce a file without a claim.
+// ByOperators reports whether the agreement of this many different operators makes a file
+// reproduced, even without a claim.
 func ByOperators(operators int) bool { return operators >= 2 }
 
 // BySuite reports whether every file that a suite with these settings signs is reproduced.
@@ -25,14 +28,16 @@ func File(operators int, claim *attest.Claim, name string) bool {
 	return ByOperators(operators) || operators == 1 && isClaimed(claim, name)
 }
 
-// MeasuresPublished reports whether a request compares rebuilds with packages that users get already,
-// whatever the result is. A public claim for a Git tag is no such request: CI of a public project shows its
-// files to everybody, but they still wait for their signature. If they differ, CI may be compromised.
+// MeasuresPublished reports whether r only measures the reproducibility of packages that
+// users already get, whatever the result is. This is false for a Git tag with a public
+// claim: the CI of a public project shows its files to everybody, but they still await
+// their signature, and a mismatch may mean that CI is compromised.
 func MeasuresPublished(r attest.Request) bool {
 	return r.ClaimPublic && r.Recipe.Backend != attest.GitBackend
 }
 
-// isClaimed compares no bytes, because a release that contradicts its claim is never decided.
+// isClaimed reports whether claim covers the file called name. It compares no digests,
+// because a release that contradicts its claim is never decided.
 func isClaimed(claim *attest.Claim, name string) bool {
 	if claim == nil {
 		return false

@@ -13,7 +13,8 @@ import (
 
 var errNonCanonicalEntry = errors.New("it does not have the form that reprosign publish writes")
 
-// Entry returns the identity of the package. Only the package file shows whether the lines are true.
+// Entry parses the identity of the package from the lines. It does not check that the lines
+// describe the package truthfully, which takes the package file.
 func (l Lines) Entry() (repoindex.Entry, error) {
 	e, err := l.parse()
 	if err != nil {
@@ -23,7 +24,8 @@ func (l Lines) Entry() (repoindex.Entry, error) {
 	return e, nil
 }
 
-// parse is like [Lines.Entry], but leaves out Text, which takes longer than all other fields.
+// parse is like [Lines.Entry], but leaves Text unset, because computing it takes longer
+// than all other fields.
 func (l Lines) parse() (repoindex.Entry, error) {
 	c := cursor{rest: l[0]}
 	var p Package
@@ -64,8 +66,9 @@ type cursor struct {
 	hasFailed bool
 }
 
-// between requires the text before, and returns what follows it up to the text after. It returns a copy,
-// because the caller keeps the field and must not keep the whole line.
+// between consumes the prefix before and everything through the next occurrence of after,
+// and returns the text between the two. If either is missing, it sets c.hasFailed. The
+// result is a copy, so that keeping it does not keep the whole line in memory.
 func (c *cursor) between(before, after string) string {
 	rest, hasBefore := strings.CutPrefix(c.rest, before)
 	field, rest, hasAfter := strings.Cut(rest, after)

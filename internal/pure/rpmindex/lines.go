@@ -22,8 +22,8 @@ func (l Lines) ID() repoindex.TextID {
 	return blake2b.Sum256([]byte(strings.Join(l[:], "\n")))
 }
 
-// Lines returns the entries of a package that lies at a path. It refuses a package that clients could not
-// read as its header has it.
+// Lines returns the entries of p in the three lists, for a package stored at the path at.
+// It returns an error if the lists cannot represent the package's header faithfully.
 func (p *Package) Lines(at rpmname.Path) (Lines, error) {
 	if err := p.checkIdentity(); err != nil {
 		return Lines{}, err
@@ -32,8 +32,9 @@ func (p *Package) Lines(at rpmname.Path) (Lines, error) {
 		return Lines{}, fmt.Errorf("%.300q cannot be the name of a package in a repository", at.FileName)
 	}
 	var primary, filelists, other line
-	// Many files can share one long directory, so the paths may be far larger than the header. Once they fit
-	// into filelists, it is safe to search each of them for the primary list.
+	// Write filelists first. Many files can share one long directory name, so the paths may
+	// be far larger than the header. If they fit into filelists, it is affordable to scan
+	// them all for the primary list.
 	p.writeFiles(&filelists)
 	if filelists.err != nil {
 		return Lines{}, filelists.err
@@ -68,7 +69,8 @@ func (p *Package) checkIdentity() error {
 	return nil
 }
 
-// writePrimary begins with the fields that [Lines.Entry] reads.
+// writePrimary writes p's line of the primary list. The line begins with the fields that
+// [Lines.Entry] reads.
 func (p *Package) writePrimary(l *line, at rpmname.Path) {
 	l.markup(`<package type="rpm"><name>`, p.Name, "</name><arch>", p.Architecture, "</arch>")
 	p.writeVersion(l)
@@ -112,7 +114,8 @@ func (p *Package) writeVersion(l *line) {
 	l.markupf(`<version epoch="%d" ver="%s" rel="%s"/>`, p.Epoch, p.Version, p.Release)
 }
 
-// writePackageStart begins a line of filelists or other. Clients find its package by the digest.
+// writePackageStart writes the beginning of p's line in the list filelists or other.
+// Clients match the line to its package by the digest.
 func (p *Package) writePackageStart(l *line) {
 	l.markup(`<package pkgid="`, p.SHA256.String(), `" name="`, p.Name, `" arch="`, p.Architecture, `">`)
 	p.writeVersion(l)
@@ -147,7 +150,8 @@ func (r Relation) write(l *line) {
 	l.markup("/>")
 }
 
-// splitRelationVersion splits the version in a relation, which may be any text. Clients join the parts again.
+// splitRelationVersion splits the version in a relation, which may be any text, into its
+// parts. A missing epoch becomes "0". Clients join the parts again.
 func splitRelationVersion(text string) (epoch, version, release string) {
 	epoch, rest, hasColon := strings.Cut(text, ":")
 	if _, err := strconv.ParseUint(epoch, 10, 32); err != nil || !hasColon {
@@ -161,8 +165,10 @@ func splitRelationVersion(text string) (epoch, version, release string) {
 	return epoch, rest[:hyphen], rest[hyphen+1:]
 }
 
-// isPrimary reports whether the primary list has a file too. Clients may read no other list when a package
-// requires a path. Distributions require only these files of /usr, but vendors also require paths in /opt.
+// isPrimary reports whether f is also listed in the primary list, which may be the only
+// list that clients read to resolve a dependency on a path. It includes all absolute paths
+// outside /usr, because vendors also depend on paths in /opt. Within /usr, it includes only
+// the paths that distributions depend on.
 func (f File) isPrimary() bool {
 	if !strings.HasPrefix(f.Directory, "/usr/") {
 		return strings.HasPrefix(f.Directory, "/")

@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
-// Package is what the lists say of an rpm package. The header of the package has all of it, except for the
-// fields about the file.
+// Package holds the metadata that the lists contain about an rpm package. All of it comes
+// from the package's header, except for the fields that describe the file.
 type Package struct {
 	Name, Version, Release string
 	Epoch                  uint32
@@ -55,8 +55,9 @@ func (p *Package) FullVersion() string {
 	return strconv.FormatUint(uint64(p.Epoch), 10) + ":" + version
 }
 
-// Source returns the name and the version of the source rpm, which has no epoch. A package that names no
-// source in the usual way is its own source.
+// Source returns the name and the version of the source rpm. The version has no epoch. If
+// SourceRPM is not the conventional file name of a source rpm, the package counts as its
+// own source.
 func (p *Package) Source() (name, version string) {
 	name, version, ok := rpmname.SplitSource(p.SourceRPM)
 	if !ok || !isWord(name+"-"+version) {
@@ -68,7 +69,8 @@ func (p *Package) Source() (name, version string) {
 // maxWord bounds the name, the version, the release and the architecture of a package, in bytes.
 const maxWord = 255
 
-// isWord reports whether a text can identify a package. Such a text needs no escape in XML.
+// isWord reports whether text is valid as a package's name, version, release or
+// architecture. Such a text needs no escaping in XML.
 func isWord(text string) bool {
 	isOther := func(r rune) bool {
 		isAlphanumeric := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9'

@@ -19,8 +19,9 @@ import (
 // MaxPackages bounds the packages of one index.
 const MaxPackages = 250_000
 
-// Read calls each for every package, and stops at the first error. It reads the three lists side by side,
-// and compares them with their digests at the end. So do not use the packages before Read returns nil.
+// Read opens the lists with open, calls each for every package, and stops at the first
+// error. It reads the three lists in lockstep, and verifies their digests only at the end.
+// So the caller must not rely on the packages until Read has returned nil.
 func (r *Repomd) Read(open func(repoindex.File) (io.ReadCloser, error), each func(repoindex.Entry, Lines) error) error {
 	var readers [len(lists)]*listReader
 	for i, l := range r.Lists {
@@ -74,8 +75,9 @@ func readPackages(readers [len(lists)]*listReader, each func(repoindex.Entry, Li
 	return nil
 }
 
-// CheckEntries returns the error that [Repomd.Read] would return for lists that [WriteLists] has written, if they
-// have these entries in this order. So the writer need not unpack its lists again to check them.
+// CheckEntries returns the error that [Repomd.Read] would return for lists that
+// [WriteLists] has written with these entries in this order. It saves the writer from
+// unpacking its own lists to check them.
 func CheckEntries(entries []repoindex.Entry) error {
 	if len(entries) > MaxPackages {
 		return errTooManyPackages
@@ -103,20 +105,21 @@ func checkOrder(previous, next repoindex.Entry) error {
 	return nil
 }
 
-// listReader returns the lines of one list.
+// listReader reads the lines of one gzip-compressed list, and verifies the list's digests.
 type listReader struct {
 	list     List
 	form     listForm
-	packages int // as its head says
+	packages int // the number of packages that the list's head declares
 
 	packed, unpacked *hashingReader
-	compressed       *bufio.Reader // from which gzip takes no byte too many
+	compressed       *bufio.Reader // gzip does not read ahead here, so trailing data can be detected
 	lines            *bufio.Scanner
 }
 
 var errNonCanonicalList = malformed(errors.New("it is not exactly as reprosign publish writes it"))
 
-// newListReader reads the head of a list.
+// newListReader returns a reader for the list l, whose compressed content is file. It reads
+// and checks the head of the list.
 func newListReader(file io.Reader, l List, form listForm) (*listReader, error) {
 	r := &listReader{list: l, form: form, packed: newHashingReader(file, l.Size)}
 	r.compressed = bufio.NewReader(r.packed)
@@ -149,7 +152,8 @@ func newListReader(file io.Reader, l List, form listForm) (*listReader, error) {
 	return r, nil
 }
 
-// splitAfterLine keeps the line end, and yields no line without one.
+// splitAfterLine is a [bufio.SplitFunc] that keeps the line feed, and fails if the last
+// line has none.
 func splitAfterLine(data []byte, isAtEnd bool) (int, []byte, error) {
 	length := bytes.IndexByte(data, '\n') + 1
 	if length > 0 {
@@ -171,7 +175,8 @@ func (r *listReader) nextLine() (string, error) {
 	return "", errNonCanonicalList
 }
 
-// classify tells a damaged list from a download that has failed, which the caller may repeat.
+// classify returns the underlying read error if the download has failed, which the caller
+// may retry. Otherwise the list is damaged, and it returns err marked as malformed.
 func (r *listReader) classify(err error) error {
 	if r.packed.err != nil {
 		return r.packed.err
@@ -179,7 +184,8 @@ func (r *listReader) classify(err error) error {
 	return malformed(err)
 }
 
-// finish requires that only the tail follows the last package, and that the list has its digests.
+// finish checks that only the closing tag follows the last package, and that the list has
+// the sizes and digests that repomd.xml states.
 func (r *listReader) finish() error {
 	tail, err := r.nextLine()
 	if err != nil {
@@ -200,12 +206,13 @@ func (r *listReader) finish() error {
 	return nil
 }
 
-// hashingReader counts and hashes what it reads. It ends one byte after the expected size.
+// hashingReader counts and hashes the bytes that it reads. It stops one byte after the
+// expected size, which is enough to detect excess data.
 type hashingReader struct {
 	from   io.Reader
 	size   int64
 	digest hash.Hash
-	err    error // of from, except for its end
+	err    error // the last read error other than io.EOF
 }
 
 func newHashingReader(from io.Reader, expected int64) *hashingReader {

@@ -23,7 +23,8 @@ const (
 // Repomd is the file repomd.xml, which is signed.
 type Repomd struct {
 	Date time.Time // its revision, in whole seconds
-	// Keep says how many versions of a package are listed, as [indexrecord.KeepField] does. It may be empty.
+	// Keep is the number of versions per package that the index keeps, as a value of
+	// [indexrecord.KeepField]. It may be empty.
 	Keep  string
 	Lists [len(lists)]List
 }
@@ -37,7 +38,8 @@ type List struct {
 	UnpackedSize   int64
 }
 
-// listName returns the name of a packed list. A cache can keep a file with such a name for ever.
+// listName returns the file name of a compressed list. The name contains the digest, so the
+// file may be cached indefinitely.
 func listName(kind string, digest attest.Digest) string {
 	return digest.String() + "-" + kind + ".xml.gz"
 }
@@ -68,7 +70,8 @@ const dataElement = `  <data type="%s">
   </data>
 `
 
-// These find the values in repomd.xml. They need not be strict, because [ParseRepomd] writes the file again.
+// These patterns extract the values from repomd.xml. They need not be strict, because
+// [ParseRepomd] re-encodes the file and compares the bytes.
 var (
 	revisionValue = regexp.MustCompile(`<revision>([0-9]{1,11})<`)
 	keepValue     = regexp.MustCompile(indexrecord.KeepField + `: (all|[0-9]{1,19}) `)
@@ -80,7 +83,8 @@ var errNonCanonicalRepomd = malformed(errors.New("repomd.xml is not exactly as r
 
 func malformed(err error) error { return fmt.Errorf("%w: %w", repoindex.ErrMalformed, err) }
 
-// ParseRepomd accepts only what [Repomd.Encode] writes. Its errors wrap [repoindex.ErrMalformed].
+// ParseRepomd parses repomd.xml. It accepts only the exact bytes that [Repomd.Encode]
+// writes. Its errors wrap [repoindex.ErrMalformed].
 func ParseRepomd(content []byte) (*Repomd, error) {
 	if len(content) > MaxRepomd {
 		return nil, errNonCanonicalRepomd

@@ -49,7 +49,8 @@ type Packed struct {
 	Content []byte
 }
 
-// WriteLists returns the three lists with some packages, in the order of [Repomd].Lists.
+// WriteLists sorts packages, and returns the three compressed lists in the order of
+// [Repomd].Lists.
 func WriteLists(packages []Lines) (packed [len(lists)]Packed, _ error) {
 	sorted, err := sortLines(packages)
 	if err != nil {

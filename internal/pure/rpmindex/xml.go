@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// line collects one line of XML. After the first error it takes nothing more, so a header that repeats a
-// long directory for many files costs no more than [MaxLine].
+// line builds one line of XML. After the first error it ignores further writes, so a header
+// that repeats a long directory for many files costs no more than [MaxLine] bytes.
 type line struct {
 	strings.Builder
 
@@ -23,7 +23,7 @@ func (l *line) markup(parts ...string) {
 		if l.err != nil {
 			return
 		}
-		_, _ = l.WriteString(part) // A builder takes all text.
+		_, _ = l.WriteString(part) // a strings.Builder never fails
 	}
 }
 
@@ -34,7 +34,8 @@ func (l *line) markupf(format string, args ...any) { l.markup(fmt.Sprintf(format
 // escaper also escapes line ends, so that each package stays on one line.
 var escaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "\t", "&#9;", "\n", "&#10;", "\r", "&#13;")
 
-// text appends a value that clients must get exactly. what names the value in an error.
+// text appends value with escaping, and sets l.err if XML cannot represent it exactly. what
+// names the value in that error.
 func (l *line) text(what, value string) {
 	switch {
 	case l.err != nil:
@@ -64,7 +65,8 @@ func (l *line) element(name, value string) {
 	l.markup("</", name, ">")
 }
 
-// prose appends an element that only people read. It replaces the characters that XML cannot hold.
+// prose appends an element with descriptive text that only people read. It replaces the
+// characters that XML cannot hold instead of failing.
 func (l *line) prose(name, value string) {
 	replace := func(r rune) rune {
 		if isNotInXML(r) {

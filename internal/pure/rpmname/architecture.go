@@ -28,9 +28,9 @@ var families = [][]string{
 	{"m68k"},
 }
 
-// Family returns the architectures between which some machine chooses, including architecture itself, with the
-// most preferred first. It returns nil for noarch, for src, and for a name that clients do not know. The
-// caller must not change the result.
+// Family returns the compatible architectures among which a machine may choose, including
+// architecture itself, the most preferred first. It returns nil for noarch, for src, and
+// for a name that clients do not know. The caller must not change the result.
 func Family(architecture string) []string {
 	for _, family := range families {
 		if slices.Contains(family, architecture) {

@@ -1,5 +1,6 @@
-// Package rpmname says under which name, architecture and path an index for dnf and zypper lists a package
-// (docs/spec/rpm-index.md). It is apart from package rpmindex, so that readers of the log link no parser.
+// Package rpmname defines the name, architecture and path under which an index for dnf and
+// zypper lists a package (docs/spec/rpm-index.md). It is separate from package rpmindex, so
+// that readers of the log need not link a parser.
 package rpmname
 
 import (
@@ -21,19 +22,22 @@ func Listed(name, architecture string) string {
 	return name
 }
 
-// Pool is the directory of a repository below which the packages lie.
+// Pool is the directory of a repository that contains the packages.
 const Pool = "Packages"
 
-// Path is the place of a package in a repository. An index lists the digest of the signed file, on which
-// nobody has voted. So the path says which file the rebuilders have built, and the signer checks the path.
+// Path is the location of a package in a repository. An index lists the digest of the
+// signed file, on which nobody has voted. So the path contains the digest of the file that
+// the rebuilders built, and the signer checks the path.
 type Path struct {
-	// Built is the SHA-256 of the file without the signature of reprosign. If the file has no such
-	// signature, Built is the SHA-256 of the file as it is.
+	// Built is the SHA-256 of the file without reprosign's signature. If the file has no
+	// such signature, it is the SHA-256 of the whole file.
 	Built attest.Digest
-	// Header is the SHA-256 of the package's header. No signature covers the bytes before the header, so anybody
-	// can give a package another Built. A withdrawal still finds the package by its header.
+	// Header is the SHA-256 of the package's header. No signature covers the bytes before
+	// the header, so anybody can change them, and with them Built. A withdrawal still
+	// matches the package by its header.
 	Header attest.Digest
-	// Certificate is the fingerprint in the signature of reprosign. It is empty if another program has signed the file.
+	// Certificate is the fingerprint of the certificate with which reprosign signed the
+	// file. It is empty if another program signed the file.
 	Certificate string
 	FileName    string
 }
@@ -80,8 +84,9 @@ func ParsePath(text string) (Path, error) {
 	return p, nil
 }
 
-// Abbreviate returns the path of an rpm package for messages, as a pattern for the shell. The whole path would
-// leave little room for the reason beside it. Abbreviate returns any other path as it is.
+// Abbreviate shortens the path of an rpm package to a shell glob for use in messages, where
+// the full path would leave little room for other text. It returns any other path
+// unchanged.
 func Abbreviate(path string) string {
 	p, err := ParsePath(path)
 	if err != nil {

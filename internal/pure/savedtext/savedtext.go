@@ -16,11 +16,13 @@ import (
 
 const byteOrderMark = "\ufeff"
 
-// Normalize returns a text in UTF-8, with a line feed at each line end, and without byte-order marks
-// and a Markdown code fence around it. Each line keeps its number, so that errors can name it.
+// Normalize converts saved to UTF-8 with line feeds as line ends, and removes byte-order
+// marks and a surrounding Markdown code fence. Line numbers are preserved, so that errors
+// can refer to them.
 //
-// A binary file, such as a certificate without armor, is returned as it is. So are bytes of other
-// encodings, which may stand in a comment. The result may share memory with saved.
+// A binary file, such as a certificate without armor, is returned unchanged. Bytes in other
+// encodings, which may occur in a comment, are kept. The result may share memory with
+// saved.
 func Normalize(saved []byte) []byte {
 	text := Decode(saved)
 	if isBinary(text) {
@@ -33,8 +35,8 @@ func Normalize(saved []byte) []byte {
 	return withoutFence(text)
 }
 
-// Decode returns a text in UTF-8, without a byte-order mark, and changes nothing else. Windows
-// PowerShell writes UTF-16.
+// Decode converts saved from UTF-16, which Windows PowerShell writes, to UTF-8 if
+// necessary, and removes a leading byte-order mark. It changes nothing else.
 func Decode(saved []byte) []byte {
 	if order := detectUTF16(saved); order != nil {
 		units := make([]uint16, len(saved)/2)
@@ -46,7 +48,8 @@ func Decode(saved []byte) []byte {
 	return bytes.TrimPrefix(saved, []byte(byteOrderMark))
 }
 
-// detectUTF16 returns nil unless a text begins with a byte-order mark or two Latin characters in UTF-16.
+// detectUTF16 returns the byte order of text if it begins with a byte-order mark or two
+// Latin-1 characters in UTF-16, and nil otherwise.
 func detectUTF16(text []byte) binary.ByteOrder {
 	if len(text) == 0 || len(text)%2 != 0 {
 		return nil
@@ -60,12 +63,14 @@ func detectUTF16(text []byte) binary.ByteOrder {
 	return nil
 }
 
-// isBinary looks for the bytes 0 to 8. No text has them, and the headers of OpenPGP, DER and gzip do.
+// isBinary reports whether data contains a byte from 0 to 8. Text has no such bytes, but
+// the headers of OpenPGP, DER and gzip do.
 func isBinary(data []byte) bool {
 	return slices.ContainsFunc(data, func(b byte) bool { return b < '\t' })
 }
 
-// toLineFeed replaces a kind of line end. It does not copy a text that has none, since some texts are large.
+// toLineFeed replaces each occurrence of end with a line feed. It does not copy text if
+// there is none, since some texts are large.
 func toLineFeed(text []byte, end string) []byte {
 	if !bytes.Contains(text, []byte(end)) {
 		return text
@@ -76,7 +81,8 @@ func toLineFeed(text []byte, end string) []byte {
 // fenced matches a text that was copied from a chat or a README together with its code fence.
 var fenced = regexp.MustCompile("\\A(\\s*)```\\w*[ \\t]*(\\n(?s:.*)\\n)[ \\t]*```\\s*\\z")
 
-// withoutFence leaves an empty line in place of the opening fence.
+// withoutFence removes a Markdown code fence around text. An empty line replaces the
+// opening fence, which preserves the line numbers.
 func withoutFence(text []byte) []byte {
 	parts := fenced.FindSubmatch(text)
 	if parts == nil {
@@ -85,8 +91,9 @@ func withoutFence(text []byte) []byte {
 	return slices.Concat(parts[1], parts[2])
 }
 
-// ExplainSpaces adds to a parser's error that the text has a no-break space, which looks like any other
-// space. [Normalize] leaves that character, because it may be part of a value.
+// ExplainSpaces adds a hint to the parser error err if text contains a no-break space,
+// which looks like an ordinary space. [Normalize] keeps that character, because it may be
+// part of a value.
 func ExplainSpaces(err error, text []byte) error {
 	before, _, found := bytes.Cut(text, []byte("\u00a0"))
 	if err == nil || !found {

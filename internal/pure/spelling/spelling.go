@@ -1,8 +1,9 @@
-// Package spelling finds the names in a suite that users take for one file
-// (docs/spec/git-backend.md, "Names").
+// Package spelling detects different names in a suite that users would take for the same
+// file (docs/spec/git-backend.md, "Names").
 //
-// Users see only the short name of a file. So tool.bin and hello@1.0@amd64@tool.bin are one file to
-// them if both come from hello 1.0, and the two names must not stand for different contents.
+// Users see only the short name of a file. So tool.bin and hello@1.0@amd64@tool.bin look
+// like the same file if both come from hello 1.0, and the two names must not stand for
+// different contents.
 package spelling
 
 import (
@@ -37,7 +38,8 @@ func (f File) Contradicts(other File) bool {
 	return f.IsOfSameVersion(other)
 }
 
-// IsOfSameVersion reports whether two files are of one version of one source, however these are spelt.
+// IsOfSameVersion reports whether f and other belong to the same version of the same
+// source, ignoring differences in spelling.
 func (f File) IsOfSameVersion(other File) bool {
 	return policy.NormalName(f.Source) == policy.NormalName(other.Source) && pep440.Equal(f.Version, other.Version)
 }
@@ -47,8 +49,9 @@ func (f File) String() string {
 	return fmt.Sprintf("the file %s of %s %s", outputname.Short(f.Name), f.Source, f.Version)
 }
 
-// Key is the same for all spellings of a name. Files of other versions or architectures have the same
-// key too, so compare the files that a key finds with [File.Contradicts].
+// Key is a map key that is equal for all spellings of a name. Files of other versions or
+// architectures have the same key too, so compare the files under one key with
+// [File.Contradicts].
 type Key struct{ suite, source, short string }
 
 // KeyOf returns the key of a name that a source has in a suite.

@@ -21,9 +21,10 @@ var architectures = [][]string{
 	{"ppc64le", "ppc64el"},
 }
 
-// FitsName reports whether a file name has the form NAME[_[v]VERSION][_linux]_ARCHITECTURE.KIND, with
-// the package's own values. Each _ may also be a hyphen or a dot. The name may contain nothing else,
-// because the signer and users of gpg see only the name.
+// FitsName reports whether file has the form NAME[_[v]VERSION][_linux]_ARCHITECTURE.KIND
+// with p's values, and if so, whether it includes the version. Each _ may also be a hyphen
+// or a dot, and hardfloat or softfloat may follow the architecture. The name may contain
+// nothing else, because the signer and users of gpg see only the name.
 func (p Package) FitsName(file string) (fits, hasVersion bool) {
 	rest, begins := strings.CutPrefix(file, p.Name)
 	rest, ends := strings.CutSuffix(rest, "."+p.Kind)
@@ -56,8 +57,9 @@ func (p Package) FitsName(file string) (fits, hasVersion bool) {
 
 var versionPart = regexp.MustCompile(`[-_.]v?[0-9]`)
 
-// HasVersion reports whether the file name of a package has a number between the source's name and
-// the architecture. Unlike [Package.FitsName] it does not need the file, which a claim may lack.
+// HasVersion reports whether the file name of a package has a number between the source's
+// name and the architecture. Unlike [Package.FitsName], it does not need the package's
+// metadata, which a claim may lack.
 func HasVersion(file, source, kind string) bool {
 	rest := strings.TrimSuffix(strings.TrimPrefix(file, source), "."+kind)
 	rest, _ = cutLastPart(rest, "hardfloat", "softfloat")
@@ -65,7 +67,8 @@ func HasVersion(file, source, kind string) bool {
 	return versionPart.MatchString(rest)
 }
 
-// cutLastPart removes a separator and one of the parts, in any case, from the end of s.
+// cutLastPart removes a separator followed by one of parts from the end of s, ignoring
+// case.
 func cutLastPart(s string, parts ...string) (rest string, found bool) {
 	for _, part := range parts {
 		at := len(s) - len(part)

@@ -14,9 +14,10 @@ var nativeArchitectures = map[string]map[string]string{
 	pacman: {"amd64": "x86_64", "64bit": "x86_64", "arm64": "aarch64", "386": "i686", "armv6": "armv6h", "armv7": "armv7h", "all": "any"},
 }
 
-// Guess returns the name, version and architecture that nfpm gives a package by default, if its file
-// name is as for [Package.FitsName] and has the tag's version. The result only helps people to find
-// a package in a list. No verdict rests on it.
+// Guess returns the name, version and architecture that nfpm gives a package by default,
+// judging by its file name. It returns false unless file has the form described at
+// [Package.FitsName] and contains the tag's version. The result only helps people to find a
+// package in a list. No verdict depends on it.
 func Guess(file, kind, tagged string) (Package, bool) {
 	stem, _ := cutLastPart(strings.TrimSuffix(file, "."+kind), "hardfloat", "softfloat")
 	rest, known := cutLastPart(stem, append(slices.Concat(architectures...), "riscv64", "s390x")...)

@@ -1,8 +1,9 @@
-// Package tagpackage says which names and versions the packages of a Git tag may have
-// (docs/spec/what-is-built.md). These are the names and versions that nfpm and goreleaser write.
+// Package tagpackage defines which names and versions the packages built from a Git tag may
+// have (docs/spec/what-is-built.md). These are the names and versions that nfpm and
+// goreleaser write.
 //
-// Rebuilders apply these rules to a package, and the signer to its entry in an index. They are a part
-// of version 2 of the built-in rules, and so must not change.
+// Rebuilders apply these rules to a package, and the signer to its entry in an index. They
+// are a part of version 2 of the built-in rules, and so must not change.
 package tagpackage
 
 import (
@@ -21,7 +22,8 @@ func Applies(r attest.Recipe) bool {
 	return r.Backend == attest.GitBackend && rules != "" && rules != "1"
 }
 
-// Package is what a package, or its entry in an index, says.
+// Package is the identity of a package, as stated in the package itself or in its index
+// entry.
 type Package struct {
 	// Kind is deb, rpm or pkg.tar.zst, which is also how the file's name ends.
 	Kind                        string
@@ -49,13 +51,15 @@ func (p Package) IsOfVersion(tagged string) bool {
 
 var (
 	epoch = regexp.MustCompile(`\A[0-9]+:`)
-	// additions are the metadata and the revision, which the tagged tree chooses.
+	// additions matches the build metadata and the revision that may follow the version.
+	// The tagged tree chooses them.
 	additions = regexp.MustCompile(`\A(\+[A-Za-z][\w.]*)?(-[0-9][\w.+~]*)?\z`)
 	numbers   = regexp.MustCompile(`\A0*([0-9]+)(?:\.0*([0-9]+))?(?:\.0*([0-9]+))?\z`)
 )
 
-// isSpellingOf reports whether a package's version is one of the ways to write a tag's version. The package
-// may add an epoch, metadata and a revision.
+// isSpellingOf reports whether version, the version of a package of the given kind, is one
+// of the ways to write the tag's version tagged. The package may add an epoch, metadata and
+// a revision.
 func isSpellingOf(kind, version, tagged string) bool {
 	version = epoch.ReplaceAllString(version, "")
 	return slices.ContainsFunc(spellingsOf(kind, tagged), func(s string) bool {
@@ -64,8 +68,9 @@ func isSpellingOf(kind, version, tagged string) bool {
 	})
 }
 
-// spellingsOf returns the ways to write a tag's version in a kind of package. In each of these ways, the
-// package manager sorts a pre-release before its release.
+// spellingsOf returns the ways to write the tag's version tagged in a package of the given
+// kind, or nil if there is none. In each of them, the package manager sorts a pre-release
+// before its release. For example, 1.2.0-rc1 becomes 1.2.0~rc1 in a deb.
 func spellingsOf(kind, tagged string) []string {
 	end := strings.IndexAny(tagged+"+", "-+")
 	release := tagged[:end]

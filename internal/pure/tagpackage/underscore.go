@@ -11,8 +11,8 @@ func (p Package) HasUnderscore() bool {
 	return p.Kind == "deb" && (strings.Contains(p.Name, "_") || strings.Contains(p.Source, "_"))
 }
 
-// NameBeforeVersion returns what a file name has before the first part that looks like a version. It
-// returns "" unless an underscore separates the two.
+// NameBeforeVersion returns the part of file before the first part that looks like a
+// version. It returns "" unless an underscore separates the two.
 func NameBeforeVersion(file string) string {
 	at := versionPart.FindStringIndex(file)
 	if at == nil || file[at[0]] != '_' {
@@ -21,9 +21,10 @@ func NameBeforeVersion(file string) string {
 	return file[:at[0]]
 }
 
-// CheckUnambiguous returns an error unless a file name shows where the name, the version and the
-// architecture of a package with [Package.HasUnderscore] end. The signer sees only the file name, and
-// tool_2_1.0_amd64.deb also begins like version 2 of tool.
+// CheckUnambiguous returns an error unless file can be split unambiguously into p's name,
+// version and architecture. It is meant for packages for which [Package.HasUnderscore] is
+// true. The signer sees only the file name, and tool_2_1.0_amd64.deb could also be read as
+// version 2 of tool.
 func (p Package) CheckUnambiguous(file string) error {
 	for _, name := range []string{p.Name, p.Source} {
 		if part := versionPart.FindString(name); part != "" {

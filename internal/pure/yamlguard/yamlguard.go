@@ -16,15 +16,16 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Limits bound the depth: either by Tokens, or by Line and Brackets together. Zero is no limit.
+// Limits bound the nesting depth indirectly: either by Tokens, or by Line and Brackets
+// together. Zero means no limit.
 type Limits struct {
 	Tokens   int // without comments
 	Line     int // bytes
 	Brackets int // opening brackets and braces
 }
 
-// Parse returns the syntax tree, in which aliases are not expanded. Its errors have one line.
-// The caller bounds the size of text.
+// Parse checks text against limits and returns its syntax tree, in which aliases are not
+// expanded. Its errors are single lines. The caller must limit the size of text.
 func Parse(text string, limits Limits) (*ast.File, error) {
 	for line := range strings.Lines(text) {
 		if exceeds(len(line), limits.Line) {
@@ -53,7 +54,8 @@ func Parse(text string, limits Limits) (*ast.File, error) {
 
 func exceeds(n, limit int) bool { return limit > 0 && n > limit }
 
-// syntaxError leaves out the lines that the parser quotes around the fault.
+// syntaxError reduces a parser error to one line, without the source lines that the parser
+// quotes.
 func syntaxError(err error) error {
 	syntax, ok := errors.AsType[yaml.Error](err)
 	if !ok || syntax.GetToken() == nil || syntax.GetToken().Position == nil {
@@ -66,7 +68,8 @@ func syntaxError(err error) error {
 	return fmt.Errorf("line %d: %s", syntax.GetToken().Position.Line, attest.CleanReason(message))
 }
 
-// Documents returns the documents that have more than directives and comments.
+// Documents returns the bodies of the documents in file that contain more than directives
+// and comments.
 func Documents(file *ast.File) []ast.Node {
 	var bodies []ast.Node
 	for _, d := range file.Docs {

@@ -1,8 +1,9 @@
 // Package accepted records that the log has already accepted a pinned policy.
 //
-// A coordinator logs a pinned policy that its database lacks, because that is how an admin brings a policy
-// into force offline. A pin that has advanced by itself must not be logged again: a database without its
-// policy is an old copy, and a new entry would fork the log. So a file beside such a pin names its policy.
+// If the database lacks the pinned policy, a coordinator normally logs it, because that is
+// how an admin brings a policy into force offline. But a pin that advanced automatically
+// must not be logged again: a database without that policy is an old copy, and a new entry
+// would fork the log. So a marker file beside such a pin holds the digest of its policy.
 package accepted
 
 import (
@@ -29,14 +30,15 @@ func Mark(pinFile string, digest attest.Digest) error {
 	return durable.Replace(pinFile+suffix, []byte(digest.String()+"\n"), 0o644)
 }
 
-// Database has the policies that the log has accepted.
+// Database provides the policies that the log has accepted.
 type Database interface {
 	// Policies returns the policies with a serial above after.
 	Policies(ctx context.Context, after uint64) ([]*attest.Envelope, error)
 }
 
-// CheckDatabase returns an error if db lacks pinned, the policy in pinFile, although the last call of [Mark]
-// named it. A mark that is damaged or unreadable is an error too, because it may have named pinned.
+// CheckDatabase returns an error if pinned, the policy in pinFile, is marked as accepted
+// (see [Mark]) but is missing from db. A damaged or unreadable marker file is an error too,
+// because it may have named pinned.
 func CheckDatabase(ctx context.Context, db Database, pinFile string, pinned *policy.Version) error {
 	marked, err := readMark(pinFile)
 	if errors.Is(err, fs.ErrNotExist) {

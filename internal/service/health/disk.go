@@ -13,12 +13,13 @@ import (
 
 // Limits of free space, in bytes.
 const (
-	// fullDisk is two of PostgreSQL's log segments. It stops when it cannot make the next one.
+	// fullDisk is the size of two of PostgreSQL's WAL segments. PostgreSQL stops when it
+	// cannot create the next segment.
 	fullDisk = 32 << 20
 	lowDisk  = 1 << 30
 )
 
-// What processes store, for [OfDisk].
+// Descriptions of the stored data, for the parameter what of [OfDisk].
 const (
 	DatabaseDisk = "the database"
 	BusDisk      = "the bus"
@@ -28,13 +29,14 @@ const (
 
 const diskAdvice = "free space there or enlarge the disk, but delete nothing in the installation's state"
 
-// FullDisk is the finding that there is no space left for what is stored in a place.
+// FullDisk returns the finding that a disk is full. what describes the stored data, and
+// place is its location.
 func FullDisk(what, place string) Finding {
 	return Finding{Level: Stopped, Topic: Disk, Name: what, Text: "the disk of " + what + " is full", Detail: place, Advice: diskAdvice}
 }
 
-// OfDisk reports the space that is left in a directory for users other than root. what says what
-// is stored there.
+// OfDisk returns a finding about the space in dir that is available to users other than
+// root. what describes the data stored there.
 func OfDisk(what, dir string) Finding {
 	s, err := statDisk(dir)
 	if err != nil {
@@ -43,8 +45,8 @@ func OfDisk(what, dir string) Finding {
 	return ofDisk(what, dir, s)
 }
 
-// FreeBytes returns the least space that is left in any of some directories for users other than
-// root. Disks that cannot be read are left out, and if all are, it returns 0.
+// FreeBytes returns the smallest amount of space that is available in any of dirs to users
+// other than root. It ignores disks that cannot be read, and returns 0 if none can.
 func FreeBytes(dirs ...string) int64 {
 	var free []int64
 	for _, dir := range dirs {
@@ -60,7 +62,8 @@ func FreeBytes(dirs ...string) int64 {
 
 func statDisk(dir string) (s unix.Statfs_t, err error) {
 	err = unix.Statfs(dir, &s)
-	// What does not exist yet, or belongs to another user, is usually on the disk of its parent.
+	// A directory that does not exist yet, or is inaccessible, is usually on the same disk
+	// as its parent.
 	for at := dir; (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)) && at != filepath.Dir(at); {
 		at = filepath.Dir(at)
 		err = unix.Statfs(at, &s)
@@ -71,7 +74,7 @@ func statDisk(dir string) (s unix.Statfs_t, err error) {
 func ofDisk(what, dir string, s unix.Statfs_t) Finding {
 	f := Finding{Level: OK, Topic: Disk, Name: what}
 	switch free := s.Bavail * uint64(s.Bsize); {
-	case s.Blocks == 0: // some file systems do not tell
+	case s.Blocks == 0: // some file systems report no size
 		f.Text = "the disk of " + what + " reports no size"
 	case free < fullDisk, s.Files > 0 && s.Ffree == 0:
 		return FullDisk(what, dir)

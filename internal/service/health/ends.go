@@ -16,26 +16,27 @@ import (
 const (
 	day = 24 * time.Hour
 
-	// Notice is how long before the end of a policy or a certificate the warnings begin.
+	// Notice is how long before the expiry of a policy or a certificate the warnings begin.
 	Notice = 90 * 24 * time.Hour
 )
 
-// PolicyFile is where a coordinator notes its newest policy, in its state directory. It is read
-// only to find out what ends soon while the coordinator does not run.
+// PolicyFile is the file in a coordinator's state directory that holds a copy of its newest
+// policy. It is read only to report upcoming expiries while the coordinator is not running.
 const PolicyFile = "newest-policy.json"
 
-// Expiry is something that expires.
+// Expiry describes something that expires, such as a policy or a certificate.
 type Expiry struct {
 	Topic  Topic
 	Name   string
-	What   string // the subject of a sentence
+	What   string // names the thing, as the subject of the finding's text
 	Ends   attest.Time
-	Notice time.Duration // how long before the end the warnings begin
-	After  Level         // once it has expired
+	Notice time.Duration // how long before Ends the warnings begin
+	After  Level         // the finding's level after Ends
 	Advice string
 }
 
-// At returns the finding about it at a time.
+// At returns the finding about e at the time now: [OK] at first, a [Warning] during the
+// notice period, and e.After once it has expired.
 func (e Expiry) At(now time.Time) Finding {
 	f := Finding{Topic: e.Topic, Name: e.Name, Ends: e.Ends, Advice: e.Advice}
 	date := e.Ends.Time().UTC().Format(time.DateOnly)
@@ -57,7 +58,8 @@ func (e Expiry) At(now time.Time) Finding {
 	return f
 }
 
-// OfPolicy reports the end of a policy, and of the rebuilders' keys that end before it.
+// OfPolicy returns findings about the expiry of p, and of the rebuilder keys that expire
+// before p.
 func OfPolicy(p *policy.Policy, now time.Time) []Finding {
 	findings := []Finding{Expiry{
 		Topic: Policy, What: policyTitle(p), Ends: p.Expires, Notice: Notice, After: Stopped,
@@ -74,7 +76,8 @@ func OfPolicy(p *policy.Policy, now time.Time) []Finding {
 	return findings
 }
 
-// ReportsOtherPolicy reports whether findings include what [OfPolicy] returns for a policy other than p.
+// ReportsOtherPolicy reports whether findings include the expiry finding of [OfPolicy] for
+// a policy other than p.
 func ReportsOtherPolicy(findings []Finding, p *policy.Policy) bool {
 	return slices.ContainsFunc(findings, func(f Finding) bool {
 		isExpiry := f.Topic == Policy && f.Name == ""
@@ -84,13 +87,14 @@ func ReportsOtherPolicy(findings []Finding, p *policy.Policy) bool {
 
 func policyTitle(p *policy.Policy) string { return fmt.Sprintf("policy %d", p.Serial) }
 
-// FromPolicy reports whether [OfPolicy] makes findings of this topic.
+// FromPolicy reports whether f has one of the topics that [OfPolicy] uses.
 func (f Finding) FromPolicy() bool { return f.Topic == Policy || f.Topic == RebuilderKey }
 
-// WithoutRetired returns the findings that are not about an OpenPGP certificate which a policy no longer names.
+// WithoutRetired returns a copy of findings without those about OpenPGP certificates that p
+// no longer uses.
 func WithoutRetired(findings []Finding, p *policy.Policy) []Finding {
 	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool {
-		fingerprint := path.Base(f.Name) // If there are several signers, the name may begin with one of them.
+		fingerprint := path.Base(f.Name) // with several signers, a signer's name may precede it
 		if f.Topic != Certificate || attest.CheckFingerprint(fingerprint) != nil {
 			return false
 		}
@@ -99,9 +103,11 @@ func WithoutRetired(findings []Finding, p *policy.Policy) []Finding {
 	})
 }
 
-// OfTLSCertificate reports the end of a certificate of the bus or the database. Certificates with a
-// short life are renewed by programs, so the warning begins no earlier than in its last quarter.
-// The end itself stops nothing: connections outlast it, and other servers have other certificates.
+// OfTLSCertificate returns a finding about the expiry of c, a TLS certificate of the bus
+// (if of is [RoleBus]) or of the database. Short-lived certificates are renewed
+// automatically, so the warning begins no earlier than the last quarter of the lifetime.
+// Expiry is a [Problem] rather than [Stopped], because open connections outlast it, and
+// other servers have other certificates.
 func OfTLSCertificate(of Role, what string, c *x509.Certificate, now time.Time) Finding {
 	e := Expiry{
 		Topic: DatabaseCertificate, What: what, Ends: attest.At(c.NotAfter), Notice: min(Notice, c.NotAfter.Sub(c.NotBefore)/4), After: Problem,

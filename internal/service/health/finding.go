@@ -1,10 +1,12 @@
-// Package health says what is wrong with an installation or ends soon, and what to do about it.
+// Package health describes what is wrong with an installation or expires soon, and what to
+// do about it.
 //
-// The rules for the ends of policies and certificates, and for disk space, are only here. Each
-// process applies them to what it knows, and gets a list of [Finding]. The same findings are in
-// /readyz, in the metrics, on the dashboard, in the warnings of commands and in reprosign doctor.
+// This package is the only place with the rules for the expiry of policies and
+// certificates, and for disk space. Each process applies them to its own state, and gets a
+// list of [Finding]. The same findings appear in /readyz, in the metrics, on the dashboard,
+// in the warnings of commands and in reprosign doctor.
 //
-// Findings only inform. No decision and no signature depends on them.
+// Findings are only informational. No decision and no signature depends on them.
 package health
 
 import (
@@ -15,14 +17,14 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// Level says how bad a finding is.
+// Level is the severity of a finding.
 type Level string
 
 // The levels, from the best to the worst.
 const (
 	OK      Level = "ok"
-	Note    Level = "note"    // a weakness that somebody chose
-	Warning Level = "warning" // all works now, but will not without somebody's action
+	Note    Level = "note"    // a weakness that was chosen deliberately
+	Warning Level = "warning" // everything works now, but action is needed to keep it so
 	Problem Level = "problem" // a part does not work
 	Stopped Level = "stopped" // nothing can be signed
 )
@@ -37,7 +39,7 @@ func (l Level) AtLeast(other Level) bool {
 	return l.Compare(other) >= 0
 }
 
-// Topic says what a finding is about.
+// Topic is the subject area of a finding.
 type Topic string
 
 // The topics.
@@ -69,7 +71,7 @@ const (
 	Security            Topic = "security"
 )
 
-// topics are in the order of [Merge].
+// topics lists all topics in the order in which [Merge] sorts them.
 var topics = []Topic{
 	Process, Coordinator, Log, Witness, Monitor, Alarm, Policy, Certificate, RebuilderKey, Exemption, Index, RPM, OwnKey, BusCertificate, DatabaseCertificate,
 	Signer, Device, Bus, Database, Disk, Rebuilders, Agent, Releases, Backup, Security,
@@ -79,18 +81,21 @@ var topics = []Topic{
 type Finding struct {
 	Level Level `json:"level"`
 	Topic Topic `json:"topic"`
-	// Name tells findings of one topic apart, such as the fingerprint of a certificate.
+	// Name distinguishes findings of the same topic. An example is the fingerprint of a
+	// certificate.
 	Name string `json:"name,omitzero"`
-	// Text says what was found and Advice what to do. Both may be shown to everybody.
+	// Text describes what was found, and Advice what to do about it. Both may be shown
+	// publicly.
 	Text   string `json:"text"`
 	Advice string `json:"advice,omitzero"`
 	// Detail may name paths and addresses, and is only for the machine's operator.
 	Detail string `json:"detail,omitzero"`
-	// Role and Party say whom the finding is about: a name in the policy, or a host. What only
-	// follows from another's fault has no party. Like Detail, they do not leave the machine.
+	// Role and Party identify the party at fault. Party is a name in the policy or a host,
+	// and is empty if the finding is merely a consequence of another party's fault. Like
+	// Detail, both are removed by [WithoutDetails] before a finding leaves the machine.
 	Role  Role   `json:"role,omitzero"`
 	Party string `json:"party,omitzero"`
-	// Ends is when the thing expires, if it does.
+	// Ends is the expiry time, if the finding is about something that expires.
 	Ends attest.Time `json:"ends,omitzero"`
 }
 
@@ -102,11 +107,12 @@ func (f Finding) Summary() string {
 	return f.Text + " (" + f.Detail + ")"
 }
 
-// ForEverybody reports whether publishers and the dashboard's visitors are told of the finding:
-// it stops all signing, or is about the end or the loss of a policy or a key.
+// ForEverybody reports whether f is shown to publishers and to the dashboard's visitors.
+// That is the case if it stops all signing, or is about the expiry or the loss of a policy
+// or a key.
 func (f Finding) ForEverybody() bool {
 	switch f.Topic {
-	case Process: // passes, or shows as an unavailable server
+	case Process: // temporary, or visible anyway as an unavailable server
 		return false
 	case Policy, Certificate, RebuilderKey, BusCertificate:
 		return f.Level.AtLeast(Warning)
@@ -115,17 +121,19 @@ func (f Finding) ForEverybody() bool {
 	}
 }
 
-// ForDashboard reports whether the dashboard shows the finding. Visitors also learn what is wrong with
-// a repository index, and which machines are suspected. Commands do not warn of either, because they
-// may be about to replace the index or the refused release.
+// ForDashboard reports whether the dashboard shows f. Besides the findings of
+// [Finding.ForEverybody], it shows faults of repository indexes, and suspected machines.
+// Commands do not warn about these, because they may be about to replace the index or the
+// refused release.
 func (f Finding) ForDashboard() bool {
 	return f.ForEverybody() || f.Topic == Index && f.Level.AtLeast(Warning) || len(f.SuspectReleases()) > 0
 }
 
 const suspectPrefix = "suspect/"
 
-// SuspectName returns the name of the finding that a machine built something else for some releases.
-// The name carries their ids, so that the dashboard need not read them from the text.
+// SuspectName returns the Name for the finding that a machine built different files for
+// releases. The name contains the release IDs, so that the dashboard need not parse them
+// from the text.
 func SuspectName(releases []attest.Digest) string {
 	var ids []string
 	for _, release := range releases {
@@ -162,8 +170,8 @@ func WithoutDetails(findings []Finding) []Finding {
 	return public
 }
 
-// Merge joins lists into a new one, sorted by topic and name. Of findings with the same topic and
-// name it keeps the worst, and of equally bad ones the first.
+// Merge combines lists into a new list, sorted by topic and name. Among findings with the
+// same topic and name, it keeps the worst, or the first if they are equally bad.
 func Merge(lists ...[]Finding) []Finding {
 	all := slices.Concat(lists...)
 	slices.SortStableFunc(all, func(a, b Finding) int {
@@ -187,8 +195,9 @@ func Worst(findings []Finding) Level {
 	return worst
 }
 
-// Consequence says what follows from the findings that are [Stopped]. A certificate stops only what its own
-// key signs: a suite may still sign its files while the key of its index is faulty.
+// Consequence returns a phrase that describes the effect of the [Stopped] findings. A
+// certificate stops only the signatures of its own key: a suite may still sign its files
+// while the key of its index is faulty.
 func Consequence(findings ...Finding) string {
 	if slices.ContainsFunc(findings, func(f Finding) bool { return f.Level == Stopped && f.Topic != Certificate }) {
 		return "nothing can be signed"
@@ -196,8 +205,9 @@ func Consequence(findings ...Finding) string {
 	return "no suite has all the keys that it needs"
 }
 
-// OfOwnKey reports a process whose key the newest policy does not name, so that nobody accepts what
-// it signs. lookup is a method of that policy, such as SignerKey.
+// OfOwnKey returns a finding if the newest policy does not list own, the key of this
+// process, so that nobody accepts its signatures. Otherwise it returns nil. lookup is a
+// method of that policy, such as SignerKey.
 func OfOwnKey(role string, own attest.VerifierKey, lookup func(name string) (attest.VerifierKey, error)) []Finding {
 	if named, err := lookup(own.Name()); err == nil && named.Fingerprint() == own.Fingerprint() {
 		return nil
@@ -209,8 +219,8 @@ func OfOwnKey(role string, own attest.VerifierKey, lookup func(name string) (att
 	}}
 }
 
-// Forked is the finding that the database does not continue the log that somebody else has seen.
-// why says who.
+// Forked returns the finding that the log in the database is inconsistent with the log that
+// another party has seen. why describes that party's evidence.
 func Forked(why string) Finding {
 	return Finding{
 		Level: Stopped, Topic: Log, Text: "log forked: " + why,
@@ -218,7 +228,7 @@ func Forked(why string) Finding {
 	}
 }
 
-// Uncounted is the finding about a device without a count of signatures.
+// Uncounted is the finding that the signing device does not count its signatures.
 var Uncounted = Finding{
 	Level: Note, Topic: Device, Name: "count",
 	Text:   "the signing device does not count signatures for at least one key, so no monitor can detect a signature that this key makes outside the signer",

@@ -16,38 +16,41 @@ const (
 	RoleMonitor     Role = "monitor"
 )
 
-// About returns the finding as one about a party.
+// About returns a copy of f with Role and Party set.
 func (f Finding) About(role Role, party string) Finding {
 	f.Role = role
 	f.Party = party
 	return f
 }
 
-// isOwnFault reports whether a finding of a process is about a fault of that process, and not
-// about the installation or a wait for others.
+// isOwnFault reports whether f describes a fault of the process that reported it, rather
+// than a state of the whole installation or a wait for other processes.
 func (f Finding) isOwnFault() bool {
 	return f.Level.AtLeast(Warning) && !f.FromPolicy() && !slices.Contains([]Topic{Process, Log, Alarm}, f.Topic)
 }
 
-// Attribute returns a copy of what a process says of itself, in which its own faults name it.
+// Attribute returns a copy of findings, which a process reported about itself, with Role
+// and Party set on the findings that are its own fault.
 func Attribute(findings []Finding, role Role, party string) []Finding {
 	findings = slices.Clone(findings)
 	for i, f := range findings {
 		if f.isOwnFault() {
 			findings[i] = f.About(role, party)
-		} else if f.Topic == Process { // it holds up only this process, whoever is at fault
+		} else if f.Topic == Process { // this holds up only the process itself, whatever the cause
 			findings[i].Role = role
 		}
 	}
 	return findings
 }
 
-// ReplicaWorks reports whether [Reports.OfReplicas] has found a process of a role that works.
+// ReplicaWorks reports whether findings, which come from [Reports.OfReplicas], show at
+// least one working process with the given role.
 func ReplicaWorks(findings []Finding, role Role) bool {
 	return slices.ContainsFunc(findings, func(f Finding) bool { return f.Topic == Topic(role) && f.Name != "" && f.Level == OK })
 }
 
-// Tolerate turns what stops one process of a role into a [Problem], because another does its work.
+// Tolerate downgrades the [Stopped] findings about role to [Problem], in place. Call it if
+// another process with that role is doing the work.
 func Tolerate(findings []Finding, role Role) {
 	for i, f := range findings {
 		if f.Role == role && f.Level == Stopped {

@@ -1,4 +1,5 @@
-// Package savedtexttest writes a text as editors and shells save it.
+// Package savedtexttest encodes a text in the various ways in which editors and shells save
+// it, for tests.
 package savedtexttest
 
 import (
@@ -7,8 +8,8 @@ import (
 	"unicode/utf16"
 )
 
-// Forms returns a text in each form that a reader must accept, by the name of the form. The text must
-// end with a line feed.
+// Forms returns text in each form that a parser must accept, keyed by the name of the form.
+// text must end with a line feed.
 func Forms(text string) map[string][]byte {
 	windows := strings.ReplaceAll(text, "\n", "\r\n")
 	return map[string][]byte{
