@@ -42,13 +42,13 @@ func (w WorkView) Online(now attest.Time) bool {
 
 // Absence says that no process of some rebuilders works, in words that follow "no agent of".
 func Absence(rebuilders []string, work map[string]WorkView, now attest.Time) string {
-	said := strings.Join(rebuilders, ", ") + " is running"
+	phrase := strings.Join(rebuilders, ", ") + " is running"
 	for _, name := range rebuilders {
 		if slices.ContainsFunc(work[name].Agents, func(a AgentView) bool { return a.Status(now) == AgentWrongKey }) {
-			return said + " with the policy's key"
+			return phrase + " with the policy's key"
 		}
 	}
-	return said
+	return phrase
 }
 
 // AgentView is the last heartbeat of an agent. It is the agent's own word, and not signed.
@@ -117,13 +117,13 @@ func (c api) addWork(ctx context.Context, s *bus.ReleaseStatus) {
 	now := attest.At(time.Now())
 	for i, v := range s.Votes {
 		if w, known := work[v.Rebuilder]; known && policy.View(v.View) == policy.ViewPending {
-			s.Votes[i].Now = w.doing(s.Release, now)
+			s.Votes[i].Now = w.activity(s.Release, now)
 		}
 	}
 }
 
-// doing returns the value of [bus.VoteStatus].Now.
-func (w WorkView) doing(release attest.Digest, now attest.Time) string {
+// activity returns the value of [bus.VoteStatus].Now.
+func (w WorkView) activity(release attest.Digest, now attest.Time) string {
 	switch {
 	case !w.Online(now):
 		return "offline"

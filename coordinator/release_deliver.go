@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// maxUnconfirmed bounds the copies of one rebuilder that are incomplete, or that no decision
+	// maxUnconfirmedBytes bounds the copies of one rebuilder that are incomplete, or that no decision
 	// names yet, in bytes: room for the largest delivery.
-	maxUnconfirmed = 8 << 30
-	// maxCopies bounds the agreed copies of releases from Git, in bytes. The same limit applies
+	maxUnconfirmedBytes = 8 << 30
+	// maxCopyBytes bounds the agreed copies of releases from Git, in bytes. The same limit applies
 	// separately to the agreed copies of all other releases.
-	maxCopies = 16 << 30
+	maxCopyBytes = 16 << 30
 	// copiesAtOnce bounds the database connections that deliveries use, so that votes find one.
 	copiesAtOnce = 2
 	// dropPause is the time between two searches for copies to remove.
@@ -76,20 +76,20 @@ type Offered struct {
 // deliveries is the state of a coordinator for [bus.DeliveryAPI].
 type deliveries struct {
 	store     DeliveryStore
-	room      *semaphore.Weighted
+	slots     *semaphore.Weighted
 	requested *broadcast
 }
 
 func newDeliveries(store DeliveryStore) deliveries {
-	return deliveries{store: store, room: semaphore.NewWeighted(copiesAtOnce), requested: newBroadcast()}
+	return deliveries{store: store, slots: semaphore.NewWeighted(copiesAtOnce), requested: newBroadcast()}
 }
 
 // use calls the store when a connection is free for it.
 func (d deliveries) use(ctx context.Context, call func(DeliveryStore) error) error {
-	if err := d.room.Acquire(ctx, 1); err != nil {
+	if err := d.slots.Acquire(ctx, 1); err != nil {
 		return bus.Errorf(bus.KindUnavailable, "coordinator is busy or stopping; try again")
 	}
-	defer d.room.Release(1)
+	defer d.slots.Release(1)
 	return call(d.store)
 }
 
@@ -174,7 +174,7 @@ func (c api) OfferArtifacts(ctx context.Context, rebuilder string, o bus.Offer) 
 	case errors.Is(err, ErrNotFound): // such as a release that a restore has lost
 		return nil, nil
 	case errors.Is(err, ErrQuota):
-		err = bus.Errorf(bus.KindDenied, "rebuilder %s would have more than %d GiB of uploads that are incomplete or not decided yet", rebuilder, maxUnconfirmed>>30)
+		err = bus.Errorf(bus.KindDenied, "rebuilder %s would have more than %d GiB of uploads that are incomplete or not decided yet", rebuilder, maxUnconfirmedBytes>>30)
 	}
 	return next, c.rebuilderBusError(ctx, rebuilder, "offering artifacts", err)
 }
@@ -192,13 +192,13 @@ func (c *Coordinator) withTerms(ctx context.Context, rebuilder string, o bus.Off
 	if suite, err := c.trust.Newest().Suite(request.Suite); err == nil { // else it was removed since
 		keep = cmp.Or(suite.KeepPackages.Duration(), keep)
 	}
-	return Offered{Offer: o, Rebuilder: rebuilder, FromGit: request.Recipe.Backend == attest.GitBackend, Keep: keep, Quota: maxUnconfirmed}, nil
+	return Offered{Offer: o, Rebuilder: rebuilder, FromGit: request.Recipe.Backend == attest.GitBackend, Keep: keep, Quota: maxUnconfirmedBytes}, nil
 }
 
 // dropCopies removes copies from time to time, until ctx ends.
 func (c *Coordinator) dropCopies(ctx context.Context) error {
 	for {
-		if err := c.deliveries.store.DropCopies(ctx, maxCopies); err != nil && ctx.Err() == nil {
+		if err := c.deliveries.store.DropCopies(ctx, maxCopyBytes); err != nil && ctx.Err() == nil {
 			c.metrics.failures.WithLabelValues(string(TopicDelivery)).Inc()
 			c.log.WarnContext(ctx, "removing copies of artifacts failed, retrying", slog.Any("reason", err))
 		}

@@ -22,8 +22,8 @@ const (
 	RequestFilesStay = 30 * 24 * time.Hour
 )
 
-// needUploads are the back-ends that get a source without URL only from the coordinators.
-var needUploads = []string{"archlinux", "command", "debian", attest.GitBackend}
+// backendsNeedingUploads are the back-ends that get a source without URL only from the coordinators.
+var backendsNeedingUploads = []string{"archlinux", "command", "debian", attest.GitBackend}
 
 // MissingFiles is the error about files that a request names and that are not there whole.
 type MissingFiles []attest.Digest
@@ -40,18 +40,18 @@ func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, named 
 	if err := checkFiles(named); err != nil {
 		return nil, err
 	}
-	without := slices.DeleteFunc(slices.Clone(r.Recipe.Sources), func(s attest.Source) bool { return len(s.URLs) > 0 || s.Size == 0 })
+	withoutURL := slices.DeleteFunc(slices.Clone(r.Recipe.Sources), func(s attest.Source) bool { return len(s.URLs) > 0 || s.Size == 0 })
 	files := slices.Clone(named)
-	if len(named) == 0 && len(without) > 0 {
+	if len(named) == 0 && len(withoutURL) > 0 {
 		var err error
-		if files, err = c.store.EarlierFiles(ctx, r, without); err != nil {
+		if files, err = c.store.EarlierFiles(ctx, r, withoutURL); err != nil {
 			return nil, err
 		}
 	}
-	if len(files) == 0 && !slices.Contains(needUploads, r.Recipe.Backend) && !slices.ContainsFunc(without, func(s attest.Source) bool { return s.Name == buildenv.SourceName }) {
+	if len(files) == 0 && !slices.Contains(backendsNeedingUploads, r.Recipe.Backend) && !slices.ContainsFunc(withoutURL, func(s attest.Source) bool { return s.Name == buildenv.SourceName }) {
 		return nil, nil // the back-end gets them elsewhere, as Go modules from a proxy
 	}
-	for _, s := range without {
+	for _, s := range withoutURL {
 		if f := (bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}); !slices.Contains(files, f) {
 			files = append(files, f)
 		}
@@ -59,9 +59,9 @@ func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, named 
 	return files, nil
 }
 
-// unlessUnnamed returns err, unless it is about a missing file that the publisher did not
+// explainUnnamedFiles returns err, unless it is about a missing file that the publisher did not
 // name. He cannot know that he should bring it.
-func unlessUnnamed(err error, r attest.Request, named []bus.RepositoryFile) error {
+func explainUnnamedFiles(err error, r attest.Request, named []bus.RepositoryFile) error {
 	missing, _ := errors.AsType[MissingFiles](err)
 	for _, d := range missing {
 		if slices.ContainsFunc(named, func(f bus.RepositoryFile) bool { return f.SHA256 == d }) {

@@ -67,7 +67,7 @@ func (c *Coordinator) openQueued(ctx context.Context) error {
 
 // dequeue takes nothing while the policy is not in force, because nothing could be opened.
 func (c *Coordinator) dequeue(ctx context.Context) (*Submission, error) {
-	return c.store.Dequeue(ctx, freshRequest, func(s backlog.State) (backlog.Head, bool) {
+	return c.store.Dequeue(ctx, openGracePeriod, func(s backlog.State) (backlog.Head, bool) {
 		version := c.trust.Newest()
 		if version.InForce(attest.At(time.Now())) != nil {
 			return backlog.Head{}, false
@@ -95,13 +95,13 @@ func (c *Coordinator) withdrawRequest(ctx context.Context, w attest.Withdrawal) 
 	}
 	err = c.store.WithdrawRequest(ctx, s.Digest, w.Reason)
 	if errors.Is(err, ErrTooLate) {
-		return c.nameReleaseOf(ctx, s.Digest)
+		return c.alreadyOpenedError(ctx, s.Digest)
 	}
 	if err != nil {
 		return err
 	}
 	c.log.WarnContext(ctx, "request withdrawn", slog.Any("request", s.Digest), slog.Any("role", w.Role), slog.Any("by", w.By), slog.Any("reason", w.Reason))
-	if c.stillAdmits(s) != nil {
+	if c.checkStillAdmitted(s) != nil {
 		return nil //nolint:nilerr // no coordinator may open it, and it stays stopped
 	}
 	if _, _, err := c.openAttempt(ctx, s, 1); err != nil && !errors.Is(err, ErrTooLate) {
@@ -110,8 +110,8 @@ func (c *Coordinator) withdrawRequest(ctx context.Context, w attest.Withdrawal) 
 	return nil
 }
 
-// nameReleaseOf returns the refusal of a withdrawal that names a request too late.
-func (c *Coordinator) nameReleaseOf(ctx context.Context, request attest.Digest) error {
+// alreadyOpenedError returns the refusal of a withdrawal that names a request too late.
+func (c *Coordinator) alreadyOpenedError(ctx context.Context, request attest.Digest) error {
 	newest, err := c.reader.NewestOf(ctx, request)
 	if err != nil {
 		return err

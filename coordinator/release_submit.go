@@ -17,9 +17,9 @@ import (
 const (
 	// openBatch bounds how many attempts one round of the retry loop opens.
 	openBatch = 100
-	// freshRequest is how long whoever submitted a request has to open its first
+	// openGracePeriod is how long whoever submitted a request has to open its first
 	// attempt. Only after a crash in between is it the retry loop's.
-	freshRequest = 5 * time.Second
+	openGracePeriod = 5 * time.Second
 )
 
 // Submit takes a release request from the publisher whose connection it came on. The same
@@ -89,7 +89,7 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 	}
 	newest, waits, err := c.storeRequest(ctx, s, rules.Quota, r.Urgent)
 	if err != nil {
-		return none, 0, unlessUnnamed(err, request, r.Files)
+		return none, 0, explainUnnamedFiles(err, request, r.Files)
 	}
 	if newest != nil {
 		return newest.ID, newest.Attempt, nil
@@ -97,7 +97,7 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 	if waits { // the digest of the request stands for its release wherever a client names it
 		return s.Digest, 1, nil
 	}
-	if err := c.stillAdmits(s); err != nil {
+	if err := c.checkStillAdmitted(s); err != nil {
 		return none, 0, bus.Errorf(bus.KindDenied, "%v", err)
 	}
 	return c.openAttempt(ctx, s, 1)
@@ -116,7 +116,7 @@ func (c *Coordinator) openAttempt(ctx context.Context, s Submission, attempt int
 		if err := c.refreshPolicies(ctx); err != nil {
 			return attest.Digest{}, 0, err
 		}
-		if err := c.stillAdmits(s); err != nil {
+		if err := c.checkStillAdmitted(s); err != nil {
 			return attest.Digest{}, 0, denial(err)
 		}
 		return c.openAttempt(ctx, s, attempt)
@@ -176,8 +176,8 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 		ID: sealed.Digest(), Opening: o, Envelope: sealed, Entry: logged, Suite: suite.Name,
 		Threshold: suite.Threshold, Retries: suite.Retries, Number: attempt, FilesUntil: filesUntil(suite, o.Deadline),
 	}
-	waits := Judge(version, Case{Case: policy.Case{Request: s.Request, RequestDigest: s.Digest, Opening: o, Release: r.ID, Claim: s.Claim}}, o.Opened)
-	r.Reason, r.Due = waits.Reason, waits.Due
+	initial := Judge(version, Case{Case: policy.Case{Request: s.Request, RequestDigest: s.Digest, Opening: o, Release: r.ID, Claim: s.Claim}}, o.Opened)
+	r.Reason, r.Due = initial.Reason, initial.Due
 	operators := map[string]bool{}
 	for _, invited := range version.Invited(suite, s.Request.Architecture) {
 		r.Invited = append(r.Invited, Invited{invited.Key.Name(), invited.Operator})
@@ -208,7 +208,7 @@ func (c *Coordinator) openNext(ctx context.Context) error {
 		return err
 	}
 	for {
-		submissions, attempts, err := c.store.Unopened(ctx, openBatch, freshRequest)
+		submissions, attempts, err := c.store.Unopened(ctx, openBatch, openGracePeriod)
 		if err != nil || len(submissions) == 0 {
 			return err
 		}
@@ -222,12 +222,12 @@ func (c *Coordinator) openNext(ctx context.Context) error {
 
 // openOrAbandon opens an attempt at a stored request, or ends the request if the policy no longer admits it.
 func (c *Coordinator) openOrAbandon(ctx context.Context, s Submission, attempt int) error {
-	if c.stillAdmits(s) != nil { // another replica may have taken the request under a newer policy
+	if c.checkStillAdmitted(s) != nil { // another replica may have taken the request under a newer policy
 		if err := c.refreshPolicies(ctx); err != nil {
 			return err
 		}
 	}
-	if err := c.stillAdmits(s); err != nil {
+	if err := c.checkStillAdmitted(s); err != nil {
 		return c.store.Abandon(ctx, s.Digest, "the policy now in force does not admit it: "+err.Error())
 	}
 	if _, _, err := c.openAttempt(ctx, s, attempt); err != nil && !errors.Is(err, ErrTooLate) {
@@ -236,8 +236,8 @@ func (c *Coordinator) openOrAbandon(ctx context.Context, s Submission, attempt i
 	return nil
 }
 
-// stillAdmits checks a stored request by the newest policy, in which its publisher may have another key.
-func (c *Coordinator) stillAdmits(s Submission) error {
+// checkStillAdmitted checks a stored request by the newest policy, in which its publisher may have another key.
+func (c *Coordinator) checkStillAdmitted(s Submission) error {
 	newest := c.trust.Newest()
 	if err := newest.Admit(s.Request); err != nil {
 		return err

@@ -58,7 +58,7 @@ func (c *Coordinator) publishUnsigned(ctx context.Context) error {
 			return err
 		}
 		for _, u := range claimed {
-			err := c.showOne(ctx, u)
+			err := c.publishUnsignedEvidence(ctx, u)
 			switch {
 			case errors.Is(err, ErrUnavailable) || ctx.Err() != nil:
 				return err
@@ -72,7 +72,7 @@ func (c *Coordinator) publishUnsigned(ctx context.Context) error {
 	}
 }
 
-func (c *Coordinator) showOne(ctx context.Context, u Unsigned) error {
+func (c *Coordinator) publishUnsignedEvidence(ctx context.Context, u Unsigned) error {
 	parts, err := c.store.Parts(ctx, u.Release)
 	if err != nil {
 		return err
