@@ -13,18 +13,19 @@ import (
 )
 
 const (
-	// MissingAfter is how long an agent may send no heartbeat until it counts as missing.
+	// MissingAfter is how long after its last heartbeat an agent counts as missing.
 	MissingAfter = 2 * time.Minute
 	// scheduleSlack is how late a scheduled agent may be, as the schedulers of CI services often are.
 	scheduleSlack = time.Hour
 )
 
-// WorkView is what the agents of a rebuilder do now.
+// WorkView describes the current activity of a rebuilder's agents. An agent is one process
+// of a rebuilder.
 type WorkView struct {
-	Seen     attest.Time     // when one of them said so last
-	Building []attest.Digest // releases
+	Seen     attest.Time     // time of the latest heartbeat of any agent
+	Building []attest.Digest // IDs of the releases that are being built
 	Next     attest.Time     // when a scheduled agent will run again; zero if there is none
-	Agents   []AgentView     // by name
+	Agents   []AgentView     // sorted by name
 }
 
 // OnSchedule reports whether a scheduled agent is expected back. It may be an hour late.
@@ -34,13 +35,15 @@ func onSchedule(next, now attest.Time) bool { return !next.IsZero() && now <= ne
 
 // Online reports whether an agent is running, or is expected back on its schedule.
 func (w WorkView) Online(now attest.Time) bool {
-	if len(w.Agents) == 0 { // from a reader that does not list them
+	if len(w.Agents) == 0 { // not every reader lists the agents
 		return AgentView{Seen: w.Seen, Next: w.Next}.Status(now).Online()
 	}
 	return slices.ContainsFunc(w.Agents, func(a AgentView) bool { return a.Status(now).Online() })
 }
 
-// Absence says that no process of some rebuilders works, in words that follow "no agent of".
+// Absence returns a phrase that completes "no process of", such as "alpha, beta is
+// running". It adds "with the policy's key" if an agent of one of rebuilders runs with the
+// wrong key.
 func Absence(rebuilders []string, work map[string]WorkView, now attest.Time) string {
 	phrase := strings.Join(rebuilders, ", ") + " is running"
 	for _, name := range rebuilders {
@@ -51,16 +54,18 @@ func Absence(rebuilders []string, work map[string]WorkView, now attest.Time) str
 	return phrase
 }
 
-// AgentView is the last heartbeat of an agent. It is the agent's own word, and not signed.
+// AgentView is the last heartbeat of an agent. Heartbeats are not signed, and their content
+// is not verified.
 type AgentView struct {
 	Name     string
 	Seen     attest.Time
 	Next     attest.Time // of a scheduled agent: when it will run again
-	Stopped  bool        // it has said that it stops
-	WrongKey bool        // it has said that the policy has another key for its rebuilder
-	Building int         // releases
+	Stopped  bool        // it has reported that it is shutting down
+	WrongKey bool        // it has reported that its key is not the one in the policy
+	Building int         // number of releases that it is building
 
-	// Agents of earlier versions do not tell these. Slots is zero then, and with WrongKey.
+	// Older agents do not report the following fields. Slots is zero for them, and also if
+	// WrongKey is set.
 	Version   string
 	Slots     int
 	FreeBytes int64 // on the fullest of its disks
@@ -78,7 +83,7 @@ const (
 	AgentMissing   AgentStatus = "missing"   // not seen for [MissingAfter], or a run is overdue
 )
 
-// Status returns the agent's status at a time.
+// Status returns the agent's status at the time now.
 func (a AgentView) Status(now attest.Time) AgentStatus {
 	switch runs := !a.Stopped && now < a.Seen.Add(MissingAfter); {
 	case runs && a.WrongKey:
@@ -96,7 +101,7 @@ func (a AgentView) Status(now attest.Time) AgentStatus {
 // Online reports whether an agent with this status will take tasks without anybody's help.
 func (s AgentStatus) Online() bool { return s == AgentRunning || s == AgentScheduled }
 
-// Heartbeat notes what an agent builds now.
+// Heartbeat records what an agent of rebuilder is building.
 func (c api) Heartbeat(ctx context.Context, rebuilder string, w bus.Working) *bus.Error {
 	return c.rebuilderBusError(ctx, rebuilder, "heartbeat", c.store.NoteWork(ctx, rebuilder, w))
 }
@@ -106,11 +111,11 @@ type workReader interface {
 	Work(ctx context.Context) (map[string]WorkView, error)
 }
 
-// addWork adds what the rebuilders are doing that have not answered. The dashboard shows the same
-// to everybody, also during the embargo.
+// addWork adds the current activity of each rebuilder whose vote is pending to s. This is
+// no secret: the dashboard shows it to everybody, even during the embargo.
 func (c api) addWork(ctx context.Context, s *bus.ReleaseStatus) {
 	work, err := c.reader.Work(ctx)
-	if err != nil { // the status is of use without it
+	if err != nil { // the status is still useful without it
 		c.log.WarnContext(ctx, "reading the heartbeats failed", slog.Any("reason", err))
 		return
 	}
@@ -122,7 +127,8 @@ func (c api) addWork(ctx context.Context, s *bus.ReleaseStatus) {
 	}
 }
 
-// activity returns the value of [bus.VoteStatus].Now.
+// activity returns what the rebuilder is doing about release, as a value of
+// [bus.VoteStatus].Now.
 func (w WorkView) activity(release attest.Digest, now attest.Time) string {
 	switch {
 	case !w.Online(now):

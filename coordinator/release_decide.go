@@ -30,7 +30,8 @@ const (
 	notReadyPause = time.Second
 )
 
-// decide asks the signer about releases whose vote set is closed.
+// decide requests the signer's decisions about releases whose vote set is closed, until
+// none is due.
 func (c *Coordinator) decide(ctx context.Context) error {
 	if err := c.refreshPolicies(ctx); err != nil {
 		return err

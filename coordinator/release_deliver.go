@@ -16,42 +16,50 @@ import (
 )
 
 const (
-	// maxUnconfirmedBytes bounds the copies of one rebuilder that are incomplete, or that no decision
-	// names yet, in bytes: room for the largest delivery.
+	// maxUnconfirmedBytes limits the total size of one rebuilder's copies that are
+	// incomplete, or that no decision names yet. It allows for the largest delivery.
 	maxUnconfirmedBytes = 8 << 30
-	// maxCopyBytes bounds the agreed copies of releases from Git, in bytes. The same limit applies
-	// separately to the agreed copies of all other releases.
+	// maxCopyBytes limits the total size of the agreed copies of releases from Git. The
+	// same limit applies separately to the agreed copies of all other releases.
 	maxCopyBytes = 16 << 30
-	// copiesAtOnce bounds the database connections that deliveries use, so that votes find one.
+	// copiesAtOnce limits the database connections that deliveries use, so that some stay
+	// free for votes.
 	copiesAtOnce = 2
 	// dropPause is the time between two searches for copies to remove.
 	dropPause = time.Minute
 )
 
-// DeliveryStore keeps copies of artifacts on their way from rebuilders to publishers.
+// DeliveryStore keeps copies of artifacts on their way from rebuilders to publishers. A
+// publisher requests the artifacts of a signed release. Rebuilders poll for such requests
+// and upload the files in pieces, and the publisher then downloads them.
 type DeliveryStore interface {
-	// RequestArtifacts notes that a publisher waits for artifacts, unless they have more than
-	// limit bytes together, or the release is not signed or has a withdrawn file. ErrNotFound if
-	// there is no such release.
+	// RequestArtifacts records that a publisher is waiting for the artifacts in q, and
+	// returns their state. The request lapses unless it is repeated. Nothing is recorded if
+	// the artifacts exceed limit bytes in total, if the release is not signed, or if it has
+	// a withdrawn file; the result shows which. It returns [ErrNotFound] if the release is
+	// unknown.
 	RequestArtifacts(ctx context.Context, q bus.DeliveryRequest, limit int64) (DeliveryState, error)
 	// RequestedReleases returns the releases whose artifacts a publisher waits for.
 	RequestedReleases(ctx context.Context) ([]attest.Digest, error)
-	// NextUpload returns what a rebuilder is to upload next, or nil. Until the decision is in the
-	// log, the answer depends on nothing that other rebuilders have said or uploaded. ErrQuota if
-	// the rebuilder would have too many bytes that are incomplete or in no decision.
+	// NextUpload returns the piece that o.Rebuilder should upload next, or nil if none is
+	// needed. Until the decision is in the log, the result must not depend on other
+	// rebuilders' votes or uploads, because that would break the embargo. It returns
+	// [ErrQuota] if the upload would exceed o.Quota.
 	NextUpload(ctx context.Context, o Offered) (*bus.ArtifactPiece, error)
-	// StoreArtifactPiece keeps the next piece of such an upload, else it returns ErrNotFound. If
-	// the last one shows that the file has another digest, the pieces are removed.
+	// StoreArtifactPiece stores the next piece of an upload that NextUpload has started,
+	// and returns [ErrNotFound] for any other piece. After the last piece it verifies the
+	// file's digest. On a mismatch, it deletes the pieces and sets wrong.
 	StoreArtifactPiece(ctx context.Context, rebuilder string, p bus.BuildPiece) (wrong bool, err error)
-	// ArtifactPiece returns a piece of an artifact of a signed release; ErrNotFound if it is not
-	// stored, or withdrawn.
+	// ArtifactPiece returns a piece of an artifact of a signed release. It returns
+	// [ErrNotFound] if the artifact is not stored or is withdrawn.
 	ArtifactPiece(ctx context.Context, p bus.ArtifactPiece) ([]byte, error)
-	// DropCopies removes the copies that are not needed any more. Of the others, the most recently
-	// used stay: limit bytes of releases from Git, and as many of the rest.
+	// DropCopies deletes the copies that are no longer needed. Among the agreed copies it
+	// keeps the most recently used: up to limit bytes for releases from Git, and another
+	// limit bytes for all other releases.
 	DropCopies(ctx context.Context, limit int64) error
 }
 
-// DeliveryState is how a request for artifacts stands.
+// DeliveryState is the progress of a request for artifacts.
 type DeliveryState struct {
 	bus.Delivery
 
@@ -63,14 +71,15 @@ type DeliveryState struct {
 	Builders []string // the rebuilders that built the agreed set
 }
 
-// Offered is a rebuilder's offer, with the terms on which copies are accepted.
+// Offered is a rebuilder's offer to upload its outputs, with the terms on which the store
+// accepts them.
 type Offered struct {
 	bus.Offer
 
 	Rebuilder string
-	FromGit   bool          // only then is anything accepted that no publisher waits for
-	Keep      time.Duration // after the release's deadline, or after the upload if that is later
-	Quota     int64         // bytes of the rebuilder that are incomplete or in no decision
+	FromGit   bool          // if false, only files that a publisher has requested are accepted
+	Keep      time.Duration // retention after the release's deadline, or after the upload if that is later
+	Quota     int64         // limit on the rebuilder's bytes that are incomplete or in no decision
 }
 
 // deliveries is the state of a coordinator for [bus.DeliveryAPI].
@@ -84,7 +93,7 @@ func newDeliveries(store DeliveryStore) deliveries {
 	return deliveries{store: store, slots: semaphore.NewWeighted(copiesAtOnce), requested: newBroadcast()}
 }
 
-// use calls the store when a connection is free for it.
+// use waits for one of the copiesAtOnce slots, and then calls call with the store.
 func (d deliveries) use(ctx context.Context, call func(DeliveryStore) error) error {
 	if err := d.slots.Acquire(ctx, 1); err != nil {
 		return bus.Errorf(bus.KindUnavailable, "coordinator is busy or stopping; try again")
@@ -101,7 +110,8 @@ func (d deliveries) storePiece(ctx context.Context, rebuilder string, p bus.Buil
 	return wrong, err
 }
 
-// RequestArtifacts has rebuilders asked for artifacts of a signed release, and says which are stored.
+// RequestArtifacts requests artifacts of a signed release from the rebuilders, and returns
+// which of them are already stored.
 func (c api) RequestArtifacts(ctx context.Context, q bus.DeliveryRequest) (*bus.Delivery, *bus.Error) {
 	var d DeliveryState
 	err := c.deliveries.use(ctx, func(s DeliveryStore) (err error) {
@@ -137,13 +147,14 @@ func (c api) DownloadArtifact(ctx context.Context, p bus.ArtifactPiece) (data []
 	return data, toBusError(err)
 }
 
-// RequestedReleases tells agents which releases' artifacts are waited for. These releases are
-// signed, so that is no secret.
+// RequestedReleases returns the releases whose artifacts a publisher is waiting for. If
+// there are none, it waits up to waitSeconds for a request. These releases are signed, so
+// the list reveals nothing secret.
 func (c api) RequestedReleases(ctx context.Context, waitSeconds int) (releases []attest.Digest, _ *bus.Error) {
 	timer := time.NewTimer(time.Duration(waitSeconds) * time.Second)
 	defer timer.Stop()
 	for {
-		requested := c.deliveries.requested.wait() // before reading, so that no request falls between
+		requested := c.deliveries.requested.wait() // subscribe before reading, so that no request is missed
 		err := c.deliveries.use(ctx, func(s DeliveryStore) (err error) {
 			releases, err = s.RequestedReleases(ctx)
 			return err
@@ -161,7 +172,8 @@ func (c api) RequestedReleases(ctx context.Context, waitSeconds int) (releases [
 	}
 }
 
-// OfferArtifacts tells a rebuilder which of its outputs to upload next.
+// OfferArtifacts returns the piece of its outputs that rebuilder should upload next, or nil
+// if none is needed.
 func (c api) OfferArtifacts(ctx context.Context, rebuilder string, o bus.Offer) (next *bus.ArtifactPiece, _ *bus.Error) {
 	err := c.deliveries.use(ctx, func(s DeliveryStore) error {
 		offered, err := c.withTerms(ctx, rebuilder, o)
@@ -179,6 +191,7 @@ func (c api) OfferArtifacts(ctx context.Context, rebuilder string, o bus.Offer) 
 	return next, c.rebuilderBusError(ctx, rebuilder, "offering artifacts", err)
 }
 
+// withTerms adds the quota and the suite's retention period to the offer o.
 func (c *Coordinator) withTerms(ctx context.Context, rebuilder string, o bus.Offer) (Offered, error) {
 	release, err := c.store.Release(ctx, o.Release)
 	if err != nil {
@@ -189,13 +202,13 @@ func (c *Coordinator) withTerms(ctx context.Context, rebuilder string, o bus.Off
 		return Offered{}, err
 	}
 	keep := RequestFilesStay
-	if suite, err := c.trust.Newest().Suite(request.Suite); err == nil { // else it was removed since
+	if suite, err := c.trust.Newest().Suite(request.Suite); err == nil { // the suite may have been removed since
 		keep = cmp.Or(suite.KeepPackages.Duration(), keep)
 	}
 	return Offered{Offer: o, Rebuilder: rebuilder, FromGit: request.Recipe.Backend == attest.GitBackend, Keep: keep, Quota: maxUnconfirmedBytes}, nil
 }
 
-// dropCopies removes copies from time to time, until ctx ends.
+// dropCopies deletes unneeded copies of artifacts every dropPause, until ctx ends.
 func (c *Coordinator) dropCopies(ctx context.Context) error {
 	for {
 		if err := c.deliveries.store.DropCopies(ctx, maxCopyBytes); err != nil && ctx.Err() == nil {

@@ -43,8 +43,9 @@ func awaitsDissenters(k Case, verdict policy.Verdict, at attest.Time) bool {
 	return dissent > suite.MaxDissent
 }
 
-// foreseeDissenters returns t, unless the release will wait for earlier dissenters when it is judged again
-// at next. It then gives that reason at once, instead of promising a signature at the end of the settle time.
+// foreseeDissenters returns t, unless the release will have to wait for earlier dissenters
+// when it is evaluated again at next. In that case it returns a transition with that reason
+// now, so that the status does not promise a signature at the end of the settle time.
 func foreseeDissenters(t Transition, k Case, next attest.Time) Transition {
 	if len(k.Earlier) == 0 {
 		return t

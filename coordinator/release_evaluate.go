@@ -61,8 +61,9 @@ func (c *Coordinator) judge(k Case, at attest.Time) Transition {
 	return t
 }
 
-// Judge applies the policy to a case, and turns the verdict into a transition. Everything that the coordinator
-// tells anybody about a release's votes comes from this function.
+// Judge evaluates the case k under the policy version at the time at, and turns the verdict
+// into a transition. It is the source of everything that the coordinator reports about a
+// release's votes.
 func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	k.Policy = version
 	// Rebuilders cancel their builds shortly before the deadline, and their reports can arrive after it. So the release

@@ -12,8 +12,8 @@ import (
 
 const eventBatch = 500
 
-// publishEvents tells the bus about state changes, at least once each, and
-// brings equivocations into the log.
+// publishEvents logs new equivocations, and then publishes the stored state changes on the
+// bus. Each event is published at least once.
 func (c *Coordinator) publishEvents(ctx context.Context) error {
 	if err := c.logEquivocations(ctx); err != nil {
 		return err
@@ -36,7 +36,7 @@ func (c *Coordinator) publishEvents(ctx context.Context) error {
 			return err
 		}
 		if len(events) < eventBatch {
-			return nil // what came since is notified
+			return nil // a later event sends its own notification
 		}
 	}
 }
@@ -69,7 +69,7 @@ type broadcast struct {
 
 func newBroadcast() *broadcast { return &broadcast{next: make(chan struct{})} }
 
-// wait returns a channel that is closed at the next tell.
+// wait returns a channel that the next call of notify closes.
 func (b *broadcast) wait() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -17,15 +17,17 @@ import (
 const (
 	// MaxRequestFiles bounds the files of one release request together, in bytes.
 	MaxRequestFiles = 1 << 30
-	// RequestFilesStay is how long they stay after the deadline of the last release, unless
-	// the suite says how long packages are kept.
+	// RequestFilesStay is how long a request's files are kept after the deadline of its
+	// last release, unless the suite sets keep_packages.
 	RequestFilesStay = 30 * 24 * time.Hour
 )
 
-// backendsNeedingUploads are the back-ends that get a source without URL only from the coordinators.
+// backendsNeedingUploads are the back-ends that can get a source without a URL only from
+// the coordinators.
 var backendsNeedingUploads = []string{"archlinux", "command", "debian", attest.GitBackend}
 
-// MissingFiles is the error about files that a request names and that are not there whole.
+// MissingFiles is an error that lists the files of a request that are not completely
+// uploaded.
 type MissingFiles []attest.Digest
 
 // Error implements error.
@@ -33,9 +35,9 @@ func (m MissingFiles) Error() string {
 	return fmt.Sprintf("%d files that the request names are missing", len(m))
 }
 
-// requestFiles returns all files that agents need from the coordinator to build what is requested.
-// A publisher who names no files may be repeating a request. In that case requestFiles returns the
-// files of the earlier request.
+// requestFiles returns the files that agents must download from the coordinator to build r:
+// those in named, and the recipe's sources without a URL. If named is empty, the publisher
+// may be repeating a request, so the files of the earlier request are used in its place.
 func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, named []bus.RepositoryFile) ([]bus.RepositoryFile, error) {
 	if err := checkFiles(named); err != nil {
 		return nil, err
@@ -59,8 +61,9 @@ func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, named 
 	return files, nil
 }
 
-// explainUnnamedFiles returns err, unless it is about a missing file that the publisher did not
-// name. He cannot know that he should bring it.
+// explainUnnamedFiles returns err, unless it is a [MissingFiles] with a file that is not in
+// named. The publisher's client does not know that it should upload such a file, so the
+// result is then an error that explains this.
 func explainUnnamedFiles(err error, r attest.Request, named []bus.RepositoryFile) error {
 	missing, _ := errors.AsType[MissingFiles](err)
 	for _, d := range missing {
@@ -76,7 +79,8 @@ func explainUnnamedFiles(err error, r attest.Request, named []bus.RepositoryFile
 	return err
 }
 
-// checkFiles refuses a list of files that are too many, or too large together.
+// checkFiles returns an error if there are too many files, if one is empty, or if they
+// exceed [MaxRequestFiles] in total.
 func checkFiles(files []bus.RepositoryFile) error {
 	if n := len(files); n > bus.MaxRepositoryFiles {
 		return bus.Errorf(bus.KindInvalid, "%d files in the request, at most %d allowed", n, bus.MaxRepositoryFiles)
@@ -94,7 +98,8 @@ func checkFiles(files []bus.RepositoryFile) error {
 	return nil
 }
 
-// filesUntil is how long the files of a release stay that ends at its deadline.
+// filesUntil returns the time until which the files of a release with the given deadline
+// are kept.
 func filesUntil(s *policy.Suite, deadline attest.Time) attest.Time {
 	return deadline.Add(cmp.Or(s.KeepPackages.Duration(), RequestFilesStay))
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 )
 
-// reword tells of statements that came after the votes of their release were closed.
+// reword updates the explanations of releases that received statements after their votes
+// were closed. It changes no release's state.
 func (c *Coordinator) reword(ctx context.Context) error {
 	for {
 		n, err := c.store.Reword(ctx, evaluateBatch, func(k Case, at attest.Time) Transition {

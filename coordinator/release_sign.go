@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Bounds of the signing jobs.
+// Limits on the jobs that sign releases.
 const (
 	// signAtOnce is the number of requests that a signer handles at one time.
 	signAtOnce = 4
@@ -28,7 +28,7 @@ const (
 	perSignature = time.Second
 )
 
-// sign has the signer make the signatures of logged decisions.
+// sign starts the signing jobs of logged decisions that are due.
 func (c *Coordinator) sign(ctx context.Context) error {
 	return runDueJobs(ctx, c.releases, c.store.ClaimJobs, func(j Job) { c.runLeased(ctx, c.releases, c.releaseJob(j)) })
 }

@@ -15,15 +15,18 @@ import (
 )
 
 const (
-	// openBatch bounds how many attempts one round of the retry loop opens.
+	// openBatch limits how many requests or tasks are opened or published in one batch.
 	openBatch = 100
-	// openGracePeriod is how long whoever submitted a request has to open its first
-	// attempt. Only after a crash in between is it the retry loop's.
+	// openGracePeriod is how long the replica that stored or dequeued a request has to open
+	// its first attempt. After that, [Coordinator.openNext] assumes that the replica has
+	// failed, and opens the request.
 	openGracePeriod = 5 * time.Second
 )
 
-// Submit takes a release request from the publisher whose connection it came on. The same
-// request again answers with its newest release.
+// Submit verifies and stores a release request, and opens it if there is room. publisher is
+// the identity of the connection. Submitting the same request again returns its newest
+// release. For a queued request, the reply has the request's digest in place of a release
+// ID.
 func (c api) Submit(ctx context.Context, publisher string, r bus.SubmitRequest) bus.SubmitReply {
 	release, attempt, err := c.submitRequest(ctx, publisher, r)
 	if missing, ok := errors.AsType[MissingFiles](err); ok {
@@ -32,13 +35,14 @@ func (c api) Submit(ctx context.Context, publisher string, r bus.SubmitRequest) 
 	return bus.SubmitReply{Release: release, Attempt: attempt, Error: c.publisherBusError(ctx, publisher, err)}
 }
 
-// SubmitPolicy takes the next policy, whichever publisher delivers it.
+// SubmitPolicy verifies and stores the next policy. Any publisher may deliver it.
 func (c api) SubmitPolicy(ctx context.Context, publisher string, e *attest.Envelope) (attest.Digest, *bus.Error) {
 	digest, err := c.submitPolicy(ctx, e)
 	return digest, c.publisherBusError(ctx, publisher, err)
 }
 
-// publisherBusError is [toBusError] for a submission, whose refusal is logged.
+// publisherBusError logs err, if it is not nil, as the refusal of a publisher's submission,
+// and converts it with [toBusError].
 func (c api) publisherBusError(ctx context.Context, publisher string, err error) *bus.Error {
 	if err != nil {
 		c.log.InfoContext(ctx, "submission refused", slog.Any("publisher", publisher), slog.Any("reason", err))
@@ -46,6 +50,7 @@ func (c api) publisherBusError(ctx context.Context, publisher string, err error)
 	return toBusError(err)
 }
 
+// submitRequest implements Submit. It returns the release ID and the number of the attempt.
 func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus.SubmitRequest) (attest.Digest, int, error) {
 	none := attest.Digest{}
 	version := c.trust.Newest()
@@ -66,10 +71,13 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 	if err != nil {
 		return none, 0, err
 	}
-	// Before anything is stored: what nobody may open would only lie there.
+	// Check this before storing the request, which no coordinator could open without a
+	// policy in force.
 	if err := version.InForce(attest.At(now)); err != nil {
 		return none, 0, bus.Errorf(bus.KindDenied, "%v", err)
 	}
+	// A repeated request may come without its claim, which is then taken from the earlier
+	// submission.
 	if r.Claim == nil && !request.Claim.IsZero() {
 		r.Claim, err = c.store.EarlierClaim(ctx, request)
 		if err != nil && !errors.Is(err, ErrNotFound) {
@@ -87,6 +95,8 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 	if s.Files, err = c.requestFiles(ctx, request, r.Files); err != nil {
 		return none, 0, err
 	}
+	// The request is valid. After storing it, it either has a release already, waits in the
+	// queue, or must be opened here.
 	newest, waits, err := c.storeRequest(ctx, s, rules.Quota, r.Urgent)
 	if err != nil {
 		return none, 0, explainUnnamedFiles(err, request, r.Files)
@@ -94,17 +104,19 @@ func (c *Coordinator) submitRequest(ctx context.Context, publisher string, r bus
 	if newest != nil {
 		return newest.ID, newest.Attempt, nil
 	}
-	if waits { // the digest of the request stands for its release wherever a client names it
+	if waits { // clients use the request's digest in place of a release ID
 		return s.Digest, 1, nil
 	}
+	// A new policy may have been loaded since the checks above.
 	if err := c.checkStillAdmitted(s); err != nil {
 		return none, 0, bus.Errorf(bus.KindDenied, "%v", err)
 	}
 	return c.openAttempt(ctx, s, 1)
 }
 
-// openAttempt opens a release. If another replica opens the same attempt at
-// the same time, the store keeps one of the two and that one is returned.
+// openAttempt opens the given attempt at s, and returns the release ID and attempt. If
+// another replica opens the same attempt concurrently, the store keeps one of the two
+// releases, and openAttempt returns the ID of that one.
 func (c *Coordinator) openAttempt(ctx context.Context, s Submission, attempt int) (attest.Digest, int, error) {
 	version := c.trust.Newest()
 	r, err := c.newRelease(ctx, version, s, attempt)
@@ -112,6 +124,8 @@ func (c *Coordinator) openAttempt(ctx context.Context, s Submission, attempt int
 		return attest.Digest{}, 0, err
 	}
 	err = c.store.Open(ctx, r)
+	// The store has a newer policy than this replica. Load it, and start over under that
+	// policy.
 	if errors.Is(err, ErrSuperseded) {
 		if err := c.refreshPolicies(ctx); err != nil {
 			return attest.Digest{}, 0, err
@@ -133,6 +147,8 @@ func (c *Coordinator) openAttempt(ctx context.Context, s Submission, attempt int
 	return r.ID, attempt, nil
 }
 
+// newRelease signs the opening for an attempt at s under the policy version, and returns
+// the release, ready to be stored.
 func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s Submission, attempt int) (NewRelease, error) {
 	suite, err := version.Suite(s.Request.Suite)
 	if err != nil {
@@ -168,7 +184,8 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 	if err != nil {
 		return NewRelease{}, err
 	}
-	// Suite and source, which names belong to, stand in the request alone.
+	// Attach the request to the log entry. Artifact names belong to a suite and a source,
+	// and only the request states those.
 	if logged.Bodies[s.Digest], err = s.Envelope.Encode(); err != nil {
 		return NewRelease{}, err
 	}
@@ -176,6 +193,8 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 		ID: sealed.Digest(), Opening: o, Envelope: sealed, Entry: logged, Suite: suite.Name,
 		Threshold: suite.Threshold, Retries: suite.Retries, Number: attempt, FilesUntil: filesUntil(suite, o.Deadline),
 	}
+	// Evaluate the release without votes, to get its first status text and the time of its
+	// next evaluation.
 	initial := Judge(version, Case{Case: policy.Case{Request: s.Request, RequestDigest: s.Digest, Opening: o, Release: r.ID, Claim: s.Claim}}, o.Opened)
 	r.Reason, r.Due = initial.Reason, initial.Due
 	operators := map[string]bool{}
@@ -187,13 +206,17 @@ func (c *Coordinator) newRelease(ctx context.Context, version *policy.Version, s
 	return r, nil
 }
 
-// attemptCounter is the part of a [Store] that knows which attempts have ended with their policy.
+// attemptCounter is the part of a [Store] that counts a request's attempts against its
+// retries.
 type attemptCounter interface {
+	// CountedAttempt returns which attempt the number-th opening of request is, if attempts
+	// that ended with their policy are not counted. The previous opening must exist.
 	CountedAttempt(ctx context.Context, request attest.Digest, number int) (int, error)
 }
 
-// countedAttempt returns the attempt that an opening states. After a change of policy it is the
-// same as before, so that the change uses up no retry.
+// countedAttempt returns the attempt number to write into the number-th opening of request.
+// After a policy change it is the same as in the previous opening, so that the change uses
+// up no retry.
 func (c *Coordinator) countedAttempt(ctx context.Context, request attest.Digest, number int) (int, error) {
 	if number == 1 {
 		return number, nil
@@ -201,8 +224,9 @@ func (c *Coordinator) countedAttempt(ctx context.Context, request attest.Digest,
 	return c.store.CountedAttempt(ctx, request, number)
 }
 
-// openNext opens what a crash between submission and opening left unopened,
-// and the next attempts of releases that expired with attempts left.
+// openNext opens the next attempts of expired releases that have attempts left. These do
+// not go through the queue again. It also opens requests that were stored or dequeued, but
+// left unopened by a crash or an error.
 func (c *Coordinator) openNext(ctx context.Context) error {
 	if err := c.refreshPolicies(ctx); err != nil {
 		return err
@@ -236,7 +260,8 @@ func (c *Coordinator) openOrAbandon(ctx context.Context, s Submission, attempt i
 	return nil
 }
 
-// checkStillAdmitted checks a stored request by the newest policy, in which its publisher may have another key.
+// checkStillAdmitted returns an error if the newest policy does not admit the stored
+// request s, or no longer has the key that signed it.
 func (c *Coordinator) checkStillAdmitted(s Submission) error {
 	newest := c.trust.Newest()
 	if err := newest.Admit(s.Request); err != nil {
@@ -248,8 +273,9 @@ func (c *Coordinator) checkStillAdmitted(s Submission) error {
 	return nil
 }
 
-// publishTasks hands openings to the rebuilders. A task may be published
-// twice; agents know what they have begun.
+// publishTasks sends the tasks of newly opened releases to the rebuilders. A task is marked
+// as published only after it was sent, so it may be sent twice. Agents recognize a task
+// that they have already begun.
 func (c *Coordinator) publishTasks(ctx context.Context) error {
 	for {
 		releases, err := c.store.UnpublishedTasks(ctx, openBatch)
@@ -277,8 +303,9 @@ func (c *Coordinator) publishTasks(ctx context.Context) error {
 	}
 }
 
-// toBusError turns an error into what travels. What is not a refusal of ours is
-// not explained to the other side; the log has it.
+// toBusError converts err to the error that is sent to the other party; nil stays nil. An
+// unexpected error becomes a generic internal error, so that its details do not leave the
+// coordinator.
 func toBusError(err error) *bus.Error {
 	var known *bus.Error
 	switch {
@@ -304,7 +331,8 @@ func toBusError(err error) *bus.Error {
 	return bus.Errorf(bus.KindInternal, "internal error at the coordinator; see its log")
 }
 
-// denial returns the answer to a request that the policy does not permit, with the code of the cause.
+// denial returns the error for a request that the policy does not permit, with the reason
+// code of cause.
 func denial(cause error) *bus.Error {
 	return &bus.Error{Kind: bus.KindDenied, Message: cause.Error(), Code: reason.OfError(cause)}
 }

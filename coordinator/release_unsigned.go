@@ -10,24 +10,24 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 )
 
-// UnsignedAfter is how long a decision may be in the published log before its
-// evidence is shown without signatures. A release in the normal cycle is signed,
-// and brings its evidence itself, within seconds. Monitors wait longer than this
-// before they alarm, with room for outages.
+// UnsignedAfter is how long a decision may be in the published log before its evidence is
+// published without signatures. Normally a release is signed, and gets its evidence, within
+// seconds. Monitors wait longer than this before they raise an alarm, to allow for outages.
 const UnsignedAfter = 5 * time.Minute
 
-// Bounds of the evidence without signatures.
+// Limits on publishing evidence without signatures.
 const (
-	// unsignedBatch is as many bundles as are built between two looks at the clock.
+	// unsignedBatch is the number of decisions that are leased together.
 	unsignedBatch = 16
-	// unsignedLease is also how soon a bundle that could not be built is tried
-	// again, for instance when the policy of its decision was not loaded yet.
+	// unsignedLease is the length of the lease. It is also the delay before a retry if a
+	// bundle could not be built, for example because the decision's policy was not loaded
+	// yet.
 	unsignedLease = time.Minute
 )
 
-// Unsigned is a decision in the published log that has no evidence yet, because
-// nothing was signed on it: its release was withdrawn, its witnesses saw it too
-// late, or the signer is away.
+// Unsigned is a decision in the published log that has no evidence yet, because it has led
+// to no signature: its release was withdrawn, the witnesses saw it too late, or the signer
+// is unavailable.
 type Unsigned struct {
 	Release   attest.Digest
 	Opening   *attest.Envelope
@@ -37,16 +37,17 @@ type Unsigned struct {
 	LogIndex  int64 // where the decision is in the log
 }
 
-// UnsignedStore is the outbox of decisions whose evidence is shown without
-// signatures, so that everybody can evaluate every decision again. Nothing else
-// waits for it. Its methods may be called from several replicas at once.
+// UnsignedStore is the outbox of decisions whose evidence must be published without
+// signatures, so that anybody can evaluate every decision again. No other work waits for
+// it. Its methods may be called from several replicas at once.
 type UnsignedStore interface {
-	// ClaimUnsigned leases decisions that a checkpoint has shown for at least after
-	// and that have no evidence, the longest waiting first. A lost lease does no
-	// harm: two replicas build the same bundle.
+	// ClaimUnsigned leases up to limit decisions without evidence that have been in the
+	// published log for at least the duration after, longest waiting first. The leases need
+	// no fencing, because two replicas build the same bundle.
 	ClaimUnsigned(ctx context.Context, after time.Duration, limit int, lease time.Duration) ([]Unsigned, error)
-	// StoreUnsigned stores the evidence of one. A release that has evidence keeps
-	// it: nothing takes back a signature that was shown.
+	// StoreUnsigned stores bundle as the evidence of release, and removes the release from
+	// the outbox. It keeps existing evidence, so that a published signature never
+	// disappears.
 	StoreUnsigned(ctx context.Context, release attest.Digest, bundle []byte) error
 }
 
@@ -81,7 +82,8 @@ func (c *Coordinator) publishUnsignedEvidence(ctx context.Context, u Unsigned) e
 	if err != nil {
 		return err
 	}
-	// Signatures over the same bytes on other decisions are those decisions' own.
+	// Leave out all signatures. Any that exist over the same bytes belong to other
+	// decisions.
 	b, err := evidence.Build(evidence.Parts{
 		Request: u.Request, Opening: u.Opening, OpeningProof: proven.opening,
 		Claim: parts.Claim, Votes: parts.Votes, Artifacts: u.Artifacts,

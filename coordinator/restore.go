@@ -16,17 +16,30 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// restoreStore is the part of a [Store] that lets the coordinator go on after a restore. Package
-// store documents the methods.
+// restoreStore is the part of a [Store] that recovers from the restore of a backup. A
+// restore loses the entries that were logged after the backup. The artifact names and
+// withdrawals among them must stay binding, so they are logged again as "lost items".
 type restoreStore interface {
+	// Pause keeps all unfinished requests from getting another attempt, and refuses the
+	// waiting index requests that are undecided. serial is that of the policy that begins
+	// the next log. Once that policy is stored, Pause does nothing.
 	Pause(ctx context.Context, serial uint64) error
+	// LoggedLost returns those of ids that belong to lost items which are already logged.
 	LoggedLost(ctx context.Context, ids []attest.Digest) ([]attest.Digest, error)
+	// AddLost stores lost with the log entry of its statement. It returns [ErrSuperseded]
+	// if policy is not the serial of the newest policy, which may no longer list the
+	// statement's author.
 	AddLost(ctx context.Context, lost attest.Lost, policy uint64, entry Entry) error
+	// LostAbout returns one page of the lost items that concern about and are not lifted,
+	// ordered by ID and starting after the ID after. about may be an item's ID, a
+	// withdrawal's digest or request, a file's SHA-256, or a [lostnames.VersionKey]. An
+	// empty page marks the end.
 	LostAbout(ctx context.Context, about, after attest.Digest) (attest.Lost, error)
 }
 
-// pauseIfRestored pauses the unfinished releases before the policy of a restore is stored. The
-// backup does not show which of them were withdrawn later, and that policy would open them again.
+// pauseIfRestored pauses the unfinished releases if v is the policy that a restore has
+// created. Call it before v is stored. The new policy would open these releases again, and
+// the backup does not show which of them were withdrawn later.
 func (c *Coordinator) pauseIfRestored(ctx context.Context, v *policy.Version) error {
 	// reprosign restore puts the policy's serial in front of the origin.
 	if !strings.HasPrefix(v.Log.Origin, fmt.Sprintf("%d.", v.Serial)) || v.Previous.IsZero() {
@@ -35,7 +48,7 @@ func (c *Coordinator) pauseIfRestored(ctx context.Context, v *policy.Version) er
 	return c.store.Pause(ctx, v.Serial)
 }
 
-// examinePaused reports the releases that wait for an admin since a restore.
+// examinePaused reports the releases that a restore has paused until an admin resumes them.
 func (e *Examiner) examinePaused(ctx context.Context) ([]health.Finding, error) {
 	n, err := e.config.Store.Paused(ctx)
 	if err != nil || n == 0 {
@@ -48,8 +61,9 @@ func (e *Examiner) examinePaused(ctx context.Context) ([]health.Finding, error) 
 	}}, nil
 }
 
-// LogLost logs the names and withdrawals that a restore has found, unless the log has them. Call it
-// between [Coordinator.Prepare] and [Coordinator.Run], so that the next log begins with them.
+// LogLost logs the lost names and withdrawals that a restore has found, unless they are
+// already logged. Call it between [Coordinator.Prepare] and [Coordinator.Run], so that the
+// next log begins with them.
 func (c *Coordinator) LogLost(ctx context.Context, lost attest.Lost) error {
 	for page := range lostnames.Pages(lost) {
 		if err := c.retryWhileUnavailable(ctx, "what a restore has lost", func(ctx context.Context) error { return c.logLost(ctx, page) }); err != nil {
@@ -73,7 +87,8 @@ func (c api) LostAbout(ctx context.Context, about, after attest.Digest) (attest.
 	return lost, toBusError(err)
 }
 
-// withdrawnBeforeRestore says who withdrew a file whose decision a restore has lost, or returns [ErrNotFound].
+// withdrawnBeforeRestore always returns an error. If a lost withdrawal covers the file, the
+// error names its author and reason. If none does, it is [ErrNotFound].
 func (c *Coordinator) withdrawnBeforeRestore(ctx context.Context, sha256 attest.Digest) error {
 	for after := (attest.Digest{}); ; {
 		page, err := c.store.LostAbout(ctx, sha256, after)
@@ -94,6 +109,8 @@ func (c *Coordinator) withdrawnBeforeRestore(ctx context.Context, sha256 attest.
 	}
 }
 
+// logLost logs the items of page that are not logged yet. It first repeats each lost
+// withdrawal, and then logs one statement of loss for all items.
 func (c *Coordinator) logLost(ctx context.Context, page attest.Lost) error {
 	logged, err := c.store.LoggedLost(ctx, page.IDs())
 	if err != nil {
@@ -127,7 +144,8 @@ func (c *Coordinator) storeLoss(ctx context.Context, lost attest.Lost) error {
 	if err != nil {
 		return err
 	}
-	// If readers of the log refused the statement, its items would count as logged and forbid nothing.
+	// Check that the statement parses. If readers of the log rejected it, its items would
+	// count as logged but have no effect.
 	if _, err := attest.ParseLoss(sealed.Payload); err != nil {
 		return err
 	}
@@ -146,9 +164,10 @@ func (c *Coordinator) storeLoss(ctx context.Context, lost attest.Lost) error {
 	return nil
 }
 
-// withdrawAgain logs a signed withdrawal once more, so that status, repositories and older signers
-// know it too. It skips a withdrawal that readers of the log would refuse, for example because the
-// withdrawn release is lost too. The statement of loss keeps such a withdrawal in force.
+// withdrawAgain logs the lost withdrawal e again, so that status queries, repositories and
+// older signers see it too. It skips a withdrawal that readers of the log would reject, for
+// example because the withdrawn release is lost too. The statement of loss keeps such a
+// withdrawal in force.
 func (c *Coordinator) withdrawAgain(ctx context.Context, e *attest.Envelope) error {
 	w, err := lostnames.OpenWithdrawal(e, c.trust.Since(0))
 	if err != nil {

@@ -23,8 +23,9 @@ func (c api) LogRevocation(ctx context.Context, r bus.Revocation) *bus.Error {
 	return toBusError(c.logRevocation(ctx, r))
 }
 
-// logRevocation adds a revocation to the log, where every signer reads it. Who has sent the
-// revocation does not matter, because only the holder of the primary key can have made it.
+// logRevocation verifies a revocation and adds it to the log, where every signer reads it.
+// It accepts any sender, because only the holder of the primary key can have made the
+// revocation.
 func (c *Coordinator) logRevocation(ctx context.Context, r bus.Revocation) error {
 	certificate, err := openpgp.ParseCertificate(r.Certificate)
 	if err != nil {
@@ -52,9 +53,12 @@ func (c *Coordinator) logRevocation(ctx context.Context, r bus.Revocation) error
 	return nil
 }
 
-// revocationReader is the part of a [StatusReader] that has certificates and their revocations.
+// revocationReader is the part of a [StatusReader] that reads certificates and their
+// revocations.
 type revocationReader interface {
+	// Certificate returns the certificate with the given fingerprint, in binary form.
 	Certificate(ctx context.Context, fingerprint string) ([]byte, error)
+	// Revocations returns all stored OpenPGP revocation signatures, in binary form.
 	Revocations(ctx context.Context) ([][]byte, error)
 }
 
