@@ -86,11 +86,11 @@ func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items
 	if err != nil || q.Kind != bus.ItemRelease {
 		return page, err
 	}
-	return page, c.showStolen(ctx, page.List)
+	return page, c.markStolen(ctx, page.List)
 }
 
-// showStolen gives releases the state [Stolen], which only the reader knows.
-func (c *Coordinator) showStolen(ctx context.Context, releases []bus.Item) error {
+// markStolen gives releases the state [Stolen], which only the reader knows.
+func (c *Coordinator) markStolen(ctx context.Context, releases []bus.Item) error {
 	if len(releases) == 0 {
 		return nil
 	}

@@ -94,7 +94,7 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 	agreed := digestsOf(d.Built[d.Decided])
 	var differing []DifferingFile
 	contents := map[string]map[attest.Digest]bool{}
-	note := func(a attest.Artifact) {
+	addContent := func(a attest.Artifact) {
 		if contents[a.Name] == nil {
 			contents[a.Name] = map[attest.Digest]bool{}
 		}
@@ -102,7 +102,7 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 	}
 	for _, set := range slices.SortedFunc(maps.Keys(d.Built), func(a, b attest.Digest) int { return bytes.Compare(a[:], b[:]) }) {
 		for _, a := range d.Built[set] {
-			note(a)
+			addContent(a)
 			if agreed[a.Name] != a.SHA256 {
 				differing = append(differing, DifferingFile{Set: set, Name: a.Name, SHA256: a.SHA256})
 			}
@@ -117,7 +117,7 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 			}
 		}
 		if !d.Blind || contents[a.Name] != nil {
-			note(a)
+			addContent(a)
 		}
 	}
 	var packages []Package

@@ -257,7 +257,7 @@ func comparisonsOf(f bus.DifferingFile, all []ComparisonView) []bus.ComparisonOf
 		if c.Outcome != "" {
 			shown.MadeBy = c.MadeBy
 			shown.Size = c.Size
-			shown.Head = head(diffoscope.Excerpt(c.Head))
+			shown.Head = excerptHead(diffoscope.Excerpt(c.Head))
 		}
 		if c.Outcome == bus.Compared {
 			shown.Cause = c.Cause.Sentence
@@ -273,9 +273,9 @@ const (
 	headBytes = 4 << 10
 )
 
-// head returns the first whole lines of a text, without what only terminals understand:
+// excerptHead returns the first whole lines of a text, without what only terminals understand:
 // it came from others.
-func head(text []byte) string {
+func excerptHead(text []byte) string {
 	text = text[:min(len(text), headBytes)]
 	var out strings.Builder
 	for line := range strings.Lines(string(text)) {
@@ -296,15 +296,15 @@ func head(text []byte) string {
 func environmentRows(builds []BuildView) []bus.EnvironmentRow {
 	values := map[string][]string{}
 	for i, b := range builds {
-		said := maps.Clone(b.Rebuild.Environment)
-		if said == nil {
-			said = map[string]string{}
+		reported := maps.Clone(b.Rebuild.Environment)
+		if reported == nil {
+			reported = map[string]string{}
 		}
-		said["isolation"], said["date"] = string(b.Rebuild.Isolation), b.Rebuild.Started.Time().Format(time.DateOnly)
+		reported["isolation"], reported["date"] = string(b.Rebuild.Isolation), b.Rebuild.Started.Time().Format(time.DateOnly)
 		if !b.Rebuild.Inputs.IsZero() {
-			said["inputs"] = b.Rebuild.Inputs.String()
+			reported["inputs"] = b.Rebuild.Inputs.String()
 		}
-		for name, value := range said {
+		for name, value := range reported {
 			if values[name] == nil {
 				values[name] = make([]string, len(builds))
 			}

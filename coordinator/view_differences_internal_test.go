@@ -58,13 +58,13 @@ func TestVersionsHaveLettersWithoutEnd(t *testing.T) {
 }
 
 func TestHeadOfAComparisonIsWholeLinesThatNoTerminalObeys(t *testing.T) {
-	if got, want := head([]byte("a\tb\x1b[2J\n\nc")), "a    b [2J\n\n"; got != want {
+	if got, want := excerptHead([]byte("a\tb\x1b[2J\n\nc")), "a    b [2J\n\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := head([]byte(strings.Repeat("line\n", 1000))); strings.Count(got, "\n") != headLines {
+	if got := excerptHead([]byte(strings.Repeat("line\n", 1000))); strings.Count(got, "\n") != headLines {
 		t.Errorf("got %d lines, want %d", strings.Count(got, "\n"), headLines)
 	}
-	if got := head([]byte(strings.Repeat("x", 2*headBytes))); len(got) > headBytes+1 || got == "" {
+	if got := excerptHead([]byte(strings.Repeat("x", 2*headBytes))); len(got) > headBytes+1 || got == "" {
 		t.Errorf("got %d bytes of one long line", len(got))
 	}
 }

@@ -36,12 +36,12 @@ func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *
 		c.metrics.withdrawn.Inc()
 		c.log.WarnContext(ctx, "file withdrawn", slog.Any("sha256", w.File), slog.Any("by", w.By), slog.Any("reason", w.Reason))
 	}
-	return bus.WithdrawReply{Warning: c.signerIgnores(ctx)}, nil
+	return bus.WithdrawReply{Warning: c.oldSignerWarning(ctx)}, nil
 }
 
-// signerIgnores says why the signer may ignore withdrawals of files, "" if it knows them.
+// oldSignerWarning says why the signer may ignore withdrawals of files, "" if it knows them.
 // An older one takes them for invalid log entries and goes on signing indexes.
-func (c *Coordinator) signerIgnores(ctx context.Context) string {
+func (c *Coordinator) oldSignerWarning(ctx context.Context) string {
 	within, cancel := context.WithTimeout(ctx, signerTimeout)
 	defer cancel()
 	err := c.signer.ProbeFileWithdrawals(within)

@@ -45,16 +45,16 @@ func (c api) Exemption(ctx context.Context, file attest.Digest) (*attest.Period,
 
 // SubmitApproval logs an approval of the admins.
 func (c api) SubmitApproval(ctx context.Context, approval *attest.Envelope) *bus.Error {
-	err := c.lift(ctx, approval)
+	err := c.submitAdminApproval(ctx, approval)
 	if err != nil {
 		c.log.WarnContext(ctx, "approval refused", slog.Any("reason", err))
 	}
 	return toBusError(err)
 }
 
-// lift takes an approval of the admins: to lift withdrawals, so that the files may be
+// submitAdminApproval takes an approval of the admins: to lift withdrawals, so that the files may be
 // signed again in new releases, to exempt files or names from the rules of indexes, or to let an index go back.
-func (c *Coordinator) lift(ctx context.Context, e *attest.Envelope) error {
+func (c *Coordinator) submitAdminApproval(ctx context.Context, e *attest.Envelope) error {
 	if err := c.refreshPolicies(ctx); err != nil {
 		return err
 	}

@@ -25,16 +25,16 @@ const (
 	// lease is longer than a decision may take.
 	lease = 2 * requestTime
 
-	// patience is how long a decision waits at most whose notification got lost.
-	patience = time.Minute
+	// pollInterval is how long a decision waits at most whose notification got lost.
+	pollInterval = time.Minute
 
 	// While the server fails, one decision at a time is tried, after these pauses.
 	firstPause = time.Second
 	longPause  = 10 * time.Minute
 
 	// A decision that itself met with a refusal is set aside for longer each time.
-	firstAside = time.Minute
-	longAside  = 6 * time.Hour
+	firstRefusalPause   = time.Minute
+	longestRefusalPause = 6 * time.Hour
 )
 
 // Store is the part of the database that an [Anchorer] needs.
@@ -71,7 +71,7 @@ type Anchorer struct {
 	server  *server // that takes entries now; nil until one is known
 	logs    func() ([]Log, error)
 	recall  func(ctx context.Context) error
-	plain   *slog.Logger
+	baseLog *slog.Logger
 	log     *slog.Logger // names the server's log
 	metrics *metrics
 }
@@ -82,7 +82,7 @@ func New(c Config) (*Anchorer, error) {
 	if c.Recall == nil {
 		c.Recall = func(context.Context) error { return nil }
 	}
-	a := &Anchorer{store: c.Store, logs: c.Logs, recall: c.Recall, plain: c.Log, log: c.Log, metrics: newMetrics()}
+	a := &Anchorer{store: c.Store, logs: c.Logs, recall: c.Recall, baseLog: c.Log, log: c.Log, metrics: newMetrics()}
 	if c.Logs != nil {
 		if _, err := c.Logs(); err != nil {
 			return nil, fmt.Errorf("configuring the anchor: %w", err)
@@ -93,19 +93,19 @@ func New(c Config) (*Anchorer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configuring the anchor: %w", err)
 	}
-	a.use(s)
+	a.setServer(s)
 	return a, nil
 }
 
-func (a *Anchorer) use(s *server) {
+func (a *Anchorer) setServer(s *server) {
 	if a.server != nil {
 		a.server.http.CloseIdleConnections()
 	}
-	a.server, a.log = s, a.plain.With(slog.String("anchor", s.key.Name()))
+	a.server, a.log = s, a.baseLog.With(slog.String("anchor", s.key.Name()))
 }
 
-// choose finds the log that takes entries now, and reports whether it is another one.
-func (a *Anchorer) choose() (changed bool, err error) {
+// selectLog finds the log that takes entries now, and reports whether it is another one.
+func (a *Anchorer) selectLog() (changed bool, err error) {
 	if a.logs == nil {
 		return false, nil
 	}
@@ -124,7 +124,7 @@ func (a *Anchorer) choose() (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	a.use(next)
+	a.setServer(next)
 	return true, nil
 }
 
@@ -162,12 +162,12 @@ func (a *Anchorer) Run(ctx context.Context) error {
 			}
 		case <-timer.C:
 		}
-		changed, err := a.choose()
+		changed, err := a.selectLog()
 		if err != nil {
 			a.log.WarnContext(ctx, "no log accepts anchors, retrying later", slog.Any("reason", err))
 		}
 		if a.server == nil {
-			timer.Reset(patience)
+			timer.Reset(pollInterval)
 			continue
 		}
 		if changed {
@@ -177,7 +177,7 @@ func (a *Anchorer) Run(ctx context.Context) error {
 		}
 		// While the server fails, more decisions are no reason to ask it sooner.
 		if wait := time.Until(due); wait > 0 {
-			timer.Reset(min(wait, patience)) // there may be another log by then
+			timer.Reset(min(wait, pollInterval)) // there may be another log by then
 			continue
 		}
 		if recall {
@@ -198,11 +198,11 @@ func (a *Anchorer) Run(ctx context.Context) error {
 			pause := pauses.Next()
 			a.log.WarnContext(ctx, "anchoring interrupted", slog.Duration("pause", pause), slog.Any("reason", err))
 			due = time.Now().Add(pause)
-			timer.Reset(min(pause, patience))
+			timer.Reset(min(pause, pollInterval))
 		default:
 			pauses.Reset()
 			due = time.Time{}
-			timer.Reset(patience)
+			timer.Reset(pollInterval)
 		}
 	}
 }
@@ -210,7 +210,7 @@ func (a *Anchorer) Run(ctx context.Context) error {
 // drain anchors all decisions that wait, at first limit at a time. It ends at
 // the first round in which one failed.
 func (a *Anchorer) drain(ctx context.Context, limit int) error {
-	defer a.count(ctx)
+	defer a.updateWaitingGauge(ctx)
 	for {
 		batch, err := a.store.ClaimAnchors(ctx, limit, lease)
 		if err != nil || len(batch) == 0 {
@@ -246,18 +246,18 @@ func (a *Anchorer) anchor(ctx context.Context, u coordinator.Unanchored) error {
 		return ctx.Err() // the lease ends by itself
 	}
 	err = fmt.Errorf("anchoring the decision on release %s: %w", u.Release.Short(), err)
-	aside := retry.Backoff(firstAside, longAside, u.Attempts-1)
+	pause := retry.Backoff(firstRefusalPause, longestRefusalPause, u.Attempts-1)
 	switch {
 	case errors.Is(err, errUntrusted):
 		a.metrics.failures.WithLabelValues("untrusted").Inc()
 		a.log.ErrorContext(ctx, "answer of the anchor's server does not prove the entry", slog.Any("release", u.Release), slog.Any("reason", err))
 	case errors.Is(err, errUnavailable), errors.Is(err, coordinator.ErrUnavailable):
-		aside = 0 // an outage is not the decision's fault: it goes first when that is over
+		pause = 0 // an outage is not the decision's fault: it goes first when that is over
 		a.metrics.failures.WithLabelValues("unavailable").Inc()
 	default:
 		a.metrics.failures.WithLabelValues("refused").Inc()
 	}
-	return errors.Join(err, a.store.RetryAnchor(ctx, u.Release, err.Error(), aside))
+	return errors.Join(err, a.store.RetryAnchor(ctx, u.Release, err.Error(), pause))
 }
 
 // prove returns a decision's anchor, verified.
@@ -281,7 +281,7 @@ func (a *Anchorer) prove(ctx context.Context, u coordinator.Unanchored) (coordin
 	return coordinator.Anchor{Release: u.Release, Log: a.server.key.Name(), Index: proof.Index, Bundle: encoded}, nil
 }
 
-func (a *Anchorer) count(ctx context.Context) {
+func (a *Anchorer) updateWaitingGauge(ctx context.Context) {
 	n, err := a.store.AnchorsWaiting(ctx)
 	if err == nil {
 		a.metrics.waiting.Set(float64(n))
