@@ -17,7 +17,8 @@ func (c api) Search(ctx context.Context, text string) (bus.Found, *bus.Error) {
 	if err != nil {
 		return bus.Found{}, bus.Errorf(bus.KindInvalid, "%v", err)
 	}
-	// The queue comes first, so that a request that is opened meanwhile is not missed.
+	// Search the queue first, so that a request that is opened between the two searches is
+	// not missed.
 	waiting, err := c.searchQueued(ctx, q)
 	if err != nil {
 		return bus.Found{}, toBusError(err)
@@ -32,8 +33,9 @@ func (c api) Search(ctx context.Context, text string) (bus.Found, *bus.Error) {
 	return found, toBusError(err)
 }
 
-// storedPolicy returns a policy that a release names. It may be older than the pinned one, or
-// stored by another coordinator a moment ago.
+// storedPolicy returns the policy with the given digest. It falls back to the store,
+// because the policy may be older than the pinned one, or another coordinator may have just
+// stored it.
 func (c *Coordinator) storedPolicy(ctx context.Context, digest attest.Digest) (*policy.Policy, error) {
 	if v, ok := c.trust.ByDigest(digest); ok {
 		return &v.Policy, nil
@@ -51,8 +53,8 @@ func (c *Coordinator) storedPolicy(ctx context.Context, digest attest.Digest) (*
 	return nil, fmt.Errorf("policy %s is not stored", digest.Short())
 }
 
-// items answers [bus.Conn.Items]. It asks the store, because the reader does not see the
-// approvals and indexes that wait for their decision.
+// items serves [bus.Conn.Items]. It queries the store, because the reader cannot see
+// approvals and indexes that are not decided yet.
 func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items, error) {
 	if q.BroughtBy != nil {
 		return c.filesBroughtIn(ctx, *q.BroughtBy, q.After)
@@ -89,7 +91,8 @@ func (c *Coordinator) items(ctx context.Context, q bus.ItemsRequest) (*bus.Items
 	return page, c.markStolen(ctx, page.List)
 }
 
-// markStolen gives releases the state [Stolen], which only the reader knows.
+// markStolen sets the state [Stolen] on those of releases that have it. The store's items
+// lack that state, because only the reader computes it.
 func (c *Coordinator) markStolen(ctx context.Context, releases []bus.Item) error {
 	if len(releases) == 0 {
 		return nil

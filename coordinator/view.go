@@ -10,13 +10,13 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// View is all that anybody may know of a release: the embargo is applied
-// already. Pages, the JSON API and the bus show it.
+// View is the public information about a release, with the embargo already applied. The
+// dashboard's pages, the JSON API and the bus all show it.
 type View struct {
 	Release      attest.Digest
 	Request      attest.Digest
 	Attempt      int
-	Attempts     int           // so far, of the same request
+	Attempts     int           // number of attempts at the request so far
 	Newest       attest.Digest // the newest attempt's release id
 	Suite        string
 	Source       string
@@ -25,23 +25,23 @@ type View struct {
 	Publisher    string
 	State        State
 	Final        bool              // neither another state nor another attempt will come
-	Reason       string            // one sentence; holds no digest
-	Code         policy.ReasonCode // of Reason
+	Reason       string            // one sentence; contains no digest
+	Code         policy.ReasonCode // the machine-readable form of Reason
 	Diagnosis    bus.Diagnosis
 	PolicySerial uint64
 	Policy       attest.Digest
 	Threshold    int
 	Operators    int
 	Blind        bool
-	Claimed      bool // the request compares with a candidate
+	Claimed      bool // the request has a claim
 	Disclosed    bool // the embargo is over: digests are shown
 	Opened       attest.Time
 	Deadline     attest.Time
-	DecidedAt    attest.Time // zero until then, as the others below
+	DecidedAt    attest.Time // this and the next three times are zero until the event
 	LoggedAt     attest.Time
 	SignedAt     attest.Time
 	EndedAt      attest.Time // conflict, expired, withdrawn
-	Votes        []VoteView  // every invited rebuilder, by name
+	Votes        []VoteView  // one for each invited rebuilder, sorted by name
 	Decision     attest.Digest
 	LogIndex     int64 // -1 until logged
 	TreeSize     int64 // of the first checkpoint that covers the decision
@@ -50,8 +50,7 @@ type View struct {
 	HasEvidence  bool
 }
 
-// Reported is the view of a rebuilder that has answered while the embargo
-// hides what.
+// Reported is the view of a rebuilder that has sent a result which the embargo still hides.
 const Reported policy.View = "reported"
 
 // VoteView is one rebuilder's view of a release.
@@ -60,9 +59,9 @@ type VoteView struct {
 	Operator  string
 	View      policy.View
 	Statement attest.Digest // after the embargo
-	Set       attest.Digest // after the embargo, of votes
+	Set       attest.Digest // after the embargo, and only for a vote
 	At        attest.Time   // when it was committed; zero while pending
-	Cause     attest.Cause  // of a fault of its machine or a failed download, if the agent names one
+	Cause     attest.Cause  // the cause of a machine fault or failed download, if the agent reported one
 }
 
 // ArtifactView is a decided artifact and its signatures.
@@ -72,7 +71,8 @@ type ArtifactView struct {
 	Signatures []SignatureView
 }
 
-// SignatureView is a stored signature. Release is the one whose decision it was made on.
+// SignatureView is a stored signature. Release is the release for whose decision it was
+// made.
 type SignatureView struct {
 	Certificate string
 	Kind        attest.SignatureKind
@@ -81,47 +81,51 @@ type SignatureView struct {
 	At          attest.Time
 }
 
-// Filter narrows a list of releases. Empty fields narrow nothing.
+// Filter selects releases. An empty field matches all releases.
 type Filter struct {
 	Request                              attest.Digest
 	Suite, Source, Version, Architecture string
 	State                                State
-	Rebuilder                            string // that was invited
-	// LastTries leaves out the releases that were not decided, and that another try of the same
-	// version, architecture and part followed.
+	Rebuilder                            string // an invited rebuilder
+	// LastTries leaves out each undecided release that was followed by another try for the
+	// same version, architecture and part.
 	LastTries bool
-	// Result lists, of each package whose [Standing] has this result, the release that has it.
+	// Result selects the packages whose [Standing] has this result, and lists the release
+	// behind each standing.
 	Result Result
-	// Published lists, of each package whose published version has this rating, the release that has it.
-	// It cannot be combined with Result.
+	// Published selects the packages whose published version has this rating, and lists the
+	// release behind each rating. It cannot be combined with Result.
 	Published standing.Rating
-	// Since and Until bound the time of the opening: not before Since, but before Until.
+	// Since and Until limit the time of the opening. Since is inclusive, and Until is
+	// exclusive.
 	Since, Until attest.Time
-	// Before continues a list behind its last release: only releases opened
-	// earlier, or at the same time with a lower id, are listed.
+	// Before is the cursor for paging: only releases that were opened earlier, or at the
+	// same time with a lower ID, are listed.
 	Before Position
 }
 
-// Position is a release's place in the list of all, newest first.
+// Position is a release's place in the list of all releases, which is sorted newest first.
 type Position struct {
 	Opened  attest.Time
 	Release attest.Digest
 }
 
-// Reader reads what is public, through views that cannot show what is not.
+// Reader reads the public information about releases. It uses database views that cannot
+// return anything else. Its methods return [ErrNotFound] if nothing matches.
 type Reader interface {
-	// View returns a release; ErrNotFound if there is none.
+	// View returns the release with the given ID.
 	View(ctx context.Context, release attest.Digest) (*View, error)
-	// NewestOf returns the newest release of a request.
+	// NewestOf returns the ID of the newest release of request.
 	NewestOf(ctx context.Context, request attest.Digest) (attest.Digest, error)
-	// ByArtifact returns the release, decided and logged, that decides the standing of an
-	// artifact with this SHA-256; ErrNotFound also if it is undecided.
+	// ByArtifact returns the ID of the logged release that determines the status of the
+	// artifact with this SHA-256. It returns [ErrNotFound] for an artifact that is not
+	// decided.
 	ByArtifact(ctx context.Context, sha256 attest.Digest) (attest.Digest, error)
 	// Evidence returns a signed release's bundle.
 	Evidence(ctx context.Context, release attest.Digest) ([]byte, error)
 }
 
-// StatusReader reads what a coordinator tells of releases over the bus.
+// StatusReader reads the public information that a coordinator serves over the bus.
 type StatusReader interface {
 	Reader
 	BuildReader

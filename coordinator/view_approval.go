@@ -2,8 +2,8 @@ package coordinator
 
 import "github.com/reprosign/reprosign/attest"
 
-// ApprovedView is what anybody may know of a file or tag that is signed by approval, once a
-// decision about it is in the published log.
+// ApprovedView is the public information about a file or tag that is signed by approval. It
+// exists once a decision about the approval is in the published log.
 type ApprovedView struct {
 	ID     attest.Digest       `json:"id"` // of the approval's payload
 	Kind   attest.ApprovedKind `json:"kind"`
@@ -20,7 +20,8 @@ type ApprovedView struct {
 	State  string `json:"state"`  // waiting, signed, refused or withdrawn
 	Reason string `json:"reason"` // for the state
 
-	// The decision is the one that was signed, or else the newest one.
+	// The following fields describe the decision that was signed, or else the newest
+	// decision.
 	Decision    attest.Digest `json:"decision"`
 	Approvers   []string      `json:"approvers"`
 	Threshold   int           `json:"threshold"`
@@ -35,7 +36,7 @@ type ApprovedView struct {
 	SignedFor attest.Digest `json:"signedFor,omitzero"`
 }
 
-// ApprovedFilter selects approvals. An empty member matches all.
+// ApprovedFilter selects approvals. An empty field matches all approvals.
 type ApprovedFilter struct {
 	ID, SHA256  string // the digest or its start, in lower-case hexadecimal
 	Kind        attest.ApprovedKind

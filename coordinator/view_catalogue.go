@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
-// catalogueBatch is how many releases one transaction brings into the catalogue.
+// catalogueBatch is the number of releases that one transaction adds to the catalog.
 const catalogueBatch = 200
 
 // Disclosed is a release whose embargo is over, with everything that was built.
@@ -22,17 +22,17 @@ type Disclosed struct {
 	Architecture string
 	Decided      attest.Digest // the agreed set, zero if there is none
 	Claimed      attest.Artifacts
-	Blind        bool                               // what is claimed is a secret, since another attempt may follow
+	Blind        bool                               // Claimed is secret, because another attempt may follow
 	Built        map[attest.Digest]attest.Artifacts // by set digest
 }
 
-// Result says what the builds of a release mean for one of its files.
+// Result is the outcome of a release's builds for one of its files.
 type Result string
 
 // The results of a file.
 const (
 	ResultEqual   Result = "equal"   // enough operators built this file
-	ResultDiffers Result = "differs" // the builds gave different files, or not what the publisher has
+	ResultDiffers Result = "differs" // the builds differ from each other, or from the publisher's file
 	ResultUnknown Result = "unknown" // too few builds to tell
 )
 
@@ -42,11 +42,11 @@ const (
 	ResultWaiting Result = "waiting" // the release is open, or another attempt follows
 )
 
-// Package is a file of a release as people look for it: by the name of the package.
+// Package is a file of a release, with the package name under which users search for it.
 type Package struct {
 	File         string
 	Kind         string // "deb" and others, see [packaging.FileName]; empty if the file is no package
-	Name         string // of the package; the file name if that has not the form of a package's
+	Name         string // of the package, or the file name if the file is not named like a package
 	Version      string
 	Architecture string
 	Result       Result
@@ -60,20 +60,22 @@ type DifferingFile struct {
 	SHA256 attest.Digest
 }
 
-// CatalogueStore keeps the tables that lists and searches read.
+// CatalogueStore maintains the tables that package lists and searches read.
 type CatalogueStore interface {
-	// Catalogue calls describe for up to limit releases whose embargo has ended, or that got
-	// another build since, and stores what it returns. It returns how many there were.
+	// Catalogue calls describe for up to limit releases whose embargo has ended, or that
+	// have received another build since, and stores the results. It returns the number of
+	// releases that it processed.
 	Catalogue(ctx context.Context, limit int, describe func(Disclosed) ([]Package, []DifferingFile)) (n int, err error)
-	// TidyLists adds up what changed in the counts of releases, and removes changes of
-	// releases that are older than keep.
+	// TidyLists folds the pending changes into the counts of releases, and deletes each
+	// [Update] that is older than keep, except the newest.
 	TidyLists(ctx context.Context, keep time.Duration) error
 }
 
-// changesStay is how long readers can ask for the changes that they missed.
+// changesStay is how long updates are kept for readers that have missed them.
 const changesStay = 30 * 24 * time.Hour
 
-// catalogue makes what was built known by name and digest.
+// catalogue adds the files of releases whose embargo has ended to the catalog, where they
+// can be found by name and digest.
 func (c *Coordinator) catalogue(ctx context.Context) error {
 	for {
 		n, err := c.store.Catalogue(ctx, catalogueBatch, Describe)
@@ -86,10 +88,13 @@ func (c *Coordinator) catalogue(ctx context.Context) error {
 	}
 }
 
-// Describe lists the files of a release: all that were agreed on or, without a decision, all
-// that anybody built or claimed. It also lists the files that are not the agreed ones; without
-// a decision these are all that were built or published. Of a secret claim it tells only which
-// of the built files differ from it.
+// Describe returns the catalog entries for a release. The packages are the agreed files or,
+// without a decision, all files that were built or claimed. The differing files are those
+// that are not the agreed ones; without a decision, that is every file that was built or
+// published.
+//
+// The result reveals nothing about a secret claim, except which of the built files differ
+// from it.
 func Describe(d Disclosed) ([]Package, []DifferingFile) {
 	agreed := digestsOf(d.Built[d.Decided])
 	var differing []DifferingFile
@@ -135,7 +140,7 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 		case !agreed[name].IsZero():
 			p.Result, p.SHA256 = ResultEqual, agreed[name]
 		case len(agreed) > 0:
-			continue // only another build gave it
+			continue // the file is not in the agreed set
 		case len(contents[name]) > 1:
 			p.Result = ResultDiffers
 		}

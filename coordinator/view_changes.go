@@ -2,8 +2,9 @@ package coordinator
 
 import "github.com/reprosign/reprosign/attest"
 
-// ChangedPackage is the newest version of a package in a suite and an architecture, which reproduces
-// although the package is exempt, or differs although an earlier version reproduced.
+// ChangedPackage is the newest version of a package in a suite and architecture, if its
+// reproducibility has changed. Either it reproduces although the package is exempt, or it
+// differs although an earlier version reproduced.
 type ChangedPackage struct {
 	Suite        string        `json:"suite"`
 	Name         string        `json:"name"`
@@ -15,10 +16,11 @@ type ChangedPackage struct {
 	LastReproduced string `json:"lastReproduced,omitzero"`
 }
 
-// ChangedPackages is the newest of some packages, by the opening of their releases.
+// ChangedPackages is a truncated list of changed packages. It keeps those whose releases
+// were opened last.
 type ChangedPackages struct {
 	Packages []ChangedPackage `json:"packages"`
-	Count    int              `json:"count"` // with those that are left out
+	Count    int              `json:"count"` // the total before truncation
 }
 
 // IsZero reports whether there is no such package.

@@ -16,14 +16,14 @@ import (
 	"github.com/reprosign/reprosign/internal/format/diffoscope"
 )
 
-// BuildView is the statement by which a rebuilder's build of a release is shown.
+// BuildView is a rebuilder's build of a release, as its statement describes it.
 type BuildView struct {
 	Rebuilder string
 	Operator  string
 	View      policy.View
 	Statement attest.Digest
 	Rebuild   attest.Rebuild
-	Log       *bus.LogOf // the end of its log, if that is here
+	Log       *bus.LogOf // the end of the build log, if it is stored
 }
 
 // ComparisonView is a comparison of two versions of an artifact.
@@ -31,30 +31,30 @@ type ComparisonView struct {
 	Number        int
 	Name          string // of the artifact
 	First, Second attest.Digest
-	MadeBy        string           // the rebuilder that took it last
+	MadeBy        string           // the rebuilder that leased it last
 	Outcome       string           // as in [bus.ComparisonResult]; empty until it is made
 	Size          int64            // of the text
-	Head          []byte           // its beginning
-	Cause         diffoscope.Cause // what it shows; zero without a text
+	Head          []byte           // the beginning of the text
+	Cause         diffoscope.Cause // the cause that the text shows; zero without a text
 }
 
-// BuildReader reads what is public of the builds of a release: nothing before its embargo
-// is over.
+// BuildReader reads the public information about the builds of a release. It returns
+// nothing before the release's embargo is over.
 type BuildReader interface {
 	// Sets returns the artifact sets that were built, by set digest.
 	Sets(ctx context.Context, release attest.Digest) (map[attest.Digest]attest.Artifacts, error)
 	// Published returns the files that the request of a release claims, if they are public.
 	Published(ctx context.Context, release attest.Digest) (attest.Artifacts, error)
-	// Builds returns the statements of a release, by rebuilder.
+	// Builds returns the statements of a release, sorted by rebuilder.
 	Builds(ctx context.Context, release attest.Digest) ([]BuildView, error)
-	// Comparisons returns the comparisons of a release, by number.
+	// Comparisons returns the comparisons of a release, sorted by number.
 	Comparisons(ctx context.Context, release attest.Digest) ([]ComparisonView, error)
 }
 
 // BuildFileView is a file that explains the builds of a release, stored or requested.
 type BuildFileView struct {
 	Kind   string // as in [bus.BuildFile]
-	Name   string // of the artifact; of a .buildinfo its rebuilder
+	Name   string // the artifact's name; for a .buildinfo, the rebuilder's name
 	SHA256 attest.Digest
 	Size   int64 // bytes
 	Stored bool
@@ -62,18 +62,20 @@ type BuildFileView struct {
 	Public bool
 	// Dropped is true if it was removed to make room.
 	Dropped bool
-	// Requested is true if a rebuilder is to upload it, and has not said that it cannot.
+	// Requested is true if the upload is assigned to a rebuilder that has not reported a
+	// problem.
 	Requested bool
 	// Problem is why the rebuilder FailedBy could not upload it.
 	Problem, FailedBy string
-	// Idle is the time since a rebuilder was first asked for it or sent a piece; until then,
-	// since it is wanted.
+	// Idle is the time since the upload was assigned or its last piece arrived. Before
+	// either, it is the time since the file was listed as wanted.
 	Idle time.Duration
 }
 
-// Explained is how far the explanation of a release has come.
+// Explained is the progress of collecting the files that explain a release's builds.
 type Explained struct {
-	// Listed is true once it is known which files are wanted. That is when an agent first asks.
+	// Listed is true once the wanted files have been listed, which happens when an agent
+	// first polls for them.
 	Listed bool
 	// Ended is the time since the release ended.
 	Ended time.Duration
@@ -82,17 +84,20 @@ type Explained struct {
 	Files     []BuildFileView // without logs and the texts of comparisons
 }
 
-// BuildFileReader reads the files that explain the builds of a release: nothing before its
-// embargo is over. With a [BuildReader] that does not implement it, [DifferencesOf] tells less.
+// BuildFileReader reads the files that explain the builds of a release. It returns nothing
+// before the release's embargo is over. A [BuildReader] may implement it, and
+// [DifferencesOf] then returns more details.
 type BuildFileReader interface {
 	// Explained returns what is stored and requested for a release.
 	Explained(ctx context.Context, release attest.Digest) (Explained, error)
-	// OpenBuildFile returns a public file that is stored; ErrNotFound for any other. Its content
-	// is read from the database piece by piece, until ctx ends.
+	// OpenBuildFile opens a file that is stored and public, and returns [ErrNotFound] for
+	// any other. The content is read from the database on demand, and can be read until ctx
+	// ends.
 	OpenBuildFile(ctx context.Context, release, sha256 attest.Digest) (BuildFileView, io.ReaderAt, error)
 }
 
-// DifferencesOf returns why the builds of a release differ, as far as it is known.
+// DifferencesOf returns how the builds of release differ, and the likely cause if it is
+// known.
 func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*bus.Differences, error) {
 	builds, err := r.Builds(ctx, release)
 	if err != nil {
@@ -106,14 +111,14 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 	if err != nil {
 		return nil, err
 	}
-	explained := Explained{Ended: requestWait} // if the reader cannot tell, nobody should wait
+	explained := Explained{Ended: requestWait} // without a BuildFileReader, report no upload as pending
 	if files, ok := r.(BuildFileReader); ok {
 		if explained, err = files.Explained(ctx, release); err != nil {
 			return nil, err
 		}
 	}
-	// The comparisons are read last. If the coordinator lists them in between, they would
-	// otherwise seem to be left out of a complete list.
+	// Read the comparisons after explained. Otherwise, if the coordinator listed them
+	// between the two reads, they would seem to be missing from a complete list.
 	comparisons, err := r.Comparisons(ctx, release)
 	if err != nil {
 		return nil, err
@@ -134,7 +139,8 @@ func DifferencesOf(ctx context.Context, r BuildReader, release attest.Digest) (*
 		}
 	}
 	out.NotCompared, out.Pending = explained.notCompared(out.Files)
-	// If no file explains why a build differs, a derived value does, or a claim whose files are not shown.
+	// If a build differs but no file does, the difference is in a derived value, or in a
+	// claim whose files are secret.
 	if value := differingValue(builds, sets); len(out.Files) == 0 && value != "" {
 		out.NotCompared = fmt.Sprintf(valueNotCompared, value)
 	} else if len(out.Files) == 0 && anyDiffers(builds) {
@@ -148,7 +154,8 @@ func anyDiffers(builds []BuildView) bool {
 	return slices.ContainsFunc(builds, func(b BuildView) bool { return b.View == policy.ViewDiffers })
 }
 
-// differingValue returns the name of a derived value that not all builds gave alike, or "".
+// differingValue returns the alphabetically first name of a derived value that is not the
+// same in all builds, or "".
 func differingValue(builds []BuildView, sets map[attest.Digest]attest.Artifacts) string {
 	given, built := map[attest.Artifact]int{}, 0
 	for _, b := range builds {
@@ -166,8 +173,12 @@ func differingValue(builds []BuildView, sets map[attest.Digest]attest.Artifacts)
 	return first
 }
 
-// differingFiles returns the artifacts of which not all builds gave the same version, or the
-// published one, by name, and the number of the others.
+// differingFiles compares the builds with each other and with published. It returns the
+// files that have several versions or are missing from a build, sorted by name, and the
+// number of the other files.
+//
+// The versions of a file are ordered with the agreed one first, and then by their number of
+// rebuilders.
 func differingFiles(builds []BuildView, sets map[attest.Digest]attest.Artifacts, published attest.Artifacts) (differing []bus.DifferingFile, alike int) {
 	differing = []bus.DifferingFile{}
 	agreed := map[attest.Digest]bool{} // files of the agreed set
@@ -219,7 +230,8 @@ func differingFiles(builds []BuildView, sets map[attest.Digest]attest.Artifacts,
 	return differing, alike
 }
 
-// versionOf returns the version that an artifact is, and adds it to the files if it is new.
+// versionOf returns the entry of files for the name and digest of a, and adds it if it is
+// missing.
 func versionOf(files map[string]*bus.DifferingFile, a attest.Artifact) *bus.FileVersion {
 	if files[a.Name] == nil {
 		files[a.Name] = &bus.DifferingFile{Name: a.Name}
@@ -233,7 +245,8 @@ func versionOf(files map[string]*bus.DifferingFile, a attest.Artifact) *bus.File
 	return &f.Versions[i]
 }
 
-// Letter names the i-th version or build: A to Z, then AA, AB and so on.
+// Letter returns the label of the version or build with index i: A to Z, then AA, AB and so
+// on.
 func Letter(i int) string {
 	const letters = 26
 	if i < letters {
@@ -267,14 +280,14 @@ func comparisonsOf(f bus.DifferingFile, all []ComparisonView) []bus.ComparisonOf
 	return out
 }
 
-// Of the text of a comparison, lists show this much.
+// These limit the excerpt of a comparison that lists show.
 const (
 	headLines = 40
 	headBytes = 4 << 10
 )
 
-// excerptHead returns the first whole lines of a text, without what only terminals understand:
-// it came from others.
+// excerptHead returns the first complete lines of text, within headLines and headBytes. It
+// removes control characters, because the text is untrusted.
 func excerptHead(text []byte) string {
 	text = text[:min(len(text), headBytes)]
 	var out strings.Builder
@@ -291,8 +304,9 @@ func excerptHead(text []byte) string {
 	return out.String()
 }
 
-// environmentRows compares what the statements say of the machines. A row differs if two
-// statements name different values; one that names none says nothing.
+// environmentRows returns a table that compares the build environments in the statements,
+// with differing rows first. A row differs if two statements have different values. A
+// missing value is no difference.
 func environmentRows(builds []BuildView) []bus.EnvironmentRow {
 	values := map[string][]string{}
 	for i, b := range builds {

@@ -2,7 +2,7 @@ package coordinator
 
 import "github.com/reprosign/reprosign/attest"
 
-// IndexView is what anybody may know of a repository index whose decision is in the
+// IndexView is the public information about a repository index whose decision is in the
 // published log.
 type IndexView struct {
 	Request   attest.Digest    `json:"request"`
@@ -21,12 +21,13 @@ type IndexView struct {
 	Decided   attest.Time      `json:"decided"`
 	Signed    attest.Time      `json:"signed,omitzero"`
 	Policy    attest.Digest    `json:"policy,omitzero"` // in force when it was decided
-	Insecure  bool             `json:"insecure"`        // that policy is marked so; the dashboard sets it
-	// Uncompared is how many of the Covered have no voted relations, in an index that compares them.
+	Insecure  bool             `json:"insecure"`        // Policy is marked as insecure; set by the dashboard
+	// Uncompared counts the covered packages that have no voted relations, if the index
+	// compares relations.
 	Uncompared int `json:"uncompared,omitzero"`
 }
 
-// Uncovered returns how many packages are listed for no other reason than the rule.
+// Uncovered returns the number of listed packages that are neither covered nor exempt.
 func (v IndexView) Uncovered() int { return v.Packages - v.Covered - v.Exempt }
 
 // Exemption is a file that the admins exempted from the rules of indexes for a while.

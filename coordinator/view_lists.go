@@ -7,7 +7,8 @@ import (
 	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
-// DayCount is how many releases of a suite that were opened on a day (UTC) are in a state.
+// DayCount is the number N of a suite's releases that were opened on Day (UTC) and are now
+// in State.
 type DayCount struct {
 	Suite string
 	Day   time.Time
@@ -15,17 +16,17 @@ type DayCount struct {
 	N     int
 }
 
-// PackageView is a [Package] and the release that says most about it.
+// PackageView is a [Package] together with the release that is most relevant for it.
 type PackageView struct {
 	Package
 
-	ID      int32 // stays the same
+	ID      int32 // a stable ID
 	Release attest.Digest
 	Suite   string
 	Source  string
 	State   State // of the release
 	Opened  attest.Time
-	Newest  bool          // of this package in its suite and architecture
+	Newest  bool          // it is the newest version of this package in its suite and architecture
 	Policy  attest.Digest // of the release
 	// Counted is the result of the source's [Standing], if the release counts for that.
 	Counted Result
@@ -33,18 +34,20 @@ type PackageView struct {
 	Published standing.Rating
 }
 
-// PackageFilter narrows a list of packages. Empty fields narrow nothing.
+// PackageFilter selects packages. An empty field matches all packages.
 type PackageFilter struct {
 	Suite, Source, File, Name, Version, Architecture string
-	Newest                                           bool // only the newest of each
-	Published                                        bool // only what belongs to published versions
-	// Reverse lists from the end: of one package, the file that was added last comes first.
+	Newest                                           bool // only the newest version of each package
+	Published                                        bool // only files of published versions
+	// Reverse reverses the order, so that a package's most recently added file comes first.
 	Reverse bool
-	// After continues a list behind its last package.
+	// After is the cursor for paging: the position of the last package of the previous
+	// page.
 	After PackagePosition
 }
 
-// PackagePosition is a package's place in the list of all, which is sorted by name and id.
+// PackagePosition is a package's place in the list of all packages, which is sorted by name
+// and ID.
 type PackagePosition struct {
 	Name string
 	ID   int32
@@ -57,7 +60,8 @@ type FoundFile struct {
 	Set     attest.Digest // zero if it was published and nobody built it
 }
 
-// Listed is a release as the list of all has it.
+// Listed is the short form of a release that lists use. It is cheaper to read than a
+// [View].
 type Listed struct {
 	Release      attest.Digest
 	Suite        string

@@ -15,16 +15,23 @@ import (
 	"github.com/reprosign/reprosign/internal/status/search"
 )
 
-// queued is only shown, never stored: the request has no release yet.
+// queued is the state that clients see for a request in the queue. It is never stored,
+// because the request has no release yet.
 const queued State = bus.StateQueued
 
-// queueReader reads the queue. Package store documents the methods.
+// queueReader reads the queue of release requests.
 type queueReader interface {
+	// Queued returns up to limit requests that match f and have no release, by architecture
+	// and in the order in which they will be opened. With f.Ended, it returns the requests
+	// that ended without a release, newest first.
 	Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error)
+	// Queues returns a summary for each architecture that has queued requests. It leaves
+	// out paused requests.
 	Queues(ctx context.Context) ([]backlog.Summary, error)
 }
 
-// viewOfRequest returns the newest release of a request, or else the request itself.
+// viewOfRequest returns the newest release of request or, if it has no release, a view of
+// the request itself.
 func (c *Coordinator) viewOfRequest(ctx context.Context, request attest.Digest) (*View, error) {
 	newest, err := c.reader.NewestOf(ctx, request)
 	if errors.Is(err, ErrNotFound) {
@@ -51,7 +58,8 @@ func (c *Coordinator) viewOfUnopened(ctx context.Context, request attest.Digest)
 	return c.reader.View(ctx, newest)
 }
 
-// viewOfSource returns the request for a source that will be opened last, or else its newest release.
+// viewOfSource returns the last queued request for source or, if none is queued, the
+// source's newest release.
 func (c *Coordinator) viewOfSource(ctx context.Context, source string) (*View, error) {
 	found, err := c.reader.Queued(ctx, backlog.Filter{Source: source}, bus.MaxList)
 	if err != nil {
@@ -67,8 +75,9 @@ func (c *Coordinator) viewOfSource(ctx context.Context, source string) (*View, e
 	return c.reader.View(ctx, newest)
 }
 
-// viewOf shows a request as a release whose ID is the request's digest, so that every client can
-// follow it. Opened is when it was stored, and it has no deadline.
+// viewOf presents the unopened request r as a release whose ID is the request's digest, so
+// that clients can follow it like any release. Opened is the time at which r was stored,
+// and there is no deadline.
 func (c *Coordinator) viewOf(r backlog.Request) *View {
 	version := c.trust.Newest()
 	v := &View{
@@ -87,7 +96,7 @@ func (c *Coordinator) viewOf(r backlog.Request) *View {
 	return v
 }
 
-// listQueued answers a request for the list of the state queued, or of [bus.ListEnded].
+// listQueued serves a list request for the state queued or [bus.ListEnded].
 func (c *Coordinator) listQueued(ctx context.Context, r bus.ListRequest) ([]*bus.ReleaseStatus, error) {
 	found, err := c.reader.Queued(ctx, backlog.Filter{Suite: r.Suite, Source: r.Source, After: r.Release, Ended: r.State == bus.ListEnded}, bus.MaxList)
 	list := make([]*bus.ReleaseStatus, len(found))
@@ -97,7 +106,8 @@ func (c *Coordinator) listQueued(ctx context.Context, r bus.ListRequest) ([]*bus
 	return list, err
 }
 
-// searchQueued returns the queued requests that the start of a digest or NAME=VERSION names.
+// searchQueued returns the queued requests that match q by a prefix of their digest, or by
+// source name and version.
 func (c *Coordinator) searchQueued(ctx context.Context, q search.Query) ([]bus.Match, error) {
 	if q.Prefix == "" && (q.Name == "" || q.URL.Type != "") {
 		return nil, nil
@@ -107,8 +117,9 @@ func (c *Coordinator) searchQueued(ctx context.Context, q search.Query) ([]bus.M
 	return c.matchesOf(q, found), err
 }
 
-// searchEnded is [Coordinator.searchQueued] for requests that have ended without a release. A name
-// alone finds none, because it means the highest version.
+// searchEnded is like [Coordinator.searchQueued] for requests that ended without a release.
+// A name without a version matches none of them, because such a query means the highest
+// version.
 func (c *Coordinator) searchEnded(ctx context.Context, q search.Query) ([]bus.Match, error) {
 	if q.Prefix == "" && (q.Version == "" || q.URL.Type != "") {
 		return nil, nil
@@ -133,7 +144,7 @@ func (c *Coordinator) matchesOf(q search.Query, found []backlog.Request) []bus.M
 	return matches
 }
 
-// examineQueue says how long the queues are.
+// examineQueue reports the length of each architecture's queue.
 func (e *Examiner) examineQueue(ctx context.Context) ([]health.Finding, error) {
 	queues, err := e.config.Reader.Queues(ctx)
 	if err != nil || len(queues) == 0 {
@@ -153,7 +164,8 @@ func (e *Examiner) examineQueue(ctx context.Context) ([]health.Finding, error) {
 	}}, nil
 }
 
-// remedyForQueue names the quota only if it holds a request back.
+// remedyForQueue returns advice on shortening the queue: a higher quota if a quota holds a
+// request back, and otherwise more slots.
 func (e *Examiner) remedyForQueue(ctx context.Context) (string, error) {
 	state, err := e.config.Store.Backlog(ctx)
 	if err != nil {

@@ -8,18 +8,18 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 )
 
-// Standing is what became of the newest version of a source in one suite and architecture.
-// Withdrawn releases do not count, and neither do tries that others replaced.
+// Standing is the outcome for the newest version of a source in one suite and architecture.
+// It ignores withdrawn releases, and tries that a later try has replaced.
 type Standing struct {
 	Listed // the release that has the result
 
 	Result   Result          // ResultEqual, ResultDiffers, ResultFailed or ResultWaiting
-	Releases []attest.Digest // all that count: two if a Debian source is built in parts
-	Insecure bool            // the policy of one of them is marked so
+	Releases []attest.Digest // the releases that count; two if a Debian source is built in parts
+	Insecure bool            // the policy of one of Releases is marked as insecure
 }
 
-// StandingCount is how many packages of a suite have a result. Day (UTC) is when the releases
-// that have it were opened, or zero for all days before those that were asked for.
+// StandingCount is the number N of a suite's packages that have Result. Day (UTC) is when
+// their releases were opened. A zero Day stands for all days before the requested period.
 type StandingCount struct {
 	Suite    string
 	Day      time.Time
@@ -31,17 +31,19 @@ type StandingCount struct {
 
 // rankingStore is the part of a [Store] that keeps the standings of packages.
 type rankingStore interface {
-	// Rank updates the standings and the published versions of the packages of up to limit releases
-	// that have changed, and returns how many releases there were.
+	// Rank processes up to limit releases that have changed: it updates the standings and
+	// published versions of their packages. It returns the number of releases that it
+	// processed.
 	Rank(ctx context.Context, limit int) (n int, err error)
 }
 
 const (
 	// topicRank names the loop of [Coordinator.rank]. [TopicEvents] wakes it.
 	topicRank Topic = "rank"
-	// rankBatch is how many changed releases one transaction takes.
+	// rankBatch is the number of changed releases that one transaction processes.
 	rankBatch = 500
-	// rankPause lets changes gather while there are many, so that they do not slow down votes.
+	// rankPause is the pause between two batches. It lets changes accumulate under load, so
+	// that ranking does not slow down votes.
 	rankPause = 100 * time.Millisecond
 )
 

@@ -2,9 +2,12 @@ package coordinator
 
 import "github.com/reprosign/reprosign/attest"
 
-// Update is a change of a release's state, or news of a release whose state is the same: a
-// rebuilder answered, the release waits for something else now, or its files were listed. Who
-// has seen the number of an update has seen all lower ones.
+// Update is an event of a release: a change of state, or progress within a state. Progress
+// means that a rebuilder has answered, that the release waits for something else, or that
+// its files were cataloged.
+//
+// Updates become visible in the order of Sequence, so a reader that has seen a number
+// cannot miss a lower one.
 type Update struct {
 	Sequence     int64
 	Release      attest.Digest
@@ -18,7 +21,8 @@ type Update struct {
 	Policy       attest.Digest // of the release
 }
 
-// Rebuild is the newest file of a package as programs for rebuilderd see it.
+// Rebuild is the newest file of a package, in the form that the rebuilderd-compatible API
+// needs.
 type Rebuild struct {
 	ID            int32 // of the package
 	Build         int32 // of the release, the same for all packages of one release

@@ -10,50 +10,52 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Disputed is what a complaint about a release is judged by, beside what comes
-// with it.
+// Disputed holds the stored envelopes against which a complaint about a release is checked.
 type Disputed struct {
 	Opening, Request, Decision *attest.Envelope
-	Statements                 []*attest.Envelope // of the rebuilder about the release, all that are stored
+	Statements                 []*attest.Envelope // all stored statements of the rebuilder about the release
 }
 
-// Complaint is a justified complaint on its way into the store.
+// Complaint is a justified complaint, ready to be stored.
 type Complaint struct {
 	attest.Complaint
 
 	Digest attest.Digest
-	Vote   bool // it is about a vote, else about a report
+	Vote   bool // the omitted statement is a vote, not a failure report
 }
 
-// ComplaintView is a complaint that the log shows.
+// ComplaintView is a complaint in the published log.
 type ComplaintView struct {
 	Release   attest.Digest
 	Rebuilder string
 	Operator  string
-	Vote      bool // it is about a vote, else about a report
+	Vote      bool // the omitted statement is a vote, not a failure report
 	Complaint attest.Digest
 	Receipt   attest.Digest
 	Statement attest.Digest
 	LogIndex  int64
-	At        attest.Time // when the coordinator took it
+	At        attest.Time // when the coordinator accepted it
 }
 
-// ComplaintStore is the memory of complaints. It is part of a [Store].
+// ComplaintStore stores the complaints of rebuilders. It is part of a [Store].
 type ComplaintStore interface {
-	// Disputed returns what a rebuilder's complaint about a release is judged by;
-	// ErrNotFound as long as the log does not show a decision about it, or an
-	// embargo lasts: a decision that witnesses saw too late leads to another attempt.
+	// Disputed returns the envelopes against which a complaint of rebuilder about release
+	// is checked. It returns [ErrNotFound] until the release's decision is in the published
+	// log and its embargo is over. The embargo can outlast the decision, because a decision
+	// that the witnesses saw too late leads to another attempt.
 	Disputed(ctx context.Context, release attest.Digest, rebuilder string) (*Disputed, error)
-	// Complain stores a complaint with its log entry. If there is one about the
-	// same statement already, nothing is stored; the digest of the one that is
-	// there is returned.
+	// Complain stores c with its log entry, and returns its digest. If a complaint about
+	// the same decision and statement is already stored, it stores nothing, and returns the
+	// digest of that complaint with created set to false.
 	Complain(ctx context.Context, c Complaint, entry Entry) (stored attest.Digest, created bool, err error)
 }
 
-// Complain takes a rebuilder's complaint that a decision lacks a statement of
-// its, and brings it into the log with its proof. A complaint that is not
-// justified is refused with the reason. It may well be about ourselves: who
-// takes none, its agent catches, since it looks for the complaint in the log.
+// Complain verifies a rebuilder's complaint that a decision omits one of its statements,
+// and logs the complaint with its proof. It refuses an unjustified complaint with the
+// reason.
+//
+// The complaint may accuse this coordinator. A coordinator that drops it is detected,
+// because the agent checks that the complaint appears in the log.
 func (c *Coordinator) Complain(ctx context.Context, rebuilder string, q bus.ComplainRequest) bus.ComplainReply {
 	stored, err := c.complain(ctx, rebuilder, q)
 	if err != nil {

@@ -7,15 +7,25 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// onceStore is the part of a [Store] that remembers for agents that may have no spool.
+// depositStore is the part of a [Store] that keeps state for agents that may have no
+// persistent spool.
 type onceStore interface {
+	// Deposit stores the encrypted statement in d, and returns what is then stored for
+	// rebuilder and the release. It stores nothing if d has no statement, or if the
+	// rebuilder already has a deposit or a final statement. It returns [ErrNotFound] if the
+	// release is unknown, is long past its deadline, or does not invite rebuilder.
 	Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, error)
+	// NoteSchedule records that a scheduled agent of rebuilder is running now, and will run
+	// again after the duration next.
 	NoteSchedule(ctx context.Context, rebuilder string, next time.Duration) error
 }
 
-// Deposit stores a rebuilder's first sealed statement about a release, and says what is stored.
+// Deposit stores a rebuilder's encrypted statement about a release, unless it has made one
+// before, and returns what is stored.
 func (c api) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.Deposited, *bus.Error) {
-	// A vote on the bus may have no deposit: a permanent agent sent it, or the database was restored.
+	// First wait until the votes on the bus are stored, so that the store knows of them.
+	// Such a vote may have no deposit, because a permanent agent sent it or the database
+	// was restored.
 	if err := c.bus.AwaitVotes(ctx); err != nil {
 		return bus.Deposited{}, toBusError(err)
 	}
@@ -23,7 +33,7 @@ func (c api) Deposit(ctx context.Context, rebuilder string, d bus.Deposit) (bus.
 	return stored, c.rebuilderBusError(ctx, rebuilder, "deposit for release "+d.Release.Short(), err)
 }
 
-// Schedule notes when a scheduled agent will run again.
+// Schedule records when a scheduled agent will run again.
 func (c api) Schedule(ctx context.Context, rebuilder string, next time.Duration) *bus.Error {
 	return c.rebuilderBusError(ctx, rebuilder, "schedule", c.store.NoteSchedule(ctx, rebuilder, next))
 }

@@ -8,21 +8,21 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// Notice is a state change or dissent on its way to a receiver of webhooks. It holds nothing
-// that the public may not read.
+// Notice is a state change or dissent that is to be sent to a webhook receiver. It contains
+// only public information.
 type Notice struct {
-	Sequence     int64 // unique; of one release in the order of its states
-	Attempts     int   // to deliver it, so far
+	Sequence     int64 // unique, and increasing with the state changes of one release
+	Attempts     int   // delivery attempts so far
 	Release      attest.Digest
 	Suite        string
 	Source       string
 	Version      string
 	Architecture string
 	State        State
-	Reason       string        // why it is in that state; empty if it has left it
-	Diagnosis    bus.Diagnosis // as it is now
+	Reason       string        // the reason for State; empty if the state has changed again since
+	Diagnosis    bus.Diagnosis // the current diagnosis, not that at the time At
 	At           attest.Time
-	Insecure     bool // the policy of the release is marked so
+	Insecure     bool // the release's policy is marked as insecure
 	// Approved is set instead of Release, Version and Architecture if the notice is about a
 	// file or a tag that was approved. State is then signed, refused or withdrawn.
 	Approved *ApprovedNotice
@@ -45,30 +45,35 @@ type ApprovedNotice struct {
 	SHA256   attest.Digest
 }
 
-// Delivery is what came of notices that were claimed together.
+// Delivery is the outcome of sending the notices of one [WebhookStore.ClaimNotices] call.
 type Delivery struct {
-	Taken []int64                 // by the receiver
-	Aside map[int64]time.Duration // not taken, and to be left alone for so long
-	// Failures is how often in a row the receiver has taken nothing, and Pause how long
-	// it is left alone.
+	Taken []int64                 // sequence numbers of the notices that the receiver accepted
+	Aside map[int64]time.Duration // for each notice that was not accepted, the delay before its retry
+	// Failures counts the consecutive rounds in which the receiver accepted nothing. Pause
+	// is the delay before the receiver can be leased again.
 	Failures int
 	Pause    time.Duration
 }
 
-// WebhookStore is the outbox of state changes for receivers of webhooks. Its
-// methods may be called from several replicas at once.
+// WebhookStore is the outbox of notices for webhook receivers. Its methods may be called
+// from several replicas at once.
 type WebhookStore interface {
-	// KeepWebhook has state changes in some suites, or in all if none is named, kept for
-	// a receiver from now on: for some days, unless it is called again. It gives up
-	// what is older than WebhookPatience and returns how many notices that were.
+	// KeepWebhook subscribes receiver to the state changes in suites, or in all suites if
+	// suites is empty. The subscription lapses after some days unless the call is repeated.
+	// KeepWebhook also deletes the notices of all receivers that are older than
+	// [WebhookPatience], and returns their number.
 	KeepWebhook(ctx context.Context, receiver string, suites []string) (lost int, err error)
-	// ClaimNotices leases a receiver, and returns what it is to get now: of each
-	// release or approval the oldest notice, and only one if the receiver failed last. If there is none,
-	// or another replica is at it, wait says when to look again; zero if nothing is known.
+	// ClaimNotices leases receiver, and returns up to limit notices that are due for it,
+	// with the stored [Delivery].Failures. For each release or approval it returns only the
+	// oldest notice. If failures is not zero, it returns at most one notice.
+	//
+	// If no notice is due, or another replica holds the lease, wait is the time until the
+	// next call is worthwhile. It is zero if no notice is pending.
 	ClaimNotices(ctx context.Context, receiver string, limit int, lease time.Duration) (notices []Notice, failures int, wait time.Duration, err error)
-	// Delivered ends the lease.
+	// Delivered deletes the accepted notices, reschedules those in d.Aside, and ends the
+	// lease of receiver after d.Pause.
 	Delivered(ctx context.Context, receiver string, d Delivery) error
 }
 
-// WebhookPatience is how long a notice waits for its receiver.
+// WebhookPatience is how long an undelivered notice is kept.
 const WebhookPatience = 3 * 24 * time.Hour

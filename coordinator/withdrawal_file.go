@@ -10,11 +10,12 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// signerTimeout is how long the author of a withdrawal waits for the signer's answer.
+// signerTimeout limits the probe of the signer, for which the author of a file's withdrawal
+// has to wait.
 const signerTimeout = 3 * time.Second
 
-// withdrawFile takes an admin's withdrawal of a file. The reply has a warning if the signer
-// may ignore it.
+// withdrawFile stores and logs an admin's verified withdrawal of a file. The reply has a
+// warning if the signer may ignore the withdrawal.
 func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *attest.Envelope) (bus.WithdrawReply, error) {
 	switch _, err := c.store.Release(ctx, w.File); {
 	case err == nil:
@@ -27,7 +28,7 @@ func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *
 		return bus.WithdrawReply{}, err
 	}
 	switch err := c.store.WithdrawFile(ctx, w, e, logged); {
-	case errors.Is(err, ErrExists): // it cannot be stopped more
+	case errors.Is(err, ErrExists): // already withdrawn
 	case errors.Is(err, ErrTooLate):
 		return bus.WithdrawReply{}, bus.Errorf(bus.KindConflict, "the admins lifted this withdrawal; to withdraw the file again, sign a new withdrawal")
 	case err != nil:
@@ -39,8 +40,9 @@ func (c *Coordinator) withdrawFile(ctx context.Context, w attest.Withdrawal, e *
 	return bus.WithdrawReply{Warning: c.oldSignerWarning(ctx)}, nil
 }
 
-// oldSignerWarning says why the signer may ignore withdrawals of files, "" if it knows them.
-// An older one takes them for invalid log entries and goes on signing indexes.
+// oldSignerWarning probes whether the signer supports withdrawals of files. It returns ""
+// if it does, and otherwise a warning. An older signer treats them as invalid log entries,
+// and keeps signing indexes that list the file.
 func (c *Coordinator) oldSignerWarning(ctx context.Context) string {
 	within, cancel := context.WithTimeout(ctx, signerTimeout)
 	defer cancel()
@@ -56,7 +58,9 @@ func (c *Coordinator) oldSignerWarning(ctx context.Context) string {
 	}
 }
 
-// explainUnknownFile says why no release is found by a file: the file is withdrawn, or [ErrNotFound].
+// explainUnknownFile returns the error for a file that no decided release contains. If the
+// file is withdrawn, the error names the author and the reason. Otherwise it is
+// [ErrNotFound].
 func (c *Coordinator) explainUnknownFile(ctx context.Context, sha256 attest.Digest) error {
 	found, err := c.store.Withdrawable(ctx, sha256)
 	if err != nil {

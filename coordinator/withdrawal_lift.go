@@ -11,33 +11,42 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
-// maxApprovalAhead is how far the time in an exemption may lie in the future. No other
-// approval could shorten it before that time.
+// maxApprovalAhead is how far in the future an exemption or rollback may be dated. A limit
+// is needed because no other approval could shorten an exemption before its date.
 const maxApprovalAhead = 5 * time.Minute
 
-// WithdrawalStore is what a store knows of withdrawals that cover files.
+// WithdrawalStore stores the withdrawals that cover files, and the approvals that lift
+// them.
 type WithdrawalStore interface {
-	// WithdrawFile stores an admin's withdrawal of a file with its log entry. ErrExists
-	// if a withdrawal in force names the file already; else ErrTooLate if this one was lifted.
+	// WithdrawFile stores an admin's withdrawal of a file with its log entry. It returns
+	// [ErrExists] if a withdrawal in force already names the file. Otherwise it returns
+	// [ErrTooLate] if this same withdrawal was stored before and has been lifted.
 	WithdrawFile(ctx context.Context, w attest.Withdrawal, e *attest.Envelope, entry Entry) error
-	// Lift stores that an approval lifts withdrawals, with its log entry. policy is
-	// the serial of the policy whose admins signed it: ErrTooLate if there is a newer
-	// one by now. ErrNotFound if a withdrawal is unknown, ErrExists if all are lifted,
-	// unless the approval is new and renews a lift from before the newest policy.
+	// Lift stores the approval a, which lifts withdrawals, with its log entry. policy is
+	// the serial of the policy whose admins signed it.
+	//
+	// It returns [ErrTooLate] if a newer policy is stored, and [ErrNotFound] if a names an
+	// unknown withdrawal. It returns [ErrExists] if all are already lifted, unless a is a
+	// new approval that renews a lift from before the newest policy.
 	Lift(ctx context.Context, digest attest.Digest, a attest.Approval, policy uint64, entry Entry) error
-	// Withdrawable returns what there is to withdraw or to lift about a digest.
+	// Withdrawable returns what can be withdrawn or lifted for about, the digest of a file,
+	// a release or a withdrawal: the logged releases that contain the file, and the
+	// withdrawals in force. For the digest of a lift, it returns the withdrawals that were
+	// lifted.
 	Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, error)
-	// Exemption returns the times of the approval that counts for a file, nil if there is none.
+	// Exemption returns the period of the newest exemption of file, even if it has ended,
+	// or nil if there is none.
 	Exemption(ctx context.Context, file attest.Digest) (*attest.Period, error)
 }
 
-// Withdrawable tells what there is to withdraw or to lift about a digest.
+// Withdrawable returns the releases and withdrawals that concern a digest. See
+// [WithdrawalStore.Withdrawable].
 func (c api) Withdrawable(ctx context.Context, about attest.Digest) (*bus.Withdrawable, *bus.Error) {
 	found, err := c.store.Withdrawable(ctx, about)
 	return found, toBusError(err)
 }
 
-// Exemption tells the times of the approval that counts for a file.
+// Exemption returns the period of the newest exemption of file, or nil if there is none.
 func (c api) Exemption(ctx context.Context, file attest.Digest) (*attest.Period, *bus.Error) {
 	period, err := c.store.Exemption(ctx, file)
 	return period, toBusError(err)
@@ -52,8 +61,10 @@ func (c api) SubmitApproval(ctx context.Context, approval *attest.Envelope) *bus
 	return toBusError(err)
 }
 
-// submitAdminApproval takes an approval of the admins: to lift withdrawals, so that the files may be
-// signed again in new releases, to exempt files or names from the rules of indexes, or to let an index go back.
+// submitAdminApproval verifies and logs an approval of the admins. The approval either
+// lifts withdrawals, so that the files may be signed again in new releases, or exempts
+// files or names from the rules of indexes, or permits an index to be rolled back.
+// Repeating an approval that is still in effect succeeds.
 func (c *Coordinator) submitAdminApproval(ctx context.Context, e *attest.Envelope) error {
 	if err := c.refreshPolicies(ctx); err != nil {
 		return err
@@ -88,7 +99,8 @@ func (c *Coordinator) submitAdminApproval(ctx context.Context, e *attest.Envelop
 	return nil
 }
 
-// refuseApproval turns an error from opening or storing an approval into the answer to the admins.
+// refuseApproval converts an error from verifying or storing an approval into the error
+// that the admins get.
 func refuseApproval(err error, newest *policy.Version) error {
 	switch {
 	case errors.Is(err, attest.ErrTooFewSigned):
@@ -103,7 +115,7 @@ func refuseApproval(err error, newest *policy.Version) error {
 	return err
 }
 
-// exempt stores an exemption, unless it is from the future.
+// exempt stores an exemption of files, unless it is dated too far in the future.
 func (c *Coordinator) exempt(ctx context.Context, digest attest.Digest, a attest.Approval, serial uint64, entry Entry) error {
 	if err := c.checkNotAhead(ctx, a.At); err != nil {
 		return err
@@ -111,7 +123,8 @@ func (c *Coordinator) exempt(ctx context.Context, digest attest.Digest, a attest
 	return c.store.Exempt(ctx, digest, a, serial, entry)
 }
 
-// checkNotAhead refuses the time of an exemption if it is in the future.
+// checkNotAhead returns an error if at, the date of an approval, is more than
+// maxApprovalAhead ahead of the database's clock.
 func (c *Coordinator) checkNotAhead(ctx context.Context, at attest.Time) error {
 	now, err := c.store.Now(ctx)
 	if err != nil {

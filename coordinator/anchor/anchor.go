@@ -18,21 +18,23 @@ import (
 )
 
 const (
-	// inFlight bounds the requests at a time. Each waits for the server's next
-	// checkpoint, so this many are anchored per checkpoint.
+	// inFlight limits the concurrent requests. The server replies only with its next
+	// checkpoint, so this is also the number of decisions that are anchored per checkpoint.
 	inFlight = 64
 
-	// lease is longer than a decision may take.
+	// lease is longer than anchoring one decision may take.
 	lease = 2 * requestTime
 
-	// pollInterval is how long a decision waits at most whose notification got lost.
+	// pollInterval is how often the store is polled, in case a notification was lost.
 	pollInterval = time.Minute
 
-	// While the server fails, one decision at a time is tried, after these pauses.
+	// firstPause and longPause are the limits of the backoff while the server fails. During
+	// that time, only one decision is tried in each round.
 	firstPause = time.Second
 	longPause  = 10 * time.Minute
 
-	// A decision that itself met with a refusal is set aside for longer each time.
+	// These are the limits of the backoff for a single decision that the server has
+	// refused.
 	firstRefusalPause   = time.Minute
 	longestRefusalPause = 6 * time.Hour
 )
@@ -52,27 +54,29 @@ type Config struct {
 	// <URL>/api/v2/log/entries.
 	URL string
 	// Tiles is the address of the log's checkpoint and tiles. If it is empty, they are at
-	// <URL>/api/v2. They are read only if an answer of the server was lost.
+	// <URL>/api/v2. They are read only if a response of the server was lost.
 	Tiles string
 	// Key is the Ed25519 key that signs the log's checkpoints. Its name is the log's origin.
 	Key attest.VerifierKey
-	// Logs replaces URL, Tiles and Key. It returns all known logs, and is called each time
-	// before one is used. When a log ends, the next one is used.
+	// Logs, if not nil, is used instead of URL, Tiles and Key. It returns all known logs.
+	// It is called before each round, so that the anchorer switches to the next log when
+	// one ends.
 	Logs func() ([]Log, error)
-	// Recall makes all decisions due at once that wait for another attempt. It is called at
-	// the start and after a change of the log, since the new one may accept them.
+	// Recall, if not nil, makes all decisions that wait for a retry due immediately. It is
+	// called at the start and after a switch to another log, which may accept them.
 	Recall func(ctx context.Context) error
 	Log    *slog.Logger // can be nil
 }
 
-// Anchorer adds decisions to another log. Several can use the same store.
+// Anchorer adds decisions to an external transparency log. Several anchorers can use the
+// same store.
 type Anchorer struct {
 	store   Store
-	server  *server // that takes entries now; nil until one is known
+	server  *server // the server in use; nil until a log is selected
 	logs    func() ([]Log, error)
 	recall  func(ctx context.Context) error
 	baseLog *slog.Logger
-	log     *slog.Logger // names the server's log
+	log     *slog.Logger // baseLog with the name of the server's log
 	metrics *metrics
 }
 
@@ -87,7 +91,7 @@ func New(c Config) (*Anchorer, error) {
 		if _, err := c.Logs(); err != nil {
 			return nil, fmt.Errorf("configuring the anchor: %w", err)
 		}
-		return a, nil // none of them need take entries yet
+		return a, nil // Run selects a log; none has to be open yet
 	}
 	s, err := newServer(c.URL, c.Tiles, c.Key)
 	if err != nil {
@@ -104,7 +108,8 @@ func (a *Anchorer) setServer(s *server) {
 	a.server, a.log = s, a.baseLog.With(slog.String("anchor", s.key.Name()))
 }
 
-// selectLog finds the log that takes entries now, and reports whether it is another one.
+// selectLog switches to the log that currently accepts entries, and reports whether that
+// was a change. It does nothing without [Config].Logs.
 func (a *Anchorer) selectLog() (changed bool, err error) {
 	if a.logs == nil {
 		return false, nil
@@ -146,7 +151,7 @@ func (a *Anchorer) Run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	pauses := retry.Pauses{First: firstPause, Longest: longPause}
-	var due time.Time // of the next try; zero while all is well
+	var due time.Time // the end of the backoff; zero if the last round succeeded
 	recall := true
 	for {
 		select {
@@ -156,7 +161,7 @@ func (a *Anchorer) Run(ctx context.Context) error {
 			if !open {
 				topics = nil // closed because ctx ends
 			}
-			// Signing jobs open when decisions become logged.
+			// TopicSign is the notification that decisions were logged.
 			if !open || topic != coordinator.TopicSign {
 				continue
 			}
@@ -175,9 +180,9 @@ func (a *Anchorer) Run(ctx context.Context) error {
 			pauses.Reset()
 			due, recall = time.Time{}, true
 		}
-		// While the server fails, more decisions are no reason to ask it sooner.
+		// New decisions do not shorten the backoff while the server fails.
 		if wait := time.Until(due); wait > 0 {
-			timer.Reset(min(wait, pollInterval)) // there may be another log by then
+			timer.Reset(min(wait, pollInterval)) // wake up earlier to check for a new log
 			continue
 		}
 		if recall {
@@ -207,8 +212,9 @@ func (a *Anchorer) Run(ctx context.Context) error {
 	}
 }
 
-// drain anchors all decisions that wait, at first limit at a time. It ends at
-// the first round in which one failed.
+// drain anchors the waiting decisions in concurrent batches, until none is left. The first
+// batch has up to limit decisions, and later ones up to inFlight. It stops after the first
+// batch with an error.
 func (a *Anchorer) drain(ctx context.Context, limit int) error {
 	defer a.updateWaitingGauge(ctx)
 	for {
@@ -224,14 +230,15 @@ func (a *Anchorer) drain(ctx context.Context, limit int) error {
 		round.Wait()
 		for _, err := range errs {
 			if err != nil {
-				return err // one of many that are alike
+				return err // the other errors are probably the same
 			}
 		}
 		limit = inFlight
 	}
 }
 
-// anchor brings one decision into the log, or puts it back with the reason.
+// anchor adds the decision u to the external log, and stores its anchor. On failure it
+// records the reason and schedules a retry.
 func (a *Anchorer) anchor(ctx context.Context, u coordinator.Unanchored) error {
 	made, err := a.prove(ctx, u)
 	if err == nil {
@@ -252,7 +259,7 @@ func (a *Anchorer) anchor(ctx context.Context, u coordinator.Unanchored) error {
 		a.metrics.failures.WithLabelValues("untrusted").Inc()
 		a.log.ErrorContext(ctx, "answer of the anchor's server does not prove the entry", slog.Any("release", u.Release), slog.Any("reason", err))
 	case errors.Is(err, errUnavailable), errors.Is(err, coordinator.ErrUnavailable):
-		pause = 0 // an outage is not the decision's fault: it goes first when that is over
+		pause = 0 // an outage is not this decision's fault, so it needs no backoff of its own
 		a.metrics.failures.WithLabelValues("unavailable").Inc()
 	default:
 		a.metrics.failures.WithLabelValues("refused").Inc()
@@ -260,7 +267,8 @@ func (a *Anchorer) anchor(ctx context.Context, u coordinator.Unanchored) error {
 	return errors.Join(err, a.store.RetryAnchor(ctx, u.Release, err.Error(), pause))
 }
 
-// prove returns a decision's anchor, verified.
+// prove submits the decision u to the server, and returns the anchor with the verified
+// proof.
 func (a *Anchorer) prove(ctx context.Context, u coordinator.Unanchored) (coordinator.Anchor, error) {
 	statement, err := statementKey(u.Decision, u.Leaf)
 	if err != nil {

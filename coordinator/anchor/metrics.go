@@ -6,7 +6,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
-// metrics are what an operator who anchors alarms on.
+// metrics holds the anchorer's Prometheus metrics.
 type metrics struct {
 	*metric.Set
 
