@@ -51,7 +51,7 @@ func queryAll(ctx context.Context, services []service) []answer {
 	for i, s := range services {
 		answers[i].service = s
 		if !s.notStarted {
-			all.Go(func() { answers[i].state, answers[i].err = observe.Ask(ctx, s.address) })
+			all.Go(func() { answers[i].state, answers[i].err = observe.FetchState(ctx, s.address) })
 		}
 	}
 	all.Wait()

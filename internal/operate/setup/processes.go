@@ -181,7 +181,7 @@ func (p Process) serves() func(context.Context) bool {
 		return func(ctx context.Context) bool { return listens(ctx, p.Args[listen]) }
 	case p.Program == "reprosign-coordinator" && p.Health != "":
 		return func(ctx context.Context) bool {
-			state, err := observe.Ask(ctx, p.Health)
+			state, err := observe.FetchState(ctx, p.Health)
 			return err == nil && state.Started
 		}
 	}

@@ -23,7 +23,7 @@ func OfRebuilders(p *policy.Policy, online, upToDate func(rebuilder string) bool
 }
 
 func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(string) bool, now attest.Time) Finding {
-	var away []string
+	var offline []string
 	operators := map[string]map[string]bool{} // by architecture, whether each is online
 	for i := range p.Rebuilders {
 		r := &p.Rebuilders[i]
@@ -32,7 +32,7 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(strin
 		}
 		votes := online(r.Key.Name()) && r.ValidFrom <= now && now < r.ValidUntil
 		if !votes {
-			away = append(away, r.Key.Name())
+			offline = append(offline, r.Key.Name())
 		}
 		for _, architecture := range r.Architectures {
 			if operators[architecture] == nil {
@@ -41,7 +41,7 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(strin
 			operators[architecture][r.Operator] = operators[architecture][r.Operator] || votes
 		}
 	}
-	fewest := len(s.Rebuilders) - len(away)
+	fewest := len(s.Rebuilders) - len(offline)
 	for _, of := range operators {
 		if len(of) >= s.Threshold {
 			fewest = min(fewest, countTrue(of))
@@ -51,15 +51,15 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(strin
 		Level: OK, Topic: Rebuilders, Name: s.Name,
 		Text: fmt.Sprintf("suite %s has %s online, and requires %d", s.Name, words.Count(fewest, "operator"), s.Threshold),
 	}
-	if len(away) > 0 {
+	if len(offline) > 0 {
 		f.Level = Note
-		f.Text += "; offline or without a valid key: " + strings.Join(away, ", ")
+		f.Text += "; offline or without a valid key: " + strings.Join(offline, ", ")
 	}
 	if fewest < s.Threshold {
 		f.Level = Problem
 		f.Advice = "ask their operators to run `reprosign doctor`; releases wait until their deadline"
 		// A rebuilder that halts tells the coordinator only that it has stopped.
-		mayBeTooOld := slices.ContainsFunc(away, func(name string) bool { return !upToDate(name) })
+		mayBeTooOld := slices.ContainsFunc(offline, func(name string) bool { return !upToDate(name) })
 		if format := p.Format(); format > 1 && mayBeTooOld {
 			f.Advice += fmt.Sprintf("; a rebuilder that is too old for policy format %d halts, and needs an upgrade", format)
 		}

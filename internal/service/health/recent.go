@@ -23,10 +23,10 @@ var Checking = Finding{Level: Stopped, Topic: Process, Text: "the first checks h
 type Recent struct {
 	check func(context.Context) []Finding
 
-	mu       sync.Mutex
-	findings []Finding
-	made     time.Time
-	running  chan struct{} // closed when the checks end; nil if none run
+	mu        sync.Mutex
+	findings  []Finding
+	updatedAt time.Time
+	running   chan struct{} // closed when the checks end; nil if none run
 }
 
 // NewRecent returns a [Recent] for check, which is never called concurrently and must end with
@@ -55,7 +55,7 @@ func (r *Recent) Findings(ctx context.Context) []Finding {
 func (r *Recent) start(ctx context.Context) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.running != nil || time.Since(r.made) < cacheTTL {
+	if r.running != nil || time.Since(r.updatedAt) < cacheTTL {
 		return r.running
 	}
 	r.running = make(chan struct{})
@@ -67,7 +67,7 @@ func (r *Recent) start(ctx context.Context) <-chan struct{} {
 		defer r.mu.Unlock()
 		close(r.running)
 		r.findings = findings
-		r.made = time.Now()
+		r.updatedAt = time.Now()
 		r.running = nil
 	}()
 	return r.running

@@ -135,11 +135,11 @@ func (p replica) finding(level Level, predicate string) Finding {
 }
 
 func (p replica) missing() Finding {
-	way := RoleBus
+	peer := RoleBus
 	if p.Role == RoleCoordinator {
-		way = RoleDatabase
+		peer = RoleDatabase
 	}
-	f := p.finding(Problem, fmt.Sprintf("has been silent for %v: it is down, hangs, or cannot reach the %s", p.Age.Round(time.Second), way))
+	f := p.finding(Problem, fmt.Sprintf("has been silent for %v: it is down, hangs, or cannot reach the %s", p.Age.Round(time.Second), peer))
 	f.Advice = "run `reprosign doctor` on its machine; " + p.retire
 	return f
 }

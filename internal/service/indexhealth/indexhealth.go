@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// mostWithdrawn is how many withdrawn packages a finding names.
-const mostWithdrawn = 5
+// maxNamedPackages is how many withdrawn packages a finding names.
+const maxNamedPackages = 5
 
 const howToRenew = "the publisher renews it with `reprosign publish DIR`, where DIR is the repository's directory; " +
 	"if another tool, such as reprepro or aptly, writes the repository, have that tool write the index again"
@@ -63,7 +63,7 @@ type ListedPackage struct {
 // OfWithdrawnPackages reports that the last signed index lists these withdrawn packages. With
 // oneOfSeveral, the commands in the advice name the index.
 func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bool) health.Finding {
-	named := packages[:min(len(packages), mostWithdrawn)]
+	named := packages[:min(len(packages), maxNamedPackages)]
 	var versions, names, removals []string
 	for _, p := range named {
 		versions = appendIfNew(versions, p.Name+" "+p.Version)

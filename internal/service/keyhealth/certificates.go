@@ -69,9 +69,9 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Findi
 	}
 	found := map[string]health.Finding{}
 	for fingerprint, names := range suites {
-		found[fingerprint] = report(p, holds, fingerprint, "suite "+strings.Join(names, ", "), now)
+		found[fingerprint] = ofCertificate(p, holds, fingerprint, "suite "+strings.Join(names, ", "), now)
 	}
-	someSuiteSigns := slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return signs(&s, holds, found) })
+	someSuiteSigns := slices.ContainsFunc(p.Suites, func(s policy.Suite) bool { return canSign(&s, holds, found) })
 	var findings []health.Finding
 	for _, f := range found {
 		if f.Level == health.Problem && !someSuiteSigns {
@@ -80,15 +80,15 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Findi
 		findings = append(findings, f)
 	}
 	for _, h := range held {
-		findings = append(findings, h.asTagKey(p, now)...)
-		findings = append(findings, h.asRPMKey(p)...)
+		findings = append(findings, h.tagKeyFindings(p, now)...)
+		findings = append(findings, h.rpmKeyFindings(p)...)
 	}
 	return health.Merge(findings)
 }
 
-// signs reports whether a suite can sign. Its files need all their certificates. An index needs
+// canSign reports whether a suite can sign. Its files need all their certificates. An index needs
 // the first of its own that is neither expired nor revoked. Neither needs one for approvals.
-func signs(s *policy.Suite, holds map[string]Held, found map[string]health.Finding) bool {
+func canSign(s *policy.Suite, holds map[string]Held, found map[string]health.Finding) bool {
 	signed := map[string]bool{} // by index
 	for _, c := range s.Certificates {
 		usable := found[c.Fingerprint].Level != health.Problem
@@ -111,9 +111,9 @@ func fileName(file, fingerprint string) string {
 	return filepath.Base(cmp.Or(file, fingerprint+".asc"))
 }
 
-// report returns the finding about the certificate of p that has the fingerprint. users names the suites
+// ofCertificate returns the finding about the certificate of p that has the fingerprint. users names the suites
 // that use it, and holds has the signer's certificates by fingerprint.
-func report(p *policy.Policy, holds map[string]Held, fingerprint, users string, now time.Time) health.Finding {
+func ofCertificate(p *policy.Policy, holds map[string]Held, fingerprint, users string, now time.Time) health.Finding {
 	h := holds[fingerprint]
 	f := health.Finding{Level: health.Problem, Topic: health.Certificate, Name: fingerprint}
 	if h.Certificate == nil {
@@ -160,9 +160,9 @@ func report(p *policy.Policy, holds map[string]Held, fingerprint, users string, 
 	return f
 }
 
-// asTagKey reports the copies of a certificate among the tag keys of a policy that lack its
+// tagKeyFindings reports the copies of a certificate among the tag keys of a policy that lack its
 // revocation or its extension.
-func (h Held) asTagKey(p *policy.Policy, now time.Time) []health.Finding {
+func (h Held) tagKeyFindings(p *policy.Policy, now time.Time) []health.Finding {
 	var findings []health.Finding
 	for _, k := range signingkey.TagKeys(p, h.Fingerprint()) {
 		name := h.Fingerprint() + " in " + k.Suite

@@ -37,8 +37,8 @@ func CheckRPMKey(c *openpgp.Certificate) error {
 	return c.CheckRPM()
 }
 
-// asRPMKey reports each suite in which the key signs rpm headers although it does not suit rpm.
-func (h Held) asRPMKey(p *policy.Policy) (findings []health.Finding) {
+// rpmKeyFindings reports each suite in which the key signs rpm headers although it does not suit rpm.
+func (h Held) rpmKeyFindings(p *policy.Policy) (findings []health.Finding) {
 	for _, key := range RPMKeys(p) {
 		if key.Fingerprint != h.Fingerprint() {
 			continue

@@ -32,8 +32,8 @@ func (s State) Ready() bool {
 	return s.Started && len(s.Failing) == 0 && health.Worst(s.Findings) != health.Stopped
 }
 
-// Ask returns the state of the process that serves health checks at an address, host:port.
-func Ask(ctx context.Context, address string) (State, error) {
+// FetchState returns the state of the process that serves health checks at an address, host:port.
+func FetchState(ctx context.Context, address string) (State, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*checkTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/health", http.NoBody)
@@ -112,7 +112,7 @@ func AwaitReady(ctx context.Context, address string, exited <-chan struct{}) err
 	ticker := time.NewTicker(pollPause)
 	defer ticker.Stop()
 	for {
-		if s, err := Ask(ctx, address); err == nil && s.Started && len(s.Failing) == 0 {
+		if s, err := FetchState(ctx, address); err == nil && s.Started && len(s.Failing) == 0 {
 			return nil
 		}
 		select {

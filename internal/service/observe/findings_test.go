@@ -37,7 +37,7 @@ func TestOnlyFindingsThatStopSigningMakeAProcessNotReady(t *testing.T) {
 	wantAnswer(t, p, "/readyz", 503, "stopped: it is full (/srv)\nhint: free space\nnot ok\n")
 	wantAnswer(t, p, "/readyz?verbose", 503, "warning: it ends\nhint: renew it\nstopped: it is full (/srv)\nhint: free space\nnot ok\n")
 	wantAnswer(t, p, "/livez", 200, "ok\n")
-	if s, err := observe.Ask(t.Context(), p.address); err != nil || !s.Started || s.Ready() || len(s.Findings) != 2 {
+	if s, err := observe.FetchState(t.Context(), p.address); err != nil || !s.Started || s.Ready() || len(s.Findings) != 2 {
 		t.Errorf("state %+v, %v", s, err)
 	}
 	if err := p.end(nil); err != nil {

@@ -46,8 +46,8 @@ type checks struct {
 	findings func(context.Context) []health.Finding // may be nil
 }
 
-func (h *checks) enter(p phase)  { h.phase.Store(int32(p)) }
-func (h *checks) current() phase { return phase(h.phase.Load()) }
+func (h *checks) setPhase(p phase)    { h.phase.Store(int32(p)) }
+func (h *checks) currentPhase() phase { return phase(h.phase.Load()) }
 
 // handler serves the metrics of the registry at /metrics.
 func (h *checks) handler(registry *prometheus.Registry) http.Handler {
@@ -63,7 +63,7 @@ func (h *checks) handler(registry *prometheus.Registry) http.Handler {
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		results, findings := h.readiness(r.Context())
-		if p := h.current(); p != running {
+		if p := h.currentPhase(); p != running {
 			results = append(results, result{"process", fmt.Errorf("%v", p)})
 		}
 		reply(w, r, results, findings)
@@ -102,7 +102,7 @@ func (h *checks) readiness(ctx context.Context) (results []result, findings []he
 }
 
 func (h *checks) serveState(w http.ResponseWriter, r *http.Request) {
-	s := State{Started: h.current() == running}
+	s := State{Started: h.currentPhase() == running}
 	var results []result
 	results, s.Findings = h.readiness(r.Context())
 	for _, c := range results {

@@ -59,7 +59,7 @@ func Run(ctx context.Context, o Options, work func(ctx context.Context, ready fu
 	background.Go(func() { pingWatchdog(ctx, o, h) })
 	background.Go(func() {
 		<-ctx.Done()
-		h.enter(stopping)
+		h.setPhase(stopping)
 		notify(o.Logger, daemon.SdNotifyStopping)
 	})
 	err = work(ctx, func() {
@@ -139,14 +139,14 @@ func pingWatchdog(ctx context.Context, o Options, h *checks) {
 	}
 }
 
-// AwaitPeople tells systemd that the process has started, and waits for a step that somebody has
+// NotifyWaiting tells systemd that the process has started, and waits for a step that somebody has
 // yet to take. Neither systemctl nor the boot should wait for that. /readyz stays as it is.
-func AwaitPeople(logger *slog.Logger, reason error) {
+func NotifyWaiting(logger *slog.Logger, reason error) {
 	line, _, _ := strings.Cut(reason.Error(), "\n")
 	notify(logger, daemon.SdNotifyReady+"\nSTATUS="+line)
 }
 
-// ClearStatus removes the reason of [AwaitPeople] from systemctl status.
+// ClearStatus removes the reason of [NotifyWaiting] from systemctl status.
 func ClearStatus(logger *slog.Logger) { notify(logger, "STATUS=") }
 
 // notify tells systemd; without systemd it does nothing.

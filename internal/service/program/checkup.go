@@ -45,17 +45,17 @@ type checkResult struct {
 
 // Report prints what was found, or what is wrong. It returns whether all is well.
 func (c *Checkup) Report(what, found string, err error) bool {
-	one := checkResult{What: what, OK: err == nil, Found: found}
+	result := checkResult{What: what, OK: err == nil, Found: found}
 	if err != nil {
 		c.failed++
-		one.Found = ""
-		one.Error = strings.ReplaceAll(err.Error(), "\n", "; ")
+		result.Found = ""
+		result.Error = strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
 	switch {
 	case c.asJSON:
-		c.found = append(c.found, one)
+		c.found = append(c.found, result)
 	case err != nil:
-		fmt.Fprintf(c.out, "FAILED  %s: %s\n", what, one.Error)
+		fmt.Fprintf(c.out, "FAILED  %s: %s\n", what, result.Error)
 	default:
 		fmt.Fprintf(c.out, "ok      %s: %s\n", what, found)
 	}
@@ -64,12 +64,12 @@ func (c *Checkup) Report(what, found string, err error) bool {
 
 // Policy checks the pinned policy, and returns nil if it cannot be read. Each of recall adds
 // the policies that the program has stored, so that it is judged by the newest that it knows.
-func (c *Checkup) Policy(file string, recall ...func(*policy.Chain) error) *policy.Chain {
+func (c *Checkup) Policy(file string, loadStored ...func(*policy.Chain) error) *policy.Chain {
 	trust, err := config.LoadPolicy(file)
 	if !c.Report("policy", file, err) {
 		return nil
 	}
-	for _, add := range recall {
+	for _, add := range loadStored {
 		err := add(trust)
 		c.Report("stored policies", fmt.Sprintf("policy %d is the newest", trust.Newest().Serial), err)
 	}

@@ -45,7 +45,7 @@ func New(log settings.Log, listen string) (*Program, error) {
 
 // Expect adds a readiness check. The check fails until met is called. From then on it
 // is the check that was given to met.
-func (p *Program) Expect(name string) (met func(check func(context.Context) error)) {
+func (p *Program) Expect(name string) (setCheck func(check func(context.Context) error)) {
 	var current atomic.Pointer[func(context.Context) error]
 	p.ready = append(p.ready, observe.Check{Name: name, Run: func(ctx context.Context) error {
 		check := current.Load()
@@ -77,8 +77,8 @@ func (p *Program) findings(ctx context.Context) []health.Finding {
 	return nil
 }
 
-// alive runs the checks that there are by now.
-func (p *Program) alive(ctx context.Context) error {
+// checkLive runs the checks that there are by now.
+func (p *Program) checkLive(ctx context.Context) error {
 	p.mu.Lock()
 	live := p.live
 	p.mu.Unlock()
@@ -93,23 +93,23 @@ func (p *Program) alive(ctx context.Context) error {
 // Bus adds a readiness check for the connection to the message bus. It returns the
 // function that connects, as the named party, and waits until that is added. The caller closes the connection.
 func (p *Program) Bus(role bus.Role, name string) (connect func(context.Context, settings.Bus) (*bus.Conn, error)) {
-	met := p.Expect("nats")
+	setCheck := p.Expect("nats")
 	return func(ctx context.Context, s settings.Bus) (*bus.Conn, error) {
 		conn, err := bus.Connect(ctx, bus.Config{
 			URL: s.URL, CAFile: s.CA, SeedFile: s.Seed, Logger: p.Log,
 			Identity: bus.Identity{Role: role, Name: name}, Metrics: p.registry,
 			Connecting: func(reason error) {
-				met(func(context.Context) error { return reason })
+				setCheck(func(context.Context) error { return reason })
 				// A separate bus is set up after its first coordinator.
 				if errors.Is(reason, bus.ErrNotAdded) || role == bus.RoleCoordinator {
-					observe.AwaitPeople(p.Log, reason)
+					observe.NotifyWaiting(p.Log, reason)
 				}
 			},
 		})
 		if err != nil {
 			return nil, err
 		}
-		met(func(context.Context) error { return conn.Down() })
+		setCheck(func(context.Context) error { return conn.Down() })
 		observe.ClearStatus(p.Log)
 		return conn, nil
 	}
@@ -131,7 +131,7 @@ func (p *Program) Measure(parts ...Measured) {
 // context.Canceled because ctx has ended, Run returns nil.
 func (p *Program) Run(ctx context.Context, work func(ctx context.Context, ready func()) error) error {
 	p.Log.InfoContext(ctx, "program started", slog.String("version", about.Version()), slog.Int("pid", os.Getpid()))
-	o := observe.Options{Listen: p.listen, Registry: p.registry, Live: []observe.Check{{Name: "work", Run: p.alive}}, Ready: p.ready, Findings: p.findings, Logger: p.Log}
+	o := observe.Options{Listen: p.listen, Registry: p.registry, Live: []observe.Check{{Name: "work", Run: p.checkLive}}, Ready: p.ready, Findings: p.findings, Logger: p.Log}
 	return observe.Run(ctx, o, func(within context.Context, ready func()) error {
 		err := work(within, ready)
 		if ctx.Err() != nil && errors.Is(err, context.Canceled) {
