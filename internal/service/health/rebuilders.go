@@ -11,9 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// OfRebuilders reports for each suite whether enough operators have a rebuilder that is online
-// and may vote, for every architecture that enough of them build. upToDate reports whether a
-// rebuilder's program is known to read the policy.
+// OfRebuilders returns a finding for each suite on whether enough operators have a
+// rebuilder that is online and has a valid key. This must hold for every architecture that
+// enough operators build to reach the threshold. upToDate reports whether a rebuilder's
+// program is known to support the policy's format.
 func OfRebuilders(p *policy.Policy, online, upToDate func(rebuilder string) bool, now time.Time) []Finding {
 	findings := make([]Finding, len(p.Suites))
 	for i := range p.Suites {
@@ -24,7 +25,7 @@ func OfRebuilders(p *policy.Policy, online, upToDate func(rebuilder string) bool
 
 func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(string) bool, now attest.Time) Finding {
 	var offline []string
-	operators := map[string]map[string]bool{} // by architecture, whether each is online
+	operators := map[string]map[string]bool{} // by architecture and operator: whether the operator can vote
 	for i := range p.Rebuilders {
 		r := &p.Rebuilders[i]
 		if !slices.Contains(s.Rebuilders, r.Key.Name()) {
@@ -58,7 +59,7 @@ func ofRebuilders(p *policy.Policy, s *policy.Suite, online, upToDate func(strin
 	if fewest < s.Threshold {
 		f.Level = Problem
 		f.Advice = "ask their operators to run `reprosign doctor`; releases wait until their deadline"
-		// A rebuilder that halts tells the coordinator only that it has stopped.
+		// A rebuilder that halts reports only that it has stopped, and not why.
 		mayBeTooOld := slices.ContainsFunc(offline, func(name string) bool { return !upToDate(name) })
 		if format := p.Format(); format > 1 && mayBeTooOld {
 			f.Advice += fmt.Sprintf("; a rebuilder that is too old for policy format %d halts, and needs an upgrade", format)

@@ -12,24 +12,27 @@ import (
 const (
 	// ReportPause is the time between two reports of a process.
 	ReportPause = 5 * time.Second
-	// SilentAfter is how long a process may send no report until it counts as missing. In this
-	// time it can give up a silent server of the bus, and connect to another.
+	// SilentAfter is how long a process may go without a report before it counts as
+	// missing. This is long enough for it to give up on an unresponsive bus server and
+	// connect to another.
 	SilentAfter = 25 * time.Second
 )
 
-// Instance tells apart the processes that share a name in the policy. A restart does not change it.
+// Instance distinguishes the processes that share a name in the policy. A restart does not
+// change it.
 type Instance struct {
 	Host string `json:"host"` // not public
 	ID   string `json:"id"`
 }
 
-// ThisInstance returns the instance of this process, which serves health checks at an address.
+// ThisInstance returns the instance of this process. listen is the address at which it
+// serves health checks.
 func ThisInstance(listen string) Instance {
-	host, _ := os.Hostname() // findings do without it
+	host, _ := os.Hostname() // findings also work without a host name
 	return Instance{Host: host, ID: attest.SHA256([]byte(host + " " + listen)).Short()}
 }
 
-// Report is what a process said of itself last.
+// Report is the latest health report of a process.
 type Report struct {
 	Instance
 
@@ -45,18 +48,19 @@ func (r Report) Silent() bool { return r.Age >= SilentAfter }
 // Reports are the last reports of an installation's processes.
 type Reports struct {
 	All []Report
-	// Interrupted says that reports could not arrive a short time ago, so silence is nobody's fault.
+	// Interrupted is true if reports could not be received recently, so that a missing
+	// report is not the sender's fault.
 	Interrupted bool
-	// Unknown says that they could not be read.
+	// Unknown is true if the reports could not be read.
 	Unknown bool
 }
 
-// Of returns the reports of some parties.
+// Of returns the reports of the parties with the given role and names.
 func (rs Reports) Of(role Role, names ...string) []Report {
 	return slices.DeleteFunc(slices.Clone(rs.All), func(r Report) bool { return r.Role != role || !slices.Contains(names, r.Name) })
 }
 
-// Current returns those reports of some parties that are not overdue.
+// Current is like [Reports.Of], but leaves out the reports of silent processes.
 func (rs Reports) Current(role Role, names ...string) []Report {
 	return slices.DeleteFunc(rs.Of(role, names...), Report.Silent)
 }
@@ -66,7 +70,8 @@ func (rs Reports) Replicated(role Role, names []string) bool {
 	return len(names) > 1 || len(rs.Of(role, names...)) > 1
 }
 
-// Excuse turns a finding about somebody's silence into a note, if that may be the fault of others.
+// Excuse downgrades f, a finding about a missing report, to a [Note] if rs.Interrupted is
+// set.
 func (rs Reports) Excuse(f Finding) Finding {
 	if rs.Interrupted && f.Level.AtLeast(Warning) {
 		f.Level = Note
@@ -75,8 +80,8 @@ func (rs Reports) Excuse(f Finding) Finding {
 	return f
 }
 
-// OfReplicas reports on each process of the parties that the policy names for a role. A fault of
-// one stops nothing while another works.
+// OfReplicas returns findings about each process of the parties with the given role and
+// names. While at least one process works, a fault of another is a [Problem] at worst.
 func (rs Reports) OfReplicas(role Role, names []string) []Finding {
 	var findings []Finding
 	current := rs.Current(role, names...)
@@ -106,17 +111,20 @@ func retireAdvice(role Role, name string) string {
 	return fmt.Sprintf("if it is retired, an admin runs `reprosign policy edit --remove-%s %s`", role, name)
 }
 
-// replica is a process as findings name it.
+// replica is a process's report, together with the texts that identify the process in
+// findings.
 type replica struct {
 	Report
 
-	label  string // public
+	label  string // the public name
 	party  string
 	detail string
+	// retire is the advice for the case that the process has been retired.
 	retire string
 }
 
-// newReplica names a process by its host if it shares its name with others.
+// newReplica returns the replica for r. If shares is true, other processes have the same
+// name, so the process is identified by its instance ID and its host.
 func newReplica(r Report, shares bool) replica {
 	if !shares {
 		return replica{Report: r, label: r.Name, party: r.Name, retire: retireAdvice(r.Role, r.Name)}
@@ -144,17 +152,19 @@ func (p replica) missing() Finding {
 	return f
 }
 
-// findings returns what the process has reported. current are the reports of all of its role.
+// findings returns the findings that the process has reported, followed by a summary unless
+// it is stopped. current are the current reports of all processes with its role.
 func (p replica) findings(current []Report) []Finding {
 	var findings []Finding
 	summary := p.finding(OK, "works")
 	for _, f := range p.Findings {
-		// What all of them see, such as a locked HSM, is not the fault of one.
+		// A fault that all processes report, such as a locked HSM, is not attributed to any
+		// one of them.
 		common := len(current) > 1 && !slices.ContainsFunc(current, func(r Report) bool { return !slices.Contains(r.Findings, f) })
 		switch {
-		case f.FromPolicy(): // the coordinator has a new policy first
+		case f.FromPolicy(): // the coordinator learns of a new policy first
 			continue
-		case f.Topic == Process: // it may wait for the coordinator
+		case f.Topic == Process: // it may be waiting for the coordinator
 			summary = p.finding(Note, "is not ready: "+f.Text)
 			continue
 		case f.Topic == Alarm, f.isOwnFault() && !common:

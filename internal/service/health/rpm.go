@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	// OldRPM names the customers who need short signatures.
+	// OldRPM describes the customers who need short signatures.
 	OldRPM = "customers with rpm before 4.17.1, such as on RHEL 8 and 9"
-	// ShortSignaturesPage explains the switch to short signatures.
+	// ShortSignaturesPage is the page of the manual that explains the switch to short
+	// signatures.
 	ShortSignaturesPage = "docs/operate/upgrade.md#short-signatures-for-old-rpm"
 )
 
@@ -40,8 +41,9 @@ func switchStep(from string) string {
 	return fmt.Sprintf("set `short_rpm_signatures_from = %q` at the top of signer.toml on every signer, and restart the signers", from)
 }
 
-// CompareRPMSignatures returns findings, in which one warning replaces the results of [OfRPMSignatures] if
-// they come from signers with different settings.
+// CompareRPMSignatures compares the results of [OfRPMSignatures] among findings. If the
+// signers have different settings, it returns a copy in which one warning replaces these
+// results. Otherwise it returns findings unchanged.
 func CompareRPMSignatures(findings []Finding) []Finding {
 	var times []string
 	isUnset := false

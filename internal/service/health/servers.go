@@ -11,17 +11,18 @@ import (
 	"time"
 )
 
-// ProbeTimeout bounds one attempt to connect to a server and ask it.
+// ProbeTimeout bounds one attempt to connect to a server and query it.
 const ProbeTimeout = 4 * time.Second
 
-// Server is what a new connection shows of one server of the bus or the database. An old
-// connection says nothing about the other servers, or about a certificate that was renewed since.
+// Server is the result of probing one server of the bus or the database over a new
+// connection. An existing connection would reveal nothing about the other servers, or about
+// a certificate that was renewed since.
 type Server struct {
 	Host        string
 	Err         error             // why it cannot be used
 	Certificate *x509.Certificate // see FirstToEnd
 
-	// Of the database:
+	// These fields apply only to database servers.
 	Empty       bool // it runs, but does not have our database
 	Primary     bool // it accepts writes
 	Unconfirmed bool // its commits wait for a synchronous standby
@@ -31,8 +32,9 @@ type Server struct {
 // Works reports whether the server could be used.
 func (s Server) Works() bool { return s.Err == nil }
 
-// Probe examines servers side by side. One that fails gets a second attempt, since a lost packet
-// or a busy moment is no fault.
+// Probe calls probe for all targets concurrently, and returns the results in the same
+// order. It retries once if a server fails or is Unconfirmed, since a lost packet or a busy
+// moment is not a fault.
 func Probe[T any](ctx context.Context, targets []T, probe func(context.Context, T) Server) []Server {
 	attempt := func(target T) Server {
 		ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
@@ -53,7 +55,9 @@ func Probe[T any](ctx context.Context, targets []T, probe func(context.Context, 
 	return servers
 }
 
-// FirstToEnd returns the one that expires first of a server's certificate and its authorities.
+// FirstToEnd returns the certificate in a server's chain that expires first. With several
+// verified chains, it uses the chain that lasts longest. Without a verified chain, it
+// returns the server's own certificate, or nil.
 func FirstToEnd(state tls.ConnectionState) *x509.Certificate {
 	byEnd := func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 	var ends []*x509.Certificate
@@ -69,8 +73,8 @@ func FirstToEnd(state tls.ConnectionState) *x509.Certificate {
 	return nil
 }
 
-// OfBus reports on the servers of the bus, as a coordinator has found them.
-// If its old connection still works, nothing is stopped.
+// OfBus returns findings about the bus servers that coordinator has probed. If connected is
+// true, the coordinator's existing connection still works, and no finding is [Stopped].
 func OfBus(servers []Server, connected bool, coordinator string, now time.Time) []Finding {
 	if !connected && !slices.ContainsFunc(servers, Server.Works) {
 		return unreachable(RoleBus, servers, coordinator, now)
@@ -78,7 +82,7 @@ func OfBus(servers []Server, connected bool, coordinator string, now time.Time) 
 	return OfServers(RoleBus, servers, now)
 }
 
-// OfDatabase reports on the servers of the database, as a coordinator has found them.
+// OfDatabase returns findings about the database servers that coordinator has probed.
 func OfDatabase(servers []Server, coordinator string, now time.Time) []Finding {
 	if !slices.ContainsFunc(servers, Server.Works) {
 		if i := slices.IndexFunc(servers, func(s Server) bool { return s.Empty }); i >= 0 {
@@ -124,7 +128,8 @@ func OfPrivateDatabase(servers []Server, coordinator string, now time.Time) []Fi
 	return []Finding{PrivateDatabaseDown(servers[0].Err.Error())}
 }
 
-// PrivateDatabaseDown is the finding that a coordinator's own PostgreSQL does not work.
+// PrivateDatabaseDown returns the finding that a coordinator's own PostgreSQL does not
+// work.
 func PrivateDatabaseDown(why string) Finding {
 	return Finding{
 		Level: Stopped, Topic: Database, Name: "private", Role: RoleDatabase, Text: "the coordinator's private database does not run", Detail: why,
@@ -132,7 +137,7 @@ func PrivateDatabaseDown(why string) Finding {
 	}
 }
 
-// unreachable reports that a coordinator can use none of the servers.
+// unreachable returns the findings for a coordinator that can use none of servers.
 func unreachable(role Role, servers []Server, coordinator string, now time.Time) []Finding {
 	f := Finding{
 		Level: Stopped, Topic: Topic(role), Name: "connection", Role: RoleCoordinator, Text: "the coordinator cannot connect to the " + string(role),
@@ -144,13 +149,13 @@ func unreachable(role Role, servers []Server, coordinator string, now time.Time)
 	case 1:
 		return append(OfServers(role, servers, now), f)
 	}
-	f.Party = coordinator // several servers hardly fail all at once
+	f.Party = coordinator // several servers rarely fail at once, so suspect the coordinator
 	f.Detail = servers[0].Err.Error()
 	return []Finding{f}
 }
 
-// OfServers reports on each server and its certificate. It numbers them
-// in the order of the settings, because their hosts are not public.
+// OfServers returns findings about each server and its certificate. Several servers are
+// numbered in the order of the settings, because their host names are not public.
 func OfServers(role Role, servers []Server, now time.Time) []Finding {
 	var findings []Finding
 	for i, s := range servers {

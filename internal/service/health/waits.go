@@ -7,22 +7,22 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
-// LongWait is from when on a wait for a step that takes a moment is reported.
+// LongWait is how long a normally quick step may be pending before it is reported.
 const LongWait = time.Minute
 
-// Wait describes all that has waited too long for one step.
+// Wait describes the items of one kind that have been waiting too long for the same step.
 type Wait struct {
 	Kind  string // release, index or approval
 	For   string // the step, as an object of "wait for"
 	Count int
 
-	// Of the one that has waited longest:
+	// These fields describe the item that has waited longest.
 	Name   string
 	Reason string // public; may be empty
 	Age    time.Duration
 }
 
-// Finding reports the wait whatever its cause is, so it blames nobody.
+// Finding returns a warning about the wait. The cause is unknown, so it names no party.
 func (w Wait) Finding() Finding {
 	f := Finding{
 		Level: Warning, Topic: Releases, Name: w.Kind + " waits for " + w.For,

@@ -1,5 +1,6 @@
-// Package indexhealth words the findings about the last signed version of a repository index. It is
-// not part of package health, because the signer links that package.
+// Package indexhealth creates the findings about the last signed version of a repository
+// index. It is separate from package health, so that the signer, which links that package,
+// does not link this code.
 package indexhealth
 
 import (
@@ -14,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// maxNamedPackages is how many withdrawn packages a finding names.
+// maxNamedPackages is the maximum number of withdrawn packages that a finding names.
 const maxNamedPackages = 5
 
 const howToRenew = "the publisher renews it with `reprosign publish DIR`, where DIR is the repository's directory; " +
@@ -31,10 +32,11 @@ func (r Repository) withdrawnName() string { return r.expiryName() + "/withdrawn
 func (r Repository) revokedName() string   { return r.expiryName() + "/revoked" }
 func (r Repository) keyName() string       { return r.expiryName() + "/key" }
 
-// OfExpiry reports the end of a signed index with these fields Date and Valid-Until.
+// OfExpiry returns a finding about the expiry of a signed index, given its fields Date and
+// Valid-Until.
 //
-// reprosign publish renews an index when half of its lifetime has passed. The warning begins only in
-// the last quarter, so that it means that a renewal was missed.
+// reprosign publish renews an index when half of its lifetime has passed. The warning
+// begins no earlier than the last quarter, so it indicates a missed renewal.
 func OfExpiry(r Repository, date, validUntil attest.Time, now time.Time) health.Finding {
 	lifetime := validUntil.Time().Sub(date.Time())
 	return health.Expiry{
@@ -56,12 +58,14 @@ func OfRemovedKey(r Repository) health.Finding {
 type ListedPackage struct {
 	Name, Version string
 	File          string // path below the root of the repository
-	// Irregular says that the entry may hold any text, so that no command may be made of it.
+	// Irregular is true if the entry may hold arbitrary text, and so must not be used in a
+	// suggested command.
 	Irregular bool
 }
 
-// OfWithdrawnPackages reports that the last signed index lists these withdrawn packages. With
-// oneOfSeveral, the commands in the advice name the index.
+// OfWithdrawnPackages returns the finding that the last signed index lists packages, which
+// are withdrawn. If oneOfSeveral is true, the suggested rollback command names the suite
+// and the index.
 func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bool) health.Finding {
 	named := packages[:min(len(packages), maxNamedPackages)]
 	var versions, names, removals []string
@@ -82,7 +86,8 @@ func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bo
 	}
 	advice := "remove the package from the repository, and have the index signed again"
 	if len(names) > 0 {
-		// One command takes all packages, because each of them alone would block the next index.
+		// Put all packages into one command, because any package left over would block the
+		// next index.
 		rollback := slices.Concat([]string{"rollback"}, names)
 		if oneOfSeveral {
 			rollback = append(rollback, "--suite", r.Suite, "--index", r.Index)
@@ -99,8 +104,9 @@ func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bo
 	}
 }
 
-// OfPackagesWithdrawnByThief is [OfWithdrawnPackages] if a key that is declared stolen has signed one of the
-// withdrawals. A rollback would finish the thief's work, so the advice is to review them.
+// OfPackagesWithdrawnByThief is like [OfWithdrawnPackages] for the case that stolen, a key
+// that is declared stolen, signed one of the withdrawals. A rollback would finish the
+// thief's work, so the advice is to review the withdrawals.
 func OfPackagesWithdrawnByThief(r Repository, packages []ListedPackage, stolen attest.VerifierKey) health.Finding {
 	var commands invocation.Invocation
 	finding := OfWithdrawnPackages(r, packages, false)
@@ -121,7 +127,8 @@ func OfRevokedPackages(r Repository, packages []ListedPackage) health.Finding {
 	}
 }
 
-// OfUnread reports that the coordinator cannot tell whether an index lists withdrawn packages.
+// OfUnread returns the finding that the coordinator cannot read an index to check it for
+// withdrawn packages.
 func OfUnread(r Repository, cause error) health.Finding {
 	return health.Finding{
 		Level: health.Warning, Topic: health.Index, Name: r.expiryName() + "/unread", Detail: cause.Error(),

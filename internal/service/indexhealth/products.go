@@ -25,7 +25,8 @@ var pageFormats = []pageFormat{
 	{policy.IndexRPM, "rpm", "dnf and zypper"},
 }
 
-// HasProducts reports whether [FindGaps] needs the packages of an index of suite with the given format.
+// HasProducts reports whether [FindGaps] needs the packages of an index of suite with the
+// given format. A product is the software that one tag rule of the suite covers.
 func HasProducts(suite *policy.Suite, format policy.IndexFormat) bool {
 	return len(suite.Tags) > 0 && (format == policy.IndexApt || format == policy.IndexRPM)
 }
@@ -74,14 +75,15 @@ type Gap struct {
 	format     pageFormat
 	hasKeyring bool // the product has the keyring package in this format
 	isUsed     bool // some product has packages in this format
-	// offered and newest are the product's highest versions in this format and in any format. Both
-	// are empty if this format has no package of the product.
+	// offered and newest are the product's highest versions in this format and in any
+	// format. Both are empty if this format has no package of the product.
 	offered, newest string
 }
 
-// FindGaps returns the gaps of the products in suite. listed has the packages of the suite's last signed indexes by
-// format, and an empty value for a format that was never signed. A format that is not in listed is not judged.
-// A product counts as released once any index lists one of its packages.
+// FindGaps returns the gaps of the products in suite. listed has the packages of the
+// suite's last signed indexes by format, and an empty value for a format that was never
+// signed. A format that is not in listed is not checked. A product counts as released once
+// any index lists one of its packages.
 func FindGaps(suite *policy.Suite, listed map[policy.IndexFormat][]Package) []Gap {
 	isReleased := map[string]bool{}
 	for _, packages := range listed {
@@ -136,8 +138,9 @@ func groupByProduct(suite *policy.Suite, packages []Package) (newest map[string]
 	return newest, hasKeyring
 }
 
-// Finding reports g. If any product uses the format, the index must stay, and the vendor may have no way to
-// close the gap. The finding is then only a note.
+// Finding returns the finding about g. It is a warning only if no product uses the format.
+// Otherwise it is a note, because the index must stay, and the vendor may have no way to
+// close the gap.
 func (g Gap) Finding() health.Finding {
 	missing := g.format.kind + " of " + g.Product
 	if isPattern(g.Product) {

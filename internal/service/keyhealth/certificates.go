@@ -1,5 +1,5 @@
-// Package keyhealth makes the findings about a signer's certificates. It is apart from package
-// health, which every party links, because it reads the files of signing keys.
+// Package keyhealth creates the findings about a signer's certificates. It reads the files
+// of signing keys, and so is separate from package health, which every party links.
 package keyhealth
 
 import (
@@ -18,17 +18,19 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// Held is a certificate that a signer has.
+// Held is a certificate that a signer holds, together with its status.
 type Held struct {
 	*openpgp.Certificate
 
 	File    string // empty if it is not known
 	Revoked bool
-	// KeyFault says why the device cannot sign with the certificate's key. It is nil if nothing is known against the key.
+	// KeyFault is the reason why the device cannot sign with the certificate's key, or nil
+	// if no fault is known.
 	KeyFault error
 }
 
-// ReadCertificate reads a file that a signer's settings name. revocations are all that the signer knows.
+// ReadCertificate reads a certificate file from a signer's settings. revocations are all
+// revocations that the signer knows; they count in addition to any in the file.
 func ReadCertificate(file string, revocations openpgp.Revocations) (Held, error) {
 	data, err := userfile.ReadSaved(file, openpgp.MaxPublishedFile)
 	if err != nil {
@@ -42,7 +44,8 @@ func ReadCertificate(file string, revocations openpgp.Revocations) (Held, error)
 	return Held{Certificate: published.Certificate(), File: file, Revoked: revoked}, nil
 }
 
-// Unusable is the finding that the signer cannot use a certificate file that its settings name.
+// Unusable returns the finding that the signer cannot use a certificate file from its
+// settings.
 func Unusable(file string, why error) health.Finding {
 	name := filepath.Base(file)
 	return health.Finding{
@@ -52,10 +55,11 @@ func Unusable(file string, why error) health.Finding {
 	}
 }
 
-// OfCertificates reports on each certificate that a policy names: when it ends, or that it is
-// revoked, or that the signer lacks it. One that cannot sign is a [health.Problem] while some suite can
-// still sign its files and all its indexes, and [health.Stopped] otherwise. It also reports outdated
-// copies of held certificates among the tag keys, and keys that do not suit rpm.
+// OfCertificates returns a finding for each certificate in p: when it expires, or that it
+// is revoked, missing or unusable. A certificate that cannot sign is a [health.Problem]
+// while some suite can still sign its files and all its indexes, and [health.Stopped]
+// otherwise. It also reports outdated copies of held certificates among the tag keys, and
+// keys that are unsuitable for rpm.
 func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Finding {
 	holds := map[string]Held{}
 	for _, h := range held {
@@ -86,8 +90,10 @@ func OfCertificates(p *policy.Policy, held []Held, now time.Time) []health.Findi
 	return health.Merge(findings)
 }
 
-// canSign reports whether a suite can sign. Its files need all their certificates. An index needs
-// the first of its own that is neither expired nor revoked. Neither needs one for approvals.
+// canSign reports whether s can sign its files and all its indexes. Files need all their
+// certificates. An index uses the first of its certificates that is neither expired nor
+// revoked. Certificates for approvals do not matter. holds and found have the signer's
+// certificates and their findings by fingerprint.
 func canSign(s *policy.Suite, holds map[string]Held, found map[string]health.Finding) bool {
 	signed := map[string]bool{} // by index
 	for _, c := range s.Certificates {
@@ -106,13 +112,15 @@ func canSign(s *policy.Suite, holds map[string]Held, found map[string]health.Fin
 	})
 }
 
-// fileName returns how findings name a certificate. They are public, so it has no directory.
+// fileName returns the name of a certificate for use in findings. Findings are public, so
+// it omits the directory.
 func fileName(file, fingerprint string) string {
 	return filepath.Base(cmp.Or(file, fingerprint+".asc"))
 }
 
-// ofCertificate returns the finding about the certificate of p that has the fingerprint. users names the suites
-// that use it, and holds has the signer's certificates by fingerprint.
+// ofCertificate returns the finding about the certificate of p with the given fingerprint.
+// users names the suites that use it, and holds has the signer's certificates by
+// fingerprint.
 func ofCertificate(p *policy.Policy, holds map[string]Held, fingerprint, users string, now time.Time) health.Finding {
 	h := holds[fingerprint]
 	f := health.Finding{Level: health.Problem, Topic: health.Certificate, Name: fingerprint}
@@ -160,8 +168,8 @@ func ofCertificate(p *policy.Policy, holds map[string]Held, fingerprint, users s
 	return f
 }
 
-// tagKeyFindings reports the copies of a certificate among the tag keys of a policy that lack its
-// revocation or its extension.
+// tagKeyFindings returns a finding for each copy of h among the tag keys of p that is
+// outdated, because it lacks h's revocation or h's extended expiry.
 func (h Held) tagKeyFindings(p *policy.Policy, now time.Time) []health.Finding {
 	var findings []health.Finding
 	for _, k := range signingkey.TagKeys(p, h.Fingerprint()) {

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// RPMKeyAdvice says what to do about an error of [CheckRPMKey].
+// RPMKeyAdvice is the advice for an error from [CheckRPMKey].
 const RPMKeyAdvice = "rotate to a key of type rsa4096 (" + RotationPage + "); " +
 	"if the suite releases no rpm packages, pass --rpm-headers off to reprosign policy edit"
 
@@ -29,7 +29,8 @@ func RPMKeys(p *policy.Policy) (keys []RPMKey) {
 	return keys
 }
 
-// CheckRPMKey says why some versions of rpm would refuse the packages that a key signs.
+// CheckRPMKey returns an error if some versions of rpm would reject packages signed with
+// c's key.
 func CheckRPMKey(c *openpgp.Certificate) error {
 	if _, isRSA := c.SigningKey().(*rsa.PublicKey); !isRSA {
 		return fmt.Errorf("key %s is not an RSA key, so older versions of rpm cannot verify its packages", c.Fingerprint())
@@ -37,7 +38,8 @@ func CheckRPMKey(c *openpgp.Certificate) error {
 	return c.CheckRPM()
 }
 
-// rpmKeyFindings reports each suite in which the key signs rpm headers although it does not suit rpm.
+// rpmKeyFindings returns a warning for each suite in which h signs rpm headers although its
+// key is unsuitable for rpm.
 func (h Held) rpmKeyFindings(p *policy.Policy) (findings []health.Finding) {
 	for _, key := range RPMKeys(p) {
 		if key.Fingerprint != h.Fingerprint() {

@@ -9,8 +9,9 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// OfSecureBoot reports on each certificate for Secure Boot that a policy names, and on the tables
-// [[secure_boot]] of a signer. check says why the signer cannot use one whose file is intact.
+// OfSecureBoot returns findings about each Secure Boot certificate in p, and about those of
+// the signer's [[secure_boot]] tables that are unusable. check is called for each table
+// whose certificate file can be read, and returns an error if the signer cannot use it.
 //
 // No finding is [health.Stopped], because releases without an EFI program are still signed.
 func OfSecureBoot(p *policy.Policy, tables []signingkey.Key, check func(id string, c signingkey.X509) error) []health.Finding {
@@ -37,7 +38,8 @@ func OfSecureBoot(p *policy.Policy, tables []signingkey.Key, check func(id strin
 	return findings
 }
 
-// ofX509 reports on one certificate. file is empty if the signer lacks it.
+// ofX509 returns the finding about one Secure Boot certificate. file is empty if the signer
+// lacks it.
 func ofX509(suite, fingerprint, file string) health.Finding {
 	f := health.Finding{Level: health.OK, Topic: health.Certificate, Name: fingerprint}
 	if file != "" {

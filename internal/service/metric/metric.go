@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Set makes metrics with the names reprosign_SUBSYSTEM_NAME, and remembers them for registration.
+// Set creates metrics named reprosign_SUBSYSTEM_NAME, and collects them for registration.
 type Set struct {
 	Subsystem string
 	Labels    prometheus.Labels // of every metric; may be nil

@@ -15,12 +15,12 @@ import (
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
-// maxState bounds the answer of /health, in bytes.
+// maxState limits the response of /health, in bytes.
 const maxState = 1 << 20
 
-// State is what a process answers at /health.
+// State is the JSON response of /health.
 type State struct {
-	// Started says that the process has opened all that it needs, and is not stopping.
+	// Started is true if the process has finished starting up, and is not stopping.
 	Started bool `json:"started"`
 	// Failing are the readiness checks that fail, each as "name: reason".
 	Failing  []string         `json:"failing"`
@@ -32,7 +32,8 @@ func (s State) Ready() bool {
 	return s.Started && len(s.Failing) == 0 && health.Worst(s.Findings) != health.Stopped
 }
 
-// FetchState returns the state of the process that serves health checks at an address, host:port.
+// FetchState requests /health from the process that serves health checks at address
+// (host:port).
 func FetchState(ctx context.Context, address string) (State, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*checkTimeout)
 	defer cancel()
@@ -55,7 +56,7 @@ func FetchState(ctx context.Context, address string) (State, error) {
 	return s, nil
 }
 
-// ErrNoState says that a server answers, but not as a process of this version does.
+// ErrNoState means that a server responded, but not with a valid [State].
 var ErrNoState = errors.New("an older version or another program answers")
 
 var (
@@ -105,9 +106,10 @@ func (c findingsCollector) Collect(to chan<- prometheus.Metric) {
 
 const pollPause = 50 * time.Millisecond
 
-// AwaitReady returns nil when the program that serves health checks at address has started and
-// reaches what it needs. Unlike /readyz, it does not wait until the whole installation can sign.
-// It returns early with an error if ctx ends, and with nil if exited is closed.
+// AwaitReady polls the program that serves health checks at address, and returns nil once
+// it has started and its readiness checks pass. Unlike /readyz, it ignores findings, and so
+// does not wait until the whole installation can sign. It returns early with an error if
+// ctx ends, and with nil if exited is closed.
 func AwaitReady(ctx context.Context, address string, exited <-chan struct{}) error {
 	ticker := time.NewTicker(pollPause)
 	defer ticker.Stop()

@@ -20,14 +20,14 @@ import (
 // checkTimeout bounds one health check. Probes commonly give up after a few seconds.
 const checkTimeout = 2 * time.Second
 
-// Check is a health check with a name. Run returns nil if all is well. Operators see its
-// error, which must contain no secret.
+// Check is a named health check. Run returns nil if the check passes. Its error is shown to
+// operators, and must contain no secret.
 type Check struct {
 	Name string
 	Run  func(ctx context.Context) error
 }
 
-// phase is where a process is in its life.
+// phase is the lifecycle phase of a process.
 type phase int32
 
 const (
@@ -38,7 +38,7 @@ const (
 
 func (p phase) String() string { return [...]string{"starting", "running", "stopping"}[p] }
 
-// checks answers what state the process is in.
+// checks holds the health checks and the phase of a process.
 type checks struct {
 	phase    atomic.Int32
 	live     []Check
@@ -49,7 +49,8 @@ type checks struct {
 func (h *checks) setPhase(p phase)    { h.phase.Store(int32(p)) }
 func (h *checks) currentPhase() phase { return phase(h.phase.Load()) }
 
-// handler serves the metrics of the registry at /metrics.
+// handler returns the handler for /livez, /readyz and /health. If registry is not nil, it
+// also serves /metrics, and registers the findings as metrics.
 func (h *checks) handler(registry *prometheus.Registry) http.Handler {
 	mux := http.NewServeMux()
 	if registry != nil {
@@ -77,7 +78,8 @@ type result struct {
 	err  error
 }
 
-// runChecks runs checks side by side, so that all end within the time of one.
+// runChecks runs checks concurrently under one checkTimeout, and returns their results in
+// the same order.
 func runChecks(ctx context.Context, checks []Check) []result {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -90,7 +92,7 @@ func runChecks(ctx context.Context, checks []Check) []result {
 	return results
 }
 
-// readiness runs the readiness checks and collects the findings, side by side.
+// readiness runs the readiness checks and collects the findings, concurrently.
 func (h *checks) readiness(ctx context.Context) (results []result, findings []health.Finding) {
 	var all sync.WaitGroup
 	all.Go(func() { results = runChecks(ctx, h.ready) })
@@ -115,8 +117,9 @@ func (h *checks) serveState(w http.ResponseWriter, r *http.Request) {
 	_ = json.MarshalWrite(w, s, jsontext.AllowInvalidUTF8(true)) // fails only if the client has gone
 }
 
-// reply answers 200 if all is well, else 503 with the reasons. Those who ask with ?verbose
-// also get the checks that pass, and the findings that stop nothing.
+// reply responds with 200 if all checks pass and no finding is [health.Stopped], and
+// otherwise with 503 and the reasons. With the query parameter verbose, it also lists the
+// checks that pass, and the warnings and problems.
 func reply(w http.ResponseWriter, r *http.Request, results []result, findings []health.Finding) {
 	var text strings.Builder
 	status := http.StatusOK

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// What strangers may take of any HTTP server of ours.
+// Limits that protect our HTTP servers from untrusted clients.
 const (
 	headerTimeout   = 5 * time.Second
 	publicMaxHeader = 16 << 10
@@ -19,8 +19,8 @@ const (
 	shutdownTimeout = 10 * time.Second
 )
 
-// Public is an HTTP server that is open to everybody. The time-outs limit how long it
-// reads a request, writes an answer, and keeps an idle connection.
+// Public is an HTTP server that is open to the public. The timeouts have the same meaning
+// as in [http.Server].
 type Public struct {
 	What    string // what it serves, for the log, such as "pages"
 	Address string
@@ -29,8 +29,8 @@ type Public struct {
 	ReadTimeout, WriteTimeout, IdleTimeout time.Duration
 }
 
-// Serve answers requests until ctx ends, and finishes those that have begun. It calls
-// ready as soon as it listens.
+// Serve serves requests until ctx ends, and then shuts down gracefully. It calls ready as
+// soon as it is listening.
 func (p Public) Serve(ctx context.Context, log *slog.Logger, ready func()) error {
 	listener, err := Listen(ctx, p.Address)
 	if err != nil {
@@ -43,7 +43,7 @@ func (p Public) Serve(ctx context.Context, log *slog.Logger, ready func()) error
 		WriteTimeout:      p.WriteTimeout,
 		IdleTimeout:       p.IdleTimeout,
 		MaxHeaderBytes:    publicMaxHeader,
-		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug), // clients' own faults
+		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug), // these errors are caused by clients
 	}
 	log.InfoContext(ctx, "serving HTTP", slog.String("what", p.What), slog.String("address", "http://"+listener.Addr().String()))
 	ready()
@@ -53,7 +53,8 @@ func (p Public) Serve(ctx context.Context, log *slog.Logger, ready func()) error
 	return nil
 }
 
-// Listen listens at an address that other machines use. Its error says what the operator can do.
+// Listen listens on a TCP address that other machines connect to. If the address is in use
+// or not available, the error includes advice for the operator.
 func Listen(ctx context.Context, address string) (net.Listener, error) {
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
 	if errors.Is(err, syscall.EADDRINUSE) {
@@ -67,7 +68,8 @@ func Listen(ctx context.Context, address string) (net.Listener, error) {
 	return listener, err
 }
 
-// ownAddress returns this machine's IP address, or a placeholder unless it has exactly one.
+// ownAddress returns this machine's global unicast IP address, or a placeholder if it has
+// none or several.
 func ownAddress() string {
 	all, _ := net.InterfaceAddrs() // Without them, the operator has to find the address.
 	var reachable []string
@@ -83,8 +85,9 @@ func ownAddress() string {
 	return reachable[0]
 }
 
-// ServeHTTP answers requests until ctx ends. Then it waits at most timeout for requests
-// that have begun, and returns nil if all were answered. It always closes the listener.
+// ServeHTTP serves requests on listener until ctx ends. It then waits at most timeout for
+// the requests in flight, and returns nil if all of them completed. It always closes the
+// listener.
 func ServeHTTP(ctx context.Context, server *http.Server, listener net.Listener, timeout time.Duration) error {
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(listener) }()

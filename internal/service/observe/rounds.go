@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// roundTimeout is how long a round of work may take before its process counts as
-// hung. All that it waits for has time limits far below.
+// roundTimeout is how long a round of work may take before the process counts as hung. The
+// operations within a round have much shorter timeouts.
 const roundTimeout = 15 * time.Minute
 
-// Rounds finds out whether a process hangs. The process does its work in rounds, each of
-// which should end soon, with or without an error. If one does not end, only a restart
-// helps. The zero value is ready for use.
+// Rounds detects that a process hangs. The process does its work in rounds, each of which
+// should end soon, with or without an error. If a round does not end, only a restart helps.
+// The zero value is ready for use.
 type Rounds struct {
 	mu      sync.Mutex
 	last    int

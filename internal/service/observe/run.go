@@ -30,14 +30,16 @@ type Options struct {
 	Listening func(net.Addr)
 	// Registry has the metrics; nil means none.
 	Registry *prometheus.Registry
-	// Live are checks for faults that only a restart can fix: while one fails, systemd's
-	// watchdog gets no signal. Ready are checks for whether the process can do its work.
+	// Live are the liveness checks, for faults that only a restart can fix. While one
+	// fails, systemd's watchdog is not notified. Ready are the readiness checks, which test
+	// whether the process can do its work.
 	Live, Ready []Check
-	// Findings, if set, says what is wrong with the installation or ends soon, within two
-	// seconds. While one has the level [health.Stopped], /readyz is not ok. systemd is told that
-	// the process is ready nevertheless: it must run, so that the fault can be repaired.
+	// Findings, if set, returns what is wrong with the installation or expires soon. It
+	// must return within two seconds. While a finding has the level [health.Stopped],
+	// /readyz fails. systemd is still notified that the process is ready, because it must
+	// run for the fault to be repaired.
 	Findings func(context.Context) []health.Finding
-	Logger   *slog.Logger // nil discards
+	Logger   *slog.Logger // nil discards all messages
 }
 
 // Run calls work and returns its error. Meanwhile it serves metrics and health checks,
@@ -73,7 +75,8 @@ func Run(ctx context.Context, o Options, work func(ctx context.Context, ready fu
 	return errors.Join(err, stopHTTP())
 }
 
-// serve starts the HTTP server and returns what stops it.
+// serve starts the HTTP server for metrics and health checks, and returns a function that
+// stops it. The server keeps running after ctx ends, until stop is called.
 func serve(ctx context.Context, o Options, h *checks) (stop func() error, err error) {
 	if o.Listen == "" {
 		return func() error { return nil }, nil
@@ -105,8 +108,8 @@ func serve(ctx context.Context, o Options, h *checks) (stop func() error, err er
 	}, nil
 }
 
-// pingWatchdog keeps systemd's watchdog quiet while the process is alive. Once it is
-// stopping, systemd counts TimeoutStopSec instead.
+// pingWatchdog notifies systemd's watchdog regularly while all liveness checks pass, until
+// ctx ends. Once the process is stopping, systemd applies TimeoutStopSec instead.
 func pingWatchdog(ctx context.Context, o Options, h *checks) {
 	interval, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
@@ -139,17 +142,18 @@ func pingWatchdog(ctx context.Context, o Options, h *checks) {
 	}
 }
 
-// NotifyWaiting tells systemd that the process has started, and waits for a step that somebody has
-// yet to take. Neither systemctl nor the boot should wait for that. /readyz stays as it is.
+// NotifyWaiting reports the process to systemd as started, with reason as its status. Use
+// it while the process waits for a manual step, which should block neither systemctl nor
+// the boot. It does not affect /readyz.
 func NotifyWaiting(logger *slog.Logger, reason error) {
 	line, _, _ := strings.Cut(reason.Error(), "\n")
 	notify(logger, daemon.SdNotifyReady+"\nSTATUS="+line)
 }
 
-// ClearStatus removes the reason of [NotifyWaiting] from systemctl status.
+// ClearStatus removes the status that [NotifyWaiting] has set.
 func ClearStatus(logger *slog.Logger) { notify(logger, "STATUS=") }
 
-// notify tells systemd; without systemd it does nothing.
+// notify sends state to systemd. Without systemd it does nothing.
 func notify(logger *slog.Logger, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
 		logger.Warn("notifying systemd failed", slog.String("state", state), slog.Any("error", err))

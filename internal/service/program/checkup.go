@@ -24,10 +24,11 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-// CheckTime is how long a check may wait for an answer from another machine.
+// CheckTime is how long a check may wait for a response from another machine.
 const CheckTime = 15 * time.Second
 
-// Checkup reports what a program needs, one thing after the other. It may run beside the program.
+// Checkup checks the prerequisites of a program one by one, and prints the results. It may
+// run while the program itself is running.
 type Checkup struct {
 	out    io.Writer
 	asJSON bool
@@ -35,7 +36,7 @@ type Checkup struct {
 	found  []checkResult
 }
 
-// checkResult is one thing that was checked, for programs.
+// checkResult is the result of one check in the JSON output.
 type checkResult struct {
 	What  string `json:"what"`
 	OK    bool   `json:"ok"`
@@ -43,7 +44,9 @@ type checkResult struct {
 	Error string `json:"error,omitzero"`
 }
 
-// Report prints what was found, or what is wrong. It returns whether all is well.
+// Report records the result of the check called what: found if err is nil, and err
+// otherwise. It prints the result at once, unless the output is JSON. It returns whether
+// err is nil.
 func (c *Checkup) Report(what, found string, err error) bool {
 	result := checkResult{What: what, OK: err == nil, Found: found}
 	if err != nil {
@@ -62,8 +65,9 @@ func (c *Checkup) Report(what, found string, err error) bool {
 	return err == nil
 }
 
-// Policy checks the pinned policy, and returns nil if it cannot be read. Each of recall adds
-// the policies that the program has stored, so that it is judged by the newest that it knows.
+// Policy checks the pinned policy in file, and returns its chain, or nil if it cannot be
+// read. Each function in loadStored adds the policies that the program has stored, so that
+// later checks use the newest policy that the program knows.
 func (c *Checkup) Policy(file string, loadStored ...func(*policy.Chain) error) *policy.Chain {
 	trust, err := config.LoadPolicy(file)
 	if !c.Report("policy", file, err) {
@@ -81,8 +85,8 @@ func (c *Checkup) Policy(file string, loadStored ...func(*policy.Chain) error) *
 	return trust
 }
 
-// Key checks that a private key is the one that the policy has for a party. The lookup is
-// a method of the policy, such as [policy.Policy.SignerKey].
+// Key checks that the private key in file matches the key that the policy has for the party
+// called name. lookup is a method of the policy, such as [policy.Policy.SignerKey].
 func (c *Checkup) Key(what, file, name string, lookup func(string) (attest.VerifierKey, error)) {
 	key, err := config.LoadKey(file, name)
 	if err == nil {
@@ -108,7 +112,7 @@ func (c *Checkup) Bus(ctx context.Context, role bus.Role, name string, s setting
 	c.Report("message bus", s.URL, err)
 }
 
-// end prints what is left to print, and returns an error if something failed.
+// end prints the JSON output, if requested, and returns an error if any check failed.
 func (c *Checkup) end() error {
 	if c.asJSON {
 		data, err := json.Marshal(struct {
@@ -127,8 +131,9 @@ func (c *Checkup) end() error {
 	return nil
 }
 
-// CheckCommand returns the command check of a program. It has the same settings as the
-// program, and judges them as the program would when it starts.
+// CheckCommand returns a program's "check" subcommand. It loads the same settings as the
+// program, and passes them to check, which should test them as the program would at
+// startup.
 func CheckCommand[S any](environ []string, short string, defaults S, check func(ctx context.Context, c *Checkup, settings S)) *cobra.Command {
 	var output string
 	c := &Checkup{}
@@ -149,7 +154,7 @@ func CheckCommand[S any](environ []string, short string, defaults S, check func(
 	return cmd
 }
 
-// Directory checks that this user can write to a directory, or make it.
+// Directory checks that the current user can write to dir, or can create it.
 func (c *Checkup) Directory(what, dir string) {
 	found := dir
 	at, err := filepath.Abs(dir)

@@ -33,8 +33,8 @@ type Program struct {
 	live []observe.Check
 }
 
-// New returns a program with a log. It will serve metrics and health checks at the
-// address listen, or not at all if that is empty.
+// New returns a program that logs to standard error. It will serve metrics and health
+// checks at the address listen, or not at all if that is empty.
 func New(log settings.Log, listen string) (*Program, error) {
 	logger, err := observe.NewLogger(os.Stderr, log.Format, log.Level)
 	if err != nil {
@@ -43,8 +43,9 @@ func New(log settings.Log, listen string) (*Program, error) {
 	return &Program{Log: logger, listen: listen, registry: prometheus.NewRegistry()}, nil
 }
 
-// Expect adds a readiness check. The check fails until met is called. From then on it
-// is the check that was given to met.
+// Expect adds a readiness check for a resource that the program has yet to open. The check
+// fails until setCheck is called. From then on, it runs the function last passed to
+// setCheck.
 func (p *Program) Expect(name string) (setCheck func(check func(context.Context) error)) {
 	var current atomic.Pointer[func(context.Context) error]
 	p.ready = append(p.ready, observe.Check{Name: name, Run: func(ctx context.Context) error {
@@ -77,7 +78,7 @@ func (p *Program) findings(ctx context.Context) []health.Finding {
 	return nil
 }
 
-// checkLive runs the checks that there are by now.
+// checkLive runs the liveness checks added so far, and returns the first error.
 func (p *Program) checkLive(ctx context.Context) error {
 	p.mu.Lock()
 	live := p.live
@@ -90,8 +91,9 @@ func (p *Program) checkLive(ctx context.Context) error {
 	return nil
 }
 
-// Bus adds a readiness check for the connection to the message bus. It returns the
-// function that connects, as the named party, and waits until that is added. The caller closes the connection.
+// Bus adds a readiness check for the connection to the message bus. It returns a function
+// that connects as the party with the given role and name, and that waits if the party has
+// not been added to the bus yet. The caller must close the connection.
 func (p *Program) Bus(role bus.Role, name string) (connect func(context.Context, settings.Bus) (*bus.Conn, error)) {
 	setCheck := p.Expect("nats")
 	return func(ctx context.Context, s settings.Bus) (*bus.Conn, error) {
@@ -100,7 +102,8 @@ func (p *Program) Bus(role bus.Role, name string) (connect func(context.Context,
 			Identity: bus.Identity{Role: role, Name: name}, Metrics: p.registry,
 			Connecting: func(reason error) {
 				setCheck(func(context.Context) error { return reason })
-				// A separate bus is set up after its first coordinator.
+				// A separate bus is set up only after its first coordinator, so a
+				// coordinator may also be waiting for a manual step.
 				if errors.Is(reason, bus.ErrNotAdded) || role == bus.RoleCoordinator {
 					observe.NotifyWaiting(p.Log, reason)
 				}
