@@ -56,10 +56,10 @@ func Main(cmd *cobra.Command) int {
 		return 0
 	}
 	for line := range strings.Lines(err.Error()) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "error:", escaped(strings.TrimRight(line, "\n")))
+		fmt.Fprintln(cmd.ErrOrStderr(), "error:", escapeControl(strings.TrimRight(line, "\n")))
 	}
 	for _, advice := range failure.Advice(err) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "hint:", escaped(advice))
+		fmt.Fprintln(cmd.ErrOrStderr(), "hint:", escapeControl(advice))
 	}
 	var wrong *UsageError
 	var exit *ExitError
@@ -75,9 +75,9 @@ func Main(cmd *cobra.Command) int {
 	}
 }
 
-// escaped shows control characters, which settings of others may hold, as text. A terminal
+// escapeControl shows control characters, which settings of others may hold, as text. A terminal
 // would obey them.
-func escaped(text string) string {
+func escapeControl(text string) string {
 	var out strings.Builder
 	for _, r := range text {
 		if unicode.IsPrint(r) {

@@ -16,18 +16,18 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
-// keepFiles is how long the cache keeps a file after its last use.
-const keepFiles = 30 * 24 * time.Hour
+// cacheMaxAge is how long the cache keeps a file after its last use.
+const cacheMaxAge = 30 * 24 * time.Hour
 
 // Prune removes the cache's own entries from a directory if they have not changed for a long time.
-func Prune(dir string, own func(fs.DirEntry) bool) error {
+func Prune(dir string, isOwn func(fs.DirEntry) bool) error {
 	files, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cleaning the cache: %w", err)
 	}
 	for _, f := range files {
 		info, err := f.Info()
-		if err == nil && own(f) && time.Since(info.ModTime()) > keepFiles {
+		if err == nil && isOwn(f) && time.Since(info.ModTime()) > cacheMaxAge {
 			_ = os.RemoveAll(filepath.Join(dir, f.Name())) // another process may be quicker
 		}
 	}

@@ -62,13 +62,13 @@ func (p *Plan) String() string {
 
 // Request returns the request for the build. What the plan does not say is taken from like. It
 // is a usage error if like names another architecture.
-func (p *Plan) Request(like attest.Request) (attest.Request, error) {
-	r := like
+func (p *Plan) Request(template attest.Request) (attest.Request, error) {
+	r := template
 	built := packaging.Architecture(p.Architecture)
 	r.Source = p.Source
 	r.Version = p.Version
 	r.Recipe = p.Recipe
-	r.Architecture = cmp.Or(like.Architecture, built)
+	r.Architecture = cmp.Or(template.Architecture, built)
 	if built != packaging.Independent && built != packaging.Architecture(r.Architecture) {
 		return attest.Request{}, failure.Usagef("%s was built on %s, not on %s: pass --arch %[2]s", p, built, r.Architecture)
 	}

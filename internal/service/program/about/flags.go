@@ -12,8 +12,8 @@ import (
 // of the flags. The groups belong to the command, because several commands may share one flag.
 const groupsAnnotation = "flag groups"
 
-// usualHeading stands above the flags that are in no group. They come first.
-const usualHeading = "Flags"
+// defaultHeading stands above the flags that are in no group. They come first.
+const defaultHeading = "Flags"
 
 // GroupFlags has the help and the manual page list some flags of a command under a heading of their
 // own. Groups and their flags keep the order in which they are given.
@@ -41,7 +41,7 @@ type FlagGroup struct {
 // FlagGroups returns the flags of a command as its help lists them, without the global flags.
 func FlagGroups(cmd *cobra.Command) []FlagGroup {
 	all := cmd.LocalFlags()
-	usual := FlagGroup{usualHeading, pflag.NewFlagSet("", pflag.ContinueOnError)}
+	usual := FlagGroup{defaultHeading, pflag.NewFlagSet("", pflag.ContinueOnError)}
 	groups := []FlagGroup{usual}
 	grouped := map[string]bool{}
 	for line := range strings.Lines(cmd.Annotations[groupsAnnotation]) {
@@ -68,6 +68,6 @@ func groupedUsage(cmd *cobra.Command) string {
 	for _, group := range FlagGroups(cmd) {
 		groups = append(groups, group.Heading+":\n"+group.Flags.FlagUsages())
 	}
-	together := usualHeading + ":\n" + cmd.LocalFlags().FlagUsages()
+	together := defaultHeading + ":\n" + cmd.LocalFlags().FlagUsages()
 	return strings.Replace(cmd.UsageString(), together, strings.Join(groups, "\n"), 1)
 }

@@ -14,7 +14,7 @@ import (
 
 // The widths of help, in columns.
 const (
-	usualWidth    = 80 // without a terminal
+	defaultWidth  = 80 // without a terminal
 	smallestWidth = 40
 	largestWidth  = 120 // longer lines are hard to read
 )
@@ -28,11 +28,11 @@ func printHelp(cmd *cobra.Command, _ []string) {
 func widthOf(out io.Writer) int {
 	file, ok := out.(*os.File)
 	if !ok {
-		return usualWidth
+		return defaultWidth
 	}
 	width, _, err := term.GetSize(int(file.Fd()))
 	if err != nil || width == 0 {
-		return usualWidth
+		return defaultWidth
 	}
 	return min(max(width, smallestWidth), largestWidth)
 }

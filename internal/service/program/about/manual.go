@@ -46,26 +46,26 @@ func writeManual(w io.Writer, root *cobra.Command) error {
 	var page strings.Builder
 	fmt.Fprintf(&page, ".TH %s 1 \"\" %q\n.nh\n.ad l\n.SH NAME\n%s \\- %s\n", strings.ToUpper(roff.Replace(root.Name())),
 		"reprosign "+roff.Replace(Version()), roff.Replace(root.Name()), roff.Replace(root.Short))
-	section(&page, ".SH DESCRIPTION", root)
-	commands(&page, root)
+	writeSection(&page, ".SH DESCRIPTION", root)
+	writeCommands(&page, root)
 	_, err := io.WriteString(w, page.String())
 	return err
 }
 
-// commands adds what a command holds, with everything below it.
-func commands(page *strings.Builder, parent *cobra.Command) {
+// writeCommands adds what a command holds, with everything below it.
+func writeCommands(page *strings.Builder, parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		if cmd.Name() == "completion" { // cobra's own; the packages hold what it prints
 			continue
 		}
 		if cmd.IsAvailableCommand() || cmd.IsAdditionalHelpTopicCommand() {
-			section(page, ".SH "+strings.ToUpper(roff.Replace(cmd.CommandPath())), cmd)
-			commands(page, cmd)
+			writeSection(page, ".SH "+strings.ToUpper(roff.Replace(cmd.CommandPath())), cmd)
+			writeCommands(page, cmd)
 		}
 	}
 }
 
-func section(page *strings.Builder, heading string, cmd *cobra.Command) {
+func writeSection(page *strings.Builder, heading string, cmd *cobra.Command) {
 	text := cmp.Or(cmd.Long, cmd.Short+".")
 	page.WriteString(heading + "\n")
 	if cmd.Runnable() {
@@ -73,22 +73,22 @@ func section(page *strings.Builder, heading string, cmd *cobra.Command) {
 	}
 	for paragraph := range strings.SplitSeq(text, "\n\n") {
 		if strings.Contains("\n"+paragraph, "\n ") { // a list or an example, whose lines stay as they are
-			verbatim(page, paragraph)
+			writeVerbatim(page, paragraph)
 		} else {
 			fmt.Fprintf(page, ".PP%s\n", roff.Replace("\n"+paragraph))
 		}
 	}
-	verbatim(page, cmd.Example)
+	writeVerbatim(page, cmd.Example)
 	for _, group := range FlagGroups(cmd) {
-		if group.Heading != usualHeading {
+		if group.Heading != defaultHeading {
 			fmt.Fprintf(page, ".SS %s\n", roff.Replace(group.Heading))
 		}
-		verbatim(page, group.Flags.FlagUsagesWrapped(manualWidth))
+		writeVerbatim(page, group.Flags.FlagUsagesWrapped(manualWidth))
 	}
 }
 
-// verbatim adds text that keeps its lines.
-func verbatim(page *strings.Builder, text string) {
+// writeVerbatim adds text that keeps its lines.
+func writeVerbatim(page *strings.Builder, text string) {
 	text = strings.TrimRight(text, "\n")
 	if text != "" {
 		fmt.Fprintf(page, ".PP\n.nf%s\n.fi\n", roff.Replace("\n"+text))
