@@ -19,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program/about"
 )
 
-// UsageError is an error in what a person typed or configured.
+// UsageError is an error in the command line or the configuration.
 type UsageError struct{ Err error }
 
 // Error implements error.
@@ -28,7 +28,7 @@ func (u *UsageError) Error() string { return u.Err.Error() }
 // Unwrap implements errors.Unwrap.
 func (u *UsageError) Unwrap() error { return u.Err }
 
-// ExitError is an error for which the program ends with a status of its own.
+// ExitError is an error that makes the program exit with Status.
 type ExitError struct {
 	Status int
 	Err    error
@@ -40,9 +40,10 @@ func (e *ExitError) Error() string { return e.Err.Error() }
 // Unwrap implements errors.Unwrap.
 func (e *ExitError) Unwrap() error { return e.Err }
 
-// Main runs a command until it returns; SIGINT and SIGTERM end its context, and a second
-// signal ends the program at once. Main returns the exit status: 0, or one of package failure or
-// of an [ExitError] after it has printed the error on standard error.
+// Main runs cmd and returns the exit status. SIGINT and SIGTERM cancel the command's
+// context, and a second signal ends the program at once. If the command fails, Main prints
+// the error to standard error, and returns one of the statuses of package failure, or the
+// status of an [ExitError].
 func Main(cmd *cobra.Command) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -75,8 +76,8 @@ func Main(cmd *cobra.Command) int {
 	}
 }
 
-// escapeControl shows control characters, which settings of others may hold, as text. A terminal
-// would obey them.
+// escapeControl replaces non-printable characters in text with Go escapes. Settings from
+// other parties may contain control characters, which a terminal would interpret.
 func escapeControl(text string) string {
 	var out strings.Builder
 	for _, r := range text {
@@ -89,8 +90,8 @@ func escapeControl(text string) string {
 	return out.String()
 }
 
-// beforeRun has each command call begin before it runs. Errors before that are about
-// arguments and flags.
+// beforeRun makes cmd and all its subcommands call begin before they run. An error that
+// occurs before that call is about arguments or flags.
 func beforeRun(cmd *cobra.Command, begin func()) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -103,8 +104,8 @@ func beforeRun(cmd *cobra.Command, begin func()) {
 	}
 }
 
-// NoArguments refuses all arguments of a command. If one is like the name of a command
-// below it, the error says so.
+// NoArguments is a [cobra.PositionalArgs] that rejects all arguments. If the first argument
+// resembles the name of a subcommand, the error suggests that subcommand.
 func NoArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -119,7 +120,7 @@ func NoArguments(cmd *cobra.Command, args []string) error {
 	return err
 }
 
-// Require marks flags without which a command does nothing.
+// Require marks flags as required. It panics if cmd lacks one of them.
 func Require(cmd *cobra.Command, flags ...string) {
 	for _, f := range flags {
 		if err := cmd.MarkFlagRequired(f); err != nil {
@@ -128,9 +129,9 @@ func Require(cmd *cobra.Command, flags ...string) {
 	}
 }
 
-// Command returns a command without arguments that calls run with its settings. They
-// come from the defaults, the TOML file of --config, the environment and the flags, see
-// package config. With --print-config the command only prints the settings.
+// Command returns a command without arguments that loads its settings and calls run with
+// them. The settings come from defaults, the TOML file of --config, the environment and the
+// flags; see package config. With --print-config the command only prints the settings.
 func Command[S any](environ []string, name, short string, defaults S, run func(ctx context.Context, settings S) error) *cobra.Command {
 	var file string
 	var show bool
@@ -144,7 +145,7 @@ func Command[S any](environ []string, name, short string, defaults S, run func(c
 	cmd.Flags().StringVar(&file, "config", "", "configuration file (TOML)")
 	cmd.Flags().BoolVar(&show, "print-config", false, "print the configuration in use, without secrets, and exit")
 	if err := config.Flags(cmd.Flags(), defaults); err != nil {
-		panic(err) // settings are no struct, seen at the first start
+		panic(err) // S is not a struct, which the first start reveals
 	}
 	groupSettings(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -174,10 +175,11 @@ func Command[S any](environ []string, name, short string, defaults S, run func(c
 type Required struct {
 	Setting string // as in the configuration file
 	Value   string
-	What    string // what it names
+	What    string // what the setting specifies, for the error message
 }
 
-// CheckRequired reports all settings that are missing, in one error.
+// CheckRequired returns a [UsageError] that lists all settings with an empty Value, or nil
+// if there are none.
 func CheckRequired(settings ...Required) error {
 	var missing []error
 	for _, s := range settings {

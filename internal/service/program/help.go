@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/program/about"
 )
 
-// choices are the values that the shell offers for the flags of long-running programs.
+// choices are the shell completions for the flags of long-running programs.
 var choices = map[string][]string{
 	"log-format":    {"text", "json"},
 	"log-level":     {"debug", "info", "warn", "error"},
@@ -21,7 +21,8 @@ var choices = map[string][]string{
 	"sandbox-level": {"auto", "bwrap", "userns", "uid", "none"},
 }
 
-// addHelp gives an example and completions to each command that was made by [Command].
+// addHelp adds an example and flag completions to each command at or below cmd that
+// [Command] created.
 func addHelp(cmd *cobra.Command) {
 	for _, below := range cmd.Commands() {
 		addHelp(below)
@@ -38,7 +39,8 @@ func addHelp(cmd *cobra.Command) {
 	}
 }
 
-// groupSettings has the help list the flags of settings as the configuration file does: by table.
+// groupSettings groups the flags of settings in the help by their table in the
+// configuration file.
 func groupSettings(cmd *cobra.Command) {
 	tables := map[string][]string{}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {

@@ -1,4 +1,5 @@
-// Package revocations carries the revocations of OpenPGP keys between a signer's files and the log.
+// Package revocations synchronizes the revocations of OpenPGP keys between a signer's files
+// and the log.
 package revocations
 
 import (
@@ -28,27 +29,28 @@ const (
 type Ledger interface {
 	// Revocations returns the revocations that the ledger has read, even if it has halted.
 	Revocations(ctx context.Context) ([]translog.RevocationFact, error)
-	// Ready reports why the ledger has halted, if it has.
+	// Ready returns an error if the ledger has halted.
 	Ready(ctx context.Context) error
 }
 
-// Carrier carries revocations between a signer's files and the log, in both directions.
-// The log tells the other signers of a revocation. The files keep it if a restore loses its entry,
-// and the carrier then has it logged again.
+// Carrier copies revocations between a signer's files and the log, in both directions.
+// Through the log, the other signers learn of a revocation. The files preserve it if a
+// restore loses its log entry, and the carrier then submits it to the log again.
 //
-// The carrier needs no device, and the signer obeys the log's revocations without the carrier.
+// The carrier needs no signing device. The signer obeys the log's revocations even without
+// the carrier.
 type Carrier struct {
-	Keys   func() []signingkey.Key // returns the keys that the signer's settings have now
+	Keys   func() []signingkey.Key // returns the keys in the signer's current settings
 	State  signingkey.State
 	Ledger Ledger
 	Send   func(context.Context, bus.Revocation) error
 	Log    *slog.Logger
 
-	lastLogged string // the last error
+	lastLogged string // the text of the last logged error
 }
 
-// Prepare gives the files the ledger's revocations. Call it before the ledger runs, because the
-// ledger may then change to a log that lacks them.
+// Prepare stores the ledger's revocations in the signer's files. Call it before the ledger
+// runs, because the ledger may then switch to a log that lacks them.
 func (c *Carrier) Prepare(ctx context.Context) {
 	c.logIfNew(ctx, c.storeInFiles(c.Keys(), c.loggedRevocations(ctx)))
 }
@@ -63,13 +65,15 @@ func (c *Carrier) Run(ctx context.Context) error {
 	}
 }
 
-// Carry compares the files with the log once, and gives each what it lacks.
+// Carry synchronizes once: it stores the log's revocations in the files, and sends the
+// revocations that the log lacks to a coordinator.
 func (c *Carrier) Carry(ctx context.Context) error {
 	keys := c.Keys()
 	logged := c.loggedRevocations(ctx)
 	errs := []error{c.storeInFiles(keys, logged)}
 	if c.Ledger.Ready(ctx) != nil {
-		// A halted ledger may show a log that a restore has ended, while other signers follow the next log.
+		// A halted ledger may still hold a log that a restore has ended, while other
+		// signers follow the next log. So send all revocations.
 		logged = nil
 	}
 	for _, r := range FindUnlogged(keys, c.State, logged) {
@@ -99,7 +103,8 @@ func (c *Carrier) storeInFiles(keys []signingkey.Key, logged []translog.Revocati
 	return signingkey.KeepRevocations(keys, c.State, signatures)
 }
 
-// logIfNew logs an error, unless it has just logged the same one.
+// logIfNew logs err as a warning, unless the previous call had the same error or ctx is
+// done.
 func (c *Carrier) logIfNew(ctx context.Context, err error) {
 	if err == nil {
 		c.lastLogged = ""
@@ -118,11 +123,11 @@ type Unlogged struct {
 	Fingerprint string // of the certificate
 }
 
-// UnloggedAdvice tells an operator what to do about an [Unlogged] revocation.
+// UnloggedAdvice is the advice to the operator for an [Unlogged] revocation.
 const UnloggedAdvice = "the signer sends it until a coordinator of this version has logged it; " +
 	"meanwhile, replace the certificate's file on each other signer with the revoked certificate, or stop those signers"
 
-// FindUnlogged returns the revocations that a signer's files have, and that are not among those logged.
+// FindUnlogged returns the revocations in a signer's files that are not in logged.
 func FindUnlogged(keys []signingkey.Key, state signingkey.State, logged []translog.RevocationFact) []Unlogged {
 	signatures := signingkey.Revocations(keys, state)
 	if len(signatures) == 0 {

@@ -9,7 +9,7 @@ type CLI struct {
 	Key   string `toml:"key" path:"input" help:"file with the publisher key; withdraw also takes an admin key"`
 	Trust string `toml:"trust" path:"input" help:"trust file: the admins' newest trust.json or signed policy; an older one may still trust stolen keys"`
 	Color string `toml:"color" help:"auto, always or never"`
-	// Dashboard is asked where no identity is needed.
+	// Dashboard is used for queries that need no identity on the bus.
 	Dashboard string `toml:"dashboard" help:"URL of the dashboard; list uses it instead of the bus, and so does explain if no bus is set"`
 	NATS      struct {
 		URL      string          `toml:"url" help:"URL of the bus (NATS)"`

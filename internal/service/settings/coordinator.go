@@ -17,7 +17,7 @@ type Coordinator struct {
 		ReaderSocket string `toml:"reader_socket" help:"directory for a second socket of the private database, for a dashboard that runs as another user"`
 	} `toml:"database"`
 	NATS struct {
-		Bus                         // without a URL one is started
+		Bus                         // without a URL, the coordinator starts its own bus
 		Replicas    int             `toml:"replicas" help:"number of servers that keep each message: 1, or 3 in a cluster"`
 		MaxAge      config.Duration `toml:"max_age" help:"how long tasks, votes and receipts are kept on the bus"`
 		MaxUnread   int             `toml:"max_unread" help:"how many votes of one rebuilder may wait for a coordinator"`
@@ -32,7 +32,7 @@ type Coordinator struct {
 	Witnesses      []WitnessAddress `toml:"witnesses"`
 }
 
-// Anchor names another party's log in which decisions are anchored.
+// Anchor configures the external transparency log in which decisions are anchored.
 type Anchor struct {
 	URL    string `toml:"url" help:"Rekor v2 server that decisions are anchored in; empty means none"`
 	Key    string `toml:"key" path:"input" help:"file with the public key of that server's log"`
@@ -41,14 +41,14 @@ type Anchor struct {
 	Root   string `toml:"trusted_root" path:"input" help:"file with a Sigstore trusted root, whose newest log is used in place of url"`
 }
 
-// Webhook names a receiver that is told what became of releases.
+// Webhook configures a receiver that is notified of the outcomes of releases.
 type Webhook struct {
 	URL    string   `toml:"url"`
 	Key    string   `toml:"key" path:"input"`
 	Suites []string `toml:"suites"`
 }
 
-// WitnessAddress says where a witness of the policy can be reached, instead of its url there.
+// WitnessAddress overrides the URL that the policy has for a witness.
 type WitnessAddress struct {
 	Name string `toml:"name"`
 	URL  string `toml:"url"`

@@ -18,7 +18,7 @@ type Dashboard struct {
 	Log         Log    `toml:"log"`
 	Database    struct {
 		DSN string `toml:"dsn" secret:"true"`
-		// DSNFile is read again at every attempt to start: on a single box the
+		// DSNFile is read again at every attempt to start, because on a single machine the
 		// coordinator writes it.
 		DSNFile string `toml:"dsn_file" path:"data" help:"file with the database's connection string"`
 	} `toml:"database"`
@@ -36,7 +36,8 @@ type Owner struct {
 	URL  string `toml:"url" help:"link to the owner: https://, http:// or mailto:"`
 }
 
-// Check says why the pages cannot show the owner.
+// Check returns an error if the name or the URL is unsuitable for display on the
+// dashboard's pages.
 func (o Owner) Check() error {
 	switch {
 	case len(o.Name) > maxOwnerName:

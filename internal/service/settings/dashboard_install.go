@@ -8,13 +8,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// InstallPageFile has the URL of the installation page. reprosign trust export writes it beside dashboard.toml.
+// InstallPageFile is the name of the file that holds the URL of the installation page.
+// reprosign trust export writes it beside dashboard.toml.
 const InstallPageFile = "install-page.url"
 
 // maxInstallPage limits the URL of the installation page, in bytes.
 const maxInstallPage = 1000
 
-// CheckInstallPage says why the pages cannot link to the setting install_page.
+// CheckInstallPage returns an error if install_page is set, but is not a web URL that the
+// pages can safely link to.
 func (d Dashboard) CheckInstallPage() error {
 	if d.InstallPage != "" && !isWebPage(d.InstallPage) { // the error does not quote the URL, which may contain a password
 		return errors.New("install_page is not a link without login and spaces, such as https://pkg.example.org/apt/install/")

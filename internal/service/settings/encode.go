@@ -7,8 +7,9 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
-// Encode returns the file for one of this package's structs, sorted by name. It leaves out zero
-// values, so that the program's defaults apply, except for the settings in keep, such as "nats.ca".
+// Encode returns file, one of this package's structs, as TOML that is sorted by name. It
+// leaves out zero values, so that the program's defaults apply, except for the settings in
+// keep, such as "nats.ca".
 func Encode(file any, keep ...string) ([]byte, error) {
 	return toml.Marshal(tableOf(reflect.ValueOf(file), "", keep))
 }
@@ -18,7 +19,7 @@ func tableOf(v reflect.Value, prefix string, keep []string) map[string]any {
 	for _, field := range reflect.VisibleFields(v.Type()) {
 		name := field.Tag.Get("toml")
 		switch value := v.FieldByIndex(field.Index); {
-		case field.Anonymous: // its fields follow
+		case field.Anonymous: // VisibleFields lists its fields next
 		case value.Kind() == reflect.Struct:
 			if inner := tableOf(value, prefix+name+".", keep); len(inner) > 0 {
 				table[name] = inner

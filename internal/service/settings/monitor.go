@@ -10,7 +10,7 @@ type Monitor struct {
 	Every   config.Duration `toml:"every" help:"time between two checks of a log"`
 	Webhook string          `toml:"webhook" path:"input" help:"file with the URL to which alarms are posted"`
 	Metrics string          `toml:"metrics" help:"address for metrics and health checks"`
-	// MaxSerial and HSMCount are for the logs that do not set their own.
+	// MaxSerial and HSMCount are the defaults for the logs that do not set their own.
 	MaxSerial int64  `toml:"max_serial" help:"highest expected serial of a policy; 0 means any"`
 	HSMCount  string `toml:"hsm_count" help:"URL of the signer's metrics listener"`
 	Patience  struct {

@@ -68,7 +68,7 @@ type Backends struct {
 		NPM    string `toml:"npm" secret:"true" help:"registry for locked npm packages; empty means the public one"`
 		Cargo  string `toml:"cargo" secret:"true" help:"sparse index for locked crates; empty means the public one"`
 	} `toml:"mirrors"`
-	// Commands are in the file alone: a list of tables has no flag.
+	// Commands can be set only in the file, because a list of tables has no flag.
 	Commands []Command `toml:"command"`
 }
 

@@ -23,7 +23,8 @@ type Signer struct {
 	KeyProgram KeyProgram `toml:"key_program"`
 	Softkey    Softkey    `toml:"softkey"`
 
-	// Certificates are in the file alone: a list of tables has no flag.
+	// Certificates and SecureBoot can be set only in the file, because a list of tables has
+	// no flag.
 	Certificates []Certificate `toml:"certificate"`
 	SecureBoot   []KeyFile     `toml:"secure_boot"`
 }

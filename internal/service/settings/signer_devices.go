@@ -17,27 +17,29 @@ const (
 	KeyProgramKind DeviceKind = "key_program"
 )
 
-// Device describes a kind of signing device. It has all that settings, set-up, backup and restore
-// need to know, so that only the drivers differ between the kinds.
+// Device describes a kind of signing device. It has everything that settings, setup, backup
+// and restore need to know, so that only the drivers differ between the kinds.
 type Device struct {
 	Kind DeviceKind
-	// Setting is the full name of the setting that says where the device is, which is its location.
+	// Setting is the full name of the setting that holds the device's location, such as its
+	// URL or socket.
 	Setting string
 
-	// Scheme is how the flag --hsm begins for this kind, before the colon. It is empty for the kinds
-	// that --hsm does not name in this way.
+	// Scheme is the part before the colon in a value of the flag --hsm that selects this
+	// kind. It is empty for the kinds that --hsm does not select in this way.
 	Scheme string
-	// Prefix is the start of --hsm that is not part of the location.
+	// Prefix is the part of the value of --hsm that precedes the location.
 	Prefix string
-	// Usage shows the value of --hsm in help texts and questions.
+	// Usage describes the value of --hsm in help texts and prompts.
 	Usage string
 
-	// Counts says that the device can count its signatures.
+	// Counts is true if the device can count its signatures.
 	Counts bool
-	// RunsCode says that the location names code that the signer runs.
+	// RunsCode is true if the location names code that the signer runs.
 	RunsCode bool
 
-	// fields returns the location and the file with the device's secret. The secret is nil if the kind has none.
+	// fields returns pointers to the settings for the location and for the file with the
+	// device's secret. secret is nil if the kind has none.
 	fields func(*Signer) (location, secret *string)
 }
 
@@ -95,7 +97,7 @@ func (s Signer) ConfiguredDevices() []Device {
 	return slices.DeleteFunc(Devices(), func(d Device) bool { return d.Location(s) == "" })
 }
 
-// Location returns where the settings say that a device of this kind is.
+// Location returns the location that s configures for this kind of device, or "".
 func (d Device) Location(s Signer) string {
 	location, _ := d.fields(&s)
 	return *location
@@ -110,7 +112,7 @@ func (d Device) Secret(s Signer) string {
 	return *secret
 }
 
-// SetLocation changes where a device of this kind is.
+// SetLocation sets the location for this kind of device in s.
 func (d Device) SetLocation(s *Signer, value string) {
 	location, _ := d.fields(s)
 	*location = value

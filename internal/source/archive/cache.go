@@ -19,7 +19,8 @@ import (
 // cacheMaxAge is how long the cache keeps a file after its last use.
 const cacheMaxAge = 30 * 24 * time.Hour
 
-// Prune removes the cache's own entries from a directory if they have not changed for a long time.
+// Prune removes the entries of dir for which isOwn returns true, if they have not been
+// modified for 30 days.
 func Prune(dir string, isOwn func(fs.DirEntry) bool) error {
 	files, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -28,20 +29,20 @@ func Prune(dir string, isOwn func(fs.DirEntry) bool) error {
 	for _, f := range files {
 		info, err := f.Info()
 		if err == nil && isOwn(f) && time.Since(info.ModTime()) > cacheMaxAge {
-			_ = os.RemoveAll(filepath.Join(dir, f.Name())) // another process may be quicker
+			_ = os.RemoveAll(filepath.Join(dir, f.Name())) // another process may have removed it already
 		}
 	}
 	return nil
 }
 
-// StoreData stores data in a directory, under its digest.
+// StoreData writes data to a file in dir that is named after its SHA-256.
 func StoreData(dir string, data []byte) (File, error) {
 	digest := attest.SHA256(data)
 	f := File{buildenv.File{SHA256: digest, Size: int64(len(data))}, filepath.Join(dir, digest.String())}
 	return f, Store(f.Path, bytes.NewReader(data))
 }
 
-// Store writes a file whole or not at all, and creates its directory.
+// Store writes the content of r to path atomically, and creates its directory if necessary.
 func Store(path string, r io.Reader) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return err

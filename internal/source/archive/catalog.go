@@ -14,19 +14,20 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
-// Config says which archives to read, and how.
+// Config specifies which archives to read, and how.
 type Config struct {
-	Archives     []policy.Archive // that the policy lets a suite build with, of any format
-	Architecture string           // of the machines that build, named as in any distribution
-	// Cache is a directory for what is downloaded. Several processes may use it. It also
-	// remembers how new each archive was.
+	Archives     []policy.Archive // the suite's archives in the policy, of any format
+	Architecture string           // of the build machines, by any distribution's name for it
+	// Cache is the directory for downloads. Several processes may share it. It also records
+	// how recent each archive was when it was last read.
 	Cache string
-	// Keyring is a file with the archives' certificates. If it is empty, those that the package
-	// manager uses on this machine are used, and the [KeyringFile] in TrustDir.
+	// Keyring is a file with the archives' certificates. If it is empty, the certificates
+	// come from this machine's package manager and from the [KeyringFile] in TrustDir.
 	Keyring, TrustDir string
-	// Packaging says where build scripts are that an archive does not have itself. For pacman it
-	// is the directory with a PKGBUILD, or the URL of a .tar.gz with it, in which {base} and {tag}
-	// stand for its name and version as Arch Linux writes them in URLs.
+	// Packaging is the location of build scripts that the archive itself does not contain.
+	// For pacman it is a directory with a PKGBUILD, or the URL of a .tar.gz that contains
+	// the PKGBUILD. In the URL, {base} and {tag} stand for the source's name and version as
+	// Arch Linux writes them in URLs.
 	Packaging string
 
 	HTTP *http.Client // nil is the default of package fetch
@@ -43,7 +44,8 @@ type Config struct {
 // ErrNotSet means that a format requires a setting which the user has not given.
 var ErrNotSet = errors.New("not set")
 
-// Only returns the configuration with the archives of one format. Having none is an error.
+// Only returns a copy of c with only the archives of the given format. It returns an error
+// if there are none.
 func (c Config) Only(format policy.IndexFormat) (Config, error) {
 	c.Archives = slices.DeleteFunc(slices.Clone(c.Archives), func(a policy.Archive) bool { return a.Format != format })
 	if len(c.Archives) == 0 {
@@ -52,7 +54,8 @@ func (c Config) Only(format policy.IndexFormat) (Config, error) {
 	return c, nil
 }
 
-// Client may read any file, since an archive of the policy may be a directory on this machine.
+// Client returns a download client that is configured from c. The client may read any local
+// file, since an archive of the policy may be a directory on this machine.
 func (c Config) Client() fetch.Client {
 	return fetch.Client{HTTP: c.HTTP, OpenFile: os.Open, Progress: c.Progress, Waiting: c.Waiting}
 }
@@ -64,23 +67,24 @@ func (c Config) Warnf(format string, args ...any) {
 	}
 }
 
-// Catalog is the archives of a suite that have one format. Their indexes are read once, so it
-// is quick for many sources. It is not safe for concurrent use.
+// Catalog plans builds from those archives of a suite that share one format. It reads their
+// indexes only once, so it is efficient for many sources. It is not safe for concurrent
+// use.
 type Catalog interface {
 	// Available returns the sources of which the archives have packages, sorted by name.
 	Available() []Available
 	// Find returns the source that Plan builds for a name and a version, if an index lists it.
 	Find(name, version string) (Available, bool)
-	// Builds returns the builds that make the published packages of a source. If the format
-	// builds them separately and only is not empty, it leaves out the others.
+	// Builds returns the builds that produce the published packages of s. If the format has
+	// separate builds and only is not empty, the result is limited to that build.
 	Builds(s Available, only Packages) []Packages
-	// Resolve checks what the package URL of a target says besides name and version, such as the
+	// Resolve checks the parts of t's package URL other than name and version, such as the
 	// vendor, and returns the target to plan. Its errors are usage errors.
 	Resolve(t Target) (Target, error)
 	// Plan returns the builds of a target, at least one.
 	Plan(ctx context.Context, t Target) ([]Plan, error)
-	// Next plans the try after one that did not give the published packages. It returns
-	// [ErrLastTry] if there is none.
+	// Next plans the try that follows last, which did not reproduce the published packages.
+	// It returns [ErrLastTry] if there is none.
 	Next(ctx context.Context, last Try) (*Plan, error)
 	// Close closes the connections to mirrors that are kept for further downloads.
 	Close()
@@ -92,7 +96,8 @@ type Available struct {
 	Name, Version      string
 	// Rebuild is what the newest binary-only rebuild added to the version, such as +b1.
 	Rebuild string
-	// Dependent and Independent say whether there are packages of the architecture, and for all.
+	// Dependent and Independent report whether the source has architecture-dependent and
+	// architecture-independent packages.
 	Dependent, Independent bool
 	Installer              bool  // some are for Debian's installer (.udeb)
 	Size                   int64 // of the published packages, in bytes
@@ -109,7 +114,8 @@ func (all Catalogs) For(t Target) (Catalog, error) {
 	return all[t.Format], nil
 }
 
-// Next is [Catalog.Next] of the first catalog that has another try.
+// Next calls [Catalog.Next] on each catalog, and returns the first result other than
+// [ErrLastTry]. It returns ErrLastTry if no catalog has another try.
 func (all Catalogs) Next(ctx context.Context, last Try) (*Plan, error) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if p, err := all[name].Next(ctx, last); !errors.Is(err, ErrLastTry) {

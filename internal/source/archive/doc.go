@@ -1,8 +1,9 @@
-// Package archive has what is common to the package archives that a policy lets a suite build with.
+// Package archive defines the types that are common to all package archives, the
+// distribution repositories from which a policy lets a suite build.
 //
-// A [Catalog] finds out how to rebuild a source package: where its files are, which packages must
-// be installed, and which files were published. Each [Plan] is one build. A package is used only
-// if one of the keys in the policy has signed it, or its index.
+// A [Catalog] finds out how to rebuild a source package: where its files are, which
+// packages must be installed, and which files were published. Each [Plan] is one build. A
+// package is used only if one of the keys in the policy has signed it, or its index.
 //
 // Packages apt and pacman implement Catalog, and package formats chooses between them.
 package archive

@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
-// KeyringFile lies beside a trust file, and has the certificates of its policy's archives. Nobody
-// has to trust it, because the policy has their fingerprints. Its name has a different extension
-// than the keyrings that users import.
+// KeyringFile is the name of the file beside a trust file that holds the certificates of
+// the policy's archives. It need not be trusted, because the policy has their fingerprints.
+// Its extension differs from that of the keyrings that users import.
 const KeyringFile = "archives.keyring"
 
 // hostKeyrings are where distributions install the certificates of archives.
@@ -21,9 +21,10 @@ var hostKeyrings = map[policy.IndexFormat][]string{
 	policy.IndexPacman: {"/usr/share/pacman/keyrings/archlinux.gpg", "/usr/share/keyrings/archlinux.gpg"},
 }
 
-// FindCertificates returns a keyring with those certificates of the archives that this machine has,
-// or the [KeyringFile] in one of the directories. It is empty if there are none. Copies are merged,
-// so that an old one hides no renewal and no revocation.
+// FindCertificates returns a keyring with the certificates of archives that it finds in
+// this machine's system keyrings, or in the [KeyringFile] of one of dirs. The result is
+// empty if it finds none. Copies of a certificate are merged, so that an old copy cannot
+// hide a renewal or a revocation.
 func FindCertificates(archives []policy.Archive, dirs ...string) []byte {
 	var files, fingerprints []string
 	for _, a := range archives {
@@ -41,7 +42,7 @@ func FindCertificates(archives []policy.Archive, dirs ...string) []byte {
 	}
 	var copies []byte
 	for _, file := range slices.Compact(files) {
-		// apt, too, passes over a file that it cannot read.
+		// Skip unreadable files, as apt does.
 		if data, err := userfile.ReadFile(file, openpgp.MaxKeyring); err == nil {
 			copies = append(copies, Certificates(data, fingerprints...)...)
 		}
@@ -58,7 +59,8 @@ func Certificates(keyring []byte, fingerprints ...string) []byte {
 	return found.Bytes()
 }
 
-// ReadKeyring returns the content of Keyring, or else what [FindCertificates] finds.
+// ReadKeyring returns the content of the file c.Keyring or, if that is not set, the result
+// of [FindCertificates].
 func (c Config) ReadKeyring() ([]byte, error) {
 	if c.Keyring == "" {
 		return FindCertificates(c.Archives, c.TrustDir), nil
@@ -66,6 +68,6 @@ func (c Config) ReadKeyring() ([]byte, error) {
 	return userfile.ReadSaved(c.Keyring, openpgp.MaxKeyring)
 }
 
-// KeyringAdvice says how to get the certificates of an archive.
+// KeyringAdvice explains to the user how to get the certificates of an archive.
 const KeyringAdvice = "put " + KeyringFile + " from the admins' reprosign trust export beside your trust file, " +
 	"or install the distribution's keyring package, or pass --archive-keyring FILE"

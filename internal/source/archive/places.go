@@ -16,14 +16,15 @@ import (
 	"github.com/reprosign/reprosign/internal/base/fetch"
 )
 
-// snapshotDelays are how long after a mirror had a file its snapshots are tried. A snapshot service
-// answers with the last snapshot before a time, which lacks what has just been published.
+// snapshotDelays are the offsets at which snapshots are tried, from the time at which a
+// mirror had a file. A snapshot service returns the last snapshot before the requested
+// time, which may lack a file that had just been published.
 var snapshotDelays = []time.Duration{0, 6 * time.Hour, 24 * time.Hour, 4 * 24 * time.Hour}
 
-// Places returns the URLs at which a file of an archive may be: on the mirrors, and then in the
-// snapshots, for the case that the archive has removed it. file is its path below the archive's
-// URL. seen are times at which the mirrors had it; zero times are ignored. Only pacman's snapshots
-// depend on the architecture, such as x86_64.
+// Places returns the URLs at which a file of the archive a may be found: first on the
+// mirrors, and then in the snapshots, in case the archive has removed it. file is its path
+// below the archive's URL. seen are times at which the mirrors had it; zero times are
+// ignored. architecture, such as x86_64, matters only for pacman's snapshots.
 func Places(a policy.Archive, architecture, file string, seen ...time.Time) []string {
 	urls := fetch.URLs(a.URLs, file)
 	if a.Snapshots == "" {
@@ -75,18 +76,21 @@ func PacmanSnapshots(a policy.Archive, architecture string, at time.Time) []stri
 	return []string{inArchArchive(a, "repos", day, a.Release, "os", architecture), snapshotAt(a, at)}
 }
 
-// PacmanPool returns the URL of the directory with all versions of a package. The name is not empty.
+// PacmanPool returns the URL of the directory with all versions of the package called name,
+// which must not be empty.
 func PacmanPool(a policy.Archive, name string) string {
 	return inArchArchive(a, "packages", strings.ToLower(name[:1]), name)
 }
 
-// inArchArchive returns a URL below the top of the Arch Linux Archive. A policy may also name its directory repos.
+// inArchArchive returns the URL of the path names below the root of the Arch Linux Archive.
+// a.Snapshots may be that root or its directory repos.
 func inArchArchive(a policy.Archive, names ...string) string {
 	return fetch.URLs([]string{strings.TrimSuffix(a.Snapshots, "/repos")}, path.Join(names...))[0]
 }
 
-// WithSnapshots returns a copy of sources in which those that lie in one of the archives also have
-// its other [Places], after their own URLs. Archives without snapshots add nothing.
+// WithSnapshots returns a copy of sources with fallback URLs: a source that is in one of
+// archives also gets its other [Places], after its own URLs. Archives without snapshots add
+// nothing.
 func WithSnapshots(sources []attest.Source, archives []policy.Archive, architecture string, seen time.Time) []attest.Source {
 	sources = slices.Clone(sources)
 	for i, s := range sources {
@@ -105,8 +109,8 @@ func WithSnapshots(sources []attest.Source, archives []policy.Archive, architect
 	return sources
 }
 
-// PathBelow returns the path of a URL below one of an archive's mirrors or dated snapshots, and
-// whether it is there.
+// PathBelow returns the path of the URL from relative to one of a's mirrors or dated
+// snapshots. It returns false if from is below none of them, or if the path is invalid.
 func PathBelow(a policy.Archive, from string) (string, bool) {
 	bases := slices.Clone(a.URLs)
 	if rest, ok := strings.CutPrefix(from, a.Snapshots+"/"); ok && a.Snapshots != "" {

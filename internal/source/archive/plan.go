@@ -22,18 +22,20 @@ type Plan struct {
 	Architecture    string // of the machines that build, as the distribution names it
 	Recipe          attest.Recipe
 	List            buildenv.List // the build environment
-	// Files are what rebuilders need and get from no URL. They are uploaded with the request.
+	// Files are the inputs that rebuilders cannot download from any URL. They are uploaded
+	// with the request.
 	Files []File
-	// Published are the files that the build must give. A build that a .buildinfo describes may
-	// have none in the archives.
+	// Published are the files that the build must reproduce. For a build that a .buildinfo
+	// describes, the archives may have none.
 	Published []Published
 	Try       Try // zero unless other ways to build may follow
-	// Why says which packages are installed and why, if there was a choice: "the newest packages, because …".
+	// Why explains which packages are installed and why, if there was a choice: "the newest
+	// packages, because …".
 	Why string
 
 	Client  fetch.Client // downloads the published files
 	Private bool         // the files in Published were built on this machine
-	Scratch string       // directory in the cache with what only this plan needs; may be empty
+	Scratch string       // cache directory for this plan's own files; may be empty
 }
 
 // File is a file on this machine.
@@ -60,8 +62,9 @@ func (p *Plan) String() string {
 	return p.Source + " " + p.Version
 }
 
-// Request returns the request for the build. What the plan does not say is taken from like. It
-// is a usage error if like names another architecture.
+// Request returns the release request for the build. Fields that the plan does not
+// determine are copied from template. It returns a usage error if template names a
+// different architecture.
 func (p *Plan) Request(template attest.Request) (attest.Request, error) {
 	r := template
 	built := packaging.Architecture(p.Architecture)
@@ -78,8 +81,8 @@ func (p *Plan) Request(template attest.Request) (attest.Request, error) {
 	return r, nil
 }
 
-// Download returns the paths of the published files. It saves those in dir that are not on this
-// machine yet.
+// Download downloads the published files that are not on this machine into dir, and returns
+// the local paths of all published files.
 func (p *Plan) Download(ctx context.Context, dir string) ([]string, error) {
 	paths := make([]string, len(p.Published))
 	for i, f := range p.Published {
@@ -99,8 +102,8 @@ func (p *Plan) Download(ctx context.Context, dir string) ([]string, error) {
 	return paths, nil
 }
 
-// Discard removes from the cache what only this plan needs. Call it once the release is
-// requested, or planning a whole archive fills the cache with it.
+// Discard removes p.Scratch from the cache. Call it once the release is requested;
+// otherwise planning a whole archive fills up the cache.
 func (p *Plan) Discard() error {
 	return os.RemoveAll(p.Scratch) // does nothing for an empty path
 }
@@ -110,35 +113,38 @@ func SortSources(s []attest.Source) {
 	slices.SortFunc(s, func(a, b attest.Source) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// Packages says which packages of a source are built.
+// Packages selects which packages of a source are built.
 type Packages string
 
-// Debian's builders build the packages of an architecture apart from those for all.
+// Debian's builders build architecture-dependent and architecture-independent packages
+// separately.
 const (
 	Dependent   Packages = "any"
 	Independent Packages = "all"
 	Together    Packages = "binary"
 )
 
-// Build says how a source is to be built, if its format leaves a choice.
+// Build specifies how a source is built, if its format leaves a choice.
 type Build struct {
 	Packages Packages // empty: as the distribution's builders did, which may be two builds
 	Options  string   // words of DEB_BUILD_OPTIONS; empty: Way decides whether the tests run
 	Way      Way
 }
 
-// Way is how published packages are built: as recorded, or by a guess.
+// Way is a strategy for reproducing published packages: in the recorded environment, or in
+// a guessed one.
 type Way string
 
-// The ways, in the order in which they are tried. Files of import hold these words.
+// The ways, in the order in which they are tried. The files of the import command store
+// these strings.
 const (
 	// RecordedWithoutTests installs what the .buildinfo lists. It skips the tests, which can take
 	// many times as long as the build.
 	RecordedWithoutTests Way = "in its recorded environment"
-	// Recorded also has the recorded options. No try follows.
+	// Recorded also uses the recorded build options. No further try follows it.
 	Recorded Way = "exactly as recorded"
-	// Usual installs the newest packages, and skips the tests. A [Target] with it gets a recorded
-	// way if there is one.
+	// Usual installs the newest packages, and skips the tests. If a [Target] has this way,
+	// the plan uses a recorded way instead where possible.
 	Usual Way = ""
 	// WithoutUpdates also leaves out the source's own archive, if that is used with others. Some
 	// security updates were built with the release alone.
@@ -147,7 +153,7 @@ const (
 	WithTests Way = "with its tests"
 )
 
-// Try is one build of published packages, as a [Target] asks for it.
+// Try is one try at reproducing the published packages of a [Target].
 type Try struct {
 	Build
 
@@ -166,11 +172,12 @@ func (t Try) Part() string {
 	return string(t.Packages)
 }
 
-// OfPKGBUILD marks the tries of pacman.
+// OfPKGBUILD is the [Packages] value of pacman's tries, which build all packages of a
+// PKGBUILD.
 const OfPKGBUILD Packages = "makepkg"
 
-// ErrUnbuildable marks the reason why rebuilders cannot build a source. A retry does not help, and the
-// source may well be reproducible.
+// ErrUnbuildable is wrapped by errors that explain why rebuilders cannot build a source. A
+// retry does not help, although the source may well be reproducible.
 var ErrUnbuildable = errors.New("not supported")
 
 // ErrReplaced means that the archives no longer have all packages of a version.

@@ -21,8 +21,8 @@ type PublishedFile struct {
 	Made, Requested time.Time
 }
 
-// URLs returns where some archives may have the file: on the mirrors of all, then in their
-// snapshots. It is empty if none has packages of this kind.
+// URLs returns the URLs at which archives may have the file: first all mirrors, then the
+// snapshots. It is empty if no archive has packages of this kind.
 func (f PublishedFile) URLs(archives []policy.Archive) []string {
 	var mirrors, snapshots []string
 	sources := f.sourceDirectories(archives)
@@ -37,7 +37,8 @@ func (f PublishedFile) URLs(archives []policy.Archive) []string {
 			for _, dir := range dirs {
 				mirrors = append(mirrors, fetch.URLs(a.URLs, path.Join(dir, f.Name))...)
 			}
-			// Snapshot services limit requests, so they are asked for the likeliest directory alone.
+			// Snapshot services are rate limited, so try only the most likely directory
+			// there.
 			if a.Snapshots != "" && len(dirs) > 0 {
 				snapshots = append(snapshots, fetch.URLs(f.aptSnapshots(a), path.Join(dirs[0], f.Name))...)
 			}
@@ -46,8 +47,9 @@ func (f PublishedFile) URLs(archives []policy.Archive) []string {
 	return appendNew(nil, append(mirrors, snapshots...))
 }
 
-// sourceDirectories returns where archives have the request's source. Its packages are usually beside it,
-// even after a binary-only rebuild. An archive of debug symbols has its packages in the same place.
+// sourceDirectories returns the directory in which one of archives has the request's
+// source, or nil. The packages are usually in the same directory, even after a binary-only
+// rebuild, and also in an archive of debug symbols.
 func (f PublishedFile) sourceDirectories(archives []policy.Archive) []string {
 	for _, u := range f.sourceURLs() {
 		for _, a := range archives {
@@ -59,7 +61,8 @@ func (f PublishedFile) sourceDirectories(archives []policy.Archive) []string {
 	return nil
 }
 
-// sourceURLs returns the URLs of the .dsc. Upstream's files may be in another archive.
+// sourceURLs returns the URLs of the .dsc. It ignores the upstream files, which may be in
+// another archive.
 func (f PublishedFile) sourceURLs() []string {
 	for _, s := range f.Request.Recipe.Sources {
 		if strings.HasSuffix(s.Name, ".dsc") {
@@ -69,8 +72,9 @@ func (f PublishedFile) sourceURLs() []string {
 	return nil
 }
 
-// poolDirectories returns where Debian's layout has the packages of the source. Epochs are in no
-// file name. The pool of security updates has one more directory, which its components may not name.
+// poolDirectories returns the directories in which Debian's pool layout would put the
+// packages of the source. The pool of security updates has an extra directory level, which
+// the archive's components may not include.
 func (f PublishedFile) poolDirectories(a policy.Archive) []string {
 	source := f.Request.Source
 	if attest.CheckArtifactName(source) != nil {
@@ -91,11 +95,12 @@ func (f PublishedFile) poolDirectories(a policy.Archive) []string {
 	return dirs
 }
 
-// maxUploadDelay is how long after its date a package is looked for in snapshots.
+// maxUploadDelay limits how long after a package's date the snapshots are searched for it.
 const maxUploadDelay = 2 * 365 * 24 * time.Hour
 
-// aptSnapshots returns the snapshots that may have the file. The first is the snapshot at the request's time.
-// Others follow at growing distances after the snapshot that had the source, or after the file was made.
+// aptSnapshots returns the URLs of the snapshots that may have the file. The first is the
+// snapshot at the request's time. The others follow at doubling intervals after the time at
+// which the file was made, or after the snapshot that had the source if that is later.
 func (f PublishedFile) aptSnapshots(a policy.Archive) []string {
 	dirs := []string{snapshotAt(a, f.Requested)}
 	since := f.Made

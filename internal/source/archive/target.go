@@ -9,23 +9,26 @@ import (
 	"github.com/reprosign/reprosign/internal/format/purl"
 )
 
-// Target is what is to be rebuilt: a published package, or a build that a local file describes.
+// Target specifies what to rebuild: a published package, or a build that a local file
+// describes.
 type Target struct {
 	Format policy.IndexFormat
-	// Name and Version identify a source or one of its packages, and Version may be the version of
-	// either. Without a version, the newest version is built.
+	// Name and Version identify a source or one of its binary packages. Version may be the
+	// version of either. If it is empty, the newest version is built.
 	Name, Version string
-	Architecture  string // of the package, as its package URL says; may be empty
-	// Machine is the architecture of the machines that build. It is empty if only the plan tells.
+	Architecture  string // of the package, from its package URL; may be empty
+	// Machine is the architecture of the build machines. It is empty if it is not known
+	// before planning.
 	Machine string
 	Build   Build
-	URL     purl.URL // that named it, for [Catalog.Resolve]; may be zero
+	URL     purl.URL // the package URL, for [Catalog.Resolve]; may be zero
 
 	BuildInfo []byte // for apt, in place of a name: the content of a .buildinfo
 	Directory string // for pacman, in place of a name: a PKGBUILD and the packages built from it
 
-	// Unattended says that no person has chosen this package. If its build would probably fail, the
-	// plan is then refused with [ErrUnbuildable]. Otherwise that is only a warning.
+	// Unattended is true if the package was selected automatically rather than by a user.
+	// If its build would probably fail, planning then fails with [ErrUnbuildable] instead
+	// of only warning.
 	Unattended bool
 }
 
@@ -57,8 +60,8 @@ func (f Fit) Compare(other Fit) int {
 	return cmp.Or(TrueFirst(f.err == nil, other.err == nil), TrueFirst(f.doubt == "", other.doubt == ""))
 }
 
-// Accept takes the best of at least one fit. It warns of a doubt, and returns a contradiction as
-// a usage error.
+// Accept checks u against the best of fits, which must not be empty. It returns a usage
+// error if u contradicts that archive, and prints a warning if the match is doubtful.
 func (c Config) Accept(u purl.URL, fits []Fit) error {
 	best := slices.MinFunc(fits, Fit.Compare)
 	if best.err != nil {
@@ -70,7 +73,7 @@ func (c Config) Accept(u purl.URL, fits []Fit) error {
 	return nil
 }
 
-// TrueFirst sorts what is true before what is not.
+// TrueFirst is a comparison function that sorts true before false.
 func TrueFirst(a, b bool) int {
 	switch {
 	case a == b:

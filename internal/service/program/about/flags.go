@@ -8,15 +8,17 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// groupsAnnotation holds the groups of a command, one on each line: the heading, a tab, and the names
-// of the flags. The groups belong to the command, because several commands may share one flag.
+// groupsAnnotation is the key of the command annotation that stores the flag groups, one on
+// each line: the heading, a tab, and the names of the flags. The groups are stored on the
+// command rather than on the flags, because several commands may share one flag.
 const groupsAnnotation = "flag groups"
 
-// defaultHeading stands above the flags that are in no group. They come first.
+// defaultHeading is the heading of the flags that are in no group. They are listed first.
 const defaultHeading = "Flags"
 
-// GroupFlags has the help and the manual page list some flags of a command under a heading of their
-// own. Groups and their flags keep the order in which they are given.
+// GroupFlags makes the help and the manual page list the named flags of cmd under heading.
+// Groups and their flags keep the order in which they are given. It panics if cmd lacks one
+// of the flags.
 func GroupFlags(cmd *cobra.Command, heading string, names ...string) {
 	for _, name := range names {
 		if cmd.Flags().Lookup(name) == nil {

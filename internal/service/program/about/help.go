@@ -19,7 +19,7 @@ const (
 	largestWidth  = 120 // longer lines are hard to read
 )
 
-// printHelp answers --help.
+// printHelp prints the output of --help.
 func printHelp(cmd *cobra.Command, _ []string) {
 	out := cmd.OutOrStdout()
 	fmt.Fprint(out, Help(cmd, widthOf(out)))
@@ -58,7 +58,8 @@ func Help(cmd *cobra.Command, width int) string {
 	return strings.Join(parts, "\n\n") + "\n"
 }
 
-// description returns the long text of a command, without a first paragraph that repeats its purpose.
+// description returns cmd.Long, without its first paragraph if that merely repeats
+// cmd.Short.
 func description(cmd *cobra.Command) string {
 	first, rest, _ := strings.Cut(cmd.Long, "\n\n")
 	if strings.TrimSuffix(first, ".") == cmd.Short {
@@ -113,7 +114,8 @@ func wrapDescription(text string, width int) string {
 // firstColumn matches a row of a table up to its second column.
 var firstColumn = regexp.MustCompile(`^ +\S.*?  +`)
 
-// wrapTable continues each row below its second column.
+// wrapTable wraps the rows of table, and aligns the continuation lines with the second
+// column.
 func wrapTable(table string, width int) string {
 	var rows []string
 	hang := indentOf(table) + "  "
@@ -151,8 +153,8 @@ func wrapCommand(line string, width int) string {
 	return fill(indent, "    ", words, ` \`, width)
 }
 
-// fill puts words on lines. The first line begins with lead, and the others with hang. All lines
-// but the last end with tail.
+// fill wraps words into lines of at most width columns, where possible. The first line
+// begins with lead, and the others with hang. All lines but the last end with tail.
 func fill(lead, hang string, words []string, tail string, width int) string {
 	var text strings.Builder
 	line := lead

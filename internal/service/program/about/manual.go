@@ -13,19 +13,21 @@ import (
 // manualCommand is hidden: only the build of the packages needs it.
 const manualCommand = "__manual"
 
-// Prepare gives the root command of a program what every program has: the flag --version,
-// the layout of [Help], and the hidden command __manual, which prints the manual page.
+// Prepare adds the features that every program has to its root command: the flag --version,
+// the layout of [Help], and the hidden command __manual, which prints the manual page. args
+// are the command-line arguments without the program name.
 func Prepare(root *cobra.Command, args []string) {
 	root.SetHelpFunc(printHelp)
-	// The flag of reprosign-verify with this name takes a value, unless it stands alone.
+	// reprosign-verify has its own --version flag, which takes a value. As the only
+	// argument, it must still print the program's version.
 	if slices.Equal(args, []string{"--version"}) {
 		root.ResetFlags()
 	}
 	if root.Flags().Lookup("version") == nil {
 		root.Version = Version()
 	}
-	// With a command of its own, cobra would list "help" and "completion" in the help of a
-	// program that otherwise has none.
+	// Add the command only when it is invoked. Once a program has any subcommand, cobra
+	// lists "help" and "completion" in its help.
 	if len(args) == 1 && args[0] == manualCommand {
 		root.AddCommand(&cobra.Command{
 			Use: manualCommand, Hidden: true, Args: cobra.NoArgs,
@@ -34,10 +36,11 @@ func Prepare(root *cobra.Command, args []string) {
 	}
 }
 
-// manualWidth is how long lines may be that man(1) does not wrap, on a terminal of 80 columns.
+// manualWidth is the longest line that man(1) does not wrap on a terminal of 80 columns.
 const manualWidth = 72
 
-// roff escapes text: a line that begins with a dot or an apostrophe would be a request.
+// roff escapes text for man(7), in which a line that begins with a dot or an apostrophe is
+// a formatting request.
 var roff = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'")
 
 // writeManual writes the manual page of a program, in the language of man(7), from the
@@ -52,10 +55,11 @@ func writeManual(w io.Writer, root *cobra.Command) error {
 	return err
 }
 
-// writeCommands adds what a command holds, with everything below it.
+// writeCommands writes a section for each visible subcommand and help topic of parent,
+// recursively.
 func writeCommands(page *strings.Builder, parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
-		if cmd.Name() == "completion" { // cobra's own; the packages hold what it prints
+		if cmd.Name() == "completion" { // added by cobra; the packages ship its output
 			continue
 		}
 		if cmd.IsAvailableCommand() || cmd.IsAdditionalHelpTopicCommand() {
@@ -87,7 +91,7 @@ func writeSection(page *strings.Builder, heading string, cmd *cobra.Command) {
 	}
 }
 
-// writeVerbatim adds text that keeps its lines.
+// writeVerbatim writes text as a paragraph whose line breaks are preserved.
 func writeVerbatim(page *strings.Builder, text string) {
 	text = strings.TrimRight(text, "\n")
 	if text != "" {

@@ -1,9 +1,9 @@
-// Package about has what every program says about itself: its version, its help and its manual page.
+// Package about provides the version, the help and the manual page of every program.
 package about
 
 import "runtime/debug"
 
-// version is what the linker writes here for `make build` and `make dist`, see .ci/version.
+// version is set by the linker for `make build` and `make dist`; see .ci/version.
 var version string
 
 // Version returns the version of this program: a Git tag such as v0.3.0, or the last tag
