@@ -26,10 +26,10 @@ func (e deviceError) Unwrap() error { return e.error }
 // a repository index or an approval.
 //
 // Before this function, [Signer.releaseWarrant], [Signer.indexWarrant] or
-// [Signer.approvedWarrant] has found the decision in the signer's own copy of the log, and
-// has arranged for its ground (votes, coverage or approval) to be checked again. After it,
-// the caller signs a statement about the signatures, which the coordinator puts into the
-// log.
+// [Signer.approvedWarrant] has found the decision in the signer's own copy of the log. It
+// has also checked the votes or the approval again; the packages of an index are checked
+// again in step 1. After this function, the caller signs a statement about the signatures,
+// which the coordinator puts into the log.
 //
 // IMPORTANT: a signature cannot be taken back. Package managers accept it without looking
 // at the log, and the coordinator that receives it may be an attacker. The steps must

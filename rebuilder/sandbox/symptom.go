@@ -30,13 +30,14 @@ var symptoms = []struct {
 // longestSymptom is an upper bound on the length of a symptom, in bytes.
 const longestSymptom = 64
 
-// symptomScanner finds the first symptom in a command's output, even if it spans two
-// writes.
+// listener scans a command's output for the first symptom, even if it spans two writes.
+// heard is the cause of that symptom, or "" if none was found yet.
 type listener struct {
 	heard attest.Cause
 	rest  []byte // the end of the earlier output, where a symptom may begin
 }
 
+// hear scans p, the next part of the output.
 func (l *listener) hear(p []byte) {
 	if l.heard != "" {
 		return
