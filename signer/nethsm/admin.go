@@ -123,7 +123,7 @@ func (a *Admin) UserTags(ctx context.Context, user string) ([]string, error) {
 	if err := checkUserID(user); err != nil {
 		return nil, fmt.Errorf("reading the tags of a user: %w", err)
 	}
-	tags, err := ask[[]string](ctx, a, "get_user_tags", "users/"+user+"/tags")
+	tags, err := getJSON[[]string](ctx, a, "get_user_tags", "users/"+user+"/tags")
 	if err != nil {
 		return nil, fmt.Errorf("reading the tags of user %q: %w", user, err)
 	}
@@ -227,19 +227,19 @@ func (a *Admin) ListKeys(ctx context.Context) ([]string, error) {
 
 // Metrics returns the device's own counters by name, numbers as text. It wants a user with the role Metrics.
 func (a *Admin) Metrics(ctx context.Context) (map[string]string, error) {
-	metrics, err := ask[map[string]string](ctx, a, "get_metrics", "metrics")
+	metrics, err := getJSON[map[string]string](ctx, a, "get_metrics", "metrics")
 	if err != nil {
 		return nil, fmt.Errorf("reading the device's metrics: %w", err)
 	}
 	return *metrics, nil
 }
 
-func ask[T any](ctx context.Context, a *Admin, name, path string) (*T, error) {
+func getJSON[T any](ctx context.Context, a *Admin, name, path string) (*T, error) {
 	got, err := a.client.do(ctx, request{name: name, method: http.MethodGet, path: path, accept: typeJSON, limit: maxListBytes, repeat: true})
 	if err != nil {
 		return nil, err
 	}
-	return decodeAnswer[T](got)
+	return decodeResponse[T](got)
 }
 
 // send makes one change. A nil body is none, which the device wants called JSON all the same.

@@ -31,7 +31,7 @@ func (a *Admin) Backup(ctx context.Context) ([]byte, error) {
 	return got.body, nil
 }
 
-func explainBackup(a *answer) error {
+func explainBackup(a *response) error {
 	if a.status == http.StatusPreconditionFailed && strings.Contains(deviceMessage(a.body), "backup key") {
 		return fmt.Errorf("%w: %w", key.ErrMisconfigured, ErrNoBackupPassphrase)
 	}
@@ -93,8 +93,8 @@ func restoreForm(backup []byte, passphrase string, now time.Time) (body []byte, 
 }
 
 // explainRestore goes by the device's words, since it answers 400 to everything that is wrong with a backup.
-func explainRestore(passphrase string) func(*answer) error {
-	return func(a *answer) error {
+func explainRestore(passphrase string) func(*response) error {
+	return func(a *response) error {
 		switch words := deviceMessage(a.body); {
 		case a.status == http.StatusUnauthorized:
 			return fmt.Errorf("%w: %w: restore to a new device, or to one after a factory reset", key.ErrMisconfigured, ErrProvisioned)

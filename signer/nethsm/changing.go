@@ -11,17 +11,17 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// nextMark precedes the second of two passphrases.
-const nextMark = "\nnext passphrase: "
+// nextSeparator precedes the second of two passphrases.
+const nextSeparator = "\nnext passphrase: "
 
 // Changing returns what [Config].Passphrase gives while an administrator replaces the passphrase
 // current by next. The client uses one until the device refuses it, and then the other. So it does
 // not matter when the device is changed, or whether that happens at all.
-func Changing(current, next string) string { return current + nextMark + next }
+func Changing(current, next string) string { return current + nextSeparator + next }
 
 // SplitChanging is the reverse of [Changing]. For a single passphrase, next is empty.
 func SplitChanging(text string) (current, next string) {
-	current, next, _ = strings.Cut(text, nextMark)
+	current, next, _ = strings.Cut(text, nextSeparator)
 	return current, next
 }
 
@@ -48,7 +48,7 @@ func (c *client) choosePassphrase(text string) (string, error) {
 
 // sendWithEitherPassphrase sends a request. If the device refuses one of two passphrases, it has done nothing, so
 // the request is sent again with the other.
-func (c *client) sendWithEitherPassphrase(ctx context.Context, r request) (*answer, error) {
+func (c *client) sendWithEitherPassphrase(ctx context.Context, r request) (*response, error) {
 	a, err := c.sendOnce(ctx, r)
 	if !errors.Is(err, key.ErrUnauthorized) {
 		return a, err

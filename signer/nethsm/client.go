@@ -30,16 +30,16 @@ const (
 	firstPause   = 250 * time.Millisecond
 	longestPause = time.Second
 
-	// breather is how long nothing is sent after the device asked for a pause (429) or broke down (503).
-	breather = time.Second
+	// overloadBackoff is how long nothing is sent after the device asked for a pause (429) or broke down (503).
+	overloadBackoff = time.Second
 
 	// loginPause is how long the client does not send credentials that the device has refused. After each refusal, the
 	// device locks out all clients with this address and user name for a second.
 	loginPause = time.Minute
 
-	maxAnswerBytes = 64 << 10 // a signature, a key, a tag list
-	maxListBytes   = 16 << 20
-	maxDrainBytes  = 256 << 10
+	maxResponseBytes = 64 << 10 // a signature, a key, a tag list
+	maxListBytes     = 16 << 20
+	maxDrainBytes    = 256 << 10
 )
 
 // client sends requests to one device, over connections that it keeps open. Each worker sends one request at a time.
@@ -56,7 +56,7 @@ type client struct {
 	resumeAt      time.Time         // the client sends nothing before this time
 	refused       [sha256.Size]byte // digest of the passphrase that the device refused last, or zero
 	refusedBefore [sha256.Size]byte // digest of another passphrase that it refused before that, see [Changing]
-	since         time.Time         // when the device first refused the last passphrase
+	refusedSince  time.Time         // when the device first refused the last passphrase
 	loginAt       time.Time         // when a single request may try that passphrase again
 }
 
@@ -95,28 +95,28 @@ type request struct {
 	stream      *secretBody // in the place of body: sent once and overwritten
 	contentType string
 	accept      string
-	limit       int64 // bytes of the answer's body; 0 is maxAnswerBytes
+	limit       int64 // bytes of the answer's body; 0 is maxResponseBytes
 	public      bool  // sent without credentials
 	repeat      bool  // may be sent again after a network error: nothing but a count changes in the device
 	secret      bool  // the body holds a passphrase or key, so errors leave out the device's message, which could quote it
-	before      func() error
-	timeout     time.Duration       // if longer than the configured one
-	explain     func(*answer) error // knows what a refusal means for this request, or returns nil
+	beforeSend  func() error
+	timeout     time.Duration         // if longer than the configured one
+	explain     func(*response) error // knows what a refusal means for this request, or returns nil
 }
 
-// answer is a successful answer, status 2xx or 304.
-type answer struct {
+// response is a successful answer, status 2xx or 304.
+type response struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
 // do sends a request. If the network fails, it sends a repeatable request again. An answer of the device is final.
-func (c *client) do(ctx context.Context, r request) (*answer, error) {
+func (c *client) do(ctx context.Context, r request) (*response, error) {
 	for attempt := 1; ; attempt++ {
 		a, err := c.sendWithEitherPassphrase(ctx, r)
 		if !r.public {
-			c.metrics.judge(err)
+			c.metrics.updateReady(err)
 		}
 		var network *networkError
 		networkFailed := errors.As(err, &network)
@@ -152,7 +152,7 @@ func (e *networkError) failedToConnect() bool {
 }
 
 // sendOnce makes one attempt at a request, as soon as a worker is free.
-func (c *client) sendOnce(ctx context.Context, r request) (*answer, error) {
+func (c *client) sendOnce(ctx context.Context, r request) (*response, error) {
 	if err := c.takeSlot(ctx); err != nil {
 		return nil, err
 	}
@@ -169,13 +169,13 @@ func (c *client) sendOnce(ctx context.Context, r request) (*answer, error) {
 	return a, err
 }
 
-func (c *client) exchange(ctx context.Context, r request) (*answer, error) {
+func (c *client) exchange(ctx context.Context, r request) (*response, error) {
 	sent, passphrase, err := c.newHTTPRequest(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	if r.before != nil {
-		if err := r.before(); err != nil {
+	if r.beforeSend != nil {
+		if err := r.beforeSend(); err != nil {
 			return nil, fmt.Errorf("recording the attempt: %w", err)
 		}
 	}
@@ -271,14 +271,14 @@ func (c *client) admitLogin(passphrase string) error {
 	now := time.Now()
 	if now.Before(c.loginAt) {
 		return fmt.Errorf("%w: the device refuses user %q since %s and is asked again at %s: correct the passphrase if it is wrong, otherwise check why the device cannot read its users",
-			key.ErrUnauthorized, c.config.User, c.since.UTC().Format(time.RFC3339), c.loginAt.UTC().Format(time.RFC3339))
+			key.ErrUnauthorized, c.config.User, c.refusedSince.UTC().Format(time.RFC3339), c.loginAt.UTC().Format(time.RFC3339))
 	}
 	c.loginAt = now.Add(loginPause)
 	return nil
 }
 
-func (c *client) roundTrip(sent *http.Request, r request) (*answer, error) {
-	response, err := c.http.Do(sent)
+func (c *client) roundTrip(sent *http.Request, r request) (*response, error) {
+	resp, err := c.http.Do(sent)
 	if err != nil {
 		var certificate *tls.CertificateVerificationError
 		switch {
@@ -290,18 +290,18 @@ func (c *client) roundTrip(sent *http.Request, r request) (*answer, error) {
 		return nil, &networkError{err}
 	}
 	defer func() {
-		_, _ = io.CopyN(io.Discard, response.Body, maxDrainBytes) // a connection is reused only when its answer was read
-		_ = response.Body.Close()
+		_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes) // a connection is reused only when its answer was read
+		_ = resp.Body.Close()
 	}()
-	limit := cmp.Or(r.limit, maxAnswerBytes)
-	body, err := io.ReadAll(io.LimitReader(response.Body, limit+1))
+	limit := cmp.Or(r.limit, maxResponseBytes)
+	body, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
 	if err != nil {
 		return nil, &networkError{err}
 	}
 	if int64(len(body)) > limit {
 		return nil, fmt.Errorf("%w: answer of more than %d bytes", key.ErrUnavailable, limit)
 	}
-	return &answer{status: response.StatusCode, header: response.Header, body: body}, nil
+	return &response{status: resp.StatusCode, header: resp.Header, body: body}, nil
 }
 
 // recordStatus records what an answer means for later requests: that the device has refused a passphrase, that it
@@ -316,13 +316,13 @@ func (c *client) recordStatus(ctx context.Context, status int, passphrase string
 		if c.refused != sent {
 			c.refusedBefore = c.refused
 			c.refused = sent
-			c.since = now
+			c.refusedSince = now
 		}
 		c.loginAt = now.Add(loginPause)
 		c.logger.ErrorContext(ctx, "the device refuses the credentials, nothing is signed", slog.String("user", c.config.User),
-			slog.Time("since", c.since), slog.Time("again", c.loginAt))
+			slog.Time("since", c.refusedSince), slog.Time("again", c.loginAt))
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
-		c.resumeAt = time.Now().Add(breather)
+		c.resumeAt = time.Now().Add(overloadBackoff)
 	case succeeded(status) && c.refusedBefore == sent:
 		c.refusedBefore = [sha256.Size]byte{}
 	case succeeded(status) && c.refused == sent:

@@ -131,8 +131,8 @@ func (d *Device) open(ctx context.Context, id string) (*hsmKey, error) {
 	return &hsmKey{client: d.client, id: id, kind: kind, public: public}, nil
 }
 
-// description is what the device says about a key. Later firmware may say more.
-type description struct {
+// keyDescription is what the device says about a key. Later firmware may say more.
+type keyDescription struct {
 	Type         string       `json:"type"`
 	Mechanisms   []string     `json:"mechanisms"`
 	Operations   uint64       `json:"operations"`
@@ -143,7 +143,7 @@ type restrictions struct {
 	Tags []string `json:"tags"`
 }
 
-func (c *client) describeKey(ctx context.Context, id string) (*description, error) {
+func (c *client) describeKey(ctx context.Context, id string) (*keyDescription, error) {
 	if err := key.CheckID(id); err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func (c *client) describeKey(ctx context.Context, id string) (*description, erro
 	if err != nil {
 		return nil, err
 	}
-	return decodeAnswer[description](a)
+	return decodeResponse[keyDescription](a)
 }
 
 func (c *client) publicKey(ctx context.Context, id string) (crypto.PublicKey, error) {
@@ -182,16 +182,16 @@ func (c *client) state(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("asking for the state of the NetHSM at %s: %w", c.base.Host, err)
 	}
-	h, err := decodeAnswer[health](a)
+	h, err := decodeResponse[health](a)
 	if err != nil {
 		return "", fmt.Errorf("asking for the state of the NetHSM at %s: %w", c.base.Host, err)
 	}
 	return h.State, nil
 }
 
-// decodeAnswer parses the JSON of an answer. If that fails, the device is out of order or another server has answered,
+// decodeResponse parses the JSON of an answer. If that fails, the device is out of order or another server has answered,
 // so the error is key.ErrUnavailable.
-func decodeAnswer[T any](a *answer) (*T, error) {
+func decodeResponse[T any](a *response) (*T, error) {
 	value := new(T)
 	if err := json.Unmarshal(a.body, value); err != nil {
 		return nil, fmt.Errorf("%w: parsing the device's answer: %w", key.ErrUnavailable, err)

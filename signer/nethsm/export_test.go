@@ -12,5 +12,5 @@ func (a *Admin) SetTransport(transport http.RoundTripper) { a.client.http.Transp
 const (
 	FirstPause  = firstPause
 	MaxAttempts = maxAttempts
-	Breather    = breather
+	Breather    = overloadBackoff
 )

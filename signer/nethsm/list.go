@@ -7,7 +7,7 @@ import (
 
 // ListUsers returns the users that an administrator can see, "id" or "namespace~id", in no particular order.
 func (a *Admin) ListUsers(ctx context.Context) ([]string, error) {
-	list, err := ask[[]struct {
+	list, err := getJSON[[]struct {
 		User string `json:"user"`
 	}](ctx, a, "list_users", "users")
 	if err != nil {
@@ -26,7 +26,7 @@ func (a *Admin) ListNamespaces(ctx context.Context) ([]string, error) {
 }
 
 func (a *Admin) listIDs(ctx context.Context, what string) ([]string, error) {
-	list, err := ask[[]struct {
+	list, err := getJSON[[]struct {
 		ID string `json:"id"`
 	}](ctx, a, "list_"+what, what)
 	if err != nil {

@@ -40,7 +40,7 @@ func newMetrics(host string) *metrics {
 	}
 }
 
-func (m *metrics) observe(request string, a *answer, err error, took time.Duration) {
+func (m *metrics) observe(request string, a *response, err error, took time.Duration) {
 	status := noStatus
 	var network *networkError
 	switch {
@@ -53,8 +53,8 @@ func (m *metrics) observe(request string, a *answer, err error, took time.Durati
 	m.seconds.WithLabelValues(request).Observe(took.Seconds())
 }
 
-// judge takes the outcome of a request with credentials.
-func (m *metrics) judge(err error) {
+// updateReady takes the outcome of a request with credentials.
+func (m *metrics) updateReady(err error) {
 	switch {
 	case err == nil:
 		m.ready.Set(1)

@@ -84,13 +84,13 @@ func (k *hsmKey) requestSignature(ctx context.Context, message []byte) ([]byte, 
 		body: body, contentType: typeJSON, accept: typeJSON, repeat: true,
 	}
 	if attempt := k.client.config.Attempt; attempt != nil {
-		r.before = func() error { return attempt(k.id) }
+		r.beforeSend = func() error { return attempt(k.id) }
 	}
 	a, err := k.client.do(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	made, err := decodeAnswer[struct {
+	made, err := decodeResponse[struct {
 		Signature string `json:"signature"`
 	}](a)
 	if err != nil {

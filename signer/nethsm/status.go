@@ -41,7 +41,7 @@ const maxMessageBytes = 200
 
 // statusError returns nil for a successful answer, and otherwise an error that says what to do. The error quotes the
 // device's message, unless that message could contain a secret.
-func statusError(a *answer, secret bool) error {
+func statusError(a *response, secret bool) error {
 	if succeeded(a.status) {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (c *client) explainByState(ctx context.Context, err error) error {
 	if failed != nil {
 		return err
 	}
-	h, failed := decodeAnswer[health](a)
+	h, failed := decodeResponse[health](a)
 	if failed != nil || h.State == operational {
 		return err
 	}

@@ -18,7 +18,7 @@ type SystemInfo struct {
 
 // SystemInfo asks an operational device. Only administrators outside of namespaces may.
 func (a *Admin) SystemInfo(ctx context.Context) (SystemInfo, error) {
-	info, err := ask[SystemInfo](ctx, a, "get_system_info", "system/info")
+	info, err := getJSON[SystemInfo](ctx, a, "get_system_info", "system/info")
 	if err != nil {
 		return SystemInfo{}, fmt.Errorf("reading the device's id and version: %w", err)
 	}
@@ -53,7 +53,7 @@ type boot struct {
 // UnattendedBoot reports whether the device is set to unlock itself when it starts. After a restore from another device the
 // setting has no effect until it is set again. Only administrators outside of namespaces may ask.
 func (a *Admin) UnattendedBoot(ctx context.Context) (bool, error) {
-	setting, err := ask[boot](ctx, a, "get_unattended_boot", "config/unattended-boot")
+	setting, err := getJSON[boot](ctx, a, "get_unattended_boot", "config/unattended-boot")
 	if err != nil {
 		return false, fmt.Errorf("reading how the device starts: %w", err)
 	}
@@ -95,8 +95,8 @@ func (a *Admin) replacePassphrase(ctx context.Context, which, current, next stri
 }
 
 // wrongPassphrase tells the two meanings of 403 apart: a refusal because of the user's role has no body.
-func wrongPassphrase(which string) func(*answer) error {
-	return func(a *answer) error {
+func wrongPassphrase(which string) func(*response) error {
+	return func(a *response) error {
 		if a.status != http.StatusForbidden || len(a.body) == 0 {
 			return nil
 		}

@@ -14,7 +14,7 @@ func (a *Admin) UserRole(ctx context.Context, user string) (Role, error) {
 	if err := checkUserID(user); err != nil {
 		return "", fmt.Errorf("reading the role of a user: %w", err)
 	}
-	about, err := ask[struct {
+	about, err := getJSON[struct {
 		Role Role `json:"role"`
 	}](ctx, a, "get_user", "users/"+user)
 	if err != nil {

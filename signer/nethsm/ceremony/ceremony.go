@@ -61,15 +61,15 @@ func Hold(ctx context.Context, d Device) (*Held, error) {
 	config := func(user string, passphrase Passphrase) nethsm.Config {
 		return nethsm.Config{URL: d.URL, Trust: d.Trust, User: user, Passphrase: passphrase}
 	}
-	outside, err := nethsm.OpenAdmin(config(administrator, d.Administrator))
+	rootAdmin, err := nethsm.OpenAdmin(config(administrator, d.Administrator))
 	if err != nil {
 		return nil, err
 	}
-	defer outside.Close()
-	if err := d.provision(ctx, outside); err != nil {
+	defer rootAdmin.Close()
+	if err := d.provision(ctx, rootAdmin); err != nil {
 		return nil, err
 	}
-	if err := d.addNamespace(ctx, outside); err != nil {
+	if err := d.addNamespace(ctx, rootAdmin); err != nil {
 		return nil, fmt.Errorf("adding namespace %s to the HSM: %w", d.Namespace, err)
 	}
 	held, err := Enter(Users{Operator: config(d.OperatorName(), d.Operator), AdminPassphrase: d.NamespaceAdmin, Step: d.Step, Record: d.Record})
@@ -84,8 +84,8 @@ func Hold(ctx context.Context, d Device) (*Held, error) {
 }
 
 // provision makes a new device operational.
-func (d Device) provision(ctx context.Context, outside *nethsm.Admin) error {
-	state, err := outside.State(ctx)
+func (d Device) provision(ctx context.Context, rootAdmin *nethsm.Admin) error {
+	state, err := rootAdmin.State(ctx)
 	if err != nil {
 		return fmt.Errorf("asking the HSM at %s: %w", d.URL, err)
 	}
@@ -105,18 +105,18 @@ func (d Device) provision(ctx context.Context, outside *nethsm.Admin) error {
 	if err != nil {
 		return err
 	}
-	if err := outside.Provision(ctx, unlock, admin, time.Now()); err != nil {
+	if err := rootAdmin.Provision(ctx, unlock, admin, time.Now()); err != nil {
 		return err
 	}
 	d.Step("provisioned the new HSM, with the user admin")
 	return nil
 }
 
-func (d Device) addNamespace(ctx context.Context, outside *nethsm.Admin) error {
+func (d Device) addNamespace(ctx context.Context, rootAdmin *nethsm.Admin) error {
 	if d.Namespace == "" && d.User != "" {
 		return nil
 	}
-	namespaces, err := outside.ListNamespaces(ctx)
+	namespaces, err := rootAdmin.ListNamespaces(ctx)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (d Device) addNamespace(ctx context.Context, outside *nethsm.Admin) error {
 		d.Step("the HSM has namespace " + d.Namespace)
 		return nil
 	}
-	users, err := outside.ListUsers(ctx)
+	users, err := rootAdmin.ListUsers(ctx)
 	if err != nil {
 		return err
 	}
@@ -134,19 +134,19 @@ func (d Device) addNamespace(ctx context.Context, outside *nethsm.Admin) error {
 		if err != nil {
 			return err
 		}
-		if err := outside.AddUser(ctx, d.namespaceAdmin(), "administrator of the signing keys", nethsm.Administrator, passphrase); err != nil {
+		if err := rootAdmin.AddUser(ctx, d.namespaceAdmin(), "administrator of the signing keys", nethsm.Administrator, passphrase); err != nil {
 			return err
 		}
 	}
-	if err := outside.AddNamespace(ctx, d.Namespace); err != nil {
+	if err := rootAdmin.AddNamespace(ctx, d.Namespace); err != nil {
 		return err
 	}
 	d.Step("added namespace " + d.Namespace + " with its administrator " + d.namespaceAdmin())
 	return nil
 }
 
-func (d Device) addOperator(ctx context.Context, inside *nethsm.Admin) error {
-	users, err := inside.ListUsers(ctx)
+func (d Device) addOperator(ctx context.Context, admin *nethsm.Admin) error {
+	users, err := admin.ListUsers(ctx)
 	if errors.Is(err, key.ErrUnauthorized) {
 		return fmt.Errorf("%w: %s has another passphrase, so the namespace belongs to another installation; choose another namespace", err, d.namespaceAdmin())
 	}
@@ -158,12 +158,12 @@ func (d Device) addOperator(ctx context.Context, inside *nethsm.Admin) error {
 		if err != nil {
 			return err
 		}
-		if err := inside.AddUser(ctx, d.OperatorName(), "reprosign-signer", nethsm.Operator, passphrase); err != nil {
+		if err := admin.AddUser(ctx, d.OperatorName(), "reprosign-signer", nethsm.Operator, passphrase); err != nil {
 			return err
 		}
 	}
 	tag := cmp.Or(d.Tag, DefaultTag)
-	if err := inside.AddUserTag(ctx, d.OperatorName(), tag); err != nil {
+	if err := admin.AddUserTag(ctx, d.OperatorName(), tag); err != nil {
 		return err
 	}
 	d.Step("the signer logs in as " + d.OperatorName() + ", who can use keys with the tag " + tag + " and no others")
