@@ -15,7 +15,7 @@ import (
 // MaxCertificateBytes is the largest content of a key's certificate slot.
 const MaxCertificateBytes = 1 << 20
 
-// Role is what a user of the device may do; each has one.
+// Role determines what a user of the device may do. Each user has one role.
 type Role string
 
 // The device's roles. Only Operators sign, and only root users (those without a namespace) administer the device.
@@ -29,18 +29,20 @@ const (
 // KeyType is the type of a key to generate.
 type KeyType string
 
-// The key types that package key knows.
+// The key types that package key supports.
 const (
 	Curve25519 KeyType = "Curve25519"
 	RSA        KeyType = "RSA"
 )
 
-// Admin sets devices up: provisioning, users, keys, backups. Nothing it sends is repeated on its own, except questions. Errors
-// are of package key's kinds; a thing that exists already is key.ErrMisconfigured. It is safe for concurrent use.
+// Admin administers a device: provisioning, users, keys and backups. After a network error
+// it retries only read-only requests. Its errors wrap the errors of package key; creating
+// something that already exists gives key.ErrMisconfigured. It is safe for concurrent use.
 type Admin struct{ client *client }
 
-// OpenAdmin prepares access to a device; nothing is sent yet. User and Passphrase may be left out of the configuration
-// for [Admin.State], [Admin.Clock], [Admin.Provision], [Admin.Unlock] and [Admin.Restore].
+// OpenAdmin returns an Admin for a device. It sends no request. User and Passphrase may be
+// left out of config for [Admin.State], [Admin.Clock], [Admin.Provision], [Admin.Unlock]
+// and [Admin.Restore].
 func OpenAdmin(config Config) (*Admin, error) {
 	c, err := newClient(config)
 	if err != nil {
@@ -49,7 +51,7 @@ func OpenAdmin(config Config) (*Admin, error) {
 	return &Admin{c}, nil
 }
 
-// Close gives up connections.
+// Close closes idle connections, and makes later requests fail with key.ErrClosed.
 func (a *Admin) Close() error {
 	a.client.close()
 	return nil
@@ -70,8 +72,8 @@ func (a *Admin) Provision(ctx context.Context, unlockPassphrase, adminPassphrase
 	}{unlockPassphrase, adminPassphrase, now.UTC().Format(time.RFC3339)})
 }
 
-// Unlock makes a locked device operational. A wrong passphrase is [ErrWrongPassphrase], and for one second after it
-// every passphrase is key.ErrThrottled.
+// Unlock makes a locked device operational. It returns [ErrWrongPassphrase] for a wrong
+// passphrase, and for one second after that key.ErrThrottled for any passphrase.
 func (a *Admin) Unlock(ctx context.Context, passphrase string) error {
 	if err := checkPassphrase(passphrase); err != nil {
 		return fmt.Errorf("unlocking: %w", err)
@@ -110,7 +112,7 @@ func (a *Admin) AddUser(ctx context.Context, user, realName string, role Role, p
 	}{realName, role, passphrase})
 }
 
-// AddUserTag gives an Operator a tag; one that it has already is no error.
+// AddUserTag adds a tag to an Operator. It is not an error if the user already has the tag.
 func (a *Admin) AddUserTag(ctx context.Context, user, tag string) error {
 	if err := errors.Join(checkUserID(user), key.CheckID(tag)); err != nil {
 		return fmt.Errorf("adding a tag to a user: %w", err)
@@ -130,7 +132,8 @@ func (a *Admin) UserTags(ctx context.Context, user string) ([]string, error) {
 	return *tags, nil
 }
 
-// AddKeyTag restricts a key to Operators with the tag, or another of its tags; one that it has already is no error.
+// AddKeyTag adds a tag to a key. A key with tags can be used only by Operators that have
+// one of them. It is not an error if the key already has the tag.
 func (a *Admin) AddKeyTag(ctx context.Context, id, tag string) error {
 	if err := errors.Join(key.CheckID(id), key.CheckID(tag)); err != nil {
 		return fmt.Errorf("adding a tag to a key: %w", err)
@@ -138,15 +141,17 @@ func (a *Admin) AddKeyTag(ctx context.Context, id, tag string) error {
 	return a.send(ctx, request{name: "add_key_tag", method: http.MethodPut, path: "keys/" + id + "/restrictions/tags/" + tag}, nil)
 }
 
-// KeySpec describes a key to generate. It can sign as package key's keys do, and nothing else.
+// KeySpec describes a key to generate. The key gets only the signing mechanism that package
+// key needs.
 type KeySpec struct {
 	ID   string
 	Type KeyType
 	Bits int      // RSA only: key.MinRSABits to key.MaxRSABits
-	Tags []string // restrictions in force from the beginning
+	Tags []string // the key's tags, set when it is created
 }
 
-// GenerateKey makes a key inside the device. For RSA that can take minutes, in which the device answers nobody.
+// GenerateKey generates a key inside the device. For RSA that can take minutes, during
+// which the device serves no other request.
 func (a *Admin) GenerateKey(ctx context.Context, spec KeySpec) error {
 	if err := spec.check(); err != nil {
 		return fmt.Errorf("generating key %q: %w", spec.ID, err)
@@ -187,8 +192,9 @@ func checkNewKey(id string, tags []string) error {
 	return nil
 }
 
-// PutCertificate stores the key's certificate beside it, where Operators can read it. A key that has one already
-// keeps it: key.ErrMisconfigured.
+// PutCertificate stores a certificate with the key id, where Operators can read it. If the
+// key already has a certificate, it keeps that one, and the error wraps
+// key.ErrMisconfigured.
 func (a *Admin) PutCertificate(ctx context.Context, id string, certificate []byte) error {
 	if err := key.CheckID(id); err != nil {
 		return fmt.Errorf("storing a certificate: %w", err)
@@ -205,7 +211,8 @@ func (a *Admin) PutCertificate(ctx context.Context, id string, certificate []byt
 	return nil
 }
 
-// GetCertificate returns what PutCertificate stored; key.ErrMisconfigured if there is nothing. Operators may ask.
+// GetCertificate returns the certificate that PutCertificate stored. If there is none, the
+// error wraps key.ErrMisconfigured. Operators may call it too.
 func (a *Admin) GetCertificate(ctx context.Context, id string) ([]byte, error) {
 	if err := key.CheckID(id); err != nil {
 		return nil, fmt.Errorf("reading a certificate: %w", err)
@@ -225,7 +232,8 @@ func (a *Admin) ListKeys(ctx context.Context) ([]string, error) {
 	return a.listIDs(ctx, "keys")
 }
 
-// Metrics returns the device's own counters by name, numbers as text. It wants a user with the role Metrics.
+// Metrics returns the device's own counters by name, with the numbers as strings. It
+// requires a user with the role Metrics.
 func (a *Admin) Metrics(ctx context.Context) (map[string]string, error) {
 	metrics, err := getJSON[map[string]string](ctx, a, "get_metrics", "metrics")
 	if err != nil {
@@ -234,6 +242,8 @@ func (a *Admin) Metrics(ctx context.Context) (map[string]string, error) {
 	return *metrics, nil
 }
 
+// getJSON sends a GET request for path, and decodes the JSON response. name labels the
+// request in metrics and logs.
 func getJSON[T any](ctx context.Context, a *Admin, name, path string) (*T, error) {
 	got, err := a.client.do(ctx, request{name: name, method: http.MethodGet, path: path, accept: typeJSON, limit: maxListBytes, repeat: true})
 	if err != nil {
@@ -242,7 +252,8 @@ func getJSON[T any](ctx context.Context, a *Admin, name, path string) (*T, error
 	return decodeResponse[T](got)
 }
 
-// send makes one change. A nil body is none, which the device wants called JSON all the same.
+// send sends r, a request that changes the device, with body encoded as JSON. If body is
+// nil the request has no body, but the device still requires the JSON content type.
 func (a *Admin) send(ctx context.Context, r request, body any) error {
 	r.contentType = typeJSON
 	if body != nil {

@@ -38,15 +38,19 @@ func explainBackup(a *response) error {
 	return nil
 }
 
-// Restore brings a backup into an unprovisioned device, and sets its clock. Check first that the backup is complete: the
-// device stores entries while it reads them. After [ErrWrongPassphrase], [ErrNewerBackup] and [ErrProvisioned] the device
-// is unchanged; after [ErrBadBackup] it may hold a part.
+// Restore loads a backup into an unprovisioned device, and sets its clock. Check first that
+// the backup is complete, because the device stores entries while it reads them. After
+// [ErrWrongPassphrase], [ErrNewerBackup] and [ErrProvisioned] the device is unchanged;
+// after [ErrBadBackup] it may hold a part of the backup.
 //
-// The device takes everything from the backup except the device id, so it has the passphrases that
-// were valid when the backup was made. The device is then locked. It shows its own TLS certificate
-// until its next restart, and from then on has the certificate and the address from the backup.
+// The device takes everything from the backup except the device id, so it has the
+// passphrases that were valid when the backup was made. The device is then locked. It
+// presents its own TLS certificate until its next restart, and from then on has the
+// certificate and the address from the backup.
 //
-// No credentials are sent. With an administrator's, an operational device would delete all keys that are not in the backup.
+// Restore deliberately sends no credentials. With an administrator's credentials, an
+// operational device would accept the request and delete all keys that are not in the
+// backup.
 func (a *Admin) Restore(ctx context.Context, backup []byte, backupPassphrase string, now time.Time) error {
 	if err := checkPassphrase(backupPassphrase); err != nil {
 		return fmt.Errorf("restoring a backup: %w", err)
@@ -65,7 +69,8 @@ func (a *Admin) Restore(ctx context.Context, backup []byte, backupPassphrase str
 	return nil
 }
 
-// restoreForm encodes the request. The device takes the parts by their order.
+// restoreForm encodes the multipart body of a restore request. The device identifies the
+// parts by their order.
 func restoreForm(backup []byte, passphrase string, now time.Time) (body []byte, contentType string, err error) {
 	arguments, err := json.Marshal(struct {
 		Passphrase string `json:"backupPassphrase"`
@@ -92,7 +97,9 @@ func restoreForm(backup []byte, passphrase string, now time.Time) (body []byte, 
 	return buffer.Bytes(), form.FormDataContentType(), nil
 }
 
-// explainRestore goes by the device's words, since it answers 400 to everything that is wrong with a backup.
+// explainRestore returns the explain function of a restore request. It classifies errors by
+// the device's message, since the device returns status 400 for every problem with a
+// backup. It never quotes a message that contains passphrase.
 func explainRestore(passphrase string) func(*response) error {
 	return func(a *response) error {
 		switch words := deviceMessage(a.body); {

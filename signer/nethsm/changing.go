@@ -14,9 +14,10 @@ import (
 // nextSeparator precedes the second of two passphrases.
 const nextSeparator = "\nnext passphrase: "
 
-// Changing returns what [Config].Passphrase gives while an administrator replaces the passphrase
-// current by next. The client uses one until the device refuses it, and then the other. So it does
-// not matter when the device is changed, or whether that happens at all.
+// Changing combines two passphrases into one value for [Config].Passphrase to return while
+// an administrator replaces the passphrase current by next. The client uses one until the
+// device refuses it, and then the other. So it does not matter when the passphrase is
+// changed on the device, or whether that happens at all.
 func Changing(current, next string) string { return current + nextSeparator + next }
 
 // SplitChanging is the reverse of [Changing]. For a single passphrase, next is empty.

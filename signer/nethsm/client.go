@@ -24,13 +24,13 @@ import (
 const (
 	apiPath = "/api/v1/"
 
-	// maxAttempts limits how often the client sends one request. The pause between two attempts starts at firstPause,
-	// and doubles up to longestPause.
+	// maxAttempts limits how often the client tries one request after network errors. The
+	// pause between two attempts starts at firstPause, and doubles up to longestPause.
 	maxAttempts  = 3
 	firstPause   = 250 * time.Millisecond
 	longestPause = time.Second
 
-	// overloadBackoff is how long nothing is sent after the device asked for a pause (429) or broke down (503).
+	// overloadBackoff is how long the client sends nothing after status 429 or 503.
 	overloadBackoff = time.Second
 
 	// loginPause is how long the client does not send credentials that the device has refused. After each refusal, the
@@ -42,7 +42,8 @@ const (
 	maxDrainBytes    = 256 << 10
 )
 
-// client sends requests to one device, over connections that it keeps open. Each worker sends one request at a time.
+// client sends requests to one device over persistent connections, at most Config.Workers
+// at a time.
 type client struct {
 	config  Config
 	base    *url.URL
@@ -92,26 +93,28 @@ type request struct {
 	method      string
 	path        string // after /api/v1/, escaped
 	body        []byte
-	stream      *secretBody // in the place of body: sent once and overwritten
+	stream      *secretBody // replaces body; sent once and then zeroed
 	contentType string
 	accept      string
-	limit       int64 // bytes of the answer's body; 0 is maxResponseBytes
+	limit       int64 // maximum size of the response body; 0 is maxResponseBytes
 	public      bool  // sent without credentials
 	repeat      bool  // may be sent again after a network error: nothing but a count changes in the device
 	secret      bool  // the body holds a passphrase or key, so errors leave out the device's message, which could quote it
 	beforeSend  func() error
-	timeout     time.Duration         // if longer than the configured one
-	explain     func(*response) error // knows what a refusal means for this request, or returns nil
+	timeout     time.Duration         // used if longer than Config.RequestTimeout
+	explain     func(*response) error // maps a response to a specific error, or returns nil
 }
 
-// response is a successful answer, status 2xx or 304.
+// response is an HTTP response from the device, with its body read.
 type response struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-// do sends a request. If the network fails, it sends a repeatable request again. An answer of the device is final.
+// do sends r, and returns the response if its status is 2xx or 304. If r.repeat is set, it
+// retries network errors, up to maxAttempts in total. It does not retry an error status,
+// except as [client.sendWithEitherPassphrase] describes.
 func (c *client) do(ctx context.Context, r request) (*response, error) {
 	for attempt := 1; ; attempt++ {
 		a, err := c.sendWithEitherPassphrase(ctx, r)
@@ -132,8 +135,9 @@ func (c *client) do(ctx context.Context, r request) (*response, error) {
 	}
 }
 
-// networkError is a request without an answer: the only failure after which a request is repeated. It does not unwrap to
-// its cause, so that the time-out of an attempt is not taken for the end of the caller's context.
+// networkError is the error of a request that got no complete response. It unwraps to
+// key.ErrUnavailable and not to its cause, so that the timeout of one attempt is not
+// mistaken for the end of the caller's context.
 type networkError struct{ cause error }
 
 func (e *networkError) Error() string {
@@ -164,11 +168,12 @@ func (c *client) sendOnce(ctx context.Context, r request) (*response, error) {
 		err = c.explainByState(attempt, err)
 	}
 	if err != nil && ctx.Err() != nil {
-		return nil, ctx.Err() // the caller gave up, whatever the network said about it
+		return nil, ctx.Err() // the caller's cancellation takes precedence over the network error
 	}
 	return a, err
 }
 
+// exchange sends r once, and converts an error status to an error. The caller holds a slot.
 func (c *client) exchange(ctx context.Context, r request) (*response, error) {
 	sent, passphrase, err := c.newHTTPRequest(ctx, r)
 	if err != nil {
@@ -191,7 +196,7 @@ func (c *client) exchange(ctx context.Context, r request) (*response, error) {
 			return nil, err
 		}
 	}
-	// Errors are logged, so they must not repeat an answer that could contain a secret.
+	// Errors are logged, so they must not quote a response that could contain a secret.
 	quotesPassphrase := passphrase != "" && bytes.Contains(a.body, []byte(passphrase))
 	if err := statusError(a, r.secret || quotesPassphrase); err != nil {
 		return nil, err
@@ -199,7 +204,8 @@ func (c *client) exchange(ctx context.Context, r request) (*response, error) {
 	return a, nil
 }
 
-// takeSlot waits for a free worker and for the end of a pause the device asked for.
+// takeSlot waits for a free slot in c.slots, and then until c.resumeAt. If it returns nil,
+// the caller must release the slot.
 func (c *client) takeSlot(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -290,7 +296,7 @@ func (c *client) roundTrip(sent *http.Request, r request) (*response, error) {
 		return nil, &networkError{err}
 	}
 	defer func() {
-		_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes) // a connection is reused only when its answer was read
+		_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes) // a connection is reused only if its response was read to the end
 		_ = resp.Body.Close()
 	}()
 	limit := cmp.Or(r.limit, maxResponseBytes)
@@ -304,8 +310,9 @@ func (c *client) roundTrip(sent *http.Request, r request) (*response, error) {
 	return &response{status: resp.StatusCode, header: resp.Header, body: body}, nil
 }
 
-// recordStatus records what an answer means for later requests: that the device has refused a passphrase, that it
-// accepts the passphrase again, or that it needs a pause.
+// recordStatus updates the client's state from the status of a response to a request that
+// carried passphrase. It records that the device refused the passphrase, accepts it again,
+// or needs a backoff.
 func (c *client) recordStatus(ctx context.Context, status int, passphrase string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

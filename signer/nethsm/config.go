@@ -26,14 +26,14 @@ const (
 
 	defaultRequestTimeout = time.Minute
 	connectTimeout        = 3 * time.Second
-	idleTimeout           = time.Minute // shorter than any firewall forgets a connection
+	idleTimeout           = time.Minute // shorter than firewalls keep an idle connection
 
 	// minPassphraseBytes and maxPassphraseBytes are the device's own limits.
 	minPassphraseBytes = 10
 	maxPassphraseBytes = 200
 )
 
-// Config says which device to use and as whom.
+// Config configures the connection to a device, and the user to log in as.
 type Config struct {
 	// URL is the device's address, scheme, host and port only: "https://192.168.1.1".
 	URL string
@@ -41,8 +41,9 @@ type Config struct {
 	// Trust says how the device proves its identity. It is required.
 	Trust Trust
 
-	// User is the device's user: "operator", or "stable~operator" in a namespace. The signer's is an Operator, whose
-	// one key carries a tag the user shares. Administrators cannot sign.
+	// User is the user name on the device: "operator", or "stable~operator" in a namespace.
+	// The signer needs an Operator that shares a tag with its keys. Administrators cannot
+	// sign.
 	User string
 
 	// Passphrase returns the user's passphrase, 10 to 200 bytes; see [PassphraseFile]. The client calls it for each
@@ -53,8 +54,8 @@ type Config struct {
 	// Workers is the number of requests in flight, 1 to [MaxWorkers]; 0 is 1.
 	Workers int
 
-	// RequestTimeout bounds one attempt at a request, the wait for its turn not included: at least
-	// [MinRequestTimeout]; 0 is a minute.
+	// RequestTimeout limits one attempt at a request, not counting the wait for a free
+	// worker. It must be at least [MinRequestTimeout]. Zero means one minute.
 	RequestTimeout time.Duration
 
 	// Attempt, if not nil, is called before every request for a signature, including repeated requests. If it returns
@@ -62,11 +63,11 @@ type Config struct {
 	// that compares the device's count with the log (docs/design/invariants.md, 11) records each attempt here.
 	Attempt func(id string) error
 
-	// Logger receives repetitions and refused credentials; nil discards them.
+	// Logger logs retries and refused credentials. If it is nil, nothing is logged.
 	Logger *slog.Logger
 }
 
-// userPattern is the device's own rule.
+// userPattern is the device's rule for user names.
 var userPattern = regexp.MustCompile(`^([a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}~)?[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$`)
 
 // check returns the parsed URL of a valid configuration. Errors are key.ErrMisconfigured; they never repeat the URL,

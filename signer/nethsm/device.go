@@ -2,25 +2,27 @@
 //
 // Call [Open] first, then [Device.Open] for each key.
 //
-// # Reactions
+// # Errors and retries
 //
-// The client repeats a request that got no answer, at most twice. That is safe, because a signature changes nothing in
-// the device but its count, and both kinds of key give the same bytes again. If the device answers with a refusal, the
-// client returns one of the errors of package key.
+// The client retries a request that got no response, at most twice. That is safe, because a
+// signature changes nothing in the device but its count, and both kinds of key give the
+// same bytes again. If the device responds with an error status, the client returns one of
+// the errors of package key.
 //
-// After status 401, the client lets only one request a minute use the refused passphrase, until the device accepts it.
-// After status 429 or 503, the client sends nothing for a second.
+// After status 401, the client lets only one request a minute use the refused passphrase,
+// until the device accepts it. After status 429 or 503, the client sends nothing for a
+// second.
 //
-// The client verifies every signature with the public key that it read when it opened the key. This also detects
-// firmware 3.0, which wraps an RSA digest a second time.
+// The client verifies every signature with the public key that it read when it opened the
+// key. This also detects firmware 3.0, which wraps an RSA digest a second time.
 //
 // # Load
 //
-// The device computes on one core, so the configuration limits the number of requests in flight. The client keeps
-// connections open, because a new connection costs more than ten Ed25519 signatures. It closes an idle connection
-// before a firewall can forget it.
+// The device computes on one core, so the configuration limits the number of requests in
+// flight. The client keeps connections open, because a new connection costs more than ten
+// Ed25519 signatures. It closes an idle connection before a firewall can drop it.
 //
-// [Device] is what the signer uses, with an Operator's credentials. [Admin] sets devices up.
+// The signer uses [Device], with an Operator's credentials. [Admin] administers devices.
 package nethsm
 
 import (
@@ -44,14 +46,15 @@ const (
 	typeBytes = "application/octet-stream"
 )
 
-// Device is one NetHSM, seen with one user's rights.
+// Device is a client of one NetHSM, with one user's permissions.
 type Device struct{ client *client }
 
 var _ key.SHA256Device = (*Device)(nil)
 
 var _ key.SHA256Device = (*Device)(nil)
 
-// Open prepares access to a device; nothing is sent yet. The error is key.ErrMisconfigured.
+// Open validates config and returns a Device. It sends no request. An error wraps
+// key.ErrMisconfigured.
 func Open(config Config) (*Device, error) {
 	if err := config.checkUser(); err != nil {
 		return nil, fmt.Errorf("configuring the NetHSM: %w", err)
@@ -63,8 +66,8 @@ func Open(config Config) (*Device, error) {
 	return &Device{c}, nil
 }
 
-// State returns the device's state: "Operational", "Locked", "Unprovisioned" or "Failed". It needs no credentials, so it
-// is what to poll while the device is locked.
+// State returns the device's state: "Operational", "Locked", "Unprovisioned" or "Failed".
+// It needs no credentials, so it can be polled while the device is locked.
 func (d *Device) State(ctx context.Context) (string, error) { return d.client.state(ctx) }
 
 // Collectors returns the device's metrics, labelled with its host.
@@ -96,8 +99,9 @@ func (d *Device) OpenSHA256(ctx context.Context, id string) (key.SHA256Key, erro
 	})
 }
 
-// Signatures implements [key.Device] with the key's "operations". The device keeps that number in memory and writes it
-// from time to time, so a power failure may set it back a little.
+// Signatures implements [key.Device] with the key's "operations" counter. The device keeps
+// that number in memory and stores it only from time to time, so a power failure may set it
+// back.
 func (d *Device) Signatures(ctx context.Context, id string) (uint64, error) {
 	about, err := d.client.describeKey(ctx, id)
 	if err != nil {
@@ -131,7 +135,7 @@ func (d *Device) open(ctx context.Context, id string) (*hsmKey, error) {
 	return &hsmKey{client: d.client, id: id, kind: kind, public: public}, nil
 }
 
-// keyDescription is what the device says about a key. Later firmware may say more.
+// keyDescription is the device's description of a key. Later firmware may add members.
 type keyDescription struct {
 	Type         string       `json:"type"`
 	Mechanisms   []string     `json:"mechanisms"`
@@ -189,8 +193,8 @@ func (c *client) state(ctx context.Context) (string, error) {
 	return h.State, nil
 }
 
-// decodeResponse parses the JSON of an answer. If that fails, the device is out of order or another server has answered,
-// so the error is key.ErrUnavailable.
+// decodeResponse parses the JSON body of a. If that fails, the device is faulty or another
+// server has responded, so the error wraps key.ErrUnavailable.
 func decodeResponse[T any](a *response) (*T, error) {
 	value := new(T)
 	if err := json.Unmarshal(a.body, value); err != nil {

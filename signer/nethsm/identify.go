@@ -13,8 +13,10 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// Identify returns the trust in whatever device answers at an https URL now. Compare it with what the device itself
-// shows before you use it: somebody else may have answered.
+// Identify connects to the https URL address, and returns a Trust that pins the certificate
+// which the server presents. It does not verify the certificate, so another server may have
+// responded. Before you use the result, compare it with the fingerprint that the device
+// itself shows.
 func Identify(ctx context.Context, address string) (Trust, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" {

@@ -17,20 +17,22 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// maxImportBytes holds the request for the longest key, RSA-8192, with its tags, so that it is never copied while it
-// grows.
+// maxImportBytes is the capacity of the buffer for an import request. It fits the longest
+// key, RSA-8192, with its tags, so the buffer never grows and leaves no copy of the key.
 const maxImportBytes = 8 << 10
 
-// KeyImport is a key that was made elsewhere. In the device it can sign as package key's keys do, and nothing else.
+// KeyImport is a key to import. In the device it gets only the signing mechanism that
+// package key needs.
 type KeyImport struct {
 	ID      string
 	Private crypto.Signer // an ed25519.PrivateKey or *rsa.PrivateKey of two primes
-	Tags    []string      // restrictions in force from the beginning
+	Tags    []string      // the key's tags, set when it is imported
 }
 
-// ImportKey brings a key into the device, which never gives it out again. An id that is taken is key.ErrMisconfigured.
-// The device may have the key though no answer came: ask for it before the next try, and compare its public half in any
-// case. Whoever had the key before has it still.
+// ImportKey imports a key into the device, which never exports it again. If the id is
+// taken, the error wraps key.ErrMisconfigured. The import may have succeeded although no
+// response arrived, so check for the key before retrying. In any case, compare the device's
+// public key with the imported one. Existing copies of the private key remain usable.
 func (a *Admin) ImportKey(ctx context.Context, k KeyImport) error {
 	if err := a.importKey(ctx, k); err != nil {
 		return fmt.Errorf("importing key %q into the NetHSM at %s: %w", k.ID, a.client.base.Host, err)
@@ -51,7 +53,8 @@ func (a *Admin) importKey(ctx context.Context, k KeyImport) error {
 	return err
 }
 
-// encode writes the request. The private part is appended by hand: an encoder would leave copies in its buffers.
+// encode returns the JSON body of the import request. It appends the private part by hand,
+// because an encoder would leave copies in its buffers.
 func (k KeyImport) encode() ([]byte, error) {
 	if err := key.CheckPublic(k.Private.Public()); err != nil {
 		return nil, err
@@ -100,7 +103,8 @@ func appendSecret(body []byte, name string, secret []byte) []byte {
 	return append(base64.StdEncoding.AppendEncode(body, secret), '"')
 }
 
-// secretBody is the body of a request that is overwritten when it is closed. The transport may still be reading then.
+// secretBody is a request body that is zeroed when it is closed. It has a lock because the
+// HTTP transport may still be reading then.
 type secretBody struct {
 	mu   sync.Mutex
 	data []byte

@@ -13,7 +13,7 @@ import (
 // Mechanism returns the one mechanism that a key of this type needs for signing, "" for a type that package key does not know.
 func (t KeyType) Mechanism() string { return kinds[string(t)].mechanism }
 
-// KeyInfo is what the device says about a key.
+// KeyInfo describes a key in the device.
 type KeyInfo struct {
 	Type       KeyType
 	Mechanisms []string
@@ -21,7 +21,8 @@ type KeyInfo struct {
 	Public     crypto.PublicKey // nil unless the type is Curve25519 or RSA
 }
 
-// Key describes a key of the user's namespace. Operators may ask, also about keys that they cannot use.
+// Key describes a key in the user's namespace. Operators may call it too, even for keys
+// that they cannot use.
 func (a *Admin) Key(ctx context.Context, id string) (KeyInfo, error) {
 	about, err := a.client.describeKey(ctx, id)
 	if err != nil {
@@ -38,9 +39,10 @@ func (a *Admin) Key(ctx context.Context, id string) (KeyInfo, error) {
 	return info, nil
 }
 
-// RemoveKeyTag takes a tag from a key. Without its last tag, every Operator of the namespace may use the key. A tag that
-// it does not have is key.ErrMisconfigured. Never call it in a namespace with firmware before 3.0, which then copies the key
-// out of the namespace.
+// RemoveKeyTag removes a tag from a key. Once a key has no tag, every Operator of the
+// namespace may use it. If the key does not have the tag, the error wraps
+// key.ErrMisconfigured. Never call it in a namespace with firmware before 3.0, which then
+// copies the key out of the namespace.
 func (a *Admin) RemoveKeyTag(ctx context.Context, id, tag string) error {
 	if err := errors.Join(key.CheckID(id), key.CheckID(tag)); err != nil {
 		return fmt.Errorf("removing a tag from a key: %w", err)

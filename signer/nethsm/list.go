@@ -20,7 +20,8 @@ func (a *Admin) ListUsers(ctx context.Context) ([]string, error) {
 	return users, nil
 }
 
-// ListNamespaces returns the ids of all namespaces, in no particular order. Only administrators outside of them may ask.
+// ListNamespaces returns the ids of all namespaces, in no particular order. It requires an
+// administrator without a namespace.
 func (a *Admin) ListNamespaces(ctx context.Context) ([]string, error) {
 	return a.listIDs(ctx, "namespaces")
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// metrics are counted for every device and registered by whoever wants them.
+// metrics are the metrics of one client. They are always collected; [Device.Collectors]
+// exposes them for registration.
 type metrics struct {
 	*metric.Set
 
@@ -21,8 +22,8 @@ type metrics struct {
 	ready    prometheus.Gauge
 }
 
-// Status labels of requests without an answer. One that found no connection is no
-// signature that the device may have counted.
+// The status labels of requests that got no response. They are distinct because the device
+// cannot have counted a signature for a request that was never sent.
 const (
 	noStatus = "none"
 	unsent   = "unsent"
@@ -53,7 +54,7 @@ func (m *metrics) observe(request string, a *response, err error, took time.Dura
 	m.seconds.WithLabelValues(request).Observe(took.Seconds())
 }
 
-// updateReady takes the outcome of a request with credentials.
+// updateReady sets the ready gauge from err, the result of an authenticated request.
 func (m *metrics) updateReady(err error) {
 	switch {
 	case err == nil:

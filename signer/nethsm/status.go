@@ -15,32 +15,38 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// Reasons that a caller can act on. They come in addition to one of package key's kinds.
+// Specific errors that a caller can act on. An error wraps one of them in addition to an
+// error of package key.
 var (
-	// ErrWrongPassphrase is an unlock or backup passphrase that the device refuses. A user's is key.ErrUnauthorized.
+	// ErrWrongPassphrase means that the device refused an unlock or backup passphrase. A
+	// wrong user passphrase gives key.ErrUnauthorized instead.
 	ErrWrongPassphrase = errors.New("wrong passphrase")
 
 	// ErrNoBackupPassphrase means that the device makes no backup until [Admin.SetBackupPassphrase] was called.
 	ErrNoBackupPassphrase = errors.New("the device has no backup passphrase")
 
-	// ErrBadBackup is a backup that the device began to read and then refused, as when it is truncated or damaged.
+	// ErrBadBackup means that the device began to read a backup and then refused it, for
+	// example because it is truncated or damaged.
 	ErrBadBackup = errors.New("the device refuses the backup")
 
-	// ErrNewerBackup is a backup in a format that the device does not know yet.
+	// ErrNewerBackup means that a backup has a format that the device's firmware does not
+	// know yet.
 	ErrNewerBackup = errors.New("the backup is of newer firmware than the device's")
 
-	// ErrOldFirmware is an id that firmware before 3.0 refuses. The advice skips 3.0, whose RSA signatures are invalid.
+	// ErrOldFirmware means that firmware before 3.0 refused an id. The advice skips 3.0,
+	// whose RSA signatures are invalid.
 	ErrOldFirmware = errors.New("the firmware takes only letters and digits in ids: update it to 3.1 or later")
 
-	// ErrProvisioned means that the device is in use, and so takes no backup.
+	// ErrProvisioned means that the device is already provisioned, and so refuses a
+	// restore.
 	ErrProvisioned = errors.New("the device is provisioned already")
 )
 
 // maxMessageBytes limits how much of the device's message an error quotes.
 const maxMessageBytes = 200
 
-// statusError returns nil for a successful answer, and otherwise an error that says what to do. The error quotes the
-// device's message, unless that message could contain a secret.
+// statusError returns nil for a successful response, and otherwise an error with advice.
+// The error quotes the device's message unless secret is true.
 func statusError(a *response, secret bool) error {
 	if succeeded(a.status) {
 		return nil
@@ -64,9 +70,10 @@ func succeeded(status int) bool {
 	return status >= 200 && status < 300 || status == http.StatusNotModified
 }
 
-// explainByState asks the device for its state after a request has failed with err. If the device does not answer or is
-// not operational, it returns that as the better reason. Otherwise it returns err. Asking for the state needs no
-// credentials, so it also works if the device has refused them.
+// explainByState queries the device's state after a request has failed with err. If the
+// device does not respond or is not operational, it returns that as the more precise error.
+// Otherwise it returns err. The query needs no credentials, so it also works if the device
+// has refused them.
 func (c *client) explainByState(ctx context.Context, err error) error {
 	a, failed := c.exchange(ctx, stateRequest)
 	var network *networkError
@@ -85,7 +92,7 @@ func (c *client) explainByState(ctx context.Context, err error) error {
 
 const operational = "Operational"
 
-// adviceForState says what to do about a device that is not operational.
+// adviceForState returns the operator's next step for a device that is not operational.
 func adviceForState(state string) string {
 	switch state {
 	case "Locked":
@@ -124,8 +131,9 @@ func adviceForStatus(status int) (advice string, kind error) {
 	return "the device does not accept the request: check key type, mechanisms and firmware version", key.ErrMisconfigured
 }
 
-// deviceMessage returns the device's own words from an error body: JSON {"message"}, or text. They are untrusted and
-// go into logs, so deviceMessage shortens them and replaces unprintable characters.
+// deviceMessage extracts the device's message from an error body, which is either JSON with
+// a member "message" or plain text. The message is untrusted and goes into logs, so
+// deviceMessage shortens it and replaces unprintable characters.
 func deviceMessage(body []byte) string {
 	var decoded struct {
 		Message string `json:"message"`
@@ -146,7 +154,7 @@ func deviceMessage(body []byte) string {
 	return strings.TrimSpace(words)
 }
 
-// readFull fills buffer as far as the reader goes.
+// readFull is like [io.ReadFull], but an early end of the input is not an error.
 func readFull(reader io.Reader, buffer []byte) (int, error) {
 	n, err := io.ReadFull(reader, buffer)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {

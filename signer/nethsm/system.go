@@ -9,14 +9,15 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// SystemInfo says which device this is.
+// SystemInfo identifies a device and its versions.
 type SystemInfo struct {
-	DeviceID        string `json:"deviceId"`        // stays over a factory reset, and is not restored from a backup
-	SoftwareVersion string `json:"softwareVersion"` // of the firmware that answers requests, like "4.0"
+	DeviceID        string `json:"deviceId"`        // survives a factory reset, and is not restored from a backup
+	SoftwareVersion string `json:"softwareVersion"` // of the running firmware, such as "4.0"
 	HardwareVersion string `json:"hardwareVersion"` // "N/A" without hardware
 }
 
-// SystemInfo asks an operational device. Only administrators outside of namespaces may.
+// SystemInfo returns the id and versions of an operational device. It requires an
+// administrator without a namespace.
 func (a *Admin) SystemInfo(ctx context.Context) (SystemInfo, error) {
 	info, err := getJSON[SystemInfo](ctx, a, "get_system_info", "system/info")
 	if err != nil {
@@ -38,7 +39,7 @@ func (a *Admin) Clock(ctx context.Context) (time.Time, error) {
 	return now, nil
 }
 
-// SetClock sets the device's time. Only administrators outside of namespaces may.
+// SetClock sets the device's time. It requires an administrator without a namespace.
 func (a *Admin) SetClock(ctx context.Context, now time.Time) error {
 	return a.send(ctx, request{name: "set_time", method: http.MethodPut, path: "config/time"}, struct {
 		Time string `json:"time"`
@@ -50,8 +51,9 @@ type boot struct {
 	Status string `json:"status"` // "on" or "off"
 }
 
-// UnattendedBoot reports whether the device is set to unlock itself when it starts. After a restore from another device the
-// setting has no effect until it is set again. Only administrators outside of namespaces may ask.
+// UnattendedBoot reports whether the device is set to unlock itself when it starts. After a
+// restore from another device the setting has no effect until it is set again. It requires
+// an administrator without a namespace.
 func (a *Admin) UnattendedBoot(ctx context.Context) (bool, error) {
 	setting, err := getJSON[boot](ctx, a, "get_unattended_boot", "config/unattended-boot")
 	if err != nil {
@@ -60,7 +62,8 @@ func (a *Admin) UnattendedBoot(ctx context.Context) (bool, error) {
 	return setting.Status == "on", nil
 }
 
-// SetUnattendedBoot says whether the device unlocks itself when it starts. Only administrators outside of namespaces may.
+// SetUnattendedBoot sets whether the device unlocks itself when it starts. It requires an
+// administrator without a namespace.
 func (a *Admin) SetUnattendedBoot(ctx context.Context, on bool) error {
 	setting := boot{"off"}
 	if on {
@@ -69,8 +72,9 @@ func (a *Admin) SetUnattendedBoot(ctx context.Context, on bool) error {
 	return a.send(ctx, request{name: "set_unattended_boot", method: http.MethodPut, path: "config/unattended-boot"}, setting)
 }
 
-// SetUnlockPassphrase replaces the unlock passphrase. Earlier backups still need the earlier one. A wrong current
-// passphrase is [ErrWrongPassphrase]. Only administrators outside of namespaces may.
+// SetUnlockPassphrase replaces the unlock passphrase. Earlier backups still need the
+// earlier passphrase. It returns [ErrWrongPassphrase] if current is wrong. It requires an
+// administrator without a namespace.
 func (a *Admin) SetUnlockPassphrase(ctx context.Context, current, next string) error {
 	return a.replacePassphrase(ctx, "unlock", current, next)
 }
@@ -94,7 +98,9 @@ func (a *Admin) replacePassphrase(ctx context.Context, which, current, next stri
 	}{next, current})
 }
 
-// wrongPassphrase tells the two meanings of 403 apart: a refusal because of the user's role has no body.
+// wrongPassphrase returns an explain function that maps status 403 with a body to
+// [ErrWrongPassphrase]. Without a body, 403 means that the user lacks the role. which names
+// the passphrase in the error.
 func wrongPassphrase(which string) func(*response) error {
 	return func(a *response) error {
 		if a.status != http.StatusForbidden || len(a.body) == 0 {

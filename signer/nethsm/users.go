@@ -9,7 +9,8 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 )
 
-// UserRole returns the role of a user. Administrators may ask, and an Operator about itself.
+// UserRole returns the role of a user. It requires an administrator, or an Operator that
+// queries itself.
 func (a *Admin) UserRole(ctx context.Context, user string) (Role, error) {
 	if err := checkUserID(user); err != nil {
 		return "", fmt.Errorf("reading the role of a user: %w", err)
@@ -23,8 +24,8 @@ func (a *Admin) UserRole(ctx context.Context, user string) (Role, error) {
 	return about.Role, nil
 }
 
-// SetUserPassphrase replaces a user's passphrase. An administrator in the user's own namespace may, and an Operator for
-// itself.
+// SetUserPassphrase replaces a user's passphrase. It requires an administrator in the
+// user's own namespace, or an Operator that changes its own passphrase.
 func (a *Admin) SetUserPassphrase(ctx context.Context, user, passphrase string) error {
 	if err := errors.Join(checkUserID(user), checkPassphrase(passphrase)); err != nil {
 		return fmt.Errorf("setting the passphrase of a user: %w", err)
@@ -42,7 +43,8 @@ func (a *Admin) DeleteUser(ctx context.Context, user string) error {
 	return a.send(ctx, request{name: "delete_user", method: http.MethodDelete, path: "users/" + user}, nil)
 }
 
-// RemoveUserTag takes a tag from an Operator. One that it does not have is key.ErrMisconfigured.
+// RemoveUserTag removes a tag from an Operator. If the user does not have the tag, the
+// error wraps key.ErrMisconfigured.
 func (a *Admin) RemoveUserTag(ctx context.Context, user, tag string) error {
 	if err := errors.Join(checkUserID(user), key.CheckID(tag)); err != nil {
 		return fmt.Errorf("removing a tag from a user: %w", err)

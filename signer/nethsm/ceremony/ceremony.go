@@ -1,8 +1,8 @@
-// Package ceremony prepares a NetHSM for a signer: a namespace, an operator that can use only
-// the keys in it, and keys with their OpenPGP certificates.
+// Package ceremony prepares a NetHSM for a signer: a namespace, an operator that can use
+// only the keys in it, and keys with their OpenPGP certificates.
 //
-// Every step first looks at the device. So a ceremony that was interrupted can be held again,
-// with the same passphrases.
+// Each step first checks what the device already has. So an interrupted ceremony can be run
+// again, with the same passphrases.
 //
 // Call [Hold] first, or [Enter] if the device is prepared. Then call [Held.Certify] or
 // [Held.Import] for each key.
@@ -23,26 +23,28 @@ import (
 // administrator is the user that a device has when it is provisioned.
 const administrator = "admin"
 
-// DefaultTag is shared by the operator and its keys: another operator of the namespace could not use them.
+// DefaultTag is the default tag of the signer's operator and its keys. An operator of the
+// namespace without that tag cannot use the keys.
 const DefaultTag = "releases"
 
 // Passphrase returns a passphrase of 10 to 200 bytes. It is called only if it is needed.
 type Passphrase func() (string, error)
 
-// Device is the NetHSM and who will be its users.
+// Device describes the NetHSM to prepare, and the users to create in it.
 type Device struct {
 	URL       string
 	Trust     nethsm.Trust
-	Namespace string // for the signer alone; empty only if User is in none
-	User      string // that the signer logs in as; empty means NAMESPACE~signer
+	Namespace string // used only by the signer; empty only if User has no namespace
+	User      string // the signer's user name; empty means NAMESPACE~signer
 	Tag       string // of that user and its keys; empty means [DefaultTag]
 
-	Unlock         Passphrase // opens the device after a power cut; needed if it is new
-	Administrator  Passphrase // of the user admin; if the device is new, it gets this one
+	Unlock         Passphrase // unlocks the device after a restart; needed if it is new
+	Administrator  Passphrase // of the user admin; set on the device if it is new
 	NamespaceAdmin Passphrase // of the administrator of the namespace
 	Operator       Passphrase // of the signer
 
-	// Step is told what was done, and what was there already. It may be nil.
+	// Step is called with a progress message for each step that was done or was already
+	// complete. It may be nil.
 	Step func(what string)
 	// Record has the same meaning as the field Record of [Users].
 	Record func(id, purpose string) error
@@ -53,7 +55,9 @@ func (d Device) OperatorName() string { return cmp.Or(d.User, d.Namespace+"~sign
 
 func (d Device) namespaceAdmin() string { return d.Namespace + "~admin" }
 
-// Hold makes the device operational if it is new, and adds the namespace and its two users.
+// Hold runs the ceremony: it provisions the device if it is new, and adds the namespace,
+// its administrator and the signer's operator if they are missing. It returns the prepared
+// device.
 func Hold(ctx context.Context, d Device) (*Held, error) {
 	if d.Step == nil {
 		d.Step = func(string) {}
